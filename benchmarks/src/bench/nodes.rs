@@ -12,11 +12,19 @@ use tests_e2e::postgres::Postgres;
 
 use crate::cluster::{Cluster, Crew, LIMIT};
 use crate::job;
-use crate::rates::WORKERS;
-use crate::report::{Figure, median};
+use crate::report::Figure;
 use crate::setting::Setting;
 
-const SHARDS: u64 = 2_000_000;
+const SHARDS: u64 = 4_000_000;
+/// Of all servers together: each of four has as many as one server in the other parts.
+const WORKERS: usize = 4 * crate::rates::WORKERS;
+/// By how many servers share a database.
+const SIDES: [(&str, usize); 4] = [
+    ("one server with a file", 0),
+    ("one server", 1),
+    ("2 servers", 2),
+    ("4 servers", 4),
+];
 /// Goals: what one server keeps of its rate, what a shard may cost four of them, and how often they write.
 const KEPT_PERCENT: f64 = 70.0;
 const COST_PERCENT: f64 = 115.0;
@@ -88,10 +96,10 @@ impl Nodes {
         let id = api.submit(&job::trivial(shards)?)?;
         job::check(shards, &api.result(&id, LIMIT).await?)?;
         let seconds = started.elapsed().as_secs_f64();
-        // The database counts a session's transactions when that has been quiet for a moment.
-        tokio::time::sleep(Duration::from_secs(1)).await;
         let spent = self.cpu()?.into_iter().zip(&cpu);
         let spent: f64 = spent.map(|(now, before)| now.seconds_since(before)).sum();
+        // The database counts a session's transactions when that has been quiet for a moment.
+        tokio::time::sleep(Duration::from_secs(1)).await;
         Ok(Run {
             rate: shards as f64 / seconds,
             cpu_us: 1e6 * spent / shards as f64,
@@ -117,49 +125,51 @@ pub(crate) async fn run(setting: &Setting) -> Result<Vec<Figure>> {
         return Ok(Vec::new());
     };
     let shards = setting.pick(SHARDS, 10_000);
-    let (mut figures, mut rates, mut costs) = (Vec::new(), Vec::new(), Vec::new());
-    for (label, count) in [
-        ("one server with a file", 0),
-        ("one server", 1),
-        ("2 servers", 2),
-        ("4 servers", 4),
-    ]
-    .into_iter()
-    .take(setting.pick(4, 2))
-    {
-        let url = postgres.create_database()?;
-        let database = (count > 0).then_some(url.as_str());
-        let nodes = Nodes::start(setting, database, count.max(1)).await?;
+    let mut sides = Vec::new();
+    for (label, count) in SIDES.into_iter().take(setting.pick(4, 2)) {
+        let url = (count > 0)
+            .then(|| postgres.create_database())
+            .transpose()?;
+        let nodes = Nodes::start(setting, url.as_deref(), count.max(1)).await?;
         nodes.run(shards / 10, None).await?;
-        let mut runs = Vec::new();
-        for _ in 0..setting.pick(3, 1) {
+        sides.push((label, url, nodes, Vec::new()));
+    }
+    // By turns, as the machine's speed changes. Those that wait take a hundredth of it.
+    for _ in 0..setting.pick(5, 1) {
+        for (_, url, nodes, runs) in &mut sides {
             runs.push(
                 nodes
-                    .run(shards, database.map(|url| (&postgres, url)))
+                    .run(shards, url.as_deref().map(|url| (&postgres, url)))
                     .await?,
             );
         }
+    }
+    let (mut figures, mut rates, mut costs) = (Vec::new(), Vec::new(), Vec::new());
+    for (label, url, nodes, runs) in sides {
         nodes.stop().await?;
         let of = |value: fn(&Run) -> f64| runs.iter().map(value).collect::<Vec<f64>>();
-        rates.push(median(&of(|run| run.rate)));
-        costs.push(median(&of(|run| run.cpu_us)));
+        rates.push(of(|run| run.rate));
+        costs.push(of(|run| run.cpu_us));
         figures.push(Figure::high(label, "shards/s", of(|run| run.rate)));
         figures.push(Figure::low(
             format!("{label}: server"),
             "µs a shard",
             of(|run| run.cpu_us),
         ));
-        if count > 0 {
+        if url.is_some() {
             let what = format!("{label}: transactions");
             let figure = Figure::low(what, "a million shards", of(|run| run.transactions));
             figures.push(figure.goal(TRANSACTIONS));
         }
     }
-    let kept = vec![100.0 * rates[1] / rates[0]];
+    let percent =
+        |part: &[f64], whole: &[f64]| part.iter().zip(whole).map(|(a, b)| 100.0 * a / b).collect();
+    let kept = percent(&rates[1], &rates[0]);
     figures.push(Figure::high("one server, of one with a file", "%", kept).goal(KEPT_PERCENT));
     if let (Some(four), Some(one)) = (costs.get(3), costs.get(1)) {
-        let more = vec![100.0 * four / one];
-        figures.push(Figure::low("a shard at 4 servers, of one", "%", more).goal(COST_PERCENT));
+        figures.push(
+            Figure::low("a shard at 4 servers, of one", "%", percent(four, one)).goal(COST_PERCENT),
+        );
         let healed = heal(setting, &postgres).await?;
         let figure = Figure::low("until a dead server's work goes on", "s", vec![healed]);
         figures.push(figure.goal(HEALED_SECONDS));

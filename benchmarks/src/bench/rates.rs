@@ -68,9 +68,22 @@ pub(crate) async fn by_workers(setting: &Setting) -> Result<Vec<Figure>> {
         let server = setting.server(folder.path(), count)?.start()?;
         let cluster = Cluster::start(server, &crew(count, trivial_kernel())).await?;
         let runs = repeat(setting, &cluster, setting.pick(1_000_000, 10_000)).await?;
-        cluster.stop().await?;
         let label = format!("{} workers", grouped(count as f64));
-        figures.push(rate(&label, &runs));
+        let is_crowd = count > 1_000;
+        let large = match is_crowd {
+            true => vec![cluster.measure(10_000_000).await?],
+            false => Vec::new(),
+        };
+        cluster.stop().await?;
+        figures.push(match is_crowd {
+            true => rate(&label, &runs).goal(100_000.0),
+            false => rate(&label, &runs),
+        });
+        if is_crowd {
+            let label = format!("{label}, 10,000,000 shards");
+            let [cpu, echo] = costs(setting, &label, count, &large).await?;
+            figures.extend([rate(&label, &large), cpu, echo]);
+        }
         figures.extend(costs(setting, &label, count, &runs).await?);
         // What would be possible if each frame of shards had a signature of its own.
         let of_signatures = samples(&runs, |run| {

@@ -1,27 +1,24 @@
-"""Maps items of some milliseconds with a pool of processes; prints how many a second."""
+"""Maps items with a pool of processes, for the arguments COUNT STEPS. Prints the seconds of all, and of each item."""
 
+import json
 import multiprocessing
 import sys
 import time
 
-TRIED_STEPS = 400_000
 
-
-def work(task):
+def work(task: tuple[int, int]) -> float:
     item, steps = task
+    started = time.perf_counter()
     x = 1
     for _ in range(steps):
         x = (31 * x + item) % 65521
-    return x
+    return time.perf_counter() - started
 
 
 if __name__ == "__main__":
-    count, item_ms = int(sys.argv[1]), float(sys.argv[2])
-    started = time.perf_counter()
-    work((1, TRIED_STEPS))
-    steps = int(TRIED_STEPS * item_ms / 1000 / (time.perf_counter() - started))
+    count, steps = int(sys.argv[1]), int(sys.argv[2])
     with multiprocessing.Pool() as pool:
-        pool.map(work, [(1, 1)] * 16)
+        pool.map(work, [(1, steps)] * 16)
         started = time.perf_counter()
-        pool.map(work, [(item, steps) for item in range(count)])
-        print(count / (time.perf_counter() - started))
+        items = pool.map(work, [(item, steps) for item in range(count)])
+        print(json.dumps({"seconds": time.perf_counter() - started, "items": items}))

@@ -1,51 +1,89 @@
 //! The same map as people have it on their own machine: Python's `multiprocessing.Pool` and Node's worker
 //! threads, on the same processors. An item takes each side 10 ms of its own time.
+//!
+//! Each item times itself. The lower quartile is what one takes that nothing interrupts: the steps of an item follow from
+//! it, and so does what all items of a run were worth, as the speed of a shared machine changes from run to run.
 
 use std::process::Command;
 use std::time::Instant;
 
-use anyhow::{Context, Result, ensure};
+use anyhow::{Result, ensure};
 use client::{Client, Patience};
-use serde_json::{Value, json};
+use serde_json::json;
 use shared::api::{Args, ResultsEnd, RunRequest};
 
 use super::{client, dataset, submit};
 use crate::browser::{Cluster, JOB_LIMIT};
-use crate::report::Figure;
+use crate::report::{Figure, percentile};
 use crate::setting::Setting;
 
-const ITEM_MS: f64 = 10.0;
-/// Steps of the first try, from which the number for an item follows.
-const TRIED_STEPS: u64 = 40_000_000;
+const ITEM_SECONDS: f64 = 0.01;
+/// Steps of the first try, and items of each.
+const FIRST_STEPS: u64 = 200_000;
+const TRIED_ITEMS: u64 = 40;
 
 const PYTHON: &str = include_str!("pool.py");
 const NODE: &str = include_str!("threads.mjs");
 
-/// Times itself if it is asked to.
 const OURS: &str = "export default (item, { args }) => {
     const started = performance.now();
     let x = 1;
     for (let i = 0; i < args.steps; i += 1) x = (31 * x + item) % 65521;
-    return args.isTimed ? performance.now() - started : x;
+    return x < 0 ? x : (performance.now() - started) / 1000;
 };";
+
+/// How long a map took, and each of its items, in seconds.
+#[derive(serde::Deserialize)]
+struct Mapped {
+    seconds: f64,
+    items: Vec<f64>,
+}
+
+impl Mapped {
+    fn item_seconds(&self) -> f64 {
+        let mut items = self.items.clone();
+        items.sort_by(f64::total_cmp);
+        percentile(&items, 0.25).max(1e-4)
+    }
+
+    /// Items of exactly 10 ms a second.
+    fn rate(&self) -> f64 {
+        self.items.len() as f64 * self.item_seconds() / ITEM_SECONDS / self.seconds
+    }
+}
+
+/// Maps so many items of so many steps.
+type Side<'a> = &'a dyn Fn(u64, u64) -> Result<Mapped>;
 
 pub(super) async fn run(setting: &Setting, cluster: &Cluster) -> Result<Vec<Figure>> {
     let count = setting.pick(1_000, 8);
     let client = client(cluster.server.base())?;
     cluster.show().await?;
-    let tried = ours(&client, 1, TRIED_STEPS, true)?.1;
-    let tried = tried[0].as_f64().context("a time")?;
-    let steps = (TRIED_STEPS as f64 * ITEM_MS / tried) as u64;
-    let (mut here, mut python, mut node) = (Vec::new(), Vec::new(), Vec::new());
-    for _ in 0..setting.pick(3, 1) {
-        python.push(pool("python3", &["-c", PYTHON], count)?);
-        node.push(pool(
-            "node",
-            &["--input-type=module", "--eval", NODE, "--"],
-            count,
-        )?);
-        here.push(count as f64 / ours(&client, count, steps, false)?.0);
+    let sides: [Side<'_>; 3] = [
+        &|count, steps| pool("python3", &["-c", PYTHON], count, steps),
+        &|count, steps| {
+            pool(
+                "node",
+                &["--input-type=module", "--eval", NODE, "--"],
+                count,
+                steps,
+            )
+        },
+        &|count, steps| ours(&client, count, steps),
+    ];
+    let mut steps = [FIRST_STEPS; 3];
+    let mut rates = [const { Vec::new() }; 3];
+    let tries = [TRIED_ITEMS.min(count); 2]
+        .into_iter()
+        .map(|count| (count, false));
+    for (count, is_measured) in tries.chain(vec![(count, true); setting.pick(5, 1)]) {
+        for ((side, steps), rates) in sides.iter().zip(&mut steps).zip(&mut rates) {
+            let mapped = side(count, *steps)?;
+            *steps = (*steps as f64 * ITEM_SECONDS / mapped.item_seconds()) as u64;
+            rates.extend(is_measured.then(|| mapped.rate()));
+        }
     }
+    let [python, node, here] = rates;
     let share = |theirs: &[f64]| here.iter().zip(theirs).map(|(a, b)| a / b).collect();
     let figures = vec![
         Figure::high("of Python's Pool.map", "times", share(&python)).goal(0.9),
@@ -59,19 +97,18 @@ pub(super) async fn run(setting: &Setting, cluster: &Cluster) -> Result<Vec<Figu
     Ok(rates.into_iter().chain(figures).collect())
 }
 
-/// Maps so many items with a program that prints how many a second it has done.
-fn pool(program: &str, arguments: &[&str], count: u64) -> Result<f64> {
+fn pool(program: &str, arguments: &[&str], count: u64, steps: u64) -> Result<Mapped> {
     let mut command = Command::new(program);
     command.args(arguments);
-    command.args([count.to_string(), ITEM_MS.to_string()]);
+    command.args([count.to_string(), steps.to_string()]);
     let output = tokio::task::block_in_place(|| command.output())?;
     let said = String::from_utf8_lossy(&output.stderr);
     ensure!(output.status.success(), "{program}: {said}");
-    Ok(String::from_utf8(output.stdout)?.trim().parse()?)
+    Ok(serde_json::from_slice(&output.stdout)?)
 }
 
-/// Seconds from the items to their results, and these.
-fn ours(client: &Client, count: u64, steps: u64, is_timed: bool) -> Result<(f64, Vec<Value>)> {
+/// From before the items are sent until their results are here.
+fn ours(client: &Client, count: u64, steps: u64) -> Result<Mapped> {
     let patience = Patience {
         limit: JOB_LIMIT,
         pause: std::time::Duration::from_millis(50),
@@ -82,9 +119,7 @@ fn ours(client: &Client, count: u64, steps: u64, is_timed: bool) -> Result<(f64,
     let request = RunRequest {
         code: Some(OURS.into()),
         items: Some(dataset(client, items.as_bytes())?),
-        args: Some(Args::from_text(
-            &json!({"steps": steps, "isTimed": is_timed}).to_string(),
-        )?),
+        args: Some(Args::from_text(&json!({"steps": steps}).to_string())?),
         ..RunRequest::default()
     };
     let job = submit(client, &request)?;
@@ -98,5 +133,8 @@ fn ours(client: &Client, count: u64, steps: u64, is_timed: bool) -> Result<(f64,
     })?;
     let seconds = started.elapsed().as_secs_f64();
     ensure!(end.failed == 0 && values.len() as u64 == count, "{end:?}");
-    Ok((seconds, values))
+    Ok(Mapped {
+        seconds,
+        items: values,
+    })
 }

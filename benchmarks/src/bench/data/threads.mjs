@@ -1,12 +1,12 @@
-// Maps items of some milliseconds with worker threads; prints how many a second.
+// Maps items with worker threads, for the arguments COUNT STEPS. Prints the seconds of all, and of each item.
 import { availableParallelism } from 'node:os';
 import { Worker } from 'node:worker_threads';
 
-const TRIED_STEPS = 40_000_000;
 const work = (item, steps) => {
+  const started = performance.now();
   let x = 1;
   for (let i = 0; i < steps; i += 1) x = (31 * x + item) % 65521;
-  return x;
+  return x < 0 ? x : (performance.now() - started) / 1000;
 };
 const source = `
   const { parentPort } = require('node:worker_threads');
@@ -14,12 +14,7 @@ const source = `
   parentPort.on('message', ({ first, items, steps }) =>
     parentPort.postMessage({ first, values: items.map((item) => work(item, steps)) }));`;
 
-const [count, itemMs] = process.argv.slice(-2).map(Number);
-work(1, TRIED_STEPS);
-let started = performance.now();
-work(1, TRIED_STEPS);
-const steps = Math.round((TRIED_STEPS * itemMs) / (performance.now() - started));
-
+const [count, steps] = process.argv.slice(-2).map(Number);
 const threads = Array.from({ length: availableParallelism() }, () => new Worker(source, { eval: true, execArgv: [] }));
 
 function map(items, stepsEach) {
@@ -44,8 +39,8 @@ function map(items, stepsEach) {
   return Promise.all(threads.map(feed)).then(() => results);
 }
 
-await map(Array.from({ length: 16 }, () => 1), TRIED_STEPS / 100);
-started = performance.now();
-await map(Array.from({ length: count }, (_, item) => item), steps);
-console.log((count * 1000) / (performance.now() - started));
+await map(Array.from({ length: 16 }, () => 1), steps);
+const started = performance.now();
+const items = await map(Array.from({ length: count }, (_, item) => item), steps);
+console.log(JSON.stringify({ seconds: (performance.now() - started) / 1000, items }));
 process.exit(0);
