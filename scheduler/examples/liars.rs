@@ -13,7 +13,7 @@ const TRIALS: u32 = 10;
 
 const RULES: [(&str, CheckRule); 7] = [
     ("none", CheckRule::None),
-    ("adaptive, 2 %", CheckRule::Adaptive(200)),
+    ("adaptive, 1 %", CheckRule::USUAL),
     ("adaptive, 10 %", CheckRule::Adaptive(1_000)),
     ("adaptive, 20 %", CheckRule::Adaptive(2_000)),
     ("adaptive, 50 %", CheckRule::Adaptive(5_000)),

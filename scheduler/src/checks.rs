@@ -9,7 +9,9 @@
 //!
 //! Nothing of this is stored. Workers keep what they were not answered for, and bring it back after a restart.
 
-use std::collections::{BTreeMap, BTreeSet, VecDeque};
+mod line;
+
+use std::collections::{BTreeMap, BTreeSet};
 use std::ops::RangeInclusive;
 
 use sha2::{Digest, Sha256};
@@ -24,14 +26,15 @@ use crate::event::{Profile, Voter};
 use crate::supply::Holder;
 use crate::trust::{Proof, Skill, Trust};
 
+use line::{Line, Waited, Waiting};
+
+pub(crate) use line::Spared;
+
 /// Results that a worker keeps for unanswered questions, and bytes of each at most. It can keep far more, and is to go on.
 const MAX_KEPT: u32 = 256;
 const MAX_KEPT_BYTES: u64 = 16 * 1024;
 /// Answers of a device that wait without any after them that is being checked, beyond which the next one is.
 const MAX_UNCOVERED: usize = 1_000;
-/// Bytes of all its answers that wait, beyond which each is checked. Where shards take no time, thousands come until a
-/// check is answered.
-const MAX_WAITING_BYTES: u64 = 4 << 20;
 /// Bytes of all answers of a job that wait, beyond which every one is checked.
 const MAX_JOB_BYTES: u64 = 64 << 20;
 /// So many more devices must have given an answer than another one before anybody is refuted for the latter, where others
@@ -100,88 +103,6 @@ struct Vote {
     run_us: u64,
     /// Its device was trusted, and could not know that it would be checked.
     is_sample: bool,
-}
-
-/// An answer that counts if a later one of its device is confirmed. Nearly all answers wait, so that it is kept small.
-#[derive(Debug)]
-pub(crate) struct Waiting {
-    pub(crate) shard: u64,
-    pub(crate) attempt: AttemptId,
-    pub(crate) result: ShardResult,
-    pub(crate) is_kept: bool,
-    place: u64,
-}
-
-/// Answers of one session that waited.
-#[derive(Debug)]
-pub(crate) struct Waited {
-    pub(crate) worker: WorkerId,
-    pub(crate) session: SessionId,
-    pub(crate) answers: Vec<Waiting>,
-    /// Of so many the worker waits for word.
-    pub(crate) kept: u32,
-}
-
-/// Answers of a session that wait, the oldest in front.
-#[derive(Debug)]
-struct Line {
-    worker: WorkerId,
-    voter: Voter,
-    answers: VecDeque<Waiting>,
-    bytes: u64,
-    /// The place of the last answer of the device that is being checked.
-    covered_to: u64,
-}
-
-impl Line {
-    /// How many wait that came after all that are being checked.
-    fn uncovered(&self) -> usize {
-        let is_covered = |answer: &Waiting| answer.place <= self.covered_to;
-        self.answers.len() - self.answers.partition_point(is_covered)
-    }
-}
-
-/// Takes in answers of one session that nobody looks at now, until one is drawn that others are to confirm.
-#[derive(Debug)]
-pub(crate) struct Spared<'a> {
-    line: &'a mut Line,
-    known: &'a BTreeMap<u64, KnownResult>,
-    places: &'a mut u64,
-    /// Of the whole job.
-    bytes: &'a mut u64,
-    /// Answers that the worker keeps.
-    kept: &'a mut u32,
-    may_wait: bool,
-    /// Answers until the next one is drawn.
-    left: u64,
-}
-
-impl Spared<'_> {
-    /// Whether an answer to the shard is among them.
-    pub(crate) fn has_room_for(&self, shard: u64) -> bool {
-        self.left > 0
-            && self.line.bytes <= MAX_WAITING_BYTES
-            && *self.bytes <= MAX_JOB_BYTES
-            && !self.known.contains_key(&shard)
-    }
-
-    /// Takes in one for which there is room. Whether the worker keeps it until it has word.
-    pub(crate) fn take(&mut self, shard: u64, attempt: AttemptId, result: ShardResult) -> bool {
-        let bytes = result.row_bytes();
-        let is_kept = self.may_wait && may_keep(self.kept, bytes);
-        self.left -= 1;
-        self.line.bytes += bytes;
-        *self.bytes += bytes;
-        *self.places += 1;
-        self.line.answers.push_back(Waiting {
-            shard,
-            attempt,
-            result,
-            is_kept,
-            place: *self.places,
-        });
-        is_kept
-    }
 }
 
 /// Whose answer was refuted, and what had spoken for it.
@@ -256,24 +177,26 @@ impl Checks {
         wanted: Redundancy,
         known: &[KnownResult],
         language: Language,
-    ) -> Option<Self> {
-        (wanted.rule != CheckRule::None).then(|| Self {
-            wanted,
-            known: known.iter().map(|it| (it.shard, *it)).collect(),
-            language,
-            shard_us: None,
-            ballots: BTreeMap::new(),
-            disputed: BTreeSet::new(),
-            lines: BTreeMap::new(),
-            places: 0,
-            bytes: 0,
-            kept: BTreeMap::new(),
-            refuted: Vec::new(),
-            judged: 0,
-            struck: BTreeSet::new(),
-            disagreeing: BTreeSet::new(),
-            tally: Tally::default(),
-            shown: Checked::default(),
+    ) -> Option<Box<Self>> {
+        (wanted.rule != CheckRule::None).then(|| {
+            Box::new(Self {
+                wanted,
+                known: known.iter().map(|it| (it.shard, *it)).collect(),
+                language,
+                shard_us: None,
+                ballots: BTreeMap::new(),
+                disputed: BTreeSet::new(),
+                lines: BTreeMap::new(),
+                places: 0,
+                bytes: 0,
+                kept: BTreeMap::new(),
+                refuted: Vec::new(),
+                judged: 0,
+                struck: BTreeSet::new(),
+                disagreeing: BTreeSet::new(),
+                tally: Tally::default(),
+                shown: Checked::default(),
+            })
         })
     }
 
@@ -327,13 +250,7 @@ impl Checks {
         let skill = self.skill(from.voter);
         let spared = trust.spared(skill, shard_us, share)?;
         let line = self.lines.entry((from.voter.profile, from.session));
-        let line = line.or_insert_with(|| Line {
-            worker: from.worker.clone(),
-            voter: from.voter,
-            answers: VecDeque::new(),
-            bytes: 0,
-            covered_to: 0,
-        });
+        let line = line.or_insert_with(|| Line::new(from.worker.clone(), from.voter));
         line.voter = from.voter;
         let most = MAX_UNCOVERED.saturating_sub(line.uncovered());
         Some(Spared {
@@ -416,7 +333,10 @@ impl Checks {
             return self.decide(ballot, (agreed, is_clear), result, trust);
         }
         let kept = self.kept.entry(vote.source.session).or_default();
-        let is_kept = vote.source.may_wait && may_keep(kept, result.row_bytes());
+        let line = self.lines.get(&(profile, vote.source.session));
+        let is_kept = vote.source.may_wait
+            && line.is_none_or(Line::is_worth_keeping)
+            && may_keep(kept, result.row_bytes());
         vote.is_kept = is_kept;
         let place = vote.place;
         ballot.push(vote);
@@ -478,9 +398,9 @@ impl Checks {
     ) -> Ruling {
         let mut follows = Confirmed::default();
         let is_right = |vote: &Vote| Some(vote.digest) == agreed;
-        let right: Vec<&Vote> = ballot.iter().filter(|vote| is_right(vote)).collect();
-        let classes: BTreeSet<u64> = right.iter().map(|it| it.source.voter.class).collect();
-        let run_us = right.iter().map(|it| it.run_us).min();
+        let right = || ballot.iter().filter(|vote| is_right(vote));
+        let is_like_right = |class| right().any(|it| it.source.voter.class == class);
+        let run_us = right().map(|it| it.run_us).min();
         let shard_us = self.shard_us.or(run_us).unwrap_or_default();
         self.shown.checked += 1;
         let difference = difference(&ballot);
@@ -493,8 +413,9 @@ impl Checks {
             let outvoted = outvoted.map(|vote| vote.source.voter.profile);
             self.disagreeing.extend(outvoted);
         }
-        let networks: BTreeSet<_> = ballot.iter().map(|it| it.source.voter.network).collect();
-        self.shown.in_one_network += u64::from(networks.len() < ballot.len());
+        let networks = || ballot.iter().map(|it| it.source.voter.network);
+        let has_neighbour = |(place, own)| networks().take(place).any(|it| it == own);
+        self.shown.in_one_network += u64::from(networks().enumerate().any(has_neighbour));
         for vote in &ballot {
             let Voter { profile, class, .. } = vote.source.voter;
             let skill = self.skill(vote.source.voter);
@@ -502,7 +423,7 @@ impl Checks {
                 trust.confirm(skill, shard_us);
                 self.tally.confirmed(profile, vote.is_sample);
                 self.accept(profile, vote.place, &mut follows.accepted);
-            } else if is_clear && classes.contains(&class) {
+            } else if is_clear && is_like_right(class) {
                 let worker = vote.source.worker.clone();
                 self.tally.refuted(profile, vote.is_sample);
                 self.shown.refuted += 1;
@@ -516,12 +437,12 @@ impl Checks {
                 let dropped = follows.dropped.len();
                 self.accept(profile, u64::MAX, &mut follows.dropped);
                 let lines = follows.dropped.iter().skip(dropped);
-                self.shown.undone += lines.map(|it| it.answers.len() as u64).sum::<u64>();
+                self.shown.undone += lines.map(|it| it.count as u64).sum::<u64>();
             } else {
                 self.cover(profile, 0);
             }
         }
-        let accepted = follows.accepted.iter().map(|it| it.answers.len());
+        let accepted = follows.accepted.iter().map(|it| it.count);
         self.tally.accepted(accepted.sum());
         let answers = ballot.len();
         // The last one is answered by who has asked.
@@ -613,24 +534,32 @@ impl Checks {
         }
     }
 
-    /// Takes out what waits of a device and came before `place`.
+    /// What waits of a device and came before `place` waits no longer.
     fn accept(&mut self, profile: Profile, place: u64, taken: &mut Vec<Waited>) {
-        for ((_, session), line) in self.lines.range_mut(sessions_of(profile)) {
-            let count = line.answers.partition_point(|answer| answer.place < place);
-            if count == 0 {
-                continue;
+        for (key, line) in self.lines.range_mut(sessions_of(profile)) {
+            let count = line.rule(place);
+            if count > 0 {
+                taken.push(Waited { line: *key, count });
             }
-            let answers: Vec<Waiting> = line.answers.drain(..count).collect();
-            let bytes: u64 = answers.iter().map(|it| it.result.row_bytes()).sum();
-            line.bytes -= bytes;
-            self.bytes -= bytes;
-            taken.push(Waited {
-                worker: line.worker.clone(),
-                session: *session,
-                kept: answers.iter().map(|it| u32::from(it.is_kept)).sum(),
-                answers,
-            });
         }
+    }
+
+    /// Hands over answers that wait no longer, each with who gave it. All have to be, in the order of [`Confirmed`].
+    pub(crate) fn take(
+        &mut self,
+        waited: &Waited,
+        mut each: impl FnMut(&WorkerId, SessionId, Waiting),
+    ) {
+        let Some(line) = self.lines.get_mut(&waited.line) else {
+            return;
+        };
+        let (session, bytes, mut kept) = (waited.line.1, line.bytes, 0);
+        line.take(waited.count, |worker, answer| {
+            kept += u32::from(answer.is_kept);
+            each(worker, session, answer);
+        });
+        self.bytes -= bytes - line.bytes;
+        self.forget_kept(session, kept);
     }
 
     /// Nothing new is left to hand out: of each device the last answer that waits is checked, with all before it. Gives
@@ -639,12 +568,10 @@ impl Checks {
         let mut asked = Vec::new();
         let open = self.lines.iter_mut().filter(|(_, it)| it.uncovered() > 0);
         for ((_, session), line) in open {
-            let Some(last) = line.answers.pop_back() else {
+            let Some(last) = line.pop() else {
                 continue;
             };
-            let bytes = last.result.row_bytes();
-            line.bytes -= bytes;
-            self.bytes -= bytes;
+            self.bytes -= last.result.row_bytes();
             line.covered_to = last.place;
             let source = Source {
                 worker: line.worker.clone(),
@@ -683,8 +610,8 @@ impl Checks {
     }
 
     /// So many answers of which a worker waited for word are over.
-    pub(crate) fn forget_kept(&mut self, session: SessionId, answers: u32) {
-        if let Some(count) = self.kept.get_mut(&session) {
+    fn forget_kept(&mut self, session: SessionId, answers: u32) {
+        if let Some(count) = self.kept.get_mut(&session).filter(|_| answers > 0) {
             *count -= answers;
             if *count == 0 {
                 self.kept.remove(&session);
@@ -738,9 +665,12 @@ fn sessions_of(profile: Profile) -> RangeInclusive<(Profile, SessionId)> {
 
 /// Whether enough devices that calculate alike have answered, and each in its own way.
 fn is_contradictory(ballot: &[Vote]) -> bool {
+    if ballot.len() < MIN_DISAGREEING - 1 {
+        return false;
+    }
     let digests: BTreeSet<_> = ballot.iter().map(|vote| vote.digest).collect();
     let classes: BTreeSet<_> = ballot.iter().map(|it| it.source.voter.class).collect();
-    ballot.len() >= MIN_DISAGREEING - 1 && digests.len() == ballot.len() && classes.len() == 1
+    digests.len() == ballot.len() && classes.len() == 1
 }
 
 /// Of how many devices the answer would be refuted, if that with this digest was right: those that calculate like one
@@ -770,7 +700,10 @@ fn is_exhausted(ballot: &[Vote], last: &Vote, needed: usize) -> bool {
 
 /// Two answers of devices that calculate alike, where they differ.
 fn difference(ballot: &[Vote]) -> Option<String> {
-    if ballot.len() < 2 {
+    if ballot
+        .windows(2)
+        .all(|pair| pair[0].digest == pair[1].digest)
+    {
         return None;
     }
     let mut classes: BTreeMap<u64, &Vote> = BTreeMap::new();
@@ -789,10 +722,8 @@ fn may_keep(kept: &mut u32, bytes: u64) -> bool {
 
 fn excerpt(result: &ShardResult) -> String {
     let value = result.value.as_deref().unwrap_or("undefined");
-    let mut characters = value.chars();
-    let mut text: String = characters.by_ref().take(EXCERPT_CHARS).collect();
-    if characters.next().is_some() {
-        text.push('…');
+    match value.char_indices().nth(EXCERPT_CHARS) {
+        Some((end, _)) => format!("{}…", &value[..end]),
+        None => value.to_owned(),
     }
-    text
 }

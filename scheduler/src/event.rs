@@ -117,6 +117,8 @@ pub enum Event {
         seq: u64,
         shards: RangeSetBlaze<u64>,
         free: u64,
+        /// Those of [`Claim::held`] that other servers still have.
+        pending: RangeSetBlaze<u64>,
     },
     /// How a job that is shared stood at the other servers, at the time `seen`. Comes again and again while there are
     /// others.
@@ -231,6 +233,8 @@ pub struct Elsewhere {
     pub free: u64,
     /// Shards that others have and that are not completed.
     pub open: u64,
+    /// Shards of this server that their workers hold.
+    pub wanted: RangeSetBlaze<u64>,
     /// Shards that others have completed.
     pub completed: u64,
     /// Those of them that failed.
@@ -353,14 +357,25 @@ pub struct Delta {
 }
 
 /// What a server asks for of a job that others work on as well. Answered by `Granted`.
-#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Claim {
     /// Further shards that it wants; it may get fewer.
     pub wanted: u64,
+    /// Shards that its workers have brought along: it wants these as well, now or once others have given them back.
+    pub held: RangeSetBlaze<u64>,
+    /// Shards that it gives back, as workers have taken them elsewhere.
+    pub gives: RangeSetBlaze<u64>,
     /// All that it has not completed is for others.
     pub leaves: bool,
     /// `is_paused` of this delta is its owner's wish, and not only what this server knows.
     pub is_switched: bool,
+}
+
+impl Claim {
+    /// Whether it changes which shards are the server's, and so is answered.
+    pub fn asks(&self) -> bool {
+        self.wanted > 0 || self.leaves || !self.held.is_empty() || !self.gives.is_empty()
+    }
 }
 
 /// How a job ended.

@@ -26,6 +26,7 @@ use shared::wire::Disposition;
 use crate::candidates::{Active, Candidates};
 use crate::checks::Checks;
 use crate::event::{Command, JobEnd, JobKind, JobOutline, JobProgress, JobView, Obstacle, Voter};
+use crate::guests::Guests;
 use crate::ledger::{Ledger, Pending, Uncommitted, Verdict};
 use crate::rounds::Round;
 use crate::run_times::RunTimes;
@@ -56,6 +57,7 @@ pub(crate) struct Job {
     pub(crate) kind: JobKind,
     pub(crate) supply: Supply,
     pub(crate) ledger: Ledger,
+    pub(crate) guests: Guests,
     /// What a shard takes on average on any worker.
     pub(crate) speed: Speed,
     /// What completed shards took.
@@ -72,7 +74,7 @@ pub(crate) struct Job {
     /// Workers that do not want it: their volunteers said so, or it killed too many executors.
     refusers: BTreeSet<WorkerId>,
     /// `None` where results count as they come.
-    checks: Option<Checks>,
+    checks: Option<Box<Checks>>,
     /// How often it killed an executor of each worker.
     deaths: BTreeMap<WorkerId, u32>,
     plan: Plan,
@@ -142,6 +144,7 @@ impl Job {
             kind: outline.kind,
             supply,
             ledger: Ledger::new(outline.seq),
+            guests: Guests::default(),
             speed: Speed::default(),
             run_times: RunTimes::default(),
             members: BTreeSet::new(),
@@ -240,7 +243,7 @@ impl Job {
         } else if self.supply.is_lost_on_all(candidates) {
             Some(Obstacle::Losses)
         } else if self.supply.lacks_voters(candidates) {
-            let needed = self.checks.as_ref().map_or(1, Checks::needed);
+            let needed = self.checks.as_ref().map_or(1, |it| it.needed());
             let missing = needed.saturating_sub(candidates.devices());
             Some(Obstacle::Voters(missing.max(1)))
         } else {
@@ -473,7 +476,7 @@ impl Job {
         self.shown.failed = delta.failed_shards;
         let is_shared = delta.claim.is_some();
         // What other servers were told of a job that is shared is not in its deltas.
-        let is_wish = delta.claim.is_none_or(|claim| claim.is_switched);
+        let is_wish = delta.claim.as_ref().is_none_or(|claim| claim.is_switched);
         let is_switched = is_wish && self.shown.is_paused != delta.is_paused;
         if is_wish {
             self.shown.is_paused = delta.is_paused;

@@ -13,6 +13,7 @@ mod checks;
 mod config;
 mod estimate;
 mod event;
+mod guests;
 mod job;
 mod leaf;
 mod ledger;

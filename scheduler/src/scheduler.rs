@@ -8,6 +8,7 @@ mod changes;
 mod commits;
 mod dispatch;
 mod filling;
+mod handover;
 #[cfg(test)]
 mod invariants;
 mod leases;
@@ -115,7 +116,7 @@ impl Scheduler {
         }
     }
 
-    /// Goes on with what an earlier process knew of devices. Before the first event.
+    /// Goes on with what an earlier process knew of devices, or another server has learnt.
     pub fn remember(&mut self, known: Reputation) {
         self.trust.remember(known);
     }
@@ -316,7 +317,8 @@ impl Scheduler {
                 seq,
                 shards,
                 free,
-            } => self.on_granted(job, seq, &shards, free),
+                pending,
+            } => self.on_granted(job, seq, (&shards, &pending), free),
             Event::NewsOfJob {
                 job,
                 elsewhere,

@@ -83,13 +83,20 @@ pub(crate) fn capacity(
 }
 
 /// How many of the `remaining` shards a worker with `slots` of `all_slots` should hold, so that
-/// something is left for the others.
-pub(crate) fn guided(remaining: u64, slots: u32, all_slots: u64, own_us: Option<u64>) -> u32 {
+/// something is left for the others. No piece is worth less than the round trip that it costs: where that is long because
+/// the server is busy, smaller ones would make it longer still.
+pub(crate) fn guided(
+    remaining: u64,
+    (slots, all_slots): (u32, u64),
+    own_us: Option<u64>,
+    latency: Latency,
+) -> u32 {
     let slots = u64::from(slots);
     let share = remaining
         .div_ceil(2 * all_slots.max(1))
         .saturating_mul(slots);
-    let finest = own_us.map_or(0, |us| FINEST_US * slots / us.max(1));
+    let finest_us = FINEST_US.max(1000 * latency.0.unwrap_or(0));
+    let finest = own_us.map_or(0, |us| finest_us * slots / us.max(1));
     u32::try_from(share.max(finest)).unwrap_or(u32::MAX)
 }
 
@@ -124,10 +131,19 @@ mod tests {
 
     #[test]
     fn pieces_shrink_with_what_is_left() {
-        assert_eq!(guided(10_000, 1, 16, None), 313);
-        assert_eq!(guided(100, 2, 16, None), 8);
-        assert_eq!(guided(1, 4, 64, None), 4);
-        assert_eq!(guided(100, 2, 16, Some(100)), 200, "not finer than 10 ms");
+        assert_eq!(guided(10_000, (1, 16), None, Latency::default()), 313);
+        assert_eq!(guided(100, (2, 16), None, Latency::default()), 8);
+        assert_eq!(guided(1, (4, 64), None, Latency::default()), 4);
+        assert_eq!(
+            guided(100, (2, 16), Some(100), Latency::default()),
+            200,
+            "not finer than 10 ms"
+        );
+        assert_eq!(
+            guided(100, (2, 16), Some(100), Latency(Some(50))),
+            1_000,
+            "nor than a round trip"
+        );
     }
 
     #[test]

@@ -656,6 +656,42 @@ impl Supply {
         }
     }
 
+    /// A shard that this process never handed out is with a worker, to which another one did.
+    pub(crate) fn withhold(&mut self, shard: u64) {
+        if self.take_fresh(shard) {
+            self.withheld.insert(shard);
+            self.cursor = self.cursor.max(shard + 1);
+        }
+    }
+
+    /// Forgets a shard that nobody has, has answered, or was lost with. Whether it was such a one.
+    pub(crate) fn give_away(&mut self, shard: u64) -> bool {
+        let Some(entry) = self.tracked.get(&shard) else {
+            return self.withheld.remove(shard) || self.take_fresh(shard);
+        };
+        let is_plain = entry.holders.is_empty() && entry.voters.is_empty() && !entry.is_suspect();
+        if is_plain {
+            self.unqueue(shard);
+            self.tracked.remove(&shard);
+        }
+        is_plain
+    }
+
+    /// Whether it was fresh.
+    fn take_fresh(&mut self, shard: u64) -> bool {
+        let Some(place) = self.fresh.iter().position(|it| it.contains(&shard)) else {
+            return false;
+        };
+        let Range { start, end } = self.fresh.remove(place).unwrap_or_default();
+        for rest in [shard + 1..end, start..shard] {
+            if !rest.is_empty() {
+                self.fresh.insert(place, rest);
+            }
+        }
+        self.fresh_count -= 1;
+        true
+    }
+
     /// Whoever returned has the shard, perhaps beside others.
     pub(crate) fn hold(&mut self, shard: u64, by: Holder) {
         self.unqueue(shard);

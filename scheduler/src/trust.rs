@@ -130,9 +130,11 @@ impl Trust {
         }
     }
 
-    /// Goes on with what an earlier process knew.
+    /// Goes on with what another process knows.
     pub(crate) fn remember(&mut self, known: Reputation) {
         self.known.update(known);
+        self.known.proofs.retain(|_, proof| proof.answers > 0);
+        self.known.strikes.retain(|_, strikes| strikes.count > 0);
     }
 
     /// What has changed since this was last asked.

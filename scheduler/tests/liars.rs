@@ -30,7 +30,7 @@ fn ten_who_always_lie_change_next_to_nothing() {
 #[test]
 fn a_job_knows_how_many_wrong_results_it_may_have() {
     let rules = [
-        CheckRule::Adaptive(200),
+        CheckRule::USUAL,
         CheckRule::Adaptive(2_000),
         CheckRule::Quorum(2),
     ];

@@ -28,17 +28,11 @@ pub(super) struct Batch {
     pub(super) pointless: Vec<Holder>,
     /// Paused or resumed.
     pub(super) is_switched: bool,
-    pub(super) done: Vec<Done>,
-    /// Which of them did something last.
-    pub(super) last_done: usize,
-    pub(super) end: Option<JobEnd>,
-}
-
-/// What one worker did, and the results that are its: as many as it completed, in a sharded job.
-#[derive(Debug)]
-pub(super) struct Done {
-    pub(super) contribution: Contribution,
+    /// Who did what, one after the other; a worker may be there more than once.
+    pub(super) contributions: Vec<Contribution>,
+    /// What came of it, in the same order: as many as each completed, in a sharded job.
     pub(super) results: Vec<(ShardIndex, ShardResult)>,
+    pub(super) end: Option<JobEnd>,
 }
 
 /// What becomes of a batch.
@@ -74,11 +68,10 @@ impl Job {
         let seq = self.ledger.next_seq();
         let claim = self.is_shared().then(|| self.ask(slots, block, seq));
         let batch = std::mem::take(&mut self.batch);
-        let asks = |claim: &Claim| claim.wanted > 0 || claim.leaves;
         let is_changed = batch.is_switched
             || batch.end.is_some()
             || is_raised
-            || claim.as_ref().is_some_and(asks);
+            || claim.as_ref().is_some_and(Claim::asks);
         if batch.completed.is_empty() && !is_changed {
             let bytes = batch.verdicts.len() * RANGE_BYTES;
             let verdicts = uncommitted.follow(self.id, &mut self.ledger, |ledger| {
@@ -87,22 +80,16 @@ impl Job {
             return Closed {
                 delta: None,
                 verdicts,
-                contributions: batch.done.into_iter().map(|it| it.contribution).collect(),
+                contributions: batch.contributions,
             };
         }
-        let completed = to_ranges(batch.completed);
+        let completed = to_ranges(&batch.completed);
         for range in completed.ranges() {
             self.completed.ranges_insert(range);
         }
-        let done = batch.done.into_iter();
-        let (contributions, results): (Vec<_>, Vec<_>) =
-            done.map(|it| (it.contribution, it.results)).unzip();
-        let results: ShardResults = match <[_; 1]>::try_from(results) {
-            Ok([results]) => results.into(),
-            Err(results) => results.into_iter().flatten().collect(),
-        };
+        let results: ShardResults = batch.results.into();
         let keeps_rows = self.reducer.as_ref().is_some_and(Reducer::keeps_rows);
-        let skipped = to_ranges(batch.skipped);
+        let skipped = to_ranges(&batch.skipped);
         let rows = match keeps_rows {
             false => ShardResults::default(),
             true if skipped.is_empty() => Arc::clone(&results),
@@ -133,7 +120,7 @@ impl Job {
         let consequences = Consequences {
             verdicts: batch.verdicts,
             pointless: batch.pointless,
-            contributions,
+            contributions: batch.contributions,
             results,
         };
         let to_persist = uncommitted.follow(self.id, &mut self.ledger, |ledger| {
@@ -158,8 +145,7 @@ impl Job {
 }
 
 /// As few ranges as neighbours allow.
-fn to_ranges(mut shards: Vec<u64>) -> RangeSetBlaze<u64> {
-    shards.sort_unstable();
+fn to_ranges(shards: &[u64]) -> RangeSetBlaze<u64> {
     let mut set = RangeSetBlaze::new();
     for run in shards.chunk_by(|a, b| a + 1 == *b) {
         if let (Some(first), Some(last)) = (run.first(), run.last()) {

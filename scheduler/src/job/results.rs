@@ -8,10 +8,9 @@ use shared::plan::Plan;
 use shared::reduce::{ReduceError, Reducer};
 use shared::wire::{AttemptRange, Disposition, ResultStatus, ShardResult};
 
-use super::delta::Done;
 use super::{Job, MAX_DEATHS, MAX_REFUSERS};
 use crate::candidates::{Active, Candidates};
-use crate::checks::{Confirmed, Giver, Ruling, Spared, Waited};
+use crate::checks::{Confirmed, Giver, Ruling, Spared};
 use crate::event::{Contribution, JobEnd, Voter};
 use crate::leaf::Slot;
 use crate::ledger::Verdict;
@@ -122,14 +121,13 @@ impl Job {
         let candidates = Candidates { active, refusers };
         let has_others = |voters: &[Voter]| candidates.has_plenty(voters);
         let asked = (is_plain, has_others);
-        let until_told = |is_kept| match is_kept {
-            true => Answer::Pending,
-            false => Answer::AtOnce(Disposition::Stale),
-        };
         let (result, follows) = match checks.hear(shard, asked, (from, attempt), result, trust) {
             Ruling::Ask { is_kept } => {
                 self.supply.ask_others(shard, by, from.voter);
-                return Err(until_told(is_kept));
+                return Err(match is_kept {
+                    true => Answer::Pending,
+                    false => self.answer(by.session, by.attempt, Disposition::Stale),
+                });
             }
             Ruling::Repeated => {
                 self.supply.take_back(shard, by);
@@ -170,36 +168,44 @@ impl Job {
         for source in unheard {
             self.answer(source.session, source.attempt, Disposition::Stale);
         }
-        for line in dropped {
-            self.forget_kept(&line);
-            for answer in line.answers {
-                self.supply.reject(answer.shard, &line.worker);
+        // Nothing that is done with their answers concerns them.
+        let Some(mut checks) = self.checks.take() else {
+            return;
+        };
+        for waited in &dropped {
+            checks.take(waited, |worker, session, answer| {
+                self.supply.reject(answer.shard, worker);
                 if answer.is_kept {
-                    self.answer(line.session, answer.attempt, Disposition::Stale);
+                    self.answer(session, answer.attempt, Disposition::Stale);
                 }
-            }
+            });
         }
-        for line in accepted {
-            self.forget_kept(&line);
-            for answer in line.answers {
+        for waited in &accepted {
+            checks.take(waited, |worker, session, answer| {
                 let disposition = if self.is_ending {
                     Disposition::Stale
                 } else {
                     self.supply.accept();
-                    self.fold(&line.worker, answer.shard, answer.result);
+                    self.fold(worker, answer.shard, answer.result);
                     Disposition::Durable
                 };
                 if answer.is_kept {
-                    self.answer(line.session, answer.attempt, disposition);
+                    self.answer(session, answer.attempt, disposition);
                 }
-            }
+            });
         }
+        self.checks = Some(checks);
     }
 
-    fn forget_kept(&mut self, line: &Waited) {
-        if let Some(checks) = self.checks.as_mut().filter(|_| line.kept > 0) {
-            checks.forget_kept(line.session, line.kept);
-        }
+    /// The worker need not keep these results. It is told with the next commit, in one message with what that brings.
+    pub(crate) fn answer_stale(&mut self, session: SessionId, ranges: Vec<AttemptRange>) {
+        let disposition = Disposition::Stale;
+        let verdicts = ranges.into_iter().map(|range| Verdict {
+            session,
+            range,
+            disposition,
+        });
+        self.batch.verdicts.extend(verdicts);
     }
 
     /// Answers another result of an attempt whose result was disposed of, or that is over.
@@ -220,7 +226,7 @@ impl Job {
         }
     }
 
-    fn is_completed(&self, shard: u64) -> bool {
+    pub(super) fn is_completed(&self, shard: u64) -> bool {
         self.completed.contains(shard) || self.batch.completed.contains(&shard)
     }
 
@@ -338,9 +344,7 @@ impl Job {
 
     fn complete_shard(&mut self, worker: &WorkerId, shard: u64, result: ShardResult) {
         self.complete(worker, shard, &result);
-        self.done_by(worker)
-            .results
-            .push((ShardIndex(shard), result));
+        self.batch.results.push((ShardIndex(shard), result));
         self.end_if_complete();
     }
 
@@ -357,27 +361,13 @@ impl Job {
         self.end(JobEnd::Failed(given_up(shard, cause)));
     }
 
-    /// What a worker does in this batch.
+    /// What a worker does in this batch, since another one did something.
     fn contribution(&mut self, worker: &WorkerId) -> &mut Contribution {
-        &mut self.done_by(worker).contribution
-    }
-
-    /// The same with its results. Most come worker by worker, and there are few workers in a batch.
-    fn done_by(&mut self, worker: &WorkerId) -> &mut Done {
-        let all = &mut self.batch.done;
-        let is_its = |it: &Done| it.contribution.worker == *worker;
-        let last = self.batch.last_done;
-        if !all.get(last).is_some_and(is_its) {
-            let place = all.iter().position(is_its);
-            self.batch.last_done = place.unwrap_or_else(|| {
-                all.push(Done {
-                    contribution: Contribution::none(worker.clone()),
-                    results: Vec::new(),
-                });
-                all.len() - 1
-            });
+        let all = &mut self.batch.contributions;
+        if all.last().is_none_or(|last| last.worker != *worker) {
+            all.push(Contribution::none(worker.clone()));
         }
-        &mut all[self.batch.last_done]
+        all.last_mut().expect("there is one")
     }
 
     fn complete(&mut self, worker: &WorkerId, shard: u64, result: &ShardResult) {

@@ -12,6 +12,7 @@ use shared::time::Millis;
 use super::Job;
 use crate::checks::Checks;
 use crate::event::{Claim, Elsewhere, JobOutline, Share};
+use crate::guests::Guest;
 use crate::ledger::{Uncommitted, Verdict};
 use crate::supply::Supply;
 
@@ -27,6 +28,8 @@ pub(super) struct Shared {
     elsewhere: Elsewhere,
     /// The delta that asked for shards, or left some, until the store has said what came of it.
     asked: Option<u64>,
+    /// Shards that are not this server's any more, until a delta says so.
+    giving: RangeSetBlaze<u64>,
     /// The last delta with a wish of the owner that came by this server, until it is stored; and when that was.
     wish: Option<u64>,
     switched_at: Millis,
@@ -43,6 +46,7 @@ impl Shared {
         Self {
             elsewhere: share.elsewhere.clone(),
             asked: None,
+            giving: RangeSetBlaze::new(),
             wish: None,
             switched_at: Millis::default(),
             redundancy: outline.redundancy,
@@ -125,24 +129,39 @@ impl Job {
         } else {
             0
         };
-        let leaves = std::mem::take(&mut self.is_leaving);
-        if let Some(shared) = self.shared.as_mut().filter(|_| wanted > 0 || leaves) {
+        let mut claim = Claim {
+            wanted,
+            leaves: std::mem::take(&mut self.is_leaving),
+            is_switched: self.batch.is_switched,
+            ..Claim::default()
+        };
+        let Some(shared) = &mut self.shared else {
+            return claim;
+        };
+        let is_due = claim.asks() || self.guests.is_due() || !shared.giving.is_empty();
+        if is_due && shared.asked.is_none() && !self.is_ending {
+            claim.held = self.guests.ask();
+            claim.gives = std::mem::take(&mut shared.giving);
+        }
+        if claim.asks() {
             shared.asked = Some(seq);
         }
-        if let Some(shared) = self.shared.as_mut().filter(|_| self.batch.is_switched) {
+        if claim.is_switched {
             shared.wish = Some(seq);
         }
-        Claim {
-            wanted,
-            leaves,
-            is_switched: self.batch.is_switched,
-        }
+        claim
     }
 
-    /// The store has answered the delta `seq`: these shards are this server's, and nobody has `free` others.
-    pub(crate) fn take_granted(&mut self, seq: u64, shards: &RangeSetBlaze<u64>, free: u64) {
+    /// The store has answered the delta `seq`: these shards are this server's, others have those that are `pending`, and
+    /// nobody has `free` further ones. Gives the attempts that wait no longer.
+    pub(crate) fn take_granted(
+        &mut self,
+        seq: u64,
+        (shards, pending): (&RangeSetBlaze<u64>, &RangeSetBlaze<u64>),
+        free: u64,
+    ) -> Vec<Guest> {
         let Some(shared) = self.shared.as_mut().filter(|it| it.asked == Some(seq)) else {
-            return;
+            return Vec::new();
         };
         shared.asked = None;
         shared.elsewhere.free = free;
@@ -151,6 +170,23 @@ impl Job {
         }
         self.granted += u64::try_from(shards.len()).unwrap_or(u64::MAX);
         self.supply.set_ungranted(free);
+        self.guests.answered(shards, pending)
+    }
+
+    /// Whether a shard that is not to be had here may be another server's.
+    pub(crate) fn may_be_elsewhere(&self, shard: u64) -> bool {
+        self.is_shared() && !self.is_ending && !self.is_completed(shard)
+    }
+
+    /// Leaves to other servers those of the shards that nobody here works on.
+    pub(crate) fn give_away(&mut self, shards: &RangeSetBlaze<u64>) {
+        let Some(shared) = self.shared.as_mut().filter(|_| !self.is_ending) else {
+            return;
+        };
+        for shard in shards.iter().filter(|shard| self.supply.give_away(*shard)) {
+            shared.giving.insert(shard);
+            self.granted -= 1;
+        }
     }
 
     /// How the job stood at the other servers at `seen`. Whether that pauses or resumes it.

@@ -1,26 +1,29 @@
 //! Several servers that share their jobs through one store, against a naive reference.
 //!
-//! Servers die and are declared dead, answers of the store get lost, workers go from one server to another, owners
-//! pause, resume and cancel at any of them. Each shard has to count once, and every job to end.
+//! Servers die and are declared dead, answers of the store get lost, workers go from one server to another with what
+//! they hold or without, owners pause, resume and cancel at any of them. Each shard has to count once, each result to be
+//! answered, and every job to end.
 
 use std::collections::{BTreeMap, VecDeque};
 
 use range_set_blaze::RangeSetBlaze;
-use shared::ids::{JobId, Nonce, SessionId, WorkerId};
+use shared::ids::{AttemptId, JobId, Nonce, SessionId, WorkerId};
 use shared::job::OnShardError;
 use shared::reduce::ReducerState;
 use shared::time::Millis;
-use shared::wire::{ResultBatch, ResultRow};
+use shared::wire::{self, Held, ResultBatch, ResultRow, Stage};
 
 use super::jobs::{Nature, Spec};
 use super::rng::Rng;
 use crate::{
-    Claim, Command, Delta, Effect, Elsewhere, Ending, Event, JobEnd, JobOutline, JobProgress,
-    Network, Profile, Scheduler, SchedulerConfig, Share, Voter,
+    Claim, Command, Delta, Effect, Elsewhere, Ending, Event, JobAssignment, JobEnd, JobOutline,
+    JobProgress, Network, Profile, Scheduler, SchedulerConfig, Share, Voter,
 };
 
 /// Between two looks of a server at what others have stored, in milliseconds.
 const BEAT_MS: u64 = 500;
+/// For so long shards are kept for a server that has asked for them, in milliseconds.
+const WANTED_MS: u64 = 5_000;
 /// A job has ended after that, in milliseconds.
 const PATIENCE_MS: u64 = 3_600_000;
 
@@ -44,6 +47,8 @@ struct Part {
     failed: u64,
     state: ReducerState,
     claimed: (u64, RangeSetBlaze<u64>),
+    /// Shards of others that its workers hold, and until when that counts.
+    wanted: (RangeSetBlaze<u64>, Millis),
 }
 
 #[derive(Debug)]
@@ -63,6 +68,9 @@ struct Worker {
     session: SessionId,
     /// Attempts that it has, each with its job and shard.
     held: VecDeque<(Nonce, u32, JobId, u64)>,
+    /// Those of which it has sent the results, and has no word yet.
+    sent: Vec<(Nonce, u32, JobId, u64)>,
+    tickets: BTreeMap<Nonce, Vec<JobAssignment>>,
 }
 
 pub(super) struct Cluster {
@@ -94,6 +102,8 @@ impl Cluster {
                 server: 0,
                 session: SessionId::from_bytes([0; 16]),
                 held: VecDeque::new(),
+                sent: Vec::new(),
+                tickets: BTreeMap::new(),
             };
             cluster.workers.push(worker);
             cluster.join(number as usize);
@@ -168,6 +178,9 @@ impl Cluster {
             assert_eq!(server.scheduler.progress().count(), 0);
             assert_eq!(server.scheduler.uncommitted_bytes(), 0);
         }
+        for worker in &self.workers {
+            assert_eq!(worker.sent, [], "every result is answered");
+        }
     }
 
     fn unfinished(&self) -> Vec<(&Row, Vec<Option<JobProgress>>)> {
@@ -202,10 +215,19 @@ impl Cluster {
                     let mut workers = self.workers.iter_mut();
                     if let Some(worker) = workers.find(|it| it.session == session) {
                         worker.held.extend(given);
+                        worker.tickets.insert(nonce, jobs);
+                    }
+                }
+                Effect::Dispose { session, disposed } => {
+                    let is_over = |it: &(Nonce, u32, JobId, u64)| {
+                        let mut ranges = disposed.iter().map(|it| it.range);
+                        ranges.any(|range| range.nonce == it.0 && range.indices().contains(&it.1))
+                    };
+                    for worker in self.workers.iter_mut().filter(|it| it.session == session) {
+                        worker.sent.retain(|it| !is_over(it));
                     }
                 }
                 Effect::Welcome { .. }
-                | Effect::Dispose { .. }
                 | Effect::Revoke { .. }
                 | Effect::Contributed { .. }
                 | Effect::JobSwitched { .. }
@@ -263,7 +285,10 @@ impl Cluster {
                     (None, false) => Event::JobReady(Box::new(row.outline(number, false))),
                     (None, true) => Event::NewsOfJob {
                         job,
-                        elsewhere: Box::new(row.elsewhere(number, self.servers.len() > 1)),
+                        elsewhere: Box::new(Elsewhere {
+                            wanted: row.open_of(number) & row.wanted_by_others(number, self.now),
+                            ..row.elsewhere(number, self.servers.len() > 1)
+                        }),
                         seen: self.now,
                     },
                     (Some(end), true) => row.over(end),
@@ -289,7 +314,7 @@ impl Cluster {
         let is_lost = self.rng.percent(mishaps);
         let number = self.servers[place].number;
         let row = self.rows.get_mut(&job).unwrap();
-        let is_stored = (!is_lost || self.rng.percent(50)) && row.apply(number, delta);
+        let is_stored = (!is_lost || self.rng.percent(50)) && row.apply(number, delta, self.now);
         let answers = match is_stored && !is_lost {
             true => row.answers(number, seq),
             false => vec![Event::CommitFailed { job, seq }],
@@ -309,7 +334,7 @@ impl Cluster {
         self.servers[place] = self.new_server();
         for worker in 0..self.workers.len() {
             if self.workers[worker].server == place {
-                self.join(worker);
+                self.come_back(worker);
             }
         }
     }
@@ -317,12 +342,59 @@ impl Cluster {
     fn some_worker_moves(&mut self) {
         let worker = self.rng.below(self.workers.len() as u64) as usize;
         let (place, session) = (self.workers[worker].server, self.workers[worker].session);
-        let gone = match self.rng.percent(50) {
-            true => Event::WorkerDetached { session },
-            false => Event::WorkerLeft { session },
+        if self.rng.percent(70) {
+            self.step(place, Event::WorkerDetached { session });
+            self.come_back(worker);
+        } else {
+            self.step(place, Event::WorkerLeft { session });
+            self.join(worker);
+        }
+    }
+
+    /// A worker goes on with its session at some server, or begins anew.
+    fn come_back(&mut self, worker: usize) {
+        if self.rng.percent(20) {
+            return self.join(worker);
+        }
+        let place = self.rng.below(self.servers.len() as u64) as usize;
+        let it = &mut self.workers[worker];
+        it.server = place;
+        let (session, sent) = (it.session, it.sent.clone());
+        let stages = [
+            (Stage::Finished, sent.clone()),
+            (Stage::Running, it.held.iter().take(2).copied().collect()),
+            (Stage::Queued, it.held.iter().skip(2).copied().collect()),
+        ];
+        let held = stages.into_iter().flat_map(|(stage, attempts)| {
+            let attempts = attempts.into_iter();
+            let ranges =
+                wire::to_ranges(attempts.map(|(nonce, index, ..)| AttemptId { nonce, index }));
+            ranges.into_iter().map(move |range| Held { range, stage })
+        });
+        let held: Vec<Held> = held.collect();
+        it.tickets
+            .retain(|nonce, _| held.iter().any(|it| it.range.nonce == *nonce));
+        let tickets = it.tickets.clone();
+        let event = Event::WorkerResumed {
+            session,
+            worker: it.name.clone(),
+            voter: voter(worker),
+            slots: 2,
+            credit: 4_096,
+            held,
         };
-        self.step(place, gone);
-        self.join(worker);
+        self.step(place, event);
+        for (nonce, jobs) in tickets {
+            self.step(
+                place,
+                Event::TicketProved {
+                    session,
+                    nonce,
+                    jobs,
+                },
+            );
+        }
+        self.send_results(worker, &sent);
     }
 
     fn join(&mut self, worker: usize) {
@@ -331,14 +403,11 @@ impl Cluster {
         let it = &mut self.workers[worker];
         (it.server, it.session) = (place, session);
         it.held.clear();
+        it.sent.clear();
         let event = Event::WorkerJoined {
             session,
             worker: it.name.clone(),
-            voter: Voter {
-                profile: Profile(worker as u128),
-                network: Network(worker as u128),
-                class: 0,
-            },
+            voter: voter(worker),
             slots: 2,
             credit: 4_096,
         };
@@ -349,8 +418,13 @@ impl Cluster {
         let worker = self.rng.below(self.workers.len() as u64) as usize;
         let most = self.rng.pick(&[1, 50, 1_000]);
         let it = &mut self.workers[worker];
-        let (place, session) = (it.server, it.session);
         let done: Vec<_> = it.held.drain(..most.min(it.held.len())).collect();
+        it.sent.extend(&done);
+        self.send_results(worker, &done);
+    }
+
+    fn send_results(&mut self, worker: usize, done: &[(Nonce, u32, JobId, u64)]) {
+        let (place, session) = (self.workers[worker].server, self.workers[worker].session);
         let batches = done.chunk_by(|a, b| a.0 == b.0).map(|batch| {
             let rows = batch.iter().map(|(_, index, job, shard)| {
                 let spec = &self.rows[job].spec;
@@ -391,7 +465,30 @@ impl Cluster {
     }
 }
 
+const fn voter(worker: usize) -> Voter {
+    Voter {
+        profile: Profile(worker as u128),
+        network: Network(worker as u128),
+        class: 0,
+    }
+}
+
 impl Row {
+    fn open_of(&self, number: u32) -> RangeSetBlaze<u64> {
+        let part = self.parts.get(&number);
+        part.map(|part| part.open.clone()).unwrap_or_default()
+    }
+
+    fn wanted_by_others(&self, number: u32, now: Millis) -> RangeSetBlaze<u64> {
+        let others = self
+            .parts
+            .iter()
+            .filter(|(it, part)| **it != number && part.wanted.1 > now);
+        others
+            .flat_map(|(_, part)| part.wanted.0.ranges())
+            .collect()
+    }
+
     fn elsewhere(&self, number: u32, has_servers: bool) -> Elsewhere {
         let others = self.parts.iter().filter(|(it, _)| **it != number);
         let mut elsewhere = Elsewhere {
@@ -434,7 +531,11 @@ impl Row {
     }
 
     /// Applies a delta unless that was done; false where an earlier one is missing.
-    fn apply(&mut self, number: u32, delta: Delta) -> bool {
+    fn apply(&mut self, number: u32, delta: Delta, now: Millis) -> bool {
+        let reserved = self.wanted_by_others(number, now);
+        let others = self.parts.iter().filter(|(it, _)| **it != number);
+        let open_elsewhere: RangeSetBlaze<u64> =
+            others.flat_map(|(_, part)| part.open.ranges()).collect();
         let part = self.parts.entry(number).or_default();
         if self.end.is_some() || delta.seq <= part.seq {
             return true;
@@ -447,11 +548,7 @@ impl Row {
             "I1: {:?} are not its own",
             delta.completed
         );
-        let Claim {
-            wanted,
-            leaves,
-            is_switched,
-        } = delta.claim.expect("the job is shared");
+        let claim: Claim = delta.claim.expect("the job is shared");
         part.seq = delta.seq;
         part.completed += delta.completed.len() as u64;
         part.failed = delta.failed_shards;
@@ -459,16 +556,27 @@ impl Row {
         if let Some(state) = delta.reducer_state {
             part.state = state;
         }
-        if leaves {
+        assert!(
+            claim.gives.is_subset(&part.open),
+            "{:?} are not its own",
+            claim.gives
+        );
+        part.open = &part.open - &claim.gives;
+        self.free |= &claim.gives;
+        if claim.leaves {
             self.free |= std::mem::take(&mut part.open);
         }
-        if wanted > 0 || leaves {
-            let taken: RangeSetBlaze<u64> = self.free.iter().take(wanted as usize).collect();
+        if claim.asks() {
+            let any = (&self.free - reserved)
+                .into_iter()
+                .take(claim.wanted as usize);
+            let taken = any.collect::<RangeSetBlaze<u64>>() | (&self.free & &claim.held);
+            part.wanted = (&claim.held & open_elsewhere, now.plus(WANTED_MS));
             self.free = &self.free - &taken;
             part.open |= &taken;
             part.claimed = (delta.seq, taken);
         }
-        if is_switched {
+        if claim.is_switched {
             self.is_paused = delta.is_paused;
         }
         self.end = delta.end;
@@ -491,6 +599,7 @@ impl Row {
                 job,
                 seq,
                 shards: shards.clone(),
+                pending: self.parts[&number].wanted.0.clone(),
                 free: self.free.len() as u64,
             });
         }

@@ -128,9 +128,10 @@ impl Scheduler {
 
     /// Forgets a job whose end is stored, and takes back what workers still hold of it.
     pub(super) fn end_job(&mut self, id: JobId, ending: Ending) {
-        let Some(job) = self.jobs.remove(id) else {
+        let Some(mut job) = self.jobs.remove(id) else {
             return;
         };
+        self.send_away(job.guests.take_all());
         for timer in [
             Timer::Retry(id),
             Timer::Reclaim(id),

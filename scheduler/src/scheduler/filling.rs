@@ -90,7 +90,12 @@ pub(super) fn wanted(
     let added = filling.leaf.len();
     let held = share.map_or(0, |share| share.held);
     let own_us = share.and_then(|share| share.speed.shard_us());
-    let guided = speed::guided(job.supply.remaining(), session.slots, all_slots, own_us);
+    let guided = speed::guided(
+        job.supply.remaining(),
+        (session.slots, all_slots),
+        own_us,
+        session.latency,
+    );
     let most = capacity.min(guided);
     let is_idle = session.held() + added < session.slots;
     if !is_idle && 2 * held > most {

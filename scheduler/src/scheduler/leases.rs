@@ -150,6 +150,11 @@ impl Scheduler {
             attempt,
         };
         if !self.is_held(holder) {
+            if let Some((job, slot)) = self.find(holder)
+                && let Some(job) = self.jobs.unnoted(job)
+            {
+                job.guests.forget(slot.shard, holder);
+            }
             return;
         }
         if reason == RefusalReason::JobRefused
@@ -267,12 +272,18 @@ impl Scheduler {
         if is_draining && !has_begun(stage) {
             return self.refuse_return(holder);
         }
+        if !self.take_again(holder, stage, number) && !self.await_shard(holder, stage, number) {
+            self.do_without(holder, stage);
+        }
+    }
+
+    /// The same where its shard is to be had here; whether it is.
+    pub(super) fn take_again(&mut self, holder: Holder, stage: Stage, number: u32) -> bool {
         match self.claim(holder, number) {
+            Claim::Closed => return false,
             Claim::Free => self.hold(holder, stage),
+            Claim::With(_) if !has_begun(stage) => self.revoke(holder),
             Claim::With(others) => {
-                if !has_begun(stage) {
-                    return self.revoke(holder);
-                }
                 self.hold(holder, stage);
                 for other in others {
                     if !self.is_running(other) {
@@ -281,8 +292,15 @@ impl Scheduler {
                     }
                 }
             }
-            Claim::Closed if stage == Stage::Finished => self.expect_result(holder),
-            Claim::Closed => self.refuse_return(holder),
+        }
+        true
+    }
+
+    /// Nothing is wanted of an attempt that a worker has.
+    pub(super) fn do_without(&mut self, holder: Holder, stage: Stage) {
+        match stage {
+            Stage::Finished => self.expect_result(holder),
+            Stage::Queued | Stage::Running => self.refuse_return(holder),
         }
     }
 
@@ -297,7 +315,7 @@ impl Scheduler {
         }
     }
 
-    fn refuse_return(&mut self, holder: Holder) {
+    pub(super) fn refuse_return(&mut self, holder: Holder) {
         if let Some(session) = self.sessions.change(holder.session) {
             session.give_up(holder.attempt);
         }
@@ -307,8 +325,12 @@ impl Scheduler {
     fn claim(&mut self, holder: Holder, number: u32) -> Claim {
         let found = self.find(holder).and_then(|(job, slot)| {
             let job = self.jobs.change(job)?;
-            (slot.state == SlotState::Taken && !job.is_ending())
-                .then(|| job.supply.claim(slot.shard, number))
+            (slot.state == SlotState::Taken && !job.is_ending()).then(|| {
+                if job.is_shared() {
+                    job.supply.withhold(slot.shard);
+                }
+                job.supply.claim(slot.shard, number)
+            })
         });
         found.unwrap_or(Claim::Closed)
     }
@@ -356,7 +378,7 @@ impl Scheduler {
             .is_some_and(|(_, slot)| slot.running_since().is_some())
     }
 
-    fn find(&self, holder: Holder) -> Option<(JobId, Slot)> {
+    pub(super) fn find(&self, holder: Holder) -> Option<(JobId, Slot)> {
         let leaf = self
             .sessions
             .get(&holder.session)?

@@ -55,6 +55,7 @@ impl Scheduler {
                 session.limit = credit;
                 session.busy_since = self.now;
                 self.timers.cancel(Timer::Grace(id));
+                self.forget_guests(id, true);
                 self.take_back_unlisted(id, held);
                 self.renew(id, held);
             }
@@ -145,6 +146,7 @@ impl Scheduler {
             (Farewell::Vanished, Some(session)) => session.running(),
             (Farewell::Orderly, _) | (_, None) => BTreeSet::new(),
         };
+        self.forget_guests(id, false);
         let held: Vec<Holder> = self.held_by(id);
         for holder in held {
             self.take_from_lost(holder, running.contains(&holder.attempt));

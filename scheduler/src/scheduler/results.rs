@@ -14,8 +14,16 @@ use crate::job::{Answer, Delivery, Job};
 use crate::leaf::{Leaf, Slot, SlotState, attempt};
 use crate::outbox::{Outbox, continues};
 use crate::session::Session;
+use crate::supply::Holder;
 use crate::trust::Trust;
 use crate::watched::Watched;
+
+/// Results that take no time on a line, in bytes.
+const SHORT_BYTES: u64 = 32 * 1024;
+
+/// Where such results answer a whole assignment at once, the time went to waiting, on the way and in a busy server. One part in
+/// so many is put down to the shards, so that assignments grow as fast, and no faster, until they tell more.
+const ROUND_TRIP_PARTS: u64 = 4;
 
 impl Scheduler {
     pub(super) fn on_results(&mut self, id: SessionId, batches: Vec<ResultBatch>) {
@@ -32,6 +40,7 @@ impl Scheduler {
             trust: &mut self.trust,
             outbox: &mut self.outbox,
             tallies: BTreeMap::new(),
+            is_round_trip: false,
         };
         for batch in batches {
             intake.take_batch(batch);
@@ -58,6 +67,8 @@ struct Intake<'a> {
     trust: &'a mut Trust,
     outbox: &'a mut Outbox,
     tallies: BTreeMap<JobId, Tally>,
+    /// It is short, and answers all that an idle worker was given.
+    is_round_trip: bool,
 }
 
 impl Intake<'_> {
@@ -106,11 +117,7 @@ impl Intake<'_> {
             if let Some(job) = job.as_deref_mut().filter(|job| job.is_checked()) {
                 let from = (giver(self.id, self.session), &mut *self.trust);
                 let given = (&mut *leaf, nonce);
-                for range in take_spared(from, job, given, &mut rows, &mut tally) {
-                    if self.session.is_connected {
-                        self.outbox.dispose(self.id, range, Disposition::Stale);
-                    }
-                }
+                take_spared(from, job, given, &mut rows, &mut tally);
             }
             let Some(row) = rows.next() else {
                 break;
@@ -119,11 +126,21 @@ impl Intake<'_> {
                 continue;
             };
             let attempt = attempt(nonce, row.index);
+            let holder = Holder {
+                session: self.id,
+                attempt,
+            };
             let answer = match (slot.state, &mut job) {
                 (SlotState::Received, _) => continue,
                 (_, None) => Answer::AtOnce(Disposition::Stale),
                 (SlotState::Disposed | SlotState::Over, Some(job)) => {
                     job.answer_again(self.id, attempt, slot)
+                }
+                (SlotState::Taken, Some(job))
+                    if job.guests.would_keep(slot.shard, holder, &row.result) =>
+                {
+                    job.guests.keep(slot.shard, row.result);
+                    Answer::Pending
                 }
                 (SlotState::Held { .. } | SlotState::Taken | SlotState::Late, Some(job)) => {
                     tally.add(row.result.duration_us);
@@ -174,6 +191,8 @@ impl Intake<'_> {
             let run_ms = row.result.duration_us / 1000;
             let ms = self.now.since(leaf.sent).saturating_sub(run_ms);
             self.session.latency.note(ms);
+            let bytes: u64 = batch.rows.iter().map(|row| row.result.row_bytes()).sum();
+            self.is_round_trip = batch.rows.len() == leaf.len() as usize && bytes <= SHORT_BYTES;
         }
     }
 
@@ -191,7 +210,11 @@ impl Intake<'_> {
             let Some(by_run) = tally.run_us.checked_div(tally.rows) else {
                 continue;
             };
-            let shard_us = by_run.max(by_wall);
+            let sends_items = self.jobs.get(id).is_some_and(|job| job.max_held < u32::MAX);
+            let shard_us = by_run.max(match self.is_round_trip && !sends_items {
+                true => by_wall / ROUND_TRIP_PARTS,
+                false => by_wall,
+            });
             if let Some(job) = self.jobs.change(*id) {
                 job.speed.note(shard_us, tally.rows);
             }
@@ -203,20 +226,22 @@ impl Intake<'_> {
     }
 }
 
-/// Takes in results that nobody else is to confirm now, as many as come one after another. Gives those of which the worker
-/// is to wait for no word.
+/// Takes in results that nobody else is to confirm now, as many as come one after another.
 fn take_spared(
     (from, trust): (Giver<'_>, &mut Trust),
     job: &mut Job,
     (leaf, nonce): (&mut Leaf, Nonce),
     rows: &mut Peekable<impl Iterator<Item = ResultRow>>,
     tally: &mut Tally,
-) -> Vec<AttemptRange> {
-    let mut over: Vec<AttemptRange> = Vec::new();
-    let Some(mut spared) = job.spare(from, trust) else {
-        return over;
+) {
+    let next = rows.peek().and_then(|row| leaf.slot(row.index));
+    let spared = next
+        .filter(Slot::is_plain)
+        .and_then(|_| job.spare(from, trust));
+    let Some(mut spared) = spared else {
+        return;
     };
-    let mut shards = 0;
+    let (mut shards, mut over) = (0, Vec::new());
     while let Some(row) = rows.peek()
         && let Some(slot) = leaf.slot(row.index).filter(Slot::is_plain)
         && row.result.has_returned()
@@ -226,11 +251,10 @@ fn take_spared(
         shards += 1;
         tally.add(row.result.duration_us);
         let attempt = attempt(nonce, row.index);
+        leaf.set(row.index, SlotState::Received);
         if spared.take(slot.shard, attempt, row.result) {
-            leaf.set(row.index, SlotState::Received);
             continue;
         }
-        leaf.set(row.index, SlotState::Over);
         let range = AttemptRange::one(attempt);
         match over.last_mut().filter(|last| continues(**last, range)) {
             Some(last) => last.count += 1,
@@ -238,7 +262,7 @@ fn take_spared(
         }
     }
     job.supply.wait(shards);
-    over
+    job.answer_stale(from.session, over);
 }
 
 const fn giver(id: SessionId, session: &Session) -> Giver<'_> {

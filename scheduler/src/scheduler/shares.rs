@@ -25,15 +25,17 @@ impl Scheduler {
         &mut self,
         id: JobId,
         seq: u64,
-        shards: &RangeSetBlaze<u64>,
+        shards: (&RangeSetBlaze<u64>, &RangeSetBlaze<u64>),
         free: u64,
     ) {
         if let Some(job) = self.jobs.change(id) {
-            job.take_granted(seq, shards, free);
+            let guests = job.take_granted(seq, shards, free);
+            self.take_up(guests);
         }
     }
 
-    pub(super) fn on_news_of_job(&mut self, id: JobId, elsewhere: Elsewhere, seen: Millis) {
+    pub(super) fn on_news_of_job(&mut self, id: JobId, mut elsewhere: Elsewhere, seen: Millis) {
+        self.hand_over(id, &std::mem::take(&mut elsewhere.wanted));
         let Some(job) = self.jobs.change(id) else {
             return;
         };
@@ -45,8 +47,11 @@ impl Scheduler {
             true => job.leave(),
             false => Vec::new(),
         };
+        job.guests.note_news();
+        let overdue = job.guests.overdue(self.now);
         self.outbox.job_changed(id);
         self.pronounce(&verdicts);
+        self.take_up(overdue);
     }
 
     pub(super) fn on_job_over(&mut self, id: JobId, ending: Ending, shards: (u64, u64)) {

@@ -141,7 +141,7 @@ pub struct RunRequest {
     /// Equal answers that a shard needs with `quorum`, 2 to 5; 2 unless said.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub quorum: Option<u8>,
-    /// The share of answers of trusted devices that is checked with `adaptive`; 0.02 unless said.
+    /// The share of answers of trusted devices that is checked with `adaptive`; 0.01 unless said.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub check_rate: Option<f64>,
     /// Relative difference up to which two numbers count as equal, such as 1e-9.

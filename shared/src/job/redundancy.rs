@@ -46,8 +46,8 @@ impl KnownResult {
 }
 
 impl CheckRule {
-    /// What `adaptive` means where nobody says more: one in fifty.
-    pub const USUAL: Self = Self::Adaptive(200);
+    /// What `adaptive` means where nobody says more: one in a hundred.
+    pub const USUAL: Self = Self::Adaptive(100);
 }
 
 impl Redundancy {
