@@ -2,6 +2,7 @@
 
 import { call, explain, follow } from '{{sibling:calls.js}}';
 import { confirmed, keyed, make, put, to } from '{{sibling:dom.js}}';
+import { servers } from '{{sibling:servers.js}}';
 import { ago, brief, count, counted, duration, nameOf } from '{{sibling:words.js}}';
 
 const MAX_ROWS = 500;
@@ -53,7 +54,7 @@ export default (root, host) => {
       make('a.button.primary', { href: to('invites') }, 'Add devices')),
     wrong, none,
     make('div.scroll', { id: 'device-list', tabIndex: 0, role: 'region', 'aria-label': 'Devices' }, table),
-    make('label.check', {}, isAll, 'Show those that have left')));
+    make('label.check', {}, isAll, 'Show those that have left')), servers(host));
 
   const order = async (/** @type {typeof ORDERS[number]} */ { id, name, says }, /** @type {string} */ worker) => {
     if (!(await confirmed(`${name} ${worker}?`, says, name))) return;

@@ -25,6 +25,7 @@ use crate::invites::Invites;
 use crate::limits::{Limits, Streams};
 use crate::orders::Orders;
 use crate::pages::Pages;
+use crate::peers::Peers;
 use crate::proxy::{self, Authority, Caller, ProxyTrust};
 use crate::session_token::SessionTokens;
 use crate::storage::Storage;
@@ -82,6 +83,8 @@ pub(crate) struct AppParts {
     pub streams: Streams,
     /// What they follow.
     pub followed: Followed,
+    /// The other servers.
+    pub peers: Arc<Peers>,
     /// Workers' sockets.
     pub gateway: Arc<Gateway>,
     pub instruments: Arc<Instruments>,
@@ -103,6 +106,8 @@ pub(crate) struct PublicKey {
     pub spki_b64: String,
     /// SHA-256 of the SPKI.
     pub kid: Digest32,
+    /// The key before it, which vouches for it.
+    pub previous_spki_b64: Option<String>,
 }
 
 impl App {

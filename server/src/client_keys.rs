@@ -3,10 +3,12 @@
 use std::sync::{PoisonError, RwLock};
 
 use shared::api::{IsoTime, KeyRole};
+use shared::ids::Digest32;
 use shared::mnemonic::{ClientKey, ShownKey};
 use shared::time::UnixMillis;
 use tokio::sync::Mutex;
 
+use crate::settings::MIN_SECRET_BYTES;
 use crate::store::StoredKey;
 
 /// A key that has an end.
@@ -17,7 +19,8 @@ pub struct PreviousKey {
 }
 
 impl PreviousKey {
-    /// Reads `CLIENT_API_KEY_PREVIOUS`: what `cluster-server deploy` writes when it makes a new key.
+    /// Reads `CLIENT_API_KEY_PREVIOUS`: what `cluster-server deploy` writes when it makes a new key, or
+    /// people with the key itself.
     pub(crate) fn parse_list(text: &str) -> Option<Vec<Self>> {
         let entries = text
             .split(',')
@@ -27,10 +30,20 @@ impl PreviousKey {
             .map(|entry| {
                 let (digests, until) = entry.rsplit_once('@')?;
                 let IsoTime(until) = until.parse().ok()?;
-                let key = ClientKey::from_digests(digests)?;
+                let key = match digests.strip_prefix("key:") {
+                    Some(key) => Some(key)
+                        .filter(|it| it.len() >= MIN_SECRET_BYTES)
+                        .map(ClientKey::new)?,
+                    None => ClientKey::from_digests(digests)?,
+                };
                 Some(Self { key, until })
             })
             .collect()
+    }
+
+    /// Of its text.
+    pub(crate) const fn digest(&self) -> Digest32 {
+        Digest32::from_bytes(self.key.digest())
     }
 }
 

@@ -24,6 +24,7 @@ mod watchers;
 mod worker;
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use scheduler::{Command, JobView, Reputation, Scheduler, SchedulerConfig};
 use shared::ids::{Digest32, JobId, SessionId, WorkerId};
@@ -52,7 +53,10 @@ pub(crate) use room::Overloaded;
 pub(crate) use shell::DispatchParts;
 pub(crate) use stats::Look;
 pub(crate) use stats::jobs::MAX_LISTED;
-pub(crate) use tally::ShardsSeen;
+pub(crate) use stats::merit;
+pub(crate) use tally::{
+    MAX_RUNNING, MAX_WORKERS as MAX_TALLIED, ShardsSeen, done_cells, same_reason,
+};
 pub(crate) use watchers::Watch;
 pub(crate) use worker::{Dismissed, Join, LiveWorker, Report};
 
@@ -277,6 +281,17 @@ impl Dispatch {
     /// [`Overloaded`].
     pub(crate) async fn take_reputation(&self) -> Result<Reputation, Overloaded> {
         self.ask(Letter::Reputation).await
+    }
+
+    /// A session went on at another server so long ago. It ends here if it has no socket; one that has been silent since is
+    /// closed.
+    pub(crate) async fn let_go(&self, session: SessionId, since: Duration) {
+        let _ = self.letters.send(Letter::LetGo(session, since)).await;
+    }
+
+    /// Takes in what another server has learnt of devices.
+    pub(crate) async fn learn(&self, learnt: Reputation) {
+        let _ = self.letters.send(Letter::Learn(Box::new(learnt))).await;
     }
 
     /// Forgets what others have refuted of the device of a secret, by its digest.

@@ -18,6 +18,8 @@ use prometheus_client::registry::{Metric, Registry, Unit};
 use shared::api::ClusterMetrics;
 use shared::wire::{ByeReason, RefusalReason};
 
+use crate::store::nodes::Node;
+
 /// Media type of what [`Instruments::read`] gives.
 pub(crate) const MEDIA_TYPE: &str = "application/openmetrics-text; version=1.0.0; charset=utf-8";
 
@@ -73,6 +75,8 @@ struct StateLabels {
 pub(crate) struct Measured<'m> {
     /// Workers and jobs.
     pub(crate) cluster: &'m ClusterMetrics,
+    /// The other servers that share the jobs.
+    pub(crate) others: &'m [Node],
     /// Bytes of changes that are not stored yet.
     pub(crate) uncommitted_bytes: u64,
     /// Memory of the process, where it can be told.
@@ -177,6 +181,7 @@ fn levels(measured: &Measured<'_>) -> Registry {
     let mut registry = Registry::with_prefix("cluster");
     let Measured {
         cluster,
+        others,
         uncommitted_bytes,
         resident_bytes,
     } = measured;
@@ -249,6 +254,11 @@ fn levels(measured: &Measured<'_>) -> Registry {
         help,
         runtime.active_assignments,
     );
+    let help = "Servers that share the jobs, this one included";
+    level(&mut registry, "nodes", help, 1 + others.len() as u64);
+    let help = "Workers at the other servers";
+    let elsewhere = others.iter().map(|node| node.figures.workers).sum();
+    level(&mut registry, "workers_elsewhere", help, elsewhere);
     let help = "Changes that are not stored yet";
     bytes(&mut registry, "uncommitted", help, *uncommitted_bytes);
     if let Some(resident) = resident_bytes {

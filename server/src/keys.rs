@@ -8,7 +8,7 @@ use base64::engine::general_purpose::STANDARD as BASE64;
 use ring::error::Unspecified;
 use ring::rand::SystemRandom;
 use ring::signature::{RSA_PKCS1_SHA256, RsaKeyPair};
-use shared::envelope::{Envelope, KeyRing, Leaf, TimeLeaf, VerifyingKey, seal};
+use shared::envelope::{Envelope, KeyRing, Leaf, TimeLeaf, VerifyingKey, announce_key, seal};
 use shared::ids::{Digest32, Nonce};
 use shared::time::UnixMillis;
 use shared::wire::SignedLeaf;
@@ -75,6 +75,12 @@ impl SigningKey {
     /// Where there are no leaves, too many, or the signature fails.
     pub(crate) fn seal(&self, leaves: &[Leaf]) -> Result<Vec<SignedLeaf>, SealFailed> {
         seal(leaves, self.kid(), |message| self.sign(message)).map_err(|_| SealFailed)
+    }
+
+    /// Tells whoever trusts this key to trust `next` instead.
+    pub(crate) fn vouch_for(&self, next: &Self) -> Result<String, SigningKeyError> {
+        let announced = announce_key(&next.public, self.kid(), |message| self.sign(message));
+        announced.map_err(|_| SigningKeyError::Private)
     }
 
     fn sign(&self, message: &[u8]) -> Result<Vec<u8>, Unspecified> {

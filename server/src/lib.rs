@@ -29,6 +29,7 @@ mod nodes;
 mod orders;
 mod outbox;
 mod pages;
+mod peers;
 mod problem;
 mod proxy;
 mod random;

@@ -136,7 +136,7 @@ async fn serve(config: Config, mistyped: &[Mistyped]) -> anyhow::Result<()> {
     let mut ended = server.run(stop.clone()).await?;
     while ended == Ended::Lost && !stop.is_cancelled() {
         tracing::warn!(
-            "this server was away, and others have gone on with its work; it begins anew"
+            "the database has gone on without this server, or has lost its last commits; it begins anew"
         );
         ended = match start(&config, &secrets.secrets).await {
             Ok(server) => server.run(stop.clone()).await?,

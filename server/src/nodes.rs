@@ -9,13 +9,16 @@ use std::time::Duration;
 
 use scheduler::Ending;
 use shared::ids::{Digest32, JobId};
-use shared::secrets::Secrets;
+use shared::secrets::{CLIENT_KEY, INVITE_SECRET, PUBLIC_KEY, Secrets};
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 
 use crate::app::App;
+use crate::client_keys::PreviousKey;
+use crate::config::Config;
 use crate::dispatch::Unsettled;
-use crate::store::nodes::{Mark, NodeFigures, Over};
+use crate::peers;
+use crate::store::nodes::{CommonSetting, Mark, NodeFigures, Over};
 use crate::store::{Outcome, Store, StoreError, StoredJob};
 
 /// Between two looks: what was asked of another server holds here after twice that at most.
@@ -24,15 +27,37 @@ const LOOK_INTERVAL: Duration = Duration::from_millis(250);
 const BEAT_INTERVAL: Duration = Duration::from_secs(1);
 
 /// What servers that share a store have to be told alike, without telling it.
-pub(crate) fn common_settings(secrets: &Secrets, base_path: &str) -> Vec<(&'static str, Digest32)> {
-    [
-        ("JOB_SIGNING_PUBLIC_KEY_B64", &*secrets.public_key_b64),
-        ("WORKER_INVITE_SECRET", &*secrets.worker_invite_secret),
-        ("CLIENT_API_KEY", &*secrets.client_api_key),
-        ("BASE_PATH", base_path),
+pub(crate) fn common_settings(secrets: &Secrets, config: &Config) -> Vec<CommonSetting> {
+    let digest = |text: &str| Digest32::of(text.as_bytes());
+    let setting = |name: &str, used, accepted, is_mutual| CommonSetting {
+        name: name.into(),
+        used: digest(used),
+        accepted,
+        is_mutual,
+    };
+    let before = &config.secrets;
+    let keys = before.previous_public_key_b64.iter().map(|key| digest(key));
+    let invites = before
+        .previous_invite_secret
+        .iter()
+        .map(|it| digest(it.reveal()));
+    let clients = before.previous_client_keys.iter().map(PreviousKey::digest);
+    vec![
+        setting(PUBLIC_KEY, &secrets.public_key_b64, keys.collect(), true),
+        setting(
+            INVITE_SECRET,
+            &secrets.worker_invite_secret,
+            invites.collect(),
+            true,
+        ),
+        setting(
+            CLIENT_KEY,
+            &secrets.client_api_key,
+            clients.collect(),
+            false,
+        ),
+        setting("BASE_PATH", &config.edge.base_path, Vec::new(), true),
     ]
-    .map(|(name, value)| (name, Digest32::of(value.as_bytes())))
-    .into()
 }
 
 /// Has others hear of a server that is still starting, or stopping: what it has is its own.
@@ -56,7 +81,7 @@ pub(crate) async fn leave(app: &App) {
 /// Goes on as long as it is not dropped. `leave` is cancelled once this server is to leave its work to the others.
 pub(crate) async fn follow(app: App, url: String, leave: CancellationToken) {
     let mut follower = Follower {
-        app,
+        app: app.clone(),
         url,
         leave,
         mark: Mark::default(),
@@ -64,12 +89,16 @@ pub(crate) async fn follow(app: App, url: String, leave: CancellationToken) {
         gone: Vec::new(),
         beaten: None,
     };
-    loop {
-        if let Err(error) = follower.look().await {
-            tracing::debug!(%error, "nothing is heard of other servers");
+    let looks = async {
+        loop {
+            if let Err(error) = follower.look().await {
+                tracing::debug!(%error, "nothing is heard of other servers");
+            }
+            tokio::time::sleep(LOOK_INTERVAL).await;
         }
-        tokio::time::sleep(LOOK_INTERVAL).await;
-    }
+    };
+    // Letters are looked for first, as the first look has others expect answers.
+    tokio::join!(peers::attend(app), looks);
 }
 
 struct Follower {
@@ -92,6 +121,7 @@ impl Follower {
         }
         let seen = self.app.clock.mono();
         let news = self.app.store.news(self.mark).await?;
+        self.app.peers.note(news.others.clone());
         if news.is_draining {
             self.leave.cancel();
         }
@@ -114,6 +144,7 @@ impl Follower {
             version: env!("CARGO_PKG_VERSION").into(),
             workers: capacity.workers,
             slots: capacity.slots,
+            answers: true,
         };
         self.app.store.beat(figures).await
     }

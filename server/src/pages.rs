@@ -42,6 +42,8 @@ const NOT_BUILT: &str =
 #[folder = "$CLUSTER_PAGES"]
 #[allow_missing = true]
 // Their compressed form is there as well.
+#[exclude = "*.css"]
+#[exclude = "*.js"]
 #[exclude = "*.wasm"]
 #[exclude = "licences.html"]
 struct Built;

@@ -1,4 +1,4 @@
-//! Keeps what is known of devices for the next start of the server: who has proved itself, and who was refuted.
+//! Keeps what is known of devices for the next start of the server, and for other servers: who has proved itself, and who was refuted.
 //!
 //! What speaks for them is written once a minute: what is lost of it has to be proved anew. What speaks against one is
 //! written at once, and with its last strike it is banned. Not here: who deserves what (`scheduler`), and what a ban does
@@ -7,18 +7,90 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use scheduler::{Reputation, Strikes};
+use scheduler::{Profile, Proof, Reputation, Skill, Strikes};
+use serde::{Deserialize, Serialize};
+use shared::api::Language;
 use shared::ids::WorkerId;
 use tokio::sync::Notify;
 use tokio_util::sync::CancellationToken;
 
 use crate::dispatch::{Dismissed, Dispatch};
 use crate::orders::Orders;
+use crate::peers::Peers;
 use crate::store::Store;
 
 const INTERVAL: Duration = Duration::from_secs(60);
 /// Entries that are written at once: commits of jobs never wait for more than a few milliseconds.
 const MAX_ENTRIES: usize = 1_000;
+
+/// What has changed of it, as other servers are told. Devices go by their 16 bytes.
+#[derive(Debug, Serialize, Deserialize)]
+pub(crate) struct Learnt {
+    /// Device, class, language; answers, and their work.
+    proofs: Vec<([u8; 16], u64, Language, u32, u64)>,
+    /// Device; strikes, answers confirmed since, and as which it was refuted.
+    strikes: Vec<([u8; 16], u32, u32, Option<WorkerId>)>,
+}
+
+impl From<Reputation> for Learnt {
+    fn from(known: Reputation) -> Self {
+        let proofs = known.proofs.into_iter().map(|(skill, proof)| {
+            let device = skill.profile.0.to_le_bytes();
+            (
+                device,
+                skill.class,
+                skill.language,
+                proof.answers,
+                proof.work_us,
+            )
+        });
+        let strikes = known.strikes.into_iter();
+        let strikes =
+            strikes.map(|(device, it)| (device.0.to_le_bytes(), it.count, it.confirmed, it.worker));
+        Self {
+            proofs: proofs.collect(),
+            strikes: strikes.collect(),
+        }
+    }
+}
+
+impl From<Learnt> for Reputation {
+    fn from(learnt: Learnt) -> Self {
+        let profile = |device| Profile(u128::from_le_bytes(device));
+        let proofs =
+            learnt
+                .proofs
+                .into_iter()
+                .map(|(device, class, language, answers, work_us)| {
+                    let profile = profile(device);
+                    (
+                        Skill {
+                            profile,
+                            class,
+                            language,
+                        },
+                        Proof { answers, work_us },
+                    )
+                });
+        let strikes = learnt
+            .strikes
+            .into_iter()
+            .map(|(device, count, confirmed, worker)| {
+                (
+                    profile(device),
+                    Strikes {
+                        count,
+                        confirmed,
+                        worker,
+                    },
+                )
+            });
+        Self {
+            proofs: proofs.collect(),
+            strikes: strikes.collect(),
+        }
+    }
+}
 
 /// Whoever keeps it.
 #[derive(Debug)]
@@ -26,6 +98,7 @@ pub(crate) struct ReputationKeeper {
     pub store: Arc<dyn Store>,
     pub orders: Arc<Orders>,
     pub dispatch: Dispatch,
+    pub peers: Arc<Peers>,
     /// Others have refuted a device.
     pub struck: Arc<Notify>,
 }
@@ -64,6 +137,7 @@ impl ReputationKeeper {
                 unstored.update(part);
                 return;
             }
+            self.peers.tell(part.into()).await;
         }
     }
 

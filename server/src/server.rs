@@ -29,10 +29,12 @@ use crate::limits::Limits;
 use crate::nodes;
 use crate::orders::Orders;
 use crate::pages::Pages;
+use crate::peers::Peers;
 use crate::reach;
 use crate::reputation::ReputationKeeper;
 use crate::results_room;
 use crate::router::router;
+use crate::secrets::settings::SecretSettings;
 use crate::session_token::SessionTokens;
 use crate::settings::Secret;
 use crate::signer::Signer;
@@ -59,6 +61,11 @@ pub enum StartError {
     /// No key to sign with.
     #[error(transparent)]
     SigningKey(#[from] SigningKeyError),
+    /// The one before it is none.
+    #[error(
+        "JOB_SIGNING_PRIVATE_KEY_B64_PREVIOUS and JOB_SIGNING_PUBLIC_KEY_B64_PREVIOUS are no pair of keys; give them what the two settings without _PREVIOUS had before, or remove both"
+    )]
+    PreviousKey,
     /// No database.
     #[error(transparent)]
     Store(#[from] OpenError),
@@ -72,12 +79,28 @@ pub enum StartError {
     Read(#[from] StoreError),
     /// The other servers of the database were told something else.
     #[error(
-        "{0} is another than at the other servers that share the database; give all of them the same, or a database each"
+        "{0} is another than at the other servers that share the database; give all of them the same, or a database each. docs/SCALING.md tells how to replace a secret"
     )]
-    Disagrees(&'static str),
+    Disagrees(String),
     /// The listener has no address.
     #[error("cannot listen: {0}")]
     Listener(#[from] std::io::Error),
+}
+
+/// The signing key of before, if one is set, and what it says of `key`.
+fn previous_key(
+    settings: &SecretSettings,
+    key: &SigningKey,
+) -> Result<Option<(SigningKey, String)>, SigningKeyError> {
+    let (Some(private), Some(public)) = (
+        &settings.previous_private_key_b64,
+        &settings.previous_public_key_b64,
+    ) else {
+        return Ok(None);
+    };
+    let previous = SigningKey::from_base64(private.reveal(), public)?;
+    let announcement = previous.vouch_for(key)?;
+    Ok(Some((previous, announcement)))
 }
 
 /// The store that is set, and its clocks.
@@ -132,11 +155,14 @@ impl Server {
     ) -> Result<Self, StartError> {
         let key = SigningKey::from_base64(&secrets.private_key_b64, &secrets.public_key_b64)?;
         let key = Arc::new(key);
+        let previous = previous_key(&config.secrets, &key).map_err(|_| StartError::PreviousKey)?;
+        let (previous, announcement) = previous.unzip();
+        let previous = previous.map(|key| key.public().clone());
         let presence = Presence::default();
         let (store, clock) = open_store(&config.store, presence.is_here()).await?;
         let mut starting = JoinSet::new();
         starting.spawn(nodes::stay_known(Arc::clone(&store)));
-        let common = nodes::common_settings(secrets, &config.edge.base_path);
+        let common = nodes::common_settings(secrets, &config);
         if let Some(setting) = store.agree(common).await? {
             return Err(StartError::Disagrees(setting));
         }
@@ -188,10 +214,12 @@ impl Server {
             },
             (unfinished, ended),
         );
+        let peers = Arc::new(Peers::new(Arc::clone(&store)));
         let reputation = ReputationKeeper {
             store: Arc::clone(&store),
             orders: Arc::clone(&orders),
             dispatch: dispatch.clone(),
+            peers: Arc::clone(&peers),
             struck,
         };
         let previous_secret = config.secrets.previous_invite_secret.as_ref();
@@ -217,7 +245,9 @@ impl Server {
             dispatch: dispatch.clone(),
             signer,
             instruments: Arc::clone(&instruments),
-            keys: KeyRing::new(key.public().clone()),
+            keys: KeyRing::new(key.public().clone()).and(previous.clone()),
+            announcement,
+            peers: Arc::clone(&peers),
             presence,
         };
         let gateway = Gateway::new(gateway_settings(&config), parts);
@@ -244,6 +274,7 @@ impl Server {
             signing_key: PublicKey {
                 spki_b64: key.public().to_spki_b64(),
                 kid: key.kid(),
+                previous_spki_b64: previous.map(|key| key.to_spki_b64()),
             },
             invite_ttl_sec: config.invites.ttl_sec,
             clock,
@@ -263,6 +294,7 @@ impl Server {
             dispatch,
             streams: Default::default(),
             followed: Default::default(),
+            peers,
             gateway: Arc::new(gateway),
             instruments,
             metrics_path: config.monitor.path,

@@ -1,15 +1,18 @@
 //! The signing thread: all leaves that wait go into one tree under one signature.
 //!
 //! While one signature is computed the next tree fills, so batches grow with the load by themselves.
+//! Large assignments also wait a moment for others ([`Company`]).
 //! Lives here: batching, and putting signed leaves into frames. Not here: what is assigned
 //! (`scheduler`), the raw signature (`keys`).
 //!
 //! Whatever must not overtake a leaf on its way to the same worker goes through here too.
 
+use std::collections::{BTreeSet, VecDeque};
 use std::sync::Arc;
+use std::time::{Duration, Instant};
 
 use shared::envelope::{Leaf, Task};
-use shared::ids::Digest32;
+use shared::ids::{Digest32, SessionId};
 use shared::limits::MAX_LEAVES_PER_TREE;
 use shared::wire::{Assign, ByeReason, SignedLeaf, ToWorker};
 use tokio::sync::mpsc;
@@ -27,6 +30,13 @@ const _: () = assert!(QUEUE <= MAX_LEAVES_PER_TREE);
 /// Bytes of items that ride along in an assignment at most; more are fetched, so that a slow line is free
 /// for other frames in between.
 const INLINE_ITEMS_BYTES: usize = 256 * 1024;
+
+/// Shards of an assignment that keeps its worker busy for long, which mostly has another such to do before.
+const LARGE_SHARDS: usize = 512;
+/// So many of these share a signature, if they come within the time. One costs as much as the results of a thousand shards.
+const COMPANY: usize = 4;
+const PATIENCE: Duration = Duration::from_millis(20);
+const PAUSE: Duration = Duration::from_millis(1);
 
 /// What to send to a worker, in order.
 #[derive(Debug)]
@@ -46,6 +56,54 @@ pub(crate) struct Assignment {
     pub(crate) items: Vec<(usize, Slice)>,
 }
 
+impl Item {
+    /// For whom it is, if it is a large assignment.
+    fn of_large(&self) -> Option<SessionId> {
+        let Self::Assign(Assignment {
+            leaf: Leaf::Assign(leaf),
+            ..
+        }) = self
+        else {
+            return None;
+        };
+        let shards: usize = leaf.jobs.iter().map(|job| job.shards.len()).sum();
+        (shards >= LARGE_SHARDS).then_some(leaf.session)
+    }
+}
+
+/// Tells whether more large assignments are worth waiting for: one or two workers would only wait for themselves.
+#[derive(Debug, Default)]
+struct Company {
+    /// Who got the last ones.
+    recent: VecDeque<SessionId>,
+}
+
+impl Company {
+    /// Adds to a batch of large assignments what comes soon.
+    fn wait_for(
+        &mut self,
+        batch: &mut Vec<(Outbox, Item)>,
+        waiting: &mut mpsc::Receiver<(Outbox, Item)>,
+    ) {
+        let until = Instant::now() + PATIENCE;
+        // One for each worker at most, so that they have the other to do.
+        let wanted = match self.recent.iter().collect::<BTreeSet<_>>().len() {
+            ..=2 => 0,
+            workers => workers.min(COMPANY),
+        };
+        let is_large = |(_, item): &(Outbox, Item)| item.of_large().is_some();
+        while batch.len() < wanted && batch.iter().all(is_large) && Instant::now() < until {
+            std::thread::sleep(PAUSE);
+            let room = QUEUE - batch.len();
+            batch.extend(std::iter::from_fn(|| waiting.try_recv().ok()).take(room));
+        }
+        self.recent
+            .extend(batch.iter().filter_map(|(_, item)| item.of_large()));
+        self.recent
+            .drain(..self.recent.len().saturating_sub(2 * COMPANY));
+    }
+}
+
 /// A handle to the signing thread, which ends when the last handle is gone.
 #[derive(Debug, Clone)]
 pub(crate) struct Signer {
@@ -60,7 +118,9 @@ impl Signer {
             .name("signer".into())
             .spawn(move || {
                 let mut batch = Vec::with_capacity(QUEUE);
+                let mut company = Company::default();
                 while waiting.blocking_recv_many(&mut batch, QUEUE) > 0 {
+                    company.wait_for(&mut batch, &mut waiting);
                     let batch = std::mem::take(&mut batch).into_iter();
                     let stocked =
                         batch.filter_map(|(to, item)| Some((to, stocked(item, &slices)?)));

@@ -147,6 +147,11 @@ impl ClientKey {
         }
     }
 
+    /// The SHA-256 of its text.
+    pub const fn digest(&self) -> [u8; 32] {
+        self.text
+    }
+
     /// A text by which the key can be recognised and not found out, if it was made by chance.
     pub fn to_digests(&self) -> String {
         let digests = [Some(self.text), self.bytes].into_iter().flatten();

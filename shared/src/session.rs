@@ -29,6 +29,7 @@ pub use types::{Action, Entropy, Input, LinkStatus, Notice, SessionConfig, Statu
 
 use crate::envelope::{
     EnvelopeError, Identity, KeyRing, LeafJob, NonceCache, Run, StartError, Tries, TrustedClock,
+    VerifyingKey,
 };
 use crate::ids::{AttemptId, Digest32, JobId, Nonce};
 use crate::limits::{BEAT_INTERVAL_MS, MAX_TICKETS_PER_FRAME, NONCE_CACHE_CAPACITY};
@@ -192,6 +193,11 @@ impl Session {
         }
     }
 
+    /// The key that assignments have to be signed with.
+    pub fn signing_key(&self) -> &VerifyingKey {
+        self.keys.first()
+    }
+
     /// Limits that the server has set; `None` before the first welcome.
     pub const fn limits(&self) -> Option<WorkerLimits> {
         self.limits
@@ -266,6 +272,8 @@ impl Session {
                 }
             }
             Ok(ToWorker::Revoke(ranges)) => self.revoked(&ranges),
+            // It says nothing to who has the new key already.
+            Ok(ToWorker::Key(announcement)) => drop(self.keys.accept(&announcement)),
             Ok(ToWorker::Renewed(renewed)) => {
                 self.keep_token(renewed.token);
                 self.notice(Notice::Renewed);
@@ -286,7 +294,7 @@ impl Session {
     /// The message, if it may come now: one welcome for each hello, and nothing of substance before.
     fn in_turn(&self, message: ToWorker) -> Result<ToWorker, WireError> {
         let is_due = match &message {
-            ToWorker::Welcome(_) => !self.link.is_joined(),
+            ToWorker::Welcome(_) | ToWorker::Key(_) => !self.link.is_joined(),
             ToWorker::Bye { .. } => true,
             ToWorker::Time(_)
             | ToWorker::Assign(_)

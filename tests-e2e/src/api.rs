@@ -54,6 +54,16 @@ impl ApiClient {
         self.ask(Method::GET, path, None)
     }
 
+    /// The same for an answer that is no JSON; its text.
+    ///
+    /// # Errors
+    /// The server cannot be reached.
+    pub fn text(&self, path: &str) -> Result<String> {
+        Ok(String::from_utf8(
+            self.0.ask(Method::GET, path, None)?.body,
+        )?)
+    }
+
     /// POST `body` to `path`, whatever the answer.
     ///
     /// # Errors

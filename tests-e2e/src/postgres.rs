@@ -17,7 +17,10 @@ use crate::process::OwnedProcess;
 const START_LIMIT: Duration = Duration::from_secs(60);
 /// It does not run as root. Nobody has this id.
 const NOBODY: u32 = 65534;
-const USER: &str = "cluster";
+/// The folder of a standby.
+const STANDBY: &str = "standby";
+/// Whom it lets in.
+pub const USER: &str = "cluster";
 
 /// A server with databases of its own.
 #[derive(Debug)]
@@ -81,7 +84,16 @@ impl Postgres {
     /// # Errors
     /// It does not listen.
     pub fn start_again(&mut self) -> Result<()> {
+        self.start_again_with(&[])
+    }
+
+    /// The same with further arguments.
+    ///
+    /// # Errors
+    /// As [`Self::start_again`].
+    pub fn start_again_with(&mut self, arguments: &[&str]) -> Result<()> {
         let mut command = self.program("postgres");
+        command.args(arguments);
         command.arg("-D").arg(self.data());
         command.arg("-k").arg(self.folder.path());
         // Whoever kills it leaves the system with what it has written.
@@ -113,6 +125,29 @@ impl Postgres {
         Ok(())
     }
 
+    /// Makes a standby that has all until now, and gets nothing more.
+    ///
+    /// # Errors
+    /// It cannot be made.
+    pub fn make_standby(&self) -> Result<()> {
+        self.run("pg_basebackup", |command| {
+            command.args(["-U", USER, "--checkpoint=fast", "--no-sync", "--pgdata"]);
+            command.arg(self.folder.path().join(STANDBY))
+        })
+        .map(drop)
+    }
+
+    /// Kills it, and has that one take its place.
+    ///
+    /// # Errors
+    /// There is none, or it does not start.
+    pub fn fail_over(&mut self) -> Result<()> {
+        self.kill()?;
+        std::fs::rename(self.data(), self.folder.path().join("lost"))?;
+        std::fs::rename(self.folder.path().join(STANDBY), self.data())?;
+        self.start_again()
+    }
+
     /// Makes a database, and gives its address.
     ///
     /// # Errors
@@ -136,6 +171,11 @@ impl Postgres {
             command.args(["-U", USER, "-d", "postgres", "-c", sql])
         })
         .map(drop)
+    }
+
+    /// Where it listens.
+    pub fn socket(&self) -> PathBuf {
+        self.folder.path().join(".s.PGSQL.5432")
     }
 
     fn data(&self) -> PathBuf {

@@ -65,6 +65,13 @@ impl ServerSetup {
         self
     }
 
+    /// With another program instead.
+    #[must_use]
+    pub fn binary(mut self, binary: PathBuf) -> Self {
+        self.binary = binary;
+        self
+    }
+
     /// With an environment variable more.
     #[must_use]
     pub fn env(mut self, name: impl Into<OsString>, value: impl Into<OsString>) -> Self {
@@ -235,6 +242,11 @@ impl ServerProcess {
         self.base = base;
         self.log.append(&log);
         Ok(())
+    }
+
+    /// Changes how it is started from here on.
+    pub fn set_up(&mut self, change: impl FnOnce(ServerSetup) -> ServerSetup) {
+        self.setup = change(self.setup.clone());
     }
 
     /// Asks it to stop (SIGTERM) and returns how it ended.

@@ -86,6 +86,8 @@ pub(crate) enum FromRuntime {
         worker: WorkerId,
         /// Opens the session again.
         token: String,
+        /// What assignments are signed with from here on: SPKI DER in base64.
+        signing_key: String,
     },
     /// An assignment was refused.
     Refused {

@@ -2,18 +2,22 @@
 
 use std::io;
 use std::path::PathBuf;
+use std::sync::Arc;
 
 use axum::extract::rejection::PathRejection;
 use axum::extract::{Path, Request, State};
 use axum::http::header;
 use axum::response::{IntoResponse, Response};
-use shared::ids::Digest32;
+use serde::{Deserialize, Serialize};
+use shared::ids::{DatasetId, Digest32, SessionId, ShardIndex};
 use tower::ServiceExt;
 use tower_http::services::ServeFile;
 
 use crate::app::App;
 use crate::auth::SessionWorker;
+use crate::peers::Question;
 use crate::problem::ApiError;
+use crate::storage::slices::Slice;
 use crate::store::Stored;
 
 /// What has a hash never changes.
@@ -34,23 +38,56 @@ pub(crate) async fn show(
 ) -> Result<Response, ApiError> {
     let Path(hash) = hash.map_err(|_| ApiError::UnknownContent)?;
     let hash: Digest32 = hash.parse().map_err(|_| ApiError::UnknownContent)?;
-    if let Some(text) = app.dispatch.content(hash, session).await? {
-        return Ok(respond(text.as_str().to_owned()));
-    }
-    if let Some(slice) = app.slices.get(hash) {
-        let read = tokio::task::spawn_blocking(move || slice.read());
-        let read = read.await.map_err(|_| ApiError::Internal)?;
-        return read.map(respond).map_err(|error| unreadable(hash, &error));
-    }
     if let Some(pack) = app.pages.runtime(hash).await {
         return Ok(([(header::CONTENT_TYPE, PACK), FOR_EVER], pack).into_response());
     }
-    let jobs = app.store.jobs_needing(hash).await?;
-    if jobs.is_empty() || !app.dispatch.works_on(session, jobs).await? {
-        return Err(ApiError::UnknownContent);
+    let content = match here(&app, session, hash).await? {
+        Some(content) => Some(content),
+        // A proxy may have passed the worker's socket to another server.
+        None => app.peers.ask(&Question::Content(session, hash)).await.pop(),
+    };
+    match content.ok_or(ApiError::UnknownContent)? {
+        Content::Text(text) => Ok(respond(text)),
+        Content::Items(dataset, shards) => {
+            app.storage.bring_if_it_can(Stored::Dataset(dataset)).await;
+            let storage = Arc::clone(&app.storage);
+            let read = move || Slice::new(storage.items(dataset)?, shards).read();
+            let read = tokio::task::spawn_blocking(read).await;
+            let read = read.map_err(|_| ApiError::Internal)?;
+            read.map(respond).map_err(|error| unreadable(hash, &error))
+        }
+        Content::File => {
+            app.storage.bring_if_it_can(Stored::File(hash)).await;
+            serve(app.storage.file_path(hash), request).await
+        }
     }
-    app.storage.bring_if_it_can(Stored::File(hash)).await;
-    serve(app.storage.file_path(hash), request).await
+}
+
+/// What a worker gets for a hash.
+#[derive(Debug, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub(crate) enum Content {
+    Text(String),
+    Items(DatasetId, Vec<ShardIndex>),
+    /// The stored one of that hash.
+    File,
+}
+
+/// What a session may have by what this server has given it.
+pub(crate) async fn here(
+    app: &App,
+    session: SessionId,
+    hash: Digest32,
+) -> Result<Option<Content>, ApiError> {
+    if let Some(text) = app.dispatch.content(hash, session).await? {
+        return Ok(Some(Content::Text(text.as_str().to_owned())));
+    }
+    if let Some(slice) = app.slices.get(hash) {
+        return Ok(Some(Content::Items(slice.items.dataset, slice.shards)));
+    }
+    let jobs = app.store.jobs_needing(hash).await?;
+    let is_needed = !jobs.is_empty() && app.dispatch.works_on(session, jobs).await?;
+    Ok(is_needed.then_some(Content::File))
 }
 
 fn respond(text: String) -> Response {

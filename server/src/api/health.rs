@@ -46,6 +46,8 @@ pub(crate) async fn public_config(State(app): State<App>) -> Json<PublicConfig> 
     Json(PublicConfig {
         job_signing_public_key_spki_b64: app.signing_key.spki_b64.clone(),
         job_signing_key_id: app.signing_key.kid,
+        previous_job_signing_public_key_spki_b64: app.signing_key.previous_spki_b64.clone(),
+        job_signing_key_announcement: app.gateway.announcement.clone(),
         signed_job_ttl_sec: app.signed_job_ttl_sec,
         custom_job_limits: CustomJobLimits {
             max_code_bytes: jobs.max_code_bytes,

@@ -10,7 +10,7 @@ pub(super) mod misspelt;
 mod request;
 mod results;
 mod run;
-mod shards;
+pub(crate) mod shards;
 mod show;
 mod state;
 mod stream;

@@ -14,6 +14,7 @@ use crate::api::follow::{Repeated, Seen, Subject, follow, wants_events};
 use crate::app::App;
 use crate::auth::{ApiClient, SessionWorker, worker_token};
 use crate::invites::is_invite;
+use crate::peers::{Question, sums};
 use crate::problem::ApiError;
 
 /// Workers that a worker is told of.
@@ -28,27 +29,35 @@ pub(crate) async fn cluster(
 ) -> Result<Response, ApiError> {
     let limit = query.get("limit").and_then(|limit| limit.parse().ok());
     if !wants_events(&headers) {
-        let look = app.dispatch.look().await?;
-        return Ok(match limit {
-            None => Json(&look.cluster).into_response(),
-            Some(limit) => Json(beginning(&look.cluster, limit)).into_response(),
-        });
+        return Ok(Json(everywhere(&app, limit).await?).into_response());
     }
     let limit = limit.unwrap_or(usize::MAX);
-    let dispatch = app.dispatch.clone();
+    let looked_at = app.clone();
     let look = move || {
-        let dispatch = dispatch.clone();
-        async move {
-            let look = dispatch.look().await?;
-            Ok(Seen::whole(&beginning(&look.cluster, limit), false))
-        }
+        let app = looked_at.clone();
+        async move { Ok(Seen::whole(&everywhere(&app, Some(limit)).await?, false)) }
     };
     let source = Repeated::new(&app.streams, look);
     follow(&app, Subject::Cluster(limit), async { Ok(source) }).await
 }
 
+/// With the workers of all servers.
+async fn everywhere(app: &App, limit: Option<usize>) -> Result<ClusterMetrics, ApiError> {
+    let most = limit.unwrap_or(usize::MAX);
+    let others = app.peers.ask(&Question::Cluster(most)).await;
+    let look = app.dispatch.look().await?;
+    let mut cluster = match limit {
+        None => look.cluster.clone(),
+        Some(limit) => beginning(&look.cluster, limit),
+    };
+    if !others.is_empty() {
+        sums::add_clusters(&mut cluster, others, most);
+    }
+    Ok(cluster)
+}
+
 /// The same with fewer rows.
-fn beginning(all: &ClusterMetrics, limit: usize) -> ClusterMetrics {
+pub(crate) fn beginning(all: &ClusterMetrics, limit: usize) -> ClusterMetrics {
     let ClusterMetrics {
         now,
         workers,

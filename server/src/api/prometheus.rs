@@ -17,6 +17,7 @@ pub(crate) async fn read(State(app): State<App>, _: Monitor) -> Result<Response,
     let look = app.dispatch.look().await?;
     let text = app.instruments.read(&Measured {
         cluster: &look.cluster,
+        others: &app.peers.known(),
         uncommitted_bytes: look.uncommitted_bytes,
         resident_bytes: instruments::resident_bytes(),
     });

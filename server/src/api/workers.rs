@@ -3,6 +3,7 @@
 use axum::Json;
 use axum::extract::rejection::PathRejection;
 use axum::extract::{Path, State};
+use serde::{Deserialize, Serialize};
 use shared::api::{BannedWorker, IsoTime, WorkerList, WorkerOrdered, WorkerRow, WorkerState};
 use shared::ids::{SessionId, WorkerId};
 
@@ -10,6 +11,7 @@ use super::to_its_end;
 use crate::app::App;
 use crate::auth::{Admin, ApiClient};
 use crate::dispatch::{Dismissed, LiveWorker};
+use crate::peers::Question;
 use crate::problem::ApiError;
 use crate::store::SessionOrder;
 
@@ -21,8 +23,10 @@ pub(crate) async fn list(
     State(app): State<App>,
     _: ApiClient,
 ) -> Result<Json<WorkerList>, ApiError> {
-    let workers = app.dispatch.workers().await?;
-    let rows: Vec<WorkerRow> = workers.into_iter().map(row).collect();
+    let mut rows = here(&app).await?;
+    let others: Vec<Vec<WorkerRow>> = app.peers.ask(&Question::Workers).await;
+    rows.extend(others.into_iter().flatten());
+    rows.sort_by(|one, other| one.worker_id.cmp(&other.worker_id));
     let banned = match app.orders.has_bans() {
         true => app.store.banned_devices(MAX_BANNED).await?,
         false => Vec::new(),
@@ -36,6 +40,12 @@ pub(crate) async fn list(
         banned: banned.collect(),
         ..rows.into()
     }))
+}
+
+/// Those that are connected to this server.
+pub(crate) async fn here(app: &App) -> Result<Vec<WorkerRow>, ApiError> {
+    let workers = app.dispatch.workers().await?;
+    Ok(workers.into_iter().map(row).collect())
 }
 
 type WorkerPath = Result<Path<String>, PathRejection>;
@@ -111,10 +121,34 @@ fn named(worker: WorkerPath) -> Result<WorkerId, ApiError> {
     worker.parse().map_err(|_| ApiError::UnknownWorker)
 }
 
-/// The session of a worker that is connected or within grace.
+/// The session that a server has of a worker.
+#[derive(Debug, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub(crate) struct Whereabouts {
+    session: SessionId,
+    /// Otherwise it is within grace.
+    is_connected: bool,
+}
+
+/// Of a worker at this server.
+pub(crate) async fn whereabouts(
+    app: &App,
+    worker: &WorkerId,
+) -> Result<Option<Whereabouts>, ApiError> {
+    let session = app.dispatch.session_of(worker.clone()).await?;
+    let is_connected = app.gateway.presence.is_here()(worker);
+    Ok(session.map(|session| Whereabouts {
+        session,
+        is_connected,
+    }))
+}
+
+/// The session of a worker that is connected or within grace, at any server.
 async fn session_of(app: &App, worker: &WorkerId) -> Result<SessionId, ApiError> {
-    if let Some(session) = app.dispatch.session_of(worker.clone()).await? {
-        return Ok(session);
+    let mut found: Vec<Whereabouts> = app.peers.ask(&Question::Session(worker.clone())).await;
+    found.extend(whereabouts(app, worker).await?);
+    if let Some(latest) = found.iter().max_by_key(|it| it.is_connected) {
+        return Ok(latest.session);
     }
     Err(if app.store.knows_worker(worker.clone()).await? {
         ApiError::WorkerAway(worker.clone())

@@ -155,6 +155,12 @@ impl Dispatcher {
             Letter::Reputation(reply) => {
                 let _ = reply.send(self.scheduler.take_reputation());
             }
+            Letter::LetGo(session, since) => {
+                if !self.shell.keeps_socket(session, since) {
+                    self.step(Event::WorkerLeft { session }).await;
+                }
+            }
+            Letter::Learn(learnt) => self.scheduler.remember(*learnt),
             Letter::Pardon(profile, reply) => {
                 self.step(Event::DevicePardoned { profile }).await;
                 let _ = reply.send(());
@@ -209,7 +215,8 @@ impl Dispatcher {
     }
 
     async fn hear(&mut self, news: News, seen: Millis) -> Unsettled {
-        self.shell.note_others(news.workers_elsewhere, news.ended);
+        let workers = news.others.iter().map(|node| node.figures.workers);
+        self.shell.note_others(workers.sum(), news.ended);
         for (job, elsewhere) in news.changed {
             let elsewhere = Box::new(elsewhere);
             let event = Event::NewsOfJob {
@@ -226,7 +233,7 @@ impl Dispatcher {
             .into_iter()
             .filter(|(job, is_own)| !is_own && !is_known(job));
         let mut gone = self.shell.jobs(None);
-        gone.retain(|job| news.has_others && !unfinished.contains(job));
+        gone.retain(|job| !news.others.is_empty() && !unfinished.contains(job));
         Unsettled {
             unknown: unknown.map(|(job, _)| job).collect(),
             gone,
@@ -323,12 +330,19 @@ fn fate((job, seq, stored): Commit) -> Vec<Event> {
         Err(_) => return vec![Event::CommitFailed { job, seq }],
     };
     let mut events = vec![Event::Committed { job, seq }];
-    events.extend(granted.map(|Granted { shards, free }| Event::Granted {
-        job,
-        seq,
-        shards,
-        free,
-    }));
+    events.extend(granted.map(
+        |Granted {
+             shards,
+             free,
+             pending,
+         }| Event::Granted {
+            job,
+            seq,
+            shards,
+            free,
+            pending,
+        },
+    ));
     events.extend(over.map(|over| job_over(job, over)));
     events
 }

@@ -1,6 +1,7 @@
 //! What the dispatching task is told, and what it answers.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use scheduler::{Command, JobView, Profile, Reputation};
 use shared::ids::{Digest32, JobId, SessionId, WorkerId};
@@ -36,6 +37,8 @@ pub(super) enum Letter {
     Dismiss(Dismissed, oneshot::Sender<u64>),
     Drain(SessionId, oneshot::Sender<()>),
     Reputation(oneshot::Sender<Reputation>),
+    LetGo(SessionId, Duration),
+    Learn(Box<Reputation>),
     Pardon(Profile, oneshot::Sender<()>),
     Join(Box<Join>, OwnedSemaphorePermit),
     Report {

@@ -209,6 +209,7 @@ impl Shell {
             jobs: &self.jobs,
             sessions: &self.sessions,
             orders: &self.parts.orders,
+            has_workers: self.has_workers(),
         };
         self.stats.look(live, now)
     }
@@ -277,6 +278,18 @@ impl Shell {
     pub(super) fn hear(&mut self, session: SessionId, connection: u64) -> bool {
         self.sessions
             .hear(session, connection, self.parts.clock.mono())
+    }
+
+    /// Whether a session has a socket. One that has been silent for so long is told to come again.
+    pub(super) fn keeps_socket(&self, session: SessionId, silence: Duration) -> bool {
+        let Some(outbox) = self.sessions.outbox(session) else {
+            return false;
+        };
+        let heard = self.sessions.last_seen(session).unwrap_or_default();
+        if Duration::from_millis(self.parts.clock.mono().since(heard)) >= silence {
+            outbox.dismiss(ByeReason::ShuttingDown);
+        }
+        true
     }
 
     pub(super) fn note_round_trip(&mut self, session: SessionId, connection: u64, ms: u32) {

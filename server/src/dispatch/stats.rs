@@ -30,6 +30,8 @@ use activity::RecentActivity;
 use jobs::JobStats;
 use workers::WorkerStats;
 
+pub(crate) use workers::merit;
+
 /// How long a look is good for, in milliseconds.
 const LOOK_MS: u64 = 250;
 /// Shards that are shown of each worker.
@@ -51,6 +53,8 @@ pub(super) struct Live<'a> {
     pub(super) jobs: &'a RunningJobs,
     pub(super) sessions: &'a Sessions,
     pub(super) orders: &'a Orders,
+    /// Here or at another server.
+    pub(super) has_workers: bool,
 }
 
 #[derive(Debug)]
@@ -108,8 +112,7 @@ impl Stats {
         let running =
             progress.filter_map(|(id, progress)| Some((id, live.jobs.get(id)?.brief(), progress)));
         let holder = |job| live.scheduler.holder(job);
-        let has_workers = live.sessions.has_sockets();
-        let report = self.jobs.report(running, has_workers, holder);
+        let report = self.jobs.report(running, live.has_workers, holder);
         RuntimeMetrics {
             now,
             queue_depth: report.queue_depth,

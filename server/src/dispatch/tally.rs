@@ -25,14 +25,15 @@ use errors::Errors;
 use history::History;
 use presence::{Brought, Presence};
 
+pub(crate) use errors::same_reason;
 pub(super) use history::Sample;
 
 /// Workers that are listed.
-const MAX_WORKERS: usize = 1_000;
+pub(crate) const MAX_WORKERS: usize = 1_000;
 /// Run times are counted up to so many doublings of a millisecond: two years.
 const RUN_TIMES: usize = 36;
 /// Running shards that are listed.
-const MAX_RUNNING: usize = 100;
+pub(crate) const MAX_RUNNING: usize = 100;
 /// Jobs that run and jobs that have ended of which this is remembered: a third of a megabyte each at most.
 const MAX_GOING: usize = 500;
 const MAX_ENDED: usize = 200;
@@ -216,6 +217,11 @@ impl Tally {
             history: self.history.view(),
         }
     }
+}
+
+/// How many shards of each cell are completed, in a job of `total`.
+pub(crate) fn done_cells(total: u64, completed: &RangeSetBlaze<u64>) -> Vec<u32> {
+    Cells::new(total, completed).view().done
 }
 
 fn run(running: RunningShard) -> ShardRun {

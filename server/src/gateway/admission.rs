@@ -12,6 +12,7 @@ use shared::wire::{ByeReason, Credential, Hello, ProtocolVersion};
 use super::presence::Claim;
 use super::sockets::Gateway;
 use crate::admittance::Closed;
+use crate::peers::Question;
 use crate::random;
 use crate::session_token::SessionClaims;
 use crate::store::{Admission, Entry, EntryInvite, SessionOrder, StoreError};
@@ -141,7 +142,13 @@ impl Gateway {
             secret: hello.secret.digest(),
             invite: allowed.invite_of_wish(),
         };
-        let wish = self.claim(entry.clone(), session, connection).await?;
+        // Another tab of the same browser may have the name at another server.
+        let is_further_tab = allowed.is_bound_to_id() && allowed.resume().is_none();
+        let question = Question::IsTaken(entry.worker.clone());
+        let wish = match is_further_tab && self.peers.ask(&question).await.contains(&true) {
+            true => self.refusal(&entry).await?.unwrap_or(Wish::Live),
+            false => self.claim(entry.clone(), session, connection).await?,
+        };
         let is_live = match wish {
             Wish::Granted(named) => return Ok(named),
             Wish::UsedUp => return Err(used_up()),
@@ -249,6 +256,14 @@ impl Gateway {
             session,
             claim,
         }))
+    }
+
+    /// Why a name is not to be had, whoever uses it.
+    async fn refusal(&self, entry: &Entry) -> Result<Option<Wish>, ByeReason> {
+        let outlook = self.store.check_entry(entry.clone()).await;
+        outlook
+            .map(Wish::refused)
+            .map_err(|error| store_failed(&error))
     }
 
     /// A name that nobody has; `None` where the invite is used up.

@@ -171,8 +171,14 @@ impl Connection {
             limits: self.gateway.settings.limits,
             outbox: self.outbox.clone(),
         };
+        if let Some(announcement) = &self.gateway.announcement {
+            self.outbox.send(&ToWorker::Key(announcement.clone()));
+        }
         let joined = self.gateway.dispatch.join(join, bytes).await;
         joined.map_err(|_| End::Bye(ByeReason::Full))?;
+        if admitted.resumes {
+            self.gateway.peers.tell_arrival(admitted.claims.session);
+        }
         self.gateway.invites.note_arrival(self.network);
         Ok(())
     }

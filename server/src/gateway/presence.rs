@@ -58,18 +58,30 @@ impl Presence {
         session: SessionId,
         connection: u64,
     ) -> Option<Claim> {
-        let claimed = async {
+        self.patiently(|| self.try_claim(worker, session, connection))
+            .await
+    }
+
+    /// Whether a socket has `worker`, and does not end in a moment.
+    pub(crate) async fn is_taken(&self, worker: &WorkerId) -> bool {
+        let is_free = || (!self.shared.lock().contains_key(worker)).then_some(());
+        self.patiently(is_free).await.is_none()
+    }
+
+    /// Tries something again whenever a name has become free.
+    async fn patiently<T>(&self, attempt: impl Fn() -> Option<T>) -> Option<T> {
+        let done = async {
             loop {
                 let freed = self.shared.freed.notified();
                 tokio::pin!(freed);
                 freed.as_mut().enable();
-                if let Some(claim) = self.try_claim(worker, session, connection) {
-                    return claim;
+                if let Some(done) = attempt() {
+                    return done;
                 }
                 freed.await;
             }
         };
-        tokio::time::timeout(PATIENCE, claimed).await.ok()
+        tokio::time::timeout(PATIENCE, done).await.ok()
     }
 
     fn try_claim(&self, worker: &WorkerId, session: SessionId, connection: u64) -> Option<Claim> {

@@ -18,6 +18,7 @@ use crate::instruments::Instruments;
 use crate::invites::Invites;
 use crate::limits::{RateLimit, Seats};
 use crate::orders::Orders;
+use crate::peers::Peers;
 use crate::proxy::Caller;
 use crate::session_token::SessionTokens;
 use crate::signer::Signer;
@@ -85,6 +86,10 @@ pub(crate) struct GatewayParts {
     pub instruments: Arc<Instruments>,
     /// Our own keys, to check tickets.
     pub keys: KeyRing,
+    /// Tells workers that trust the key of before which one signs.
+    pub announcement: Option<String>,
+    /// Who is at other servers.
+    pub peers: Arc<Peers>,
     /// Who is here.
     pub presence: Presence,
 }

@@ -14,7 +14,7 @@ settings! {
     NODE_ENV = "development", text("a name", is_production) => is_production: bool;
     /// Key of the clients.
     CLIENT_API_KEY = "", secret("a key of at least 16 bytes of printable ASCII", shown_secret) => client_api_key: Option<Secret>;
-    /// Keys of before that are still accepted, each with its end, as `cluster-server deploy` writes them.
+    /// Keys of before that are still accepted, each with its end: `key:KEY@2027-01-31T12:00:00.000Z`, or their digests as `cluster-server deploy` writes them.
     CLIENT_API_KEY_PREVIOUS = "", secret("a list of DIGESTS@TIME, separated by commas", PreviousKey::parse_list) => previous_client_keys: Vec<PreviousKey>;
     /// HMAC secret of invites.
     WORKER_INVITE_SECRET = "", secret("a text of at least 16 bytes", any_secret) => worker_invite_secret: Option<Secret>;
@@ -24,6 +24,10 @@ settings! {
     JOB_SIGNING_PRIVATE_KEY_B64 = "", secret("an RSA key of 2048 to 4096 bits as PKCS#8 DER in base64", any_secret) => private_key_b64: Option<Secret>;
     /// Its public half: SPKI DER in base64.
     JOB_SIGNING_PUBLIC_KEY_B64 = "", text("the public half of JOB_SIGNING_PRIVATE_KEY_B64 as SPKI DER in base64", optional) => public_key_b64: Option<String>;
+    /// The signing key before: it vouches for the new one to devices that know only it. Remove it after a day.
+    JOB_SIGNING_PRIVATE_KEY_B64_PREVIOUS = "", secret("an RSA key of 2048 to 4096 bits as PKCS#8 DER in base64", any_secret) => previous_private_key_b64: Option<Secret>;
+    /// Its public half.
+    JOB_SIGNING_PUBLIC_KEY_B64_PREVIOUS = "", text("the public half of JOB_SIGNING_PRIVATE_KEY_B64_PREVIOUS as SPKI DER in base64", optional) => previous_public_key_b64: Option<String>;
 }
 
 fn is_production(name: &str) -> Option<bool> {
@@ -35,12 +39,14 @@ impl SecretSettings {
     pub(crate) fn check(&self, reader: &mut Reader<'_>) {
         let private = &JOB_SIGNING_PRIVATE_KEY_B64.setting;
         let public = &JOB_SIGNING_PUBLIC_KEY_B64.setting;
-        match (reader.is_given(private), reader.is_given(public)) {
-            (true, false) => reader.fault(public, together_with(private)),
-            (false, true) => reader.fault(private, together_with(public)),
-            (false, false) if self.is_production => require(reader, &[private, public]),
-            (true, true) | (false, false) => {}
+        if !is_pair_given(reader, private, public) && self.is_production {
+            require(reader, &[private, public]);
         }
+        is_pair_given(
+            reader,
+            &JOB_SIGNING_PRIVATE_KEY_B64_PREVIOUS.setting,
+            &JOB_SIGNING_PUBLIC_KEY_B64_PREVIOUS.setting,
+        );
         if self.is_production {
             require(
                 reader,
@@ -48,6 +54,17 @@ impl SecretSettings {
             );
         }
     }
+}
+
+/// Whether any half of it is; it is a fault where the other is not.
+fn is_pair_given(reader: &mut Reader<'_>, private: &Setting, public: &Setting) -> bool {
+    match (reader.is_given(private), reader.is_given(public)) {
+        (true, false) => reader.fault(public, together_with(private)),
+        (false, true) => reader.fault(private, together_with(public)),
+        (true, true) => {}
+        (false, false) => return false,
+    }
+    true
 }
 
 fn together_with(other: &Setting) -> String {

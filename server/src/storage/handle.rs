@@ -88,7 +88,7 @@ impl Storage {
             return Ok(Arc::clone(items));
         }
         let place = self.folder.place_of(Stored::Dataset(dataset));
-        let items = Arc::new(Items::open(&place)?);
+        let items = Arc::new(Items::open(dataset, &place)?);
         if open.len() >= MAX_IDLE {
             open.retain(|_, items| Arc::strong_count(items) > 1);
         }

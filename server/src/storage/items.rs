@@ -7,6 +7,8 @@ use std::ops::Range;
 use std::os::unix::fs::FileExt;
 use std::path::Path;
 
+use shared::ids::DatasetId;
+
 /// The items, each followed by a line break.
 const ITEMS: &str = "items.ndjson";
 /// For each item the number of bytes up to its end, line break included: eight bytes, little-endian.
@@ -67,15 +69,17 @@ impl ItemsWriter {
 /// A data set that is read, by any number of threads.
 #[derive(Debug)]
 pub(crate) struct Items {
+    pub(crate) dataset: DatasetId,
     items: File,
     ends: File,
     count: u64,
 }
 
 impl Items {
-    pub(crate) fn open(folder: &Path) -> io::Result<Self> {
+    pub(crate) fn open(dataset: DatasetId, folder: &Path) -> io::Result<Self> {
         let ends = File::open(folder.join(ENDS))?;
         Ok(Self {
+            dataset,
             items: File::open(folder.join(ITEMS))?,
             count: ends.metadata()?.len() / END_BYTES,
             ends,
@@ -129,7 +133,7 @@ mod tests {
             writer.push(item.as_bytes()).unwrap();
         }
         assert_eq!(writer.finish().unwrap(), (4, 19 + 4 * 8));
-        let items = Items::open(folder.path()).unwrap();
+        let items = Items::open(DatasetId::from_bytes([1; 16]), folder.path()).unwrap();
         let read = |range| {
             let mut text = b">".to_vec();
             items.read_into(range, &mut text).unwrap();

@@ -18,8 +18,8 @@ const MAX_SLICES: usize = 16_384;
 /// Items of one assignment, in the order of its shards.
 #[derive(Debug, Clone)]
 pub(crate) struct Slice {
-    items: Arc<Items>,
-    shards: Vec<ShardIndex>,
+    pub(crate) items: Arc<Items>,
+    pub(crate) shards: Vec<ShardIndex>,
 }
 
 impl Slice {
@@ -85,7 +85,9 @@ mod tests {
             writer.push(item.to_string().as_bytes()).unwrap();
         }
         writer.finish().unwrap();
-        let items = Arc::new(Items::open(folder.path()).unwrap());
+        let items = Arc::new(
+            Items::open(shared::ids::DatasetId::from_bytes([1; 16]), folder.path()).unwrap(),
+        );
         let shards = [3, 0, 1, 2, 4].map(ShardIndex).to_vec();
         let slice = Slice::new(items, shards);
         assert_eq!(slice.read().unwrap(), "3\n0\n1\n2\n4");

@@ -32,7 +32,7 @@ pub(super) struct Folded<'d> {
     pub(super) rows: Vec<&'d [(ShardIndex, ShardResult)]>,
     pub(super) reducer_state: Option<&'d ReducerState>,
     /// The delta that asks for shards, or leaves some: one at most, as the next waits for its answer.
-    pub(super) asks: Option<(u64, Claim)>,
+    pub(super) asks: Option<(u64, &'d Claim)>,
     /// What the owner of the job has wanted last: whether it is paused.
     pub(super) wish: Option<bool>,
     pub(super) last: &'d Delta,
@@ -120,12 +120,12 @@ impl<'d> Folded<'d> {
     }
 }
 
-fn asks(delta: &Delta) -> Option<(u64, Claim)> {
-    let claim = delta.claim.filter(|it| it.wanted > 0 || it.leaves)?;
+fn asks(delta: &Delta) -> Option<(u64, &Claim)> {
+    let claim = delta.claim.as_ref().filter(|it| it.asks())?;
     Some((delta.seq, claim))
 }
 
 fn wish(delta: &Delta) -> Option<bool> {
-    let is_wish = delta.claim.is_none_or(|claim| claim.is_switched);
+    let is_wish = delta.claim.as_ref().is_none_or(|claim| claim.is_switched);
     is_wish.then_some(delta.is_paused)
 }

@@ -30,8 +30,10 @@ pub(crate) struct Sharing {
 #[derive(Debug, Clone, Default, PartialEq)]
 pub(crate) struct Granted {
     pub shards: RangeSetBlaze<u64>,
-    /// Shards that no server has.
+    /// Shards that no server has or has asked for.
     pub free: u64,
+    /// Of those that it asked for by name, those that others have.
+    pub pending: RangeSetBlaze<u64>,
 }
 
 /// What a store does for jobs.

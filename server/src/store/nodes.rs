@@ -4,11 +4,13 @@
 //! (`crate::nodes`).
 
 use std::fmt;
+use std::sync::Arc;
 
 use scheduler::{Elsewhere, Ending};
 use serde::{Deserialize, Serialize};
 use shared::ids::{Digest32, JobId};
 use shared::time::UnixMillis;
+use tokio::sync::Notify;
 use tokio_util::sync::CancellationToken;
 
 use super::answer::StoreFuture;
@@ -32,13 +34,57 @@ pub(crate) trait NodeStore {
     /// A job as this server has it; `None` once it has ended.
     fn unfinished_job(&self, job: JobId) -> StoreFuture<Option<UnfinishedJob>>;
 
-    /// Compares what all servers must be told alike. The name of the first setting that is another at the others.
-    fn agree(&self, settings: Vec<(&'static str, Digest32)>) -> StoreFuture<Option<&'static str>>;
+    /// Compares what all servers must be told alike. The name of the first setting that does not fit to the others'.
+    fn agree(&self, settings: Vec<CommonSetting>) -> StoreFuture<Option<String>>;
+
+    /// Leaves a letter for another server, or for all, for some seconds.
+    fn send_letter(&self, to: Option<NodeId>, body: Vec<u8>) -> StoreFuture<()>;
+
+    /// Letters for this server that have come since a look, and the mark of this one.
+    fn letters(&self, since: Postmark) -> StoreFuture<(Postmark, Vec<Letter>)>;
+
+    /// Rings when some have come, as a rule.
+    fn doorbell(&self) -> Arc<Notify>;
 
     /// Cancelled once others have given this server's work back: nothing that it has is stored any more, and it has to
     /// begin anew.
     fn lost(&self) -> CancellationToken;
 }
+
+/// What a server was told and the others have to know, without telling it.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub(crate) struct CommonSetting {
+    pub name: String,
+    pub used: Digest32,
+    /// Others that are good, too, while one takes the place of another.
+    pub accepted: Vec<Digest32>,
+    /// Workers carry what it signs from any server to any other. Otherwise it is enough that one is good at both.
+    pub is_mutual: bool,
+}
+
+impl CommonSetting {
+    /// Whether servers that were told these may work side by side.
+    pub(crate) fn fits(&self, other: &Self) -> bool {
+        let accepts =
+            |one: &Self, other: &Self| one.used == other.used || one.accepted.contains(&other.used);
+        match self.is_mutual || other.is_mutual {
+            true => accepts(self, other) && accepts(other, self),
+            false => accepts(self, other) || accepts(other, self),
+        }
+    }
+}
+
+/// What another server has written.
+#[derive(Debug)]
+pub(crate) struct Letter {
+    pub from: NodeId,
+    pub body: Vec<u8>,
+}
+
+/// Up to where letters are known; the default is that of a server that has not looked yet.
+#[derive(Debug, Clone, Default)]
+pub(crate) struct Postmark(pub(crate) Option<String>);
 
 /// How a server is, for the others.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -50,6 +96,8 @@ pub(crate) struct NodeFigures {
     pub version: String,
     pub workers: u64,
     pub slots: u64,
+    /// It answers letters.
+    pub answers: bool,
 }
 
 /// A server that is there.
@@ -85,12 +133,10 @@ pub(crate) struct Mark(pub(crate) u64);
 #[derive(Debug, Default)]
 pub(crate) struct News {
     pub mark: Mark,
-    /// Another server is there.
-    pub has_others: bool,
+    /// The other servers that are there.
+    pub others: Vec<Node>,
     /// This one is to leave what it has to the others, and to end.
     pub is_draining: bool,
-    /// Workers that the others have.
-    pub workers_elsewhere: u64,
     /// Every job that has not ended, and whether this server ever had a part of it.
     pub unfinished: Vec<(JobId, bool)>,
     /// Those that have ended of late.

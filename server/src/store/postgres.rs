@@ -5,6 +5,7 @@
 //! tables are in `schema`, who may write in `node`, and whose the shards of a job are in `parts`. Not here: what people
 //! have sent, whose bytes stay in `DATA_DIR` (`storage`).
 
+mod agreement;
 mod answers;
 mod archive;
 mod connect;
@@ -17,6 +18,7 @@ mod handle;
 mod invites;
 mod jobs;
 mod keys;
+mod letters;
 mod moving;
 mod names;
 mod needs;
@@ -84,6 +86,8 @@ impl PostgresStore {
         schema::migrate(&mut session)?;
         let clock = times::resume(&mut session)?;
         node::enter(&mut session, node, of_folder, clock)?;
+        letters::listen(&mut session, node)?;
+        let doorbell = database.doorbell();
         let readers = Readers::new(database.clone());
         let lost = CancellationToken::new();
         let writer = writer::Writer::new(
@@ -99,6 +103,7 @@ impl PostgresStore {
             clock,
             node,
             lost,
+            doorbell,
             reducers: Default::default(),
             _folder: held,
         })

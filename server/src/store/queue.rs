@@ -55,9 +55,8 @@ impl<M: Medium> Message<M> {
         let Self::Write(Write::Delta { delta, .. }) = self else {
             return false;
         };
-        let asks = delta
-            .claim
-            .is_none_or(|claim| claim.wanted > 0 || claim.leaves || claim.is_switched);
+        let claim = delta.claim.as_ref();
+        let asks = claim.is_none_or(|claim| claim.asks() || claim.is_switched);
         !asks && delta.end.is_none()
     }
 

@@ -46,6 +46,7 @@ async fn bring(worker: &mut Worker, assigned: &Assigned) {
             ToWorker::Welcome(_)
             | ToWorker::Time(_)
             | ToWorker::Assign(_)
+            | ToWorker::Key(_)
             | ToWorker::Renewed(_)
             | ToWorker::Bye { .. } => {}
         }

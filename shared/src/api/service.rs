@@ -43,6 +43,12 @@ pub struct PublicConfig {
     #[serde(with = "super::text")]
     #[cfg_attr(feature = "schema", schemars(with = "String"))]
     pub job_signing_key_id: Digest32,
+    /// The key before it, while one takes the place of the other (addition).
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub previous_job_signing_public_key_spki_b64: Option<String>,
+    /// A JWS by which that one vouches for this one (addition).
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub job_signing_key_announcement: Option<String>,
     /// Seconds from signing to start at most.
     pub signed_job_ttl_sec: u64,
     /// Limits of scripts.
@@ -132,6 +138,8 @@ mod tests {
         let config = PublicConfig {
             job_signing_public_key_spki_b64: "MIIB".into(),
             job_signing_key_id: Digest32::from_bytes([0xab; 32]),
+            previous_job_signing_public_key_spki_b64: None,
+            job_signing_key_announcement: None,
             signed_job_ttl_sec: 120,
             custom_job_limits: CustomJobLimits {
                 max_code_bytes: 32_768,

@@ -101,7 +101,7 @@ pub fn insecure_test_signature(message: &[u8]) -> Vec<u8> {
     Digest32::of(message).as_bytes().to_vec()
 }
 
-/// The keys that are trusted: the one that was shown at joining, and those it vouched for.
+/// The keys that are trusted: a worker has the one that was shown at joining, or the last that was vouched for.
 #[derive(Debug, Clone)]
 pub struct KeyRing {
     keys: Vec<VerifyingKey>,
@@ -113,11 +113,16 @@ impl KeyRing {
         Self { keys: vec![key] }
     }
 
-    /// Trusts one key more.
-    pub(super) fn trust(&mut self, key: VerifyingKey) {
-        if self.iter().all(|known| known.kid() != key.kid()) {
-            self.keys.push(key);
-        }
+    /// Trusts further keys.
+    #[must_use]
+    pub fn and(mut self, keys: impl IntoIterator<Item = VerifyingKey>) -> Self {
+        self.keys.extend(keys);
+        self
+    }
+
+    /// The one that it was made with, or that took its place.
+    pub fn first(&self) -> &VerifyingKey {
+        &self.keys[0]
     }
 
     pub(super) fn iter(&self) -> impl Iterator<Item = &VerifyingKey> {

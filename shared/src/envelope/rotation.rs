@@ -25,7 +25,7 @@ pub fn announce_key<E>(
 }
 
 impl KeyRing {
-    /// Trusts one key more, if an announcement by a trusted key says so. Returns its id.
+    /// Trusts another key and no longer those before, if an announcement by one of them says so. Returns its id.
     ///
     /// # Errors
     /// [`JwsError`] for an announcement that does not hold or names no acceptable key.
@@ -35,7 +35,7 @@ impl KeyRing {
         }
         let key = announced_key(announcement, self)?;
         let kid = key.kid();
-        self.trust(key);
+        *self = Self::new(key);
         Ok(kid)
     }
 }

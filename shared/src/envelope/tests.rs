@@ -232,6 +232,8 @@ fn a_key_is_trusted_when_a_trusted_key_vouches_for_it() {
         let sign = |message: &[u8]| Ok::<_, Infallible>((signers.sign_other)(message));
         let signed = seal(&[Leaf::Assign(add_leaf(2, 1))], signers.other.kid(), sign).unwrap();
         assert!(Envelope::new(signed[0].clone()).verify(&ring).is_ok());
+        let old = sealed(signers, &[Leaf::Assign(add_leaf(3, 1))]).remove(0);
+        assert!(Envelope::new(old).verify(&ring).is_err());
     });
 }
 

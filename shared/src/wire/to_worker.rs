@@ -28,6 +28,8 @@ pub enum ToWorker {
     },
     /// Takes the place of the token in the welcome before that one expires.
     Renewed(Renewed),
+    /// In front of the welcome, while one signing key takes the place of another: that one vouches for the one that signs here.
+    Key(String),
 }
 
 /// A session token that follows another.

@@ -86,6 +86,7 @@ impl Worker {
             | ToWorker::Assign(_)
             | ToWorker::Disposed(_)
             | ToWorker::Revoke(_)
+            | ToWorker::Key(_)
             | ToWorker::Renewed(_)) => bail!("{other:?} instead of a welcome"),
         }
         let (orders, received) = mpsc::channel(4);

@@ -21,6 +21,8 @@ pub(crate) enum Old {
     LeftByDevices,
     /// Something in between has forgotten them, and neither side knows.
     Forgotten,
+    /// Both sides know that they have ended.
+    Closed,
 }
 
 #[derive(Debug, Clone, Copy)]
@@ -29,6 +31,7 @@ struct State {
     /// Counts when connections were lost.
     era: u32,
     old: Old,
+    server: SocketAddr,
 }
 
 /// See the module.
@@ -47,10 +50,11 @@ impl Cable {
             is_cut: false,
             era: 0,
             old: Old::GoOn,
+            server,
         });
         tokio::spawn(async move {
             while let Ok((device, _)) = listener.accept().await {
-                tokio::spawn(carry(device, server, cable.clone()));
+                tokio::spawn(carry(device, cable.clone()));
             }
         });
         Ok(Self { base, state })
@@ -59,6 +63,17 @@ impl Cable {
     /// The server's address for devices at the other end.
     pub(crate) fn base(&self) -> &str {
         &self.base
+    }
+
+    /// Leads new connections to another server, as a proxy may.
+    pub(crate) fn lead_new_to(&self, server: SocketAddr) {
+        self.state.send_modify(|state| state.server = server);
+    }
+
+    /// The same, and ends those that there are.
+    pub(crate) fn lead_to(&self, server: SocketAddr) {
+        self.lead_new_to(server);
+        self.mend(Old::Closed);
     }
 
     pub(crate) fn cut(&self) {
@@ -72,14 +87,16 @@ impl Cable {
                 is_cut: false,
                 era: state.era + lost,
                 old,
+                ..*state
             };
         });
     }
 }
 
 /// One connection, for as long as the cable carries it.
-async fn carry(mut device: TcpStream, server: SocketAddr, mut cable: watch::Receiver<State>) {
-    let Ok(era) = cable.wait_for(|state| !state.is_cut).await.map(|it| it.era) else {
+async fn carry(mut device: TcpStream, mut cable: watch::Receiver<State>) {
+    let Ok(State { era, server, .. }) = cable.wait_for(|state| !state.is_cut).await.map(|it| *it)
+    else {
         return;
     };
     let Ok(mut server) = TcpStream::connect(server).await else {
@@ -95,6 +112,9 @@ async fn carry(mut device: TcpStream, server: SocketAddr, mut cable: watch::Rece
         _ = both => return,
         lost = cable.wait_for(|state| state.era != era) => lost.map(|state| state.old),
     };
+    if matches!(old, Ok(Old::Closed)) {
+        return;
+    }
     if matches!(old, Ok(Old::LeftByDevices)) {
         drop(device);
     }

@@ -2,6 +2,10 @@
 //! them up; every result is exact, whichever is asked.
 
 mod commands;
+mod everywhere;
+mod moving;
+mod outages;
+mod rotation;
 mod upgrade;
 
 use std::fs;
@@ -9,7 +13,9 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, ensure};
-use benchmarks::native_worker::{WorkerCounters, WorkerOptions, run_worker, signing_key};
+use benchmarks::native_worker::{
+    Kernel, WorkerCounters, WorkerOptions, returned, run_worker, signing_key,
+};
 use serde_json::{Value, json};
 use tempfile::TempDir;
 use tests_e2e::postgres::Postgres;
@@ -17,7 +23,7 @@ use tests_e2e::{ApiClient, Browser, BrowserKind, ServerProcess, ServerSetup, Wor
 use tokio::task::JoinHandle;
 use tokio_util::sync::CancellationToken;
 
-use crate::cluster::{JOB_LIMIT, setup};
+use crate::cluster::{JOB_LIMIT, setup, sharded};
 use crate::crash::{Dice, Known, REDUCTIONS, kernel};
 
 const SERVERS: usize = 3;
@@ -47,6 +53,11 @@ impl Nodes {
     }
 
     fn without_workers(postgres: &Postgres) -> Result<Self> {
+        Self::set_up(postgres, |setup| setup)
+    }
+
+    /// The same with other settings.
+    fn set_up(postgres: &Postgres, change: impl Fn(ServerSetup) -> ServerSetup) -> Result<Self> {
         let url = postgres.create_database()?;
         let (mut servers, mut data) = (Vec::new(), Vec::new());
         for number in 0..SERVERS {
@@ -61,7 +72,7 @@ impl Nodes {
             let setup = setup(&folder)?
                 .env("DATABASE_URL", &url)
                 .env("TRUST_PROXY", "1");
-            servers.push(setup.env("RECLAIM_SEC", "1").start()?);
+            servers.push(change(setup.env("RECLAIM_SEC", "1")).start()?);
             data.push(folder);
         }
         Ok(Self {
@@ -81,19 +92,46 @@ impl Nodes {
     /// A worker for each server.
     fn join(&mut self) -> Result<()> {
         let invite = self.servers[0].api().invite()?;
-        for (server, number) in self.servers.iter().zip(0..) {
-            let options = WorkerOptions {
-                base: server.base().into(),
-                invite: invite["inviteToken"].as_str().unwrap_or_default().into(),
-                signing_key: signing_key(server.base())?,
-                name: format!("native-{number}"),
-                slots: 2,
-                kernel: Some(kernel()),
-            };
-            let counters = Arc::new(WorkerCounters::default());
-            let running = run_worker(options, counters, self.stop.clone());
-            self.workers.push(tokio::spawn(running));
+        for place in 0..SERVERS {
+            let base = self.servers[place].base().to_owned();
+            self.add_worker(&base, &invite, 2, kernel())?;
         }
+        Ok(())
+    }
+
+    /// A worker that is called by its number; what it counts.
+    fn add_worker(
+        &mut self,
+        base: &str,
+        invite: &Value,
+        slots: u16,
+        kernel: Kernel,
+    ) -> Result<Arc<WorkerCounters>> {
+        let options = WorkerOptions {
+            base: base.into(),
+            invite: invite["inviteToken"].as_str().unwrap_or_default().into(),
+            signing_key: signing_key(base)?,
+            name: format!("native-{}", self.workers.len()),
+            slots,
+            kernel: Some(kernel),
+        };
+        let counters = Arc::<WorkerCounters>::default();
+        let running = run_worker(options, Arc::clone(&counters), self.stop.clone());
+        self.workers.push(tokio::spawn(running));
+        Ok(counters)
+    }
+
+    /// Waits until each has heard of all.
+    async fn acquainted(&self) -> Result<()> {
+        for server in &self.servers {
+            let has_beaten = |node: &Value| node["url"] != "";
+            until(&server.api(), "/api/nodes", |list| {
+                let nodes = list["nodes"].as_array();
+                nodes.is_some_and(|it| it.len() == SERVERS && it.iter().all(has_beaten))
+            })
+            .await?;
+        }
+        tokio::time::sleep(EVERYWHERE).await;
         Ok(())
     }
 
@@ -110,6 +148,19 @@ impl Nodes {
     }
 }
 
+/// Counts each shard, after so long.
+fn steady_kernel(time: Duration) -> Kernel {
+    Arc::new(move |_, _| {
+        std::thread::sleep(time);
+        returned(r#"{"hits":1,"samples":1}"#.into(), time)
+    })
+}
+
+/// A job of so many shards for it, or for a tab.
+fn counting(shards: u64) -> Value {
+    sharded("return {hits: 1, samples: 1}", shards, 1)
+}
+
 /// Asks until `is_wanted` holds of the answer; how long that took.
 async fn until(
     api: &ApiClient,
@@ -118,7 +169,8 @@ async fn until(
 ) -> Result<Duration> {
     let since = Instant::now();
     loop {
-        let state = api.get(path)?.body;
+        // A server that begins anew does not listen for a moment.
+        let state = api.get(path).map_or(Value::Null, |answer| answer.body);
         if is_wanted(&state) {
             return Ok(since.elapsed());
         }

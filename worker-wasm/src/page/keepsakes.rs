@@ -43,6 +43,7 @@ impl<S: Shelf> Keepsakes<S> {
     /// Keeps the invitation for this tab.
     pub(super) fn keep_invite(&self, invite: &str) {
         self.tab.set(INVITE, invite);
+        self.tab.set(SIGNING_KEY, "");
     }
 
     pub(super) fn invite(&self) -> Option<String> {
@@ -52,6 +53,12 @@ impl<S: Shelf> Keepsakes<S> {
     /// Keeps the key that this device works for.
     pub(super) fn keep_signing_key(&self, key: &str) {
         self.device.set(SIGNING_KEY, key);
+        self.tab.set(SIGNING_KEY, key);
+    }
+
+    /// Whether this tab has worked for the key since it was given its invitation.
+    pub(super) fn has_worked_for(&self, key: &str) -> bool {
+        self.tab.get(SIGNING_KEY).is_some_and(|kept| kept == key)
     }
 
     /// Whether this device has worked for another key before.

@@ -4,6 +4,7 @@ use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD as BASE64URL;
 use client::Host;
 use serde_json::Value;
+use shared::envelope::VerifyingKey;
 
 use super::asking::Asking;
 use super::finding::Finding;
@@ -89,11 +90,19 @@ fn claims(token: &str) -> Option<Value> {
 /// For how many seconds it holds, as far as it says itself.
 fn judge(claims: &Value, met: &Met) -> Result<u64, Finding> {
     let ours = met.config.job_signing_key_id;
+    let previous = met
+        .config
+        .previous_job_signing_public_key_spki_b64
+        .as_deref();
+    let previous = previous.and_then(|key| VerifyingKey::from_spki_b64(key).ok());
+    let known = [Some(ours), previous.map(|key| key.kid())];
     let now_sec = met.health.now.0.0 / 1000;
-    if let Some(kid) = claims["kid"]
-        .as_str()
-        .filter(|kid| *kid != ours.to_string())
-    {
+    if let Some(kid) = claims["kid"].as_str().filter(|kid| {
+        known
+            .iter()
+            .flatten()
+            .all(|known| *kid != known.to_string())
+    }) {
         return Err(Finding::fail(
             format!(
                 "it names the signing key {}, but the server signs with {}: workers refuse that",

@@ -69,6 +69,8 @@ mod tests {
         PublicConfig {
             job_signing_public_key_spki_b64: key.into(),
             job_signing_key_id: kid,
+            previous_job_signing_public_key_spki_b64: None,
+            job_signing_key_announcement: None,
             signed_job_ttl_sec: 120,
             custom_job_limits: CustomJobLimits {
                 max_code_bytes: 1,

@@ -16,8 +16,10 @@ use super::lookup;
 use crate::api::follow::{Repeated, Seen, Subject, follow, wants_events};
 use crate::app::App;
 use crate::auth::ApiClient;
-use crate::dispatch::ShardsSeen;
+use crate::dispatch::{ShardsSeen, done_cells};
+use crate::peers::{Question, sums};
 use crate::problem::ApiError;
+use crate::store::shards_between;
 
 /// `GET /api/jobs/<id>/shards`
 pub(crate) async fn shards(
@@ -42,7 +44,28 @@ pub(crate) async fn shards(
     follow(&app, Subject::Shards(job), async { Ok(source) }).await
 }
 
+/// As all servers together have seen them.
 async fn seen(app: &App, job: JobId) -> Result<JobShards, ApiError> {
+    let mut shards = here(app, job).await?;
+    if !app.store.may_be_shared() {
+        return Ok(shards);
+    }
+    for other in app.peers.ask(&Question::Shards(job)).await {
+        sums::add_shards(&mut shards, other);
+    }
+    let total = shards.shards.total;
+    let completed = match shards.shards.completed == total {
+        true => Some(shards_between(0, total)),
+        false => app.store.unfinished_job(job).await?.map(|it| it.completed),
+    };
+    if let Some((tally, completed)) = shards.tally.as_mut().zip(completed) {
+        tally.map.done = done_cells(total, &completed);
+    }
+    Ok(shards)
+}
+
+/// As this server has seen them.
+pub(crate) async fn here(app: &App, job: JobId) -> Result<JobShards, ApiError> {
     let tally = match app.dispatch.shards(job).await? {
         ShardsSeen::Running(shards) => return Ok(*shards),
         ShardsSeen::Ended(tally) => tally,

@@ -59,7 +59,7 @@ async fn adjust(app: &App, spec: &mut JobSpec) -> Result<Option<String>, ApiErro
     let Some(run) = spec.script_mut() else {
         return Ok(None);
     };
-    let capacity = app.dispatch.capacity().await?;
+    let capacity = app.peers.with_capacity(app.dispatch.capacity().await?);
     Ok(downgrade(run, capacity).or_else(|| advice(run.sharding()?, capacity, app.jobs.fan_out())))
 }
 

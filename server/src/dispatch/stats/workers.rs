@@ -5,6 +5,7 @@
 //! connected are always remembered; those that have left as long as there is room, the ones that
 //! left last the longest.
 
+use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
@@ -185,15 +186,6 @@ impl WorkerStats {
                 }
             })
             .collect();
-        let merit = |row: &WorkerMetrics| {
-            let work = &row.work;
-            let merit = (
-                work.completed_shards,
-                work.contributed_units,
-                work.completed_jobs,
-            );
-            std::cmp::Reverse(merit)
-        };
         workers.sort_by_key(merit);
         WorkersMetrics {
             now: IsoTime(at.wall),
@@ -202,6 +194,16 @@ impl WorkerStats {
             workers,
         }
     }
+}
+
+/// Puts the most hard-working first.
+pub(crate) const fn merit(row: &WorkerMetrics) -> Reverse<(u64, u64, u64)> {
+    let work = &row.work;
+    Reverse((
+        work.completed_shards,
+        work.contributed_units,
+        work.completed_jobs,
+    ))
 }
 
 impl Worker {

@@ -51,6 +51,11 @@ impl Errors {
     }
 }
 
+/// Whether shards that say this have failed for one reason.
+pub(crate) fn same_reason(one: &str, other: &str) -> bool {
+    without_digits(one) == without_digits(other)
+}
+
 /// `no such city: 17` and `no such city: 4` are one reason.
 fn without_digits(message: &str) -> String {
     let mut common = String::with_capacity(message.len());

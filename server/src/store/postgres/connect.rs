@@ -1,10 +1,12 @@
 //! Reaching the database. Not here: whose it is (`hold`), what is in it (`schema`).
 
+use std::future::poll_fn;
 use std::sync::Arc;
 use std::time::Duration;
 
 use tokio::runtime::{Builder, Runtime};
-use tokio_postgres::Config;
+use tokio::sync::Notify;
+use tokio_postgres::{AsyncMessage, Config};
 
 use super::errors::{OpenError, PostgresError};
 use super::session::Session;
@@ -31,6 +33,7 @@ pub(super) struct Database {
     config: Arc<Config>,
     connector: Connector,
     runtime: Arc<Background>,
+    doorbell: Arc<Notify>,
 }
 
 /// Connections go on while the threads that use them are blocked, whatever the server's own tasks do.
@@ -78,16 +81,29 @@ impl Database {
             config: Arc::new(config),
             connector,
             runtime: Arc::new(Background(Some(runtime))),
+            doorbell: Arc::default(),
         })
+    }
+
+    /// Rings when a connection is notified of something.
+    pub(super) fn doorbell(&self) -> Arc<Notify> {
+        Arc::clone(&self.doorbell)
     }
 
     /// A new connection.
     pub(super) fn connect(&self) -> Result<Session, PostgresError> {
         let connected = self.config.connect(self.connector.0.clone());
-        let (client, connection) = self.runtime.block_on(connected)?;
+        let (client, mut connection) = self.runtime.block_on(connected)?;
+        let doorbell = self.doorbell();
         self.runtime.runtime().spawn(async move {
-            if let Err(error) = connection.await {
-                tracing::debug!(%error, "a connection to the database ended");
+            while let Some(message) = poll_fn(|context| connection.poll_message(context)).await {
+                match message {
+                    Ok(AsyncMessage::Notification(_)) => doorbell.notify_one(),
+                    Ok(_) => {}
+                    Err(error) => {
+                        return tracing::debug!(%error, "a connection to the database ended");
+                    }
+                }
             }
         });
         let mut session = Session::new(client, Arc::clone(&self.runtime));

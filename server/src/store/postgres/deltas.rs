@@ -94,8 +94,7 @@ pub(super) fn write(
         if claim.leaves {
             parts::leave(session, (job, node), seq)?;
         } else {
-            let shards = parts::share(session, &free, claim.wanted)?;
-            parts::take(session, (job, node), &shards, seq)?;
+            parts::claim(session, (job, node), free, (seq, claim))?;
         }
     }
     if let Some(end) = &last.end {

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use shared::time::UnixMillis;
+use tokio::sync::Notify;
 use tokio_util::sync::CancellationToken;
 
 use super::errors::PostgresError;
@@ -47,6 +48,7 @@ pub(crate) struct PostgresStore {
     pub(super) node: NodeId,
     /// See [`NodeStore::lost`](crate::store::nodes::NodeStore::lost).
     pub(super) lost: CancellationToken,
+    pub(super) doorbell: Arc<Notify>,
     pub(super) reducers: Arc<Reducers>,
     pub(super) _folder: Held,
 }

@@ -13,7 +13,7 @@ use super::errors::PostgresError;
 use super::handle::{PostgresStore, Writing};
 use super::parts::{self, Part};
 use super::session::{Columns, Session, number};
-use super::{answers, needs, ranges, rows};
+use super::{answers, needs, rows};
 use crate::store::answer::{StoreError, StoreFuture};
 use crate::store::codec::{damaged, decode, decode_spec, encode_spec};
 use crate::store::jobs::{
@@ -146,15 +146,8 @@ pub(super) fn skipped(
     job: JobId,
 ) -> Result<RangeSetBlaze<u64>, PostgresError> {
     let sql = "SELECT skipped::text AS skipped FROM job_states WHERE job = $1";
-    let found = session.first(sql, &[&job.as_bytes().as_slice()], |row| {
-        set_of(row, "skipped")
-    })?;
+    let found = session.first(sql, &[&job.as_bytes().as_slice()], |row| row.set("skipped"))?;
     Ok(found.unwrap_or_default())
-}
-
-fn set_of(row: &Row, column: &str) -> Result<RangeSetBlaze<u64>, PostgresError> {
-    let text: String = row.value(column)?;
-    Ok(ranges::from_text(&text)?)
 }
 
 fn unfinished_jobs(
@@ -187,7 +180,7 @@ pub(super) fn unfinished_job(
             failed: row.count("failed_before")?,
             ..Part::default()
         };
-        Ok((stored_job(row)?, set_of(row, "free")?, before))
+        Ok((stored_job(row)?, row.set("free")?, before))
     })?;
     let Some((mut stored, free, mut before)) = found else {
         return Ok(None);
@@ -283,7 +276,7 @@ pub(super) fn stored_job(row: &Row) -> Result<StoredJob, PostgresError> {
     let spec = decode_spec(row.try_get("spec")?)?;
     let total = spec.plan().total_shards();
     // All below the last of the free ones may have been handed out.
-    let free = set_of(row, "free")?;
+    let free = row.set("free")?;
     let last = free.ranges().next_back();
     let last = last.filter(|range| range.end() + 1 == total);
     let high_water = last.map_or(total, |range| *range.start());

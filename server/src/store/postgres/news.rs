@@ -6,21 +6,25 @@
 use std::collections::{BTreeMap, HashMap};
 use std::sync::{Arc, Mutex, PoisonError};
 
+use range_set_blaze::RangeSetBlaze;
 use scheduler::Elsewhere;
-use shared::ids::{Digest32, JobId};
+use shared::ids::JobId;
 use shared::reduce::Reducer;
+use tokio::sync::Notify;
 use tokio_util::sync::CancellationToken;
 
 use super::errors::PostgresError;
 use super::handle::PostgresStore;
 use super::jobs::{ended_since, unfinished_job};
-use super::node::{LEASE_SEC, application_name, give_back, has_others};
+use super::node::{LEASE_SEC, application_name, give_back};
 use super::session::{Columns, Session};
-use super::{parts, ranges};
+use super::{agreement, letters, parts};
 use crate::store::answer::StoreFuture;
 use crate::store::codec::{damaged, decode_spec};
 use crate::store::jobs::UnfinishedJob;
-use crate::store::nodes::{Mark, News, Node, NodeFigures, NodeId, NodeStore};
+use crate::store::nodes::{
+    CommonSetting, Letter, Mark, News, Node, NodeFigures, NodeId, NodeStore, Postmark,
+};
 
 /// What servers keep in memory, by its name in `changes`.
 pub(super) const ORDERS: &str = "orders";
@@ -57,8 +61,21 @@ impl NodeStore for PostgresStore {
         self.read(move |session| unfinished_job(session, own, job))
     }
 
-    fn agree(&self, settings: Vec<(&'static str, Digest32)>) -> StoreFuture<Option<&'static str>> {
-        self.write(move |writing| agree(writing.session, writing.node, &settings))
+    fn agree(&self, settings: Vec<CommonSetting>) -> StoreFuture<Option<String>> {
+        self.write(move |writing| agreement::agree(writing.session, writing.node, &settings))
+    }
+
+    fn send_letter(&self, to: Option<NodeId>, body: Vec<u8>) -> StoreFuture<()> {
+        self.write(move |writing| letters::send(writing.session, (writing.node, to), &body))
+    }
+
+    fn letters(&self, since: Postmark) -> StoreFuture<(Postmark, Vec<Letter>)> {
+        let own = self.node;
+        self.read(move |session| letters::fetch(session, own, &since))
+    }
+
+    fn doorbell(&self) -> Arc<Notify> {
+        Arc::clone(&self.doorbell)
     }
 
     fn lost(&self) -> CancellationToken {
@@ -171,9 +188,10 @@ fn news(
     })?;
     let numbers: BTreeMap<String, u64> = numbers.into_iter().collect();
     let number = |subject: &str| numbers.get(subject).copied().unwrap_or_default();
-    // Of jobs that it has shards of, a server hears always: it may have to leave them to others.
+    // Of jobs that it has shards of, a server hears always: it may have to leave them to others. So it
+    // does where it waits for some of theirs.
     let sql = "SELECT s.job, own.node IS NOT NULL AS is_own, \
-               s.changed >= $1::text::xid8 OR ($3 AND NOT isempty(own.open)) \
+               s.changed >= $1::text::xid8 OR ($3 AND NOT isempty(own.open)) OR NOT isempty(own.wanted) \
                OR EXISTS (SELECT 1 FROM job_parts p WHERE p.job = s.job AND p.node <> $2 AND p.changed >= $1::text::xid8) \
                AS is_new FROM job_states s LEFT JOIN job_parts own ON own.job = s.job AND own.node = $2 \
                WHERE outcome IS NULL";
@@ -201,9 +219,8 @@ fn news(
     reducers.keep(&unfinished);
     Ok(News {
         mark: mark.unwrap_or_default(),
-        has_others: !others.is_empty(),
         is_draining: all.iter().any(|node| node.is_draining),
-        workers_elsewhere: others.iter().map(|node| node.figures.workers).sum(),
+        others,
         unfinished,
         ended: ended_since(session, since)?,
         changed,
@@ -223,39 +240,24 @@ fn elsewhere(
     let sql = "SELECT free::text AS free, paused, seq, completed, failed_shards, reducer_state, checks \
                FROM job_states WHERE job = $1 AND outcome IS NULL";
     let found = session.first(sql, &[&job.as_bytes().as_slice()], |row| {
-        let free: String = row.value("free")?;
-        let free = ranges::from_text(&free)?.len();
-        Ok((parts::done(row)?, free, row.value("paused")?))
+        Ok((
+            parts::done(row)?,
+            row.set("free")?.len(),
+            row.value("paused")?,
+        ))
     })?;
     let Some((before, free, is_paused)) = found else {
         return Ok(None);
     };
-    let mut others = parts::of_job(session, job)?;
-    others.retain(|part| part.node != Some(own));
+    let parts = parts::of_job(session, job)?.into_iter();
+    let (own, mut others): (Vec<_>, Vec<_>) = parts.partition(|part| part.node == Some(own));
+    let held: RangeSetBlaze<u64> = others.iter().flat_map(|it| it.wanted.ranges()).collect();
+    let wanted = own.first().map(|own| held & &own.open).unwrap_or_default();
     others.push(before);
     let free = u64::try_from(free).unwrap_or(u64::MAX);
     Ok(Some(Elsewhere {
+        wanted,
         is_paused,
         ..parts::elsewhere(&others, reducer, free)
     }))
-}
-
-/// The first server says what holds for all that come while one is there.
-fn agree(
-    session: &mut Session,
-    own: NodeId,
-    settings: &[(&'static str, Digest32)],
-) -> Result<Option<&'static str>, PostgresError> {
-    let has_others = has_others(session, own)?;
-    for (name, digest) in settings {
-        let digest = digest.as_bytes().as_slice();
-        let sql = "SELECT 1 FROM common_settings WHERE name = $1 AND digest <> $2";
-        if has_others && session.has(sql, &[name, &digest])? {
-            return Ok(Some(name));
-        }
-        let sql = "INSERT INTO common_settings (name, digest) VALUES ($1, $2) \
-                   ON CONFLICT (name) DO UPDATE SET digest = $2";
-        session.execute(sql, &[name, &digest])?;
-    }
-    Ok(None)
 }

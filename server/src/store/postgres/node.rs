@@ -9,7 +9,7 @@ use std::path::Path;
 use shared::ids::Digest32;
 
 use super::errors::{OpenError, PostgresError};
-use super::session::{Session, number};
+use super::session::{Columns, Session, number};
 use crate::clock::Clock;
 use crate::data_folder::DataFolder;
 use crate::store::nodes::NodeId;
@@ -36,7 +36,7 @@ pub(super) fn enter(
     let (node, folder) = (node.0.as_slice(), folder.as_slice());
     let name = machine_name();
     session.run("BEGIN")?;
-    let sql = "INSERT INTO nodes (node, folder, name, started_ms) VALUES ($1, $2, $3, $4)";
+    let sql = "INSERT INTO nodes (node, folder, name, started_ms, settings) VALUES ($1, $2, $3, $4, '[]')";
     session.execute(sql, &[&node, &folder, &name, &number(clock.wall().0)])?;
     // Of a folder that was copied under a server, both copies say this. The later start counts.
     let sql = "UPDATE nodes SET retired = true WHERE folder = $1 AND node <> $2 AND NOT retired \
@@ -54,15 +54,20 @@ pub(super) fn enter(
     session.run("COMMIT")
 }
 
-/// The first statement of every transaction.
-pub(super) fn fence(session: &mut Session, node: NodeId) -> Result<(), PostgresError> {
-    let sql = "UPDATE nodes SET seen = clock_timestamp(), since = CASE \
+/// The first statement of every transaction, of a server that knows of so many `commits`; the number of this one. A
+/// standby that has taken over may lack some, and the server's memory is then ahead of it for good.
+pub(super) fn fence(
+    session: &mut Session,
+    node: NodeId,
+    commits: i64,
+) -> Result<i64, PostgresError> {
+    let sql = "UPDATE nodes SET commits = commits + 1, seen = clock_timestamp(), since = CASE \
                WHEN seen < clock_timestamp() - make_interval(secs => $2) THEN clock_timestamp() ELSE since END \
-               WHERE node = $1 AND NOT retired";
-    match session.execute(sql, &[&node.0.as_slice(), &LEASE_SEC])? {
-        0 => Err(PostgresError::Taken),
-        _ => Ok(()),
-    }
+               WHERE node = $1 AND NOT retired AND commits >= $3 RETURNING commits";
+    let number = session.first(sql, &[&node.0.as_slice(), &LEASE_SEC, &commits], |row| {
+        row.value("commits")
+    })?;
+    number.ok_or(PostgresError::Taken)
 }
 
 /// Whether another server is there.

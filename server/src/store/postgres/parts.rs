@@ -4,7 +4,7 @@
 //! once, as it leaves that set with the commit that counts it. Rows are locked in this order: a job's, then its parts'.
 
 use range_set_blaze::RangeSetBlaze;
-use scheduler::{Elsewhere, Ending, JobEnd};
+use scheduler::{Claim, Elsewhere, Ending, JobEnd};
 use shared::api::Checked;
 use shared::ids::JobId;
 use shared::job::JobSpec;
@@ -24,12 +24,18 @@ use crate::store::outcomes::{self, Written};
 /// Of what a server asks for, one part in so many is taken even where little is left: each time costs a commit.
 const FINEST: u64 = 8;
 
+/// Shards of the job `$1` that are kept for other servers than `$2`: their workers have brought them along.
+const RESERVED: &str = "(SELECT coalesce(range_agg(r), '{}') FROM job_parts o, unnest(o.wanted) r \
+                        WHERE o.job = $1 AND o.node <> $2 AND o.wanted_until > clock_timestamp())";
+
 /// What a server has of a job. The job's own row is one that has nothing open.
 #[derive(Debug, Default)]
 pub(super) struct Part {
     pub(super) node: Option<NodeId>,
     pub(super) seq: u64,
     pub(super) open: RangeSetBlaze<u64>,
+    /// Shards of others that its workers hold.
+    pub(super) wanted: RangeSetBlaze<u64>,
     pub(super) completed: u64,
     pub(super) failed: u64,
     pub(super) state: Option<ReducerState>,
@@ -38,13 +44,14 @@ pub(super) struct Part {
 
 /// All parts of a job.
 pub(super) fn of_job(session: &mut Session, job: JobId) -> Result<Vec<Part>, PostgresError> {
-    let sql = "SELECT node, seq, open::text AS open, completed, failed_shards, reducer_state, checks \
+    let sql = "SELECT node, seq, open::text AS open, completed, failed_shards, reducer_state, checks, \
+               CASE WHEN wanted_until > clock_timestamp() THEN wanted::text ELSE '{}' END AS wanted \
                FROM job_parts WHERE job = $1 ORDER BY node";
     session.all(sql, &[&job.as_bytes().as_slice()], |row| {
-        let open: String = row.value("open")?;
         Ok(Part {
             node: Some(NodeId(row.id("node")?)),
-            open: ranges::from_text(&open)?,
+            open: row.set("open")?,
+            wanted: row.set("wanted")?,
             ..done(row)?
         })
     })
@@ -100,6 +107,7 @@ pub(super) fn elsewhere<'p>(
     let sum = sum(parts, reducer).unwrap_or_default();
     Elsewhere {
         has_servers: false,
+        wanted: RangeSetBlaze::new(),
         free,
         open: u64::try_from(sum.open.len()).unwrap_or(u64::MAX),
         completed: sum.completed,
@@ -116,10 +124,7 @@ pub(super) fn lock(
 ) -> Result<Option<RangeSetBlaze<u64>>, PostgresError> {
     let sql =
         "SELECT free::text AS free FROM job_states WHERE job = $1 AND outcome IS NULL FOR UPDATE";
-    session.first(sql, &[&job.as_bytes().as_slice()], |row| {
-        let free: String = row.value("free")?;
-        Ok(ranges::from_text(&free)?)
-    })
+    session.first(sql, &[&job.as_bytes().as_slice()], |row| row.set("free"))
 }
 
 /// Gives a server shards of a job that is locked, by the delta `seq`.
@@ -145,21 +150,61 @@ pub(super) fn take(
     Ok(())
 }
 
-/// The first of the free shards, so many that something is left for the other servers: all shall end together.
-pub(super) fn share(
+/// Does what a server asks for by the delta `seq`, of a job that is locked and has these `free` shards.
+pub(super) fn claim(
     session: &mut Session,
-    free: &RangeSetBlaze<u64>,
+    (job, node): (JobId, NodeId),
+    mut free: RangeSetBlaze<u64>,
+    (seq, claim): (u64, &Claim),
+) -> Result<(), PostgresError> {
+    let (key, own) = (job.as_bytes().as_slice(), node.0.as_slice());
+    if !claim.gives.is_empty() {
+        let sql = "WITH given AS (UPDATE job_parts SET open = open - $3::text::int8multirange \
+                   WHERE job = $1 AND node = $2 AND open @> $3::text::int8multirange RETURNING job) \
+                   UPDATE job_states SET free = free + $3::text::int8multirange, changed = pg_current_xact_id() \
+                   WHERE job IN (SELECT job FROM given)";
+        if session.execute(sql, &[&key, &own, &ranges::to_text(&claim.gives)])? == 0 {
+            return Err(PostgresError::Taken);
+        }
+        free |= &claim.gives;
+    }
+    if !claim.held.is_empty() {
+        let sql = "UPDATE job_parts SET wanted_until = clock_timestamp() + make_interval(secs => $4), \
+                   wanted = $3::text::int8multirange * (SELECT coalesce(range_agg(r), '{}') \
+                   FROM job_parts o, unnest(o.open) r WHERE o.job = $1 AND o.node <> $2) WHERE job = $1 AND node = $2";
+        session.execute(
+            sql,
+            &[&key, &own, &ranges::to_text(&claim.held), &LEASE_SEC],
+        )?;
+    }
+    let held = &free & &claim.held;
+    let any = share(session, (job, node), free - &held, claim.wanted)?;
+    take(session, (job, node), &(held | any), seq)
+}
+
+/// The first of the free shards, so many that something is left for the other servers: all shall end together.
+fn share(
+    session: &mut Session,
+    (job, node): (JobId, NodeId),
+    free: RangeSetBlaze<u64>,
     wanted: u64,
 ) -> Result<RangeSetBlaze<u64>, PostgresError> {
-    let sql = "SELECT count(*) AS nodes FROM nodes WHERE NOT retired \
-               AND seen > clock_timestamp() - make_interval(secs => $1)";
-    let nodes = session.first(sql, &[&LEASE_SEC], |row| row.count("nodes"))?;
+    let sql = format!(
+        "SELECT count(*) AS nodes, {RESERVED}::text AS reserved FROM nodes WHERE NOT retired \
+         AND seen > clock_timestamp() - make_interval(secs => $3)"
+    );
+    let (job, node) = (job.as_bytes().as_slice(), node.0.as_slice());
+    let found = session.first(&sql, &[&job, &node, &LEASE_SEC], |row| {
+        Ok((row.count("nodes")?, row.set("reserved")?))
+    })?;
+    let (nodes, reserved) = found.unwrap_or_default();
+    let free = free - reserved;
     let left = u64::try_from(free.len()).unwrap_or(u64::MAX);
     let most = match nodes {
-        None | Some(0 | 1) => left,
-        Some(nodes) => left.div_ceil(2 * nodes).max(wanted.div_ceil(FINEST)),
+        0 | 1 => left,
+        nodes => left.div_ceil(2 * nodes).max(wanted.div_ceil(FINEST)),
     };
-    Ok(first(free, wanted.min(most)))
+    Ok(first(&free, wanted.min(most)))
 }
 
 /// The first `most` of a set.
@@ -184,8 +229,8 @@ pub(super) fn leave(
     let sql = "UPDATE job_states s SET free = s.free + p.open, changed = pg_current_xact_id() \
                FROM job_parts p WHERE s.job = $1 AND p.job = $1 AND p.node = $2";
     session.execute(sql, &[&job, &node])?;
-    let sql = "UPDATE job_parts SET open = '{}', claim = $3, claimed = '{}', changed = pg_current_xact_id() \
-               WHERE job = $1 AND node = $2";
+    let sql = "UPDATE job_parts SET open = '{}', wanted = '{}', claim = $3, claimed = '{}', \
+               changed = pg_current_xact_id() WHERE job = $1 AND node = $2";
     session.execute(sql, &[&job, &node, &number(seq)])?;
     Ok(())
 }
@@ -196,15 +241,16 @@ pub(super) fn granted(
     (job, node): (JobId, NodeId),
     seq: u64,
 ) -> Result<Option<Granted>, PostgresError> {
-    let sql = "SELECT claimed::text AS claimed, free::text AS free FROM job_parts JOIN job_states USING (job) \
-               WHERE job = $1 AND node = $2 AND claim = $3";
+    let sql = format!(
+        "SELECT claimed::text AS claimed, wanted::text AS wanted, (free - {RESERVED})::text AS free \
+         FROM job_parts JOIN job_states USING (job) WHERE job = $1 AND node = $2 AND claim = $3"
+    );
     let values = (job.as_bytes().as_slice(), node.0.as_slice());
-    session.first(sql, &[&values.0, &values.1, &number(seq)], |row| {
-        let (claimed, free): (String, String) = (row.value("claimed")?, row.value("free")?);
-        let free = ranges::from_text(&free)?;
+    session.first(&sql, &[&values.0, &values.1, &number(seq)], |row| {
         Ok(Granted {
-            shards: ranges::from_text(&claimed)?,
-            free: u64::try_from(free.len()).unwrap_or(u64::MAX),
+            shards: row.set("claimed")?,
+            free: u64::try_from(row.set("free")?.len()).unwrap_or(u64::MAX),
+            pending: row.set("wanted")?,
         })
     })
 }

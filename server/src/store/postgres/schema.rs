@@ -1,5 +1,8 @@
 //! The tables and their versions, in a schema of their own. A migration is never changed once it was released.
 //!
+//! A *version* is one that earlier programs cannot work with. An *addition* is a change that they need not know of: with
+//! these, servers of two releases share a database, and the earlier one still starts.
+//!
 //! Texts are ordered by their bytes, as the program compares them. Those that people make up may hold any character,
 //! zeros included, and are kept as bytes.
 
@@ -21,6 +24,9 @@ const MIGRATIONS: &[Migration] = &[
         after: include_str!("schema/2-after.sql"),
     },
 ];
+
+/// Made after the last version, in this order.
+const ADDITIONS: &[&str] = &[include_str!("schema/2-addition-1.sql")];
 
 /// "clus" in ASCII, and which of its locks. Servers of the first version hold it as long as they run.
 const FIRST_LOCK: &str = "SELECT pg_try_advisory_xact_lock(1668052339, 1) AS taken";
@@ -107,8 +113,21 @@ pub(super) fn migrate(session: &mut Session) -> Result<(), OpenError> {
         }
         session.run(after)?;
     }
+    add(session)?;
     Ok(session.run(&format!(
         "DELETE FROM schema_version; INSERT INTO schema_version VALUES ({}); COMMIT",
         MIGRATIONS.len()
     ))?)
+}
+
+/// Makes the additions that are missing. Those of later programs may be there.
+fn add(session: &mut Session) -> Result<(), PostgresError> {
+    session.run("CREATE TABLE IF NOT EXISTS schema_additions (number int PRIMARY KEY)")?;
+    for (sql, number) in ADDITIONS.iter().zip(1_i32..) {
+        let note = "INSERT INTO schema_additions VALUES ($1) ON CONFLICT DO NOTHING";
+        if session.execute(note, &[&number])? == 1 {
+            session.run(sql)?;
+        }
+    }
+    Ok(())
 }

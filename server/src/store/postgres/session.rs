@@ -3,12 +3,14 @@
 use std::collections::HashMap;
 use std::sync::Arc;
 
+use range_set_blaze::RangeSetBlaze;
 use shared::time::UnixMillis;
 use tokio_postgres::types::{FromSqlOwned, ToSql, Type};
 use tokio_postgres::{Client, Row, Statement};
 
 use super::connect::Background;
 use super::errors::PostgresError;
+use super::ranges;
 use crate::store::codec::damaged;
 
 /// Values for `$1`, `$2` and so on.
@@ -115,6 +117,11 @@ pub(in crate::store) trait Columns {
     fn value<T: FromSqlOwned>(&self, column: &str) -> Result<T, PostgresError>;
     fn count(&self, column: &str) -> Result<u64, PostgresError>;
     fn id<const N: usize>(&self, column: &str) -> Result<[u8; N], PostgresError>;
+
+    /// Of a column that is selected as text.
+    fn set(&self, column: &str) -> Result<RangeSetBlaze<u64>, PostgresError> {
+        Ok(ranges::from_text(&self.value::<String>(column)?)?)
+    }
 
     fn time(&self, column: &str) -> Result<UnixMillis, PostgresError> {
         self.count(column).map(UnixMillis)

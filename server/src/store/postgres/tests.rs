@@ -18,7 +18,7 @@ use crate::store::contract::{Home, try_claims};
 use crate::store::invites::InviteStore;
 use crate::store::jobs::{Granted, JobStore, NewJob, Sharing};
 use crate::store::keys::KeyStore;
-use crate::store::nodes::{Mark, NodeFigures, NodeStore, Over};
+use crate::store::nodes::{CommonSetting, Mark, NodeFigures, NodeStore, Over, Postmark};
 use crate::store::orders::OrderStore;
 
 struct Own {
@@ -32,6 +32,19 @@ impl Own {
             url: postgres.create_database().unwrap(),
             folder: tempfile::tempdir().unwrap(),
         }
+    }
+
+    /// With what a dump says.
+    fn with(postgres: &Postgres, dump: &'static str) -> Self {
+        let own = Self::new(postgres);
+        own.run(dump);
+        own
+    }
+
+    fn run(&self, sql: &'static str) {
+        let database = Database::new(&self.url, "test").unwrap();
+        let written = std::thread::spawn(move || database.connect().unwrap().run(sql).unwrap());
+        written.join().unwrap();
     }
 
     /// Another server on the same database.
@@ -113,6 +126,7 @@ async fn servers_share_a_job_and_the_last_commit_ends_it() {
         granted: Some(Granted {
             shards: shards([4..=16]),
             free: 3,
+            pending: RangeSetBlaze::new(),
         }),
         over: None,
     };
@@ -202,6 +216,121 @@ async fn what_a_silent_server_had_goes_to_others_and_it_never_writes_again() {
 }
 
 #[tokio::test]
+async fn shards_that_a_worker_took_elsewhere_are_kept_for_that_server() {
+    let Some(postgres) = Postgres::start() else {
+        return;
+    };
+    let first = Own::new(&postgres);
+    let (second, third) = (first.another(), first.another());
+    let [one, two, three] = [&first, &second, &third].map(|it| it.try_open().unwrap());
+    let job = NewJob {
+        high_water: 10,
+        ..collecting_job(1, 11)
+    };
+    one.insert_job(job).await.unwrap();
+    let granted = async |store, seq, claim| {
+        let delta = Delta {
+            completed: RangeSetBlaze::new(),
+            claim: Some(claim),
+            ..delta(job_id(1), seq, 0..=0)
+        };
+        let granted = told(store, delta).await.unwrap().granted.unwrap();
+        (granted.shards, granted.pending, granted.free)
+    };
+    let none = RangeSetBlaze::new;
+    told(&one, asking(1, 0..=2, 0)).await.unwrap();
+
+    // One is completed, two are another server's, one is nobody's.
+    let held = |held| Claim {
+        held,
+        ..Claim::default()
+    };
+    let answer = granted(&two, 1, held(shards([2..=4, 10..=10]))).await;
+    assert_eq!(answer, (shards([10..=10]), shards([3..=4]), 0));
+    let news = one.news(Mark::default()).await.unwrap();
+    assert_eq!(news.changed[0].1.wanted, shards([3..=4]));
+
+    let gives = Claim {
+        gives: shards([3..=5]),
+        ..Claim::default()
+    };
+    assert_eq!(granted(&one, 2, gives).await, (none(), none(), 1));
+    let all = Claim {
+        wanted: 100,
+        ..Claim::default()
+    };
+    assert_eq!(granted(&three, 1, all).await, (shards([5..=5]), none(), 0));
+    let answer = granted(&two, 2, held(shards([3..=4]))).await;
+    assert_eq!(answer, (shards([3..=4]), none(), 0));
+}
+
+#[tokio::test]
+async fn a_letter_is_found_once_by_whom_it_is_for_whether_or_not_the_doorbell_is_heard() {
+    let Some(postgres) = Postgres::start() else {
+        return;
+    };
+    let first = Own::new(&postgres);
+    let (second, third) = (first.another(), first.another());
+    let [one, two, three] = [&first, &second, &third].map(|it| it.try_open().unwrap());
+    let (mark, _) = one.letters(Postmark::default()).await.unwrap();
+    one.send_letter(None, b"all".into()).await.unwrap();
+    one.send_letter(Some(three.node), b"three".into())
+        .await
+        .unwrap();
+    two.doorbell().notified().await;
+    let expected: [(_, &[&[u8]]); 3] = [
+        (&one, &[]),
+        (&two, &[b"all"]),
+        (&three, &[b"all", b"three"]),
+    ];
+    for (store, bodies) in expected {
+        let (next, letters) = store.letters(mark.clone()).await.unwrap();
+        assert!(
+            letters
+                .iter()
+                .map(|it| &it.body[..])
+                .eq(bodies.iter().copied()),
+            "{letters:?}"
+        );
+        assert!(letters.iter().all(|it| it.from == one.node));
+        assert!(store.letters(next).await.unwrap().1.is_empty());
+    }
+}
+
+#[tokio::test]
+async fn a_secret_is_replaced_in_steps_that_each_fit_to_the_one_before() {
+    let Some(postgres) = Postgres::start() else {
+        return;
+    };
+    let first = Own::new(&postgres);
+    let second = first.another();
+    let [one, two] = [&first, &second].map(|it| it.try_open().unwrap());
+    let [old, new] = [b"old", b"new"].map(|it| Digest32::of(it));
+    let steps = [
+        (old, vec![]),
+        (old, vec![new]),
+        (new, vec![old]),
+        (new, vec![]),
+    ];
+    let told = |step: usize| {
+        let (used, accepted) = steps[step].clone();
+        vec![CommonSetting {
+            name: "KEY".into(),
+            used,
+            accepted,
+            is_mutual: true,
+        }]
+    };
+    for step in 0..3 {
+        assert_eq!(one.agree(told(step)).await, Ok(None));
+        if step < 2 {
+            assert_eq!(two.agree(told(step + 2)).await, Ok(Some("KEY".into())));
+        }
+        assert_eq!(two.agree(told(step + 1)).await, Ok(None));
+    }
+}
+
+#[tokio::test]
 async fn changes_of_others_are_heard_of() {
     let Some(postgres) = Postgres::start() else {
         return;
@@ -209,17 +338,11 @@ async fn changes_of_others_are_heard_of() {
     let first = Own::new(&postgres);
     let one = first.try_open().unwrap();
     let alone = one.news(Mark::default()).await.unwrap();
-    assert!(!alone.has_others && alone.unfinished.is_empty());
+    assert!(alone.others.is_empty() && alone.unfinished.is_empty());
     let two = first.another().try_open().unwrap();
-    let digest = Digest32::of(b"key");
-    assert_eq!(one.agree(vec![("KEY", digest)]).await, Ok(None));
-    assert_eq!(two.agree(vec![("KEY", digest)]).await, Ok(None));
-    let other = vec![("KEY", Digest32::of(b"other"))];
-    assert_eq!(two.agree(other).await, Ok(Some("KEY")));
-
     two.insert_job(sharded_job(1)).await.unwrap();
     let news = one.news(alone.mark).await.unwrap();
-    assert!(news.has_others);
+    assert_eq!(news.others.len(), 1);
     assert_eq!(news.unfinished, [(job_id(1), false)]);
     let [(_, elsewhere)] = &news.changed[..] else {
         panic!("{news:?}");
@@ -272,10 +395,7 @@ async fn what_a_server_alone_has_written_opens_whole() {
     let Some(postgres) = Postgres::start() else {
         return;
     };
-    let own = Own::new(&postgres);
-    let database = Database::new(&own.url, "test").unwrap();
-    let written = std::thread::spawn(move || database.connect().unwrap().run(RELEASED).unwrap());
-    written.join().unwrap();
+    let own = Own::with(&postgres, RELEASED);
     let store = own.try_open().unwrap();
     let jobs = store.jobs(None, 10).await.unwrap();
     let seen: Vec<_> = jobs
@@ -327,6 +447,40 @@ async fn what_a_server_alone_has_written_opens_whole() {
     assert_eq!(store.keys().await.unwrap()[0].name, "room-3");
     let invites = store.invites(10).await.unwrap();
     assert_eq!((invites.len(), invites[0].uses), (1, 1));
+}
+
+/// The server was killed with 30 of 1,000 shards completed, after a job of 20.
+#[tokio::test]
+async fn what_servers_of_the_second_version_have_written_opens_whole() {
+    let Some(postgres) = Postgres::start() else {
+        return;
+    };
+    let own = Own::with(
+        &postgres,
+        include_str!("../../../tests/released/postgres/721ac2c.sql"),
+    );
+    let store = own.try_open().unwrap();
+    let going = only_unfinished(&store).await;
+    assert_eq!(going.completed, shards([0..=29]));
+    let elsewhere = going.own.unwrap().share.elsewhere;
+    let folded = going
+        .stored
+        .spec
+        .reducer()
+        .unwrap()
+        .aggregate(&elsewhere.reducer_state);
+    assert_eq!(
+        (elsewhere.open, folded.fields[0].nearest),
+        (970, Some(435.0))
+    );
+    let ended = store.jobs(None, 10).await.unwrap().remove(1);
+    let rows = store.rows(ended.job, shared::ids::ShardIndex(0)).await;
+    assert_eq!(rows.unwrap().len(), 20);
+
+    // What a later program adds is in nobody's way.
+    own.run("INSERT INTO schema_additions VALUES (1000); ALTER TABLE job_parts ADD later int");
+    let other = own.another().try_open().unwrap();
+    assert_eq!(only_unfinished(&other).await.completed, shards([0..=29]));
 }
 
 #[tokio::test]

@@ -10,7 +10,7 @@ use super::errors::PostgresError;
 use super::handle::{Postgres, Writing};
 use super::names::Names;
 use super::session::Session;
-use super::{deltas, node, parts, sweep, times};
+use super::{deltas, letters, node, parts, sweep, times};
 use crate::store::answer::StoreError;
 use crate::store::folds::{Folds, Found};
 use crate::store::jobs::Sharing;
@@ -33,6 +33,8 @@ pub(super) struct Writer {
     database: Database,
     session: Session,
     node: NodeId,
+    /// Transactions that it knows to be stored.
+    commits: i64,
     lost: CancellationToken,
     times: Times,
     names: Names,
@@ -52,6 +54,7 @@ impl Writer {
             database,
             session,
             node,
+            commits: 0,
             lost,
             times,
             names,
@@ -66,7 +69,7 @@ impl Writer {
             return Ok(());
         }
         self.session = self.database.connect()?;
-        Ok(())
+        letters::listen(&mut self.session, self.node)
     }
 
     /// Runs `change` in a transaction, and again where it met one of another server. After an error nothing of it is
@@ -93,9 +96,11 @@ impl Writer {
     ) -> Result<T, PostgresError> {
         self.reconnect()?;
         self.session.run("BEGIN")?;
-        let changed = node::fence(&mut self.session, self.node).and_then(|()| change(self));
-        if changed.is_ok() {
+        let fenced = node::fence(&mut self.session, self.node, self.commits);
+        let changed = fenced.and_then(|number| Ok((number, change(self)?)));
+        if let Ok((number, _)) = &changed {
             self.session.run("COMMIT")?;
+            self.commits = *number;
         } else {
             // Where this fails there is no transaction any more.
             let _ = self.session.run("ROLLBACK");
@@ -105,7 +110,7 @@ impl Writer {
         if let Err(PostgresError::Taken) = &changed {
             self.lost.cancel();
         }
-        changed
+        changed.map(|(_, made)| made)
     }
 
     fn apply(&mut self, writes: &mut [Write<Postgres>]) -> Result<Vec<Verdict>, PostgresError> {
@@ -127,9 +132,9 @@ impl Writer {
                         }
                         Ok::<_, PostgresError>(found)
                     })?;
-                    match delta.claim {
+                    match &delta.claim {
                         Some(claim) => {
-                            shared.push((place, job, seq, claim.wanted > 0 || claim.leaves));
+                            shared.push((place, job, seq, claim.asks()));
                             match verdict {
                                 Err(StoreError::JobNotOpen) => Ok(Sharing::default()),
                                 verdict => verdict,
@@ -158,14 +163,18 @@ impl Writer {
                 self.sweeper.wake();
             }
         }
-        for (place, job, seq, asks) in shared {
-            if let Some(Ok(sharing)) = verdicts.get_mut(place) {
-                if asks {
-                    sharing.granted = parts::granted(&mut self.session, (job, self.node), seq)?;
-                }
-                if ended.contains(&job) || (asks && sharing.granted.is_none()) {
-                    sharing.over = parts::over(&mut self.session, job)?;
-                }
+        for (place, job, seq, _) in shared.iter().filter(|(.., asks)| *asks) {
+            if let Some(Ok(sharing)) = verdicts.get_mut(*place) {
+                sharing.granted = parts::granted(&mut self.session, (*job, self.node), *seq)?;
+                ended.extend(sharing.granted.is_none().then_some(*job));
+            }
+        }
+        // With the last of its deltas: whoever hears of the end takes those after it for not stored.
+        for (place, job, ..) in shared.into_iter().rev() {
+            if let Some(Ok(sharing)) = verdicts.get_mut(place)
+                && ended.remove(&job)
+            {
+                sharing.over = parts::over(&mut self.session, job)?;
             }
         }
         times::note(&mut self.times, Noting::Beside, &mut self.session)?;

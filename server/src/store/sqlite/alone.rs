@@ -1,14 +1,18 @@
 //! A file belongs to one server: nobody else works on its jobs.
 
 use std::future::ready;
+use std::sync::Arc;
 
-use shared::ids::{Digest32, JobId};
+use shared::ids::JobId;
+use tokio::sync::Notify;
 use tokio_util::sync::CancellationToken;
 
 use super::handle::SqliteStore;
 use crate::store::answer::StoreFuture;
 use crate::store::jobs::UnfinishedJob;
-use crate::store::nodes::{Mark, News, Node, NodeFigures, NodeStore};
+use crate::store::nodes::{
+    CommonSetting, Letter, Mark, News, Node, NodeFigures, NodeId, NodeStore, Postmark,
+};
 
 impl NodeStore for SqliteStore {
     fn may_be_shared(&self) -> bool {
@@ -31,8 +35,20 @@ impl NodeStore for SqliteStore {
         Box::pin(ready(Ok(None)))
     }
 
-    fn agree(&self, _: Vec<(&'static str, Digest32)>) -> StoreFuture<Option<&'static str>> {
+    fn agree(&self, _: Vec<CommonSetting>) -> StoreFuture<Option<String>> {
         Box::pin(ready(Ok(None)))
+    }
+
+    fn send_letter(&self, _: Option<NodeId>, _: Vec<u8>) -> StoreFuture<()> {
+        Box::pin(ready(Ok(())))
+    }
+
+    fn letters(&self, since: Postmark) -> StoreFuture<(Postmark, Vec<Letter>)> {
+        Box::pin(ready(Ok((since, Vec::new()))))
+    }
+
+    fn doorbell(&self) -> Arc<Notify> {
+        Arc::default()
     }
 
     fn lost(&self) -> CancellationToken {

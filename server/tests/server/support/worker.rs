@@ -236,6 +236,7 @@ impl Worker {
                 | ToWorker::Time(_)
                 | ToWorker::Disposed(_)
                 | ToWorker::Revoke(_)
+                | ToWorker::Key(_)
                 | ToWorker::Renewed(_)
                 | ToWorker::Bye { .. } => None,
             })
@@ -258,6 +259,7 @@ impl Worker {
         self.next_of(|message| match message {
             ToWorker::Renewed(renewed) => Some(renewed.token.clone()),
             ToWorker::Welcome(_)
+            | ToWorker::Key(_)
             | ToWorker::Time(_)
             | ToWorker::Assign(_)
             | ToWorker::Disposed(_)
@@ -280,6 +282,7 @@ impl Worker {
             | ToWorker::Time(_)
             | ToWorker::Assign(_)
             | ToWorker::Revoke(_)
+            | ToWorker::Key(_)
             | ToWorker::Renewed(_)
             | ToWorker::Bye { .. } => None,
         })

@@ -3,26 +3,22 @@
 use std::fs;
 use std::net::TcpStream;
 use std::process::Command;
-use std::sync::Arc;
 use std::sync::atomic::Ordering;
-use std::thread;
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, ensure};
-use benchmarks::native_worker::{
-    Kernel, WorkerCounters, WorkerOptions, returned, run_worker, signing_key,
-};
-use serde_json::json;
-use tests_e2e::ApiClient;
 use tests_e2e::machine::run_on_machine;
 use tests_e2e::postgres::Postgres;
 use tests_e2e::process::OwnedProcess;
+use tests_e2e::{ApiClient, artifacts};
 use tokio::runtime::Runtime;
 
-use super::{Nodes, SERVERS, until};
+use super::{Nodes, SERVERS, counting, steady_kernel, until};
 use crate::cluster::{JOB_LIMIT, KEY};
 
 const GUIDE: &str = include_str!("../../../../docs/SCALING.md");
+/// Names the server program of an earlier release, with which the servers begin.
+const EARLIER: &str = "EARLIER_SERVER";
 /// Where the nginx of the guide listens.
 const FRONT: &str = "http://127.0.0.1";
 const SHARDS: u64 = 60_000;
@@ -52,18 +48,14 @@ fn site(nodes: &Nodes) -> Result<String> {
     ))
 }
 
-fn steady_kernel() -> Kernel {
-    Arc::new(|_, _| {
-        thread::sleep(SHARD_TIME);
-        returned(r#"{"n":1}"#.into(), SHARD_TIME)
-    })
-}
-
 async fn upgrade() -> Result<()> {
     let Some(postgres) = Postgres::start() else {
         return Ok(());
     };
-    let mut nodes = Nodes::without_workers(&postgres)?;
+    let mut nodes = Nodes::set_up(&postgres, |setup| match std::env::var_os(EARLIER) {
+        Some(program) => setup.binary(program.into()),
+        None => setup,
+    })?;
     fs::write("/etc/nginx/nginx.conf", site(&nodes)?)?;
     let mut nginx = Command::new("nginx");
     let _nginx = OwnedProcess::spawn(nginx.args(["-g", "daemon off;"]))?;
@@ -74,24 +66,10 @@ async fn upgrade() -> Result<()> {
     until(&api, "/api/nodes", |list| list["nodes"].is_array()).await?;
 
     let invite = api.invite()?;
-    let counters: [Arc<WorkerCounters>; SERVERS] = Default::default();
-    for (number, counters) in counters.iter().enumerate() {
-        let options = WorkerOptions {
-            base: FRONT.into(),
-            invite: invite["inviteToken"].as_str().unwrap_or_default().into(),
-            signing_key: signing_key(FRONT)?,
-            name: format!("native-{number}"),
-            slots: 1,
-            kernel: Some(steady_kernel()),
-        };
-        let running = run_worker(options, Arc::clone(counters), nodes.stop.clone());
-        nodes.workers.push(tokio::spawn(running));
-    }
-    let id = api.run_js(&json!({
-        "code": "return {n: 1}", "args": {}, "reducer": {"type": "sum", "fields": ["n"]},
-        "executionModel": "sharded", "allowDowngrade": false,
-        "shardConfig": {"totalUnits": SHARDS, "unitsPerShard": 1},
-    }))?;
+    let counters =
+        (0..SERVERS).map(|_| nodes.add_worker(FRONT, &invite, 1, steady_kernel(SHARD_TIME)));
+    let counters = counters.collect::<Result<Vec<_>>>()?;
+    let id = api.run_js(&counting(SHARDS))?;
     let completed = || {
         let state = api.job(&id).ok()?;
         state["task"]["shards"]["completed"].as_u64()
@@ -109,10 +87,12 @@ async fn upgrade() -> Result<()> {
         let ended = nodes.setup(place)?.arg("drain").run_to_end()?;
         ensure!(ended.status.success(), "{ended:?}");
         ensure!(ended.stdout.starts_with("Drained: "), "{ended:?}");
+        let program = artifacts::program("cluster-server")?;
+        nodes.servers[place].set_up(|setup| setup.binary(program));
         nodes.servers[place].start_again()?;
     }
     let result = api.result(&id, JOB_LIMIT).await?;
-    ensure!(result["aggregate"]["n"] == SHARDS, "{result}");
+    ensure!(result["aggregate"]["hits"] == SHARDS, "{result}");
     let computed: u64 = counters
         .iter()
         .map(|it| it.computed.load(Ordering::Relaxed))

@@ -3,7 +3,7 @@
 use std::rc::Rc;
 
 use js_sys::{Promise, Reflect};
-use shared::envelope::VerifyingKey;
+use shared::envelope::{KeyRing, VerifyingKey};
 use shared::wire::Credential;
 use wasm_bindgen::prelude::*;
 use wasm_bindgen_futures::{JsFuture, spawn_local};
@@ -27,6 +27,9 @@ const IS_FULL: &str = "isFull";
 
 /// The member of the server's public configuration that a worker needs.
 const SIGNING_KEY: &str = "jobSigningPublicKeySpkiB64";
+/// Those that tell of the key before it, and what that one says of it.
+const PREVIOUS_KEY: &str = "previousJobSigningPublicKeySpkiB64";
+const ANNOUNCEMENT: &str = "jobSigningKeyAnnouncement";
 /// The member of an invitation that names the signing key, where it does.
 const KEY_ID: &str = "kid";
 
@@ -137,7 +140,8 @@ impl Host {
             Err(_) => Event::Blocked(Obstacle::BadKey),
             Ok(known) => {
                 let fingerprint = known.kid().to_string();
-                match self.objection(&key, &fingerprint) {
+                let objection = self.objection(&key, &fingerprint);
+                match objection.filter(|_| self.is_vouched_for(&known, json) != Some(true)) {
                     Some(objection) => Event::Blocked(objection),
                     None => Event::KeyKnown { fingerprint },
                 }
@@ -147,12 +151,22 @@ impl Host {
         self.state.apply(event);
     }
 
-    /// A key must be the one that the invitation names. Where none names any, it must be the one that this
-    /// device has worked for before.
+    /// Whether a key has taken the place of one that would be taken; `None` where the configuration tells of no such.
+    fn is_vouched_for(&self, key: &VerifyingKey, json: &str) -> Option<bool> {
+        let text = text_in(json, PREVIOUS_KEY)?;
+        let previous = VerifyingKey::from_spki_b64(&text).ok()?;
+        let is_known = self.objection(&text, &previous.kid().to_string()).is_none();
+        let announced = KeyRing::new(previous).accept(&text_in(json, ANNOUNCEMENT)?);
+        Some(is_known && announced == Ok(key.kid()))
+    }
+
+    /// A key must be the one that the invitation names, or have taken its place since. Where none names any, it must be
+    /// the one that this device has worked for before.
     pub(super) fn objection(&self, key: &str, fingerprint: &str) -> Option<Obstacle> {
         let claims = self.keepsakes.invite().and_then(|it| invite::claims(&it));
         match claims.and_then(|claims| text_in(&claims, KEY_ID)) {
-            Some(named) => (named != fingerprint).then_some(Obstacle::OtherKey),
+            Some(named) => (named != fingerprint && !self.keepsakes.has_worked_for(key))
+                .then_some(Obstacle::OtherKey),
             None => self
                 .keepsakes
                 .has_other_key(key)

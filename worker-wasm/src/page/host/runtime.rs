@@ -49,11 +49,14 @@ impl Host {
                 self.replace_frame();
             }
             FromRuntime::NeedFrame => self.replace_frame(),
-            FromRuntime::Joined { worker, token } => {
+            FromRuntime::Joined {
+                worker,
+                token,
+                signing_key,
+            } => {
                 self.keepsakes.joined(worker, token);
-                if let Some(key) = &self.signing_key {
-                    self.keepsakes.keep_signing_key(key);
-                }
+                self.keepsakes.keep_signing_key(signing_key);
+                self.signing_key = Some(signing_key.clone());
             }
             FromRuntime::Status(status) => {
                 self.count_traffic(status);

@@ -79,6 +79,7 @@ fn joined() -> FromRuntime {
     FromRuntime::Joined {
         worker: "worker-ab12cd".parse().unwrap(),
         token: "secret".into(),
+        signing_key: "key".into(),
     }
 }
 

@@ -133,7 +133,12 @@ impl Runtime {
         self.bye = None;
         let worker = session.status(now).worker;
         let token = session.token().unwrap_or_default().to_owned();
+        let signing_key = session.signing_key().to_spki_b64();
         self.set_slots(now);
-        self.tell(&FromRuntime::Joined { worker, token });
+        self.tell(&FromRuntime::Joined {
+            worker,
+            token,
+            signing_key,
+        });
     }
 }

@@ -1,0 +1,49 @@
+// The servers that share the jobs, where there is a database that several may use.
+
+import { call, now } from '{{sibling:calls.js}}';
+import { keyed, make, put } from '{{sibling:dom.js}}';
+import { ago, count } from '{{sibling:words.js}}';
+
+const ASK_EVERY_MS = 2000;
+/** A server that is silent for longer has missed a beat. */
+const SILENT_MS = 2000;
+
+/** @param {any} node */
+const stateOf = ({ silentMs, draining }) => (silentMs > SILENT_MS ? 'silent' : draining ? 'draining' : 'at work');
+
+/** A section that is hidden as long as there are none.
+ * @param {import('{{sibling:parts.js}}').Host} host */
+export const servers = (host) => {
+  const heads = ['Server', 'State', 'Devices', 'Slots', 'Version', 'Started'];
+  const body = make('tbody');
+  const section = make('section', { id: 'servers', 'aria-labelledby': 'servers-title', hidden: true },
+    make('div.heading', {}, make('h2', { id: 'servers-title' }, 'Servers')),
+    make('div.scroll', { tabIndex: 0, role: 'region', 'aria-label': 'Servers that share the jobs' },
+      make('table.list', {}, make('thead', {}, make('tr', {}, ...heads.map((name) => make('th', { scope: 'col' }, name)))), body)));
+  const fill = keyed(body, (/** @type {any} */ it) => it.id, (/** @type {any} */ { name }) => {
+    const cells = heads.slice(1).map((head) => make('td', { 'data-label': head }));
+    const [address, dot, state] = [make('span.hint'), make('span.dot', { 'aria-hidden': 'true' }), make('span')];
+    cells[0].append(dot, state);
+    return {
+      element: make('tr', {}, make('td', {}, make('span.mono', {}, name), address), ...cells),
+      update: (/** @type {any} */ it) => {
+        put(address, it.url);
+        put(state, stateOf(it));
+        dot.classList.toggle('on', stateOf(it) === 'at work');
+        dot.classList.toggle('off', stateOf(it) === 'silent');
+        [count(it.workers), count(it.slots), it.version, ago(now() - Date.parse(it.startedAt))].forEach((text, at) => put(cells[at + 1], text));
+      },
+    };
+  });
+  const look = async () => {
+    // What cannot be asked for is not shown: the list of devices says why.
+    const answer = await call(host, 'nodes').catch(() => null);
+    section.hidden = !answer?.nodes.length;
+    // Which of them answers is up to the proxy.
+    fill((answer?.nodes ?? []).sort((/** @type {any} */ a, /** @type {any} */ b) => (a.startedAt + a.id).localeCompare(b.startedAt + b.id)));
+    const isAlone = answer?.nodes.length === 0;
+    if (!isAlone && !host.signal.aborted) setTimeout(look, ASK_EVERY_MS);
+  };
+  look();
+  return section;
+};

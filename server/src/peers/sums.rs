@@ -1,0 +1,176 @@
+//! What several servers have seen, as if one had seen it all.
+
+use std::collections::BTreeMap;
+use std::collections::btree_map::Entry;
+
+use shared::api::{
+    ClusterMetrics, JobShards, JsNumber, ShardMap, ShardTally, WorkCounts, WorkerMetrics,
+    WorkerTotals,
+};
+use shared::ids::WorkerId;
+
+use crate::dispatch::{MAX_RUNNING, MAX_TALLIED, merit, same_reason};
+
+/// Adds the workers of other servers, of whom `limit` are listed. Of jobs every server knows.
+pub(crate) fn add_clusters(own: &mut ClusterMetrics, others: Vec<ClusterMetrics>, limit: usize) {
+    let mut rows = std::mem::take(&mut own.workers.workers);
+    for other in others {
+        add_totals(&mut own.workers.totals, &other.workers.totals);
+        rows.extend(other.workers.workers);
+        // Spans end with the present, and begin with the start of their server.
+        let (mut sum, mut spans) = (
+            std::mem::take(&mut own.activity.completed),
+            other.activity.completed,
+        );
+        if sum.len() < spans.len() {
+            std::mem::swap(&mut sum, &mut spans);
+        }
+        for (sum, span) in sum.iter_mut().rev().zip(spans.iter().rev()) {
+            *sum += span;
+        }
+        own.activity.completed = sum;
+    }
+    let mut workers: BTreeMap<WorkerId, WorkerMetrics> = BTreeMap::new();
+    for row in rows {
+        match workers.entry(row.worker_id.clone()) {
+            Entry::Vacant(place) => drop(place.insert(row)),
+            Entry::Occupied(mut known) => {
+                own.workers.totals.workers_tracked -= 1;
+                add_worker(known.get_mut(), row);
+            }
+        }
+    }
+    own.workers.workers = workers.into_values().collect();
+    own.workers.workers.sort_by_key(merit);
+    own.workers.workers.truncate(limit);
+}
+
+const fn add_totals(sum: &mut WorkerTotals, other: &WorkerTotals) {
+    sum.workers_tracked += other.workers_tracked;
+    sum.workers_connected += other.workers_connected;
+    sum.slots += other.slots;
+    sum.slots_busy += other.slots_busy;
+    sum.completed_jobs += other.completed_jobs;
+    sum.completed_shards += other.completed_shards;
+    sum.failed_jobs += other.failed_jobs;
+    sum.failed_shards += other.failed_shards;
+    sum.contributed_units = sum
+        .contributed_units
+        .saturating_add(other.contributed_units);
+    sum.total_duration_ms += other.total_duration_ms;
+}
+
+/// A worker that has been at two servers: it is as the last has seen it, and has done the work of both.
+fn add_worker(sum: &mut WorkerMetrics, mut other: WorkerMetrics) {
+    if (!other.connected, other.last_seen_ms) < (!sum.connected, sum.last_seen_ms) {
+        std::mem::swap(sum, &mut other);
+    }
+    let (one, two) = (sum.work, other.work);
+    sum.work = WorkCounts {
+        completed_jobs: one.completed_jobs + two.completed_jobs,
+        completed_add_jobs: one.completed_add_jobs + two.completed_add_jobs,
+        completed_run_js_jobs: one.completed_run_js_jobs + two.completed_run_js_jobs,
+        completed_shards: one.completed_shards + two.completed_shards,
+        failed_jobs: one.failed_jobs + two.failed_jobs,
+        failed_shards: one.failed_shards + two.failed_shards,
+        contributed_units: one.contributed_units.saturating_add(two.contributed_units),
+        total_duration_ms: one.total_duration_ms + two.total_duration_ms,
+    };
+    sum.avg_duration_ms =
+        JsNumber(sum.work.total_duration_ms as f64 / sum.work.completed_jobs.max(1) as f64);
+    sum.throughput_units_per_sec.0 += other.throughput_units_per_sec.0;
+    sum.reconnects += other.reconnects + 1;
+    sum.first_seen_at.0 = sum.first_seen_at.0.min(other.first_seen_at.0);
+    sum.last_job_at = sum.last_job_at.or(other.last_job_at);
+}
+
+/// Adds what another server has seen of the shards of a job. Those that were completed before one of them took the job in
+/// are in the cells of both, and those of a server that is gone in none: how many are `done` is for the store to say.
+pub(crate) fn add_shards(own: &mut JobShards, other: JobShards) {
+    own.handed_out = own.handed_out.max(other.handed_out);
+    if own.ended_at.is_none() {
+        own.running.extend(other.running);
+        own.running
+            .sort_by_key(|it| (std::cmp::Reverse(it.run_ms), it.shard));
+        own.running.truncate(MAX_RUNNING);
+    }
+    match (&mut own.tally, other.tally) {
+        (Some(sum), Some(other)) => add_tally(sum, other),
+        (none @ None, other) => *none = other,
+        (Some(_), None) => {}
+    }
+}
+
+fn add_tally(sum: &mut ShardTally, other: ShardTally) {
+    // Where each of its workers is in the list of all, from 1; 0 stays 0.
+    let mut places = vec![0];
+    for worker in other.workers {
+        let place = match sum
+            .workers
+            .iter()
+            .position(|it| it.worker_id == worker.worker_id)
+        {
+            Some(place) => {
+                let known = &mut sum.workers[place];
+                known.completed += worker.completed;
+                known.failed += worker.failed;
+                known.units = known.units.saturating_add(worker.units);
+                known.run_ms = known.run_ms.saturating_add(worker.run_ms);
+                known.slot_ms = known.slot_ms.saturating_add(worker.slot_ms);
+                place + 1
+            }
+            None if sum.workers.len() < MAX_TALLIED => {
+                sum.workers.push(worker);
+                sum.workers.len()
+            }
+            None => 0,
+        };
+        places.push(u16::try_from(place).unwrap_or_default());
+    }
+    add_map(&mut sum.map, &other.map, &places);
+    for error in other.errors {
+        match sum
+            .errors
+            .iter_mut()
+            .find(|it| same_reason(&it.message, &error.message))
+        {
+            Some(known) => {
+                let count = known.count + error.count;
+                if error.first_shard < known.first_shard {
+                    *known = error;
+                }
+                known.count = count;
+            }
+            None => sum.errors.push(error),
+        }
+    }
+    sum.other_errors += other.other_errors;
+    combine(&mut sum.run_times, &other.run_times, |one, two| one + two);
+    // Each notes how far the whole job is, whenever its own workers have done something.
+    if other.history.points.len() > sum.history.points.len() {
+        sum.history = other.history;
+    }
+}
+
+fn add_map(sum: &mut ShardMap, other: &ShardMap, places: &[u16]) {
+    combine(&mut sum.done, &other.done, u32::max);
+    combine(&mut sum.failed, &other.failed, u32::saturating_add);
+    combine(&mut sum.run_ms, &other.run_ms, |one, two| {
+        match one.min(two) {
+            0 => one.max(two),
+            _ => one.midpoint(two),
+        }
+    });
+    combine(&mut sum.worker, &other.worker, |one, two| {
+        let two = places.get(usize::from(two)).copied();
+        one.max(two.unwrap_or_default())
+    });
+}
+
+/// Lists end with the last cell that has something.
+fn combine<T: Copy + Default>(sum: &mut Vec<T>, other: &[T], both: impl Fn(T, T) -> T) {
+    sum.resize(sum.len().max(other.len()), T::default());
+    for (sum, other) in sum.iter_mut().zip(other) {
+        *sum = both(*sum, *other);
+    }
+}
