@@ -43,6 +43,10 @@ const bytesOf = async (path, key) => {
   return answer;
 };
 
+// The page's one policy of Trusted Types, which knows no other address.
+const UNPACKER = new URL('{{later:unpack.js}}', import.meta.url).href;
+const policy = /** @type {any} */ (globalThis).trustedTypes?.createPolicy('worker', { createScriptURL: () => UNPACKER });
+
 // What runs a language, unpacked as on the devices of volunteers.
 /** @type {(language: string) => Promise<Blob>} */
 const runtimeOf = async (language) => {
@@ -50,7 +54,7 @@ const runtimeOf = async (language) => {
   // By its hash it is kept for the next time, where browsers can tell that: over https, and on this device.
   const digest = await crypto.subtle?.digest('SHA-256', await packed.arrayBuffer());
   const bytes = digest && Array.from(new Uint8Array(digest), (byte) => byte.toString(16).padStart(2, '0'));
-  const worker = new Worker(new URL('{{later:unpack.js}}', import.meta.url), { type: 'module' });
+  const worker = new Worker(policy?.createScriptURL('') ?? UNPACKER, { type: 'module' });
   return new Promise((resolve, reject) => {
     const fail = () => reject(new Error(`What runs ${language} cannot be unpacked here.`));
     worker.onmessage = ({ data }) => (data === null ? fail() : resolve(data));

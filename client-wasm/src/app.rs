@@ -62,13 +62,13 @@ pub(crate) fn App() -> impl IntoView {
         .collect();
     view! {
         <header id="top">
-            <h1>"Cluster"</h1>
+            <h1 prop:textContent="Cluster"></h1>
             <nav id="views" aria-label="Views" hidden=is_out>{links}</nav>
             <button id="sign-out" hidden=is_out on:click=sign_out>"Sign out"</button>
         </header>
         {move || match (is_in.with(Option::is_some), is_returning.with(Option::is_some)) {
             (true, _) => views::shown(place.get()),
-            (false, true) => view! { <main><p class="hint center">"Signing in …"</p></main> }.into_any(),
+            (false, true) => view! { <main><p class="hint center" prop:textContent="Signing in …"></p></main> }.into_any(),
             (false, false) => view! { <SignIn/> }.into_any(),
         }}
         <div id="trouble" role="status"><p prop:textContent=trouble></p></div>

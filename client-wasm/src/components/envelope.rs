@@ -37,7 +37,7 @@ pub(crate) fn run_view(run: &RunEnvelope, place: Place) -> AnyView {
             .truncated
             .then(|| hint("Lines were cut off.".to_owned()));
         view! {
-            <h3>"Console"</h3>
+            <h3 prop:textContent="Console"></h3>
             {block("console", "Console output", run.output.text.clone())}
             {cut}
         }
@@ -74,7 +74,7 @@ fn value(run: &RunEnvelope, place: Place) -> AnyView {
     let nothing = words::nothing_returned(run).map(|text| hint(text.to_owned()));
     let id = (place == Place::Job).then_some("result");
     view! {
-        <h3>"Result"</h3>
+        <h3 prop:textContent="Result"></h3>
         <div id=id>{block("value", "Result", text)}</div>
         {cut}
         {nothing}
@@ -104,7 +104,7 @@ pub(crate) fn collected_view(collected: &Collected) -> AnyView {
     };
     let rows: Vec<AnyView> = collected.rows.iter().enumerate().map(row).collect();
     view! {
-        <h3>"Results"</h3>
+        <h3 prop:textContent="Results"></h3>
         {hint(summary)}
         <div id="result" class="rows">{rows}</div>
     }

@@ -22,7 +22,7 @@ pub(crate) fn items_view(items: &ItemResults) -> AnyView {
     };
     let rows: Vec<AnyView> = items.first.iter().map(row).collect();
     view! {
-        <h3>"Results"</h3>
+        <h3 prop:textContent="Results"></h3>
         <p class="hint" prop:textContent=summary></p>
         <div id="result" class="rows" tabindex="0" role="region" aria-label="First results">{rows}</div>
     }

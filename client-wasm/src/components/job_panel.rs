@@ -130,11 +130,11 @@ fn Progress() -> impl IntoView {
         ></progress>
         <dl class="figures">
             <div hidden=is_whole>
-                <dt>"Shards"</dt>
+                <dt prop:textContent="Shards"></dt>
                 <dd id="job-shards" prop:textContent={figure(shards_done)}></dd>
             </div>
             <div hidden=has_no_speed>
-                <dt>"Speed"</dt>
+                <dt prop:textContent="Speed"></dt>
                 <dd id="job-rate" prop:textContent={figure(|figures| figures.rate.clone())}></dd>
             </div>
             <div hidden=is_unseen>

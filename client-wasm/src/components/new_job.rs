@@ -100,7 +100,7 @@ pub(crate) fn NewJob() -> impl IntoView {
     };
     view! {
         <section id="new" aria-labelledby="new-job">
-            <h2 id="new-job" tabindex="-1">"New job"</h2>
+            <h2 id="new-job" tabindex="-1" prop:textContent="New job"></h2>
             <div class="studio">
                 {part("new", String::new())}
                 <div>

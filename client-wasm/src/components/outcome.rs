@@ -39,7 +39,7 @@ fn shown(outcome: &Outcome, is_about_pi: bool) -> AnyView {
         Outcome::Sum(sum) => {
             let sum = sum.clone();
             view! {
-                <h3>"Sum"</h3>
+                <h3 prop:textContent="Sum"></h3>
                 <p class="figure" id="result" prop:textContent=sum></p>
             }
             .into_any()
@@ -49,7 +49,7 @@ fn shown(outcome: &Outcome, is_about_pi: bool) -> AnyView {
             let totals = Totals::of(result, is_about_pi);
             let totals = Memo::new(move |_| Some(totals.clone()));
             view! {
-                <h3>"Result"</h3>
+                <h3 prop:textContent="Result"></h3>
                 <div id="result">{totals_view(totals)}</div>
             }
             .into_any()
@@ -69,7 +69,7 @@ pub(crate) fn totals_view(totals: Memo<Option<Totals>>) -> AnyView {
     };
     view! {
         <div hidden=flag(move || pi.with(Option::is_none))>
-            <p class="label">"Estimate of pi: 4 × hits ÷ samples"</p>
+            <p class="label" prop:textContent="Estimate of pi: 4 × hits ÷ samples"></p>
             <p class="figure pi" prop:textContent=pi></p>
         </div>
         <dl class="values">{rows}</dl>

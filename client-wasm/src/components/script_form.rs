@@ -90,12 +90,12 @@ pub(crate) fn ScriptFormView() -> impl IntoView {
             <p class="hint" id="plan" prop:textContent=plan></p>
             <div class="actions" id="run">
                 {busy_button("submit", "Run", is_busy)}
-                <span class="hint keys">"or Ctrl+Enter"</span>
+                <span class="hint keys" prop:textContent="or Ctrl+Enter"></span>
             </div>
             {fields.answer()}
-            <div id="tried" aria-live="polite"></div>
+            <div prop:id="tried" aria-live="polite"></div>
             {more(fields)}
-            <div id="commands"></div>
+            <div prop:id="commands"></div>
         </form>
     }
 }
@@ -146,7 +146,7 @@ fn more(fields: Fields) -> AnyView {
     let open = typed.peek().is_special();
     view! {
         <details class="fold" id="more" open=open>
-            <summary>"More settings"</summary>
+            <summary prop:textContent="More settings"></summary>
             <div class="row">
                 {fields.line(Field::Priority, "Priority, 1 to 100 (empty = 1)", "A job of 2 gets twice the turns of 1.")}
                 {fields.choice(Field::Random, "Random numbers", &[

@@ -13,6 +13,9 @@ use crate::state::{Access, Key};
 use crate::store::Store;
 use crate::typed::Typed;
 
+const WHICH_KEY: &str = "With the client key of this server, or the words that stand for it. \
+    The server showed both when it was set up, and keeps them in data/secrets.env.";
+
 /// Asks for the key.
 #[component]
 pub(crate) fn SignIn() -> impl IntoView {
@@ -52,12 +55,8 @@ pub(crate) fn SignIn() -> impl IntoView {
     view! {
         <main>
             <section class="narrow" aria-labelledby="sign-in-title">
-                <h2 id="sign-in-title">"Sign in"</h2>
-                <p class="hint">
-                    "With the client key of this server, or the words that stand for it. \
-                     The server showed both when it was set up, and keeps them in \
-                     data/secrets.env."
-                </p>
+                <h2 id="sign-in-title" prop:textContent="Sign in"></h2>
+                <p class="hint" prop:textContent=WHICH_KEY></p>
                 <form on:submit=submit>
                     // What a password manager keeps the key under.
                     <input
@@ -65,12 +64,12 @@ pub(crate) fn SignIn() -> impl IntoView {
                         type="text"
                         name="username"
                         autocomplete="username"
-                        value="cluster client"
+                        prop:defaultValue="cluster client"
                         readonly
                         tabindex="-1"
                         aria-hidden="true"
                     />
-                    <label for="key">"Client key or words"</label>
+                    <label for="key" prop:textContent="Client key or words"></label>
                     <input
                         id="key"
                         type=kind

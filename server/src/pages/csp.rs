@@ -7,10 +7,21 @@ use sha2::{Digest, Sha256};
 
 use crate::proxy::Authority;
 
-/// Policy of our own pages and of the scripts that they run in workers. `authority` is named as
+/// Policy of the pages of client and volunteer, and of the scripts that they run in workers. Each may make one policy of
+/// Trusted Types, which gives the address of the one worker that it starts.
+pub(super) fn of_pages(authority: &Authority) -> HeaderValue {
+    with_trusted_types("worker", authority)
+}
+
+/// The same for a page that starts no worker.
+pub(super) fn of_plain_pages(authority: &Authority) -> HeaderValue {
+    with_trusted_types("'none'", authority)
+}
+
+/// No text becomes markup or a script but by one of the `policies`. `authority` is named as
 /// socket origin too: some browsers do not count sockets as `'self'`. `base-uri` lets a page say
 /// its own base path and nothing else.
-pub(super) fn of_pages(authority: &Authority) -> HeaderValue {
+fn with_trusted_types(policies: &str, authority: &Authority) -> HeaderValue {
     let sockets = match authority.as_str() {
         "" => String::new(),
         host => format!(" ws://{host} wss://{host}"),
@@ -18,17 +29,9 @@ pub(super) fn of_pages(authority: &Authority) -> HeaderValue {
     let policy = format!(
         "default-src 'none'; script-src 'self' 'wasm-unsafe-eval'; style-src 'self'; \
          img-src 'self' data:; connect-src 'self'{sockets}; frame-src 'self'; worker-src 'self'; \
-         manifest-src 'self'; base-uri 'self'; form-action 'none'; frame-ancestors 'none'"
+         manifest-src 'self'; base-uri 'self'; form-action 'none'; \
+         require-trusted-types-for 'script'; trusted-types {policies}; frame-ancestors 'none'"
     );
-    HeaderValue::from_str(&policy).expect("a host has no character that a header lacks")
-}
-
-/// The same for a page that makes nothing of texts but texts. Those of client and volunteer cannot say so: the
-/// framework of the one makes elements of its own HTML, and both start workers by their address.
-pub(super) fn of_plain_pages(authority: &Authority) -> HeaderValue {
-    let policy = of_pages(authority);
-    let policy = policy.to_str().expect("a policy is ASCII");
-    let policy = format!("require-trusted-types-for 'script'; trusted-types 'none'; {policy}");
     HeaderValue::from_str(&policy).expect("a host has no character that a header lacks")
 }
 

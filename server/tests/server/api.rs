@@ -556,7 +556,7 @@ async fn pages_and_assets_come_from_a_folder_with_their_policies() {
         "default-src 'none'; script-src 'self' 'wasm-unsafe-eval'; style-src 'self'; \
          img-src 'self' data:; connect-src 'self' ws://{host} wss://{host}; frame-src 'self'; \
          worker-src 'self'; manifest-src 'self'; base-uri 'self'; form-action 'none'; \
-         frame-ancestors 'none'"
+         require-trusted-types-for 'script'; trusted-types worker; frame-ancestors 'none'"
     );
     assert_eq!(
         page.header("content-security-policy"),
@@ -614,9 +614,8 @@ async fn pages_and_assets_come_from_a_folder_with_their_policies() {
             let plain = anyone.get(&path).await;
             assert_eq!(plain.text, format!("<base href=\"/grid/\">{name}"));
             let policy = plain.header("content-security-policy").unwrap();
-            let rest =
-                policy.strip_prefix("require-trusted-types-for 'script'; trusted-types 'none'; ");
-            assert_eq!(rest, page.header("content-security-policy"));
+            let of_worker = page.header("content-security-policy").unwrap();
+            assert_eq!(policy, of_worker.replace("types worker", "types 'none'"));
         }
     }
 

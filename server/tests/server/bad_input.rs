@@ -436,21 +436,33 @@ fn the_table_has_every_route_of_the_server() {
     assert!(gone.is_empty(), "the server has no {gone:?}");
 }
 
-/// The tests of Mozilla's HTTP Observatory, each at its best mark: together they make an A+.
+/// The tests of Mozilla's HTTP Observatory that headers and pages decide, none with a penalty: together they make an A+.
+/// Leading from http to https is the proxy's part.
 #[tokio::test]
 async fn pages_have_every_header_that_an_observatory_marks() {
     let folder = tempfile::tempdir().unwrap();
     let server = Process::start(folder.path(), &[("TRUST_PROXY", "1")]);
     let https = [("host", "grid.example"), ("x-forwarded-proto", "https")];
-    for path in [
-        "/client",
-        "/worker",
-        "/metrics",
-        "/api/docs",
-        "/parallel-guide",
+    let anyone = server.client.without_key();
+    // Where it begins, and is led on without leaving host or scheme.
+    let first = anyone.get_with("/", &https).await;
+    assert_eq!(first.header("location"), Some("/client"));
+    assert!(first.header("strict-transport-security").is_some());
+    // It asks as another site would.
+    let foreign = [("origin", "https://other.example"), ("accept", "text/html")];
+    let https = [https, foreign].concat();
+    for (path, status) in [
+        ("/client", 200),
+        ("/worker", 200),
+        ("/metrics", 200),
+        ("/api/docs", 200),
+        ("/parallel-guide", 200),
+        ("/raytrace-viewer", 200),
+        ("/licences", 200),
+        ("/j/nothing", 404),
     ] {
-        let answer = server.client.without_key().get_with(path, &https).await;
-        assert_eq!(answer.status, 200, "{path}");
+        let answer = anyone.get_with(path, &https).await;
+        assert_eq!(answer.status, status, "{path}");
         let header = |name: &str| answer.header(name).unwrap_or_default().to_owned();
         let policy = header("content-security-policy");
         for needed in [
@@ -458,6 +470,9 @@ async fn pages_have_every_header_that_an_observatory_marks() {
             "frame-ancestors 'none'",
             "base-uri 'self'",
             "form-action 'none'",
+            "script-src 'self' 'wasm-unsafe-eval';",
+            "style-src 'self';",
+            "require-trusted-types-for 'script'",
         ] {
             assert!(policy.contains(needed), "{path}: {policy}");
         }
@@ -473,6 +488,7 @@ async fn pages_have_every_header_that_an_observatory_marks() {
         );
         for (name, best) in [
             ("x-content-type-options", "nosniff"),
+            ("x-frame-options", "SAMEORIGIN"),
             ("referrer-policy", "no-referrer"),
             ("cross-origin-resource-policy", "same-origin"),
             ("cross-origin-opener-policy", "same-origin"),

@@ -56,5 +56,6 @@ mod secrets;
 mod settings;
 mod spinning;
 mod translated;
+mod trusted_types;
 mod views;
 mod webcrypto;

@@ -26,6 +26,10 @@ const WASM_OPT_FLAGS: &[&str] = &[
     "--enable-sign-ext",
 ];
 
+/// Leptos makes of HTML each inner element of a `view!` that is all literals, and browsers would refuse it when it is shown.
+const MAKES_MARKUP: &str = "makes elements of HTML, which the policy of pages forbids (Trusted Types): \
+    give each element of a `view!` that is all literals a property, like <h3 prop:textContent=\"Sum\"></h3>";
+
 /// Adds `<name>.js`, `<name>.wasm` and the scripts that start the program to `assets`.
 pub(crate) fn add_program(
     name: &str,
@@ -47,6 +51,7 @@ pub(crate) fn add_program(
         !script.lines().any(|line| line.starts_with("import ")),
         "{name} imports something that browsers do not have"
     );
+    ensure!(!script.contains("innerHTML"), "{name} {MAKES_MARKUP}");
     let module_name = format!("{name}_bg.wasm");
     assets.add(&module_name, module)?;
     assets.add_generated(format!("{name}.js"), script, &module_name)?;
@@ -71,7 +76,7 @@ fn loaders(program: &str) -> &'static [(&'static str, &'static str)] {
 
 /// What the runtime calls with a packed file, and where no WebSocket opens.
 const HELP: &str = "self.unpack = (packed, hash) => new Promise((resolve, reject) => {
-const worker = new Worker(new URL('{{later:unpack.js}}', import.meta.url), { type: 'module' });
+const worker = startWorker();
 worker.onmessage = ({ data }) => data ? resolve(data) : reject();
 worker.onerror = () => { worker.terminate(); reject(); };
 worker.postMessage({ packed, hash });
@@ -83,13 +88,26 @@ return socket;
 };
 ";
 
+/// `startWorker()`, which starts `script`: the page's one policy of Trusted Types knows no other address.
+fn starter(script: &str) -> String {
+    format!(
+        "const address = new URL('{script}', import.meta.url).href;
+const policy = self.trustedTypes?.createPolicy('worker', {{ createScriptURL: () => address }});
+self.startWorker = () => new Worker(policy?.createScriptURL('') ?? address, {{ type: 'module' }});
+"
+    )
+}
+
 fn loader_script(program: &str, start: &str) -> String {
     let begin = format!("await init();\n{start}();\n");
     let begin = match (program, start) {
-        ("worker", "start_runtime") => format!("{HELP}{begin}"),
+        ("worker", "start_runtime") => {
+            format!("{}{HELP}{begin}", starter("{{later:unpack.js}}"))
+        }
         // Where `pages/floor.js` has found the browser too old, the program would only fail aloud.
         ("worker", "start_page") => {
-            format!("if (document.body.dataset.state !== 'blocked') {{\n{begin}}}\n")
+            let starter = starter("{{sibling:worker-runtime.js}}");
+            format!("{starter}if (document.body.dataset.state !== 'blocked') {{\n{begin}}}\n")
         }
         _ => begin,
     };

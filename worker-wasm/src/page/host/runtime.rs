@@ -4,7 +4,7 @@ use std::rc::Rc;
 
 use js_sys::Array;
 use wasm_bindgen::prelude::*;
-use web_sys::{MessageEvent, MessagePort, Worker, WorkerOptions, WorkerType};
+use web_sys::{MessageEvent, MessagePort, Worker};
 
 use super::{Happening, Host};
 use crate::messages::{FromRuntime, JoinOrder, LinkView, RuntimeStatus, ToRuntime, crossing};
@@ -16,14 +16,16 @@ const CONTENTS_PATH: &str = "api/content/";
 /// What a device carries is kept in steps of this many bytes: a crash forgets one.
 const TRAFFIC_STEP: u64 = 16 * 1024;
 
+#[wasm_bindgen]
+extern "C" {
+    /// In the script that has started this program, which alone may name the runtime's script.
+    #[wasm_bindgen(catch, js_name = startWorker)]
+    fn start_worker() -> Result<Worker, JsValue>;
+}
+
 impl Host {
     pub(super) fn start_runtime(&mut self) -> Result<(), JsValue> {
-        let body = self.document.body().ok_or(JsValue::NULL)?;
-        let script = body.get_attribute("data-runtime").ok_or(JsValue::NULL)?;
-        let url = address::below_base(&self.document, &script).ok_or(JsValue::NULL)?;
-        let options = WorkerOptions::new();
-        options.set_type(WorkerType::Module);
-        let worker = Worker::new_with_options(&url.href(), &options)?;
+        let worker = start_worker()?;
         let emit = Rc::clone(&self.emit);
         let said = Closure::<dyn FnMut(MessageEvent)>::new(move |event: MessageEvent| {
             if let Some(message) = crossing::from_value(event.data()) {
