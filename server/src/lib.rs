@@ -12,6 +12,7 @@ mod auth;
 mod client_keys;
 mod clock;
 pub mod config;
+mod core_dumps;
 mod data_folder;
 mod dispatch;
 mod edge;
@@ -51,6 +52,7 @@ pub mod strangers;
 mod supervisor;
 mod wheels;
 
+pub use core_dumps::forbid_core_dumps;
 pub use edge::raise_file_limit;
 pub use introduction::Introduction;
 pub use server::{Ended, Server, StartError, run};

@@ -24,6 +24,7 @@ const FILE_SIZE_SIGNAL: i32 = 25;
 const PAUSE: Duration = Duration::from_secs(1);
 
 fn main() -> ExitCode {
+    server::forbid_core_dumps();
     match parse_args(
         std::env::args_os(),
         |name| std::env::var_os(name),

@@ -219,12 +219,23 @@ fn add_env_file(given: &mut Given, path: &str) -> Result<(), SourceError> {
     let text = env_file::text(&bytes);
     let pairs = env_file::parse(&text).map_err(|malformed| failed(malformed.to_string()))?;
     for (name, value) in pairs {
+        if let Some(secret) = secret_within(value) {
+            return Err(failed(format!("{secret} has no line of its own")));
+        }
         match settings().find(|setting| setting.name == name) {
             Some(setting) => given.add(setting, value),
             None => given.extend_mistyped(mistyped(name, path)),
         }
     }
     Ok(())
+}
+
+/// The secret that was appended to a line without an end. As a part of another value, it would be shown in errors or on
+/// pages.
+fn secret_within(value: &str) -> Option<&'static str> {
+    let mut secrets = settings().filter(|setting| setting.is_secret());
+    let found = secrets.find(|setting| value.contains(&format!("{}=", setting.name)));
+    found.map(|setting| setting.name)
 }
 
 /// A name that is no setting's, if it is nearly one's. Files may hold other programs' variables, so all

@@ -9,6 +9,7 @@ mod bad_input;
 mod checks;
 mod clocks;
 mod control;
+mod crashes;
 mod datasets;
 mod edge;
 mod events;

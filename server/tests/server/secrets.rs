@@ -1,7 +1,8 @@
 //! Where secrets may stand, and how they are replaced while devices work.
 //!
 //! `tests-e2e/tests/e2e/secrets.rs` looks at what a server says to clumsy requests and real tabs, and every test at the
-//! log of its server. Here is what stays: files, copies, exports, and what lesser keys are told.
+//! log of its server. Here is what stays: files, copies, exports, and what lesser keys are told. What a crash leaves is
+//! in `crashes.rs`.
 
 use std::fs::File;
 use std::net::TcpListener;
@@ -25,7 +26,7 @@ fn sharded(code: &str) -> Value {
 }
 
 /// Every file below a folder.
-fn files(folder: &Path) -> Vec<std::path::PathBuf> {
+pub(crate) fn files(folder: &Path) -> Vec<std::path::PathBuf> {
     let entries = std::fs::read_dir(folder).unwrap();
     let paths = entries.map(|entry| entry.unwrap().path());
     let nested = paths.map(|path| {

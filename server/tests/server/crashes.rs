@@ -1,0 +1,195 @@
+//! A server that ends badly leaves no secret behind: not in its last words, a backtrace, or a copy of its memory.
+
+use std::collections::BTreeMap;
+use std::fs::File;
+use std::io::{Read, Write};
+use std::net::{TcpListener, TcpStream};
+use std::os::unix::process::ExitStatusExt;
+use std::path::Path;
+use std::process::ExitStatus;
+
+use rustix::process::{Pid, Resource, Rlimit, Signal, getrlimit, prlimit, setrlimit};
+use tempfile::TempDir;
+use tests_e2e::Secrets;
+
+use crate::secrets::files;
+use crate::support::server::KEY;
+use crate::support::{Process, Worker, run_to_end};
+
+const PRIVATE_KEY: &str = "JOB_SIGNING_PRIVATE_KEY_B64";
+const PUBLIC_KEY: &str = "JOB_SIGNING_PUBLIC_KEY_B64";
+const PREVIOUS: &str = "the invite secret of the day before";
+const METRICS_TOKEN: &str = "a metrics token + nothing else";
+
+/// Settings with every secret, of a server that says all it can.
+struct Setup {
+    values: BTreeMap<String, String>,
+    secrets: Secrets,
+}
+
+impl Setup {
+    fn new() -> Self {
+        // What is started from here on may write its memory out.
+        let limit = getrlimit(Resource::Core);
+        let current = limit.maximum;
+        setrlimit(Resource::Core, Rlimit { current, ..limit }).unwrap();
+
+        let made = server::secrets::generate().to_lines();
+        let made = made.lines().filter_map(|line| line.split_once('='));
+        let others = [
+            ("CLIENT_API_KEY", KEY),
+            ("WORKER_INVITE_SECRET_PREVIOUS", PREVIOUS),
+            ("METRICS_TOKEN", METRICS_TOKEN),
+            ("LOG_LEVEL", "trace"),
+            ("RUST_BACKTRACE", "full"),
+        ];
+        let values = made.chain(others);
+        let values: BTreeMap<_, _> = values
+            .map(|(name, value)| (name.to_owned(), value.to_owned()))
+            .collect();
+        let mut secrets = Secrets::default();
+        secrets.add("WORKER_INVITE_SECRET_PREVIOUS", PREVIOUS);
+        for (name, value) in &values {
+            secrets.add_lines(&format!("{name}={value}"));
+        }
+        Self { values, secrets }
+    }
+
+    fn with<'v>(&'v self, changes: &[(&'v str, &'v str)]) -> Vec<(&'v str, &'v str)> {
+        let values = self.values.iter();
+        let values = values.map(|(name, value)| (name.as_str(), value.as_str()));
+        values.chain(changes.iter().copied()).collect()
+    }
+
+    /// Starts a server that does not come far. How it has ended, and what it has said.
+    fn fail(&self, folder: &Path, changes: &[(&str, &str)]) -> (ExitStatus, String) {
+        let output = run_to_end(folder, &self.with(changes), &[]);
+        let said = [output.stdout, output.stderr].concat();
+        let text = String::from_utf8_lossy(&said).into_owned();
+        assert!(!output.status.success(), "{text}");
+        assert_eq!(self.secrets.find_in_bytes(&said), None, "{text}");
+        (output.status, text)
+    }
+
+    /// A server that has had all its secrets in its hands, with its log in its folder.
+    async fn at_work(&mut self) -> (TempDir, Process, Worker) {
+        let folder = tempfile::tempdir().unwrap();
+        let log = File::create(folder.path().join("log")).unwrap();
+        let server = Process::start_with_log(folder.path(), &self.with(&[]), log);
+        let invite = server.client.invite().await;
+        let mut worker = Worker::join(&server.url, &invite).await;
+        self.secrets.add("a session", &worker.welcome().token);
+        let job = serde_json::json!({"code": "return 1"});
+        server.client.submit("/api/jobs/run-js", &job).await;
+        worker.assigned().await;
+        (folder, server, worker)
+    }
+
+    fn assert_nothing_is_left(&self, folder: &Path, status: ExitStatus) {
+        assert!(!status.core_dumped(), "{status}");
+        // Invites are in the database, and nowhere else.
+        let log = std::fs::read_to_string(folder.join("log")).unwrap_or_default();
+        assert_eq!(self.secrets.find_in_log(&log), None, "{log}");
+        for file in files(folder) {
+            let held = self.secrets.find_in_bytes(&std::fs::read(&file).unwrap());
+            assert_eq!(held, None, "{}", file.display());
+        }
+    }
+}
+
+#[tokio::test]
+async fn a_server_that_panics_or_is_aborted_leaves_no_secret_and_no_core() {
+    let mut setup = Setup::new();
+
+    // A runtime without threads is a panic that comes once the settings are read.
+    let folder = tempfile::tempdir().unwrap();
+    let (status, said) = setup.fail(folder.path(), &[("TOKIO_WORKER_THREADS", "0")]);
+    assert!(said.contains("panicked at"), "{said}");
+    assert!(said.contains("stack backtrace"), "{said}");
+    setup.assert_nothing_is_left(folder.path(), status);
+
+    // As systemd's watchdog ends it, and Ctrl-\.
+    for signal in [Signal::ABORT, Signal::QUIT] {
+        let (folder, server, _worker) = setup.at_work().await;
+        server.signal(signal);
+        let status = server.wait();
+        assert_eq!(status.signal(), Some(signal.as_raw()));
+        setup.assert_nothing_is_left(folder.path(), status);
+    }
+
+    let (folder, mut server, _worker) = setup.at_work().await;
+    run_out_of_memory(&mut server);
+    let status = server.wait();
+    let log = std::fs::read_to_string(folder.path().join("log")).unwrap();
+    assert!(log.contains("memory allocation of"), "{status}: {log}");
+    setup.assert_nothing_is_left(folder.path(), status);
+}
+
+/// Leaves the server no more memory than it has, and sends it what needs some.
+fn run_out_of_memory(server: &mut Process) {
+    const BODY_BYTES: usize = 1 << 20;
+    let none = Rlimit {
+        current: Some(1),
+        ..getrlimit(Resource::Data)
+    };
+    let id = Pid::from_raw(i32::try_from(server.id()).unwrap()).unwrap();
+    prlimit(Some(id), Resource::Data, none).unwrap();
+    let body = format!("{{\"code\": \"{}\"}}", KEY.repeat(BODY_BYTES / KEY.len()));
+    let request = format!(
+        "POST /api/jobs/run-js HTTP/1.1\r\nhost: localhost\r\nconnection: close\r\n\
+         authorization: Bearer {KEY}\r\ncontent-type: application/json\r\ncontent-length: {}\r\n\r\n{body}",
+        body.len()
+    );
+    for _ in 0..100 {
+        let Ok(mut socket) = TcpStream::connect(server.url.trim_start_matches("http://")) else {
+            return;
+        };
+        // It ends somewhere in the middle.
+        let _ = socket.write_all(request.as_bytes());
+        let _ = socket.read_to_end(&mut Vec::new());
+    }
+    assert!(!server.is_running(), "it needs no memory");
+}
+
+#[test]
+fn a_server_that_cannot_start_says_why_without_a_secret() {
+    let setup = Setup::new();
+    let (private, public) = (&*setup.values[PRIVATE_KEY], &*setup.values[PUBLIC_KEY]);
+    let taken = TcpListener::bind("127.0.0.1:0").unwrap();
+    let port = taken.local_addr().unwrap().port().to_string();
+    let (not_ascii, quoted) = (format!("{KEY}é"), format!("'{private}"));
+    let faults: [(&[(&str, &str)], &str); 8] = [
+        (&[("PORT", &port)], "cannot listen"),
+        (&[("DATA_DIR", "/dev/null/data")], "/dev/null/data"),
+        (&[("CLIENT_API_KEY", &not_ascii)], "CLIENT_API_KEY"),
+        (&[("METRICS_TOKEN", &not_ascii)], "METRICS_TOKEN"),
+        // The key itself, where its digest belongs.
+        (&[("CLIENT_API_KEY_PREVIOUS", KEY)], "_PREVIOUS"),
+        (&[(PRIVATE_KEY, &quoted)], PRIVATE_KEY),
+        (&[(PRIVATE_KEY, public), (PUBLIC_KEY, private)], PRIVATE_KEY),
+        (&[(PUBLIC_KEY, private)], PUBLIC_KEY),
+    ];
+    for (changes, why) in faults {
+        let folder = tempfile::tempdir().unwrap();
+        let (status, said) = setup.fail(folder.path(), changes);
+        assert!(said.contains(why), "{why}: {said}");
+        setup.assert_nothing_is_left(folder.path(), status);
+    }
+
+    // Files that were edited by hand, or appended to where their last line had no end.
+    let unset = [(PRIVATE_KEY, ""), (PUBLIC_KEY, "")];
+    for (file, text) in [
+        (".env", format!("CLIENT_API_KEY: {KEY}\n")),
+        (".env", format!("{KEY}\n")),
+        (".env", format!("RECLAIM_SEC=30CLIENT_API_KEY={KEY}\n")),
+        (".env", format!("SERVER_NAME=Our labCLIENT_API_KEY={KEY}\n")),
+        ("data/secrets.env", format!("CLIENT_API_KEY {KEY}\n")),
+        ("data/secrets.env", format!("CLIENT_API_KEY={KEY}\n")),
+    ] {
+        let folder = tempfile::tempdir().unwrap();
+        std::fs::create_dir(folder.path().join("data")).unwrap();
+        std::fs::write(folder.path().join(file), text).unwrap();
+        let (_, said) = setup.fail(folder.path(), &unset);
+        assert!(said.contains(file), "{file}: {said}");
+    }
+}
