@@ -75,7 +75,7 @@ enum Command {
     /// Check the rules that the compiler cannot: pure rooms, links, names in the documents.
     Tidy,
     /// Check every dependency against the rules in deny.toml, and for faults that became known. Needs github.com.
-    Deny,
+    Deny(deny::Args),
     /// Build the programs twice, in two folders, and compare them byte for byte.
     Reproduce,
     /// Check that Trunk.toml, for page development, still builds; Trunk must be installed.
@@ -100,7 +100,7 @@ fn main() -> Result<()> {
         Command::Vectors(args) => vectors::run(&args),
         Command::Editor(args) => editor::run(&args),
         Command::Tidy => tidy::run(),
-        Command::Deny => deny::run(),
+        Command::Deny(args) => deny::run(&args),
         Command::Reproduce => reproduce::run(),
         Command::Trunk => trunk::run(),
     }

@@ -48,7 +48,7 @@ pub(crate) fn run(args: &Args) -> Result<()> {
     if args.filter.is_none() {
         tools::step("formatting", formatting)?;
         tools::step("tidy", tidy::run)?;
-        tools::step("dependencies", deny::check_lasting)?;
+        tools::step("dependencies", deny::check_with_kept)?;
         tools::step("lints of the clients", clients::lint)?;
         tools::step("editor of the client page", editor::check)?;
     }
