@@ -327,5 +327,7 @@ fn unread(error: io::Error) -> Failure {
 }
 
 fn unwritable(path: &Path, error: &io::Error) -> Failure {
-    Failure::message(format!("Cannot write {}: {error}", path.display()))
+    // It may name a file, as the data calls it.
+    let text = format!("Cannot write {}: {error}", path.display());
+    Failure::message(output::one_line(&text))
 }

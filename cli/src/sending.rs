@@ -9,6 +9,7 @@ use shared::ids::Digest32;
 
 use crate::absence::Absence;
 use crate::failure::Failure;
+use crate::output;
 use crate::progress::Progress;
 
 /// Sends one file after the other.
@@ -44,7 +45,7 @@ impl<'s> Sender<'s> {
                 Err(CallError::Refused { status, text, .. }) if status == 400 => {
                     Ok(Err(Failure::message(format!(
                         "{} has changed while it was sent ({text}); run this again",
-                        path.display()
+                        output::one_line(&path.to_string_lossy())
                     ))))
                 }
                 sent => sent.map(Ok),
@@ -105,5 +106,6 @@ impl<'s> Pieces<'s> {
 }
 
 pub(crate) fn unreadable(path: &Path, error: &io::Error) -> Failure {
-    Failure::message(format!("Cannot read {}: {error}", path.display()))
+    let text = format!("Cannot read {}: {error}", path.display());
+    Failure::message(output::one_line(&text))
 }

@@ -19,7 +19,9 @@ const facts = ({ capabilities: of }) => {
   if (!of) return '';
   const battery = of.batteryLevel === null ? null : `${Math.round(100 * of.batteryLevel)} %${of.charging ? ', charging' : ''}`;
   const memory = of.deviceMemoryGB === null ? null : `${of.deviceMemoryGB} GB`;
-  return [of.platform, memory, battery, of.visibility === 'hidden' ? 'out of view' : null].filter(Boolean).join(' · ');
+  // A stranger's word must not turn around what stands behind it.
+  const platform = of.platform?.replace(/[\p{Cc}\p{Cf}]/gu, '');
+  return [platform, memory, battery, of.visibility === 'hidden' ? 'out of view' : null].filter(Boolean).join(' · ');
 };
 
 /** How long an answer of it takes: as measured, or before that as the browser guesses, to 25 ms.

@@ -104,9 +104,10 @@ fn tell(args: &Typed, order: WorkerOrder) -> Result<(), Failure> {
     let worker = args.flag("worker").ok_or_else(|| {
         Failure::message("Missing WORKER, the name of a worker; `cluster workers` lists them")
     })?;
-    let worker: WorkerId = worker
-        .parse()
-        .map_err(|_| Failure::message(format!("'{worker}' is not the name of a worker")))?;
+    let worker: WorkerId = worker.parse().map_err(|_| {
+        let worker = output::one_line(worker);
+        Failure::message(format!("'{worker}' is not the name of a worker"))
+    })?;
     let answer = settings::server(args)?.order_worker(worker.as_str(), order);
     let answer: Value = answer.map_err(explained)?;
     let state = output::one_line(text(&answer["state"]));

@@ -23,7 +23,7 @@ use crate::cluster::{Cluster, JOB_LIMIT};
 /// No socket that breaks a rule, or stops in the middle of a frame, is kept for longer.
 const GONE_WITHIN: Duration = Duration::from_secs(15);
 /// Close codes: a rule was broken, come again later.
-const POLICY: u16 = 1008;
+pub(crate) const POLICY: u16 = 1008;
 const AGAIN: u16 = 1013;
 
 const TEXT: u8 = 1;
@@ -71,6 +71,23 @@ impl RawSocket {
         came.await??;
         assert_eq!(welcome[0], FINAL | BINARY);
         Ok(socket)
+    }
+
+    /// Says hello under a name that no program of ours would send; the code that the server closes with.
+    pub(crate) async fn refused_as(mut self, name: &str, token: &str) -> Result<Option<u16>> {
+        let stand_in = "n".repeat(name.len());
+        let mut hello = hello(token);
+        hello.worker = stand_in.parse()?;
+        let mut bytes = wire::encode(&ToServer::Hello(Box::new(hello)));
+        let mut places = bytes.windows(name.len());
+        let at = places.position(|it| it == stand_in.as_bytes());
+        let at = at.context("the name is in it")?;
+        bytes[at..at + name.len()].copy_from_slice(name.as_bytes());
+        let frame = masked(FINAL | BINARY, &bytes);
+        self.stream.write_all(&frame).await?;
+        // Or the server would wait for our goodbye.
+        self.stream.shutdown().await?;
+        Ok(self.close_code(&[]).await?.0)
     }
 
     /// Sends bytes; the code that the server closes with, and after how long it is gone.

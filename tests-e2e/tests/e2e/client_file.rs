@@ -16,7 +16,7 @@ const SCRIPT: &str = "console.log('row', index);\n\
                       return { twice: item.price * 2 }";
 
 /// Puts a file into the field as a hand would, dropped or chosen.
-async fn choose_file(page: &Page, name: &str, content: &str) -> Result<()> {
+pub(crate) async fn choose_file(page: &Page, name: &str, content: &str) -> Result<()> {
     let (name, content) = (json!(name), json!(content));
     page.evaluate(&format!(
         "(it => {{ const data = new DataTransfer(); data.items.add(new File([{content}], {name})); \

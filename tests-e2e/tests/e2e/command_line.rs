@@ -22,16 +22,7 @@ pub(crate) async fn cluster(server: &ServerProcess, arguments: &[&str]) -> Resul
 
 /// Runs `cluster` for the server at this address, without holding up the test's other tasks.
 pub(crate) async fn command_at(server: &str, arguments: &[&str]) -> Result<Ran> {
-    let mut command = Command::new(artifacts::program("cluster")?);
-    command
-        .env_clear()
-        .env("CLIENT_API_KEY", KEY)
-        .env("HOME", "/nonexistent")
-        .envs(std::env::var_os("PATH").map(|path| ("PATH", path)))
-        .current_dir(artifacts::root())
-        .args(arguments)
-        .args(["--host", server])
-        .stdin(Stdio::null());
+    let mut command = prepared(server, arguments)?;
     let Output {
         status,
         stdout,
@@ -42,6 +33,21 @@ pub(crate) async fn command_at(server: &str, arguments: &[&str]) -> Result<Ran> 
         stdout: String::from_utf8(stdout)?,
         stderr: String::from_utf8(stderr)?,
     })
+}
+
+/// `cluster` for the server at this address, not yet started.
+pub(crate) fn prepared(server: &str, arguments: &[&str]) -> Result<Command> {
+    let mut command = Command::new(artifacts::program("cluster")?);
+    command
+        .env_clear()
+        .env("CLIENT_API_KEY", KEY)
+        .env("HOME", "/nonexistent")
+        .envs(std::env::var_os("PATH").map(|path| ("PATH", path)))
+        .current_dir(artifacts::root())
+        .args(arguments)
+        .args(["--host", server])
+        .stdin(Stdio::null());
+    Ok(command)
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -1,13 +1,20 @@
 //! Text that would be more than text: markup, scripts, control characters, signs that turn the line around, formulas,
 //! line breaks. Whoever wrote it, it is shown, sent and stored as text, and moves nothing beside it.
 
+mod data;
+mod names;
+
+use std::fs::File;
+use std::io::Read;
+
 use anyhow::{Context, Result, ensure};
+use rustix::pty::{OpenptFlags, grantpt, openpt, ptsname, unlockpt};
 use serde_json::{Value, json};
 use tests_e2e::{Page, WorkerTab};
 
 use crate::client_page::open_signed_in;
 use crate::cluster::{Cluster, JOB_LIMIT, KEY};
-use crate::command_line::cluster as command;
+use crate::command_line::{cluster as command, prepared};
 
 /// What every text says in passing if any part of it is carried out.
 const MARK: &str = "window.hit=1";
@@ -32,7 +39,12 @@ const STEERING: [char; 6] = ['\u{1b}', '\u{9b}', '\u{7}', '\0', '\u{202e}', '\u{
 const HARM: &str = "[window.hit ?? null, \
     document.querySelectorAll('img[src=x], svg[onload], a[href^=javascript], [onerror], script:not([src]):not([type])').length, \
     document.querySelectorAll('base').length > 1, \
-    document.documentElement.scrollWidth > innerWidth]";
+    document.documentElement.scrollWidth > document.documentElement.clientWidth]";
+
+/// The elements whose content sticks out of them.
+const TOO_WIDE: &str = "[...document.querySelectorAll('body *')] \
+    .filter(it => it.scrollWidth > it.clientWidth && getComputedStyle(it).overflowX === 'visible') \
+    .map(it => `${it.localName}#${it.id}.${it.className}`)";
 
 async fn is_unharmed(page: &Page, view: &str) -> Result<()> {
     for width in [360, 1280] {
@@ -43,9 +55,54 @@ async fn is_unharmed(page: &Page, view: &str) -> Result<()> {
         let harm = page.evaluate(HARM).await?;
         ensure!(
             harm == json!([null, 0, false, false]),
-            "{view} on {width}: {harm}"
+            "{view} on {width}: {harm}, too wide: {}",
+            page.evaluate(TOO_WIDE).await?
         );
     }
+    Ok(())
+}
+
+/// Runs `cluster` with its results on a terminal, which nothing steers, and on which no text begins a message of its own.
+/// All that it has said.
+async fn shown_harmlessly(cluster: &Cluster, arguments: &[&str]) -> Result<String> {
+    let controller = openpt(OpenptFlags::RDWR | OpenptFlags::NOCTTY | OpenptFlags::CLOEXEC)?;
+    grantpt(&controller)?;
+    unlockpt(&controller)?;
+    let name = ptsname(&controller, Vec::new())?;
+    let mut command = prepared(cluster.server.base(), arguments)?;
+    command.stdout(File::options().write(true).open(name.to_str()?)?);
+    let ran = tokio::task::spawn_blocking(move || command.output());
+    let shown = tokio::task::spawn_blocking(move || {
+        let mut shown = Vec::new();
+        // A terminal that nobody has open any more ends with an error.
+        let _ = File::from(controller).read_to_end(&mut shown);
+        shown
+    });
+    let told = String::from_utf8(ran.await??.stderr)?;
+    ensure!(!told.contains("\nSet-Cookie"), "{arguments:?}: {told:?}");
+    let said = String::from_utf8(shown.await?)? + &told;
+    ensure!(!said.contains(STEERING), "{arguments:?}: {said:?}");
+    Ok(said)
+}
+
+/// The answer to a client, in whose headers no text has come.
+fn answered_harmlessly(cluster: &Cluster, method: &str, path: &str) -> Result<client::Answer> {
+    let host = cluster.server.base().parse().ok().context("an address")?;
+    let http = client::Http::new(host, &client::Manner::default());
+    let answer = client::Client::with(http, KEY).ask(method.parse()?, path, None)?;
+    let headers = format!("{:?}", answer.headers).to_lowercase();
+    for part in [MARK, "set-cookie", "owned", "hyperlink", "text/html"] {
+        ensure!(!headers.contains(part), "{path}: {headers}");
+    }
+    ensure!(headers.contains("nosniff"), "{path}: {headers}");
+    Ok(answer)
+}
+
+/// No text is in the log, which is as full as it gets.
+fn is_not_logged(cluster: &Cluster) -> Result<()> {
+    let log = cluster.server.log();
+    let is_there = log.contains(MARK) || log.contains("Set-Cookie") || log.contains(STEERING);
+    ensure!(!is_there, "{log}");
     Ok(())
 }
 
@@ -159,8 +216,7 @@ async fn hostile_text_stays_text_on_every_page_in_every_export_and_on_the_termin
             ensure!(steered.is_none(), "{arguments:?} with {text:?}: {said:?}");
         }
     }
-    let log = cluster.server.log();
-    ensure!(!log.contains(MARK) && !log.contains("Set-Cookie"), "{log}");
+    is_not_logged(&cluster)?;
     tab.check_console(&[])?;
     cluster.close().await
 }
