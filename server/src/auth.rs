@@ -8,11 +8,15 @@ use axum::http::{HeaderMap, header};
 use shared::api::KeyRole;
 use shared::ids::{SessionId, WorkerId};
 use shared::mnemonic;
+use tokio::sync::OwnedSemaphorePermit;
 
 use crate::app::App;
 use crate::client_keys::Holder;
+use crate::dispatch::Overloaded;
+use crate::limits::Lack;
 use crate::problem::ApiError;
 use crate::proxy::Caller;
+use crate::storage::{Account, StorageError};
 
 /// A client that has a key, and may see everything.
 #[derive(Debug, Clone)]
@@ -49,6 +53,21 @@ impl ApiClient {
 
     pub(crate) const fn role(&self) -> KeyRole {
         self.0.role
+    }
+
+    /// Room for one more stream of its key, until that is dropped.
+    pub(crate) fn stream(&self, app: &App) -> Result<OwnedSemaphorePermit, Overloaded> {
+        let claim = app.client_keys.claim_to_read(self.owner());
+        app.streams.open(&claim).map_err(|lack| match lack {
+            Lack::All => Overloaded::Streams,
+            Lack::Share => Overloaded::OwnStreams,
+        })
+    }
+
+    /// What its files and data sets count for.
+    pub(crate) async fn account(&self, app: &App) -> Result<Account, StorageError> {
+        let claim = app.client_keys.claim_to_make(self.owner());
+        app.storage.account(claim).await
     }
 }
 

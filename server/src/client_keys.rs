@@ -8,6 +8,7 @@ use shared::mnemonic::{ClientKey, ShownKey};
 use shared::time::UnixMillis;
 use tokio::sync::Mutex;
 
+use crate::limits::Claim;
 use crate::settings::MIN_SECRET_BYTES;
 use crate::store::StoredKey;
 
@@ -78,6 +79,23 @@ impl ClientKeys {
     /// Puts these in force in place of the named ones.
     pub(crate) fn replace(&self, named: Vec<StoredKey>) {
         *self.named.write().unwrap_or_else(PoisonError::into_inner) = named;
+    }
+
+    /// That of a key to what every key may take.
+    pub(crate) fn claim_to_read(&self, key: String) -> Claim {
+        self.claim(key, |_| true)
+    }
+
+    /// That of a key to what only those take that may make something.
+    pub(crate) fn claim_to_make(&self, key: String) -> Claim {
+        self.claim(key, |named| named.role != KeyRole::Read)
+    }
+
+    /// `CLIENT_API_KEY` is always there, so one named key makes two.
+    fn claim(&self, key: String, is_rival: impl Fn(&StoredKey) -> bool) -> Claim {
+        let named = self.named.read().unwrap_or_else(PoisonError::into_inner);
+        let has_rivals = named.iter().any(is_rival);
+        Claim { key, has_rivals }
     }
 
     /// Whose key `given` is. Each is compared, so that the time it takes tells nothing.

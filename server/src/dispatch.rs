@@ -141,7 +141,7 @@ impl Dispatch {
 
     /// A job of before counts as far as there is room; it was accepted, so it runs in any case.
     fn make_room(&self, job: ReadyJob) -> ReadyJob {
-        match self.job_room.take(&job.spec) {
+        match self.job_room.take_again(&job.spec, &job.owner) {
             Ok(room) => job.with_room(room),
             Err(_) => job,
         }

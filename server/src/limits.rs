@@ -3,8 +3,8 @@
 //! Constants and rules, by subject: `connections`, `requests` and what they bring (`input`), workers'
 //! sockets before their hello (`seats`, `intake`) and after it (`pace`, `sockets`). Not here: carrying
 //! them out, which is for whoever reads from the stranger; bounds of the protocol (`shared::limits`),
-//! which both sides know; and what a client with the key may do. `docs/BOUNDS.md` tells what happens at
-//! each bound.
+//! which both sides know; and what a client with the key may do, but for what it leaves to other keys
+//! (`shares`). `docs/BOUNDS.md` tells what happens at each bound.
 
 pub(crate) mod connections;
 pub(crate) mod input;
@@ -14,6 +14,7 @@ mod places;
 mod requests;
 mod seats;
 pub(crate) mod settings;
+mod shares;
 pub(crate) mod sockets;
 mod streams;
 mod windows;
@@ -23,5 +24,6 @@ pub(crate) use pace::Pace;
 pub(crate) use places::{Place, Places};
 pub(crate) use requests::{Exceeded, Limits};
 pub(crate) use seats::{Greeting, Joined, Seats};
+pub(crate) use shares::{Claim, Lack, Shares};
 pub(crate) use streams::Streams;
 pub(crate) use windows::RateLimit;

@@ -15,7 +15,6 @@ use shared::api::{Connection, ProxiesTrusted};
 
 use crate::app::App;
 use crate::auth::ApiClient;
-use crate::dispatch::Overloaded;
 use crate::problem::ApiError;
 use crate::proxy::{Caller, ProxyTrust, said_by_proxies};
 
@@ -45,8 +44,11 @@ const SILENCE: Duration = Duration::from_secs(1);
 
 /// `GET /api/connection/stream`: an event at once, and another a second later. A proxy that collects answers
 /// before it passes them on lets both arrive together.
-pub(crate) async fn stream(State(app): State<App>, _: ApiClient) -> Result<Response, ApiError> {
-    let room = app.streams.open().ok_or(Overloaded::Streams)?;
+pub(crate) async fn stream(
+    State(app): State<App>,
+    client: ApiClient,
+) -> Result<Response, ApiError> {
+    let room = client.stream(&app)?;
     let event = stream::once(async { Event::default().event("begin").data("{}") });
     let silence = stream::once(async move {
         tokio::time::sleep(SILENCE).await;

@@ -42,14 +42,15 @@ pub(crate) async fn create(
         Err(error) => return turn_down(request, StorageError::from(error).into()).await,
     };
     let attempt = Attempt::begin(&app, &client, &request).await?;
+    let account = client.account(&app).await?;
     let (text, hash) = if body::media_type(request.headers()) == Some(PIECES_CONTENT_TYPE) {
         let list = body::read(request, app.max_body_bytes).await?;
-        let text = app.storage.join_files(pieces(&list)?).await?;
+        let text = app.storage.join_files(pieces(&list)?, account).await?;
         (text, Digest32::of(&list))
     } else {
         let draft = match attempt.is_named() {
-            true => Draft::hashed(&app.storage)?,
-            false => Draft::new(&app.storage)?,
+            true => Draft::hashed(&app.storage, account)?,
+            false => Draft::new(&app.storage, account)?,
         };
         let text = receive(request, draft).await?;
         let hash = text.hash().unwrap_or(Digest32::from_bytes([0; 32]));

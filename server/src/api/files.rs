@@ -60,7 +60,8 @@ async fn store(
     request: Request,
 ) -> Result<Response, ApiError> {
     let attempt = Attempt::begin(&app, &client, &request).await?;
-    let file = receive(request, FileDraft::new(&app.storage)?).await?;
+    let account = client.account(&app).await?;
+    let file = receive(request, FileDraft::new(&app.storage, account)?).await?;
     let received = file.stored();
     let hash = received.hash;
     if let Some(announced) = announced.filter(|announced| *announced != hash) {

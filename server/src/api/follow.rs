@@ -22,7 +22,7 @@ use shared::ids::JobId;
 use tokio::sync::{OwnedSemaphorePermit, watch};
 
 use crate::app::App;
-use crate::dispatch::Overloaded;
+use crate::auth::ApiClient;
 use crate::problem::ApiError;
 use news::News;
 
@@ -66,10 +66,11 @@ pub(crate) trait Source: Send + 'static {
 /// Those of `open` and of the first look, and too many streams.
 pub(crate) async fn follow<S: Source>(
     app: &App,
+    client: &ApiClient,
     subject: Subject,
     open: impl Future<Output = Result<S, ApiError>> + Send,
 ) -> Result<Response, ApiError> {
-    let room = app.streams.open().ok_or(Overloaded::Streams)?;
+    let room = client.stream(app)?;
     let news = match app.followed.join(subject) {
         Some(news) => news,
         None => {

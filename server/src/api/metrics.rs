@@ -23,7 +23,7 @@ const MAX_PEERS: usize = 100;
 /// `GET /api/metrics/cluster`; `limit` workers and jobs are listed, or as many as are known.
 pub(crate) async fn cluster(
     State(app): State<App>,
-    _: ApiClient,
+    client: ApiClient,
     Query(query): Query<HashMap<String, String>>,
     headers: HeaderMap,
 ) -> Result<Response, ApiError> {
@@ -38,7 +38,7 @@ pub(crate) async fn cluster(
         async move { Ok(Seen::whole(&everywhere(&app, Some(limit)).await?, false)) }
     };
     let source = Repeated::new(&app.streams, look);
-    follow(&app, Subject::Cluster(limit), async { Ok(source) }).await
+    follow(&app, &client, Subject::Cluster(limit), async { Ok(source) }).await
 }
 
 /// With the workers of all servers.

@@ -142,9 +142,10 @@ async fn keep(app: &App, client: &ApiClient, wheel: &Path) -> Result<Digest32, A
     if app.storage.use_file(hash, client.owner()).await?.is_some() {
         return Ok(hash);
     }
+    let account = client.account(app).await?;
     let (storage, path) = (Arc::clone(&app.storage), wheel.to_owned());
     let draft = tokio::task::spawn_blocking(move || {
-        let mut draft = FileDraft::new(&storage)?;
+        let mut draft = FileDraft::new(&storage, account)?;
         io::copy(&mut File::open(path)?, &mut draft)?;
         Ok::<_, StorageError>(draft)
     });

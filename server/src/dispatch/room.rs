@@ -6,7 +6,9 @@ use shared::job::JobSpec;
 use shared::reduce::Reducer;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
+use super::Dispatch;
 use crate::limits::sockets::{MAX_LETTER_WAIT, MAX_LETTERS_KIB};
+use crate::limits::{Claim, Lack, Shares};
 
 /// Memory for unfinished jobs, in KiB.
 pub(super) const MAX_JOBS_KIB: usize = 1024 * 1024;
@@ -22,9 +24,15 @@ pub(crate) enum Overloaded {
     /// Too many jobs have not ended.
     #[error("too many jobs have not ended yet")]
     Jobs,
+    /// The rest of their room is for other keys.
+    #[error("too many jobs of this key have not ended yet")]
+    OwnJobs,
     /// Too many clients follow a job.
     #[error("too many streams are open")]
     Streams,
+    /// The rest of them is for other keys.
+    #[error("too many streams of this key are open")]
+    OwnStreams,
     /// Too much waits to be stored.
     #[error("the store is behind")]
     Store,
@@ -37,9 +45,12 @@ pub(crate) enum Overloaded {
 #[derive(Debug, Clone)]
 pub(super) struct FrameRoom(Arc<Semaphore>);
 
-/// Room for jobs that have not ended.
+/// Room for jobs that have not ended, as one key sees it.
 #[derive(Debug, Clone)]
-pub(super) struct JobRoom(Arc<Semaphore>);
+pub(super) struct JobRoom {
+    shares: Arc<Shares>,
+    claim: Claim,
+}
 
 impl Default for FrameRoom {
     fn default() -> Self {
@@ -58,14 +69,42 @@ impl FrameRoom {
 
 impl Default for JobRoom {
     fn default() -> Self {
-        Self(Arc::new(Semaphore::new(MAX_JOBS_KIB)))
+        Self {
+            shares: Arc::new(Shares::new(MAX_JOBS_KIB)),
+            claim: Claim::default(),
+        }
     }
 }
 
 impl JobRoom {
     pub(super) fn take(&self, spec: &JobSpec) -> Result<OwnedSemaphorePermit, Overloaded> {
-        let room = Arc::clone(&self.0).try_acquire_many_owned(kib_of(spec));
-        room.map_err(|_| Overloaded::Jobs)
+        let room = self.shares.take(&self.claim, kib_of(spec));
+        room.map_err(|lack| match lack {
+            Lack::All => Overloaded::Jobs,
+            Lack::Share => Overloaded::OwnJobs,
+        })
+    }
+
+    /// For a job of before: it counts for its key, also beyond the share of that.
+    pub(super) fn take_again(
+        &self,
+        spec: &JobSpec,
+        owner: &str,
+    ) -> Result<OwnedSemaphorePermit, Lack> {
+        let claim = Claim {
+            key: owner.to_owned(),
+            has_rivals: false,
+        };
+        self.shares.take(&claim, kib_of(spec))
+    }
+}
+
+impl Dispatch {
+    /// The same handle, whose jobs count for this key.
+    pub(crate) fn for_key(&self, claim: Claim) -> Self {
+        let mut dispatch = self.clone();
+        dispatch.job_room.claim = claim;
+        dispatch
     }
 }
 

@@ -1,36 +1,51 @@
 //! How many clients may follow something at the same time.
 
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 
-use tokio::sync::{OwnedSemaphorePermit, Semaphore};
+use tokio::sync::OwnedSemaphorePermit;
+
+use super::shares::{Claim, Lack, Shares};
 
 /// Streams of events that may be open at the same time.
 const MAX_STREAMS: usize = 1024;
 
 /// Room for streams.
 #[derive(Debug, Clone)]
-pub(crate) struct Streams(Arc<Semaphore>);
+pub(crate) struct Streams {
+    room: Arc<Shares>,
+    are_closed: Arc<AtomicBool>,
+}
 
 impl Default for Streams {
     fn default() -> Self {
-        Self(Arc::new(Semaphore::new(MAX_STREAMS)))
+        Self {
+            room: Arc::new(Shares::new(MAX_STREAMS)),
+            are_closed: Arc::default(),
+        }
     }
 }
 
 impl Streams {
-    /// Room for one more, until it is dropped; `None` if there is none.
-    pub(crate) fn open(&self) -> Option<OwnedSemaphorePermit> {
-        Arc::clone(&self.0).try_acquire_owned().ok()
+    /// Room for one more, until it is dropped.
+    ///
+    /// # Errors
+    /// [`Lack`].
+    pub(crate) fn open(&self, claim: &Claim) -> Result<OwnedSemaphorePermit, Lack> {
+        if self.are_closed() {
+            return Err(Lack::All);
+        }
+        self.room.take(claim, 1)
     }
 
     /// Opens no more, and has those end that are open.
     pub(crate) fn close(&self) {
-        self.0.close();
+        self.are_closed.store(true, Ordering::Relaxed);
     }
 
     /// Whether the server stops.
     pub(crate) fn are_closed(&self) -> bool {
-        self.0.is_closed()
+        self.are_closed.load(Ordering::Relaxed)
     }
 }
 
@@ -41,9 +56,11 @@ mod tests {
     #[test]
     fn so_many_streams_are_open_at_the_same_time_and_no_more() {
         let streams = Streams::default();
-        let mut open: Vec<_> = (0..MAX_STREAMS).map(|_| streams.open().unwrap()).collect();
-        assert!(streams.open().is_none());
+        let mut open: Vec<_> = (0..MAX_STREAMS)
+            .map(|_| streams.open(&Claim::default()).unwrap())
+            .collect();
+        assert!(streams.open(&Claim::default()).is_err());
         open.pop();
-        assert!(streams.open().is_some());
+        assert!(streams.open(&Claim::default()).is_ok());
     }
 }

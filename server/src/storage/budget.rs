@@ -4,6 +4,8 @@ use std::path::Path;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Mutex, PoisonError};
 
+use super::holdings::Account;
+
 /// What stays free of the disk, for the database above all.
 const RESERVE_BYTES: u64 = 1 << 30;
 /// Where the operator sets no bound, it is half of what would be free, and this at most.
@@ -29,6 +31,10 @@ pub(crate) enum Exhausted {
     )]
     Budget { max: u64 },
     #[error(
+        "There is no room for this: the files and data sets of this key may take {max} bytes at the moment, as the rest is for other keys. Delete what you do not need, try again later, or have the operator raise STORAGE_MAX_BYTES."
+    )]
+    Share { max: u64 },
+    #[error(
         "The server's disk is nearly full; delete files and data sets that you do not need, or have the operator make room on it."
     )]
     Disk,
@@ -46,14 +52,29 @@ impl Budget {
     }
 
     /// Takes bytes that are about to be written in `folder`.
-    pub(crate) fn take(&self, bytes: u64, folder: &Path) -> Result<(), Exhausted> {
+    pub(crate) fn take(
+        &self,
+        bytes: u64,
+        account: &Account,
+        folder: &Path,
+    ) -> Result<(), Exhausted> {
         if free_bytes(folder) < bytes.saturating_add(RESERVE_BYTES) {
             return Err(Exhausted::Disk);
         }
         let mut taken = self.taken.lock().unwrap_or_else(PoisonError::into_inner);
         let sum = taken.saturating_add(bytes);
-        if sum.saturating_add(self.results.load(Ordering::Relaxed)) > self.max {
+        let with_results = sum.saturating_add(self.results.load(Ordering::Relaxed));
+        let Some(free) = self.max.checked_sub(with_results) else {
             return Err(Exhausted::Budget { max: self.max });
+        };
+        if let Some(holding) = &account.holding {
+            let mut held = holding.held();
+            let own = held.bytes + bytes;
+            let max = account.claim.most_of(own + free);
+            if own > max {
+                return Err(Exhausted::Share { max });
+            }
+            held.bytes = own;
         }
         *taken = sum;
         Ok(())
@@ -68,8 +89,8 @@ impl Budget {
     }
 
     /// Whether so many bytes could be taken if nothing else was.
-    pub(crate) const fn could_take(&self, bytes: u64) -> bool {
-        bytes <= self.max
+    pub(crate) const fn could_take(&self, bytes: u64, account: &Account) -> bool {
+        bytes <= account.claim.most_of(self.max)
     }
 
     pub(crate) fn give_back(&self, bytes: u64) {

@@ -12,6 +12,7 @@ use super::draft::Draft;
 use super::error::StorageError;
 use super::folder::{disk_bytes, in_blocks};
 use super::handle::{Storage, blocking};
+use super::holdings::Account;
 use super::items;
 use crate::store::{BlobPiece, Stored};
 
@@ -51,7 +52,7 @@ impl Storage {
         let mut drafts = Vec::new();
         for (part, path) in self.parts(stored) {
             let storage = Arc::clone(self);
-            let mut draft = blocking(move || Draft::new(&storage)).await?;
+            let mut draft = blocking(move || Draft::new(&storage, Account::default())).await?;
             for piece in 0.. {
                 let place = BlobPiece {
                     stored,

@@ -15,6 +15,7 @@ use super::draft::Draft;
 use super::error::StorageError;
 use super::folder::disk_bytes;
 use super::handle::{Storage, blocking};
+use super::holdings::Account;
 use super::items::ItemsWriter;
 use super::room::Room;
 use crate::random;
@@ -34,6 +35,7 @@ impl Storage {
     pub(crate) async fn join_files(
         self: &Arc<Self>,
         pieces: Vec<Digest32>,
+        account: Account,
     ) -> Result<Draft, StorageError> {
         for piece in &pieces {
             self.bring(Stored::File(*piece)).await?;
@@ -45,7 +47,7 @@ impl Storage {
             if !missing.is_empty() {
                 return Err(StorageError::Missing(missing));
             }
-            let mut draft = Draft::new(&storage)?;
+            let mut draft = Draft::new(&storage, account)?;
             for piece in pieces {
                 draft.append(&mut storage.open_file(piece)?)?;
             }
@@ -60,9 +62,16 @@ impl Storage {
         text: Draft,
         options: Options,
     ) -> Result<ReadDataset, StorageError> {
-        let _turn = self.turns.acquire().await;
+        let account = text.room.account.clone();
+        let own_turn = account.turn().await;
+        let turn = Arc::clone(&self.turns).acquire_owned().await;
         let storage = Arc::clone(self);
-        blocking(move || Reading::new(&storage)?.read(&text, &options)).await
+        blocking(move || {
+            // The reading goes on when its client has gone.
+            let _turns = (own_turn, turn);
+            Reading::new(&storage, account)?.read(&text, &options)
+        })
+        .await
     }
 
     /// Stores a data set that was read.
@@ -87,7 +96,7 @@ impl Storage {
         });
         let new = NewDataset {
             dataset,
-            owner,
+            owner: owner.clone(),
             created_at,
             bytes: read.disk_bytes,
             understood: read.understood,
@@ -104,6 +113,8 @@ impl Storage {
         })
         .await?;
         self.share(Stored::Dataset(dataset)).await?;
+        self.holdings
+            .add(&owner, Stored::Dataset(dataset), new.bytes);
         let missing = self.store.add_dataset(new).await;
         drop(stays);
         if !matches!(&missing, Ok(missing) if missing.is_empty()) {
@@ -212,12 +223,12 @@ pub(crate) struct ReadDataset {
 }
 
 impl Reading {
-    fn new(storage: &Arc<Storage>) -> Result<Self, StorageError> {
+    fn new(storage: &Arc<Storage>, account: Account) -> Result<Self, StorageError> {
         let folder = storage.folder.draft_folder()?;
         Ok(Self {
             items: ItemsWriter::create(folder.path())?,
             folder,
-            room: Room::new(Arc::clone(storage)),
+            room: Room::new(Arc::clone(storage), account),
             bytes: 0,
             finder: Finder::new(FILE_MEMBER),
             files: BTreeSet::new(),

@@ -13,6 +13,7 @@ use tempfile::NamedTempFile;
 use super::error::StorageError;
 use super::folder::in_blocks;
 use super::handle::Storage;
+use super::holdings::Account;
 use super::room::Room;
 
 /// What bytes are received into. Its errors are [`StorageError`]s.
@@ -31,20 +32,20 @@ pub(crate) struct Draft {
 }
 
 impl Draft {
-    pub(crate) fn new(storage: &Arc<Storage>) -> Result<Self, StorageError> {
+    pub(crate) fn new(storage: &Arc<Storage>, account: Account) -> Result<Self, StorageError> {
         Ok(Self {
             file: storage.folder.draft()?,
-            room: Room::new(Arc::clone(storage)),
+            room: Room::new(Arc::clone(storage), account),
             bytes: 0,
             hash: None,
         })
     }
 
     /// One that also takes the hash of what comes.
-    pub(crate) fn hashed(storage: &Arc<Storage>) -> Result<Self, StorageError> {
+    pub(crate) fn hashed(storage: &Arc<Storage>, account: Account) -> Result<Self, StorageError> {
         Ok(Self {
             hash: Some(Context::new(&SHA256)),
-            ..Self::new(storage)?
+            ..Self::new(storage, account)?
         })
     }
 
@@ -92,9 +93,9 @@ pub(crate) struct FileDraft {
 }
 
 impl FileDraft {
-    pub(crate) fn new(storage: &Arc<Storage>) -> Result<Self, StorageError> {
+    pub(crate) fn new(storage: &Arc<Storage>, account: Account) -> Result<Self, StorageError> {
         Ok(Self {
-            draft: Draft::new(storage)?,
+            draft: Draft::new(storage, account)?,
             hash: Context::new(&SHA256),
             max: storage.settings.max_file_bytes,
         })

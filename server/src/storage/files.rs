@@ -35,10 +35,12 @@ impl Storage {
         let new = NewFile {
             hash,
             bytes,
-            owner,
+            owner: owner.clone(),
             answer,
         };
         let is_new = self.store.add_file(new).await?;
+        self.holdings
+            .add(&owner, Stored::File(hash), in_blocks(bytes));
         Ok((FileStored { hash, bytes }, is_new))
     }
 
@@ -79,7 +81,10 @@ impl Storage {
         owner: String,
     ) -> Result<Removal, StoreError> {
         let _alone = self.changes.write().await;
-        let removal = self.store.remove_file(hash, owner).await?;
+        let removal = self.store.remove_file(hash, owner.clone()).await?;
+        if removal == Removal::Shared {
+            self.holdings.remove(&owner, Stored::File(hash));
+        }
         if removal == Removal::Last {
             self.remove_bytes(vec![Stored::File(hash)]).await;
         }

@@ -15,6 +15,7 @@ use tokio::sync::{RwLock, Semaphore};
 use super::budget::Budget;
 use super::error::StorageError;
 use super::folder::StoredFolder;
+use super::holdings::Holdings;
 use super::items::Items;
 use super::settings::StorageSettings;
 use crate::clock::Clock;
@@ -34,11 +35,12 @@ pub(crate) struct Storage {
     pub(super) settings: StorageSettings,
     pub(super) clock: Clock,
     pub(super) budget: Budget,
+    pub(super) holdings: Holdings,
     /// Held by all who add something, and alone by who removes something: bytes and their row change
     /// together.
     pub(super) changes: RwLock<()>,
     /// For reading people's files, which takes a whole core each.
-    pub(super) turns: Semaphore,
+    pub(super) turns: Arc<Semaphore>,
     open: Mutex<HashMap<DatasetId, Arc<Items>>>,
 }
 
@@ -68,12 +70,13 @@ impl Storage {
         }
         Ok(Self {
             budget: Budget::new(settings.max_bytes, bytes, folder.path()),
+            holdings: Holdings::default(),
             store,
             folder,
             settings,
             clock,
             changes: RwLock::default(),
-            turns: Semaphore::new(MAX_READING),
+            turns: Arc::new(Semaphore::new(MAX_READING)),
             open: Mutex::default(),
         })
     }

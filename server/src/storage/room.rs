@@ -6,6 +6,7 @@ use tokio::runtime::Handle;
 
 use super::error::StorageError;
 use super::handle::Storage;
+use super::holdings::Account;
 
 /// More is taken in steps of so many bytes, if there is room for them.
 const STEP_BYTES: u64 = 1 << 20;
@@ -16,15 +17,20 @@ pub(super) struct Room {
     storage: Arc<Storage>,
     runtime: Handle,
     taken: u64,
+    pub(super) account: Account,
+    /// What of it was taken, also if it is kept: what is stored counts for its owners by its row.
+    counted: u64,
 }
 
 impl Room {
     /// None yet.
-    pub(super) fn new(storage: Arc<Storage>) -> Self {
+    pub(super) fn new(storage: Arc<Storage>, account: Account) -> Self {
         Self {
             storage,
             runtime: Handle::current(),
             taken: 0,
+            account,
+            counted: 0,
         }
     }
 
@@ -36,11 +42,13 @@ impl Room {
         }
         let needed = bytes - self.taken;
         let mut more = needed.next_multiple_of(STEP_BYTES);
-        if self.storage.take(more).is_err() {
+        if self.storage.take(more, &self.account).is_err() {
             more = needed;
-            self.runtime.block_on(self.storage.make_room(more))?;
+            self.runtime
+                .block_on(self.storage.make_room(more, &self.account))?;
         }
         self.taken += more;
+        self.counted += more;
         Ok(())
     }
 
@@ -62,5 +70,8 @@ impl Room {
 impl Drop for Room {
     fn drop(&mut self) {
         self.storage.budget.give_back(self.taken);
+        if let Some(holding) = &self.account.holding {
+            holding.held().bytes -= self.counted;
+        }
     }
 }

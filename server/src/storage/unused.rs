@@ -8,6 +8,7 @@ use shared::time::UnixMillis;
 use super::budget::Exhausted;
 use super::error::StorageError;
 use super::handle::{Storage, blocking};
+use super::holdings::Account;
 use crate::store::{StoreError, Stored};
 
 /// Whoever asked whether a file is there may count on it for so long.
@@ -19,14 +20,18 @@ const LOOK_INTERVAL: Duration = Duration::from_secs(60);
 
 impl Storage {
     /// Takes so many bytes of the budget, if they are free.
-    pub(super) fn take(&self, bytes: u64) -> Result<(), Exhausted> {
-        self.budget.take(bytes, self.folder.path())
+    pub(super) fn take(&self, bytes: u64, account: &Account) -> Result<(), Exhausted> {
+        self.budget.take(bytes, account, self.folder.path())
     }
 
     /// Takes so many bytes of the budget. What nobody needs goes for them, the longest unused first.
-    pub(super) async fn make_room(&self, bytes: u64) -> Result<(), StorageError> {
-        while let Err(exhausted) = self.take(bytes) {
-            let could_fit = self.budget.could_take(bytes);
+    pub(super) async fn make_room(
+        &self,
+        bytes: u64,
+        account: &Account,
+    ) -> Result<(), StorageError> {
+        while let Err(exhausted) = self.take(bytes, account) {
+            let could_fit = self.budget.could_take(bytes, account);
             if !could_fit || self.remove_unused(PROMISED_MS, bytes).await? == 0 {
                 return Err(exhausted.into());
             }
@@ -83,6 +88,7 @@ impl Storage {
 
     /// Removes what has no row any more.
     pub(super) async fn remove_bytes(&self, removed: Vec<Stored>) {
+        self.holdings.remove_all(&removed);
         for stored in &removed {
             if let Stored::Dataset(dataset) = stored {
                 self.close(*dataset);

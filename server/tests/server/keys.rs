@@ -5,7 +5,7 @@ use serde_json::{Value, json};
 use crate::support::{Client, TestServer};
 
 /// A client with a new key.
-async fn holder(server: &TestServer, name: &str, role: &str) -> Client {
+pub(crate) async fn holder(server: &TestServer, name: &str, role: &str) -> Client {
     let wish = json!({"name": name, "role": role});
     let made = server.client.post("/api/keys", &wish).await;
     assert_eq!(made.status, 201, "{}", made.text);

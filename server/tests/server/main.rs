@@ -33,6 +33,7 @@ mod restart;
 mod retention;
 mod secrets;
 mod sessions;
+mod shares;
 mod shutdown;
 mod stalls;
 mod stream;

@@ -180,7 +180,8 @@ pub(crate) async fn retry(
     let job = lookup::job_id(job)?;
     lookup::check_owner(&app, &client, job).await?;
     let stored = app.store.job(job).await?.ok_or(ApiError::UnknownJob)?;
-    let permit = app.dispatch.reserve(&stored.spec).await?;
+    let claim = app.client_keys.claim_to_make(stored.owner.clone());
+    let permit = app.dispatch.for_key(claim).reserve(&stored.spec).await?;
     to_its_end(async move {
         let reopened = match app.store.reopen_job(job).await? {
             Reopening::Reopened(reopened) => *reopened,

@@ -28,7 +28,7 @@ use super::lookup;
 use super::state;
 use crate::app::App;
 use crate::auth::ApiClient;
-use crate::dispatch::{Overloaded, Watch};
+use crate::dispatch::Watch;
 use crate::problem::ApiError;
 use crate::store::{Arrival, Outcome, StoreError, StoredJob};
 use table::csv::{self, Manner};
@@ -138,7 +138,7 @@ fn number<N: FromStr>(
 /// `GET /api/jobs/<id>/results`
 pub(crate) async fn results(
     State(app): State<App>,
-    _: ApiClient,
+    client: ApiClient,
     job: Result<Path<String>, PathRejection>,
     Query(query): Query<HashMap<String, String>>,
 ) -> Result<Response, ApiError> {
@@ -154,7 +154,7 @@ pub(crate) async fn results(
     if matches!(question.format, Format::Csv | Format::Xlsx) {
         return table(app, &stored, question).await;
     }
-    let room = app.streams.open().ok_or(Overloaded::Streams)?;
+    let room = client.stream(&app)?;
     let watch = match question.follow {
         true => app.dispatch.watch(job).await?,
         false => None,

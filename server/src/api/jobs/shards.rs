@@ -24,7 +24,7 @@ use crate::store::shards_between;
 /// `GET /api/jobs/<id>/shards`
 pub(crate) async fn shards(
     State(app): State<App>,
-    _: ApiClient,
+    client: ApiClient,
     job: Result<Path<String>, PathRejection>,
     headers: HeaderMap,
 ) -> Result<Response, ApiError> {
@@ -41,7 +41,7 @@ pub(crate) async fn shards(
         }
     };
     let source = Repeated::new(&app.streams, look);
-    follow(&app, Subject::Shards(job), async { Ok(source) }).await
+    follow(&app, &client, Subject::Shards(job), async { Ok(source) }).await
 }
 
 /// As all servers together have seen them.

@@ -24,7 +24,7 @@ const PACE: Duration = Duration::from_millis(200);
 /// `GET /api/jobs/<id>/stream`
 pub(crate) async fn stream(
     State(app): State<App>,
-    _: ApiClient,
+    client: ApiClient,
     job: Result<Path<String>, PathRejection>,
 ) -> Result<Response, ApiError> {
     let job = lookup::job_id(job)?;
@@ -40,7 +40,7 @@ pub(crate) async fn stream(
             paced: Instant::now(),
         })
     };
-    follow(&app, Subject::Job(job), open).await
+    follow(&app, &client, Subject::Job(job), open).await
 }
 
 /// A job that is looked at whenever it has changed.

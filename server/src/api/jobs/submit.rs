@@ -70,7 +70,8 @@ pub(super) async fn accept<T: Serialize + Send + 'static>(
     spec: JobSpec,
     tell: impl Fn(JobId, JobStatus) -> T + Send + 'static,
 ) -> Result<(StatusCode, Json<T>), ApiError> {
-    let permit = app.dispatch.reserve(&spec).await?;
+    let claim = app.client_keys.claim_to_make(origin.client.owner());
+    let permit = app.dispatch.for_key(claim).reserve(&spec).await?;
     let app = app.clone();
     to_its_end(async move {
         let (id, plan) = (JobId::from_random(random::bytes()), spec.plan());

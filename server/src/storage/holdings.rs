@@ -1,0 +1,180 @@
+//! What each key has of the budget, where several keys send files: none may take the last of it (`limits/shares`).
+//!
+//! The store is asked once what a key has, when it first sends something; from then on that is noted here. A file that
+//! several keys have sent counts for each of them.
+
+use std::collections::HashMap;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+
+use tokio::sync::{OnceCell, OwnedMutexGuard};
+
+use super::error::StorageError;
+use super::folder::{disk_bytes, in_blocks};
+use super::handle::{Storage, blocking};
+use crate::limits::Claim;
+use crate::store::{Page, Stored};
+
+/// The first rows of a listing.
+const FIRST_PAGE: Page = Page {
+    before: i64::MAX as u64,
+    limit: 1000,
+};
+
+/// Of all keys that have sent something while they had rivals.
+#[derive(Debug, Default)]
+pub(super) struct Holdings(Mutex<HashMap<String, Arc<Holding>>>);
+
+/// Of one key.
+#[derive(Debug, Default)]
+pub(super) struct Holding {
+    held: Mutex<Held>,
+    listed: OnceCell<()>,
+    /// Held while one of its files is read, or waits for that.
+    turn: Arc<tokio::sync::Mutex<()>>,
+}
+
+#[derive(Debug, Default)]
+pub(super) struct Held {
+    stored: HashMap<Stored, u64>,
+    /// Of these, and of what is being received.
+    pub(super) bytes: u64,
+}
+
+/// Whom something counts for. The default is nobody: the only key, or a copy of what another server has received.
+#[derive(Debug, Clone, Default)]
+pub(crate) struct Account {
+    pub(super) claim: Claim,
+    pub(super) holding: Option<Arc<Holding>>,
+}
+
+impl Holdings {
+    /// A key has something from here on, which takes so many bytes.
+    pub(super) fn add(&self, owner: &str, stored: Stored, bytes: u64) {
+        if let Some(holding) = lock(&self.0).get(owner) {
+            holding.held().add(stored, bytes);
+        }
+    }
+
+    /// A key has it no more.
+    pub(super) fn remove(&self, owner: &str, stored: Stored) {
+        if let Some(holding) = lock(&self.0).get(owner) {
+            holding.held().remove(&[stored]);
+        }
+    }
+
+    /// Nobody has these any more.
+    pub(super) fn remove_all(&self, removed: &[Stored]) {
+        lock(&self.0).retain(|_, holding| {
+            let is_used = Arc::strong_count(holding) > 1;
+            let mut held = holding.held();
+            held.remove(removed);
+            is_used || held.bytes > 0
+        });
+    }
+}
+
+impl Holding {
+    pub(super) fn held(&self) -> MutexGuard<'_, Held> {
+        lock(&self.held)
+    }
+}
+
+impl Held {
+    fn add(&mut self, stored: Stored, bytes: u64) {
+        self.bytes += bytes;
+        self.bytes -= self.stored.insert(stored, bytes).unwrap_or_default();
+    }
+
+    fn remove(&mut self, removed: &[Stored]) {
+        for stored in removed {
+            self.bytes -= self.stored.remove(stored).unwrap_or_default();
+        }
+    }
+}
+
+impl Account {
+    /// Waits until no other file of the key is read, so that it has one in the line of all keys at most.
+    pub(super) async fn turn(&self) -> Option<OwnedMutexGuard<()>> {
+        Some(Arc::clone(&self.holding.as_ref()?.turn).lock_owned().await)
+    }
+}
+
+impl Storage {
+    /// The account of a key that is going to send something.
+    ///
+    /// # Errors
+    /// The store cannot be read.
+    pub(crate) async fn account(&self, claim: Claim) -> Result<Account, StorageError> {
+        if !claim.has_rivals {
+            return Ok(Account::default());
+        }
+        let holding = Arc::clone(lock(&self.holdings.0).entry(claim.key.clone()).or_default());
+        let list = async || {
+            // Nothing goes between being listed and being noted.
+            let _stays = self.changes.read().await;
+            let mut all = self.files_of(&claim.key).await?;
+            all.extend(self.datasets_of(&claim.key).await?);
+            let mut held = holding.held();
+            for (stored, bytes) in all {
+                held.add(stored, bytes);
+            }
+            Ok::<_, StorageError>(())
+        };
+        holding.listed.get_or_try_init(list).await?;
+        let holding = Some(holding);
+        Ok(Account { claim, holding })
+    }
+
+    async fn files_of(&self, owner: &str) -> Result<Vec<(Stored, u64)>, StorageError> {
+        let (mut all, mut page) = (Vec::new(), FIRST_PAGE);
+        loop {
+            let files = self.store.files(owner.to_owned(), page).await?;
+            let Some(last) = files.last() else {
+                return Ok(all);
+            };
+            page.before = last.standing.serial;
+            let files = files.iter();
+            all.extend(files.map(|file| (Stored::File(file.hash), in_blocks(file.bytes))));
+        }
+    }
+
+    async fn datasets_of(&self, owner: &str) -> Result<Vec<(Stored, u64)>, StorageError> {
+        let (mut all, mut page) = (Vec::new(), FIRST_PAGE);
+        loop {
+            let datasets = self.store.datasets(owner.to_owned(), page).await?;
+            let Some(last) = datasets.last() else {
+                break;
+            };
+            page.before = last.standing.serial;
+            all.extend(datasets.iter().map(|it| Stored::Dataset(it.dataset)));
+        }
+        let folder = self.folder.clone();
+        // One that only another server has takes nothing here.
+        let bytes = move |stored| disk_bytes(&folder.place_of(stored)).unwrap_or_default();
+        blocking(move || Ok(all.into_iter().map(|it| (it, bytes(it))).collect())).await
+    }
+}
+
+fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
+    mutex.lock().unwrap_or_else(PoisonError::into_inner)
+}
+
+#[cfg(test)]
+mod tests {
+    use futures_util::FutureExt;
+
+    use super::*;
+
+    #[tokio::test]
+    async fn a_key_has_one_file_in_the_line_of_those_that_are_read() {
+        let [ada, ben] = [(); 2].map(|()| Account {
+            holding: Some(Arc::default()),
+            ..Account::default()
+        });
+        let first = ada.turn().await;
+        assert!(ada.turn().now_or_never().is_none());
+        assert!(ben.turn().now_or_never().is_some());
+        drop(first);
+        assert!(ada.turn().now_or_never().is_some());
+    }
+}

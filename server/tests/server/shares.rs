@@ -1,0 +1,151 @@
+//! What keys share: no key takes the last of it.
+
+use futures_util::future::join_all;
+use serde_json::json;
+use shared::ids::Digest32;
+use tokio::io::{AsyncReadExt, AsyncWriteExt};
+use tokio::net::TcpStream;
+
+use crate::keys::holder;
+use crate::support::server::KEY;
+use crate::support::{Answer, Client, TestServer};
+
+/// Room for 16 short files, which take a block each.
+const SMALL_DISK: [(&str, &str); 1] = [("STORAGE_MAX_BYTES", "64kb")];
+
+/// Opens streams with `CLIENT_API_KEY` until one is refused.
+async fn open_streams(server: &TestServer, job: &str) -> Vec<TcpStream> {
+    let address = server.url.strip_prefix("http://").unwrap();
+    let request = format!(
+        "GET /api/jobs/{job}/stream HTTP/1.1\r\nHost: {address}\r\nAuthorization: Bearer {KEY}\r\n\r\n"
+    );
+    let mut open = Vec::new();
+    while open.len() <= 1024 {
+        let mut socket = TcpStream::connect(address).await.unwrap();
+        socket.write_all(request.as_bytes()).await.unwrap();
+        let mut status = [0; 12];
+        socket.read_exact(&mut status).await.unwrap();
+        if &status != b"HTTP/1.1 200" {
+            break;
+        }
+        open.push(socket);
+    }
+    open
+}
+
+async fn send(client: &Client, text: &str) -> Answer {
+    client.send("POST", "/api/files", &[], text.into()).await
+}
+
+/// Sends files until one is refused; how many were stored, and why not more.
+async fn fill(client: &Client, name: &str) -> (usize, String) {
+    for count in 0..100 {
+        let answer = send(client, &format!("{name} {count}")).await;
+        if answer.status != 201 {
+            return (count, answer.error(507));
+        }
+    }
+    panic!("the disk takes any number");
+}
+
+#[tokio::test]
+async fn a_key_with_all_the_streams_that_it_gets_leaves_some_to_others() {
+    server::raise_file_limit();
+    let server = TestServer::start().await;
+    let reader = holder(&server, "reader", "read").await;
+    let script = json!({"code": "return 1"});
+    let job = server.client.submit("/api/jobs/run-js", &script).await;
+    let open = open_streams(&server, &job).await;
+    assert_eq!(open.len(), 896);
+    let refused = server.client.get("/api/connection/stream").await;
+    assert!(refused.error(503).contains("streams of this key"));
+    assert!(refused.header("retry-after").is_some());
+    assert_eq!(reader.get("/api/connection/stream").await.status, 200);
+
+    assert_eq!(server.client.delete("/api/keys/reader").await.status, 204);
+    let rest = open_streams(&server, &job).await;
+    assert_eq!(rest.len(), 128, "the only key may have all");
+}
+
+#[tokio::test]
+async fn a_key_with_all_the_jobs_that_it_gets_leaves_room_to_others_also_after_a_restart() {
+    const PATH: &str = "/api/jobs/run-js";
+    let server = TestServer::start().await;
+    let ada = holder(&server, "ada", "submit").await;
+    // Its reducer may take 256 KiB, so some 3,400 of them are seven eighths of the room.
+    let wide = json!({
+        "code": "return 1", "executionModel": "sharded", "allowDowngrade": false,
+        "shardConfig": {"totalUnits": 2, "unitsPerShard": 1},
+        "reducer": {"type": "sum", "fields": ["*"]},
+    });
+    let submit_all = async || {
+        for _ in 0..4000 {
+            let answer = ada.post(PATH, &wide).await;
+            if answer.status != 201 {
+                return answer.error(503);
+            }
+        }
+        panic!("there is room for any number");
+    };
+    for refusal in join_all((0..16).map(|_| submit_all())).await {
+        assert!(refusal.contains("jobs of this key"), "{refusal}");
+    }
+    server.client.submit(PATH, &wide).await;
+
+    let server = TestServer::on(server.stop().await, &[]).await;
+    let ada = ada.at(&server.url);
+    ada.post(PATH, &wide).await.error(503);
+    server.client.submit(PATH, &wide).await;
+    assert_eq!(ada.post("/api/jobs/stop-all", &json!({})).await.status, 200);
+    ada.submit(PATH, &wide).await;
+}
+
+#[tokio::test]
+async fn a_key_with_all_the_files_that_it_gets_leaves_room_to_others_also_after_a_restart() {
+    let server = TestServer::with(&SMALL_DISK).await;
+    let ada = holder(&server, "ada", "submit").await;
+    let (count, refusal) = fill(&ada, "ada").await;
+    assert_eq!(count, 14);
+    assert!(refusal.contains("of this key"), "{refusal}");
+
+    let server = TestServer::on(server.stop().await, &SMALL_DISK).await;
+    let ada = ada.at(&server.url);
+    assert_eq!(fill(&ada, "again").await.0, 0);
+    let first = format!("/api/files/{}", Digest32::of(b"ada 0"));
+    assert_eq!(ada.delete(&first).await.status, 204);
+    assert_eq!(fill(&ada, "again").await.0, 1);
+    assert_eq!(send(&server.client, "another's").await.status, 201);
+}
+
+#[tokio::test]
+async fn data_sets_count_for_their_key_until_they_are_deleted() {
+    let server = TestServer::with(&SMALL_DISK).await;
+    let ada = holder(&server, "ada", "submit").await;
+    let mut paths = Vec::new();
+    for _ in 0..2 {
+        let made = ada
+            .send("POST", "/api/datasets", &[], "1\n2\n".into())
+            .await;
+        assert_eq!(made.status, 201, "{}", made.text);
+        let id = made.json()["dataset"].as_str().unwrap().to_owned();
+        paths.push(format!("/api/datasets/{id}"));
+    }
+    // The items, and where each begins.
+    assert_eq!(fill(&ada, "beside both").await.0, 14 - 2 * 2);
+    assert_eq!(ada.delete(&paths[0]).await.status, 204);
+
+    let server = TestServer::on(server.stop().await, &SMALL_DISK).await;
+    let ada = ada.at(&server.url);
+    assert_eq!(fill(&ada, "beside one").await.0, 2);
+    assert_eq!(ada.delete(&paths[1]).await.status, 204);
+    assert_eq!(fill(&ada, "beside none").await.0, 2);
+}
+
+#[tokio::test]
+async fn nothing_of_the_disk_is_left_to_keys_that_only_read() {
+    let server = TestServer::with(&SMALL_DISK).await;
+    holder(&server, "reader", "read").await;
+    let (count, refusal) = fill(&server.client, "first").await;
+    assert_eq!(count, 16);
+    assert!(refusal.contains("in all"), "{refusal}");
+}
