@@ -30,6 +30,8 @@ mod memory;
 mod micro;
 #[path = "bench/nodes.rs"]
 mod nodes;
+#[path = "bench/overload.rs"]
+mod overload;
 #[path = "bench/physical.rs"]
 mod physical;
 #[path = "bench/rates.rs"]
@@ -119,6 +121,8 @@ enum Part {
     Submit,
     /// How late clients learn of a change, up to 1,000 of them.
     Streams,
+    /// Another client beside slow senders, half-open sockets, floods, and twice what a server bears.
+    Overload,
     /// An idle worker, and a shard that is with one.
     Memory,
     /// Shards a second, by the size of the job.
@@ -157,6 +161,7 @@ impl Part {
             Self::Latency => latency::run(setting).await,
             Self::Submit => submit::run(setting).await,
             Self::Streams => streams::run(setting).await,
+            Self::Overload => overload::run(setting).await,
             Self::Memory => memory::run(setting).await,
             Self::Load => rates::by_shards(setting).await,
             Self::Workers => rates::by_workers(setting).await,

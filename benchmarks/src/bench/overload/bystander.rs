@@ -1,0 +1,66 @@
+//! Another client, which reads a job, submits one, and opens a worker's socket, each over a new connection.
+
+use std::net::Ipv4Addr;
+use std::time::Duration;
+
+use anyhow::Result;
+use tokio::task::JoinSet;
+use tokio::time::{Instant, sleep_until, timeout};
+
+use super::line::{Line, Requests};
+use crate::report::percentile;
+
+/// Between two requests, whether or not the first is answered: a server that stalls is seen to for as long as it does.
+const EVERY: Duration = Duration::from_millis(10);
+/// What is not answered by then has failed.
+const PATIENCE: Duration = Duration::from_secs(10);
+
+/// How its requests went.
+pub(super) struct Felt {
+    /// What each took, sorted, in milliseconds.
+    times: Vec<f64>,
+    /// Those that were refused or not answered.
+    pub(super) failures: usize,
+}
+
+impl Felt {
+    /// Milliseconds that this share of them took at most.
+    pub(super) fn at(&self, share: f64) -> f64 {
+        percentile(&self.times, share)
+    }
+}
+
+/// Asks for so long, on a thread of its own: it does not wait behind the tasks of a load.
+pub(super) async fn ask(requests: &Requests, time: Duration) -> Result<Felt> {
+    let requests = requests.clone();
+    let asking = tokio::task::spawn_blocking(move || {
+        let mut runtime = tokio::runtime::Builder::new_current_thread();
+        let runtime = runtime.enable_all().build()?;
+        Ok(runtime.block_on(ask_here(&requests, time)))
+    });
+    asking.await?
+}
+
+async fn ask_here(requests: &Requests, time: Duration) -> Felt {
+    let (began, server) = (Instant::now(), requests.server);
+    let kinds = [&requests.state, &requests.submit, &requests.handshake];
+    let mut asked = JoinSet::new();
+    let turns = (0..).zip(kinds.into_iter().cycle());
+    for (turn, request) in turns.take_while(|(turn, _)| EVERY * *turn < time) {
+        sleep_until(began + EVERY * turn).await;
+        let (sent, request) = (Instant::now(), request.clone());
+        asked.spawn(async move {
+            let answer = async {
+                let mut line = Line::open(Ipv4Addr::LOCALHOST, server).await?;
+                line.ask(&request).await
+            };
+            let is_good = matches!(timeout(PATIENCE, answer).await, Ok(Ok(true)));
+            (sent.elapsed().as_secs_f64() * 1e3, is_good)
+        });
+    }
+    let all = asked.join_all().await;
+    let mut times: Vec<f64> = all.iter().map(|(ms, _)| *ms).collect();
+    times.sort_by(f64::total_cmp);
+    let failures = all.iter().filter(|(_, is_good)| !is_good).count();
+    Felt { times, failures }
+}

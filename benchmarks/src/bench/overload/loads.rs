@@ -1,0 +1,158 @@
+//! Those who ask too much. Each load has a number of connections and a time, after which all of them are gone.
+
+use std::net::Ipv4Addr;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::time::Duration;
+
+use anyhow::{Result, ensure};
+use tokio::task::JoinSet;
+use tokio::time::{Instant, MissedTickBehavior, interval_at, sleep, timeout};
+
+use super::line::{Line, Requests};
+
+/// Between two bytes of a slow sender.
+const DRIP: Duration = Duration::from_millis(500);
+/// Before who could not connect tries again.
+const PAUSE: Duration = Duration::from_millis(10);
+/// Connections that keep a server busy without crowding it.
+const ENOUGH: usize = 64;
+/// One in so many requests submits a job; the others ask how one stands.
+const SUBMITS: usize = 10;
+
+/// A load, with its connections. Each that the server closes is opened again.
+#[derive(Debug, Clone, Copy)]
+pub(super) enum Load {
+    /// Heads, bodies and files that come byte by byte, a third each.
+    SlowSenders(usize),
+    /// Peers that fall silent: at once, in the middle of a head, and with a worker's socket.
+    HalfOpen(usize),
+    /// Workers' sockets that are opened and dropped as fast as they can be.
+    Handshakes(usize),
+    /// Requests at a given rate. One whose connection still waits for an answer is sent after that, or left out.
+    Twice(usize),
+}
+
+/// One connection of a load, and those that follow it.
+struct Peer {
+    number: usize,
+    requests: Requests,
+    /// What all peers got done: connections, or requests that were answered.
+    done: Arc<AtomicU64>,
+}
+
+impl Load {
+    /// Puts it on a server for so long; how much it got done. `rate` is for [`Self::Twice`], in requests a second.
+    pub(super) async fn put(self, requests: &Requests, rate: f64, time: Duration) -> Result<u64> {
+        let (Self::SlowSenders(count)
+        | Self::HalfOpen(count)
+        | Self::Handshakes(count)
+        | Self::Twice(count)) = self;
+        let every = Duration::try_from_secs_f64(count as f64 / rate).ok();
+        let (mut peers, done) = (JoinSet::new(), Arc::<AtomicU64>::default());
+        for number in 0..count {
+            let peer = Peer {
+                number,
+                requests: requests.clone(),
+                done: Arc::clone(&done),
+            };
+            peers.spawn(timeout(time, async move {
+                loop {
+                    let ended = match self {
+                        Self::SlowSenders(_) => peer.send_slowly().await,
+                        Self::HalfOpen(_) => peer.fall_silent().await,
+                        Self::Handshakes(_) => peer.shake_hands().await,
+                        Self::Twice(_) => peer.ask(every, count).await,
+                    };
+                    if ended.is_err() {
+                        sleep(PAUSE).await;
+                    }
+                }
+            }));
+        }
+        peers.join_all().await;
+        let done = done.load(Ordering::Relaxed);
+        ensure!(done > 0, "{self:?} did not reach the server");
+        Ok(done)
+    }
+}
+
+/// Requests a second that a server answers when each is sent as soon as the last is answered.
+pub(super) async fn borne(requests: &Requests, time: Duration) -> Result<f64> {
+    // A smoke test's time may be over before a busy machine has answered anything.
+    let time = time.max(Duration::from_secs(1));
+    let done = Load::Twice(ENOUGH).put(requests, 0.0, time).await?;
+    Ok(done as f64 / time.as_secs_f64())
+}
+
+impl Peer {
+    /// From one of 256 addresses, each in a network of its own.
+    async fn open(&self) -> Result<Line> {
+        let from = Ipv4Addr::new(
+            127,
+            1 + (self.number % 16) as u8,
+            (self.number / 16 % 16) as u8,
+            1,
+        );
+        Line::open(from, self.requests.server).await
+    }
+
+    fn count(&self) {
+        self.done.fetch_add(1, Ordering::Relaxed);
+    }
+
+    async fn send_slowly(&self) -> Result<()> {
+        let beginning = match self.number % 3 {
+            0 => "GET /health HTTP/1.1\r\nX-Slow:".to_owned(),
+            1 => self.requests.post("/api/jobs", 100_000),
+            _ => self.requests.post("/api/files", 100_000),
+        };
+        let mut line = self.open().await?;
+        line.send(&beginning).await?;
+        self.count();
+        while timeout(DRIP, line.closed()).await.is_err() {
+            line.send(" ").await?;
+        }
+        Ok(())
+    }
+
+    async fn fall_silent(&self) -> Result<()> {
+        let mut line = self.open().await?;
+        let said = ["", "GET /health HTTP/1.1\r\n", &self.requests.handshake];
+        line.send(said[self.number % 3]).await?;
+        self.count();
+        line.closed().await;
+        Ok(())
+    }
+
+    async fn shake_hands(&self) -> Result<()> {
+        self.open().await?.ask(&self.requests.handshake).await?;
+        self.count();
+        Ok(())
+    }
+
+    /// One request `every` so often, or each after the last. The turns of `all` peers are spread evenly.
+    async fn ask(&self, every: Option<Duration>, all: usize) -> Result<()> {
+        let mut line = self.open().await?;
+        let mut turns = every.map(|every| {
+            let first = Instant::now() + every.mul_f64(self.number as f64 / all as f64);
+            let mut turns = interval_at(first, every);
+            turns.set_missed_tick_behavior(MissedTickBehavior::Skip);
+            turns
+        });
+        let mut turn = self.number;
+        loop {
+            if let Some(turns) = &mut turns {
+                turns.tick().await;
+            }
+            turn += 1;
+            let request = match turn % SUBMITS {
+                0 => &self.requests.submit,
+                _ => &self.requests.state,
+            };
+            if line.ask(request).await? {
+                self.count();
+            }
+        }
+    }
+}
