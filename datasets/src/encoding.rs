@@ -8,7 +8,10 @@ use encoding_rs::{Encoding, UTF_8, UTF_16BE, UTF_16LE};
 
 use crate::error::DatasetError;
 
+/// Read at once: large enough that calls cost nothing, small enough for the processor's cache.
 const PIECE: usize = 256 * 1024;
+/// The same of the shortest files.
+const SHORTEST_PIECE: usize = 1024;
 /// So much of a file that is no UTF-8 is looked at to find out what it is.
 const GUESS_BYTES: usize = 8 * 1024 * 1024;
 /// Letters of a text that may be control characters, in a hundred. Compressed data has eleven.
@@ -49,7 +52,7 @@ const NO_TEXT: [(&[u8], &str, &str); 10] = [
 /// Finds out what `file` is. Reads all of it, so that UTF-8 needs no further check.
 pub(crate) fn detect(mut file: &File) -> Result<Content, DatasetError> {
     file.seek(SeekFrom::Start(0))?;
-    let mut piece = vec![0; PIECE];
+    let mut piece = vec![0; piece_of(file)?];
     let read = fill(file, &mut piece)?;
     let start = &piece[..read];
     if start.is_empty() {
@@ -153,7 +156,8 @@ fn guess(mut file: &File, fault: u64) -> Result<&'static Encoding, DatasetError>
     let start = fault.saturating_sub(PIECE as u64);
     let before = usize::try_from(fault - start).unwrap_or(PIECE);
     file.seek(SeekFrom::Start(start))?;
-    let mut piece = vec![0; before + PIECE];
+    let length = piece_of(file)?;
+    let mut piece = vec![0; before + length];
     let read = fill(file, &mut piece)?;
     let line = memchr::memrchr(b'\n', &piece[..before.min(read)]).map_or(0, |at| at + 1);
     let mut text = &piece[line..read];
@@ -163,7 +167,7 @@ fn guess(mut file: &File, fault: u64) -> Result<&'static Encoding, DatasetError>
     let mut letters = piece[..line].iter().filter(is_letter).count();
     let mut faults = 0;
     let mut seen = 0;
-    let mut next = vec![0; PIECE];
+    let mut next = vec![0; length];
     loop {
         for chunk in text.utf8_chunks() {
             letters += chunk.valid().chars().filter(|c| !c.is_ascii()).count();
@@ -206,7 +210,7 @@ fn is_binary(text: &[u8]) -> bool {
 
 fn line_of(mut file: &File, at: u64) -> Result<u64, DatasetError> {
     file.seek(SeekFrom::Start(0))?;
-    let mut piece = vec![0; PIECE];
+    let mut piece = vec![0; piece_of(file)?];
     let mut before = file.take(at);
     let mut lines = 1;
     loop {
@@ -216,6 +220,12 @@ fn line_of(mut file: &File, at: u64) -> Result<u64, DatasetError> {
         }
         lines += memchr::memchr_iter(b'\n', &piece[..read]).count() as u64;
     }
+}
+
+/// Bytes to read at once. A short file is one piece, with a byte to spare by which its end is seen.
+pub(crate) fn piece_of(file: &File) -> io::Result<usize> {
+    let bytes = usize::try_from(file.metadata()?.len()).unwrap_or(PIECE);
+    Ok(bytes.saturating_add(1).clamp(SHORTEST_PIECE, PIECE))
 }
 
 /// Reads until `buffer` is full or the file ends.

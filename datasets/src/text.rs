@@ -5,15 +5,14 @@ use std::io::{Seek, SeekFrom};
 
 use encoding_rs::{Decoder, DecoderResult, UTF_8};
 
-use crate::encoding::{Charset, fill};
+use crate::encoding::{Charset, fill, piece_of};
 use crate::error::DatasetError;
-
-/// Read at once: large enough that calls cost nothing, small enough for the processor's cache.
-const PIECE: usize = 256 * 1024;
 
 /// A window that moves over the text.
 pub(crate) struct Text<'f> {
     file: &'f File,
+    /// Bytes that are read at once.
+    piece: usize,
     /// `None` for UTF-8, which [`crate::encoding::detect`] has checked.
     decoding: Option<Decoding>,
     buffer: Vec<u8>,
@@ -34,14 +33,16 @@ impl<'f> Text<'f> {
     /// From the file's first letter.
     pub(crate) fn open(mut file: &'f File, charset: &Charset) -> Result<Self, DatasetError> {
         file.seek(SeekFrom::Start(charset.mark_bytes))?;
+        let piece = piece_of(file)?;
         let decoding = (charset.encoding != UTF_8).then(|| Decoding {
             decoder: charset.encoding.new_decoder_without_bom_handling(),
             encoding: charset.encoding.name(),
-            raw: vec![0; PIECE],
+            raw: vec![0; piece],
             lines: 0,
         });
         Ok(Self {
             file,
+            piece,
             decoding,
             buffer: Vec::new(),
             from: 0,
@@ -72,10 +73,10 @@ impl<'f> Text<'f> {
         let room = match &self.decoding {
             Some(decoding) => {
                 let most = &decoding.decoder;
-                let most = most.max_utf8_buffer_length_without_replacement(PIECE);
-                most.unwrap_or(4 * PIECE)
+                let most = most.max_utf8_buffer_length_without_replacement(self.piece);
+                most.unwrap_or(4 * self.piece)
             }
-            None => PIECE,
+            None => self.piece,
         };
         if self.buffer.len() < self.to + room {
             self.buffer.resize(self.to + room, 0);
@@ -88,7 +89,7 @@ impl<'f> Text<'f> {
             return Ok(());
         };
         let read = fill(self.file, &mut decoding.raw)?;
-        self.is_whole = read < PIECE;
+        self.is_whole = read < self.piece;
         let raw = &decoding.raw[..read];
         let decoder = &mut decoding.decoder;
         let (result, _, written) =
