@@ -27,6 +27,13 @@ pub static TARGETS: [Target; 10] = [
     workbooks::TARGET,
 ];
 
+/// Whether an input also gets what takes a millisecond and hardly depends on it: each one in the tests, and one in 256
+/// under the fuzzer.
+fn gets_everything(input: &[u8]) -> bool {
+    let sum = || input.iter().copied().fold(0, u8::wrapping_add);
+    !cfg!(feature = "engine") || sum() == 0
+}
+
 /// `piece`, numbered, until there are about so many bytes: what a parser keeps a list of.
 fn numbered(bytes: usize, piece: impl Fn(usize) -> String) -> String {
     let mut all = String::with_capacity(bytes + 64);

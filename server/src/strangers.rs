@@ -27,6 +27,11 @@ const MAX_RESULT_BYTES: usize = 1024 * 1024;
 const SECRET: &str = "a secret that no stranger knows";
 static SESSIONS: LazyLock<SessionTokens> = LazyLock::new(|| SessionTokens::new(SECRET, None));
 static INVITES: LazyLock<InviteKey> = LazyLock::new(|| InviteKey::new(SECRET, None));
+static TRUSTS: LazyLock<Vec<ProxyTrust>> = LazyLock::new(|| {
+    let networks = ProxyTrust::parse("127.0.0.0/8 10.0.0.0/8");
+    let trusts = [ProxyTrust::Nobody, ProxyTrust::OneHop];
+    trusts.into_iter().chain(networks).collect()
+});
 
 /// A frame of a worker, as the scheduler gets it; `None` for one that ends its socket.
 pub fn frame(frame: &[u8]) -> Option<ToServer> {
@@ -52,10 +57,8 @@ pub fn read_typed(text: &str) {
 pub fn request(lines: &str, body: &[u8]) -> Option<Value> {
     let headers = headers(lines);
     let peer = IpAddr::V4(Ipv4Addr::LOCALHOST);
-    let networks = ProxyTrust::parse("127.0.0.0/8 10.0.0.0/8");
-    let trusts = [ProxyTrust::Nobody, ProxyTrust::OneHop];
-    for trust in trusts.into_iter().chain(networks) {
-        let caller = Caller::of(peer, &headers, &trust);
+    for trust in TRUSTS.iter() {
+        let caller = Caller::of(peer, &headers, trust);
         let authority = Authority::of(&headers, caller);
         let url = format!(
             "{}://{}",
@@ -63,8 +66,8 @@ pub fn request(lines: &str, body: &[u8]) -> Option<Value> {
             authority.as_str()
         );
         assert!(HeaderValue::from_str(&url).is_ok(), "{url:?}");
-        let _ = proxy::said_by_proxies(&headers);
     }
+    let _ = proxy::said_by_proxies(&headers);
     let _ = auth::worker_token(&headers);
     match crate::api::fuzzed::body(&headers, body) {
         Ok(value) => Some(value),

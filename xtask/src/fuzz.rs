@@ -1,7 +1,7 @@
 //! `cargo xtask fuzz`: ten million inputs for each parser of strangers' bytes, with libFuzzer.
 //!
 //! Coverage comes from the compiler that there is: `sancov` is a pass of it, and needs no nightly one. The programs are
-//! built apart from all others, as they count where they come by.
+//! built apart from all others, as they count where they come by; `fuzz/coverage.sh` says which crates do.
 
 use std::path::Path;
 use std::process::Command;
@@ -27,18 +27,41 @@ pub(crate) struct Args {
     keep: bool,
 }
 
-/// Counters at each edge and comparison.
-const COVERAGE: [&str; 5] = [
-    "-Cpasses=sancov-module",
-    "-Cllvm-args=-sanitizer-coverage-level=4",
-    "-Cllvm-args=-sanitizer-coverage-inline-8bit-counters",
-    "-Cllvm-args=-sanitizer-coverage-pc-table",
-    "-Cllvm-args=-sanitizer-coverage-trace-compares",
+/// Most of what the server is made of is never called here, and is built as fast as it can be.
+const UNUSED: [&str; 26] = [
+    "aho-corasick",
+    "brotli-decompressor",
+    "clap_builder",
+    "clap_complete",
+    "clap_mangen",
+    "cluster-client",
+    "crypto-bigint",
+    "deploy",
+    "hyper",
+    "libsqlite3-sys",
+    "png",
+    "procfs",
+    "procfs-core",
+    "regex-automata",
+    "regex-syntax",
+    "rsa",
+    "rust_xlsxwriter",
+    "rustls",
+    "scheduler",
+    "schemars",
+    "tokio",
+    "tokio-postgres",
+    "tracing-subscriber",
+    "tungstenite",
+    "ureq",
+    "zopfli",
 ];
 /// Memory of the whole process, in MiB. What a single input may take is checked by the targets.
 const MOST_MEMORY: &str = "-rss_limit_mb=1024";
 /// Seconds after which an input counts as endless.
 const MOST_TIME: &str = "-timeout=5";
+/// Inputs that are read fast are changed more often than others.
+const FAST_FIRST: &str = "-entropic_scale_per_exec_time=1";
 
 /// What takes compiled programs apart runs in tabs, and is no part of the fuzzer.
 const MODULES: &str = "modules";
@@ -69,10 +92,25 @@ pub(crate) fn run(args: &Args) -> Result<()> {
 fn build(target: &Path) -> Result<()> {
     let package = ["build", "--locked", "--package=fuzz", "--features=engine"];
     let mut cargo = tools::cargo(package)?;
+    let unused = UNUSED.map(|name| format!("package.{name}.opt-level=0"));
+    // Overflows are still checked everywhere.
+    let all = [
+        "opt-level=2",
+        "debug=false",
+        "incremental=false",
+        "package.'*'.debug-assertions=false",
+        // By these it knows, as the server does, that pages are read from the disk.
+        "package.rust-embed.debug-assertions=true",
+        "package.rust-embed-impl.debug-assertions=true",
+        "package.rust-embed-utils.debug-assertions=true",
+    ];
+    for setting in all.into_iter().chain(unused.iter().map(String::as_str)) {
+        cargo.arg(format!("--config=profile.dev.{setting}"));
+    }
     // Where a target is named, what runs during the build is not made to count.
     cargo.args(["--target", &host()?, "--target-dir"]);
-    cargo.arg(target).env("RUSTFLAGS", COVERAGE.join(" "));
-    tools::run(cargo.env("CARGO_PROFILE_DEV_OPT_LEVEL", "2"))
+    let wrapper = tools::root().join("fuzz/coverage.sh");
+    tools::run(cargo.arg(target).env("RUSTC_WRAPPER", wrapper))
 }
 
 /// Those that were named, or all.
@@ -105,7 +143,7 @@ fn fuzz(args: &Args, program: &Path, name: &str, folder: &Path) -> Result<()> {
     };
     let mut fuzzer = start();
     fuzzer.env("FUZZ_FOLDER", &inputs).arg(&inputs);
-    fuzzer.args([MOST_MEMORY, MOST_TIME, "-print_final_stats=1"]);
+    fuzzer.args([MOST_MEMORY, MOST_TIME, FAST_FIRST, "-print_final_stats=1"]);
     fuzzer.arg(format!("-runs={}", args.inputs));
     if let Some(minutes) = args.minutes {
         fuzzer.arg(format!("-max_total_time={}", 60 * minutes));

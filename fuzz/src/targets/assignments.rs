@@ -1,5 +1,8 @@
 //! What a tab gets over its socket: the signed envelope, and everything else that a server, or somebody between, can say.
 
+#[cfg(feature = "engine")]
+mod without_rsa;
+
 use std::sync::LazyLock;
 
 use serde_json::Value;
@@ -34,6 +37,10 @@ static KEYS: LazyLock<KeyRing> = LazyLock::new(|| {
     let key = SIGNED["spki"].as_str().expect("a key");
     KeyRing::new(VerifyingKey::from_spki_b64(key).expect("a key"))
 });
+static LEAVES: LazyLock<Vec<Vec<u8>>> = LazyLock::new(|| {
+    let cases = SIGNED["cases"].as_array().into_iter().flatten();
+    cases.map(|case| bytes(&case["leaf"])).collect()
+});
 const SESSION: SessionId = SessionId::from_bytes([0x5e; 16]);
 /// Every random value, and so the challenge that the signed time answers.
 const DRAWN: [u8; 16] = [7; 16];
@@ -46,6 +53,14 @@ fn now() -> Reading {
 }
 
 fn run(input: &[u8]) {
+    #[cfg(feature = "engine")]
+    if !super::gets_everything(input) {
+        return receive(frames(input).map(without_rsa::frame), &without_rsa::KEYS);
+    }
+    receive(frames(input).map(<[u8]>::to_vec), &KEYS);
+}
+
+fn receive(frames: impl Iterator<Item = Vec<u8>>, keys: &KeyRing) {
     let config = SessionConfig {
         worker: "worker-golden".parse().expect("an id"),
         secret: WorkerSecret::from_bytes([7; 16]),
@@ -56,13 +71,13 @@ fn run(input: &[u8]) {
         arithmetic: 0,
         self_test: SelfTest::Passed { probes: 9 },
     };
-    let mut session = Session::new(config, KEYS.clone());
+    let mut session = Session::new(config, keys.clone());
     session.handle(now(), Input::Opened, &mut || DRAWN);
-    for frame in frames(input) {
-        if let Ok(ToWorker::Assign(assign)) = wire::decode(frame, usize::MAX) {
-            read(&assign.signed);
+    for frame in frames {
+        if let Ok(ToWorker::Assign(assign)) = wire::decode(&frame, usize::MAX) {
+            read(assign.signed, keys);
         }
-        session.handle(now(), Input::Frame(frame.to_vec()), &mut || DRAWN);
+        session.handle(now(), Input::Frame(frame), &mut || DRAWN);
         while session.next_action().is_some() {}
         while let Some(run) = session.take_run(now(), 9) {
             assert!(!run.shards().is_empty());
@@ -70,16 +85,14 @@ fn run(input: &[u8]) {
     }
 }
 
-fn read(signed: &SignedLeaf) {
+fn read(signed: SignedLeaf, keys: &KeyRing) {
     if let Ok(leaf) = Leaf::decode(&signed.leaf) {
         assert_eq!(Leaf::decode(&leaf.encode()), Ok(leaf));
     }
     let envelope = Envelope::new(signed.clone());
     let _ = envelope.claimed_attempts();
-    if envelope.verify(&KEYS).is_ok() {
-        let is_signed = |case: &Value| case["leaf"] == hex(&signed.leaf);
-        let mut cases = SIGNED["cases"].as_array().into_iter().flatten();
-        assert!(cases.any(is_signed), "nobody signed {signed:?}");
+    if envelope.verify(keys).is_ok() {
+        assert!(LEAVES.contains(&signed.leaf), "nobody signed {signed:?}");
     }
 }
 
@@ -91,10 +104,6 @@ fn frames(mut input: &[u8]) -> impl Iterator<Item = &[u8]> {
         input = rest;
         Some(frame)
     })
-}
-
-fn hex(bytes: &[u8]) -> String {
-    bytes.iter().map(|byte| format!("{byte:02x}")).collect()
 }
 
 fn bytes(hex: &Value) -> Vec<u8> {

@@ -1,7 +1,8 @@
 //! People's files as text: tables in any dialect, JSON, lines.
 
 use std::fs::File;
-use std::io::{self, Write};
+use std::io;
+use std::os::unix::fs::FileExt;
 
 use datasets::{Options, Sink};
 use rustix::fs::{MemfdFlags, memfd_create};
@@ -18,6 +19,11 @@ pub(super) const TARGET: Target = Target {
     hard,
     max_bytes: 4 * 1024,
 };
+
+thread_local! {
+    /// Has one input after the other.
+    static FILE: File = memfd_create("input", MemfdFlags::CLOEXEC).expect("memory is a file").into();
+}
 
 /// Looks at each item, and keeps none.
 struct Checked(u64);
@@ -38,19 +44,16 @@ pub(super) fn read(query: &str, bytes: &[u8]) {
     let Ok(options) = Options::from_query(pairs, 64 * 1024) else {
         return;
     };
-    let mut file = memory(bytes).expect("memory is a file");
-    file.flush().expect("memory is a file");
     let mut items = Checked(0);
-    match datasets::read(&file, &options, &mut items) {
+    let read = FILE.with(|file| {
+        file.write_all_at(bytes, 0).expect("memory has room");
+        file.set_len(bytes.len() as u64).expect("memory has room");
+        datasets::read(file, &options, &mut items)
+    });
+    match read {
         Ok(understood) => assert_eq!(understood.items, items.0),
         Err(error) => assert!(!error.is_io(), "{error}"),
     }
-}
-
-fn memory(bytes: &[u8]) -> io::Result<File> {
-    let mut file = File::from(memfd_create("input", MemfdFlags::CLOEXEC)?);
-    file.write_all(bytes)?;
-    Ok(file)
 }
 
 fn run(input: &[u8]) {

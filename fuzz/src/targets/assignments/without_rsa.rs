@@ -1,0 +1,51 @@
+//! The same frames under a key that anyone can sign for. RSA would be nearly all that the fuzzer does; and so made-up
+//! claims are read, too, which no real signature lets through.
+
+use std::sync::LazyLock;
+
+use base64::Engine;
+use base64::engine::general_purpose::URL_SAFE_NO_PAD as BASE64URL;
+use shared::envelope::{KeyRing, VerifyingKey, insecure_test_signature};
+use shared::wire::{self, ToWorker};
+
+use super::SIGNED;
+
+pub(super) static KEYS: LazyLock<KeyRing> =
+    LazyLock::new(|| KeyRing::new(VerifyingKey::insecure_for_tests()));
+
+/// The header of a token that names the real key, and the one that names this key.
+static HEADERS: LazyLock<[String; 2]> = LazyLock::new(|| {
+    let root = SIGNED["cases"][0]["root"].as_str().expect("a token");
+    let (real, _) = root.split_once('.').expect("a token");
+    let key = VerifyingKey::from_spki_b64(SIGNED["spki"].as_str().expect("a key"));
+    let keys = [key.expect("a key"), VerifyingKey::insecure_for_tests()];
+    let [real_id, own_id] = keys.map(|key| key.kid().to_string());
+    let header = String::from_utf8(BASE64URL.decode(real).expect("base64")).expect("JSON");
+    [
+        real.into(),
+        BASE64URL.encode(header.replace(&real_id, &own_id)),
+    ]
+});
+
+/// A frame in which what names the real key is signed with this one.
+pub(super) fn frame(frame: &[u8]) -> Vec<u8> {
+    let Ok(mut message) = wire::decode(frame, usize::MAX) else {
+        return frame.to_vec();
+    };
+    let root = if let ToWorker::Assign(assign) = &mut message {
+        &mut assign.signed.root
+    } else if let ToWorker::Time(time) = &mut message {
+        &mut time.root
+    } else {
+        return frame.to_vec();
+    };
+    let [real, own] = &*HEADERS;
+    let rest = root.strip_prefix(real);
+    let Some((claims, _)) = rest.and_then(|rest| rest.rsplit_once('.')) else {
+        return frame.to_vec();
+    };
+    let signed = format!("{own}{claims}");
+    let signature = BASE64URL.encode(insecure_test_signature(signed.as_bytes()));
+    *root = format!("{signed}.{signature}");
+    wire::encode(&message)
+}
