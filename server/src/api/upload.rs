@@ -16,6 +16,8 @@ use crate::storage::{Receive, StorageError};
 
 /// Bytes that are written at once, where so many come.
 const BATCH_BYTES: usize = 1 << 20;
+/// Shorter pieces are copied. Each would keep the whole buffer that it was read into, even for a single byte.
+const SHORT_BYTES: usize = 16 * 1024;
 
 /// Writes a body to `target`, which is given back.
 pub(super) async fn receive<R: Receive>(request: Request, target: R) -> Result<R, ApiError> {
@@ -58,18 +60,22 @@ async fn write_all<R: Receive>(
 
 /// Pieces of a body with [`BATCH_BYTES`] or more together, unless there are no more.
 async fn next_batch(chunks: &mut BodyDataStream) -> Result<Vec<Bytes>, ApiError> {
-    let (mut batch, mut bytes) = (Vec::new(), 0);
+    let (mut batch, mut short, mut bytes) = (Vec::new(), Vec::new(), 0);
     while bytes < BATCH_BYTES {
         let next = timeout(UPLOAD_PIECE_TIMEOUT, chunks.next()).await;
         let Some(chunk) = next.map_err(|_| ApiError::BodyTooSlow)? else {
             break;
         };
         let chunk = chunk.map_err(|_| ApiError::BadRequest("Body ended early.".into()))?;
-        if !chunk.is_empty() {
-            bytes += chunk.len();
-            batch.push(chunk);
+        bytes += chunk.len();
+        if chunk.len() < SHORT_BYTES {
+            short.extend_from_slice(&chunk);
+        } else {
+            batch.extend([std::mem::take(&mut short).into(), chunk]);
         }
     }
+    batch.push(short.into());
+    batch.retain(|chunk: &Bytes| !chunk.is_empty());
     Ok(batch)
 }
 
@@ -129,5 +135,24 @@ fn refusal(error: io::Error) -> ApiError {
     match error.downcast::<StorageError>() {
         Ok(error) => error.into(),
         Err(error) => not_gzip(&error),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use axum::body::Body;
+    use futures_util::stream;
+
+    use super::*;
+
+    #[tokio::test]
+    async fn a_file_that_comes_byte_by_byte_keeps_no_buffer_for_each() {
+        let long = vec![b'x'; SHORT_BYTES];
+        let pieces =
+            [b"a".as_slice(), b"", b"b", &long, &long, b"c"].map(|it| io::Result::Ok(it.to_vec()));
+        let mut chunks = Body::from_stream(stream::iter(pieces)).into_data_stream();
+        let batch = next_batch(&mut chunks).await.unwrap();
+        assert_eq!(batch, [b"ab".as_slice(), &long, &long, b"c"]);
+        assert!(next_batch(&mut chunks).await.unwrap().is_empty());
     }
 }
