@@ -1,6 +1,7 @@
 //! Extractors that prove who calls.
 
 use std::ops::Deref;
+use std::sync::Arc;
 
 use axum::extract::FromRequestParts;
 use axum::http::request::Parts;
@@ -13,14 +14,18 @@ use tokio::sync::OwnedSemaphorePermit;
 use crate::app::App;
 use crate::client_keys::Holder;
 use crate::dispatch::Overloaded;
-use crate::limits::Lack;
+use crate::limits::{Lack, Turn};
 use crate::problem::ApiError;
 use crate::proxy::Caller;
 use crate::storage::{Account, StorageError};
 
 /// A client that has a key, and may see everything.
 #[derive(Debug, Clone)]
-pub(crate) struct ApiClient(Holder);
+pub(crate) struct ApiClient {
+    holder: Holder,
+    /// Among the requests of its key.
+    _turn: Option<Arc<Turn>>,
+}
 
 impl FromRequestParts<App> for ApiClient {
     type Rejection = ApiError;
@@ -40,7 +45,12 @@ impl FromRequestParts<App> for ApiClient {
             return Err(slip.map_or(ApiError::UnauthorizedClient, ApiError::MistypedKey));
         };
         attempt.forgive();
-        Ok(Self(holder))
+        let claim = app.client_keys.claim_to_read(holder.name.clone());
+        let turn = app.client_keys.turns.take(claim).await;
+        Ok(Self {
+            holder,
+            _turn: turn.map(Arc::new),
+        })
     }
 }
 
@@ -48,11 +58,11 @@ impl ApiClient {
     /// Whose files, data sets and jobs the client's are: the name of the key, empty for `CLIENT_API_KEY`. Those who
     /// share a key share them.
     pub(crate) fn owner(&self) -> String {
-        self.0.name.clone()
+        self.holder.name.clone()
     }
 
     pub(crate) const fn role(&self) -> KeyRole {
-        self.0.role
+        self.holder.role
     }
 
     /// Room for one more stream of its key, until that is dropped.

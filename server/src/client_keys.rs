@@ -8,7 +8,7 @@ use shared::mnemonic::{ClientKey, ShownKey};
 use shared::time::UnixMillis;
 use tokio::sync::Mutex;
 
-use crate::limits::Claim;
+use crate::limits::{Claim, Turns};
 use crate::settings::MIN_SECRET_BYTES;
 use crate::store::StoredKey;
 
@@ -56,6 +56,8 @@ pub(crate) struct ClientKeys {
     named: RwLock<Vec<StoredKey>>,
     /// Held by who changes the stored ones and puts that in force.
     pub(crate) changes: Mutex<()>,
+    /// What their requests wait for.
+    pub(crate) turns: Turns,
 }
 
 /// Who has shown a key.
@@ -73,6 +75,7 @@ impl ClientKeys {
             previous,
             named: RwLock::new(named),
             changes: Mutex::default(),
+            turns: Turns::default(),
         }
     }
 

@@ -4,7 +4,7 @@
 //! sockets before their hello (`seats`, `intake`) and after it (`pace`, `sockets`). Not here: carrying
 //! them out, which is for whoever reads from the stranger; bounds of the protocol (`shared::limits`),
 //! which both sides know; and what a client with the key may do, but for what it leaves to other keys
-//! (`shares`). `docs/BOUNDS.md` tells what happens at each bound.
+//! (`shares`, `turns`). `docs/BOUNDS.md` tells what happens at each bound.
 
 pub(crate) mod connections;
 pub(crate) mod input;
@@ -17,6 +17,7 @@ pub(crate) mod settings;
 mod shares;
 pub(crate) mod sockets;
 mod streams;
+mod turns;
 mod windows;
 
 pub(crate) use intake::Intake;
@@ -26,4 +27,5 @@ pub(crate) use requests::{Exceeded, Limits};
 pub(crate) use seats::{Greeting, Joined, Seats};
 pub(crate) use shares::{Claim, Lack, Shares};
 pub(crate) use streams::Streams;
+pub(crate) use turns::{Turn, Turns};
 pub(crate) use windows::RateLimit;
