@@ -7,13 +7,14 @@ mod folder;
 mod format;
 mod names;
 mod part;
+mod spreadsheet;
 mod tally;
 
 use std::io::{self, BufWriter, Write};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use clap::Arg;
+use clap::Command;
 use client::{Client, Line};
 use shared::api::{JobStatus, RESULT_FORMATS, ResultLine, ResultsEnd, TaskView};
 
@@ -25,6 +26,7 @@ use crate::{output, settings, standing};
 pub(crate) use format::Format;
 use names::Names;
 use part::Part;
+pub(crate) use spreadsheet::Manner as CsvManner;
 use tally::Tally;
 
 /// Where results go.
@@ -70,7 +72,7 @@ impl Place {
         match format {
             Some(format) => Ok(Self::File(path.to_owned(), format)),
             None => Err(Failure::typed(format!(
-                "--output {output}: end the name in one of {}, which says how results are written",
+                "--output {output}: end the name in one of {}, which says how results are written, or in / for a folder",
                 Format::endings()
             ))),
         }
@@ -94,15 +96,22 @@ impl Place {
     }
 }
 
-pub(crate) fn output_option() -> Arg {
-    option("output", "PATH", "").help(format!(
+/// With the options of where results go, and how.
+pub(crate) fn with_output(command: Command) -> Command {
+    let output = option("output", "PATH", "").help(format!(
         "Where the results go: a file whose name ends in one of {} (the best for spreadsheets); a folder; or - for standard output [default: -]",
         Format::endings()
-    ))
+    ));
+    spreadsheet::with_options(command.arg(output))
 }
 
 /// Brings the results of a job there, those of a running one as they come.
-pub(crate) fn deliver(client: &Client, job: &str, place: &Place) -> Result<(), Failure> {
+pub(crate) fn deliver(
+    client: &Client,
+    job: &str,
+    place: &Place,
+    csv: CsvManner,
+) -> Result<(), Failure> {
     let mut tally = Tally::default();
     let end = match place {
         Place::Stdout(Format::Ndjson) => {
@@ -115,7 +124,9 @@ pub(crate) fn deliver(client: &Client, job: &str, place: &Place) -> Result<(), F
         Place::Stdout(format) => {
             let end = end_of(client, job)?;
             let mut stdout = output::results();
-            let copied = client.results(job, &format.to_string(), |bytes| stdout.write_all(bytes));
+            let copied = client.results(job, &format!("{format}{}", csv.query()), |bytes| {
+                stdout.write_all(bytes)
+            });
             copied?.map_err(unread)?;
             end
         }
@@ -125,7 +136,11 @@ pub(crate) fn deliver(client: &Client, job: &str, place: &Place) -> Result<(), F
             part.map_err(|error| unwritable(path, &error))?;
             let end = end_of(client, job)?;
             if end.status == "done" {
-                download(client, job, format, path)?;
+                download(client, job, &format!("{format}{}", csv.query()), path)?;
+                let remarks = (*format == "csv").then(|| csv.remarks(path));
+                for remark in remarks.into_iter().flatten() {
+                    output::err(&format!("Note: {}", output::one_line(&remark)));
+                }
             }
             end
         }

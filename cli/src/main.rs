@@ -5,6 +5,7 @@
 
 mod absence;
 mod account;
+mod advice;
 mod checked;
 mod command_line;
 mod commands;

@@ -3,17 +3,18 @@
 use client::Client;
 use serde_json::Value;
 use serde_json::value::RawValue;
-use shared::api::{JobState, RunEnvelope, TaskView, is_preview};
+use shared::api::{JobState, RunEnvelope, TaskView, is_preview, long_integer};
 
-use crate::delivery::{self, Place};
+use crate::delivery::{self, CsvManner, Place};
 use crate::failure::{Failure, Reason};
 use crate::progress::Progress;
-use crate::{checked, interrupt, output, settings, standing};
+use crate::{advice, checked, interrupt, output, settings, standing};
 
 /// How what came out is wanted.
 #[derive(Debug)]
 pub(crate) struct Wish {
     pub(crate) place: Place,
+    pub(crate) csv: CsvManner,
     /// The job's last state as JSON, for programs: on standard output, if no results are there.
     pub(crate) with_state: bool,
 }
@@ -28,8 +29,17 @@ pub(crate) fn bring(client: &Client, job: &str, wish: &Wish) -> Result<(), Failu
          `cluster cancel {job}{server}` ends it"
     ))?;
     let state: JobState = client.job(job)?;
-    if keeps_results(&state) {
-        let delivered = delivery::deliver(client, job, place);
+    let name = match &state.task {
+        TaskView::RunJs(task) => task.name.as_deref(),
+        TaskView::Add { .. } => None,
+    };
+    bring_of(client, job, &state, wish).map_err(|failure| advice::with(failure, name))
+}
+
+fn bring_of(client: &Client, job: &str, state: &JobState, wish: &Wish) -> Result<(), Failure> {
+    let place = &wish.place;
+    if keeps_results(state) {
+        let delivered = delivery::deliver(client, job, place, wish.csv);
         if state.checks.is_some() {
             checked::tell(&client.job(job)?);
         }
@@ -49,7 +59,7 @@ pub(crate) fn bring(client: &Client, job: &str, wish: &Wish) -> Result<(), Failu
         output::json(&client.job(job)?);
         return value.map(drop);
     }
-    delivery::deliver_text(&output::plain(&value?), job, place)
+    delivery::deliver_text(&value?, job, place)
 }
 
 fn keeps_results(state: &JobState) -> bool {
@@ -62,21 +72,29 @@ fn keeps_results(state: &JobState) -> bool {
     }
 }
 
-/// What a job that has ended came to.
-fn value_of(state: &JobState) -> Result<Value, Failure> {
+/// What a job that has ended came to, as it is printed.
+fn value_of(state: &JobState) -> Result<String, Failure> {
     standing::judge(state)?;
     if let Some(run) = state.envelope() {
-        return returned(&run);
+        return returned(&run).map(printed);
     }
     if let Some(reduced) = state.reduced() {
-        return Ok(serde_json::to_value(&reduced.aggregate).expect("an aggregate is JSON"));
+        for (name, exact) in &reduced.aggregate_exact.0 {
+            if long_integer(exact.as_bytes()).is_some() {
+                output::err(&output::one_line(&format!(
+                    "Note: {name} is rounded; it is exactly {exact}"
+                )));
+            }
+        }
+        return Ok(output::plain(
+            &serde_json::to_value(&reduced.aggregate).expect("an aggregate is JSON"),
+        ));
     }
-    let result = state.result.as_ref();
-    Ok(result.map_or(Value::Null, |result| json(result)))
+    Ok(printed(state.result.as_deref().unwrap_or(RawValue::NULL)))
 }
 
 /// What a single run came to. What the program logged goes to stderr.
-pub(crate) fn returned(run: &RunEnvelope) -> Result<Value, Failure> {
+pub(crate) fn returned(run: &RunEnvelope) -> Result<&RawValue, Failure> {
     if !run.output.text.is_empty() {
         output::err(&run.output.text);
     }
@@ -89,7 +107,7 @@ pub(crate) fn returned(run: &RunEnvelope) -> Result<Value, Failure> {
             let text = "Only a preview of the result is there; `cluster watch` shows it";
             return Err(Failure::Because(Reason::JobFailed, text.to_owned()));
         }
-        return Ok(value.map_or(Value::Null, |value| json(value)));
+        return Ok(value.map_or(RawValue::NULL, |value| value));
     };
     let reason = match run.exit_code {
         124 => Reason::TimedOut,
@@ -107,6 +125,11 @@ pub(crate) fn returned(run: &RunEnvelope) -> Result<Value, Failure> {
     Err(Failure::Because(reason, text))
 }
 
-fn json(text: &RawValue) -> Value {
-    serde_json::from_str(text.get()).expect("it was JSON before")
+/// Indented, unless that would round a number.
+fn printed(json: &RawValue) -> String {
+    let value = serde_json::from_str::<Value>(json.get()).ok();
+    match value.filter(|_| long_integer(json.get().as_bytes()).is_none()) {
+        Some(value) => output::plain(&value),
+        None => output::escaped(json.get()),
+    }
 }

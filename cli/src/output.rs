@@ -116,7 +116,8 @@ pub(crate) fn json_text(value: &Value) -> String {
     escaped(&text)
 }
 
-fn escaped(json: &str) -> String {
+/// JSON in which control characters are escaped.
+pub(crate) fn escaped(json: &str) -> String {
     let mut escaped = String::with_capacity(json.len());
     for it in json.chars() {
         if steers(it) && it != '\n' {

@@ -73,7 +73,7 @@ pub(crate) fn with_program(command: Command) -> Command {
         .arg(option(
             "check-rate",
             "SHARE",
-            "With adaptive, how much is checked of trusted devices, such as 0.05 or 5% [default: 2%]",
+            "With adaptive, how much is checked of trusted devices, such as 0.05 or 5% [default: 1%]",
         ))
         .arg(switch(
             "deterministic",

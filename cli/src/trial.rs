@@ -114,7 +114,7 @@ pub(crate) fn run_first(
     output::err(&format!(
         "The first {what}, run on this machine in {} ms, returned {}",
         run.duration_ms,
-        output::one_line(&value.to_string())
+        output::one_line(value.get())
     ));
     let known: Known = serde_json::from_str(&request).map_err(unread)?;
     program.request.seed = known.seed.or(program.request.seed.take());

@@ -3,7 +3,7 @@
 use std::io;
 
 use serde_json::value::RawValue;
-use shared::api::{DataFormat, Understood};
+use shared::api::{DataFormat, Understood, long_integer};
 
 use crate::error::DatasetError;
 
@@ -11,6 +11,9 @@ use crate::error::DatasetError;
 const SAMPLE_ITEMS: usize = 10;
 /// Beyond this many bytes no further item is shown.
 const SAMPLE_BYTES: u64 = 64 * 1024;
+
+/// Items that are searched for numbers that JavaScript would round. They are ids as a rule, which every item has.
+const SEARCHED_ITEMS: u64 = 10_000;
 
 /// Takes the items of a file, in order.
 pub trait Sink {
@@ -27,6 +30,7 @@ pub(crate) struct Items<'s> {
     count: u64,
     bytes: u64,
     sample: Vec<Box<RawValue>>,
+    rounded: Option<String>,
 }
 
 impl<'s> Items<'s> {
@@ -37,6 +41,7 @@ impl<'s> Items<'s> {
             count: 0,
             bytes: 0,
             sample: Vec::new(),
+            rounded: None,
         }
     }
 
@@ -58,6 +63,11 @@ impl<'s> Items<'s> {
         {
             let shown = serde_json::from_slice(json).map_err(io::Error::from)?;
             self.sample.push(shown);
+        }
+        if self.count < SEARCHED_ITEMS && self.rounded.is_none() {
+            self.rounded = long_integer(json).map(|number| {
+                format!("Line {line} has the number {number:.40}, which a program in JavaScript gets rounded; write it in quotes to keep it")
+            });
         }
         self.sink.item(json)?;
         self.count += 1;
@@ -86,7 +96,7 @@ impl<'s> Items<'s> {
             sheet: None,
             columns: Vec::new(),
             sample: self.sample,
-            notes: Vec::new(),
+            notes: self.rounded.into_iter().collect(),
         })
     }
 }

@@ -124,7 +124,7 @@ fn read(
         notes.truncate(MAX_NOTES);
         notes.push(format!("There are {more} further notes like these"));
     }
-    understood.notes = notes;
+    understood.notes.extend(notes);
     Ok(understood)
 }
 

@@ -448,3 +448,10 @@ fn a_number_that_no_number_can_hold_is_text() {
         .0;
     assert!(items[1].contains("\"inf\""), "{items:?}");
 }
+
+#[test]
+fn a_number_of_json_that_javascript_rounds_is_kept_and_told() {
+    let file = "{\"id\":1}\n{\"id\":12345678901234567}\n";
+    assert_eq!(items(file)[1], r#"{"id":12345678901234567}"#);
+    assert!(said(file, &[]).contains("Line 2 has the number 12345678901234567, which"));
+}

@@ -54,7 +54,7 @@ pub use metrics::{
     WorkerTotals, WorkersMetrics,
 };
 pub use nodes::{NodeList, NodeRow};
-pub use number::JsNumber;
+pub use number::{JsNumber, long_integer};
 pub use problem::Problem;
 pub use reduced::{
     AggregateObject, AggregateValue, AggregateView, DerivedRatios, ReducedResult, ReducerView,

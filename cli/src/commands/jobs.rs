@@ -87,6 +87,11 @@ fn columns_with_name(state: &Value) -> Vec<String> {
     row["completedShards"] = shards["completed"].clone();
     let mut columns = columns(&row);
     columns.push(text(&state["task"]["name"]).into());
+    columns.push(
+        state["key"]
+            .as_str()
+            .map_or_else(String::new, |key| format!("by {key}")),
+    );
     columns
 }
 

@@ -38,7 +38,7 @@ const SEEN: &str = "(() => {
 
 pub(super) const JOIN: Entry = Entry {
     define: || {
-        let about = "Lends this machine's computing time to a cluster until Ctrl-C, in its installed browser without a window";
+        let about = "Lends this machine's computing time to a cluster until Ctrl-C, in its installed browser without a window; once for each user";
         Command::new("join")
             .about(about)
             .arg(named(

@@ -15,9 +15,8 @@ pub(super) const MAP: Entry = Entry {
     define: || {
         let about =
             "Runs a program on each item of your data: rows of a table, lines, files of a folder";
-        let output = delivery::output_option();
         let command = with_input(with_program(Command::new("map").about(about)));
-        with_server(command.arg(output))
+        with_server(delivery::with_output(command))
             .after_help("Example: cluster map score.js --input customers.csv --output scored.csv")
     },
     run,
@@ -27,6 +26,15 @@ fn run(args: &Typed) -> Result<(), Failure> {
     let mut program = Program::read(args)?;
     let input = Input::read(args)?;
     let place = Place::read(args.flag("output"), None, input.is_folder())?;
+    let real = |name| {
+        args.flag(name)
+            .and_then(|path| std::fs::canonicalize(path).ok())
+    };
+    if real("input").is_some_and(|input| Some(input) == real("output")) {
+        return Err(Failure::typed(
+            "--output is the same as --input, which would be lost: give it another name",
+        ));
+    }
     let client = settings::answering_server(args)?;
     interrupt::end_with(
         "No job was submitted yet. The same command goes on where the upload stopped".into(),
@@ -36,6 +44,7 @@ fn run(args: &Typed) -> Result<(), Failure> {
     let job = program.submit(&client)?;
     let wish = Wish {
         place,
+        csv: delivery::CsvManner::read(args),
         with_state: args.is_set("json"),
     };
     outcome::bring(&client, &job, &wish)

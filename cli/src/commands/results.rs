@@ -22,10 +22,9 @@ pub(super) const RESULTS: Entry = Entry {
             "How they are written: {RESULT_FORMATS} [default: as the name of the output says, else ndjson]"
         ));
         let command = Command::new("results").alias("result").about(about);
+        let command = command.arg(named("job", "JOB", settings::JOB_HELP));
         with_server(
-            command
-                .arg(named("job", "JOB", settings::JOB_HELP))
-                .arg(delivery::output_option())
+            delivery::with_output(command)
                 .arg(format)
                 .arg(switch("json", "Print the job's last state as JSON as well")),
         )
@@ -42,6 +41,7 @@ fn run(args: &Typed) -> Result<(), Failure> {
     let place = Place::read(args.flag("output"), args.flag("format"), false)?;
     let wish = Wish {
         place,
+        csv: delivery::CsvManner::read(args),
         with_state: args.is_set("json"),
     };
     outcome::bring(&settings::server(args)?, job, &wish)

@@ -40,6 +40,7 @@ fn run(args: &Typed) -> Result<(), Failure> {
     let job = program.submit(&client)?;
     let wish = Wish {
         place: Place::stdout(),
+        csv: Default::default(),
         with_state: args.is_set("json"),
     };
     outcome::bring(&client, &job, &wish)

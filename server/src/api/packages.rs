@@ -122,7 +122,7 @@ fn with_needs<'w>(
     let missing: Vec<String> = missing.into_iter().collect();
     let known: Vec<&str> = wheels.keys().map(String::as_str).collect();
     Err(ApiError::BadRequest(format!(
-        "This server has no package {}; it has {}. Send a wheel to POST /api/files and name its hash, or have the \
+        "This server has no package {}; it has {}. Send a wheel (--package FILE.whl, or POST /api/files and name its hash), or have the \
          operator put it into the folder 'wheels' beside the database.",
         missing.join(", "),
         if known.is_empty() {

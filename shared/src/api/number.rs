@@ -43,9 +43,43 @@ impl<'de> Deserialize<'de> for JsNumber {
     }
 }
 
+/// The first whole number of a JSON text that JavaScript, and whatever reads numbers as it does, may round.
+pub fn long_integer(json: &[u8]) -> Option<&str> {
+    /// 2⁵³.
+    const EXACT: &[u8] = b"9007199254740992";
+    let (mut is_in_text, mut at) = (false, 0);
+    while let Some(byte) = json.get(at) {
+        let mut length = 1;
+        match byte {
+            b'"' => is_in_text = !is_in_text,
+            b'\\' => length = 2,
+            b'0'..=b'9' if !is_in_text => {
+                let is_of_number = |it: &&u8| it.is_ascii_digit() || b".eE+-".contains(it);
+                length = json[at..].iter().take_while(is_of_number).count();
+                let number = &json[at..at + length];
+                if (length, number) > (EXACT.len(), EXACT) && number.iter().all(u8::is_ascii_digit)
+                {
+                    return std::str::from_utf8(number).ok();
+                }
+            }
+            _ => {}
+        }
+        at += length;
+    }
+    None
+}
+
 #[cfg(test)]
 mod tests {
     use super::JsNumber;
+
+    #[test]
+    fn only_whole_numbers_beyond_those_of_javascript_are_long() {
+        let short = r#"[9007199254740992, "\"12345678901234567", 0.12345678901234567, 12345678901234567e3]"#;
+        assert_eq!(long_integer(short.as_bytes()), None);
+        let long = br#"{"a\\": 1, "id": -9007199254740993}"#;
+        assert_eq!(long_integer(long), Some("9007199254740993"));
+    }
 
     #[test]
     fn numbers_are_printed_as_json_stringify_prints_them() {

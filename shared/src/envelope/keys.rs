@@ -52,6 +52,10 @@ impl VerifyingKey {
     /// # Errors
     /// [`KeyError`] says what is wrong with it.
     pub fn from_spki_der(spki: &[u8]) -> Result<Self, KeyError> {
+        // Making a key takes time by the square of its length.
+        if spki.len() > MAX_RSA_BITS / 4 {
+            return Err(KeyError::Spki);
+        }
         let key = spki::read(spki).ok_or(KeyError::Spki)?;
         let bits = key.bits();
         if !(MIN_RSA_BITS..=MAX_RSA_BITS).contains(&bits) {

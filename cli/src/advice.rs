@@ -1,0 +1,96 @@
+//! Errors of programs as somebody at a terminal needs them: with the name of their file, and what to change.
+//!
+//! Devices know neither: to them every program is `job.py` or the like, and was submitted over HTTP.
+
+use crate::failure::Failure;
+
+/// What devices call a program, by its language.
+const FILES: [&str; 3] = ["job.js", "job.py", "job.wasm"];
+
+/// What an error says, and what helps.
+const ADVICE: [(&str, &str); 6] = [
+    (
+        "Execution timeout exceeded",
+        "it ran longer than --timeout-ms allows: raise that, or look for a loop without end",
+    ),
+    (
+        "in the job's `packages`",
+        "name it with --package NAME, or send a wheel with --package FILE.whl",
+    ),
+    (
+        "index-sized integer",
+        "Python on devices has 32 bits: make nothing that takes 2 GB or more",
+    ),
+    (
+        "MemoryError",
+        "a device has less than 2 GB for a program: work on smaller parts",
+    ),
+    ("maximum recursion depth", RECURSION),
+    ("Maximum call stack size", RECURSION),
+];
+const RECURSION: &str =
+    "a function calls itself too often: see that it comes to an end, or write a loop";
+
+/// The failure of a job that is called `name`.
+pub(crate) fn with(failure: Failure, name: Option<&str>) -> Failure {
+    let Failure::Because(reason, mut text) = failure else {
+        return failure;
+    };
+    for file in FILES {
+        let ending = file.trim_start_matches("job");
+        if let Some(name) = name.filter(|name| name.ends_with(ending)) {
+            text = named(&text, file, &crate::output::one_line(name));
+        }
+    }
+    if let Some((_, advice)) = ADVICE.iter().find(|(words, _)| text.contains(words)) {
+        text = format!("{text}\nNote: {advice}");
+    }
+    Failure::Because(reason, text)
+}
+
+/// With `name` for `file`, and in front where no file is named but a line is.
+fn named(text: &str, file: &str, name: &str) -> String {
+    // That of a compiled program tells a place in its source, whose name stands before.
+    let text = match file {
+        "job.wasm" => text.replace(&format!("\n{file}:"), ":"),
+        _ => text.to_owned(),
+    };
+    match text.contains(file) {
+        true => text.replace(file, name),
+        false if text.contains("SyntaxError") => format!("{name}: {text}"),
+        false => text,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::failure::Reason;
+
+    fn told(text: &str, name: &str) -> String {
+        let Failure::Because(_, text) =
+            with(Failure::Because(Reason::JobFailed, text.into()), Some(name))
+        else {
+            panic!("it is of another kind");
+        };
+        text
+    }
+
+    #[test]
+    fn an_error_names_the_file_of_its_owner_and_what_helps() {
+        assert_eq!(
+            told("File \"job.py\", line 3", "score.py"),
+            "File \"score.py\", line 3"
+        );
+        assert_eq!(told("at job.js:2:1", "Run of Monday"), "at job.js:2:1");
+        assert_eq!(
+            told("SyntaxError in line 2", "a.js"),
+            "a.js: SyntaxError in line 2"
+        );
+        assert_eq!(
+            told("boom\nat b.rs\njob.wasm:2:9", "b.wasm"),
+            "boom\nat b.rs:2:9"
+        );
+        assert!(told("Execution timeout exceeded", "a.js").contains("\nNote: it ran longer"));
+    }
+}

@@ -1,0 +1,85 @@
+//! Results as CSV, which people open in a spreadsheet: how it is written, and what such a program would make of it.
+
+use std::fs::File;
+use std::io::Read;
+use std::path::Path;
+
+use clap::Command;
+
+use crate::entry::switch;
+use crate::typed::Typed;
+
+/// So much of a file is looked at.
+const HEAD_BYTES: u64 = 1 << 20;
+/// Digits that spreadsheets keep of a number.
+const KEPT_DIGITS: usize = 15;
+
+/// How it is written.
+#[derive(Debug, Clone, Copy, Default)]
+pub(crate) struct Manner {
+    has_mark: bool,
+    keeps_formulas: bool,
+}
+
+pub(super) fn with_options(command: Command) -> Command {
+    command
+        .arg(switch(
+            "bom",
+            "Begin CSV with a byte order mark, by which spreadsheets know that it is UTF-8",
+        ))
+        .arg(switch(
+            "raw-formulas",
+            "Put no ' in front of texts in CSV that a spreadsheet would calculate",
+        ))
+}
+
+impl Manner {
+    pub(crate) fn read(args: &Typed) -> Self {
+        Self {
+            has_mark: args.is_set("bom"),
+            keeps_formulas: args.is_set("raw-formulas"),
+        }
+    }
+
+    /// What is said to the server behind the format.
+    pub(super) fn query(self) -> String {
+        let parts = [
+            (self.has_mark, "&bom=1"),
+            (self.keeps_formulas, "&formulas=raw"),
+        ];
+        parts
+            .iter()
+            .filter(|(is_set, _)| *is_set)
+            .map(|(_, part)| *part)
+            .collect()
+    }
+
+    /// What its owner should know of a file that was written so.
+    pub(super) fn remarks(self, path: &Path) -> Vec<String> {
+        let mut head = Vec::new();
+        let _ = File::open(path).and_then(|file| file.take(HEAD_BYTES).read_to_end(&mut head));
+        let head = String::from_utf8_lossy(&head);
+        let cells = || {
+            head.split([',', '\r', '\n'])
+                .map(|cell| cell.trim_start_matches('"'))
+        };
+        let mut remarks = Vec::new();
+        let is_guarded = |cell: &&str| {
+            cell.strip_prefix('\'')
+                .is_some_and(|it| it.starts_with(['=', '@', '+', '-']))
+        };
+        if let Some(cell) = cells().find(is_guarded).filter(|_| !self.keeps_formulas) {
+            remarks.push(format!(
+                "texts that a spreadsheet would calculate have a ' in front, such as {cell:.20}; --raw-formulas leaves them as they are"
+            ));
+        }
+        let loses_digits = |cell: &&str| {
+            let is_odd = cell.len() > KEPT_DIGITS || (cell.len() > 1 && cell.starts_with('0'));
+            is_odd && cell.bytes().all(|byte| byte.is_ascii_digit())
+        };
+        if let Some(cell) = cells().find(loses_digits) {
+            remarks.push(format!("a spreadsheet that opens this changes cells such as {cell:.20}; in an .xlsx they stay as they are"));
+        }
+        remarks
+    }
+}
