@@ -18,10 +18,11 @@ const ORDERS = [
 const facts = ({ capabilities: of }) => {
   if (!of) return '';
   const battery = of.batteryLevel === null ? null : `${Math.round(100 * of.batteryLevel)} %${of.charging ? ', charging' : ''}`;
+  const cores = of.hardwareConcurrency ? counted(of.hardwareConcurrency, 'core') : null;
   const memory = of.deviceMemoryGB === null ? null : `${of.deviceMemoryGB} GB`;
   // A stranger's word must not turn around what stands behind it.
   const platform = of.platform?.replace(/[\p{Cc}\p{Cf}]/gu, '');
-  return [platform, memory, battery, of.visibility === 'hidden' ? 'out of view' : null].filter(Boolean).join(' · ');
+  return [platform, cores, memory, battery, of.visibility === 'hidden' ? 'out of view' : null].filter(Boolean).join(' · ');
 };
 
 /** How long an answer of it takes: as measured, or before that as the browser guesses, to 25 ms.
@@ -55,7 +56,7 @@ export default (root, host) => {
     make('div.heading', {}, make('h2', { id: 'devices-title', tabIndex: -1 }, 'Devices'), summary,
       make('a.button.primary', { href: to('invites') }, 'Add devices')),
     wrong, none,
-    make('div.scroll', { id: 'device-list', tabIndex: 0, role: 'region', 'aria-label': 'Devices' }, table),
+    make('div.scroll', { id: 'device-list', tabIndex: 0, role: 'region', 'aria-label': 'List of devices' }, table),
     make('label.check', {}, isAll, 'Show those that have left')), servers(host));
 
   const order = async (/** @type {typeof ORDERS[number]} */ { id, name, says }, /** @type {string} */ worker) => {
@@ -76,6 +77,10 @@ export default (root, host) => {
     const job = make('a.name', { dir: 'auto' });
     const noJob = make('span', {}, '–');
     cells[1].append(job, noJob);
+    const [shards, each] = [make('span'), make('span.hint')];
+    cells[3].append(shards, each);
+    // Where the figures go, from the slots on.
+    const figures = [cells[2], shards, each, ...cells.slice(4)];
     const device = make('span.hint');
     const menu = make('details.menu', {},
       make('summary', { 'aria-label': `Orders for ${workerId}` }, '⋯'),
@@ -100,13 +105,14 @@ export default (root, host) => {
         const runs = it.completedJobs + it.failedJobs;
         [
           it.connected ? `${it.maxSlots - it.availableSlots} of ${it.maxSlots}` : '–',
-          count(it.completedShards) + (it.completedJobs > 0 ? ` of ${duration(it.avgDurationMs)}` : ''),
+          count(it.completedShards),
+          it.completedJobs > 0 ? `${duration(it.avgDurationMs)} each` : '',
           runs > 0 ? `${(100 * it.failedJobs / runs).toFixed(it.failedJobs > 0 ? 1 : 0)} %` : '–',
           reputation(it),
           brief(it.throughputUnitsPerSec),
           it.connected ? roundTrip(it) : '–',
           it.connected ? ago(it.nowMs - Date.parse(it.firstSeenAt)) : `left ${ago(it.lastSeenMs)}`,
-        ].forEach((text, at) => put(cells[at + 2], text));
+        ].forEach((text, at) => put(figures[at], text));
         menu.hidden = !it.connected;
       },
     };

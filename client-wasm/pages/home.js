@@ -81,6 +81,9 @@ export default (root, host) => {
   const list = make('ul.jobs', { id: 'recent' });
   const none = make('p.hint', { hidden: true }, 'No job yet. ', make('a', { href: to('new') }, 'Run the first one'), ': an example is ready.');
   root.append(
+    make('div.starts', {},
+      make('a.button.primary', { href: to('new') }, 'New job'),
+      make('a.button', { href: to('invites') }, 'Add devices')),
     make('div.tiles', {}, devices.element, slots.element, speed.element, jobs.element),
     make('section', { 'aria-labelledby': 'recent-title' },
       make('div.heading', {},

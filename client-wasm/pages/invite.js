@@ -9,6 +9,8 @@ import { counted } from '{{sibling:words.js}}';
 
 /** What is kept of it over a reload, as long as the tab. */
 const KEPT = 'cluster_client_invite';
+/** The highest limit that the server takes. */
+const MAX_USES = 10000;
 
 /**
  * The invite made last.
@@ -134,12 +136,14 @@ const clock = (ms) => {
  * one already: it might take the place of what others were sent.
  * @param {Host} host
  * @param {boolean} isAtOnce
+ * @param {() => void} [onMade] called when one was made
  * @returns {HTMLElement}
  */
-export const inviting = (host, isAtOnce) => {
+export const inviting = (host, isAtOnce, onMade) => {
   const label = make('input', { id: 'invite-label', maxLength: 64, autocomplete: 'off' });
   const times = [['', 'the usual time'], ['900', '15 minutes'], ['3600', '1 hour'], ['28800', '8 hours'], ['86400', '1 day']];
   const ttl = make('select', { id: 'invite-ttl' }, ...times.map(([value, name]) => make('option', { value }, name)));
+  const uses = make('input', { id: 'invite-uses', type: 'number', min: 1, max: MAX_USES, placeholder: 'any number', autocomplete: 'off' });
   const wrong = make('p.error.answer', { id: 'invite-error', role: 'alert' });
   const button = make('button.primary', { id: 'make-invite' }, 'Add devices');
   const place = make('div');
@@ -147,6 +151,7 @@ export const inviting = (host, isAtOnce) => {
     make('div.row', {},
       make('div', {}, make('label', { htmlFor: 'invite-label' }, 'Label (optional)'), label),
       make('div', {}, make('label', { htmlFor: 'invite-ttl' }, 'Lets devices in for'), ttl),
+      make('div', {}, make('label', { htmlFor: 'invite-uses' }, 'Devices at most (optional)'), uses),
       make('div', {}, button)),
     wrong);
 
@@ -154,7 +159,9 @@ export const inviting = (host, isAtOnce) => {
     const left = place.querySelector('#invite-left');
     if (!made || !left) return;
     const ms = made.endsAt - Date.now();
-    put(left, ms <= 0 ? 'This invite has ended. Make another one.' : `Lets devices in for another ${clock(ms)}.`);
+    const { maxUses } = made.created;
+    const whom = maxUses ? `at most ${counted(maxUses, 'device')}` : 'devices';
+    put(left, ms <= 0 ? 'This invite has ended. Make another one.' : `Lets ${whom} in for another ${clock(ms)}.`);
   };
   const show = () => {
     place.replaceChildren(...(made ? [card(made)] : []));
@@ -168,7 +175,7 @@ export const inviting = (host, isAtOnce) => {
     put(wrong, '');
     try {
       const name = label.value.trim();
-      const wish = { workerLabel: name || undefined, ttlSec: Number(ttl.value) || undefined, onlyIfNone };
+      const wish = { workerLabel: name || undefined, ttlSec: Number(ttl.value) || undefined, maxUses: Number(uses.value) || undefined, onlyIfNone };
       const created = await call(host, 'invites/worker', 'POST', wish);
       if (created !== null) {
         made = { label: name, endsAt: Date.now() + created.ttlSec * 1000, created };
@@ -176,6 +183,7 @@ export const inviting = (host, isAtOnce) => {
           sessionStorage.setItem(KEPT, JSON.stringify(made));
         } catch {}
         show();
+        onMade?.();
       }
     } catch (thrown) {
       // Who may not do it is told once they ask for it.

@@ -26,7 +26,7 @@ export default (root, host) => {
     make('div.scroll', { tabIndex: 0, role: 'region', 'aria-label': 'Invites' }, table));
   root.append(
     make('section', { 'aria-labelledby': 'invites-heading' },
-      make('h2', { id: 'invites-heading', tabIndex: -1 }, 'Add devices'), inviting(host, false)),
+      make('h2', { id: 'invites-heading', tabIndex: -1 }, 'Add devices'), inviting(host, false, () => look())),
     section,
   );
 

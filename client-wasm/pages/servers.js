@@ -8,8 +8,15 @@ const ASK_EVERY_MS = 2000;
 /** A server that is silent for longer has missed a beat. */
 const SILENT_MS = 2000;
 
+const { compare } = new Intl.Collator('en', { numeric: true });
+
 /** @param {any} node */
 const stateOf = ({ silentMs, draining }) => (silentMs > SILENT_MS ? 'silent' : draining ? 'draining' : 'at work');
+
+/** By what stays the same when a server starts anew; `node-2` is before `node-10`.
+ * @param {any} a
+ * @param {any} b */
+const inOrder = (a, b) => compare(a.name, b.name) || compare(a.url, b.url) || compare(a.id, b.id);
 
 /** A section that is hidden as long as there are none.
  * @param {import('{{sibling:parts.js}}').Host} host */
@@ -40,7 +47,7 @@ export const servers = (host) => {
     const answer = await call(host, 'nodes').catch(() => null);
     section.hidden = !answer?.nodes.length;
     // Which of them answers is up to the proxy.
-    fill((answer?.nodes ?? []).sort((/** @type {any} */ a, /** @type {any} */ b) => (a.startedAt + a.id).localeCompare(b.startedAt + b.id)));
+    fill((answer?.nodes ?? []).sort(inOrder));
     const isAlone = answer?.nodes.length === 0;
     if (!isAlone && !host.signal.aborted) setTimeout(look, ASK_EVERY_MS);
   };

@@ -83,18 +83,20 @@ export default (root, host) => {
   const choice = make('select', { 'aria-label': 'What is drawn', id: 'drawn' });
   const workers = make('ul.bars', { id: 'job-workers' });
   const more = make('p.hint');
-  const efficiency = make('p.hint', { id: 'efficiency' });
+  const [took, efficiency] = [make('span', { id: 'took' }), make('span')];
   const times = make('div.columns', { role: 'img' });
   const running = make('ul.plain', { id: 'stragglers' });
   const errors = make('ul.plain', { id: 'job-errors' });
   const otherErrors = make('p.hint');
+  // What a card says as long as it has nothing to show.
+  const instead = { history: make('p.hint'), workers: make('p.hint'), times: make('p.hint') };
   const cards = {
     map: card('map', 'Shards', map.element),
     errors: card('errors', 'Why shards failed', errors, otherErrors),
-    history: card('history', 'Over time', history.element),
-    workers: card('contributions', 'Who computed it', efficiency, workers, more),
+    history: card('history', 'Over time', instead.history, history.element),
+    workers: card('contributions', 'Who computed it', instead.workers, make('p.hint', { id: 'efficiency' }, took, efficiency), workers, more),
     running: card('running', 'Running longest', running),
-    times: card('times', 'Time a shard', times),
+    times: card('times', 'Time a shard', instead.times, times),
   };
   cards.history.querySelector('.heading').append(choice);
   const forgotten = make('p.hint', { id: 'forgotten', hidden: true }, 'The server does not remember any more where the shards of this job were computed.');
@@ -171,7 +173,19 @@ export default (root, host) => {
       return make('div', {}, make('i', {}, bar), make('small', {}, (runTimes.length - 1 - first - place) % every === 0 ? `<${doublings(first + place)}` : '\u00a0'));
     });
     times.replaceChildren(...bars);
+    if (times.hidden) return;
     times.ariaLabel = `Half of the shards took less than ${duration(quantile(runTimes, 0.5))}, nearly all less than ${duration(quantile(runTimes, 0.95))}`;
+  };
+
+  const tellWhatLacks = (/** @type {any} */ { tally, endedAt, shards }) => {
+    history.element.hidden = !tally.history.points.some((/** @type {any} */ it) => it.completed > 0);
+    times.hidden = !tally.runTimes.some((/** @type {number} */ it) => it > 0);
+    instead.history.hidden = !history.element.hidden;
+    instead.times.hidden = !times.hidden;
+    instead.workers.hidden = tally.workers.length > 0;
+    // A server that has started anew has not seen the earlier ones.
+    const awaited = `Waiting for the ${shards.completed > 0 ? 'next' : 'first'} result.`;
+    for (const it of Object.values(instead)) put(it, endedAt === null ? awaited : 'There is no result to show.');
   };
 
   /** @type {any} */
@@ -185,6 +199,7 @@ export default (root, host) => {
     drawings.hidden = tally === null;
     if (tally !== null) {
       map.show(seen);
+      tellWhatLacks(seen);
       draw(tally);
       const total = Math.max(1, ...tally.workers.map((/** @type {any} */ it) => it.completed));
       const rows = tally.workers.map((/** @type {any} */ it) => ({ ...it, share: it.completed / total }));
@@ -192,8 +207,8 @@ export default (root, host) => {
       fillWorkers(rows.slice(0, MAX_ROWS));
       more.hidden = rows.length <= MAX_ROWS;
       put(more, `and ${counted(rows.length - MAX_ROWS, 'device')} more`);
-      const took = seen.endedAt === null ? '' : `It took ${duration(Date.parse(seen.endedAt) - Date.parse(seen.createdAt))}. `;
-      put(efficiency, took + efficiencyOf(tally.workers));
+      put(took, seen.endedAt === null ? '' : `It took ${duration(Date.parse(seen.endedAt) - Date.parse(seen.createdAt))}. `);
+      put(efficiency, efficiencyOf(tally.workers));
       fillErrors(tally.errors);
       cards.errors.hidden = tally.errors.length === 0;
       otherErrors.hidden = tally.otherErrors === 0;
