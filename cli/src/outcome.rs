@@ -79,6 +79,12 @@ fn value_of(state: &JobState) -> Result<String, Failure> {
         return returned(&run).map(printed);
     }
     if let Some(reduced) = state.reduced() {
+        if let (Some(count), Some(first)) = (reduced.skipped_count, reduced.skipped_shards.first())
+        {
+            output::err(&format!(
+                "Note: the result leaves out shards that failed: {count}, of which the first is shard {first}"
+            ));
+        }
         for (name, exact) in &reduced.aggregate_exact.0 {
             if long_integer(exact.as_bytes()).is_some() {
                 output::err(&output::one_line(&format!(

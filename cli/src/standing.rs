@@ -36,7 +36,9 @@ pub(crate) fn judge(state: &JobState) -> Result<(), Failure> {
         return Err(Failure::Because(Reason::Cancelled, text));
     }
     let why = output::one_line(state.error.as_deref().unwrap_or("unknown"));
-    let hint = match why.contains(" reducer field '") {
+    let hint = match why.contains(" reducer field '")
+        && !why.contains(" had failed with exit code ")
+    {
         true => {
             "\nNote: name what the program returns, like `--reducer sum:FIELD`, or keep the result of each shard with \
              `--reducer collect`; without the option `hits` and `samples` are added up"

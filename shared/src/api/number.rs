@@ -71,7 +71,7 @@ pub fn long_integer(json: &[u8]) -> Option<&str> {
 
 #[cfg(test)]
 mod tests {
-    use super::JsNumber;
+    use super::{JsNumber, long_integer};
 
     #[test]
     fn only_whole_numbers_beyond_those_of_javascript_are_long() {
