@@ -7,9 +7,10 @@
 //! that have not proved themselves; the answers of the others wait until one that comes after them is drawn by lot and
 //! confirmed. Who is refuted loses all that waits. So nothing that counts is ever taken back, whatever the reducer.
 //!
-//! Nothing of this is stored. Workers keep what they were not answered for, and bring it back after a restart.
+//! Nothing of this is stored but what goes to other servers (`referral`). Workers keep what they were not answered for, and bring it back after a restart.
 
 mod line;
+mod referral;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::RangeInclusive;
@@ -62,40 +63,12 @@ pub(crate) struct Giver<'a> {
     pub(crate) may_wait: bool,
 }
 
-/// Who gave an answer, and where it waits for word.
-#[derive(Debug, Clone)]
-struct Source {
-    worker: WorkerId,
-    voter: Voter,
-    session: SessionId,
-    attempt: AttemptId,
-    may_wait: bool,
-}
-
-impl Source {
-    fn new(from: Giver<'_>, attempt: AttemptId) -> Self {
-        Self {
-            worker: from.worker.clone(),
-            voter: from.voter,
-            session: from.session,
-            attempt,
-            may_wait: from.may_wait,
-        }
-    }
-
-    const fn holder(&self) -> Holder {
-        Holder {
-            session: self.session,
-            attempt: self.attempt,
-        }
-    }
-}
-
 #[derive(Debug)]
 struct Vote {
-    source: Source,
-    /// The worker keeps the result until it has word.
-    is_kept: bool,
+    worker: WorkerId,
+    voter: Voter,
+    /// Who keeps the result until it has word.
+    keeper: Option<Holder>,
     digest: [u8; 16],
     excerpt: String,
     /// What waits of its device and came before it counts with it.
@@ -103,6 +76,8 @@ struct Vote {
     run_us: u64,
     /// Its device was trusted, and could not know that it would be checked.
     is_sample: bool,
+    /// It was given at another server, which alone knows what speaks for its device.
+    is_foreign: bool,
 }
 
 /// Whose answer was refuted, and what had spoken for it.
@@ -111,6 +86,7 @@ struct Refuted {
     skill: Skill,
     worker: WorkerId,
     lost: Proof,
+    is_foreign: bool,
 }
 
 /// What becomes of an answer.
@@ -218,6 +194,11 @@ impl Checks {
         }
     }
 
+    /// Whether devices that calculate alike differ on a shard that is not decided.
+    pub(crate) fn has_dispute(&self) -> bool {
+        !self.disputed.is_empty()
+    }
+
     /// Equal answers that a shard needs.
     pub(crate) fn needed(&self) -> usize {
         match self.wanted.rule {
@@ -294,12 +275,12 @@ impl Checks {
         let needed = self.needed();
         let mut ballot = self.ballots.remove(&shard).unwrap_or_default();
         let profile = from.voter.profile;
-        if ballot.iter().any(|it| it.source.voter.profile == profile) {
+        if ballot.iter().any(|it| it.voter.profile == profile) {
             self.ballots.insert(shard, ballot);
             return Ruling::Repeated;
         }
         self.disputed.remove(&shard);
-        let mut voters: Vec<Voter> = ballot.iter().map(|it| it.source.voter).collect();
+        let mut voters: Vec<Voter> = ballot.iter().map(|it| it.voter).collect();
         voters.push(from.voter);
         let equal = ballot.iter().filter(|it| it.digest == digest).count() + 1;
         let is_disputed = equal < voters.len() || is_right == Some(false);
@@ -318,13 +299,15 @@ impl Checks {
         };
         let is_clear = equal >= enough;
         let mut vote = Vote {
-            source: Source::new(from, attempt),
-            is_kept: false,
+            worker: from.worker.clone(),
+            voter: from.voter,
+            keeper: None,
             digest,
             excerpt: excerpt(&result),
             place: self.places,
             run_us: result.duration_us,
             is_sample,
+            is_foreign: false,
         };
         let is_odd = equal == 1 && is_contradictory(&ballot) && self.agree_on_nothing();
         if is_clear || is_exhausted(&ballot, &vote, needed) || is_odd {
@@ -332,12 +315,13 @@ impl Checks {
             let agreed = (is_clear || equal >= needed).then_some(digest);
             return self.decide(ballot, (agreed, is_clear), result, trust);
         }
-        let kept = self.kept.entry(vote.source.session).or_default();
-        let line = self.lines.get(&(profile, vote.source.session));
-        let is_kept = vote.source.may_wait
+        let session = from.session;
+        let kept = self.kept.entry(session).or_default();
+        let line = self.lines.get(&(profile, session));
+        let is_kept = from.may_wait
             && line.is_none_or(Line::is_worth_keeping)
             && may_keep(kept, result.row_bytes());
-        vote.is_kept = is_kept;
+        vote.keeper = is_kept.then_some(Holder { session, attempt });
         let place = vote.place;
         ballot.push(vote);
         if let Some(difference) = difference(&ballot) {
@@ -351,11 +335,7 @@ impl Checks {
 
     /// Whether one of them has an answer in dispute: until that is decided, it may be a liar with friends.
     fn has_doubtful(&self, voters: &[Voter]) -> bool {
-        let is_one = |vote: &Vote| {
-            voters
-                .iter()
-                .any(|it| it.profile == vote.source.voter.profile)
-        };
+        let is_one = |vote: &Vote| voters.iter().any(|it| it.profile == vote.voter.profile);
         let disputed = self.disputed.iter();
         let mut ballots = disputed.filter_map(|shard| self.ballots.get(shard));
         self.disputed.len() <= MAX_DISPUTED && ballots.any(|ballot| ballot.iter().any(is_one))
@@ -399,7 +379,7 @@ impl Checks {
         let mut follows = Confirmed::default();
         let is_right = |vote: &Vote| Some(vote.digest) == agreed;
         let right = || ballot.iter().filter(|vote| is_right(vote));
-        let is_like_right = |class| right().any(|it| it.source.voter.class == class);
+        let is_like_right = |class| right().any(|it| it.voter.class == class);
         let run_us = right().map(|it| it.run_us).min();
         let shard_us = self.shard_us.or(run_us).unwrap_or_default();
         self.shown.checked += 1;
@@ -410,21 +390,23 @@ impl Checks {
                 .difference
                 .get_or_insert_with(|| difference.clone());
             let outvoted = ballot.iter().filter(|vote| !is_right(vote));
-            let outvoted = outvoted.map(|vote| vote.source.voter.profile);
+            let outvoted = outvoted.map(|vote| vote.voter.profile);
             self.disagreeing.extend(outvoted);
         }
-        let networks = || ballot.iter().map(|it| it.source.voter.network);
+        let networks = || ballot.iter().map(|it| it.voter.network);
         let has_neighbour = |(place, own)| networks().take(place).any(|it| it == own);
         self.shown.in_one_network += u64::from(networks().enumerate().any(has_neighbour));
         for vote in &ballot {
-            let Voter { profile, class, .. } = vote.source.voter;
-            let skill = self.skill(vote.source.voter);
+            let Voter { profile, class, .. } = vote.voter;
+            let skill = self.skill(vote.voter);
             if is_right(vote) {
-                trust.confirm(skill, shard_us);
+                if !vote.is_foreign {
+                    trust.confirm(skill, shard_us);
+                }
                 self.tally.confirmed(profile, vote.is_sample);
                 self.accept(profile, vote.place, &mut follows.accepted);
             } else if is_clear && is_like_right(class) {
-                let worker = vote.source.worker.clone();
+                let worker = vote.worker.clone();
                 self.tally.refuted(profile, vote.is_sample);
                 self.shown.refuted += 1;
                 follows.refuted.push(worker.clone());
@@ -432,6 +414,7 @@ impl Checks {
                     skill,
                     worker,
                     lost: trust.refute(skill),
+                    is_foreign: vote.is_foreign,
                 });
                 self.retract(profile, &mut follows);
                 let dropped = follows.dropped.len();
@@ -447,7 +430,7 @@ impl Checks {
         let answers = ballot.len();
         // The last one is answered by who has asked.
         ballot.pop();
-        let heard = ballot.into_iter().filter_map(|vote| self.release(vote));
+        let heard = ballot.iter().filter_map(|vote| self.release(vote));
         follows.heard = heard.collect();
         let is_odd = self.shown.checked <= FIRST_CHECKS
             && self.shown.differing > MAX_DIFFERING
@@ -480,7 +463,7 @@ impl Checks {
             return Vec::new();
         }
         let refuted = self.refuted.iter().skip(judged);
-        let struck = refuted.filter(|it| self.struck.insert(it.skill.profile));
+        let struck = refuted.filter(|it| !it.is_foreign && self.struck.insert(it.skill.profile));
         let strikes = struck.map(|it| {
             let strikes = trust.strike(it.skill.profile, &it.worker);
             (it.worker.clone(), strikes)
@@ -492,13 +475,13 @@ impl Checks {
     fn retract(&mut self, profile: Profile, follows: &mut Confirmed) {
         let mut retracted = Vec::new();
         for (shard, ballot) in &mut self.ballots {
-            let own = ballot.extract_if(.., |vote| vote.source.voter.profile == profile);
+            let own = ballot.extract_if(.., |vote| vote.voter.profile == profile);
             retracted.extend(own.map(|vote| (*shard, vote)));
         }
         self.ballots.retain(|_, ballot| !ballot.is_empty());
         for (shard, vote) in retracted {
-            follows.retracted.push((shard, vote.source.voter));
-            follows.unheard.extend(self.release(vote));
+            follows.retracted.push((shard, vote.voter));
+            follows.unheard.extend(self.release(&vote));
         }
     }
 
@@ -511,6 +494,7 @@ impl Checks {
             skill,
             worker,
             lost,
+            ..
         } in std::mem::take(&mut self.refuted)
         {
             trust.restore(skill, lost);
@@ -524,8 +508,8 @@ impl Checks {
         self.disputed.clear();
         for (shard, ballot) in std::mem::take(&mut self.ballots) {
             for vote in ballot {
-                follows.retracted.push((shard, vote.source.voter));
-                follows.unheard.extend(self.release(vote));
+                follows.retracted.push((shard, vote.voter));
+                follows.unheard.extend(self.release(&vote));
             }
         }
         let profiles: BTreeSet<Profile> = self.lines.keys().map(|(profile, _)| *profile).collect();
@@ -565,36 +549,46 @@ impl Checks {
     /// Nothing new is left to hand out: of each device the last answer that waits is checked, with all before it. Gives
     /// the shards, and who has answered them.
     pub(crate) fn close(&mut self) -> Vec<(u64, Voter)> {
-        let mut asked = Vec::new();
-        let open = self.lines.iter_mut().filter(|(_, it)| it.uncovered() > 0);
-        for ((_, session), line) in open {
-            let Some(last) = line.pop() else {
-                continue;
-            };
-            self.bytes -= last.result.row_bytes();
-            line.covered_to = last.place;
-            let source = Source {
-                worker: line.worker.clone(),
-                voter: line.voter,
-                session: *session,
-                attempt: last.attempt,
-                may_wait: last.is_kept,
-            };
-            asked.push((last, source));
+        self.ask_after_all(|line| line.uncovered().min(1))
+    }
+
+    /// The same of all answers that wait of devices which are alone here: no check would come back to count for them.
+    pub(crate) fn close_for(&mut self, is_alone: impl Fn(Voter) -> bool) -> Vec<(u64, Voter)> {
+        self.ask_after_all(|line| {
+            if is_alone(line.voter) {
+                line.answers.len()
+            } else {
+                0
+            }
+        })
+    }
+
+    /// Has the newest answers of each line checked, so many as `count` says.
+    fn ask_after_all(&mut self, count: impl Fn(&Line) -> usize) -> Vec<(u64, Voter)> {
+        let mut taken = Vec::new();
+        for ((_, session), line) in &mut self.lines {
+            for _ in 0..count(line) {
+                let Some(last) = line.pop() else { break };
+                self.bytes -= last.result.row_bytes();
+                line.covered_to = last.place;
+                taken.push((last, *session, line.worker.clone(), line.voter));
+            }
         }
-        let asked = asked.into_iter().map(|(last, source)| {
-            let (shard, voter) = (last.shard, source.voter);
+        let asked = taken.into_iter().map(|(last, session, worker, voter)| {
+            let attempt = last.attempt;
             let vote = Vote {
+                worker,
+                voter,
+                keeper: last.is_kept.then_some(Holder { session, attempt }),
                 digest: self.digest(&last.result),
                 excerpt: excerpt(&last.result),
-                source,
-                is_kept: last.is_kept,
                 place: last.place,
                 run_us: last.result.duration_us,
                 is_sample: true,
+                is_foreign: false,
             };
-            self.ballots.entry(shard).or_default().push(vote);
-            (shard, voter)
+            self.ballots.entry(last.shard).or_default().push(vote);
+            (last.shard, voter)
         });
         let asked = asked.collect();
         self.lines.retain(|_, line| !line.answers.is_empty());
@@ -602,11 +596,8 @@ impl Checks {
     }
 
     /// A vote is over; who has to be told, if anybody waits for it.
-    fn release(&mut self, vote: Vote) -> Option<Holder> {
-        vote.is_kept.then(|| {
-            self.forget_kept(vote.source.session, 1);
-            vote.source.holder()
-        })
+    fn release(&mut self, vote: &Vote) -> Option<Holder> {
+        vote.keeper.inspect(|it| self.forget_kept(it.session, 1))
     }
 
     /// So many answers of which a worker waited for word are over.
@@ -624,9 +615,9 @@ impl Checks {
         let ballot = self.ballots.remove(&shard).unwrap_or_default();
         self.disputed.remove(&shard);
         for vote in &ballot {
-            self.cover(vote.source.voter.profile, 0);
+            self.cover(vote.voter.profile, 0);
         }
-        let heard = ballot.into_iter().filter_map(|vote| self.release(vote));
+        let heard = ballot.iter().filter_map(|vote| self.release(vote));
         heard.collect()
     }
 
@@ -634,11 +625,8 @@ impl Checks {
     pub(crate) fn let_go(&mut self, session: Option<SessionId>) -> Vec<Holder> {
         let is_meant = |it: SessionId| session.is_none_or(|session| it == session);
         let mut holders = Vec::new();
-        let votes = self.ballots.values_mut().flatten();
-        for vote in votes.filter(|vote| is_meant(vote.source.session)) {
-            if std::mem::take(&mut vote.is_kept) {
-                holders.push(vote.source.holder());
-            }
+        for vote in self.ballots.values_mut().flatten() {
+            holders.extend(vote.keeper.take_if(|it| is_meant(it.session)));
         }
         for ((_, session), line) in &mut self.lines {
             let session = *session;
@@ -669,7 +657,7 @@ fn is_contradictory(ballot: &[Vote]) -> bool {
         return false;
     }
     let digests: BTreeSet<_> = ballot.iter().map(|vote| vote.digest).collect();
-    let classes: BTreeSet<_> = ballot.iter().map(|it| it.source.voter.class).collect();
+    let classes: BTreeSet<_> = ballot.iter().map(|it| it.voter.class).collect();
     digests.len() == ballot.len() && classes.len() == 1
 }
 
@@ -677,9 +665,9 @@ fn is_contradictory(ballot: &[Vote]) -> bool {
 /// who gave it.
 fn blamed(ballot: &[Vote], digest: [u8; 16], class: u64) -> usize {
     let (right, wrong): (Vec<_>, Vec<_>) = ballot.iter().partition(|it| it.digest == digest);
-    let classes: BTreeSet<u64> = right.iter().map(|it| it.source.voter.class).collect();
+    let classes: BTreeSet<u64> = right.iter().map(|it| it.voter.class).collect();
     let is_alike = |vote: &&&Vote| {
-        let own = vote.source.voter.class;
+        let own = vote.voter.class;
         own == class || classes.contains(&own)
     };
     wrong.iter().filter(is_alike).count()
@@ -708,7 +696,7 @@ fn difference(ballot: &[Vote]) -> Option<String> {
     }
     let mut classes: BTreeMap<u64, &Vote> = BTreeMap::new();
     ballot.iter().find_map(|vote| {
-        let first = *classes.entry(vote.source.voter.class).or_insert(vote);
+        let first = *classes.entry(vote.voter.class).or_insert(vote);
         (first.digest != vote.digest).then(|| format!("{} and {}", first.excerpt, vote.excerpt))
     })
 }

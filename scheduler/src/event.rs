@@ -119,6 +119,8 @@ pub enum Event {
         free: u64,
         /// Those of [`Claim::held`] that other servers still have.
         pending: RangeSetBlaze<u64>,
+        /// What was answered elsewhere to some of `shards`.
+        ballots: Ballots,
     },
     /// How a job that is shared stood at the other servers, at the time `seen`. Comes again and again while there are
     /// others.
@@ -229,6 +231,10 @@ pub struct Share {
 pub struct Elsewhere {
     /// Another server is there at this moment.
     pub has_servers: bool,
+    /// Workers that are connected to them.
+    pub workers: u64,
+    /// What came of their checks.
+    pub checked: Option<Checked>,
     /// Shards that no server has.
     pub free: u64,
     /// Shards that others have and that are not completed.
@@ -356,6 +362,9 @@ pub struct Delta {
     pub end: Option<JobEnd>,
 }
 
+/// Shards, each with the answers that it has, which only a scheduler reads.
+pub type Ballots = Vec<(u64, Vec<u8>)>;
+
 /// What a server asks for of a job that others work on as well. Answered by `Granted`.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Claim {
@@ -363,8 +372,10 @@ pub struct Claim {
     pub wanted: u64,
     /// Shards that its workers have brought along: it wants these as well, now or once others have given them back.
     pub held: RangeSetBlaze<u64>,
-    /// Shards that it gives back, as workers have taken them elsewhere.
+    /// Shards that it gives back, such as those that workers have taken elsewhere.
     pub gives: RangeSetBlaze<u64>,
+    /// Those of them that it gives back for devices of others to confirm.
+    pub ballots: Ballots,
     /// All that it has not completed is for others.
     pub leaves: bool,
     /// `is_paused` of this delta is its owner's wish, and not only what this server knows.

@@ -195,11 +195,17 @@ impl Job {
                 }
                 None => self.shown.reducer_state.clone(),
             },
-            checked: self.checked().map(Box::new),
+            checked: self.checked().map(|mut checked| {
+                let elsewhere = self.shared.as_ref().map(|shared| shared.elsewhere());
+                if let Some(others) = elsewhere.and_then(|it| it.checked.clone()) {
+                    checked.merge(others);
+                }
+                Box::new(checked)
+            }),
         }
     }
 
-    /// What came of comparing answers; `None` where nothing is compared.
+    /// What came of comparing answers at this server; `None` where nothing is compared.
     fn checked(&self) -> Option<Checked> {
         let own = self.checks.as_ref()?.view();
         Some(match &self.shared {
@@ -234,20 +240,20 @@ impl Job {
             return Some(Obstacle::Room);
         }
         let is_held_up = self.is_open() && self.supply.in_flight() == 0;
-        if !is_held_up || active.is_empty() {
+        if !is_held_up {
             return None;
         }
         let candidates = self.candidates(active);
-        if !candidates.has_other(&[]) {
+        if active.is_empty() {
+            self.missing_voters(candidates, false).map(Obstacle::Voters)
+        } else if !candidates.has_other(&[]) {
             Some(Obstacle::Refusals)
         } else if self.supply.is_lost_on_all(candidates) {
             Some(Obstacle::Losses)
-        } else if self.supply.lacks_voters(candidates) {
-            let needed = self.checks.as_ref().map_or(1, |it| it.needed());
-            let missing = needed.saturating_sub(candidates.devices());
-            Some(Obstacle::Voters(missing.max(1)))
         } else {
-            None
+            let is_stuck = self.supply.lacks_voters(candidates);
+            self.missing_voters(candidates, is_stuck)
+                .map(Obstacle::Voters)
         }
     }
 

@@ -34,7 +34,7 @@ mod watched;
 
 pub use config::SchedulerConfig;
 pub use event::{
-    Claim, Command, Contribution, Delta, Effect, Elsewhere, Ending, Event, HeldShard,
+    Ballots, Claim, Command, Contribution, Delta, Effect, Elsewhere, Ending, Event, HeldShard,
     JobAssignment, JobEnd, JobKind, JobOutline, JobProgress, JobView, Network, Obstacle, Profile,
     RunningShard, ShardResults, Share, Voter, WorkerView,
 };

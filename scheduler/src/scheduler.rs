@@ -318,7 +318,8 @@ impl Scheduler {
                 shards,
                 free,
                 pending,
-            } => self.on_granted(job, seq, (&shards, &pending), free),
+                ballots,
+            } => self.on_granted(job, seq, (&shards, &pending, &ballots), free),
             Event::NewsOfJob {
                 job,
                 elsewhere,

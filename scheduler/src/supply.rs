@@ -677,6 +677,28 @@ impl Supply {
         is_plain
     }
 
+    /// Forgets so many questions at most, of those that `goes` names by who has answered them.
+    pub(crate) fn refer(&mut self, most: usize, goes: impl Fn(&[Voter]) -> bool) -> Vec<u64> {
+        let shards = self.questions.take(most, goes, |_| true);
+        for shard in &shards {
+            self.tracked.remove(shard);
+        }
+        shards
+    }
+
+    /// A shard that was just granted has been answered at another server.
+    pub(crate) fn take_over(&mut self, shard: u64, voters: &[Voter]) {
+        if voters.is_empty() || !self.take_fresh(shard) {
+            return;
+        }
+        self.cursor = self.cursor.max(shard + 1);
+        let entry = self.tracked.entry(shard).or_insert_with(Tracked::answered);
+        for voter in voters {
+            entry.note_vote(*voter);
+        }
+        self.enqueue(shard);
+    }
+
     /// Whether it was fresh.
     fn take_fresh(&mut self, shard: u64) -> bool {
         let Some(place) = self.fresh.iter().position(|it| it.contains(&shard)) else {

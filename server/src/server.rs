@@ -79,7 +79,7 @@ pub enum StartError {
     Read(#[from] StoreError),
     /// The other servers of the database were told something else.
     #[error(
-        "{0} is another than at the other servers that share the database; give all of them the same, or a database each. docs/SCALING.md tells how to replace a secret"
+        "{0} differs from that of the other servers that share the database. Give all of them the same value, or a database each; to replace a secret, follow docs/SCALING.md step by step"
     )]
     Disagrees(String),
     /// The listener has no address.

@@ -1,7 +1,7 @@
 //! Status and control state of a job, as the API and the metrics show them.
 
 use scheduler::{Ending, JobProgress, Obstacle};
-use shared::api::{ControlState, JobStatus};
+use shared::api::{Checked, ControlState, JobStatus};
 use shared::plan::Plan;
 
 /// Of a job that has not ended. A result that is not stored yet is with nobody, and still its job
@@ -24,15 +24,24 @@ const FULL: &str = "room for more results; delete jobs, files or data sets that 
 
 /// Why a job that has not ended cannot go on, where nobody else can change that for it; as clients
 /// see it.
-pub(crate) fn waiting_for(progress: &JobProgress, has_workers: bool) -> Option<String> {
+pub(crate) fn waiting_for(
+    progress: &JobProgress,
+    checked: Option<&Checked>,
+    has_workers: bool,
+) -> Option<String> {
     if let Some(Obstacle::Voters(missing)) = progress.obstacle {
         let devices = match missing {
             1 => "another device".to_owned(),
             missing => format!("{missing} other devices"),
         };
-        return Some(format!(
-            "{devices} to confirm results: tabs of one browser count as one device"
-        ));
+        return Some(match checked.and_then(|it| it.difference.as_ref()) {
+            Some(difference) => format!(
+                "{devices} to decide between results that differ, such as {difference}; a program that uses random numbers or the time needs `deterministic`"
+            ),
+            None => {
+                format!("{devices} to confirm results: tabs of one browser count as one device")
+            }
+        });
     }
     obstacle(progress, has_workers).map(str::to_owned)
 }

@@ -68,7 +68,10 @@ impl Job {
         let seq = self.ledger.next_seq();
         let claim = self.is_shared().then(|| self.ask(slots, block, seq));
         let batch = std::mem::take(&mut self.batch);
+        let shared = self.shared.as_mut();
+        let has_more_to_tell = shared.is_some_and(|it| std::mem::take(&mut it.has_more_to_tell));
         let is_changed = batch.is_switched
+            || has_more_to_tell
             || batch.end.is_some()
             || is_raised
             || claim.as_ref().is_some_and(Claim::asks);
@@ -116,6 +119,9 @@ impl Job {
             claim,
             end: batch.end,
         };
+        if let Some(shared) = &mut self.shared {
+            shared.told.clone_from(&delta.checked);
+        }
         let bytes = estimate_bytes(&delta, &results, &batch.verdicts);
         let consequences = Consequences {
             verdicts: batch.verdicts,

@@ -10,8 +10,9 @@ use shared::reduce::{Reducer, ReducerState};
 use shared::time::Millis;
 
 use super::Job;
+use crate::candidates::{Active, Candidates};
 use crate::checks::Checks;
-use crate::event::{Claim, Elsewhere, JobOutline, Share};
+use crate::event::{Ballots, Claim, Elsewhere, JobOutline, Share, Voter};
 use crate::guests::Guest;
 use crate::ledger::{Uncommitted, Verdict};
 use crate::supply::Supply;
@@ -21,6 +22,8 @@ use crate::supply::Supply;
 const CLAIM_MS: u64 = 2_000;
 /// Shards of unknown length that it asks for, for each slot of its workers.
 const FIRST_PER_SLOT: u64 = 2;
+/// Shards that go to others with their answers in one delta.
+const MAX_REFERRED: usize = 4_096;
 
 /// What is kept of a job that is shared.
 #[derive(Debug)]
@@ -30,6 +33,12 @@ pub(super) struct Shared {
     asked: Option<u64>,
     /// Shards that are not this server's any more, until a delta says so.
     giving: RangeSetBlaze<u64>,
+    ballots: Ballots,
+    /// Shards that all had completed when answers of others went on from here without a further one.
+    passed_on_at: Option<u64>,
+    /// What the last delta said of the checks, and whether the others are to hear more.
+    pub(super) told: Option<Box<Checked>>,
+    pub(super) has_more_to_tell: bool,
     /// The last delta with a wish of the owner that came by this server, until it is stored; and when that was.
     wish: Option<u64>,
     switched_at: Millis,
@@ -47,6 +56,10 @@ impl Shared {
             elsewhere: share.elsewhere.clone(),
             asked: None,
             giving: RangeSetBlaze::new(),
+            ballots: Ballots::new(),
+            passed_on_at: None,
+            told: None,
+            has_more_to_tell: false,
             wish: None,
             switched_at: Millis::default(),
             redundancy: outline.redundancy,
@@ -142,6 +155,7 @@ impl Job {
         if is_due && shared.asked.is_none() && !self.is_ending {
             claim.held = self.guests.ask();
             claim.gives = std::mem::take(&mut shared.giving);
+            claim.ballots = std::mem::take(&mut shared.ballots);
         }
         if claim.asks() {
             shared.asked = Some(seq);
@@ -157,7 +171,7 @@ impl Job {
     pub(crate) fn take_granted(
         &mut self,
         seq: u64,
-        (shards, pending): (&RangeSetBlaze<u64>, &RangeSetBlaze<u64>),
+        (shards, pending, ballots): (&RangeSetBlaze<u64>, &RangeSetBlaze<u64>, &Ballots),
         free: u64,
     ) -> Vec<Guest> {
         let Some(shared) = self.shared.as_mut().filter(|it| it.asked == Some(seq)) else {
@@ -167,6 +181,12 @@ impl Job {
         shared.elsewhere.free = free;
         for range in shards.ranges() {
             self.supply.grant(*range.start()..range.end() + 1);
+        }
+        if let Some(checks) = &mut self.checks {
+            for (shard, ballot) in ballots {
+                self.supply
+                    .take_over(*shard, &checks.take_over(*shard, ballot));
+            }
         }
         self.granted += u64::try_from(shards.len()).unwrap_or(u64::MAX);
         self.supply.set_ungranted(free);
@@ -189,11 +209,67 @@ impl Job {
         }
     }
 
+    /// Leaves to other servers the answers that only devices there can confirm. Gives who waits for word of them.
+    pub(crate) fn refer(&mut self, active: &Active) -> Vec<Verdict> {
+        let (Some(shared), Some(checks)) = (&mut self.shared, &mut self.checks) else {
+            return Vec::new();
+        };
+        let workers = usize::try_from(shared.elsewhere.workers).unwrap_or(usize::MAX);
+        if workers == 0 || self.is_ending {
+            return Vec::new();
+        }
+        let refusers = &self.refusers;
+        let candidates = Candidates { active, refusers };
+        let goes = |voters: &[Voter]| {
+            !candidates.has_voter(voters)
+                && voters.len() < workers.saturating_add(candidates.devices())
+        };
+        for (shard, voter) in checks.close_for(|voter| goes(&[voter])) {
+            self.supply.ask_after_all(shard, voter);
+        }
+        let mut verdicts = Vec::new();
+        for shard in self.supply.refer(MAX_REFERRED - shared.ballots.len(), goes) {
+            let referred = checks.refer(shard);
+            verdicts.extend(referred.waiting.iter().map(Verdict::stale));
+            if !referred.has_own {
+                shared.passed_on_at = Some(self.completed_count + shared.elsewhere.completed);
+            }
+            shared.giving.insert(shard);
+            shared.ballots.push((shard, referred.ballot));
+            self.granted -= 1;
+        }
+        verdicts
+    }
+
+    /// How many devices are missing, in all servers together, to confirm what is left. `is_stuck`: none here can.
+    pub(super) fn missing_voters(
+        &self,
+        candidates: Candidates<'_>,
+        is_stuck: bool,
+    ) -> Option<usize> {
+        let needed = self.checks.as_ref()?.needed();
+        let shared = self.shared.as_ref().filter(|it| it.elsewhere.workers > 0);
+        let Some(shared) = shared else {
+            return is_stuck.then(|| needed.saturating_sub(candidates.devices()).max(1));
+        };
+        let workers = usize::try_from(shared.elsewhere.workers).unwrap_or(usize::MAX);
+        if workers < needed && workers + candidates.devices() < needed {
+            return Some(needed - workers - candidates.devices());
+        }
+        let completed = self.completed_count + shared.elsewhere.completed;
+        let is_disputed = self.checks.as_ref().is_some_and(|it| it.has_dispute());
+        (shared.passed_on_at == Some(completed) || (is_stuck && is_disputed)).then_some(1)
+    }
+
     /// How the job stood at the other servers at `seen`. Whether that pauses or resumes it.
     pub(crate) fn note_elsewhere(&mut self, elsewhere: Elsewhere, seen: Millis) -> bool {
+        let checked = self.checked();
         let Some(shared) = &mut self.shared else {
             return false;
         };
+        // Answers that wait are in no delta.
+        let is_told = shared.told.as_deref() == checked.as_ref();
+        shared.has_more_to_tell = elsewhere.has_servers && !is_told && !self.is_ending;
         if shared.asked.is_none() {
             self.supply.set_ungranted(elsewhere.free);
         }

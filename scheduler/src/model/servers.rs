@@ -601,6 +601,7 @@ impl Row {
                 shards: shards.clone(),
                 pending: self.parts[&number].wanted.0.clone(),
                 free: self.free.len() as u64,
+                ballots: Vec::new(),
             });
         }
         answers.extend(self.end.as_ref().map(|end| self.over(end)));

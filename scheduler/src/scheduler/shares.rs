@@ -5,7 +5,7 @@ use shared::ids::JobId;
 use shared::time::Millis;
 
 use super::Scheduler;
-use crate::event::{Elsewhere, Ending};
+use crate::event::{Ballots, Elsewhere, Ending};
 
 impl Scheduler {
     /// Has jobs ask for more shards while workers have nothing to do.
@@ -25,7 +25,7 @@ impl Scheduler {
         &mut self,
         id: JobId,
         seq: u64,
-        shards: (&RangeSetBlaze<u64>, &RangeSetBlaze<u64>),
+        shards: (&RangeSetBlaze<u64>, &RangeSetBlaze<u64>, &Ballots),
         free: u64,
     ) {
         if let Some(job) = self.jobs.change(id) {
@@ -45,7 +45,7 @@ impl Scheduler {
         }
         let verdicts = match has_servers && self.queues.active.is_empty() {
             true => job.leave(),
-            false => Vec::new(),
+            false => job.refer(&self.queues.active),
         };
         job.guests.note_news();
         let overdue = job.guests.overdue(self.now);

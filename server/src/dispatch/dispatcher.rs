@@ -335,12 +335,14 @@ fn fate((job, seq, stored): Commit) -> Vec<Event> {
              shards,
              free,
              pending,
+             ballots,
          }| Event::Granted {
             job,
             seq,
             shards,
             free,
             pending,
+            ballots,
         },
     ));
     events.extend(over.map(|over| job_over(job, over)));

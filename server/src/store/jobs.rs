@@ -34,6 +34,7 @@ pub(crate) struct Granted {
     pub free: u64,
     /// Of those that it asked for by name, those that others have.
     pub pending: RangeSetBlaze<u64>,
+    pub ballots: scheduler::Ballots,
 }
 
 /// What a store does for jobs.

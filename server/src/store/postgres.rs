@@ -8,6 +8,7 @@
 mod agreement;
 mod answers;
 mod archive;
+mod ballots;
 mod connect;
 mod datasets;
 mod deltas;

@@ -63,10 +63,13 @@ impl Checked {
         self.waiting += other.waiting;
         self.in_one_network += other.in_one_network;
         self.is_unrepeatable |= other.is_unrepeatable;
+        // They are told in hundredths.
+        let sum =
+            |one: JsNumber, two: JsNumber| JsNumber(((one.0 + two.0) * 100.0).round() / 100.0);
         self.wrong = match (self.wrong, other.wrong) {
             (Some(own), Some(other)) => Some(WrongResults {
-                expected: JsNumber(own.expected.0 + other.expected.0),
-                at_most: JsNumber(own.at_most.0 + other.at_most.0),
+                expected: sum(own.expected, other.expected),
+                at_most: sum(own.at_most, other.at_most),
             }),
             (own, other) => own.or(other),
         };

@@ -1,6 +1,7 @@
 //! Several servers share their jobs through one PostgreSQL. They are stopped, killed, and suspended until the others have given
 //! them up; every result is exact, whichever is asked.
 
+mod checks;
 mod commands;
 mod everywhere;
 mod moving;

@@ -39,7 +39,11 @@ pub(super) fn of_live(job: JobId, live: &LiveJob) -> JobState {
     state.status = status;
     state.partial = partial(&live.spec, &live.view.reducer_state, completed);
     state.checks = live.view.checked.clone();
-    state.waiting = standing::waiting_for(&live.view.progress, live.has_workers);
+    state.waiting = standing::waiting_for(
+        &live.view.progress,
+        state.checks.as_deref(),
+        live.has_workers,
+    );
     state
 }
 
@@ -67,6 +71,9 @@ pub(super) fn of_stored(stored: &StoredJob, detail: Detail) -> JobState {
     state.key = named(&stored.owner);
     state.status = status;
     state.checks = stored.checked.clone().map(Box::new);
+    if let (Some(checks), Some(_)) = (&mut state.checks, &stored.outcome) {
+        checks.waiting = 0;
+    }
     let is_whole = detail == Detail::Whole;
     match &stored.outcome {
         None => {}

@@ -15,7 +15,7 @@ use tokio_postgres::Row;
 use super::errors::PostgresError;
 use super::node::LEASE_SEC;
 use super::session::{Columns, Session, number};
-use super::{needs, ranges};
+use super::{ballots, needs, ranges};
 use crate::store::codec::{damaged, decode, decode_spec, encode};
 use crate::store::jobs::Granted;
 use crate::store::nodes::{NodeId, Over};
@@ -107,6 +107,8 @@ pub(super) fn elsewhere<'p>(
     let sum = sum(parts, reducer).unwrap_or_default();
     Elsewhere {
         has_servers: false,
+        workers: 0,
+        checked: sum.checked,
         wanted: RangeSetBlaze::new(),
         free,
         open: u64::try_from(sum.open.len()).unwrap_or(u64::MAX),
@@ -177,8 +179,10 @@ pub(super) fn claim(
             &[&key, &own, &ranges::to_text(&claim.held), &LEASE_SEC],
         )?;
     }
+    ballots::give(session, (job, node), &claim.ballots)?;
     let held = &free & &claim.held;
-    let any = share(session, (job, node), free - &held, claim.wanted)?;
+    let free = ballots::without_own(session, (job, node), free - &held)?;
+    let any = share(session, (job, node), free, claim.wanted)?;
     take(session, (job, node), &(held | any), seq)
 }
 
@@ -246,13 +250,19 @@ pub(super) fn granted(
          FROM job_parts JOIN job_states USING (job) WHERE job = $1 AND node = $2 AND claim = $3"
     );
     let values = (job.as_bytes().as_slice(), node.0.as_slice());
-    session.first(&sql, &[&values.0, &values.1, &number(seq)], |row| {
-        Ok(Granted {
-            shards: row.set("claimed")?,
-            free: u64::try_from(row.set("free")?.len()).unwrap_or(u64::MAX),
-            pending: row.set("wanted")?,
-        })
-    })
+    let found = session.first(&sql, &[&values.0, &values.1, &number(seq)], |row| {
+        Ok((row.set("claimed")?, row.set("free")?, row.set("wanted")?))
+    })?;
+    let Some((shards, free, pending)) = found else {
+        return Ok(None);
+    };
+    let free = ballots::without_own(session, (job, node), free)?;
+    Ok(Some(Granted {
+        shards,
+        free: u64::try_from(free.len()).unwrap_or(u64::MAX),
+        pending,
+        ballots: ballots::granted(session, (job, node))?,
+    }))
 }
 
 /// How a job ended; `None` while it has not. Of one that is not known any more little is.
@@ -357,6 +367,7 @@ pub(super) fn end(
         ],
     )?;
     session.execute("DELETE FROM job_parts WHERE job = $1", &[&key])?;
+    ballots::forget(session, job)?;
     needs::release(session, job, running)
 }
 

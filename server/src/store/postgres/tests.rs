@@ -126,7 +126,7 @@ async fn servers_share_a_job_and_the_last_commit_ends_it() {
         granted: Some(Granted {
             shards: shards([4..=16]),
             free: 3,
-            pending: RangeSetBlaze::new(),
+            ..Granted::default()
         }),
         over: None,
     };

@@ -2,6 +2,16 @@
 ALTER TABLE nodes ADD settings bytea;  -- JSON: digests of the secrets that it uses, and of those that it accepts
 ALTER TABLE nodes ADD commits bigint NOT NULL DEFAULT 0;  -- of its transactions
 
+-- Answers to shards that a server has given back, as it has no device that could confirm them.
+CREATE TABLE job_ballots (
+    job    bytea NOT NULL REFERENCES job_states ON DELETE CASCADE,
+    shard  bigint NOT NULL,
+    ballot bytea NOT NULL,
+    node   bytea NOT NULL,
+    given  timestamptz NOT NULL DEFAULT clock_timestamp(),
+    PRIMARY KEY (job, shard)
+);
+
 -- Shards of other servers that this one's workers hold. Whoever has them gives them back, and nobody else takes them.
 ALTER TABLE job_parts ADD wanted int8multirange NOT NULL DEFAULT '{}';
 ALTER TABLE job_parts ADD wanted_until timestamptz;

@@ -1,0 +1,75 @@
+//! Answers that no device of this server can confirm go to other servers, with their shard.
+
+use shared::ids::WorkerId;
+use shared::wire;
+
+use super::{Checks, Vote, difference};
+use crate::event::{Network, Profile, Voter};
+use crate::supply::Holder;
+
+/// A vote as it is stored: worker, profile, network, class, digest, excerpt and run time. Servers of two releases read it.
+type Stored = (WorkerId, u128, u128, u64, [u8; 16], String, u64);
+
+/// The answers to a shard that goes to other servers.
+#[derive(Debug)]
+pub(crate) struct Referred {
+    pub(crate) ballot: Vec<u8>,
+    /// Whether one of them was given here.
+    pub(crate) has_own: bool,
+    /// Who waits for word.
+    pub(crate) waiting: Vec<Holder>,
+}
+
+impl Checks {
+    /// Forgets the answers to a shard.
+    pub(crate) fn refer(&mut self, shard: u64) -> Referred {
+        let votes = self.ballots.get(&shard).map_or(&[][..], Vec::as_slice);
+        let stored = votes.iter().map(|it| -> Stored {
+            let Voter {
+                profile,
+                network,
+                class,
+            } = it.voter;
+            let (worker, excerpt) = (it.worker.clone(), it.excerpt.clone());
+            (
+                worker, profile.0, network.0, class, it.digest, excerpt, it.run_us,
+            )
+        });
+        Referred {
+            ballot: wire::encode(&stored.collect::<Vec<_>>()),
+            has_own: votes.iter().any(|it| !it.is_foreign),
+            waiting: self.forget(shard),
+        }
+    }
+
+    /// Takes in what [`Checks::refer`] gave elsewhere. Gives who has answered; nobody where it is of no use.
+    pub(crate) fn take_over(&mut self, shard: u64, ballot: &[u8]) -> Vec<Voter> {
+        let stored: Vec<Stored> = wire::decode(ballot, usize::MAX).unwrap_or_default();
+        if stored.is_empty() || self.shown.is_unrepeatable {
+            return Vec::new();
+        }
+        let vote = |(worker, profile, network, class, digest, excerpt, run_us)| Vote {
+            worker,
+            voter: Voter {
+                profile: Profile(profile),
+                network: Network(network),
+                class,
+            },
+            keeper: None,
+            digest,
+            excerpt,
+            place: 0,
+            run_us,
+            is_sample: false,
+            is_foreign: true,
+        };
+        let votes: Vec<Vote> = stored.into_iter().map(vote).collect();
+        if let Some(difference) = difference(&votes) {
+            self.disputed.insert(shard);
+            self.shown.difference.get_or_insert(difference);
+        }
+        let voters = votes.iter().map(|it| it.voter).collect();
+        self.ballots.insert(shard, votes);
+        voters
+    }
+}
