@@ -16,7 +16,7 @@ use web_sys::Blob;
 
 pub(crate) use bytes::Bytes;
 pub(crate) use call::{CallError, Caller};
-pub(crate) use data::{dataset, first_results, results, send_file};
+pub(crate) use data::{dataset, results, send_file};
 
 use call::{Body, answer, told, understood};
 

@@ -167,13 +167,10 @@ impl Follower {
 
     async fn fetch_outcome(&mut self) -> Result<(), CallError> {
         let answer = api::job_with_result(self.caller(), self.id).await?;
-        let mut read = self.store.peek(|state| {
+        let read = self.store.peek(|state| {
             let job = state.job.as_ref().filter(|job| job.id == self.id)?;
             Some(Outcome::read(job.state.as_ref()?, &answer))
         });
-        if let Some(Ok(Outcome::Items(items))) = &mut read {
-            items.first = api::first_results(self.caller(), self.id).await?;
-        }
         match read {
             Some(Ok(outcome)) => self.tell(JobEvent::Ended(Arc::new(outcome))),
             Some(Err(error)) => self.tell(JobEvent::Lost(format!("Done, but {error}."))),

@@ -11,7 +11,7 @@ use shared::time::UnixMillis;
 use crate::place::Place;
 
 pub use job::{Awaited, FollowedJob, JobEvent, Link, Order, state_of};
-pub use outcome::{Collected, ItemResults, MAX_ROWS, NotReadable, Outcome};
+pub use outcome::{Collected, MAX_ROWS, NotReadable, Outcome};
 
 /// The client key as it was typed.
 #[derive(Clone, PartialEq, Eq)]

@@ -45,7 +45,7 @@ pub fn status(job: &FollowedJob) -> String {
                 | Outcome::Sum(_)
                 | Outcome::Reduced(_)
                 | Outcome::Collected(_)
-                | Outcome::Items(_),
+                | Outcome::Items,
             ) => "Done.".to_owned(),
         },
     }

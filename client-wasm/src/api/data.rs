@@ -1,12 +1,11 @@
 //! Files on their way to the server, and results on their way back.
 
-use shared::api::{DatasetView, FilePieces, FileStored, PIECES_CONTENT_TYPE, ResultLine};
+use shared::api::{DatasetView, FilePieces, FileStored, PIECES_CONTENT_TYPE};
 use shared::ids::JobId;
 use web_sys::{Blob, File, Response};
 
-use super::call::{Body, CallError, Caller, answer, told, understood};
+use super::call::{Body, CallError, answer, told, understood};
 use crate::browser;
-use crate::read::read;
 use crate::retry::Retry;
 use crate::state::Key;
 
@@ -14,8 +13,6 @@ use crate::state::Key;
 const PIECE_BYTES: f64 = 16.0 * 1024.0 * 1024.0;
 /// How often a piece is sent before the page gives up.
 const TRIES: usize = 6;
-/// Results that are shown.
-const SHOWN_RESULTS: usize = 20;
 
 /// Makes a data set of `file`. `progress` hears how much of it is there, in per cent.
 pub(crate) async fn send_file(
@@ -93,16 +90,4 @@ fn format_of(name: &str) -> &'static str {
 pub(crate) async fn results(key: &Key, id: JobId, format: &str) -> Result<Response, CallError> {
     let path = format!("api/jobs/{id}/results?format={format}");
     answer(key.into(), &path, None).await
-}
-
-/// The first of them.
-pub(crate) async fn first_results(
-    caller: Caller<'_>,
-    id: JobId,
-) -> Result<Vec<ResultLine>, CallError> {
-    let path = format!("api/jobs/{id}/results?limit={SHOWN_RESULTS}");
-    let lines = told(caller, &path, None).await?;
-    let lines = lines.lines().filter(|line| !line.is_empty());
-    let lines: Result<_, _> = lines.map(read).collect();
-    lines.map_err(|_| CallError::NotUnderstood)
 }

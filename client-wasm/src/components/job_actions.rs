@@ -13,7 +13,7 @@ use crate::late::late;
 use crate::place::Place;
 use crate::saving;
 use crate::session;
-use crate::state::{FollowedJob, Key, Order, State};
+use crate::state::{FollowedJob, Key, Order, Outcome, State};
 use crate::store::Store;
 
 const STOP: &str = "Stop";
@@ -28,7 +28,7 @@ enum Deed {
     Save,
     /// Into the clipboard.
     Copy,
-    /// Of a job over items, in this format.
+    /// What came of each item or shard, in this format.
     SaveResults(&'static str),
 }
 
@@ -139,7 +139,13 @@ fn nothing_to(store: Store, deed: Deed) -> Text {
             let job = state.job.as_ref()?;
             (job.has_file() || job.has_results()).then(String::new)
         },
-        Deed::SaveResults(_) => |state| state.job.as_ref()?.has_results().then(String::new),
+        // What shards have returned is in the job's own file, too.
+        Deed::SaveResults("json") => |state| state.job.as_ref()?.has_results().then(String::new),
+        Deed::SaveResults(_) => |state| {
+            let job = state.job.as_ref()?;
+            let is_collected = matches!(job.outcome.as_deref(), Some(Outcome::Collected(_)));
+            (job.has_results() || is_collected).then(String::new)
+        },
     };
     let can = store.select(can);
     flag(move || can.with(Option::is_none))

@@ -75,6 +75,10 @@ fn Going() -> impl IntoView {
         let job = state.job.as_ref().filter(|job| job.keeps_results())?;
         Some(job.id.to_string())
     });
+    let listed = store.select(|state| {
+        let job = state.job.as_ref().filter(|job| job.keeps_items())?;
+        Some(job.id.to_string())
+    });
     view! {
         <p id="job-status" role="status" prop:textContent=status></p>
         <p class="error" id="job-error" role="alert" prop:textContent=error></p>
@@ -90,6 +94,7 @@ fn Going() -> impl IntoView {
             </div>
         }.into_any())}
         {move || pictured.get().map(|id| part("picture", id))}
+        {move || listed.get().map(|id| part("results", id))}
         <OutcomeView/>
     }
 }

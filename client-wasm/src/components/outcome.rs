@@ -6,7 +6,6 @@ use leptos::prelude::*;
 
 use crate::components::envelope::{Place, collected_view, run_view};
 use crate::components::field::{flag, text};
-use crate::components::item_results::items_view;
 use crate::state::{FollowedJob, Outcome};
 use crate::store::Store;
 use crate::totals::{Total, Totals};
@@ -55,7 +54,8 @@ fn shown(outcome: &Outcome, is_about_pi: bool) -> AnyView {
             .into_any()
         }
         Outcome::Collected(collected) => collected_view(collected),
-        Outcome::Items(items) => items_view(items),
+        // They are shown as they come, by a part.
+        Outcome::Items => ().into_any(),
     }
 }
 

@@ -204,8 +204,12 @@ impl FollowedJob {
 
     /// Whether there is a file with what came of each item: of a job that was stopped, too.
     pub fn has_results(&self) -> bool {
-        let has_items = self.task().is_some_and(|task| task.items.is_some());
-        has_items && self.keeps_results() && self.is_over()
+        self.keeps_items() && self.is_over()
+    }
+
+    /// Whether it keeps what comes of each item of a file.
+    pub fn keeps_items(&self) -> bool {
+        self.task().is_some_and(|task| task.items.is_some()) && self.keeps_results()
     }
 
     /// Whether what each shard returns is kept.

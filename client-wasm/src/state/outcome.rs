@@ -5,7 +5,7 @@
 
 use serde::Deserializer;
 use serde::de::{DeserializeSeed, Error, IgnoredAny, MapAccess, SeqAccess, Visitor};
-use shared::api::{ItemsResult, JobState, ReducedResult, ResultLine, RunEnvelope, TaskView};
+use shared::api::{ItemsResult, JobState, ReducedResult, RunEnvelope, TaskView};
 
 use crate::read::{Reader, read};
 
@@ -24,18 +24,7 @@ pub enum Outcome {
     /// Of a sharded job that collects.
     Collected(Collected),
     /// Of a job over the items of a file.
-    Items(ItemResults),
-}
-
-/// What came of the items of a file.
-#[derive(Debug)]
-pub struct ItemResults {
-    /// All items.
-    pub total: u64,
-    /// Those that failed.
-    pub failed: u64,
-    /// The first results, which are asked for by themselves.
-    pub first: Vec<ResultLine>,
+    Items,
 }
 
 /// The first results of a job that collects.
@@ -62,9 +51,8 @@ impl Outcome {
     pub fn read(state: &JobState, answer: &[u8]) -> Result<Self, NotReadable> {
         let answer = whole_characters(answer);
         let done = read::<JobState>(answer).map_err(|_| NotReadable);
-        let items = done.as_ref().ok().and_then(item_results);
-        if let Some(items) = items {
-            return Ok(Self::Items(items));
+        if done.as_ref().is_ok_and(keeps_results_apart) {
+            return Ok(Self::Items);
         }
         if let Some(total) = collected_by(&state.task) {
             return first_rows(answer, total).map(Self::Collected);
@@ -80,14 +68,10 @@ impl Outcome {
     }
 }
 
-/// The result of a job whose results are kept apart from it.
-fn item_results(done: &JobState) -> Option<ItemResults> {
-    let result: ItemsResult = read(done.result.as_ref()?.get()).ok()?;
-    Some(ItemResults {
-        total: result.items,
-        failed: result.failed,
-        first: Vec::new(),
-    })
+/// Whether the job's results are not in its state.
+fn keeps_results_apart(done: &JobState) -> bool {
+    let result = done.result.as_ref();
+    result.is_some_and(|result| read::<ItemsResult>(result.get()).is_ok())
 }
 
 /// The number of results, if the job collects them.
@@ -248,13 +232,10 @@ mod tests {
     }
 
     #[test]
-    fn results_of_items_are_counted() {
+    fn results_of_items_are_told_from_collected_ones() {
         let result = json!({"items": 1000, "failed": 3, "results": "/api/jobs/x/results"});
         let done = done(Some(json!({"type": "collect"})), result);
-        let Ok(Outcome::Items(items)) = read(&done, usize::MAX) else {
-            panic!("they are told from collected ones");
-        };
-        assert_eq!((items.total, items.failed), (1000, 3));
+        assert!(matches!(read(&done, usize::MAX), Ok(Outcome::Items)));
     }
 
     #[test]

@@ -59,7 +59,8 @@ async fn a_script_runs_over_the_rows_of_a_file() -> Result<()> {
                    && document.querySelector('#result')";
     page.wait_until_within(JOB_LIMIT, is_done).await?;
     let results = texts(&page, "#result .mono").await?;
-    assert_eq!(results[..2], [r#"{"twice":19}"#, r#"{"twice":6.5}"#]);
+    assert_eq!(texts(&page, "#result th").await?, ["Item", "twice"]);
+    assert_eq!(results[..2], ["19", "6.5"]);
     assert!(
         results[2].starts_with("RangeError: no price"),
         "{results:?}"
@@ -116,7 +117,7 @@ async fn python_runs_over_a_file_and_is_changed_to_run_over_it_again() -> Result
                    && document.querySelector('#result')";
     page.wait_until_within(JOB_LIMIT, is_done).await?;
     let results = texts(&page, "#result .mono").await?;
-    assert_eq!(results[0], r#"{"more":28.5}"#);
+    assert_eq!(results[0], "28.5");
 
     let first = shown_job(&page).await?;
     // Nothing is left of what was chosen.
@@ -138,7 +139,7 @@ async fn python_runs_over_a_file_and_is_changed_to_run_over_it_again() -> Result
     page.click("#run-items").await?;
     let is_other = format!(
         "document.querySelector('#job-id')?.innerText !== '{first}' && {is_done}\
-         ?.innerText.includes('\"more\":38')"
+         ?.querySelector('.mono').innerText === '38'"
     );
     page.wait_until_within(JOB_LIMIT, &is_other).await?;
     page.check_console(&[])?;
@@ -147,7 +148,7 @@ async fn python_runs_over_a_file_and_is_changed_to_run_over_it_again() -> Result
 }
 
 /// The text that a browser saves at `path`, which gets its name when it is whole.
-async fn saved(path: &std::path::Path) -> Result<String> {
+pub(crate) async fn saved(path: &std::path::Path) -> Result<String> {
     let deadline = std::time::Instant::now() + JOB_LIMIT;
     loop {
         match std::fs::read_to_string(path) {

@@ -469,6 +469,16 @@ async fn collected_results_are_listed_and_the_file_has_all() -> Result<()> {
         .await?;
     assert_eq!(page.text("#result .console").await?.trim(), "[log] at 24");
 
+    page.evaluate("window.showSaveFilePicker = undefined")
+        .await?;
+    page.click("#download-csv").await?;
+    let name = format!("results-{}.csv", shown_job(&page).await?);
+    let table = crate::client_file::saved(&files.path().join(name)).await?;
+    assert!(
+        table.contains("square") && table.trim_end().ends_with("576"),
+        "{table}"
+    );
+
     page.click("#download").await?;
     let file = files
         .path()
