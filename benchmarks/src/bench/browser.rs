@@ -75,6 +75,14 @@ impl Cluster {
         Ok(())
     }
 
+    /// Has each device compute with one thread.
+    pub(crate) async fn use_a_thread_each(&self) -> Result<()> {
+        for device in &self.devices {
+            set(&device.tab, "threads", 1).await?;
+        }
+        Ok(())
+    }
+
     pub(crate) async fn close(self) -> Result<()> {
         for device in self.devices {
             device.browser.close().await?;

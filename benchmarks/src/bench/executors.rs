@@ -15,13 +15,14 @@ use crate::report::Figure;
 use crate::setting::Setting;
 
 /// Programs whose shards take 20 ms, however busy the machine is. Python has jobs that last, as it starts one more
-/// interpreter for checks at most every half minute.
-const PROGRAMS: [(&str, Language, &str, u64); 2] = [
+/// interpreter for checks at most every half minute. Each with its shards and runs.
+const PROGRAMS: [(&str, Language, &str, u64, usize); 2] = [
     (
         "JavaScript",
         Language::Javascript,
         "const end = performance.now() + 20; while (performance.now() < end); return {n: 1}",
         500,
+        7,
     ),
     (
         "Python",
@@ -29,6 +30,7 @@ const PROGRAMS: [(&str, Language, &str, u64); 2] = [
         "import time\ndef run():\n    end = time.perf_counter() + 0.02\n    \
          while time.perf_counter() < end:\n        pass\n    return {'n': 1}",
         3_000,
+        1,
     ),
 ];
 
@@ -37,7 +39,7 @@ pub(crate) async fn run(setting: &Setting) -> Result<Vec<Figure>> {
     cluster.show().await?;
     let client = data::client(cluster.server.base())?;
     let mut figures = Vec::new();
-    for (name, language, code, shards) in PROGRAMS {
+    for (name, language, code, shards, runs) in PROGRAMS {
         let seconds = async |shards: u64, redundancy| -> Result<f64> {
             let request = RunRequest {
                 language: Some(language),
@@ -57,7 +59,7 @@ pub(crate) async fn run(setting: &Setting) -> Result<Vec<Figure>> {
         let shards = setting.pick(shards, 4);
         seconds(4, RedundancyName::None).await?;
         let (mut once, mut more) = (Vec::new(), Vec::new());
-        for _ in 0..setting.pick(2, 1) {
+        for _ in 0..setting.pick(runs, 1) {
             let alone = seconds(2 * shards, RedundancyName::None).await?;
             let checked = seconds(shards, RedundancyName::Quorum).await?;
             once.push(alone);

@@ -59,6 +59,8 @@ pub(super) async fn run(setting: &Setting, cluster: &Cluster) -> Result<Vec<Figu
     let count = setting.pick(1_000, 8);
     let client = client(cluster.server.base())?;
     cluster.show().await?;
+    // With more threads than processors every item is interrupted, and seems worth more than it is.
+    cluster.use_a_thread_each().await?;
     let sides: [Side<'_>; 3] = [
         &|count, steps| pool("python3", &["-c", PYTHON], count, steps),
         &|count, steps| {
