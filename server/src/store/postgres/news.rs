@@ -189,10 +189,11 @@ fn news(
     let numbers: BTreeMap<String, u64> = numbers.into_iter().collect();
     let number = |subject: &str| numbers.get(subject).copied().unwrap_or_default();
     // Of jobs that it has shards of, a server hears always: it may have to leave them to others. So it
-    // does where it waits for some of theirs, or answers wait for a device.
+    // does where it waits for some of theirs, and of jobs that are checked: what those wait for depends on the devices of all.
     let sql = "SELECT s.job, own.node IS NOT NULL AS is_own, \
                s.changed >= $1::text::xid8 OR ($3 AND NOT isempty(own.open)) OR NOT isempty(own.wanted) \
-               OR EXISTS (SELECT 1 FROM job_parts p WHERE p.job = s.job AND p.node <> $2 AND p.changed >= $1::text::xid8) \
+               OR EXISTS (SELECT 1 FROM job_parts p WHERE p.job = s.job AND p.node <> $2 \
+                          AND (p.changed >= $1::text::xid8 OR p.checks IS NOT NULL)) \
                OR EXISTS (SELECT 1 FROM job_ballots b WHERE b.job = s.job) \
                AS is_new FROM job_states s LEFT JOIN job_parts own ON own.job = s.job AND own.node = $2 \
                WHERE outcome IS NULL";

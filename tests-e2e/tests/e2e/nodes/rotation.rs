@@ -52,7 +52,7 @@ async fn signing_keys_are_replaced_server_by_server_while_a_tab_works() -> Resul
     let hasty = with(setup(&fresh)?, &new, Some(&old)).env("DATABASE_URL", &nodes.url);
     let refusal = hasty.run_to_end()?.stderr;
     assert!(
-        refusal.contains("JOB_SIGNING_PUBLIC_KEY_B64 is another"),
+        refusal.contains("JOB_SIGNING_PUBLIC_KEY_B64 differs"),
         "{refusal}"
     );
 
