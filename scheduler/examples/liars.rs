@@ -1,5 +1,5 @@
 //! How many wrong results count, and what checking costs, for each rule and each kind of liar. Prints the table of
-//! `docs/INTEGRITY.md`, and draws its picture: `cargo run --example liars > docs/pictures/integrity.svg`.
+//! `docs/INTEGRITY.md`, and draws its picture: `cargo run -p scheduler --example liars > docs/pictures/integrity.svg`.
 
 #[path = "../tests/liars/cluster.rs"]
 mod cluster;
