@@ -74,7 +74,7 @@ const filesOfItem = (/** @type {string | undefined} */ item, /** @type {string |
   /** @type {Record<string, string>} */
   const stored = {};
   JSON.parse(item ?? 'null', (name, value) => {
-    if (name === '$file') stored[value] = value;
+    if (name === '$file' && typeof value === 'string' && /^[0-9a-f]{64}$/.test(value)) stored[value] = value;
     return value;
   });
   return storedFiles(stored, key);
@@ -115,6 +115,8 @@ const told = ({ status = '1', us = '0', value = '', fields = [] }) => {
 
 const failed = (/** @type {string} */ message) => told({ fields: [`m${JSON.stringify(message)}`] });
 
+const UNSAFE = 'This browser cannot keep code in its sandbox, so nothing is tried here. Use another one.';
+
 // ---- One run -----------------------------------------------------------------------------------
 
 // Resolves with the text of `told`. With no rows nothing runs: only a compile error is told then, and else `null`.
@@ -141,12 +143,18 @@ const run = ({ load, row, item, files = [], longestMs, startMs = longestMs }) =>
   control.port1.onmessage = ({ data }) => {
     if (data.type === 'died') end(failed(data.reason));
     if (data.type !== 'open') return;
+    if (data.doors.length > 0) {
+      end(failed(UNSAFE));
+      return;
+    }
     const { port2: port } = executor;
     control.port1.postMessage({ type: 'spawn', id: 1, isProbe: false, port }, [port]);
   };
   executor.port1.onmessage = ({ data }) => {
     if (!hasLoad) {
       hasLoad = true;
+      // Globals that could not be taken away.
+      if (data.includes('\t-')) return end(failed(UNSAFE));
       const table = Float64Array.from(row ?? []);
       return executor.port1.postMessage({ load, count: isCheck ? 0 : 1, table, items: item ?? null, files });
     }

@@ -11,6 +11,7 @@
 mod assignments;
 mod batches;
 mod contents;
+mod flush;
 mod housekeeping;
 mod link;
 mod types;
@@ -19,7 +20,7 @@ use std::collections::VecDeque;
 
 use batches::Batches;
 use contents::ContentCache;
-use housekeeping::FLUSH_ROWS;
+use flush::Flush;
 use link::Link;
 
 #[cfg(test)]
@@ -39,8 +40,6 @@ use crate::wire::{
     Refused, ShardResult, SignedLeaf, ToServer, ToWorker, Welcome, WireError, WorkerLimits,
 };
 
-/// Results wait this long for company while others are still running, in milliseconds.
-const FLUSH_MS: u64 = 10;
 /// A server that does not answer hello within this time is given up, in milliseconds.
 const HELLO_TIMEOUT_MS: u64 = 15_000;
 /// Jobs that this device refuses are remembered up to this number, the oldest forgotten first.
@@ -74,7 +73,7 @@ pub struct Session {
     next_beat: Millis,
     /// When the server last said something.
     heard: Reading,
-    flush_at: Option<Millis>,
+    flush: Flush,
     alive_at: Millis,
     /// Moving average of the time that one shard takes a slot, in microseconds.
     shard_us: Option<f64>,
@@ -104,7 +103,7 @@ impl Session {
             was_hidden: false,
             next_beat: Millis(0),
             heard: Reading::default(),
-            flush_at: None,
+            flush: Flush::default(),
             alive_at: Millis(0),
             shard_us: None,
             disposed: 0,
@@ -171,12 +170,17 @@ impl Session {
         self.batches.next_job(&self.contents)
     }
 
+    /// Attempts that wait to be started.
+    pub const fn queued(&self) -> usize {
+        self.batches.counts().queued
+    }
+
     /// When [`Input::Tick`] is due.
     pub fn next_deadline(&self) -> Option<Millis> {
         let beat = self.link.is_joined().then_some(self.next_beat);
         [
             self.link.deadline(),
-            self.flush_at,
+            self.flush.due(),
             beat,
             self.contents.next_retry(),
         ]
@@ -252,7 +256,7 @@ impl Session {
     fn disconnected(&mut self, now: Reading, entropy: &mut dyn Entropy) {
         self.parked.clear();
         self.revoked_early.clear();
-        self.flush_at = None;
+        self.flush = Flush::default();
         self.link.closed(now.mono, entropy);
     }
 
@@ -366,22 +370,21 @@ impl Session {
     }
 
     fn finished(&mut self, now: Reading, results: Vec<(AttemptId, ShardResult)>) {
-        let mut is_long = false;
+        let mut longest_us = 0;
         for (attempt, result) in results {
-            is_long |= result.duration_us >= FLUSH_MS * 1000;
+            longest_us = longest_us.max(result.duration_us);
             self.batches.finish(attempt, result);
         }
         if let Some(us) = self.batches.take_pace(now.mono, self.config.slots) {
             self.shard_us = Some(self.shard_us.map_or(us, |old| 0.8 * old + 0.2 * us));
         }
         let counts = self.batches.counts();
-        let is_last = counts.queued + counts.running == 0;
-        let at = if is_long || is_last || self.batches.unsent() >= FLUSH_ROWS {
-            now.mono
-        } else {
-            now.mono.plus(FLUSH_MS)
-        };
-        self.flush_at = Some(self.flush_at.map_or(at, |old| old.min(at)));
+        if counts.queued + counts.running == 0 {
+            return self.flush.hurry(now.mono);
+        }
+        let turns = counts.queued / usize::from(self.config.slots.max(1));
+        let queued_us = turns as f64 * self.shard_us.unwrap_or_default();
+        self.flush.plan(now.mono, longest_us, queued_us as u64);
     }
 
     fn give_back(&mut self, attempts: &[AttemptId], reason: RefusalReason) {
@@ -449,7 +452,7 @@ impl Session {
         self.batches = Batches::default();
         self.parked.clear();
         self.revoked_early.clear();
-        self.flush_at = None;
+        self.flush = Flush::default();
         self.stop(running);
     }
 

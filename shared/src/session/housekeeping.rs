@@ -10,7 +10,7 @@ use crate::time::Reading;
 use crate::wire::{Held, Stage, ToServer};
 
 /// Results that are sent without waiting for more.
-pub(super) const FLUSH_ROWS: usize = 512;
+const FLUSH_ROWS: usize = 512;
 /// Running attempts are listed in beats only if the sandbox proved to be alive this recently.
 const ALIVE_MS: u64 = 15_000;
 
@@ -56,11 +56,13 @@ impl Session {
     }
 
     fn flush_if_due(&mut self, now: Reading) {
-        let is_due = self.flush_at.is_some_and(|at| at <= now.mono);
+        let is_due = self.flush.due().is_some_and(|at| at <= now.mono);
         if !is_due && self.batches.unsent() < FLUSH_ROWS && !self.batches.must_resend() {
             return;
         }
-        self.flush_at = None;
+        let counts = self.batches.counts();
+        let is_busy = counts.queued + counts.running > 0;
+        self.flush.done(now.mono, is_busy);
         let most = self
             .limits
             .map_or(MAX_FRAME_BYTES, |limits| limits.max_frame_bytes as usize);

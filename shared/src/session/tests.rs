@@ -297,7 +297,7 @@ fn a_batch_goes_from_assignment_to_disposal() {
 }
 
 #[test]
-fn results_wait_ten_milliseconds_at_most() {
+fn the_first_results_wait_ten_milliseconds_at_most() {
     let mut tab = Tab::joined();
     let leaf = tab.leaf(50, 3);
     tab.assign(leaf);
@@ -306,6 +306,31 @@ fn results_wait_ten_milliseconds_at_most() {
     assert_eq!(tab.session.next_deadline(), Some(Millis(tab.mono + 10)));
     tab.wait(10);
     assert_eq!(tab.results().len(), 1);
+}
+
+#[test]
+fn a_tab_with_much_to_do_sends_ten_frames_a_second_and_more_before_it_runs_dry() {
+    let mut tab = Tab::joined();
+    let leaf = tab.leaf(50, 400);
+    tab.assign(leaf);
+    let mut frames = Vec::new();
+    for _ in 0..200 {
+        let running = tab.run(2);
+        tab.wait(10);
+        let duration_us = 10_000;
+        let long = ShardResult {
+            duration_us,
+            ..result()
+        };
+        let results = running.iter().map(|attempt| (*attempt, long.clone()));
+        tab.input(Input::Finished(results.collect()));
+        frames.push(tab.results().len());
+    }
+    assert_eq!(frames[0], 1, "the first tells the distance");
+    assert_eq!(frames[100], 11);
+    assert_eq!(frames[199] - frames[195], 4);
+    let rows = tab.results().into_iter().map(|batch| batch.rows.len());
+    assert_eq!(rows.sum::<usize>(), 400);
 }
 
 #[test]

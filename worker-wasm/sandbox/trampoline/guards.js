@@ -64,8 +64,11 @@ function guardCanvas() {
   if (typeof OffscreenCanvas === 'undefined') return;
   const native = OffscreenCanvas.prototype.getContext;
   const { getContext } = {
-    getContext(kind) {
-      return kind === '2d' ? apply(native, this, arguments) : null;
+    getContext(kind, options) {
+      if (kind !== '2d') return null;
+      // Such a canvas is drawn by the processor.
+      const { alpha, colorSpace } = options ?? { __proto__: null };
+      return apply(native, this, [kind, { __proto__: null, alpha, colorSpace, willReadFrequently: true }]);
     },
   };
   define(OffscreenCanvas.prototype, 'getContext', getContext, true);
@@ -98,6 +101,25 @@ function bounded(algorithm) {
   return copy;
 }
 
+// PBKDF2 takes all its rounds anew for each block that it gives.
+const DERIVED_BITS = 512;
+
+// Has the length that is asked for say the same each time, too.
+function boundLength(name, given) {
+  const iterations = typeof given[0] === 'object' ? given[0]?.iterations : undefined;
+  if (name === 'generateKey' || given.length < 3 || typeof iterations !== 'number') return;
+  let bits = 0;
+  if (name === 'deriveBits') bits = given[2] = given[2] >>> 0;
+  else {
+    const kind = (given[2] = bounded(given[2]));
+    // Without a length, that of a block of the longest hash.
+    bits = typeof kind === 'object' && kind?.length !== undefined ? (kind.length >>>= 0) : 1024;
+  }
+  if (iterations * bits > MAX_ITERATIONS * DERIVED_BITS) {
+    throw new NativeTypeError('iterations times length is more than ' + MAX_ITERATIONS * DERIVED_BITS);
+  }
+}
+
 let nextKey = null;
 let lastKey = null;
 let isMakingKey = false;
@@ -128,6 +150,7 @@ function guardKeys() {
         const make = () => apply(native, this, given);
         return new NativePromise((resolve, reject) => {
           given[0] = bounded(algorithm);
+          boundLength(name, given);
           const entry = { __proto__: null, make, resolve, reject, next: null };
           if (nextKey === null) nextKey = entry;
           else lastKey.next = entry;

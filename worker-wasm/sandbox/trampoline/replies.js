@@ -40,7 +40,8 @@ function details(result) {
   return text + lines.text;
 }
 
-const FLUSH_MS = 10;
+// As in `runtime/pool/executor.rs`, whose deadlines allow for it.
+const FLUSH_MS = 50;
 const FLUSH_CHARS = 131072;
 
 let port = null;

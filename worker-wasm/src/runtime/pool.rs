@@ -203,13 +203,22 @@ impl Pool {
 
     /// Keeps nothing of `job` warm.
     pub(crate) fn forget_job(&mut self, job: JobId) {
+        self.remove_idle(|it| it == job);
+        self.current.forget(job);
+    }
+
+    /// Keeps nothing warm: code may go on there after it has answered.
+    pub(crate) fn cool_down(&mut self) {
+        self.remove_idle(|_| true);
+    }
+
+    fn remove_idle(&mut self, is_meant: impl Fn(JobId) -> bool) {
         let idle = self.executors.iter();
-        let idle = idle.filter(|(_, it)| it.job() == Some(job) && !it.is_busy());
+        let idle = idle.filter(|(_, it)| it.job().is_some_and(&is_meant) && !it.is_busy());
         let idle: Vec<ExecutorId> = idle.map(|(id, _)| id).collect();
         for id in idle {
             self.remove(id);
         }
-        self.current.forget(job);
     }
 
     /// The frame takes commands.
@@ -234,14 +243,14 @@ impl Pool {
         self.rebuild_frame(now);
     }
 
-    /// Attempts that can be taken in; `None` where there is no room for them.
-    pub(crate) fn room_for(&self, purpose: Purpose) -> Option<usize> {
+    /// Attempts that can be taken in, of so many that are `queued`; `None` where there is no room for them.
+    pub(crate) fn room_for(&self, purpose: Purpose, queued: usize) -> Option<usize> {
         self.place_for(purpose)?;
         let job = purpose.job;
         Some(if self.is_suspect(job) {
             1
         } else {
-            self.pace(job).chunk()
+            self.pace(job).chunk(queued / self.slots.max(1))
         })
     }
 

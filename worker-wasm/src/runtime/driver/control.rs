@@ -94,6 +94,9 @@ impl Runtime {
                 },
             );
         }
+        if self.governor.pause_view(now).is_some() {
+            self.pool.cool_down();
+        }
     }
 
     pub(super) fn next_order(&mut self, now: Reading) -> Option<Order> {

@@ -126,13 +126,16 @@ impl Runtime {
         let Some(session) = &mut self.session else {
             return false;
         };
+        let queued = session.queued();
         let room = session.next_job().and_then(|(job, tries)| {
             if job.task.needs_executor() {
                 let language = job.task.language();
                 let purpose = Purpose::new(job.job, language, tries);
                 let is_borne =
                     !language.needs_interpreter() || self.pool.bears_interpreter(job.job);
-                is_borne.then(|| self.pool.room_for(purpose)).flatten()
+                is_borne
+                    .then(|| self.pool.room_for(purpose, queued))
+                    .flatten()
             } else {
                 Some(1)
             }

@@ -16,7 +16,7 @@ use crate::runtime::work::{self, COLUMNS, Purpose, Shard, Work};
 
 /// A shard may have begun this long after the report before it, in milliseconds: what was finished
 /// in between waits for the next report.
-const FLUSH_MS: u64 = 10;
+const FLUSH_MS: u64 = 50;
 /// What messages and timers may take, in milliseconds.
 const SLACK_MS: u64 = 20;
 /// A deadline that is noticed later than this was slept through, in milliseconds.

@@ -1,12 +1,10 @@
 //! How fast a job's shards are, and how many go into one message therefore.
 //!
-//! Short shards travel together, for a message costs more than they do. Long ones travel alone, so
-//! that slots share them evenly and a deadline always knows whom it hits.
+//! Short shards travel together, for a message and its answer take a millisecond of the device. Long ones travel alone,
+//! so that slots share them evenly and a deadline always knows whom it hits.
 
-/// Work that one message should carry, in microseconds.
-const MESSAGE_US: f64 = 10_000.0;
-/// Shards from this length on travel alone, in microseconds.
-const LONG_US: f64 = 5_000.0;
+/// Work that one message carries where little is left, and where there is much, in microseconds.
+const MESSAGE_US: (f64, f64) = (10_000.0, 50_000.0);
 /// Shards from this length on are not even queued behind one another, in microseconds.
 const VERY_LONG_US: f64 = 50_000.0;
 /// Shards in one message at most.
@@ -26,21 +24,22 @@ impl Pace {
         self.shard_us = Some(self.shard_us.map_or(shard_us, average));
     }
 
-    /// Shards for one message; 1 as long as nothing is known.
-    pub(super) fn chunk(self) -> usize {
-        match self.shard_us {
-            Some(us) if us < LONG_US => ((MESSAGE_US / us.max(1.0)) as usize).clamp(1, MAX_CHUNK),
-            Some(_) | None => 1,
-        }
+    /// Shards for one message, where so many wait for each slot; 1 as long as nothing is known.
+    pub(super) fn chunk(self, waiting: usize) -> usize {
+        (waiting / 2).clamp(self.shards_in(MESSAGE_US.0), self.shards_in(MESSAGE_US.1))
     }
 
     /// An executor with at most this many unreported shards gets another message.
     pub(super) fn rows_ahead(self) -> usize {
         match self.shard_us {
-            Some(us) if us < LONG_US => self.chunk(),
-            Some(us) if us < VERY_LONG_US => 1,
+            Some(us) if us < VERY_LONG_US => self.shards_in(MESSAGE_US.1),
             Some(_) | None => 0,
         }
+    }
+
+    fn shards_in(self, message_us: f64) -> usize {
+        let shards = self.shard_us.map_or(1.0, |us| message_us / us.max(1.0));
+        (shards as usize).clamp(1, MAX_CHUNK)
     }
 }
 
@@ -56,22 +55,23 @@ mod tests {
 
     #[test]
     fn an_unknown_job_starts_with_one_shard() {
-        assert_eq!(Pace::default().chunk(), 1);
+        assert_eq!(Pace::default().chunk(0), 1);
         assert_eq!(Pace::default().rows_ahead(), 0);
     }
 
     #[test]
-    fn messages_carry_about_ten_milliseconds_of_work() {
-        assert_eq!(at(5.0).chunk(), 100);
-        assert_eq!(at(500.0).chunk(), 20);
-        assert_eq!(at(4_000.0).chunk(), 2);
-        assert_eq!(at(0.0).chunk(), 100);
+    fn messages_carry_ten_milliseconds_of_work_and_up_to_fifty_where_much_waits() {
+        assert_eq!(at(5.0).chunk(0), 100);
+        assert_eq!(at(500.0).chunk(0), 20);
+        assert_eq!(at(4_000.0).chunk(0), 2);
+        assert_eq!([1, 6, 99].map(|it| at(10_000.0).chunk(it)), [1, 3, 5]);
+        assert_eq!(at(0.0).chunk(0), 100);
     }
 
     #[test]
     fn long_shards_travel_alone() {
-        assert_eq!((at(6_000.0).chunk(), at(6_000.0).rows_ahead()), (1, 1));
-        assert_eq!((at(1e6).chunk(), at(1e6).rows_ahead()), (1, 0));
+        assert_eq!((at(30_000.0).chunk(99), at(30_000.0).rows_ahead()), (1, 1));
+        assert_eq!((at(1e6).chunk(0), at(1e6).rows_ahead()), (1, 0));
     }
 
     #[test]
@@ -80,6 +80,6 @@ mod tests {
         for _ in 0..20 {
             pace.observe(100_000.0);
         }
-        assert_eq!(pace.chunk(), 1);
+        assert_eq!(pace.chunk(0), 1);
     }
 }

@@ -117,7 +117,7 @@ impl Tab {
 
     /// For shards that nobody was given before.
     fn room_for(&self, job: JobId) -> Option<usize> {
-        self.pool.room_for(Purpose { job, checks: false })
+        self.pool.room_for(Purpose { job, checks: false }, 0)
     }
 
     /// Gives shards that others were given before.
@@ -250,6 +250,16 @@ fn there_are_no_more_interpreters_than_memory_bears() {
     assert!(tab.pool.bears_interpreter(ONE) && tab.pool.bears_interpreter(TWO));
     tab.give_python(TWO, 0);
     assert_eq!(tab.killed, [first]);
+}
+
+#[test]
+fn in_a_pause_no_executor_is_left_to_code_that_has_answered() {
+    let mut tab = Tab::new(2);
+    tab.warm_up(ONE);
+    tab.give(TWO, 1, 0);
+    tab.pool.cool_down();
+    tab.wait(0);
+    assert_eq!(tab.killed, [tab.posts[0].0]);
 }
 
 #[test]

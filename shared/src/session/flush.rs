@@ -1,0 +1,49 @@
+//! When results are sent.
+//!
+//! A frame costs browser and server a millisecond together, and wakes a phone's radio, whatever is in it. So results wait
+//! for company, as long as that keeps nobody from working: the server refills a worker by what it hears.
+
+use crate::time::Millis;
+
+/// Results that took less wait this long for others, in milliseconds.
+const COMPANY_MS: u64 = 10;
+/// Frames of a worker that has much to do are this far apart, in milliseconds.
+const MAX_GAP_MS: u64 = 100;
+/// They are no farther apart than one part in so many of the work that is queued.
+const QUEUE_PARTS: u64 = 4;
+
+/// See the module.
+#[derive(Debug, Default)]
+pub(super) struct Flush {
+    due: Option<Millis>,
+    /// When the last frame left; `None` where the worker was idle since: by its first frame the server tells how far
+    /// away it is.
+    last: Option<Millis>,
+}
+
+impl Flush {
+    pub(super) const fn due(&self) -> Option<Millis> {
+        self.due
+    }
+
+    /// Nothing more will come.
+    pub(super) const fn hurry(&mut self, now: Millis) {
+        self.due = Some(now);
+    }
+
+    /// Results have come, of which one took `longest_us`, and each slot has work for `queued_us` more.
+    pub(super) fn plan(&mut self, now: Millis, longest_us: u64, queued_us: u64) {
+        let is_short = longest_us < 1000 * COMPANY_MS;
+        let earliest = now.plus(if is_short { COMPANY_MS } else { 0 });
+        let gap_ms = MAX_GAP_MS.min(queued_us / 1000 / QUEUE_PARTS);
+        let after_last = self.last.map(|last| last.plus(gap_ms));
+        let at = after_last.map_or(earliest, |it| it.max(earliest));
+        self.due = Some(self.due.map_or(at, |old| old.min(at)));
+    }
+
+    /// They are sent.
+    pub(super) fn done(&mut self, now: Millis, is_busy: bool) {
+        self.due = None;
+        self.last = is_busy.then_some(now);
+    }
+}
