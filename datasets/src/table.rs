@@ -166,13 +166,14 @@ fn study(
         ));
     }
     let has_decimal_points = table.has_decimal_points();
+    let has_names = layout.is_unnamed.contains(&false);
     let columns = columns.into_iter().zip(&layout.is_unnamed).zip(1..);
     let columns = columns.map(|((column, is_unnamed), number)| {
         if *is_unnamed && column.is_empty() {
             return Ok(None);
         }
         let column = column.finish(has_decimal_points, notes)?;
-        if *is_unnamed && layout.is_unnamed.contains(&false) {
+        if *is_unnamed && has_names {
             notes.push(format!(
                 "Column {number} has no name, and became '{}'",
                 column.name

@@ -436,6 +436,23 @@ fn a_small_workbook_that_stands_for_a_huge_table_is_refused() {
 }
 
 #[test]
+fn cells_without_a_place_make_no_row_beyond_the_last_column() {
+    let row = format!("<row>{}<c><v>1</v></c></row>", "<c/>".repeat(20_000));
+    let said = said(workbook(&[("Wide", &row)]), &[]);
+    assert!(said.contains("more than 16,384 columns"), "{said}");
+}
+
+#[test]
+fn of_very_many_sheets_the_first_and_the_one_that_is_asked_for_are_looked_into() {
+    let names: Vec<String> = (0..1_100).map(|number| format!("S{number}")).collect();
+    let row = "<row><c><v>1</v></c></row>";
+    let sheets: Vec<(&str, &str)> = names.iter().map(|name| (name.as_str(), row)).collect();
+    let said = said(workbook(&sheets), &[("sheet", "none")]);
+    assert!(said.ends_with("S1023."), "{said}");
+    assert!(read(workbook(&sheets), &[("sheet", "S1099"), ("header", "none")]).is_ok());
+}
+
+#[test]
 fn a_number_that_no_number_can_hold_is_text() {
     let row = |n: u32, value: &str| {
         format!(

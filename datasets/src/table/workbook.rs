@@ -16,6 +16,12 @@ const MAX_BYTES: u64 = 1024 * 1024 * 1024;
 const MAX_SHEET_BYTES: u64 = 4 * 1024 * 1024 * 1024;
 /// Rows that tell whether a sheet has a table.
 const PROBED_ROWS: usize = 20;
+/// Sheets that are looked into, and what they may take if each is like the largest part: many can stand for one part, and
+/// its first rows can be far down.
+const MAX_PROBED: u64 = 1024;
+const MAX_PROBED_BYTES: u64 = 8 * MAX_BYTES;
+/// Of a sheet, in every spreadsheet program.
+const MAX_COLUMNS: usize = 16_384;
 /// Numbers from 2⁵³ on lose digits in workbooks.
 const LARGEST_EXACT: f64 = 9_007_199_254_740_992.0;
 
@@ -25,6 +31,8 @@ pub(super) struct Workbook<'f> {
     book: Book<'f>,
     /// The longest row that is read.
     max_bytes: usize,
+    /// Sheets that are looked into.
+    most_probed: usize,
 }
 
 impl<'f> Workbook<'f> {
@@ -44,7 +52,7 @@ impl<'f> Workbook<'f> {
                 advice: "unpack it, or save a spreadsheet as XLSX or CSV",
             });
         }
-        let mut room = MAX_BYTES;
+        let (mut room, mut largest) = (MAX_BYTES, 1);
         for part in 0..archive.len() {
             let mut part = archive.by_index(part).map_err(broken_zip)?;
             // What the archive says of its sizes may be wrong.
@@ -54,6 +62,7 @@ impl<'f> Workbook<'f> {
                 false => io::copy(&mut part.by_ref().take(room + 1), &mut io::sink())
                     .map_err(|error| broken(XlsxError::Io(error)))?,
             };
+            largest = largest.max(bytes);
             room = room
                 .checked_sub(bytes)
                 .ok_or(DatasetError::WorkbookTooLarge {
@@ -62,7 +71,12 @@ impl<'f> Workbook<'f> {
         }
         file.seek(SeekFrom::Start(0))?;
         let book = Xlsx::new(BufReader::new(file)).map_err(broken)?;
-        Ok(Self { book, max_bytes })
+        let most_probed = MAX_PROBED.min(MAX_PROBED_BYTES / largest) as usize;
+        Ok(Self {
+            book,
+            max_bytes,
+            most_probed,
+        })
     }
 
     /// The sheet of this name, or else the first visible one with a table; then the note names the others.
@@ -73,9 +87,9 @@ impl<'f> Workbook<'f> {
         let sheets = self.book.sheets_metadata().iter();
         let sheets = sheets.filter(|sheet| sheet.typ == SheetType::WorkSheet);
         let is_visible = |visible| visible == SheetVisible::Visible;
-        let sheets: Vec<(String, bool)> = sheets
-            .map(|sheet| (sheet.name.clone(), is_visible(sheet.visible)))
-            .collect();
+        let mut all = sheets.map(|sheet| (sheet.name.clone(), is_visible(sheet.visible)));
+        let mut sheets: Vec<(String, bool)> = all.by_ref().take(self.most_probed).collect();
+        sheets.extend(all.find(|(name, _)| Some(name.as_str()) == asked));
         let mut filled = Vec::new();
         for (name, is_visible) in sheets {
             let mut rows = 0;
@@ -201,6 +215,10 @@ impl Source for Sheet<'_, '_> {
                 continue;
             }
             let column = usize::try_from(column).unwrap_or(usize::MAX);
+            if column >= MAX_COLUMNS {
+                let limit = "16,384 columns";
+                return Err(DatasetError::WorkbookTooLarge { limit });
+            }
             if cells.len() <= column {
                 cells.resize(column + 1, Cell::plain(0, 0));
             }

@@ -86,6 +86,7 @@ fn hard(bytes: usize) -> Vec<Vec<u8>> {
     owned([
         format!("\n{names}\n{values}\n"),
         format!("\n{}\n{values}\n", numbered(bytes / 2, |_| "a,".into())),
+        format!("header=none\n{values}\n"),
         format!("\na,b\n1,\"{}", "\"\"".repeat(bytes / 2)),
         format!("\na,b\n{}", "1,2\n".repeat(bytes / 4)),
         format!("\na,b\n{}", "\"\n\",1\n".repeat(bytes / 6)),

@@ -96,6 +96,7 @@ fn hard(bytes: usize) -> Vec<Vec<u8>> {
             )
         }),
         rows(&|n| format!("<row r=\"{0}\"><c r=\"XFD{0}\"><v>1</v></c></row>", n + 1)),
+        format!("<row>{}<c><v>1</v></c></row>", "<c/>".repeat(bytes / 4)),
         rows(&|_| "<row>".into()),
         format!("<row><c><v>{}</v></c></row>", "1".repeat(bytes)),
     ])
