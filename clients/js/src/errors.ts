@@ -1,5 +1,8 @@
 /** Why a call gave nothing, here and on the devices. */
 
+/** Words of a device without what steers the terminal on which an error is shown. */
+const harmless = (text: string): string => text.replace(/(?![\t\n])[\p{Cc}\u202a-\u202e\u2066-\u2069]/gu, '\ufffd');
+
 /** The server refused, could not be reached, or ended the job without a result. */
 export class ClusterError extends Error {
   override readonly name = 'ClusterError';
@@ -7,7 +10,7 @@ export class ClusterError extends Error {
   readonly status: number | undefined;
 
   constructor(message: string, options: { status?: number | undefined; cause?: unknown } = {}) {
-    super(message, options.cause === undefined ? undefined : { cause: options.cause });
+    super(harmless(message), options.cause === undefined ? undefined : { cause: options.cause });
     this.status = options.status;
   }
 }
@@ -70,7 +73,9 @@ const BUILT_IN = new Map<string, ErrorClass>(
 );
 
 /** What an error of job code is here: the same class, if it is a built-in one. */
-export function errorOf(error: ItemError, job: string, index: number): Error {
+export function errorOf(told: ItemError, job: string, index: number): Error {
+  const stack = typeof told.stack === 'string' ? { stack: harmless(told.stack) } : {};
+  const error = { ...told, ...stack, type: harmless(told.type), message: harmless(told.message) };
   const cause = new RemoteStack(error, job, index);
   const Class = BUILT_IN.get(error.type);
   const message = error.message + adviceOn(error);

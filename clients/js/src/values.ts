@@ -29,7 +29,13 @@ export function decode(json: string): unknown {
 
 function revived(_name: string, value: unknown): unknown {
   const base64 = (value as { $bytes?: unknown } | null)?.$bytes;
-  return typeof base64 === 'string' ? bytesOf(base64) : value;
+  if (typeof base64 !== 'string') return value;
+  try {
+    return bytesOf(base64);
+  } catch {
+    // What is no Base64 stays the object that it is.
+    return value;
+  }
 }
 
 function bytesOf(base64: string): Uint8Array {

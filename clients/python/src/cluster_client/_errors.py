@@ -5,6 +5,7 @@ from __future__ import annotations
 import ast
 import builtins
 import concurrent.futures
+import re
 import sys
 from collections.abc import Mapping
 from typing import Any
@@ -48,6 +49,9 @@ class CannotTravel(ClusterError, TypeError):
 class JobFailed(ClusterError):
     """A job ended without a result."""
 
+    def __str__(self) -> str:
+        return _harmless(super().__str__())
+
 
 class RemoteError(ClusterError):
     """Job code raised an exception that is not one of Python's own."""
@@ -71,7 +75,7 @@ class RemoteTraceback(Exception):
 
 def raised(error: Mapping[str, Any], places: Mapping[str, str]) -> Exception:
     """What a call of a sent function raised, from how `_remote` describes it; `places` are those of `Program`."""
-    type_name, message = str(error["type"]), str(error["message"])
+    type_name, message = _harmless(error["type"]), _harmless(error["message"])
     own = None
     if error.get("module") == "builtins":
         own = _builtin(type_name, error.get("args"))
@@ -83,7 +87,7 @@ def raised(error: Mapping[str, Any], places: Mapping[str, str]) -> Exception:
 
 def reported(error: Mapping[str, Any], *, is_python: bool) -> Exception:
     """What the server tells of an item, a shard or a run that failed."""
-    type_name, message = str(error.get("type", "Error")), str(error.get("message", ""))
+    type_name, message = _harmless(error.get("type", "Error")), _harmless(error.get("message", ""))
     own: Exception | None = None
     if type_name == "Timeout":
         own = out_of_time(message)
@@ -98,6 +102,11 @@ def reported(error: Mapping[str, Any], *, is_python: bool) -> Exception:
 def out_of_time(message: str) -> Exception:
     """A run that was ended at the limit of its job."""
     return TimeoutError(f"{message or 'The run took too long'}: raise timeout_ms, or give each run less to do")
+
+
+def _harmless(text: object) -> str:
+    """Words of a device without what steers the terminal on which an exception is shown."""
+    return re.sub(r"[\x00-\x08\x0b-\x1f\x7f-\x9f\u202a-\u202e\u2066-\u2069]", "\ufffd", str(text))
 
 
 def _argument(type_name: str, message: str) -> object:
@@ -115,12 +124,12 @@ def _builtin(name: str, args: object) -> Exception | None:
     if not (isinstance(found, type) and issubclass(found, Exception) and isinstance(args, list)):
         return None
     try:
-        return found(*args)
+        return found(*(_harmless(it) if isinstance(it, str) else it for it in args))
     except TypeError:  # It wants other arguments than those that could travel.
         return None
 
 
 def _with_cause(error: Exception, traceback: object) -> Exception:
     if traceback:
-        error.__cause__ = RemoteTraceback(str(traceback))
+        error.__cause__ = RemoteTraceback(_harmless(traceback))
     return error

@@ -145,7 +145,7 @@ class Mapped:
                 if item.calls > 1 and "error" in line:
                     yield from self._one_by_one(item, progress)
                     continue
-                for value, error in self._sending.outcomes(line):
+                for value, error in self._sending.outcomes(line, item.calls):
                     progress.received += 1
                     if error:
                         raise error

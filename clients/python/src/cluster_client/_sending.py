@@ -8,7 +8,7 @@ from pathlib import Path
 from typing import Any
 
 from ._calls import Calls
-from ._errors import raised, reported
+from ._errors import ClusterError, raised, reported
 from ._packages import Finder
 from ._program import Packed, written
 from ._results import Line
@@ -75,14 +75,26 @@ class Sending:
             return text
         return f'{{"$file":"{store(self._calls, text.encode())}"}}'
 
-    def outcomes(self, line: Line) -> list[tuple[Any, Exception | None]]:
-        """Value or error of each call of an item. One that failed as a whole has one."""
-        if error := line.get("error"):
-            # Where a value is that has no form: within its list of calls the only one.
-            message = str(error.get("message", "")).replace("result.0.0", "result")
-            return [(None, reported({**error, "message": message}, is_python=True))]
+    def outcomes(self, line: Line, calls: int = 1) -> list[tuple[Any, Exception | None]]:
+        """Those of a line of results, with the places of these functions."""
+        return outcomes(line, calls, self._places)
+
+
+def outcomes(line: Line, calls: int, places: Mapping[str, str]) -> list[tuple[Any, Exception | None]]:
+    """Value or error of each call of an item. One that failed as a whole has one."""
+    if error := line.get("error"):
+        # Where a value is that has no form: within its list of calls the only one.
+        message = str(error.get("message", "")).replace("result.0.0", "result")
+        return [(None, reported({**error, "message": message}, is_python=True))]
+    try:
         values, errors = line["value"]
         found: list[tuple[Any, Exception | None]] = [(value, None) for value in values]
         for number, error in errors.items():
-            found[int(number)] = None, raised(error, self._places)
-        return found
+            found[int(number)] = None, raised(error, places)
+    except (AttributeError, LookupError, TypeError, ValueError):
+        found = []
+    if len(found) != calls:
+        # The values of all later calls would stand in the wrong places.
+        odd = ClusterError("A device gave an answer that no function gives: try again, with redundancy")
+        return [(None, odd)] * calls
+    return found

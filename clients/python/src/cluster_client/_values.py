@@ -7,6 +7,7 @@ dates ISO text, sets sorted lists, bytes `{"$bytes": base64}`. A warning names w
 from __future__ import annotations
 
 import base64
+import contextlib
 import dataclasses
 import datetime
 import decimal
@@ -75,7 +76,9 @@ def restored(value: Any) -> Any:
         return [restored(member) for member in value]
     if isinstance(value, dict):
         if len(value) == 1 and isinstance(value.get("$bytes"), str):
-            return base64.b64decode(value["$bytes"])
+            # What is no Base64 stays the object that it is.
+            with contextlib.suppress(ValueError):
+                return base64.b64decode(value["$bytes"], validate=True)
         return {name: restored(member) for name, member in value.items()}
     return value
 

@@ -1,0 +1,32 @@
+"""What a device can answer that no function gives."""
+
+from __future__ import annotations
+
+import traceback
+from typing import Any
+
+import pytest
+
+from cluster_client import ClusterError
+from cluster_client._errors import raised, reported
+from cluster_client._sending import outcomes
+from cluster_client._values import from_json
+
+
+def test_what_is_no_base64_stays_the_object_that_it_is() -> None:
+    assert from_json(b'[{"$bytes":"A"},{"$bytes":"AA=="}]') == [{"$bytes": "A"}, b"\0"]
+
+
+def test_the_error_of_a_device_steers_no_terminal() -> None:
+    text = "a\x1b[2J\u202eb"
+    builtin = {"type": "ValueError", "module": "builtins", "message": text, "args": [text], "traceback": text}
+    for error in reported({"type": text, "message": text, "stack": text}, is_python=True), raised(builtin, {}):
+        shown = "".join(traceback.format_exception(type(error), error, None))
+        assert "a\ufffd[2J\ufffdb" in shown
+        assert not {"\x1b", "\u202e"} & set(shown)
+
+
+@pytest.mark.parametrize("value", [[[], {}], [[1, 2, 3], {}], [[1, 2], {"7": {}}], 5, None])
+def test_an_answer_of_another_length_shifts_no_values(value: Any) -> None:
+    found = outcomes({"value": value}, 2, {})
+    assert [type(error) for _, error in found] == [ClusterError] * 2
