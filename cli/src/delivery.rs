@@ -210,7 +210,8 @@ fn look_into(client: &Client, job: &str, tally: &mut Tally, end: &ResultsEnd) {
 pub(crate) fn deliver_text(text: &str, job: &str, place: &Place) -> Result<(), Failure> {
     let path = match place {
         Place::Stdout(_) => {
-            output::out(text);
+            // A closed pipe is no error worth a message.
+            let _ = writeln!(output::results(), "{text}");
             return Ok(());
         }
         Place::File(path, _) => path,

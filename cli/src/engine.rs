@@ -3,13 +3,14 @@
 //! Chromium or Chrome, without a window; for calculations alone also Node, which has the same engine.
 
 mod inspector;
+mod line;
 mod program;
 
 use std::env;
 use std::io::{BufRead, BufReader, Read};
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
-use std::sync::mpsc::{self, RecvTimeoutError};
+use std::sync::mpsc::{self, Receiver, RecvTimeoutError};
 use std::time::{Duration, Instant};
 
 use serde_json::Value;
@@ -19,11 +20,12 @@ use crate::failure::Failure;
 use crate::{interrupt, output};
 use inspector::Inspector;
 pub(crate) use inspector::Unanswered;
+use line::{LOOK_UP, Line};
 use program::Program;
 
 const START_LIMIT: Duration = Duration::from_secs(30);
-/// How long to wait for the program's next line before looking whether anyone still wants it.
-const LOOK_UP: Duration = Duration::from_millis(200);
+/// Lines that are looked through for why it did not start.
+const MAX_COMPLAINTS: usize = 100;
 const OLDEST_NODE: u32 = 20;
 
 /// Its name and main version.
@@ -33,7 +35,6 @@ const NAME: &str = "typeof process === 'object'
 
 const CHROMIUM_FLAGS: &[&str] = &[
     "--headless=new",
-    "--remote-debugging-port=0",
     "--disable-background-networking",
     "--disable-component-update",
     "--disable-default-apps",
@@ -47,9 +48,24 @@ const CHROMIUM_FLAGS: &[&str] = &[
     "--password-store=basic",
 ];
 
-/// Listens once `require` is there, and ends with whoever started it, whatever becomes of that.
-const NODE_PROGRAM: &str = "require('node:inspector').open(0, '127.0.0.1');
-    process.stdin.resume().on('end', () => process.exit());";
+/// Starts a browser with our pipes where it looks for them.
+const WITH_PIPES: &str =
+    r#"exec "$0" "$@" --remote-debugging-pipe 3<&0 4>&1 </dev/null >/dev/null"#;
+
+/// Speaks as Chromium does on its pipes, and ends with whoever started it, whatever becomes of that.
+const NODE_PROGRAM: &str = r"{
+    const session = new (require('node:inspector').Session)();
+    session.connect();
+    let rest = '';
+    process.stdin.setEncoding('utf8').on('end', () => process.exit()).on('data', (text) => {
+        const messages = (rest + text).split('\0');
+        rest = messages.pop();
+        for (const { id, method, params } of messages.map((it) => JSON.parse(it))) {
+            session.post(method, params, (error, result) => process.stdout.write(
+                '\0' + JSON.stringify({ id, result, error: error && { message: error.message } }) + '\0'));
+        }
+    });
+}";
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Kind {
@@ -113,14 +129,24 @@ impl Engine {
         let command = kind.command(program, profile, scratch.path());
         let program = Program::start(command, scratch.path());
         let mut program = program.map_err(|error| text(&error))?;
-        let address = announced(program.stderr())?;
-        let mut inspector = Inspector::connect(&address).map_err(|error| text(&error))?;
+        let complaints = lines_of(program.stderr());
+        let line = match kind.has_pipes() {
+            true => Line::pipes(program.pipes()),
+            false => Line::socket(&announced(&complaints)?).map_err(|error| text(&error))?,
+        };
+        let mut inspector = Inspector::new(line);
+        let unstarted = |error: Unanswered| {
+            let said = std::iter::from_fn(|| complaints.recv_timeout(LOOK_UP).ok());
+            let last = said
+                .take(MAX_COMPLAINTS)
+                .last()
+                .unwrap_or_else(|| text(&error));
+            format!("it did not start: {last}")
+        };
         if kind == Kind::Chromium {
-            let opened = inspector.open_tab(START_LIMIT);
-            opened.map_err(|error| text(&error))?;
+            inspector.open_tab(START_LIMIT).map_err(unstarted)?;
         }
-        let name = inspector.evaluate(NAME, START_LIMIT);
-        let name = name.map_err(|error| text(&error))?;
+        let name = inspector.evaluate(NAME, START_LIMIT).map_err(unstarted)?;
         let name = name.as_str().unwrap_or_default().to_owned();
         if let Some(version) = name.strip_prefix("Node ")
             && version
@@ -213,10 +239,21 @@ impl Kind {
             .find(|candidate| candidate.is_file())
     }
 
+    /// Without a shell a browser cannot be given any.
+    const fn has_pipes(self) -> bool {
+        cfg!(unix) || matches!(self, Self::Node)
+    }
+
     fn command(self, program: &Path, profile: Option<&Path>, scratch: &Path) -> Command {
         let mut command = Command::new(program);
         match self {
             Self::Chromium => {
+                if self.has_pipes() {
+                    command = Command::new("/bin/sh");
+                    command.args(["-c", WITH_PIPES]).arg(program);
+                } else {
+                    command.arg("--remote-debugging-port=0");
+                }
                 command.args(CHROMIUM_FLAGS);
                 let kept = profile.unwrap_or(scratch);
                 command.arg(format!("--user-data-dir={}", kept.display()));
@@ -234,21 +271,25 @@ impl Kind {
         }
         command
             .stdin(Stdio::piped())
-            .stdout(Stdio::null())
+            .stdout(Stdio::piped())
             .stderr(Stdio::piped());
         command
     }
 }
 
-/// Waits until the program says where it listens, and goes on reading so that its pipe never fills.
-fn announced(stderr: impl Read + Send + 'static) -> Result<String, String> {
+/// Goes on reading when nobody listens any more, so that the pipe never fills.
+fn lines_of(stderr: impl Read + Send + 'static) -> Receiver<String> {
     let (sender, lines) = mpsc::channel();
     std::thread::spawn(move || {
         for line in BufReader::new(stderr).lines().map_while(Result::ok) {
-            // After the address nobody listens any more.
             let _ = sender.send(line);
         }
     });
+    lines
+}
+
+/// Waits until the program says where it listens.
+fn announced(lines: &Receiver<String>) -> Result<String, String> {
     let deadline = Instant::now() + START_LIMIT;
     let mut last = "it printed no address".to_owned();
     while Instant::now() < deadline && !interrupt::is_wanted() {

@@ -168,10 +168,8 @@ fn tell(dataset: &DatasetView) {
         [] => String::new(),
         columns => format!(": {}", columns.join(", ")),
     };
-    let line = format!(
-        "Read {} items of {}{columns}",
-        dataset.items, dataset.format
-    );
+    let items = output::counted(dataset.items, "item");
+    let line = format!("Read {items} of {}{columns}", dataset.format);
     output::err(&output::one_line(&line));
     for note in &dataset.notes {
         output::err(&format!("Note: {}", output::one_line(note)));

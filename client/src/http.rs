@@ -356,6 +356,10 @@ fn location(url: &str, answer: &Response<ureq::Body>) -> Option<String> {
 impl Place {
     /// The server on this machine to which an address leads that was asked for `path`; `None` for any other.
     fn sent_to(&self, next: &str, path: &str) -> Option<Host> {
+        // What people type is read with more goodwill than an address that is asked: in `a?@b` they would see other hosts.
+        if next.split('/').take(3).any(|it| it.contains('@')) {
+            return None;
+        }
         let base = next.strip_suffix(path).unwrap_or(origin_of(next));
         let to = self.host.moved_to(base);
         let to = to.or_else(|| self.host.moved_to(origin_of(next)))?;

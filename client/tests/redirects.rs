@@ -57,6 +57,20 @@ fn a_redirect_to_another_machine_is_told_and_gets_no_key() {
 }
 
 #[test]
+fn a_redirect_that_names_two_machines_gets_no_key() {
+    let other = Routes::new(|_| Reply::Json(200, "[]".into()));
+    let own = std::sync::Arc::new(std::sync::OnceLock::<String>::new());
+    let (place, named) = (other.host.clone(), own.clone());
+    let server = Routes::new(move |_| {
+        let own = named.get().unwrap().trim_start_matches("http://");
+        moved(302, &format!("{place}?@{own}/api/workers"))
+    });
+    own.set(server.host.clone()).unwrap();
+    assert!(client(&server.host).workers::<Value>().is_err());
+    assert!(other.asked("").is_empty());
+}
+
+#[test]
 fn redirects_in_a_circle_end_and_are_named() {
     let server = Routes::new(|request: &Request| {
         let path = request.line.split(' ').next_back().unwrap();

@@ -22,12 +22,10 @@ struct Bytes {
 pub(super) fn write(folder: &Path, name: &str, value: &RawValue) -> io::Result<()> {
     let place = place_in(folder, name)
         .ok_or_else(|| io::Error::other(format!("'{name}' leads out of the folder")))?;
-    match serde_json::from_str(value.get()) {
-        Ok(Bytes { base64 }) => {
-            let bytes = BASE64.decode(base64).map_err(io::Error::other)?;
-            write_whole(&place, "", &bytes)
-        }
-        Err(_) => write_whole(&place, ".json", format!("{}\n", value.get()).as_bytes()),
+    let bytes = serde_json::from_str(value.get()).ok();
+    match bytes.and_then(|Bytes { base64 }| BASE64.decode(base64).ok()) {
+        Some(bytes) => write_whole(&place, "", &bytes),
+        None => write_whole(&place, ".json", format!("{}\n", value.get()).as_bytes()),
     }
 }
 

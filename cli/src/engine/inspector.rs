@@ -1,22 +1,17 @@
 //! The DevTools protocol, as Chromium and Node speak it, for asking one thing at a time.
 
-use std::io::ErrorKind;
-use std::net::TcpStream;
+use std::io;
 use std::time::{Duration, Instant};
 
 use serde_json::{Value, json};
-use tungstenite::http::Uri;
-use tungstenite::{Message, WebSocket};
 
+use super::line::Line;
 use crate::interrupt;
-
-/// How long to wait for an answer before looking whether anyone still wants it.
-const LOOK_UP: Duration = Duration::from_millis(200);
 
 /// A connection to a browser or to Node.
 #[derive(Debug)]
 pub(super) struct Inspector {
-    socket: WebSocket<TcpStream>,
+    line: Line,
     /// The tab that is talked to; of a browser, until there is one, and of Node it is the program itself.
     tab: Option<String>,
     asked: u64,
@@ -36,27 +31,19 @@ pub(crate) enum Unanswered {
     Gone(String),
 }
 
-impl From<tungstenite::Error> for Unanswered {
-    fn from(error: tungstenite::Error) -> Self {
+impl From<io::Error> for Unanswered {
+    fn from(error: io::Error) -> Self {
         Self::Gone(error.to_string())
     }
 }
 
 impl Inspector {
-    /// Connects to the address that the program printed.
-    pub(super) fn connect(url: &str) -> Result<Self, Unanswered> {
-        let gone = |why: &dyn std::fmt::Display| Unanswered::Gone(why.to_string());
-        let uri: Uri = url.parse().map_err(|error| gone(&error))?;
-        let authority = uri.authority().map_or("", |authority| authority.as_str());
-        let stream = TcpStream::connect(authority).map_err(|error| gone(&error))?;
-        let (socket, _) = tungstenite::client(uri, stream).map_err(|error| gone(&error))?;
-        let looked_up = socket.get_ref().set_read_timeout(Some(LOOK_UP));
-        looked_up.map_err(|error| gone(&error))?;
-        Ok(Self {
-            socket,
+    pub(super) const fn new(line: Line) -> Self {
+        Self {
+            line,
             tab: None,
             asked: 0,
-        })
+        }
     }
 
     /// Opens an empty tab of a browser, which is talked to from then on.
@@ -145,26 +132,16 @@ impl Inspector {
         if let Some(tab) = &self.tab {
             message["sessionId"] = tab.as_str().into();
         }
-        self.socket.send(Message::text(message.to_string()))?;
+        self.line.send(message.to_string())?;
         Ok(self.asked)
     }
 
     /// The next message; `None` if there was none for a moment.
     fn next(&mut self) -> Result<Option<Value>, Unanswered> {
-        match self.socket.read() {
-            Ok(message) => Ok(serde_json::from_slice(&message.into_data()).ok()),
-            Err(tungstenite::Error::Io(error))
-                if matches!(
-                    error.kind(),
-                    ErrorKind::WouldBlock | ErrorKind::TimedOut | ErrorKind::Interrupted
-                ) =>
-            {
-                match interrupt::is_wanted() {
-                    true => Err(Unanswered::Gone("interrupted".to_owned())),
-                    false => Ok(None),
-                }
-            }
-            Err(error) => Err(error.into()),
+        match self.line.next()? {
+            Some(message) => Ok(serde_json::from_slice(&message).ok()),
+            None if interrupt::is_wanted() => Err(Unanswered::Gone("interrupted".to_owned())),
+            None => Ok(None),
         }
     }
 }

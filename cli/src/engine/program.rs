@@ -2,7 +2,7 @@
 
 use std::io::{self, Read};
 use std::path::Path;
-use std::process::{Child, Command, Stdio};
+use std::process::{Child, ChildStdin, ChildStdout, Command, Stdio};
 use std::time::{Duration, Instant};
 
 use crate::interrupt;
@@ -35,6 +35,12 @@ impl Program {
     pub(super) fn stderr(&mut self) -> impl Read + Send + 'static {
         let stderr = self.child.stderr.take();
         stderr.expect("it is piped, and taken once")
+    }
+
+    /// Its input and output, once.
+    pub(super) fn pipes(&mut self) -> (ChildStdin, ChildStdout) {
+        let pipes = self.child.stdin.take().zip(self.child.stdout.take());
+        pipes.expect("they are piped, and taken once")
     }
 
     /// Node ends with its input, Chromium was asked to.

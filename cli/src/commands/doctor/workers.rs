@@ -17,12 +17,15 @@ pub(super) fn check(asking: &Asking, host: &Host, key: &Accepted<'_>) -> Finding
         Err(finding) => return finding,
     };
     let number = |name: &str| list[name].as_u64().unwrap_or(0);
-    match (number("count"), number("totalSlots")) {
+    match (
+        number("count"),
+        crate::output::counted(number("totalSlots"), "slot"),
+    ) {
         (0, _) => Finding::warn(
             "none is connected",
             "`cluster invite --qr` makes a link for devices to join by",
         ),
-        (1, slots) => Finding::ok(format!("1 is connected, with {slots} slots")),
-        (count, slots) => Finding::ok(format!("{count} are connected, with {slots} slots")),
+        (1, slots) => Finding::ok(format!("1 is connected, with {slots}")),
+        (count, slots) => Finding::ok(format!("{count} are connected, with {slots}")),
     }
 }
