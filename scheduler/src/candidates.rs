@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use shared::ids::WorkerId;
+use shared::limits::MAX_SHARD_ATTEMPTS;
 
 use crate::event::{Network, Voter};
 
@@ -58,6 +59,11 @@ impl Voter {
     pub(crate) fn is_new_to(self, others: &[Self]) -> bool {
         others.iter().all(|other| other.profile != self.profile)
     }
+
+    /// Whether `others` are in other networks.
+    pub(crate) fn is_apart_from(self, others: &[Self]) -> bool {
+        others.iter().all(|other| other.network != self.network)
+    }
 }
 
 /// The workers that may be given a job: the active ones that do not refuse it.
@@ -96,15 +102,43 @@ impl<'a> Candidates<'a> {
         if others.is_empty() {
             return self.may_run(worker, tried);
         }
-        let is_elsewhere = |it: Voter| others.iter().all(|other| other.network != it.network);
-        let has_better = |wants_elsewhere: bool| {
-            let mut fresh = self.willing().filter(|(it, _)| !tried.contains(it));
-            fresh.any(|(_, it)| it.is_new_to(others) && (is_elsewhere(it) || !wants_elsewhere))
-        };
-        let is_near = self.active.networks.len() > 1 && !is_elsewhere(voter);
         voter.is_new_to(others)
-            && !(tried.contains(worker) && has_better(false))
-            && !(is_near && has_better(true))
+            && !(tried.contains(worker) && self.untried(tried).any(|it| it.is_new_to(others)))
+            && !self.is_too_near(voter, tried, others)
+    }
+
+    /// Whether one of `others` is in the network of `voter`, while a device elsewhere could answer as well.
+    pub(crate) fn is_too_near(self, voter: Voter, tried: &[WorkerId], others: &[Voter]) -> bool {
+        let is_better = |it: Voter| it.is_new_to(others) && it.is_apart_from(others);
+        self.active.networks.len() > 1
+            && !voter.is_apart_from(others)
+            && self.untried(tried).any(is_better)
+    }
+
+    /// Whether a failure is believed that `witnesses` have told of: one stranger with many names could not be all of
+    /// them, or there is nobody else to ask. `voters` have answered already.
+    pub(crate) fn believe(self, witnesses: &[Voter], voters: &[Voter]) -> bool {
+        let networks: BTreeSet<_> = witnesses.iter().map(|it| it.network).collect();
+        let devices: BTreeSet<_> = witnesses.iter().map(|it| it.profile).collect();
+        let is_worth_asking = |(_, it): (_, Voter)| {
+            it.is_new_to(witnesses)
+                && it.is_new_to(voters)
+                && (devices.len() < MAX_SHARD_ATTEMPTS || it.is_apart_from(witnesses))
+        };
+        networks.len() >= MAX_SHARD_ATTEMPTS || !self.willing().any(is_worth_asking)
+    }
+
+    /// Whether there is one that has neither `tried` a shard nor is among its `voters`.
+    pub(crate) fn has_untried(self, tried: &[WorkerId], voters: &[Voter]) -> bool {
+        match voters.is_empty() {
+            true => self.has_other(tried),
+            false => self.untried(tried).any(|it| it.is_new_to(voters)),
+        }
+    }
+
+    fn untried(self, tried: &[WorkerId]) -> impl Iterator<Item = Voter> {
+        let untried = self.willing().filter(|(it, _)| !tried.contains(it));
+        untried.map(|(_, voter)| voter)
     }
 
     /// Whether there is one that may answer a shard that `others` have answered.

@@ -9,7 +9,7 @@
 
 use std::collections::BTreeSet;
 
-use shared::api::{JsNumber, WrongResults};
+use shared::api::WrongResults;
 
 use crate::event::Profile;
 
@@ -63,10 +63,7 @@ impl Tally {
             let liars = (likely(self.refuted_devices.len() as f64) / devices).min(1.0);
             unseen + likely(self.refuted as f64) * liars.powi(others)
         };
-        WrongResults {
-            expected: rounded(wrong(|found| found)),
-            at_most: rounded(wrong(at_most)),
-        }
+        WrongResults::about(wrong(|found| found), wrong(at_most))
     }
 }
 
@@ -77,13 +74,10 @@ fn at_most(found: f64) -> f64 {
     next * (1.0 - 1.0 / (9.0 * next) + ONE_SIDED_95 / (3.0 * next.sqrt())).powi(3)
 }
 
-/// To hundredths: nobody could tell more.
-fn rounded(number: f64) -> JsNumber {
-    JsNumber((number * 100.0).round() / 100.0)
-}
-
 #[cfg(test)]
 mod tests {
+    use shared::api::JsNumber;
+
     use super::*;
 
     #[test]

@@ -110,17 +110,11 @@ pub enum Event {
         /// For whoever submitted the job.
         why: String,
     },
-    /// What came of a [`Claim`], with the commit of the delta `seq`: these shards are this server's, and nobody has
-    /// `free` others. May come more than once.
+    /// What came of a [`Claim`], with the commit of the delta `seq`. May come more than once.
     Granted {
         job: JobId,
         seq: u64,
-        shards: RangeSetBlaze<u64>,
-        free: u64,
-        /// Those of [`Claim::held`] that other servers still have.
-        pending: RangeSetBlaze<u64>,
-        /// What was answered elsewhere to some of `shards`.
-        ballots: Ballots,
+        granted: Box<Granted>,
     },
     /// How a job that is shared stood at the other servers, at the time `seen`. Comes again and again while there are
     /// others.
@@ -148,7 +142,7 @@ pub enum Event {
         command: Command,
     },
     /// There is no room for more results of programs, or there is again.
-    ResultsFull(bool),
+    ResultsFull(NoRoom),
     /// A deadline of `next_deadline` has come.
     Tick,
 }
@@ -170,6 +164,43 @@ pub struct Voter {
     pub class: u64,
 }
 
+/// Whose a job is.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord)]
+pub struct Owner(pub u64);
+
+impl Owner {
+    /// Who has the key of this name.
+    pub fn named(key: &str) -> Self {
+        let digest = shared::ids::Digest32::of(key.as_bytes());
+        let first = digest
+            .as_bytes()
+            .first_chunk()
+            .expect("a SHA-256 has more bytes");
+        Self(u64::from_le_bytes(*first))
+    }
+}
+
+/// For whose results there is no room.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum NoRoom {
+    /// These have had their share.
+    For(Vec<Owner>),
+    /// It is all taken.
+    AtAll,
+}
+
+impl NoRoom {
+    /// There is room for all.
+    pub const NOBODY: Self = Self::For(Vec::new());
+
+    pub(crate) fn holds_for(&self, owner: Owner) -> bool {
+        match self {
+            Self::For(owners) => owners.contains(&owner),
+            Self::AtAll => true,
+        }
+    }
+}
+
 /// What an owner may tell a job that has not ended.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Command {
@@ -185,6 +216,7 @@ pub enum Command {
 #[derive(Debug, Clone)]
 pub struct JobOutline {
     pub job: JobId,
+    pub owner: Owner,
     pub kind: JobKind,
     /// What its program is written in.
     pub language: Language,
@@ -364,6 +396,19 @@ pub struct Delta {
 
 /// Shards, each with the answers that it has, which only a scheduler reads.
 pub type Ballots = Vec<(u64, Vec<u8>)>;
+
+/// What came of a [`Claim`].
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct Granted {
+    /// They are this server's from here on.
+    pub shards: RangeSetBlaze<u64>,
+    /// Shards that no server has or has asked for.
+    pub free: u64,
+    /// Those of [`Claim::held`] that other servers still have.
+    pub pending: RangeSetBlaze<u64>,
+    /// What was answered elsewhere to some of `shards`.
+    pub ballots: Ballots,
+}
 
 /// What a server asks for of a job that others work on as well. Answered by `Granted`.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]

@@ -25,7 +25,9 @@ use shared::wire::Disposition;
 
 use crate::candidates::{Active, Candidates};
 use crate::checks::Checks;
-use crate::event::{Command, JobEnd, JobKind, JobOutline, JobProgress, JobView, Obstacle, Voter};
+use crate::event::{
+    Command, JobEnd, JobKind, JobOutline, JobProgress, JobView, Obstacle, Owner, Voter,
+};
 use crate::guests::Guests;
 use crate::ledger::{Ledger, Pending, Uncommitted, Verdict};
 use crate::rounds::Round;
@@ -33,6 +35,7 @@ use crate::run_times::RunTimes;
 use crate::speed::Speed;
 use crate::supply::{Holder, Issued, Lost, Supply};
 use crate::trust::Trust;
+use crate::turns::Turn;
 
 use delta::Batch;
 use results::given_up;
@@ -64,10 +67,9 @@ pub(crate) struct Job {
     run_times: RunTimes,
     /// Sessions that were given attempts of it.
     pub(crate) members: BTreeSet<SessionId>,
-    /// Its place among the jobs that have work.
-    pub(crate) turn: Option<u64>,
-    /// Its earliest next place, once it had one: what it had is not given to it again.
-    pub(crate) next_turn: Option<u64>,
+    pub(crate) owner: Owner,
+    /// Among the jobs of its owner that have work.
+    pub(crate) turn: Turn,
     /// Where workers were last looked for that are free for a suspect shard, or idle for a straggler.
     pub(crate) free_round: Round<(u64, SessionId)>,
     pub(crate) idle_round: Round<(u64, SessionId)>,
@@ -77,6 +79,8 @@ pub(crate) struct Job {
     checks: Option<Box<Checks>>,
     /// How often it killed an executor of each worker.
     deaths: BTreeMap<WorkerId, u32>,
+    /// The first devices that could not compile it, and one of each further network.
+    uncompiled: Vec<Voter>,
     plan: Plan,
     reducer: Option<Reducer>,
     policy: Policy,
@@ -148,13 +152,14 @@ impl Job {
             speed: Speed::default(),
             run_times: RunTimes::default(),
             members: BTreeSet::new(),
-            turn: None,
-            next_turn: None,
+            owner: outline.owner,
+            turn: Turn::default(),
             free_round: Round::default(),
             idle_round: Round::default(),
             refusers: BTreeSet::new(),
             checks: Checks::new(outline.redundancy, &outline.known, outline.language),
             deaths: BTreeMap::new(),
+            uncompiled: Vec::new(),
             plan: outline.plan,
             reducer: outline.reducer,
             policy: outline.policy,

@@ -30,13 +30,14 @@ mod speed;
 mod supply;
 mod timers;
 mod trust;
+mod turns;
 mod watched;
 
 pub use config::SchedulerConfig;
 pub use event::{
-    Ballots, Claim, Command, Contribution, Delta, Effect, Elsewhere, Ending, Event, HeldShard,
-    JobAssignment, JobEnd, JobKind, JobOutline, JobProgress, JobView, Network, Obstacle, Profile,
-    RunningShard, ShardResults, Share, Voter, WorkerView,
+    Ballots, Claim, Command, Contribution, Delta, Effect, Elsewhere, Ending, Event, Granted,
+    HeldShard, JobAssignment, JobEnd, JobKind, JobOutline, JobProgress, JobView, Network, NoRoom,
+    Obstacle, Owner, Profile, RunningShard, ShardResults, Share, Voter, WorkerView,
 };
 pub use scheduler::Scheduler;
 pub use trust::{Proof, Reputation, Skill, Strikes};

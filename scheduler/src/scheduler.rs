@@ -30,7 +30,7 @@ use shared::time::Millis;
 
 use crate::config::SchedulerConfig;
 use crate::event::{
-    Command, Effect, Event, HeldShard, JobOutline, JobProgress, JobView, WorkerView,
+    Command, Effect, Event, HeldShard, JobOutline, JobProgress, JobView, NoRoom, WorkerView,
 };
 use crate::job::Job;
 use crate::leaf::Leaf;
@@ -69,7 +69,7 @@ pub struct Scheduler {
     timers: Timers,
     uncommitted: Uncommitted,
     /// Programs whose results are kept wait for room.
-    are_results_full: bool,
+    no_room: NoRoom,
     queues: Queues,
     /// Where jobs with suspect shards, workers to clear and workers to relieve were last looked for.
     suspected_round: Round<JobId>,
@@ -102,7 +102,7 @@ impl Scheduler {
             workers: BTreeMap::new(),
             timers: Timers::default(),
             uncommitted: Uncommitted::default(),
-            are_results_full: false,
+            no_room: NoRoom::NOBODY,
             queues: Queues::default(),
             suspected_round: Round::default(),
             clearing_round: Round::default(),
@@ -312,14 +312,7 @@ impl Scheduler {
             Event::Committed { job, seq } => self.on_committed(job, seq),
             Event::CommitFailed { job, seq } => self.on_commit_failed(job, seq),
             Event::CommitRefused { job, seq, why } => self.on_commit_refused(job, seq, &why),
-            Event::Granted {
-                job,
-                seq,
-                shards,
-                free,
-                pending,
-                ballots,
-            } => self.on_granted(job, seq, (&shards, &pending, &ballots), free),
+            Event::Granted { job, seq, granted } => self.on_granted(job, seq, &granted),
             Event::NewsOfJob {
                 job,
                 elsewhere,
@@ -333,19 +326,19 @@ impl Scheduler {
             } => self.on_job_over(job, ending, (completed, failed)),
             Event::DevicePardoned { profile } => self.trust.pardon(profile),
             Event::Control { job, command } => self.on_control(job, command),
-            Event::ResultsFull(is_full) => self.on_results_full(is_full),
+            Event::ResultsFull(no_room) => self.on_results_full(no_room),
             Event::Tick => {}
         }
     }
 
-    fn on_results_full(&mut self, is_full: bool) {
-        self.are_results_full = is_full;
+    fn on_results_full(&mut self, no_room: NoRoom) {
+        self.no_room = no_room;
         let jobs: Vec<JobId> = self.jobs.keys().copied().collect();
         for id in jobs {
             if self.jobs.get(&id).is_some_and(Job::fills_room)
                 && let Some(job) = self.jobs.change(id)
             {
-                job.lacks_room = is_full;
+                job.lacks_room = self.no_room.holds_for(job.owner);
                 self.outbox.job_changed(id);
             }
         }
@@ -389,7 +382,7 @@ impl Scheduler {
         }
         let is_reclaimed = outline.reclaim;
         let mut job = Job::new(outline);
-        job.lacks_room = self.are_results_full && job.fills_room();
+        job.lacks_room = self.no_room.holds_for(job.owner) && job.fills_room();
         job.end_if_complete();
         if !is_reclaimed || self.config.reclaim_ms == 0 {
             job.supply.stop_withholding();

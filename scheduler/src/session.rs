@@ -14,6 +14,7 @@ use crate::leaf::{Leaf, Slot, SlotState, attempt};
 use crate::rounds::Round;
 use crate::speed::{Latency, Speed};
 use crate::supply::Lost;
+use crate::turns::JobsRound;
 
 /// Attempts taken away whose results may still count; beyond them the oldest are forgotten. A
 /// worker keeps no more results than that.
@@ -123,7 +124,7 @@ pub(crate) struct Session {
     pub(crate) busy_since: Millis,
     pub(crate) places: Places,
     /// Where jobs were last looked for that it may run, and idle workers that may run what it holds.
-    pub(crate) jobs_round: Round<(u64, JobId)>,
+    pub(crate) jobs_round: JobsRound,
     pub(crate) takers_round: Round<(u64, SessionId)>,
     held: u32,
     taken: u32,
@@ -150,7 +151,7 @@ impl Session {
             latency: Latency::default(),
             busy_since: now,
             places: Places::default(),
-            jobs_round: Round::default(),
+            jobs_round: JobsRound::default(),
             takers_round: Round::default(),
             held: 0,
             taken: 0,

@@ -361,6 +361,14 @@ impl Supply {
         self.issue_tracked(shard, second)
     }
 
+    /// Where `worker` takes too long to confirm an answer, one of a device nearer to that will do.
+    pub(crate) fn note_late_voter(&mut self, shard: u64, worker: &WorkerId) {
+        let entry = self.entry(shard);
+        if !entry.voters.is_empty() {
+            entry.note_late(worker);
+        }
+    }
+
     /// Copies that are waited for no longer, where `straggler_ms` makes a straggler.
     pub(crate) fn overdue_copies(&self, straggler_ms: u64, now: Millis) -> Vec<Holder> {
         let patience_ms = (COPY_FACTOR * straggler_ms).max(MIN_COPY_MS);
@@ -495,6 +503,13 @@ impl Supply {
         entry.failures_with(attempt, worker)
     }
 
+    /// The devices on which the shard has failed.
+    pub(crate) fn witnesses(&self, shard: u64) -> &[Voter] {
+        self.tracked
+            .get(&shard)
+            .map_or(&[], |entry| &entry.witnesses)
+    }
+
     /// A result of the shard counts. Gives the attempts that have become pointless.
     pub(crate) fn complete(&mut self, shard: u64, by: Holder) -> Vec<Holder> {
         self.unqueue(shard);
@@ -516,7 +531,7 @@ impl Supply {
 
     /// A result says that the shard failed on `worker`; it will be tried again. Whether that was
     /// news: the result of one attempt may come more than once.
-    pub(crate) fn fail(&mut self, shard: u64, by: Holder, worker: &WorkerId) -> bool {
+    pub(crate) fn fail(&mut self, shard: u64, by: Holder, worker: (&WorkerId, Voter)) -> bool {
         self.track_plain(shard, by);
         self.release_noting(shard, by, |entry| entry.note_failure(by.attempt, worker))
     }

@@ -198,18 +198,30 @@ impl Trust {
         }
     }
 
-    /// Others have agreed on another answer. Gives what spoke for the device.
-    pub(crate) fn refute(&mut self, skill: Skill) -> Proof {
-        self.changed_proofs.insert(skill);
-        self.known.proofs.remove(&skill).unwrap_or_default()
+    /// Others that calculate like it have agreed on another answer. Gives all that spoke for the device.
+    pub(crate) fn refute(&mut self, profile: Profile) -> Vec<(Skill, Proof)> {
+        let lost: Vec<_> = self.proofs_of(profile).collect();
+        for (skill, _) in &lost {
+            self.doubt(*skill);
+        }
+        lost
+    }
+
+    /// Nothing speaks for such answers any more.
+    pub(crate) fn doubt(&mut self, skill: Skill) {
+        if self.known.proofs.remove(&skill).is_some() {
+            self.changed_proofs.insert(skill);
+        }
     }
 
     /// It was not the device's fault.
-    pub(crate) fn restore(&mut self, skill: Skill, lost: Proof) {
-        let proof = self.known.proofs.entry(skill).or_default();
-        proof.answers = proof.answers.saturating_add(lost.answers);
-        proof.work_us = proof.work_us.saturating_add(lost.work_us);
-        self.changed_proofs.insert(skill);
+    pub(crate) fn restore(&mut self, lost: Vec<(Skill, Proof)>) {
+        for (skill, lost) in lost {
+            let proof = self.known.proofs.entry(skill).or_default();
+            proof.answers = proof.answers.saturating_add(lost.answers);
+            proof.work_us = proof.work_us.saturating_add(lost.work_us);
+            self.changed_proofs.insert(skill);
+        }
     }
 
     /// A device was refuted in a job, as `worker`, for which the job is not to blame. How many strikes it has.
@@ -254,14 +266,19 @@ impl Trust {
 
     /// What speaks for a device: its answers of any kind that others have confirmed.
     pub(crate) fn confirmed(&self, profile: Profile) -> u32 {
+        let own = self.proofs_of(profile);
+        own.fold(0, |sum, (_, proof)| sum.saturating_add(proof.answers))
+    }
+
+    fn proofs_of(&self, profile: Profile) -> impl Iterator<Item = (Skill, Proof)> {
         let first = Skill {
             profile,
             class: 0,
             language: Language::Javascript,
         };
         let own = self.known.proofs.range(first..);
-        own.take_while(|(skill, _)| skill.profile == profile)
-            .fold(0, |sum, (_, proof)| sum.saturating_add(proof.answers))
+        own.take_while(move |(skill, _)| skill.profile == profile)
+            .map(|(skill, proof)| (*skill, *proof))
     }
 
     /// Whether a device was refuted and has not proved itself since.
@@ -353,7 +370,7 @@ mod tests {
         confirm(&mut trust, 1_000);
         let lowest = rate(&mut trust, skill(1), SHARD_US);
         assert!((70..130).contains(&lowest), "1 %");
-        assert_eq!(trust.refute(skill(1)).answers, 1_010);
+        assert_eq!(trust.refute(Profile(1))[0].1.answers, 1_010);
         assert_eq!(rate(&mut trust, skill(1), SHARD_US), 10_000);
     }
 
@@ -399,7 +416,7 @@ mod tests {
         trust.strike(Profile(2), &"worker-b".parse().unwrap());
         let mut stored = trust.take_changes();
         assert!(trust.take_changes().is_empty());
-        trust.refute(skill(1));
+        trust.refute(Profile(1));
         stored.update(trust.take_changes());
         assert_eq!(stored.proofs[&skill(1)], Proof::default());
 

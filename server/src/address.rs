@@ -18,6 +18,11 @@ pub(crate) struct AddressBlock(IpAddr);
 pub(crate) struct Neighbourhood(IpAddr);
 
 impl AddressBlock {
+    /// Its first address.
+    pub(crate) const fn first(self) -> IpAddr {
+        self.0
+    }
+
     /// The block of an address; an IPv4 address in IPv6 form counts as what it is.
     pub(crate) fn of(address: IpAddr) -> Self {
         Self(match address.to_canonical() {

@@ -22,6 +22,7 @@ pub(crate) mod prometheus;
 mod route;
 mod routes;
 pub(crate) mod settings;
+pub(crate) mod stream_room;
 pub(crate) mod throttle;
 mod upload;
 pub(crate) mod workers;

@@ -9,8 +9,8 @@ use axum::http::{HeaderMap, header};
 use shared::api::KeyRole;
 use shared::ids::{SessionId, WorkerId};
 use shared::mnemonic;
-use tokio::sync::OwnedSemaphorePermit;
 
+use crate::api::stream_room::StreamRoom;
 use crate::app::App;
 use crate::client_keys::Holder;
 use crate::dispatch::Overloaded;
@@ -66,11 +66,15 @@ impl ApiClient {
     }
 
     /// Room for one more stream of its key, until that is dropped.
-    pub(crate) fn stream(&self, app: &App) -> Result<OwnedSemaphorePermit, Overloaded> {
+    pub(crate) fn stream(&self, app: &App) -> Result<StreamRoom, Overloaded> {
         let claim = app.client_keys.claim_to_read(self.owner());
-        app.streams.open(&claim).map_err(|lack| match lack {
+        let permit = app.streams.open(&claim).map_err(|lack| match lack {
             Lack::All => Overloaded::Streams,
             Lack::Share => Overloaded::OwnStreams,
+        })?;
+        Ok(StreamRoom {
+            _permit: permit,
+            removal: app.client_keys.removal_of(&self.holder.name),
         })
     }
 

@@ -7,6 +7,7 @@ use shared::ids::Digest32;
 use shared::mnemonic::{ClientKey, ShownKey};
 use shared::time::UnixMillis;
 use tokio::sync::Mutex;
+use tokio_util::sync::{CancellationToken, DropGuard};
 
 use crate::limits::{Claim, Turns};
 use crate::settings::MIN_SECRET_BYTES;
@@ -53,11 +54,26 @@ impl PreviousKey {
 pub(crate) struct ClientKeys {
     current: ClientKey,
     previous: Vec<PreviousKey>,
-    named: RwLock<Vec<StoredKey>>,
+    named: RwLock<Vec<Named>>,
     /// Held by who changes the stored ones and puts that in force.
     pub(crate) changes: Mutex<()>,
     /// What their requests wait for.
     pub(crate) turns: Turns,
+}
+
+/// A key that operators have made.
+#[derive(Debug)]
+struct Named {
+    stored: StoredKey,
+    /// Cancels its token when the key goes.
+    removal: DropGuard,
+}
+
+impl From<StoredKey> for Named {
+    fn from(stored: StoredKey) -> Self {
+        let removal = CancellationToken::new().drop_guard();
+        Self { stored, removal }
+    }
 }
 
 /// Who has shown a key.
@@ -73,7 +89,7 @@ impl ClientKeys {
         Self {
             current: ClientKey::new(current),
             previous,
-            named: RwLock::new(named),
+            named: RwLock::new(named.into_iter().map(Named::from).collect()),
             changes: Mutex::default(),
             turns: Turns::default(),
         }
@@ -81,7 +97,28 @@ impl ClientKeys {
 
     /// Puts these in force in place of the named ones.
     pub(crate) fn replace(&self, named: Vec<StoredKey>) {
-        *self.named.write().unwrap_or_else(PoisonError::into_inner) = named;
+        let mut known = self.named.write().unwrap_or_else(PoisonError::into_inner);
+        let mut before = std::mem::take(&mut *known);
+        for stored in named {
+            let is_same = |it: &Named| {
+                (&it.stored.name, it.stored.created_at) == (&stored.name, stored.created_at)
+            };
+            let kept = before.iter().position(is_same);
+            known.push(kept.map_or_else(|| stored.into(), |place| before.remove(place)));
+        }
+    }
+
+    /// Is cancelled once there is no key of this name. That without one stays.
+    pub(crate) fn removal_of(&self, name: &str) -> CancellationToken {
+        let named = self.named.read().unwrap_or_else(PoisonError::into_inner);
+        if let Some(key) = named.iter().find(|it| it.stored.name == name) {
+            return key.removal.token().clone();
+        }
+        let token = CancellationToken::new();
+        if !name.is_empty() {
+            token.cancel();
+        }
+        token
     }
 
     /// That of a key to what every key may take.
@@ -97,7 +134,7 @@ impl ClientKeys {
     /// `CLIENT_API_KEY` is always there, so one named key makes two.
     fn claim(&self, key: String, is_rival: impl Fn(&StoredKey) -> bool) -> Claim {
         let named = self.named.read().unwrap_or_else(PoisonError::into_inner);
-        let has_rivals = named.iter().any(is_rival);
+        let has_rivals = named.iter().any(|it| is_rival(&it.stored));
         Claim { key, has_rivals }
     }
 
@@ -116,7 +153,7 @@ impl ClientKeys {
             role: KeyRole::Admin,
         });
         let named = self.named.read().unwrap_or_else(PoisonError::into_inner);
-        for key in named.iter() {
+        for key in named.iter().map(|it| &it.stored) {
             if key.key.is(&shown) && holder.is_none() {
                 holder = Some(Holder {
                     name: key.name.clone(),

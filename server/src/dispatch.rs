@@ -213,8 +213,8 @@ impl Dispatch {
     }
 
     /// There is no room for more results of programs, or there is again.
-    pub(crate) async fn tell_results_full(&self, is_full: bool) {
-        let _ = self.letters.send(Letter::ResultsFull(is_full)).await;
+    pub(crate) async fn tell_results_full(&self, no_room: scheduler::NoRoom) {
+        let _ = self.letters.send(Letter::ResultsFull(no_room)).await;
     }
 
     /// Whether there is a job of which nothing can be stored, not even its end.

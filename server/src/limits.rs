@@ -7,6 +7,7 @@
 //! (`shares`, `turns`). `docs/BOUNDS.md` tells what happens at each bound.
 
 pub(crate) mod connections;
+mod failures;
 pub(crate) mod input;
 mod intake;
 mod pace;
@@ -20,6 +21,7 @@ mod streams;
 mod turns;
 mod windows;
 
+pub(crate) use failures::Failed;
 pub(crate) use intake::Intake;
 pub(crate) use pace::Pace;
 pub(crate) use places::{Place, Places};

@@ -1,7 +1,7 @@
 //! Hearing of the other servers that share the store, and being heard of.
 //!
 //! Each server looks for what has changed, several times a second, and brings its own memory up to date: jobs, orders,
-//! keys and invites. So whatever was asked of one holds everywhere soon. Not here: what there is to hear (`store/nodes`),
+//! keys, invites, and files. So whatever was asked of one holds everywhere soon. Not here: what there is to hear (`store/nodes`),
 //! and whose the shards of a job are (`scheduler`).
 
 use std::sync::Arc;
@@ -25,6 +25,10 @@ use crate::store::{Outcome, Store, StoreError, StoredJob};
 const LOOK_INTERVAL: Duration = Duration::from_millis(250);
 /// Between two signs of life of a server that writes nothing.
 const BEAT_INTERVAL: Duration = Duration::from_secs(1);
+/// Between two looks at files and data sets where no letter has come, as one may be lost.
+const STOCK_INTERVAL: Duration = Duration::from_secs(60);
+/// After such a look, the next waits so many times as long as it took.
+const STOCK_RESTS: u32 = 10;
 
 /// What servers that share a store have to be told alike, without telling it.
 pub(crate) fn common_settings(secrets: &Secrets, config: &Config) -> Vec<CommonSetting> {
@@ -98,7 +102,28 @@ pub(crate) async fn follow(app: App, url: String, leave: CancellationToken) {
         }
     };
     // Letters are looked for first, as the first look has others expect answers.
-    tokio::join!(peers::attend(app), looks);
+    tokio::join!(peers::attend(app.clone()), looks, follow_stock(&app));
+}
+
+/// Keeps up with the files and data sets of all.
+async fn follow_stock(app: &App) {
+    loop {
+        let began = Instant::now();
+        if let Err(error) = app.storage.take_stock().await {
+            tracing::debug!(%error, "what other servers have received is not counted");
+        }
+        tokio::time::sleep(
+            LOOK_INTERVAL
+                .max(STOCK_RESTS * began.elapsed())
+                .min(STOCK_INTERVAL),
+        )
+        .await;
+        tokio::select! {
+            () = app.storage.changed() => app.peers.tell_stored().await,
+            () = app.peers.have_stored() => {}
+            () = tokio::time::sleep(STOCK_INTERVAL) => {}
+        }
+    }
 }
 
 struct Follower {
@@ -122,6 +147,8 @@ impl Follower {
         let seen = self.app.clock.mono();
         let news = self.app.store.news(self.mark).await?;
         self.app.peers.note(news.others.clone());
+        let failed = self.app.limits.take_failed();
+        self.app.peers.tell_failed(failed).await;
         if news.is_draining {
             self.leave.cancel();
         }

@@ -17,9 +17,10 @@ use serde::{Deserialize, Serialize};
 use serde_json::value::{RawValue, to_raw_value};
 use shared::ids::{Digest32, JobId, SessionId, WorkerId};
 use shared::job::Capacity;
-use tokio::sync::{Semaphore, mpsc};
+use tokio::sync::{Notify, Semaphore, mpsc};
 
 use crate::app::App;
+use crate::limits::Failed;
 use crate::reputation::Learnt;
 use crate::store::Store;
 use crate::store::nodes::{Node, NodeId, Postmark};
@@ -65,6 +66,10 @@ enum Message {
     Learnt(Learnt),
     /// A session goes on at the sender.
     Arrived(SessionId),
+    /// Wrong keys and dead links that the sender was given.
+    Failed(Vec<Failed>),
+    /// Files or data sets were added or removed through the sender.
+    Stored,
 }
 
 /// The other servers.
@@ -75,6 +80,7 @@ pub(crate) struct Peers {
     open: Mutex<HashMap<u64, mpsc::UnboundedSender<Box<RawValue>>>>,
     numbers: AtomicU64,
     turns: Semaphore,
+    stored: Notify,
 }
 
 /// A question whose answers are wanted as long as this lives.
@@ -98,6 +104,7 @@ impl Peers {
             open: Mutex::default(),
             numbers: AtomicU64::new(0),
             turns: Semaphore::new(MAX_OPEN),
+            stored: Notify::new(),
         }
     }
 
@@ -132,8 +139,29 @@ impl Peers {
 
     /// Tells all what was learnt of devices here.
     pub(crate) async fn tell(&self, learnt: Learnt) {
+        self.tell_all(&Message::Learnt(learnt)).await;
+    }
+
+    /// Tells all of attempts that have failed here.
+    pub(crate) async fn tell_failed(&self, failed: Vec<Failed>) {
+        if !failed.is_empty() {
+            self.tell_all(&Message::Failed(failed)).await;
+        }
+    }
+
+    /// Tells all that files or data sets were added or removed.
+    pub(crate) async fn tell_stored(&self) {
+        self.tell_all(&Message::Stored).await;
+    }
+
+    /// Returns once another has told so, since it last returned.
+    pub(crate) async fn have_stored(&self) {
+        self.stored.notified().await;
+    }
+
+    async fn tell_all(&self, message: &Message) {
         if self.listeners() > 0 {
-            self.send(None, &Message::Learnt(learnt)).await;
+            self.send(None, message).await;
         }
     }
 
@@ -222,6 +250,8 @@ async fn read(app: App, from: NodeId, message: Message) {
             }
         }
         Message::Learnt(learnt) => app.dispatch.learn(learnt.into()).await,
+        Message::Failed(failed) => app.limits.count_failed(&failed),
+        Message::Stored => app.peers.stored.notify_one(),
         // Once for a socket whose end was not noticed, and once for the session.
         Message::Arrived(session) => {
             for _ in 0..2 {

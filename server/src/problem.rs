@@ -510,6 +510,9 @@ impl From<StorageError> for ApiError {
             StorageError::TooManyFiles { max } => Self::BadRequest(format!(
                 "The items name more than {max} files; make several data sets of them."
             )),
+            StorageError::Item { number, cause } => Self::BadRequest(format!(
+                "Item {number} has \"$file\" and cannot be searched for files: {cause}. Write huge numbers as text, and nest less deeply."
+            )),
             StorageError::Dataset(error) if error.is_too_large() => {
                 Self::TooLarge(error.to_string())
             }

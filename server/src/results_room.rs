@@ -1,26 +1,31 @@
-//! Results of programs have no bound of their own but the room for all that people store. Where that is
+//! Results of programs have no bound of their own but their key's share of the room for what people store. Where that is
 //! taken, such jobs wait instead of losing what they computed.
 
-use std::sync::Arc;
 use std::time::Duration;
 
-use crate::dispatch::Dispatch;
-use crate::storage::Storage;
+use scheduler::NoRoom;
+
+use crate::app::App;
 
 /// Between two looks. What comes in between is far less than what stays free of the disk.
 const LOOK_INTERVAL: Duration = Duration::from_secs(2);
 
 /// Has jobs wait while there is no room for their results, and go on when there is.
-pub(crate) async fn watch(storage: Arc<Storage>, dispatch: Dispatch) {
-    let mut was_full = false;
+pub(crate) async fn watch(app: App) {
+    let claim = |key: &str| app.client_keys.claim_to_make(key.to_owned());
+    let mut told = NoRoom::NOBODY;
     loop {
-        match storage.has_no_room_for_results().await {
-            Ok(is_full) if is_full != was_full => {
-                if is_full {
+        match app.storage.lack_of_room(&claim).await {
+            Ok(lack) if lack != told => {
+                if lack == NoRoom::AtAll {
                     tracing::warn!("there is no room for more results; jobs that have some wait");
+                } else if lack != NoRoom::NOBODY {
+                    tracing::warn!(
+                        "results of a key have taken its share of the room; its jobs that have some wait"
+                    );
                 }
-                dispatch.tell_results_full(is_full).await;
-                was_full = is_full;
+                app.dispatch.tell_results_full(lack.clone()).await;
+                told = lack;
             }
             Ok(_) => {}
             Err(error) => tracing::debug!(%error, "what results take is not known"),

@@ -173,7 +173,7 @@ impl Server {
             config.storage,
             Arc::clone(&store),
             clock,
-            store.all_stored().await?,
+            store.inventory().await?,
         );
         let storage = Arc::new(storage.map_err(OpenError::from)?);
         for job in &unfinished {
@@ -373,10 +373,7 @@ impl Server {
         let reputation = tokio::spawn(reputation.run(last_results.clone()));
         let visits = tokio::spawn(Arc::clone(&app.gateway).note_visits());
         let expiry = tokio::spawn(Arc::clone(&app.storage).remove_expired());
-        let room = tokio::spawn(results_room::watch(
-            Arc::clone(&app.storage),
-            app.dispatch.clone(),
-        ));
+        let room = tokio::spawn(results_room::watch(app.clone()));
         let url = format!("http://{}{}", listener.local_addr()?, app.base_path);
         let leave = CancellationToken::new();
         let others = match store.may_be_shared() {

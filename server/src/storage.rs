@@ -16,9 +16,11 @@ mod folder;
 mod handle;
 mod holdings;
 pub(crate) mod items;
+mod results;
 mod room;
 pub(crate) mod settings;
 pub(crate) mod slices;
+mod stock;
 mod unused;
 
 pub(crate) use budget::Exhausted;

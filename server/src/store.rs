@@ -38,14 +38,14 @@ pub(crate) use archive::{JobRemoval, Reopening};
 pub(crate) use idempotency::{Answer, AnswerName, NamedAnswer};
 pub(crate) use invites::{InviteLink, InviteRecord, InviteToken, ListedInvite, NewInvite};
 pub(crate) use jobs::{
-    Arrival, EndedJob, EndedJobs, Granted, NewJob, Outcome, OwnPart, Progress, Sharing, StoredJob,
+    Arrival, EndedJob, EndedJobs, NewJob, Outcome, OwnPart, Progress, Sharing, StoredJob,
     UnfinishedJob,
 };
 pub(crate) use keys::StoredKey;
 pub(crate) use orders::{MAX_ORDERS, Profile, SessionOrder, StoredOrders};
 pub(crate) use ranges::between as shards_between;
 pub(crate) use storage::{
-    BlobPiece, NewDataset, NewFile, Page, Removal, Standing, Stored, StoredDataset,
+    BlobPiece, NewDataset, NewFile, Page, Possession, Removal, Standing, Stored, StoredDataset,
 };
 #[cfg(test)]
 pub(crate) use workers::nobody;

@@ -100,6 +100,7 @@ fn submit(config: &SchedulerConfig, shards: u64, rule: CheckRule) -> Event {
         redundancy: Redundancy { rule, digits: 0 },
         known: Vec::new(),
         timeout_ms: 0,
+        owner: scheduler::Owner::default(),
         max_held: u32::MAX,
         reducer: Some(Reducer::Sum(Sum::of(["hits", "samples"]))),
         seq: 0,

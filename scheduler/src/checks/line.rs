@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, VecDeque};
 
 use shared::ids::{AttemptId, SessionId, WorkerId};
 use shared::job::KnownResult;
-use shared::wire::ShardResult;
+use shared::wire::{ResultStatus, ShardResult};
 
 use super::{MAX_JOB_BYTES, MAX_KEPT, may_keep};
 use crate::event::{Profile, Voter};
@@ -17,12 +17,73 @@ const MAX_WAITING_BYTES: u64 = 4 << 20;
 #[derive(Debug)]
 pub(crate) struct Waiting {
     pub(crate) shard: u64,
-    pub(crate) attempt: AttemptId,
     pub(crate) result: ShardResult,
-    pub(crate) is_kept: bool,
+    /// Set while its worker keeps it until it has word.
+    pub(crate) kept: Option<AttemptId>,
+}
+
+/// The same while it waits. Where shards take no time thousands do, so that their size is felt in the processor's caches.
+#[derive(Debug)]
+pub(super) struct Packed {
     pub(super) place: u64,
-    /// The length of its value, while that is among the line's texts.
-    text_bytes: Option<u8>,
+    form: Form,
+}
+
+#[derive(Debug)]
+enum Form {
+    /// Nobody keeps it, and it is nothing but a value.
+    Plain {
+        shard: u64,
+        duration_us: u32,
+        value: Box<str>,
+    },
+    Whole(Box<Waiting>),
+}
+
+impl Packed {
+    fn new(place: u64, mut answer: Waiting) -> Self {
+        let is_plain = answer.kept.is_none() && answer.result.details.is_none();
+        let form = if let Ok(duration_us) = u32::try_from(answer.result.duration_us)
+            && let Some(value) = answer.result.value.take_if(|_| is_plain)
+        {
+            Form::Plain {
+                shard: answer.shard,
+                duration_us,
+                value: value.into(),
+            }
+        } else {
+            Form::Whole(Box::new(answer))
+        };
+        Self { place, form }
+    }
+
+    fn unpack(self) -> Waiting {
+        match self.form {
+            Form::Whole(answer) => *answer,
+            Form::Plain {
+                shard,
+                duration_us,
+                value,
+            } => Waiting {
+                shard,
+                result: ShardResult {
+                    status: ResultStatus::Returned,
+                    duration_us: duration_us.into(),
+                    value: Some(value.into()),
+                    details: None,
+                },
+                kept: None,
+            },
+        }
+    }
+
+    /// Its worker is to keep it no longer; as which attempt it did.
+    pub(super) fn let_go(&mut self) -> Option<AttemptId> {
+        match &mut self.form {
+            Form::Whole(answer) => answer.kept.take(),
+            Form::Plain { .. } => None,
+        }
+    }
 }
 
 /// The first answers of a line, which wait no longer. They stay there until they are taken: most are not worth a copy.
@@ -37,11 +98,7 @@ pub(crate) struct Waited {
 pub(super) struct Line {
     pub(super) worker: WorkerId,
     pub(super) voter: Voter,
-    pub(super) answers: VecDeque<Waiting>,
-    /// Their short values, one after the other, from `texts_from` on. As allocations of their own they would be freed in
-    /// another order than they were made, which slows all others down.
-    texts: String,
-    texts_from: usize,
+    pub(super) answers: VecDeque<Packed>,
     /// So many of them wait no longer, and are about to be taken.
     ruled: usize,
     pub(super) bytes: u64,
@@ -55,8 +112,6 @@ impl Line {
             worker,
             voter,
             answers: VecDeque::new(),
-            texts: String::new(),
-            texts_from: 0,
             ruled: 0,
             bytes: 0,
             covered_to: 0,
@@ -87,30 +142,20 @@ impl Line {
 
     /// Hands over so many of those.
     pub(super) fn take(&mut self, count: usize, mut each: impl FnMut(&WorkerId, Waiting)) {
-        for mut answer in self.answers.drain(..count) {
-            if let Some(bytes) = answer.text_bytes {
-                let from = self.texts_from;
-                self.texts_from += usize::from(bytes);
-                answer.result.value = Some(self.texts[from..self.texts_from].to_owned());
-            }
+        for answer in self.answers.drain(..count).map(Packed::unpack) {
             self.bytes -= answer.result.row_bytes();
             each(&self.worker, answer);
         }
         self.ruled -= count;
-        if self.texts_from > self.texts.len() / 2 {
-            self.texts.drain(..std::mem::take(&mut self.texts_from));
-        }
     }
 
-    /// Takes out the newest.
-    pub(super) fn pop(&mut self) -> Option<Waiting> {
-        let mut answer = self.answers.pop_back()?;
-        if let Some(bytes) = answer.text_bytes {
-            let from = self.texts.len() - usize::from(bytes);
-            answer.result.value = Some(self.texts.split_off(from));
-        }
+    /// Takes out the newest; with its place.
+    pub(super) fn pop(&mut self) -> Option<(u64, Waiting)> {
+        let packed = self.answers.pop_back()?;
+        let place = packed.place;
+        let answer = packed.unpack();
         self.bytes -= answer.result.row_bytes();
-        Some(answer)
+        Some((place, answer))
     }
 }
 
@@ -138,29 +183,23 @@ impl Spared<'_> {
             && !self.known.contains_key(&shard)
     }
 
-    /// Takes in one for which there is room. Whether the worker keeps it until it has word.
-    pub(crate) fn take(&mut self, shard: u64, attempt: AttemptId, mut result: ShardResult) -> bool {
+    /// Takes in one that has returned, and for which there is room. Whether the worker keeps it until it has word.
+    pub(crate) fn take(&mut self, shard: u64, attempt: AttemptId, result: ShardResult) -> bool {
         let bytes = result.row_bytes();
         let is_kept = self.may_wait && self.line.is_worth_keeping() && may_keep(self.kept, bytes);
-        let text_bytes = result
-            .value
-            .as_ref()
-            .and_then(|it| u8::try_from(it.len()).ok());
-        if let Some(text) = result.value.take_if(|_| text_bytes.is_some()) {
-            self.line.texts.push_str(&text);
-        }
         self.left -= 1;
         self.line.bytes += bytes;
         *self.bytes += bytes;
         *self.places += 1;
-        self.line.answers.push_back(Waiting {
+        let kept = is_kept.then_some(attempt);
+        let answer = Waiting {
             shard,
-            attempt,
             result,
-            is_kept,
-            place: *self.places,
-            text_bytes,
-        });
+            kept,
+        };
+        self.line
+            .answers
+            .push_back(Packed::new(*self.places, answer));
         is_kept
     }
 }

@@ -18,6 +18,9 @@ use crate::outbox::continues;
 use crate::supply::Holder;
 use crate::trust::Trust;
 
+/// Failures of a shard after which no further witness is waited for.
+const MAX_WITNESSES: usize = 32;
+
 /// When a disposition may be told.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Answer {
@@ -70,9 +73,19 @@ impl Job {
             return self.answer(session, attempt, Disposition::Duplicate);
         }
         let by = Holder { session, attempt };
+        if self.checks.as_mut().is_some_and(|it| it.turns_away(from)) {
+            self.refused_by(worker);
+            self.supply.track(slot.shard, slot.is_tracked, by);
+            self.supply.take_back(slot.shard, by);
+            return Answer::AtOnce(Disposition::Stale);
+        }
         let compile_error = self.compile_error(&result);
-        if compile_error.is_none() && self.shall_retry(slot, attempt, &result, worker, active) {
-            if self.supply.fail(slot.shard, by, worker) {
+        let is_retried = match compile_error {
+            Some(_) => !self.believes_compile_error(from, active),
+            None => self.shall_retry(slot, attempt, &result, from, active),
+        };
+        if is_retried {
+            if self.supply.fail(slot.shard, by, (worker, from.voter)) {
                 self.contribution(worker).failed += 1;
                 self.note_death(worker, &result);
             }
@@ -119,6 +132,12 @@ impl Job {
         };
         let refusers = &self.refusers;
         let candidates = Candidates { active, refusers };
+        let (tried, voters) = (self.supply.tried(shard), self.supply.voters(shard));
+        // Whoever had the shard before it had an answer may still give one.
+        if candidates.is_too_near(from.voter, tried, voters) {
+            self.supply.take_back(shard, by);
+            return Err(Answer::AtOnce(Disposition::Stale));
+        }
         let has_others = |voters: &[Voter]| candidates.has_plenty(voters);
         let asked = (is_plain, has_others);
         let (result, follows) = match checks.hear(shard, asked, (from, attempt), result, trust) {
@@ -175,8 +194,8 @@ impl Job {
         for waited in &dropped {
             checks.take(waited, |worker, session, answer| {
                 self.supply.reject(answer.shard, worker);
-                if answer.is_kept {
-                    self.answer(session, answer.attempt, Disposition::Stale);
+                if let Some(attempt) = answer.kept {
+                    self.answer(session, attempt, Disposition::Stale);
                 }
             });
         }
@@ -189,8 +208,8 @@ impl Job {
                     self.fold(worker, answer.shard, answer.result);
                     Disposition::Durable
                 };
-                if answer.is_kept {
-                    self.answer(session, answer.attempt, disposition);
+                if let Some(attempt) = answer.kept {
+                    self.answer(session, attempt, disposition);
                 }
             });
         }
@@ -253,24 +272,47 @@ impl Job {
         Answer::Pending
     }
 
-    /// Only shards of a sharded job are tried again; the result of a single run is its result,
-    /// whatever it is. A shard has failed for good once so many workers say so, or once it was tried as
-    /// often and there is no other worker to ask.
+    /// A shard has failed for good once so many workers say so, or once it was tried as often and there is no other
+    /// worker to ask. The result of a single run is its result, whatever it is. Where results are checked, so are failures.
     fn shall_retry(
         &self,
         slot: Slot,
         attempt: AttemptId,
         result: &ShardResult,
-        worker: &WorkerId,
+        from: Giver<'_>,
         active: &Active,
     ) -> bool {
-        let is_sharded = matches!(self.plan, Plan::Sharded(_)) && self.reducer.is_some();
-        if result.has_returned() || !is_sharded {
+        if result.has_returned() {
             return false;
         }
-        let (failures, tried) = self.supply.failures_with(slot.shard, attempt, worker);
-        failures.workers < MAX_SHARD_ATTEMPTS
-            && (failures.attempts < MAX_SHARD_ATTEMPTS || self.candidates(active).has_other(&tried))
+        let candidates = self.candidates(active);
+        let (failures, tried) = self.supply.failures_with(slot.shard, attempt, from.worker);
+        let voters = self.supply.voters(slot.shard);
+        let witnesses = [self.supply.witnesses(slot.shard), &[from.voter]].concat();
+        let is_doubted = self.is_checked()
+            && failures.attempts < MAX_WITNESSES
+            && !candidates.believe(&witnesses, voters);
+        let is_sharded = matches!(self.plan, Plan::Sharded(_)) && self.reducer.is_some();
+        let has_tries = failures.workers < MAX_SHARD_ATTEMPTS
+            && (failures.attempts < MAX_SHARD_ATTEMPTS || candidates.has_untried(&tried, voters));
+        is_doubted || (is_sharded && has_tries)
+    }
+
+    /// One more device says that the code does not compile. That may be an old browser, or a stranger who would end the job.
+    /// Either gets no more of it.
+    fn believes_compile_error(
+        &mut self,
+        Giver { worker, voter, .. }: Giver<'_>,
+        active: &Active,
+    ) -> bool {
+        self.refused_by(worker);
+        let known = &self.uncompiled;
+        let is_news = voter.is_apart_from(known)
+            || (known.len() < MAX_SHARD_ATTEMPTS && voter.is_new_to(known));
+        if is_news {
+            self.uncompiled.push(voter);
+        }
+        self.candidates(active).believe(&self.uncompiled, &[])
     }
 
     /// Notes in what is kept of a shard that failed for good how often it was tried.
@@ -332,10 +374,13 @@ impl Job {
         }
     }
 
-    /// What the compiler says of the code, which holds for every device. The result of a single run is its
-    /// result, whatever it is.
+    /// What the compiler says of code of which no shard has returned. The result of a single run is its result,
+    /// whatever it is.
     fn compile_error(&self, result: &ShardResult) -> Option<String> {
-        if self.reducer.is_none() || result.has_returned() {
+        if result.has_returned()
+            || self.reducer.is_none()
+            || self.completed_count > self.failed_shards
+        {
             return None;
         }
         let error = ItemError::of(result).filter(ItemError::is_of_compiler)?;

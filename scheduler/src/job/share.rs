@@ -12,7 +12,7 @@ use shared::time::Millis;
 use super::Job;
 use crate::candidates::{Active, Candidates};
 use crate::checks::Checks;
-use crate::event::{Ballots, Claim, Elsewhere, JobOutline, Share, Voter};
+use crate::event::{Ballots, Claim, Elsewhere, Granted, JobOutline, Share, Voter};
 use crate::guests::Guest;
 use crate::ledger::{Uncommitted, Verdict};
 use crate::supply::Supply;
@@ -166,19 +166,19 @@ impl Job {
         claim
     }
 
-    /// The store has answered the delta `seq`: these shards are this server's, others have those that are `pending`, and
-    /// nobody has `free` further ones. Gives the attempts that wait no longer.
-    pub(crate) fn take_granted(
-        &mut self,
-        seq: u64,
-        (shards, pending, ballots): (&RangeSetBlaze<u64>, &RangeSetBlaze<u64>, &Ballots),
-        free: u64,
-    ) -> Vec<Guest> {
+    /// The store has answered the delta `seq`. Gives the attempts that wait no longer.
+    pub(crate) fn take_granted(&mut self, seq: u64, granted: &Granted) -> Vec<Guest> {
+        let Granted {
+            shards,
+            free,
+            pending,
+            ballots,
+        } = granted;
         let Some(shared) = self.shared.as_mut().filter(|it| it.asked == Some(seq)) else {
             return Vec::new();
         };
         shared.asked = None;
-        shared.elsewhere.free = free;
+        shared.elsewhere.free = *free;
         for range in shards.ranges() {
             self.supply.grant(*range.start()..range.end() + 1);
         }
@@ -189,7 +189,7 @@ impl Job {
             }
         }
         self.granted += u64::try_from(shards.len()).unwrap_or(u64::MAX);
-        self.supply.set_ungranted(free);
+        self.supply.set_ungranted(*free);
         self.guests.answered(shards, pending)
     }
 

@@ -257,6 +257,7 @@ impl Spec {
             policy: self.policy,
             redundancy: self.redundancy,
             known: Vec::new(),
+            owner: crate::Owner::default(),
             timeout_ms: self.timeout_ms,
             max_held: u32::MAX,
             seq: 0,

@@ -16,8 +16,8 @@ use shared::wire::{self, Held, ResultBatch, ResultRow, Stage};
 use super::jobs::{Nature, Spec};
 use super::rng::Rng;
 use crate::{
-    Claim, Command, Delta, Effect, Elsewhere, Ending, Event, JobAssignment, JobEnd, JobOutline,
-    JobProgress, Network, Profile, Scheduler, SchedulerConfig, Share, Voter,
+    Claim, Command, Delta, Effect, Elsewhere, Ending, Event, Granted, JobAssignment, JobEnd,
+    JobOutline, JobProgress, Network, Profile, Scheduler, SchedulerConfig, Share, Voter,
 };
 
 /// Between two looks of a server at what others have stored, in milliseconds.
@@ -595,14 +595,13 @@ impl Row {
         let mut answers = vec![Event::Committed { job, seq }];
         let (claim, shards) = &self.parts[&number].claimed;
         if *claim == seq {
-            answers.push(Event::Granted {
-                job,
-                seq,
+            let granted = Box::new(Granted {
                 shards: shards.clone(),
                 pending: self.parts[&number].wanted.0.clone(),
                 free: self.free.len() as u64,
                 ballots: Vec::new(),
             });
+            answers.push(Event::Granted { job, seq, granted });
         }
         answers.extend(self.end.as_ref().map(|end| self.over(end)));
         answers

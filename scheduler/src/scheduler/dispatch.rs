@@ -15,6 +15,7 @@ use super::filling::{Filling, capacity, wanted};
 use super::queues::Queues;
 use crate::leaf::{Leaf, attempt};
 use crate::supply::Holder;
+use crate::turns::JobsRound;
 
 /// Of the idle workers for which there was nothing, after which no more are tried in this step, one in
 /// so many of those that have enough to do.
@@ -84,8 +85,11 @@ impl Scheduler {
         }
         let leaf = Leaf::new(serial, self.now, session.held() == 0);
         let mut filling = Filling::new(leaf, session.fill());
-        let line = &self.queues.jobs;
-        for (_, job) in session.jobs_round.look(line, self.config.looks) {
+        for job in self
+            .queues
+            .jobs
+            .look(&mut session.jobs_round, self.config.looks)
+        {
             if filling.jobs.len() < MAX_JOBS_PER_LEAF {
                 self.fill_from(id, job, &mut filling);
             }
@@ -104,7 +108,7 @@ impl Scheduler {
         if let Some(session) = self.sessions.change(id) {
             session.add_leaf(nonce, filling.leaf, self.now);
             session.is_alone = false;
-            session.jobs_round.restart();
+            session.jobs_round = JobsRound::default();
             for (assignment, capacity) in filling.jobs.iter().zip(filling.capacities) {
                 session.shares.entry(assignment.job).or_default().capacity = capacity;
             }

@@ -105,7 +105,11 @@ impl Scheduler {
         }
         assert!(idle.len() <= self.sessions.len());
         for job in self.jobs.values() {
-            assert_eq!(job.turn.is_some(), job.has_work(), "jobs with work wait");
+            assert_eq!(
+                job.turn.place.is_some(),
+                job.has_work(),
+                "jobs with work wait"
+            );
         }
     }
 }

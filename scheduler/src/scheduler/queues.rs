@@ -1,8 +1,4 @@
 //! Queues of workers and of jobs: who is served next.
-//!
-//! Jobs take turns in proportion to their priorities: each turn moves a job forward in virtual time
-//! by the inverse of its weight, and the one that is furthest behind is next (stride scheduling,
-//! Waldspurger and Weihl, 1995).
 
 use std::collections::BTreeSet;
 
@@ -11,18 +7,14 @@ use shared::ids::{JobId, SessionId};
 use crate::candidates::Active;
 use crate::job::Job;
 use crate::session::{Places, Session};
-
-/// Virtual time that a turn takes a job of weight 1.
-const STRIDE: u64 = 1 << 20;
+use crate::turns::{Turns, move_place};
 
 /// Places in line. Each place is a stamp and who stands there.
 #[derive(Debug, Default)]
 pub(crate) struct Queues {
     pub(super) stamps: u64,
-    /// The turn that was taken last.
-    turn: u64,
     /// Jobs that have something to hand out.
-    pub(super) jobs: BTreeSet<(u64, JobId)>,
+    pub(super) jobs: Turns,
     /// Sessions with a slot without an attempt.
     pub(super) idle: BTreeSet<(u64, SessionId)>,
     /// Sessions that keep busy but should hold more.
@@ -56,9 +48,7 @@ impl Queues {
     pub(super) fn remove_job(&mut self, job: &Job) {
         self.suspected.remove(&job.id);
         self.claimable.remove(&job.id);
-        if let Some(turn) = job.turn {
-            self.jobs.remove(&(turn, job.id));
-        }
+        self.jobs.remove(job);
     }
 
     pub(super) fn remove_session(&mut self, id: SessionId, session: &Session) {
@@ -88,27 +78,7 @@ impl Queues {
         } else if job.is_shared() {
             self.claimable.remove(&job.id);
         }
-        if let Some(turn) = job.turn.filter(|_| was_served) {
-            self.turn = self.turn.max(turn);
-        }
-        let turn = match (job.has_work(), job.turn) {
-            (false, _) => None,
-            (true, None) => {
-                // One step on, of so many in a turn: who comes first is first.
-                self.turn += 1;
-                let first = self.turn + STRIDE / job.weight();
-                Some(job.next_turn.map_or(first, |next| next.max(self.turn)))
-            }
-            (true, Some(turn)) if !was_served => Some(turn),
-            (true, Some(turn)) => {
-                // Turns that nobody could take are not saved up.
-                let turn = turn.max(self.turn.saturating_sub(STRIDE));
-                Some(turn + STRIDE / job.weight())
-            }
-        };
-        move_place(&mut self.jobs, job.id, job.turn, turn);
-        job.turn = turn;
-        job.next_turn = turn.or(job.next_turn);
+        self.jobs.place(job, was_served);
     }
 
     /// Puts a session where it belongs; at the end of the line if it `was_served`.
@@ -166,22 +136,5 @@ impl Queues {
     /// Slots and number of all workers that may be given work.
     pub(super) fn counts(&self) -> (u64, usize) {
         (self.slots, self.active.len())
-    }
-}
-
-fn move_place<T: Copy + Ord>(
-    line: &mut BTreeSet<(u64, T)>,
-    who: T,
-    old: Option<u64>,
-    new: Option<u64>,
-) {
-    if old == new {
-        return;
-    }
-    if let Some(old) = old {
-        line.remove(&(old, who));
-    }
-    if let Some(new) = new {
-        line.insert((new, who));
     }
 }

@@ -1,11 +1,10 @@
 //! Jobs that other servers work on as well: taking further shards of them, and learning how they stand there.
 
-use range_set_blaze::RangeSetBlaze;
 use shared::ids::JobId;
 use shared::time::Millis;
 
 use super::Scheduler;
-use crate::event::{Ballots, Elsewhere, Ending};
+use crate::event::{Elsewhere, Ending, Granted};
 
 impl Scheduler {
     /// Has jobs ask for more shards while workers have nothing to do.
@@ -21,15 +20,9 @@ impl Scheduler {
         }
     }
 
-    pub(super) fn on_granted(
-        &mut self,
-        id: JobId,
-        seq: u64,
-        shards: (&RangeSetBlaze<u64>, &RangeSetBlaze<u64>, &Ballots),
-        free: u64,
-    ) {
+    pub(super) fn on_granted(&mut self, id: JobId, seq: u64, granted: &Granted) {
         if let Some(job) = self.jobs.change(id) {
-            let guests = job.take_granted(seq, shards, free);
+            let guests = job.take_granted(seq, granted);
             self.take_up(guests);
         }
     }

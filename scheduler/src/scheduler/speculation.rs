@@ -162,6 +162,7 @@ impl Scheduler {
         if let Some(leaf) = first.leaves.get_mut(&holder.attempt.nonce) {
             leaf.track(holder.attempt.index);
         }
+        let late = first.worker.clone();
         let second = Holder {
             session: taker,
             attempt: attempt(nonce, 0),
@@ -173,6 +174,7 @@ impl Scheduler {
         let issued = job
             .supply
             .double(shard, holder, second, &session.worker, self.now);
+        job.supply.note_late_voter(shard, &late);
         self.speculating.insert(id);
         let capacity = capacity(session, job, &self.trust);
         let mut filling = Filling::new(Leaf::new(serial, self.now, false), session.fill());

@@ -33,6 +33,7 @@ mod policy;
 mod restart;
 mod sharing;
 mod speculation;
+mod strangers;
 mod suspects;
 mod time_limits;
 
@@ -425,6 +426,7 @@ fn sharded(name: u8, shards: u64) -> JobOutline {
         redundancy: Redundancy::default(),
         known: Vec::new(),
         timeout_ms: 0,
+        owner: crate::Owner::default(),
         max_held: u32::MAX,
         is_paused: false,
         high_water: SchedulerConfig::default().first_high_water(shards),

@@ -54,6 +54,8 @@ pub(super) struct Tracked {
     failed: Vec<AttemptId>,
     /// Workers on which it failed.
     failed_on: Vec<WorkerId>,
+    /// Their devices.
+    pub(super) witnesses: Vec<Voter>,
     /// Workers that were lost while they ran it, and their networks. It is suspect: it may be what
     /// killed them.
     lost_on: Vec<(WorkerId, Network)>,
@@ -151,12 +153,17 @@ impl Tracked {
     }
 
     /// Whether that was news.
-    pub(super) fn note_failure(&mut self, attempt: AttemptId, worker: &WorkerId) -> bool {
+    pub(super) fn note_failure(
+        &mut self,
+        attempt: AttemptId,
+        (worker, voter): (&WorkerId, Voter),
+    ) -> bool {
         let is_news = !self.failed.contains(&attempt);
         if is_news {
             self.failed.push(attempt);
         }
         note(&mut self.failed_on, worker);
+        note(&mut self.witnesses, &voter);
         self.note_tried(worker);
         is_news
     }
@@ -199,8 +206,8 @@ impl Tracked {
     }
 }
 
-fn note(workers: &mut Vec<WorkerId>, worker: &WorkerId) {
-    if !workers.contains(worker) {
-        workers.push(worker.clone());
+fn note<T: Clone + PartialEq>(all: &mut Vec<T>, one: &T) {
+    if !all.contains(one) {
+        all.push(one.clone());
     }
 }

@@ -58,6 +58,7 @@ impl Store {
             redundancy: Default::default(),
             known: Vec::new(),
             timeout_ms: 0,
+            owner: scheduler::Owner::default(),
             max_held: u32::MAX,
             reducer: matches!(row.plan, Plan::Sharded(_)).then(reducer),
             seq: row.seq,

@@ -143,6 +143,7 @@ fn job(redundancy: Redundancy) -> JobOutline {
         redundancy,
         known: Vec::new(),
         timeout_ms: 0,
+        owner: scheduler::Owner::default(),
         max_held: u32::MAX,
         seq: 0,
         completed: RangeSetBlaze::new(),

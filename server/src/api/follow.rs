@@ -13,13 +13,13 @@ use std::convert::Infallible;
 use std::sync::Arc;
 use std::time::Duration;
 
-use axum::body::{Body, Bytes};
+use axum::body::Bytes;
 use axum::http::HeaderMap;
 use axum::http::header::{ACCEPT, CACHE_CONTROL, CONTENT_TYPE};
 use axum::response::{IntoResponse, Response};
 use futures_util::stream;
 use shared::ids::JobId;
-use tokio::sync::{OwnedSemaphorePermit, watch};
+use tokio::sync::watch;
 
 use crate::app::App;
 use crate::auth::ApiClient;
@@ -79,12 +79,8 @@ pub(crate) async fn follow<S: Source>(
             app.followed.begin(subject, source, seen)
         }
     };
-    let follower = Follower {
-        news,
-        told: None,
-        _room: room,
-    };
-    let events = Body::from_stream(stream::unfold(follower, Follower::next));
+    let follower = Follower { news, told: None };
+    let events = room.body(stream::unfold(follower, Follower::next));
     let headers = [
         (CONTENT_TYPE.as_str(), "text/event-stream"),
         (CACHE_CONTROL.as_str(), "no-cache"),
@@ -98,7 +94,6 @@ struct Follower {
     news: watch::Receiver<Arc<News>>,
     /// What it knows.
     told: Option<Arc<News>>,
-    _room: OwnedSemaphorePermit,
 }
 
 impl Follower {

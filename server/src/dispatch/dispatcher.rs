@@ -14,8 +14,8 @@ use super::ready::ReadyJob;
 use super::shell::{Commit, Shell};
 use super::worker::{Dismissed, Join, Report};
 use crate::clock::Clock;
+use crate::store::Sharing;
 use crate::store::nodes::{News, Over};
-use crate::store::{Granted, Sharing};
 
 pub(super) struct Dispatcher {
     pub(super) scheduler: Scheduler,
@@ -210,7 +210,7 @@ impl Dispatcher {
                 }
             }
             Letter::DismissAll => self.shell.dismiss_all(),
-            Letter::ResultsFull(is_full) => self.step(Event::ResultsFull(is_full)).await,
+            Letter::ResultsFull(no_room) => self.step(Event::ResultsFull(no_room)).await,
         }
     }
 
@@ -330,21 +330,8 @@ fn fate((job, seq, stored): Commit) -> Vec<Event> {
         Err(_) => return vec![Event::CommitFailed { job, seq }],
     };
     let mut events = vec![Event::Committed { job, seq }];
-    events.extend(granted.map(
-        |Granted {
-             shards,
-             free,
-             pending,
-             ballots,
-         }| Event::Granted {
-            job,
-            seq,
-            shards,
-            free,
-            pending,
-            ballots,
-        },
-    ));
+    let granted = granted.map(Box::new);
+    events.extend(granted.map(|granted| Event::Granted { job, seq, granted }));
     events.extend(over.map(|over| job_over(job, over)));
     events
 }

@@ -66,7 +66,7 @@ pub(super) enum Letter {
     },
     Leave,
     DismissAll,
-    ResultsFull(bool),
+    ResultsFull(scheduler::NoRoom),
 }
 
 /// A job that the scheduler has.

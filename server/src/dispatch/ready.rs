@@ -1,6 +1,6 @@
 //! A job whose row is stored, on its way to the scheduler.
 
-use scheduler::{Elsewhere, JobKind, JobOutline, Share};
+use scheduler::{Elsewhere, JobKind, JobOutline, Owner, Share};
 use shared::api::Language;
 use shared::ids::JobId;
 use shared::job::JobSpec;
@@ -55,7 +55,7 @@ impl ReadyJob {
         Self {
             outline: JobOutline {
                 share,
-                ..outline(job.job, &job.spec, job.high_water)
+                ..outline(job.job, &job.owner, &job.spec, job.high_water)
             },
             spec: job.spec,
             owner: job.owner,
@@ -90,7 +90,7 @@ impl ReadyJob {
                 is_paused: progress.is_paused,
                 reclaim: true,
                 share: is_shared.then_some(done.share),
-                ..outline(stored.job, &stored.spec, progress.high_water)
+                ..outline(stored.job, &stored.owner, &stored.spec, progress.high_water)
             },
             spec: stored.spec,
             owner: stored.owner,
@@ -129,7 +129,7 @@ fn max_held(spec: &JobSpec) -> u32 {
 }
 
 /// Of a job that has not begun.
-fn outline(job: JobId, spec: &JobSpec, high_water: u64) -> JobOutline {
+fn outline(job: JobId, key: &str, spec: &JobSpec, high_water: u64) -> JobOutline {
     let kind = match spec {
         JobSpec::Add(_) => JobKind::Add,
         JobSpec::RunJs(_) => JobKind::RunJs,
@@ -137,6 +137,7 @@ fn outline(job: JobId, spec: &JobSpec, high_water: u64) -> JobOutline {
     };
     JobOutline {
         job,
+        owner: Owner::named(key),
         kind,
         language: spec
             .program()

@@ -108,6 +108,7 @@ impl Shell {
 
     pub(super) fn forget(&mut self, ended: &StoredJob) {
         self.tallies.forget(ended.job);
+        self.parts.storage.results.forget(ended.job);
         if let Some(outcome) = &ended.outcome {
             let plan = ended.spec.plan();
             let completed = ended.progress.completed;
@@ -531,6 +532,11 @@ impl Shell {
     fn persist(&self, delta: Box<Delta>) {
         let (job, seq) = (delta.job, delta.seq);
         let commits = self.commits.clone();
+        if let Some(running) = self.jobs.get(job).filter(|_| !delta.rows.is_empty()) {
+            let bytes = delta.rows.iter().map(|(_, result)| result.row_bytes());
+            let (results, kept) = (&self.parts.storage.results, self.parts.retention);
+            results.add(job, &running.owner, bytes.sum(), kept);
+        }
         let (instruments, began) = (Arc::clone(&self.parts.instruments), Instant::now());
         let done = Box::new(move |stored: Result<Sharing, _>| {
             match &stored {

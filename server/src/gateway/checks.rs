@@ -87,6 +87,6 @@ fn batches(batches: &[ResultBatch]) -> Result<(), Violation> {
     Ok(())
 }
 
-pub(super) fn rows_in(batches: &[ResultBatch]) -> usize {
+fn rows_in(batches: &[ResultBatch]) -> usize {
     batches.iter().map(|batch| batch.rows.len()).sum()
 }

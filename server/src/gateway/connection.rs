@@ -252,7 +252,9 @@ impl Connection {
             }
             ToServer::Tickets(tickets) => return self.prove(me, tickets, bytes).await,
             ToServer::Results(batches) => {
-                bytes += checks::rows_in(&batches) * ROW_BYTES;
+                let rows = batches.iter().flat_map(|batch| &batch.rows);
+                let memory = rows.map(|row| ROW_BYTES + row.result.row_bytes() as usize);
+                bytes = bytes.max(memory.sum());
                 Report::Results(batches)
             }
             ToServer::Credit { limit } => Report::Credit(limit),

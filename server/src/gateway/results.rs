@@ -13,6 +13,10 @@ use crate::limits::sockets::{MAX_NOTES, MAX_TYPE_CHARS};
 /// Checks one row in place. `max_bytes` is `CUSTOM_JOB_MAX_RESULT_BYTES`.
 pub(super) fn make_harmless(row: &mut ResultRow, max_bytes: usize) {
     let result = &mut row.result;
+    // Reducers would fold it, and no other device is asked to confirm it.
+    if !result.has_returned() {
+        result.value = None;
+    }
     if let Some(details) = &mut result.details {
         cut(details);
     }
@@ -124,6 +128,17 @@ mod tests {
         ] {
             assert_eq!(message_of(value), None, "{value}");
         }
+    }
+
+    #[test]
+    fn a_failure_has_no_value() {
+        let mut row = returned(r#"{"hits":1e12}"#);
+        row.result.status = ResultStatus::Threw;
+        make_harmless(&mut row, 1024);
+        assert_eq!(
+            (row.result.status, row.result.value),
+            (ResultStatus::Threw, None)
+        );
     }
 
     #[test]

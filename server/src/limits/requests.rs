@@ -4,8 +4,10 @@
 //! what was tried. Loopback is exempt: it is this machine, or a proxy that nobody told us of.
 
 use std::net::IpAddr;
+use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 
+use super::failures::{Failed, Secret, Untold};
 use super::windows::{FixedWindows, RateLimit, Reservation, Standing};
 use crate::address::AddressBlock;
 
@@ -36,6 +38,7 @@ pub(crate) struct Limits {
     contents: FixedWindows,
     wrong_keys: FixedWindows,
     dead_links: FixedWindows,
+    untold: Mutex<Untold>,
 }
 
 /// An address has asked too often.
@@ -70,6 +73,7 @@ impl Limits {
             contents: FixedWindows::new(contents),
             wrong_keys: FixedWindows::new(WRONG_KEYS),
             dead_links: FixedWindows::new(DEAD_LINKS),
+            untold: Mutex::default(),
         }
     }
 
@@ -103,7 +107,7 @@ impl Limits {
     /// # Errors
     /// [`Exceeded`] after too many wrong ones.
     pub(crate) fn attempt_key(&self, address: IpAddr) -> Result<Attempt<'_>, Exceeded> {
-        Attempt::begin(&self.wrong_keys, address)
+        Attempt::begin(self, Secret::Key, address)
     }
 
     /// Begins an attempt at an invite link; to be done before the link is looked up.
@@ -111,7 +115,31 @@ impl Limits {
     /// # Errors
     /// [`Exceeded`] after too many that led nowhere.
     pub(crate) fn attempt_link(&self, address: IpAddr) -> Result<Attempt<'_>, Exceeded> {
-        Attempt::begin(&self.dead_links, address)
+        Attempt::begin(self, Secret::Link, address)
+    }
+
+    /// The attempts that have failed here since this was last asked.
+    pub(crate) fn take_failed(&self) -> Vec<Failed> {
+        self.untold().take()
+    }
+
+    /// Counts attempts that have failed at another server.
+    pub(crate) fn count_failed(&self, failed: &[Failed]) {
+        for (secret, address, count) in failed {
+            let block = AddressBlock::of(*address);
+            self.failures(*secret).add(block, *count, Instant::now());
+        }
+    }
+
+    const fn failures(&self, secret: Secret) -> &FixedWindows {
+        match secret {
+            Secret::Key => &self.wrong_keys,
+            Secret::Link => &self.dead_links,
+        }
+    }
+
+    fn untold(&self) -> MutexGuard<'_, Untold> {
+        self.untold.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
@@ -119,26 +147,37 @@ impl Limits {
 /// forgiven: no more are looked at at the same time than may fail.
 #[derive(Debug)]
 pub(crate) struct Attempt<'l> {
-    failures: &'l FixedWindows,
+    limits: &'l Limits,
+    secret: Secret,
     /// `None` for an address that is exempt.
     reservation: Option<Reservation>,
 }
 
 impl<'l> Attempt<'l> {
-    fn begin(failures: &'l FixedWindows, address: IpAddr) -> Result<Self, Exceeded> {
-        let reserve = |block| failures.reserve(block, Instant::now());
+    fn begin(limits: &'l Limits, secret: Secret, address: IpAddr) -> Result<Self, Exceeded> {
+        let reserve = |block| limits.failures(secret).reserve(block, Instant::now());
         let reserved = counted(address).map(reserve).transpose();
         let reservation = reserved.map_err(|retry_after| Exceeded { retry_after })?;
         Ok(Self {
-            failures,
+            limits,
+            secret,
             reservation,
         })
     }
 
     /// Counts it no more: it has not failed.
-    pub(crate) fn forgive(self) {
+    pub(crate) fn forgive(mut self) {
+        if let Some(reservation) = self.reservation.take() {
+            self.limits.failures(self.secret).give_back(reservation);
+        }
+    }
+}
+
+impl Drop for Attempt<'_> {
+    fn drop(&mut self) {
         if let Some(reservation) = self.reservation {
-            self.failures.give_back(reservation);
+            let address = reservation.block.first();
+            self.limits.untold().add(self.secret, address);
         }
     }
 }

@@ -43,7 +43,7 @@ pub(crate) struct FixedWindows {
 /// One of what an address may do, until it is known whether it counts.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Reservation {
-    block: AddressBlock,
+    pub(super) block: AddressBlock,
     /// Of the window that it was counted in.
     began: Instant,
 }
@@ -92,6 +92,13 @@ impl FixedWindows {
         let window = table.window(block, now, self.limit.window);
         window.count = window.count.saturating_add(1);
         (self.of(*window, now), window.count > self.limit.max)
+    }
+
+    /// Counts so many that were done elsewhere.
+    pub(crate) fn add(&self, block: AddressBlock, count: u64, now: Instant) {
+        let mut table = self.lock();
+        let window = table.window(block, now, self.limit.window);
+        window.count = window.count.saturating_add(count);
     }
 
     /// Counts one that may turn out not to count.

@@ -2,9 +2,10 @@
 
 use std::path::Path;
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::{Mutex, PoisonError};
+use std::sync::{Mutex, MutexGuard, PoisonError};
 
-use super::holdings::Account;
+use super::holdings::{Account, Held};
+use crate::store::Stored;
 
 /// What stays free of the disk, for the database above all.
 const RESERVE_BYTES: u64 = 1 << 30;
@@ -19,6 +20,8 @@ const BARE_DATABASE_BYTES: u64 = 1 << 20;
 pub(crate) struct Budget {
     max: u64,
     taken: Mutex<u64>,
+    /// What other servers have received, and this one has no copy of.
+    elsewhere: Mutex<Held>,
     /// What the database takes, where results are.
     results: AtomicU64,
 }
@@ -47,6 +50,7 @@ impl Budget {
         Self {
             max: if max == 0 { automatic() } else { max },
             taken: Mutex::new(taken),
+            elsewhere: Mutex::default(),
             results: AtomicU64::new(0),
         }
     }
@@ -58,13 +62,15 @@ impl Budget {
         account: &Account,
         folder: &Path,
     ) -> Result<(), Exhausted> {
-        if free_bytes(folder) < bytes.saturating_add(RESERVE_BYTES) {
-            return Err(Exhausted::Disk);
-        }
+        check_disk(bytes, folder)?;
         let mut taken = self.taken.lock().unwrap_or_else(PoisonError::into_inner);
         let sum = taken.saturating_add(bytes);
-        let with_results = sum.saturating_add(self.results.load(Ordering::Relaxed));
-        let Some(free) = self.max.checked_sub(with_results) else {
+        if account.is_for_copy {
+            *taken = sum;
+            return Ok(());
+        }
+        let others = self.results.load(Ordering::Relaxed) + self.elsewhere().bytes;
+        let Some(free) = self.max.checked_sub(sum.saturating_add(others)) else {
             return Err(Exhausted::Budget { max: self.max });
         };
         if let Some(holding) = &account.holding {
@@ -80,12 +86,14 @@ impl Budget {
         Ok(())
     }
 
-    /// Notes what the database takes; whether results may take no more.
-    pub(crate) fn is_full(&self, database: u64, folder: &Path) -> bool {
+    /// Notes what the database takes. What results take of it, and what is left for more; `None` where nothing is.
+    pub(crate) fn room_for_results(&self, database: u64, folder: &Path) -> Option<(u64, u64)> {
         let results = database.saturating_sub(BARE_DATABASE_BYTES);
         self.results.store(results, Ordering::Relaxed);
-        let taken = self.taken.lock().unwrap_or_else(PoisonError::into_inner);
-        taken.saturating_add(results) > self.max || free_bytes(folder) < RESERVE_BYTES
+        let taken = *self.taken.lock().unwrap_or_else(PoisonError::into_inner);
+        let free = self.max.checked_sub(taken.saturating_add(results))?;
+        let of_disk = free_bytes(folder).checked_sub(RESERVE_BYTES)?;
+        Some((results, free.min(of_disk)))
     }
 
     /// Whether so many bytes could be taken if nothing else was.
@@ -93,9 +101,33 @@ impl Budget {
         bytes <= account.claim.most_of(self.max)
     }
 
+    /// These are all that only other servers have, each with its bytes.
+    pub(super) fn note_elsewhere(&self, all: impl IntoIterator<Item = (Stored, u64)>) {
+        self.elsewhere().replace(all);
+    }
+
+    /// These are here from now on, or nowhere.
+    pub(super) fn forget_elsewhere(&self, stored: &[Stored]) {
+        self.elsewhere().remove(stored);
+    }
+
+    fn elsewhere(&self) -> MutexGuard<'_, Held> {
+        self.elsewhere
+            .lock()
+            .unwrap_or_else(PoisonError::into_inner)
+    }
+
     pub(crate) fn give_back(&self, bytes: u64) {
         let mut taken = self.taken.lock().unwrap_or_else(PoisonError::into_inner);
         *taken = taken.saturating_sub(bytes);
+    }
+}
+
+/// Whether so many bytes in `folder` leave the reserve free.
+pub(super) fn check_disk(bytes: u64, folder: &Path) -> Result<(), Exhausted> {
+    match free_bytes(folder) < bytes.saturating_add(RESERVE_BYTES) {
+        true => Err(Exhausted::Disk),
+        false => Ok(()),
     }
 }
 

@@ -52,7 +52,7 @@ impl Storage {
         let mut drafts = Vec::new();
         for (part, path) in self.parts(stored) {
             let storage = Arc::clone(self);
-            let mut draft = blocking(move || Draft::new(&storage, Account::default())).await?;
+            let mut draft = blocking(move || Draft::new(&storage, Account::for_copy())).await?;
             for piece in 0.. {
                 let place = BlobPiece {
                     stored,
@@ -75,6 +75,7 @@ impl Storage {
             drafts.push((draft, path));
         }
         let _stays = self.changes.read().await;
+        self.budget.forget_elsewhere(&[stored]);
         let folder = self.folder.clone();
         blocking(move || match stored {
             Stored::File(hash) => {

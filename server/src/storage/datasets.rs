@@ -27,8 +27,6 @@ use crate::store::{
 const FILE_MEMBER: &str = "$file";
 /// Files that the items of a data set may name: as many rows are written in one transaction.
 const MAX_FILES: usize = 100_000;
-/// Bytes of items that are read at once, if there are more than one.
-const PAGE_BYTES: u64 = 4 << 20;
 
 impl Storage {
     /// The bytes of stored files, in this order.
@@ -117,6 +115,7 @@ impl Storage {
             .add(&owner, Stored::Dataset(dataset), new.bytes);
         let missing = self.store.add_dataset(new).await;
         drop(stays);
+        self.changed.notify_one();
         if !matches!(&missing, Ok(missing) if missing.is_empty()) {
             self.remove_bytes(vec![Stored::Dataset(dataset)]).await;
         }
@@ -167,10 +166,7 @@ impl Storage {
         blocking(move || {
             let items = storage.items(dataset)?;
             let from = from.min(items.count());
-            let mut end = from.saturating_add(limit).min(items.count());
-            while end > from + 1 && items.bytes(from..end)? > PAGE_BYTES {
-                end = from + (end - from) / 2;
-            }
+            let end = items.page_end(from..from.saturating_add(limit).min(items.count()))?;
             let mut text = vec![b'['];
             items.read_into(from..end, &mut text)?;
             for byte in &mut text {
@@ -209,6 +205,7 @@ struct Reading {
     items: ItemsWriter,
     room: Room,
     bytes: u64,
+    count: u64,
     finder: Finder<'static>,
     files: BTreeSet<Digest32>,
 }
@@ -230,6 +227,7 @@ impl Reading {
             folder,
             room: Room::new(Arc::clone(storage), account),
             bytes: 0,
+            count: 0,
             finder: Finder::new(FILE_MEMBER),
             files: BTreeSet::new(),
         })
@@ -251,12 +249,16 @@ impl Reading {
 
     fn add(&mut self, json: &[u8]) -> Result<(), StorageError> {
         if self.finder.find(json).is_some() {
-            let item = serde_json::from_slice(json).map_err(io::Error::from)?;
+            let item = serde_json::from_slice(json).map_err(|cause| StorageError::Item {
+                number: self.count + 1,
+                cause,
+            })?;
             note_files(&item, &mut self.files);
             if self.files.len() > MAX_FILES {
                 return Err(StorageError::TooManyFiles { max: MAX_FILES });
             }
         }
+        self.count += 1;
         self.bytes += ItemsWriter::bytes_of(json);
         self.room.reach(self.bytes)?;
         Ok(self.items.push(json)?)

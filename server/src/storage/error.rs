@@ -19,6 +19,12 @@ pub(crate) enum StorageError {
     Missing(Vec<Digest32>),
     #[error("the items name more than {max} files")]
     TooManyFiles { max: usize },
+    /// An item that may name files cannot be looked through.
+    #[error("item {number} cannot be read: {cause}")]
+    Item {
+        number: u64,
+        cause: serde_json::Error,
+    },
     /// The file cannot be understood.
     #[error(transparent)]
     Dataset(datasets::DatasetError),

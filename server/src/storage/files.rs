@@ -41,6 +41,8 @@ impl Storage {
         let is_new = self.store.add_file(new).await?;
         self.holdings
             .add(&owner, Stored::File(hash), in_blocks(bytes));
+        self.budget.forget_elsewhere(&[Stored::File(hash)]);
+        self.changed.notify_one();
         Ok((FileStored { hash, bytes }, is_new))
     }
 
@@ -84,6 +86,7 @@ impl Storage {
         let removal = self.store.remove_file(hash, owner.clone()).await?;
         if removal == Removal::Shared {
             self.holdings.remove(&owner, Stored::File(hash));
+            self.changed.notify_one();
         }
         if removal == Removal::Last {
             self.remove_bytes(vec![Stored::File(hash)]).await;

@@ -10,17 +10,18 @@ use std::sync::{Arc, Mutex, PoisonError};
 use shared::api::{DatasetView, IsoTime};
 use shared::ids::{DatasetId, Digest32};
 use tempfile::TempDir;
-use tokio::sync::{RwLock, Semaphore};
+use tokio::sync::{Notify, RwLock, Semaphore};
 
-use super::budget::Budget;
+use super::budget::{self, Budget};
 use super::error::StorageError;
 use super::folder::StoredFolder;
 use super::holdings::Holdings;
 use super::items::Items;
+use super::results::Results;
 use super::settings::StorageSettings;
 use crate::clock::Clock;
 use crate::data_folder::{DataFolder, FolderError};
-use crate::store::{Standing, Store, StoreError, Stored, StoredDataset};
+use crate::store::{Possession, Standing, Store, StoreError, Stored, StoredDataset};
 
 /// Data sets that are kept open though nobody reads them at the moment.
 const MAX_IDLE: usize = 64;
@@ -36,9 +37,12 @@ pub(crate) struct Storage {
     pub(super) clock: Clock,
     pub(super) budget: Budget,
     pub(super) holdings: Holdings,
+    pub(crate) results: Results,
     /// Held by all who add something, and alone by who removes something: bytes and their row change
     /// together.
     pub(super) changes: RwLock<()>,
+    /// Rings when a row was added or removed through this server.
+    pub(super) changed: Notify,
     /// For reading people's files, which takes a whole core each.
     pub(super) turns: Arc<Semaphore>,
     open: Mutex<HashMap<DatasetId, Arc<Items>>>,
@@ -54,14 +58,14 @@ impl Storage {
         settings: StorageSettings,
         store: Arc<dyn Store>,
         clock: Clock,
-        known: Vec<Stored>,
+        known: Vec<Possession>,
     ) -> Result<Self, FolderError> {
         let data = DataFolder(data_dir);
         let folder = StoredFolder::of(&data.database());
-        let known = known.into_iter().collect();
+        let known = known.iter().map(|it| it.stored).collect();
         let tidied = folder.make().and_then(|()| folder.tidy(&known));
         let (count, bytes) = tidied.map_err(|cause| data.unusable(cause))?;
-        if count < known.len() {
+        if count < known.len() && !store.may_be_shared() {
             tracing::warn!(
                 missing = known.len() - count,
                 "files or data sets are missing in {}; who needs them has to send them again",
@@ -71,11 +75,13 @@ impl Storage {
         Ok(Self {
             budget: Budget::new(settings.max_bytes, bytes, folder.path()),
             holdings: Holdings::default(),
+            results: Results::default(),
             store,
             folder,
             settings,
             clock,
             changes: RwLock::default(),
+            changed: Notify::new(),
             turns: Arc::new(Semaphore::new(MAX_READING)),
             open: Mutex::default(),
         })
@@ -118,6 +124,14 @@ impl Storage {
     /// The disk cannot be written.
     pub(crate) fn scratch_folder(&self) -> Result<TempDir, StorageError> {
         Ok(self.folder.draft_folder()?)
+    }
+
+    /// For who writes into such a folder, which no budget bounds.
+    ///
+    /// # Errors
+    /// What stays free of the disk is not.
+    pub(crate) fn check_disk(&self) -> Result<(), StorageError> {
+        Ok(budget::check_disk(0, self.folder.path())?)
     }
 
     /// A data set, whosever it is.

@@ -1,7 +1,7 @@
 //! What each key has of the budget, where several keys send files: none may take the last of it (`limits/shares`).
 //!
-//! The store is asked once what a key has, when it first sends something; from then on that is noted here. A file that
-//! several keys have sent counts for each of them.
+//! The store is asked once what a key has, when it first sends something; from then on that is noted here, and
+//! corrected by what other servers change (`stock`). A file that several keys have sent counts for each of them.
 
 use std::collections::HashMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -9,16 +9,10 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use tokio::sync::{OnceCell, OwnedMutexGuard};
 
 use super::error::StorageError;
-use super::folder::{disk_bytes, in_blocks};
-use super::handle::{Storage, blocking};
+use super::folder::in_blocks;
+use super::handle::Storage;
 use crate::limits::Claim;
-use crate::store::{Page, Stored};
-
-/// The first rows of a listing.
-const FIRST_PAGE: Page = Page {
-    before: i64::MAX as u64,
-    limit: 1000,
-};
+use crate::store::{Possession, Stored};
 
 /// Of all keys that have sent something while they had rivals.
 #[derive(Debug, Default)]
@@ -40,11 +34,13 @@ pub(super) struct Held {
     pub(super) bytes: u64,
 }
 
-/// Whom something counts for. The default is nobody: the only key, or a copy of what another server has received.
+/// Whom something counts for. The default is nobody, as for the only key.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct Account {
     pub(super) claim: Claim,
     pub(super) holding: Option<Arc<Holding>>,
+    /// Another server has found room for it in the budget already.
+    pub(super) is_for_copy: bool,
 }
 
 impl Holdings {
@@ -59,6 +55,13 @@ impl Holdings {
     pub(super) fn remove(&self, owner: &str, stored: Stored) {
         if let Some(holding) = lock(&self.0).get(owner) {
             holding.held().remove(&[stored]);
+        }
+    }
+
+    /// Each key has what the store says.
+    pub(super) fn replace(&self, inventory: &[Possession]) {
+        for (key, holding) in lock(&self.0).iter() {
+            holding.held().replace(owned(inventory, key));
         }
     }
 
@@ -85,7 +88,14 @@ impl Held {
         self.bytes -= self.stored.insert(stored, bytes).unwrap_or_default();
     }
 
-    fn remove(&mut self, removed: &[Stored]) {
+    pub(super) fn replace(&mut self, all: impl IntoIterator<Item = (Stored, u64)>) {
+        self.bytes -= self.stored.drain().map(|(_, bytes)| bytes).sum::<u64>();
+        for (stored, bytes) in all {
+            self.add(stored, bytes);
+        }
+    }
+
+    pub(super) fn remove(&mut self, removed: &[Stored]) {
         for stored in removed {
             self.bytes -= self.stored.remove(stored).unwrap_or_default();
         }
@@ -93,6 +103,14 @@ impl Held {
 }
 
 impl Account {
+    /// For the copy of what another server has received.
+    pub(super) fn for_copy() -> Self {
+        Self {
+            is_for_copy: true,
+            ..Self::default()
+        }
+    }
+
     /// Waits until no other file of the key is read, so that it has one in the line of all keys at most.
     pub(super) async fn turn(&self) -> Option<OwnedMutexGuard<()>> {
         Some(Arc::clone(&self.holding.as_ref()?.turn).lock_owned().await)
@@ -112,47 +130,36 @@ impl Storage {
         let list = async || {
             // Nothing goes between being listed and being noted.
             let _stays = self.changes.read().await;
-            let mut all = self.files_of(&claim.key).await?;
-            all.extend(self.datasets_of(&claim.key).await?);
+            let inventory = self.store.inventory().await?;
             let mut held = holding.held();
-            for (stored, bytes) in all {
+            for (stored, bytes) in owned(&inventory, &claim.key) {
                 held.add(stored, bytes);
             }
             Ok::<_, StorageError>(())
         };
         holding.listed.get_or_try_init(list).await?;
-        let holding = Some(holding);
-        Ok(Account { claim, holding })
+        Ok(Account {
+            claim,
+            holding: Some(holding),
+            is_for_copy: false,
+        })
     }
+}
 
-    async fn files_of(&self, owner: &str) -> Result<Vec<(Stored, u64)>, StorageError> {
-        let (mut all, mut page) = (Vec::new(), FIRST_PAGE);
-        loop {
-            let files = self.store.files(owner.to_owned(), page).await?;
-            let Some(last) = files.last() else {
-                return Ok(all);
-            };
-            page.before = last.standing.serial;
-            let files = files.iter();
-            all.extend(files.map(|file| (Stored::File(file.hash), in_blocks(file.bytes))));
-        }
-    }
+fn owned(inventory: &[Possession], key: &str) -> impl Iterator<Item = (Stored, u64)> {
+    let own = inventory
+        .iter()
+        .filter(move |it| it.owner.as_deref() == Some(key));
+    own.map(on_disk)
+}
 
-    async fn datasets_of(&self, owner: &str) -> Result<Vec<(Stored, u64)>, StorageError> {
-        let (mut all, mut page) = (Vec::new(), FIRST_PAGE);
-        loop {
-            let datasets = self.store.datasets(owner.to_owned(), page).await?;
-            let Some(last) = datasets.last() else {
-                break;
-            };
-            page.before = last.standing.serial;
-            all.extend(datasets.iter().map(|it| Stored::Dataset(it.dataset)));
-        }
-        let folder = self.folder.clone();
-        // One that only another server has takes nothing here.
-        let bytes = move |stored| disk_bytes(&folder.place_of(stored)).unwrap_or_default();
-        blocking(move || Ok(all.into_iter().map(|it| (it, bytes(it))).collect())).await
-    }
+/// With what it takes of a disk.
+pub(super) const fn on_disk(possession: &Possession) -> (Stored, u64) {
+    let bytes = match possession.stored {
+        Stored::File(_) => in_blocks(possession.bytes),
+        Stored::Dataset(_) => possession.bytes,
+    };
+    (possession.stored, bytes)
 }
 
 fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {

@@ -9,6 +9,8 @@ use std::path::Path;
 
 use shared::ids::DatasetId;
 
+/// Bytes of items that are read at once, if there are more than one.
+const PAGE_BYTES: u64 = 4 << 20;
 /// The items, each followed by a line break.
 const ITEMS: &str = "items.ndjson";
 /// For each item the number of bytes up to its end, line break included: eight bytes, little-endian.
@@ -93,6 +95,14 @@ impl Items {
     /// Bytes of a stretch, line breaks included.
     pub(crate) fn bytes(&self, range: Range<u64>) -> io::Result<u64> {
         Ok(self.end_of(range.end)? - self.end_of(range.start)?)
+    }
+
+    /// Where the part of a stretch ends that is read at once.
+    pub(crate) fn page_end(&self, Range { start, mut end }: Range<u64>) -> io::Result<u64> {
+        while end > start + 1 && self.bytes(start..end)? > PAGE_BYTES {
+            end = start + (end - start) / 2;
+        }
+        Ok(end)
     }
 
     /// Appends a stretch to `text`, a line for each item, with a line break between them but none at the end.

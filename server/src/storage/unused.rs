@@ -3,12 +3,14 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use scheduler::{NoRoom, Owner};
 use shared::time::UnixMillis;
 
 use super::budget::Exhausted;
 use super::error::StorageError;
 use super::handle::{Storage, blocking};
 use super::holdings::Account;
+use crate::limits::Claim;
 use crate::store::{StoreError, Stored};
 
 /// Whoever asked whether a file is there may count on it for so long.
@@ -30,6 +32,11 @@ impl Storage {
         bytes: u64,
         account: &Account,
     ) -> Result<(), StorageError> {
+        if self.take(bytes, account).is_ok() {
+            return Ok(());
+        }
+        // Room may have been made through another server a moment ago.
+        self.take_stock().await?;
         while let Err(exhausted) = self.take(bytes, account) {
             let could_fit = self.budget.could_take(bytes, account);
             if !could_fit || self.remove_unused(PROMISED_MS, bytes).await? == 0 {
@@ -39,16 +46,27 @@ impl Storage {
         Ok(())
     }
 
-    /// Whether there is no room for more results, even after what nobody needs is gone.
+    /// For whose results there is no room, even after what nobody needs is gone.
     ///
     /// # Errors
     /// The store cannot be read or written.
-    pub(crate) async fn has_no_room_for_results(&self) -> Result<bool, StoreError> {
+    pub(crate) async fn lack_of_room(
+        &self,
+        claim: impl Fn(&str) -> Claim,
+    ) -> Result<NoRoom, StoreError> {
+        // Their room is that of another machine.
+        if self.store.may_be_shared() {
+            return Ok(NoRoom::NOBODY);
+        }
         loop {
-            let results = self.store.used_bytes().await?;
-            let is_full = self.budget.is_full(results, self.folder.path());
-            if !is_full || self.remove_unused(PROMISED_MS, FREED_BYTES).await? == 0 {
-                return Ok(is_full);
+            let database = self.store.used_bytes().await?;
+            let room = self.budget.room_for_results(database, self.folder.path());
+            let lack = room.map_or(NoRoom::AtAll, |room| {
+                let keys = self.results.beyond_share(room, &claim);
+                NoRoom::For(keys.iter().map(|key| Owner::named(key)).collect())
+            });
+            if lack == NoRoom::NOBODY || self.remove_unused(PROMISED_MS, FREED_BYTES).await? == 0 {
+                return Ok(lack);
             }
         }
     }
@@ -88,6 +106,11 @@ impl Storage {
 
     /// Removes what has no row any more.
     pub(super) async fn remove_bytes(&self, removed: Vec<Stored>) {
+        if removed.is_empty() {
+            return;
+        }
+        self.changed.notify_one();
+        self.budget.forget_elsewhere(&removed);
         self.holdings.remove_all(&removed);
         for stored in &removed {
             if let Stored::Dataset(dataset) = stored {

@@ -1,7 +1,7 @@
 //! Jobs: what was submitted, and the sum of what the scheduler changed of it.
 
 use range_set_blaze::RangeSetBlaze;
-use scheduler::{Delta, Ending, Share};
+use scheduler::{Delta, Ending, Granted, Share};
 use shared::api::{Checked, TaskBrief};
 use shared::ids::{JobId, ShardIndex};
 use shared::job::JobSpec;
@@ -24,17 +24,6 @@ pub(crate) struct Sharing {
     pub granted: Option<Granted>,
     /// The job has ended.
     pub over: Option<Over>,
-}
-
-/// Shards that are this server's from here on.
-#[derive(Debug, Clone, Default, PartialEq)]
-pub(crate) struct Granted {
-    pub shards: RangeSetBlaze<u64>,
-    /// Shards that no server has or has asked for.
-    pub free: u64,
-    /// Of those that it asked for by name, those that others have.
-    pub pending: RangeSetBlaze<u64>,
-    pub ballots: scheduler::Ballots,
 }
 
 /// What a store does for jobs.

@@ -27,7 +27,7 @@ pub(crate) trait StorageStore {
     /// Takes a file from its owner.
     fn remove_file(&self, file: Digest32, owner: String) -> StoreFuture<Removal>;
 
-    /// Stores a data set, unless files that it names are missing: then it answers which.
+    /// Stores a data set, unless its owner lacks files that it names: then it answers which.
     fn add_dataset(&self, dataset: NewDataset) -> StoreFuture<Vec<Digest32>>;
 
     /// A data set, whosever it is.
@@ -49,8 +49,8 @@ pub(crate) trait StorageStore {
     /// What the store itself takes of the disk, results above all.
     fn used_bytes(&self) -> StoreFuture<u64>;
 
-    /// Everything that is stored.
-    fn all_stored(&self) -> StoreFuture<Vec<Stored>>;
+    /// Everything that is stored, once for each of its owners.
+    fn inventory(&self) -> StoreFuture<Vec<Possession>>;
 
     /// Keeps a piece of what has its place in this server's folder, for others that share the store.
     fn put_piece(&self, place: BlobPiece, bytes: Vec<u8>) -> StoreFuture<()>;
@@ -76,6 +76,20 @@ pub(crate) enum Stored {
     /// A data set.
     Dataset(DatasetId),
 }
+
+/// Something that is stored, and who has it.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(crate) struct Possession {
+    pub stored: Stored,
+    /// Of a file its length, of a data set what it takes on the disk.
+    pub bytes: u64,
+    /// `None` for a file that nobody has.
+    pub owner: Option<String>,
+}
+
+/// Gives those, in either store.
+pub(super) const INVENTORY: &str = "SELECT hash AS id, bytes, owner FROM files LEFT JOIN file_owners USING (hash) \
+                                    UNION ALL SELECT id, bytes, owner FROM datasets";
 
 /// A file that somebody has sent.
 #[derive(Debug, Clone)]

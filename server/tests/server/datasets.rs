@@ -111,6 +111,50 @@ async fn what_cannot_be_read_is_told_with_its_place() {
 }
 
 #[tokio::test]
+async fn an_item_that_cannot_be_searched_for_files_is_named() {
+    let server = TestServer::start().await;
+    let items = b"{}\n{\"$file\":\"x\",\"n\":1e999}\n";
+    let refused = post(&server.client, "", items).await.error(400);
+    assert!(refused.starts_with("Item 2 has"), "{refused}");
+}
+
+/// What comes of asking for the table of a job over `items` that returns `value` for each.
+async fn table_of(items: &str, value: fn(u64) -> String) -> Answer {
+    let server = TestServer::start().await;
+    let made = post(&server.client, "", items.as_bytes()).await.json();
+    let job = json!({"code": "return 1", "items": made["dataset"]});
+    let job = server.client.submit("/api/jobs/run", &job).await;
+    tokio::spawn(server.worker().await.work(value));
+    let results = format!("/api/jobs/{job}/results");
+    server.client.get(&format!("{results}?follow=1")).await;
+    server.client.get(&format!("{results}?format=csv")).await
+}
+
+#[tokio::test]
+async fn a_table_of_long_items_is_whole_over_many_pages() {
+    let text = "x".repeat(500_000);
+    let items: String = (0..17)
+        .map(|id| format!("{{\"id\":{id},\"text\":\"{text}\"}}\n"))
+        .collect();
+    let table = table_of(&items, |shard| shard.to_string()).await.text;
+    let rows: String = (0..17).map(|id| format!("{id},,{id}\r\n")).collect();
+    assert_eq!(
+        table.replace(&text, ""),
+        format!("id,text,result\r\n{rows}")
+    );
+}
+
+#[tokio::test]
+async fn results_with_endless_names_make_no_table() {
+    let refused = table_of("{}\n", |_| format!("{{\"{}\":1}}", "x".repeat(40_000))).await;
+    assert!(
+        refused
+            .error(400)
+            .contains("names of the columns are too long")
+    );
+}
+
+#[tokio::test]
 async fn a_data_set_names_so_many_files_and_no_more() {
     let server = TestServer::start().await;
     let lines = (0..=100_000).map(|number| format!("{{\"$file\":\"{number:064x}\"}}\n"));

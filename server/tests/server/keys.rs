@@ -84,3 +84,31 @@ async fn a_key_is_good_until_it_is_removed_also_after_a_restart() {
     assert_eq!(server.client.delete("/api/keys/Ops").await.status, 204);
     admin.get("/api/keys").await.error(401);
 }
+
+#[tokio::test]
+async fn the_streams_of_a_key_end_with_it() {
+    let server = TestServer::start().await;
+    let [ada, ben] = ["ada", "ben"].map(|name| holder(&server, name, "read"));
+    let (ada, ben) = (ada.await, ben.await);
+    let job = server.client.submit("/api/jobs/run-js", &script()).await;
+    let (mut removed, mut kept) = (ada.stream(&job).await, ben.stream(&job).await);
+    assert!(removed.next().await.is_some() && kept.next().await.is_some());
+    assert!(server.client.delete("/api/keys/ada").await.status < 300);
+    assert_eq!(removed.next().await, None);
+    let cancel = format!("/api/jobs/{job}/cancel");
+    server.client.post(&cancel, &json!({})).await;
+    assert!(kept.next().await.is_some());
+}
+
+#[tokio::test]
+async fn a_data_set_names_no_file_that_only_another_key_has() {
+    let server = TestServer::start().await;
+    let ada = holder(&server, "ada", "submit").await;
+    let hash = ada.post("/api/files", &json!("hers")).await.json()["hash"].clone();
+    let items = json!([{"$file": hash}]);
+    assert_eq!(
+        server.client.post("/api/datasets", &items).await.json()["missing"],
+        json!([hash])
+    );
+    assert_eq!(ada.post("/api/datasets", &items).await.status, 201);
+}

@@ -47,6 +47,15 @@ pub struct WrongResults {
     pub at_most: JsNumber,
 }
 
+impl WrongResults {
+    /// To hundredths: nobody could tell more.
+    pub fn about(expected: f64, at_most: f64) -> Self {
+        let [expected, at_most] =
+            [expected, at_most].map(|it| JsNumber((it * 100.0).round() / 100.0));
+        Self { expected, at_most }
+    }
+}
+
 impl Checked {
     /// Adds what came of other checks of the same job.
     pub fn merge(&mut self, other: Self) {
@@ -63,14 +72,11 @@ impl Checked {
         self.waiting += other.waiting;
         self.in_one_network += other.in_one_network;
         self.is_unrepeatable |= other.is_unrepeatable;
-        // They are told in hundredths.
-        let sum =
-            |one: JsNumber, two: JsNumber| JsNumber(((one.0 + two.0) * 100.0).round() / 100.0);
         self.wrong = match (self.wrong, other.wrong) {
-            (Some(own), Some(other)) => Some(WrongResults {
-                expected: sum(own.expected, other.expected),
-                at_most: sum(own.at_most, other.at_most),
-            }),
+            (Some(own), Some(other)) => Some(WrongResults::about(
+                own.expected.0 + other.expected.0,
+                own.at_most.0 + other.at_most.0,
+            )),
             (own, other) => own.or(other),
         };
     }

@@ -10,7 +10,7 @@ use crate::{Proof, Reputation, Skill};
 
 const LIAR: u8 = 4;
 
-fn checked(rule: CheckRule) -> impl Fn(&mut JobOutline) {
+pub(super) fn checked(rule: CheckRule) -> impl Fn(&mut JobOutline) {
     move |outline| outline.redundancy = Redundancy { rule, digits: 0 }
 }
 
@@ -94,6 +94,21 @@ fn a_program_that_gives_another_result_each_time_is_nobodys_fault() {
 }
 
 #[test]
+fn a_late_shard_on_which_all_differ_ends_no_checks() {
+    let mut bench = Bench::new();
+    for name in 1..=5 {
+        bench.join(name, 1);
+    }
+    let job = bench.submit_with(1, 200, checked(CheckRule::Adaptive(10_000)));
+    let answer = |name, shard| if shard == 150 { u64::from(name) } else { shard };
+    let (checks, _) = bench.run_checked(job, answer);
+    assert_eq!(
+        (checks.is_unrepeatable, checks.checked, checks.differing),
+        (false, 200, 1)
+    );
+}
+
+#[test]
 fn three_devices_find_out_that_a_program_cannot_be_repeated() {
     let mut bench = Bench::new();
     for name in 1..=3 {
@@ -105,10 +120,10 @@ fn three_devices_find_out_that_a_program_cannot_be_repeated() {
 }
 
 /// One that others have confirmed so often that no lot meets it.
-fn trusted(name: u8) -> Reputation {
+pub(super) fn trusted(name: u8, class: u64) -> Reputation {
     let skill = Skill {
         profile: voter(name).profile,
-        class: 0,
+        class,
         language: Language::Javascript,
     };
     let proof = Proof {
@@ -125,7 +140,7 @@ fn trusted(name: u8) -> Reputation {
 fn so_many_answers_of_a_device_wait_and_the_next_ones_are_checked() {
     const WAITING: u64 = 1_000;
     let mut bench = Bench::new();
-    bench.scheduler.remember(trusted(1));
+    bench.scheduler.remember(trusted(1, 0));
     let job = bench.submit_with(1, 3_000, checked(CheckRule::Adaptive(0)));
     let worker = bench.join(1, 1);
     // What a shard usually takes is known after the first.

@@ -1,6 +1,7 @@
 use shared::job::{OnShardError, Priority};
 
 use super::*;
+use crate::{NoRoom, Owner};
 
 fn with(on_shard_error: OnShardError) -> Policy {
     Policy {
@@ -52,7 +53,7 @@ fn code_that_does_not_compile_ends_its_job_at_the_first_try() {
 #[test]
 fn without_room_for_results_a_program_waits_and_others_go_on() {
     let mut bench = Bench::new();
-    bench.step(Event::ResultsFull(true));
+    bench.step(Event::ResultsFull(NoRoom::AtAll));
     bench.submit_with(1, 1, |outline| {
         outline.kind = JobKind::Program;
         outline.reducer = Some(Reducer::Collect(Collect { max_bytes: 1 << 20 }));
@@ -66,7 +67,9 @@ fn without_room_for_results_a_program_waits_and_others_go_on() {
     assert_eq!(progress(&bench, 1).in_flight, 0);
     assert_eq!(progress(&bench, 1).obstacle, Some(Obstacle::Room));
     assert_eq!(progress(&bench, 2).in_flight, 1);
-    bench.step(Event::ResultsFull(false));
+    bench.step(Event::ResultsFull(NoRoom::For(vec![Owner(0)])));
+    assert_eq!(progress(&bench, 1).in_flight, 0);
+    bench.step(Event::ResultsFull(NoRoom::For(vec![Owner(1)])));
     assert_eq!(progress(&bench, 1).in_flight, 1);
 }
 
@@ -155,6 +158,26 @@ fn jobs_get_turns_in_proportion_to_their_priority() {
         turns += usize::from(job == jobs[1]);
     }
     assert_eq!(turns, 60);
+}
+
+#[test]
+fn a_key_with_many_jobs_gets_no_more_turns_than_one_with_a_single_job() {
+    for shards in [1, 1_000] {
+        let mut bench = Bench::new();
+        for name in 1..=200 {
+            bench.submit(name, shards);
+        }
+        let single = bench.submit_with(201, 1_000, |outline| outline.owner = Owner(1));
+        let alice = join_narrow(&mut bench, 1);
+        let mut held = bench.given(alice);
+        let mut turns = 0;
+        for _ in 0..40 {
+            let job;
+            (held, job) = next_turn(&mut bench, alice, &held);
+            turns += usize::from(job == single);
+        }
+        assert_eq!(turns, 20, "{shards} shards");
+    }
 }
 
 #[test]

@@ -23,6 +23,8 @@ use crate::store::{JobRemoval, Outcome, Reopening, StoredJob};
 const LIMITS: (usize, usize) = (50, 500);
 /// Jobs that are looked at for one answer: who searches for a rare one is told where to go on.
 const MAX_LOOKED_AT: usize = 10_000;
+/// Jobs that are in memory for it at a time, each with a program of up to 4 MiB.
+const READ_AT_ONCE: usize = 20;
 
 /// What is asked for.
 #[derive(Debug)]
@@ -102,8 +104,9 @@ pub(crate) async fn list(
     let question = Question::read(&query)?;
     let (mut jobs, mut after, mut looked_at) = (Vec::new(), question.after, 0);
     loop {
-        let page = app.store.jobs(after, question.limit).await?;
-        let is_last = page.len() < question.limit;
+        let most = question.limit.min(READ_AT_ONCE);
+        let page = app.store.jobs(after, most).await?;
+        let is_last = page.len() < most;
         looked_at += page.len();
         for stored in page {
             if jobs.len() == question.limit {

@@ -10,7 +10,7 @@ use std::collections::HashMap;
 use std::str::FromStr;
 use std::time::Duration;
 
-use axum::body::{Body, Bytes};
+use axum::body::Bytes;
 use axum::extract::rejection::PathRejection;
 use axum::extract::{Path, Query, State};
 use axum::http::header;
@@ -20,12 +20,12 @@ use scheduler::Ending;
 use shared::api::{RESULT_FORMATS, ResultsEnd};
 use shared::ids::{JobId, ShardIndex};
 use shared::wire::ShardResult;
-use tokio::sync::OwnedSemaphorePermit;
 use tokio::time::{Instant, timeout};
 use tokio_util::io::ReaderStream;
 
 use super::lookup;
 use super::state;
+use crate::api::stream_room::StreamRoom;
 use crate::app::App;
 use crate::auth::ApiClient;
 use crate::dispatch::Watch;
@@ -151,10 +151,10 @@ pub(crate) async fn results(
             "This job keeps no result of each shard: what they amount to is in GET /api/jobs/<id>.",
         ));
     }
-    if matches!(question.format, Format::Csv | Format::Xlsx) {
-        return table(app, &stored, question).await;
-    }
     let room = client.stream(&app)?;
+    if matches!(question.format, Format::Csv | Format::Xlsx) {
+        return table(app, &stored, question, room).await;
+    }
     let watch = match question.follow {
         true => app.dispatch.watch(job).await?,
         false => None,
@@ -171,7 +171,6 @@ pub(crate) async fn results(
         watch,
         stage: Stage::First,
         silent_since: Instant::now(),
-        _room: room,
     };
     let content_type = match question.format {
         Format::Ndjson => "application/x-ndjson",
@@ -185,7 +184,7 @@ pub(crate) async fn results(
             if question.follow { "no" } else { "yes" },
         ),
     ];
-    let body = Body::from_stream(stream::try_unfold(reader, Reader::piece));
+    let body = room.body(stream::try_unfold(reader, Reader::piece));
     Ok((headers, body).into_response())
 }
 
@@ -193,7 +192,12 @@ const CSV: &str = "text/csv; charset=utf-8";
 const XLSX: &str = "application/vnd.openxmlformats-officedocument.spreadsheetml.sheet";
 
 /// The results as a table, once all are there.
-async fn table(app: App, stored: &StoredJob, question: Question) -> Result<Response, ApiError> {
+async fn table(
+    app: App,
+    stored: &StoredJob,
+    question: Question,
+    room: StreamRoom,
+) -> Result<Response, ApiError> {
     if stored.outcome.is_none() {
         return Err(ApiError::Conflict(
             "Tables are given once the job has ended; until then take format=ndjson.",
@@ -216,12 +220,12 @@ async fn table(app: App, stored: &StoredJob, question: Question) -> Result<Respo
     let (content_type, name, body) = match folder {
         None => {
             let reader = csv::Reader::new(table, question.manner);
-            let body = Body::from_stream(stream::try_unfold(reader, csv::Reader::piece));
+            let body = room.body(stream::try_unfold(reader, csv::Reader::piece));
             (CSV, "csv", body)
         }
         Some(folder) => {
             let file = tokio::fs::File::from_std(xlsx::write(table, folder).await?);
-            (XLSX, "xlsx", Body::from_stream(ReaderStream::new(file)))
+            (XLSX, "xlsx", room.body(ReaderStream::new(file)))
         }
     };
     let disposition = format!("attachment; filename=\"results.{name}\"");
@@ -256,7 +260,6 @@ struct Reader {
     watch: Option<Watch>,
     stage: Stage,
     silent_since: Instant,
-    _room: OwnedSemaphorePermit,
 }
 
 impl Reader {

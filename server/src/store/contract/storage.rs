@@ -25,7 +25,7 @@ async fn add_file(store: &dyn Store, text: &str, owner: &str) -> Digest32 {
     hash
 }
 
-fn dataset(number: u8, files: Vec<Digest32>) -> NewDataset {
+pub(crate) fn dataset(number: u8, files: Vec<Digest32>) -> NewDataset {
     NewDataset {
         dataset: DatasetId::from_bytes([number; 16]),
         owner: String::new(),
@@ -139,7 +139,7 @@ pub(crate) async fn what_nobody_needs_goes_the_longest_unused_first(home: &dyn H
     let removed = store.remove_unused(LATER, 101).await;
     let rest = vec![Stored::Dataset(third_id), Stored::File(first)];
     assert_eq!(removed, Ok(rest));
-    assert_eq!(store.all_stored().await, Ok(vec![]));
+    assert_eq!(store.inventory().await, Ok(vec![]));
 }
 
 pub(crate) async fn a_file_goes_with_the_last_of_its_owners(home: &dyn Home) {
@@ -150,8 +150,13 @@ pub(crate) async fn a_file_goes_with_the_last_of_its_owners(home: &dyn Home) {
     let remove = |owner: &str| store.remove_file(file, owner.into());
     assert_eq!(remove("ann").await, Ok(Removal::Shared));
     assert_eq!(remove("ann").await, Ok(Removal::Unknown));
-    let all = || store.all_stored();
-    assert_eq!(all().await, Ok(vec![Stored::File(file)]));
+    let all = || store.inventory();
+    let left = crate::store::Possession {
+        stored: Stored::File(file),
+        bytes: 10,
+        owner: Some("ben".into()),
+    };
+    assert_eq!(all().await, Ok(vec![left]));
     assert_eq!(remove("ben").await, Ok(Removal::Last));
     assert_eq!(all().await, Ok(vec![]));
 }

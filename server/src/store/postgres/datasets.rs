@@ -19,14 +19,15 @@ pub(super) fn add(
     let session = &mut *writing.session;
     let mut missing = Vec::new();
     for file in &new.files {
-        if !files::is_there(session, *file)? {
+        if !files::is_owned(session, *file, &new.owner)? {
             missing.push(*file);
         }
     }
+    let id = new.dataset.as_bytes().as_slice();
     if !missing.is_empty() {
+        session.execute("DELETE FROM blobs WHERE id = $1", &[&id])?;
         return Ok(missing);
     }
-    let id = new.dataset.as_bytes().as_slice();
     let understood = serde_json::to_vec(&new.understood).map_err(damaged)?;
     let sql = "INSERT INTO datasets (id, owner, created_ms, bytes, used_ms, understood) \
                VALUES ($1, $2, $3, $4, $5, $6)";

@@ -28,10 +28,14 @@ pub(super) fn add(writing: &mut Writing<'_>, file: &NewFile) -> Result<bool, Pos
     Ok(is_new)
 }
 
-pub(super) fn is_there(session: &mut Session, file: Digest32) -> Result<bool, PostgresError> {
+pub(super) fn is_owned(
+    session: &mut Session,
+    file: Digest32,
+    owner: &str,
+) -> Result<bool, PostgresError> {
     session.has(
-        "SELECT 1 FROM files WHERE hash = $1",
-        &[&file.as_bytes().as_slice()],
+        "SELECT 1 FROM file_owners WHERE hash = $1 AND owner = $2",
+        &[&file.as_bytes().as_slice(), &owner],
     )
 }
 

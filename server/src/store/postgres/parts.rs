@@ -4,7 +4,7 @@
 //! once, as it leaves that set with the commit that counts it. Rows are locked in this order: a job's, then its parts'.
 
 use range_set_blaze::RangeSetBlaze;
-use scheduler::{Claim, Elsewhere, Ending, JobEnd};
+use scheduler::{Claim, Elsewhere, Ending, Granted, JobEnd};
 use shared::api::Checked;
 use shared::ids::JobId;
 use shared::job::JobSpec;
@@ -17,7 +17,6 @@ use super::node::LEASE_SEC;
 use super::session::{Columns, Session, number};
 use super::{ballots, needs, ranges};
 use crate::store::codec::{damaged, decode, decode_spec, encode};
-use crate::store::jobs::Granted;
 use crate::store::nodes::{NodeId, Over};
 use crate::store::outcomes::{self, Written};
 

@@ -12,7 +12,8 @@ use super::{datasets, files, needs};
 use crate::store::answer::StoreFuture;
 use crate::store::codec::damaged;
 use crate::store::storage::{
-    BlobPiece, NewDataset, NewFile, Page, Removal, StorageStore, Stored, StoredDataset, StoredFile,
+    BlobPiece, INVENTORY, NewDataset, NewFile, Page, Possession, Removal, StorageStore, Stored,
+    StoredDataset, StoredFile,
 };
 
 /// Files and data sets that are forgotten in one transaction.
@@ -88,10 +89,15 @@ impl StorageStore for PostgresStore {
         })
     }
 
-    fn all_stored(&self) -> StoreFuture<Vec<Stored>> {
+    fn inventory(&self) -> StoreFuture<Vec<Possession>> {
         self.read(|session| {
-            let sql = "SELECT hash AS id FROM files UNION ALL SELECT id FROM datasets";
-            session.all(sql, &[], stored)
+            session.all(INVENTORY, &[], |row| {
+                Ok(Possession {
+                    stored: stored(row)?,
+                    bytes: row.count("bytes")?,
+                    owner: row.value("owner")?,
+                })
+            })
         })
     }
 }

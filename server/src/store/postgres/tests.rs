@@ -16,10 +16,11 @@ use crate::store::contract::samples::{
 };
 use crate::store::contract::{Home, try_claims};
 use crate::store::invites::InviteStore;
-use crate::store::jobs::{Granted, JobStore, NewJob, Sharing};
+use crate::store::jobs::{JobStore, NewJob, Sharing};
 use crate::store::keys::KeyStore;
 use crate::store::nodes::{CommonSetting, Mark, NodeFigures, NodeStore, Over, Postmark};
 use crate::store::orders::OrderStore;
+use scheduler::Granted;
 
 struct Own {
     url: String,
@@ -77,6 +78,25 @@ async fn what_every_store_must_do() {
         return;
     };
     try_claims!(Own::new(&postgres));
+}
+
+#[tokio::test]
+async fn the_bytes_of_a_data_set_that_is_refused_do_not_stay() {
+    use crate::store::storage::{BlobPiece, StorageStore, Stored};
+    let Some(postgres) = Postgres::start() else {
+        return;
+    };
+    let store = Own::new(&postgres).try_open().unwrap();
+    let missing = vec![shared::ids::Digest32::of(b"missing")];
+    let new = crate::store::contract::storage::dataset(1, missing.clone());
+    let place = BlobPiece {
+        stored: Stored::Dataset(new.dataset),
+        part: 0,
+        piece: 0,
+    };
+    store.put_piece(place, vec![1]).await.unwrap();
+    assert_eq!(store.add_dataset(new).await, Ok(missing));
+    assert_eq!(store.piece(place).await, Ok(None));
 }
 
 /// A delta that asks for so many shards.

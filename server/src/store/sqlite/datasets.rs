@@ -14,7 +14,7 @@ pub(super) fn add(writing: &Writing<'_>, new: &NewDataset) -> rusqlite::Result<V
     let transaction = writing.transaction;
     let mut missing = Vec::new();
     for file in &new.files {
-        if !files::is_there(transaction, *file)? {
+        if !files::is_owned(transaction, *file, &new.owner)? {
             missing.push(*file);
         }
     }

@@ -31,10 +31,14 @@ pub(super) fn add(writing: &Writing<'_>, file: &NewFile) -> rusqlite::Result<boo
     Ok(is_new)
 }
 
-pub(super) fn is_there(connection: &Connection, file: Digest32) -> rusqlite::Result<bool> {
+pub(super) fn is_owned(
+    connection: &Connection,
+    file: Digest32,
+    owner: &str,
+) -> rusqlite::Result<bool> {
     connection
-        .prepare_cached("SELECT 1 FROM files WHERE hash = ?1")?
-        .exists((file.as_bytes(),))
+        .prepare_cached("SELECT 1 FROM file_owners WHERE hash = ?1 AND owner = ?2")?
+        .exists((file.as_bytes(), owner))
 }
 
 pub(super) fn note_use(

@@ -12,7 +12,8 @@ use super::handle::SqliteStore;
 use super::{datasets, files, needs};
 use crate::store::answer::StoreFuture;
 use crate::store::storage::{
-    BlobPiece, NewDataset, NewFile, Page, Removal, StorageStore, Stored, StoredDataset, StoredFile,
+    BlobPiece, INVENTORY, NewDataset, NewFile, Page, Possession, Removal, StorageStore, Stored,
+    StoredDataset, StoredFile,
 };
 
 /// Files and data sets that are forgotten in one transaction.
@@ -81,8 +82,18 @@ impl StorageStore for SqliteStore {
         Box::pin(ready(Ok(None)))
     }
 
-    fn all_stored(&self) -> StoreFuture<Vec<Stored>> {
-        self.read(all)
+    fn inventory(&self) -> StoreFuture<Vec<Possession>> {
+        self.read(|connection| {
+            let mut statement = connection.prepare_cached(INVENTORY)?;
+            let rows = statement.query_map([], |row| {
+                Ok(Possession {
+                    stored: stored(row)?,
+                    bytes: row.get("bytes")?,
+                    owner: row.get("owner")?,
+                })
+            })?;
+            rows.collect()
+        })
     }
 }
 

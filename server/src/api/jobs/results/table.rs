@@ -10,6 +10,7 @@ pub(super) mod xlsx;
 use std::borrow::Cow;
 use std::collections::HashMap;
 use std::fmt;
+use std::io;
 use std::sync::Arc;
 
 use serde::de::{MapAccess, Visitor};
@@ -27,6 +28,11 @@ use crate::store::StoreError;
 
 /// Columns of a table at most; spreadsheets show no more.
 const MAX_COLUMNS: usize = 16_384;
+/// Bytes of the name of one, which a cell has room for, and of all names.
+const MAX_NAME_BYTES: usize = 32_767;
+const MAX_NAMES_BYTES: usize = 4 << 20;
+/// Cells of a page, empty ones included.
+const PAGE_CELLS: usize = 4 << 20;
 /// The column of items and of results that are no objects, and of what went wrong.
 const ITEM: &str = "item";
 const RESULT: &str = "result";
@@ -63,38 +69,47 @@ pub(super) struct Page {
 }
 
 impl Rows {
-    /// The next page; `None` after the last.
-    async fn next(&mut self) -> Result<Option<Page>, StoreError> {
+    /// The next page, of so many rows at most; `None` after the last.
+    async fn next(&mut self, most: usize) -> Result<Option<Page>, StoreError> {
         if self.next >= self.end {
             return Ok(None);
         }
         let mut results = self.app.store.rows(self.job, ShardIndex(self.next)).await?;
         results.retain(|(index, _)| index.0 < self.end);
-        let Some((last, _)) = results.last() else {
+        results.truncate(most);
+        let page = match self.items.clone() {
+            None => Page {
+                results,
+                items: None,
+            },
+            Some(items) => {
+                let read = tokio::task::spawn_blocking(move || Page::beside(results, items)).await;
+                read.map_err(|_| StoreError::Failed)?.map_err(|error| {
+                    tracing::error!(%error, "the items of a table cannot be read");
+                    StoreError::Failed
+                })?
+            }
+        };
+        let Some((last, _)) = page.results.last() else {
             return Ok(None);
         };
         self.next = last.0 + 1;
-        let Some(items) = &self.items else {
-            return Ok(Some(Page {
-                results,
-                items: None,
-            }));
-        };
-        let shards = results.iter().map(|(index, _)| *index).collect();
-        let slice = Slice::new(Arc::clone(items), shards);
-        let read = tokio::task::spawn_blocking(move || slice.read()).await;
-        let items = read.map_err(|_| StoreError::Failed)?.map_err(|error| {
-            tracing::error!(%error, "the items of a table cannot be read");
-            StoreError::Failed
-        })?;
-        Ok(Some(Page {
-            results,
-            items: Some(items),
-        }))
+        Ok(Some(page))
     }
 }
 
 impl Page {
+    /// The first of the results, as many as have items that are read at once.
+    fn beside(mut results: Vec<(ShardIndex, ShardResult)>, items: Arc<Items>) -> io::Result<Self> {
+        if let (Some((first, _)), Some((last, _))) = (results.first(), results.last()) {
+            let end = items.page_end(first.0..last.0 + 1)?;
+            results.retain(|(index, _)| index.0 < end);
+        }
+        let shards = results.iter().map(|(index, _)| *index).collect();
+        let items = Some(Slice::new(items, shards).read()?);
+        Ok(Self { results, items })
+    }
+
     /// Each result with its item.
     fn rows(&self) -> impl Iterator<Item = (&ShardResult, Option<&str>)> {
         let mut items = self.items.iter().flat_map(|items| items.split('\n'));
@@ -121,7 +136,7 @@ impl Table {
         };
         let (mut of_items, mut of_results) = (Columns::default(), Columns::default());
         let (mut has_failed, mut has_empty) = (false, false);
-        while let Some(page) = rows.next().await? {
+        while let Some(page) = rows.next(usize::MAX).await? {
             for (result, item) in page.rows() {
                 if let Some(item) = item {
                     of_items.note(item, ITEM);
@@ -136,6 +151,11 @@ impl Table {
                 return Err(ApiError::BadRequest(format!(
                     "The results have more than {MAX_COLUMNS} columns; take them as format=ndjson."
                 )));
+            }
+            if of_items.are_too_long() || of_results.are_too_long() {
+                return Err(ApiError::BadRequest(
+                    "The names of the columns are too long for a table; take the results as format=ndjson.".into(),
+                ));
             }
         }
         if has_empty && of_results.names.is_empty() {
@@ -158,7 +178,7 @@ impl Table {
 
     /// The next page; `None` after the last.
     pub(super) async fn next(&mut self) -> Result<Option<Page>, StoreError> {
-        self.rows.next().await
+        self.rows.next(PAGE_CELLS / self.columns.len().max(1)).await
     }
 
     /// The cells of a page, row by row.
@@ -202,9 +222,16 @@ impl Table {
 struct Columns {
     names: Vec<String>,
     places: HashMap<String, usize>,
+    /// Of all names, and of the longest.
+    bytes: usize,
+    longest: usize,
 }
 
 impl Columns {
+    const fn are_too_long(&self) -> bool {
+        self.bytes > MAX_NAMES_BYTES || self.longest > MAX_NAME_BYTES
+    }
+
     fn note(&mut self, json: &str, whole: &str) {
         match serde_json::from_str::<Members<'_>>(json) {
             Ok(Members(members)) => members.iter().for_each(|(name, _)| self.add(name)),
@@ -216,6 +243,8 @@ impl Columns {
         if !self.places.contains_key(name) {
             self.places.insert(name.to_owned(), self.names.len());
             self.names.push(name.to_owned());
+            self.bytes += name.len();
+            self.longest = self.longest.max(name.len());
         }
     }
 }

@@ -20,6 +20,7 @@ const MAX_DIGITS: usize = 15;
 pub(in super::super) async fn write(table: Table, folder: TempDir) -> Result<File, ApiError> {
     let mut sheet = blocking(move || Sheet::begin(table, folder)).await?;
     while let Some(page) = sheet.table.next().await? {
+        sheet.table.rows.app.storage.check_disk()?;
         sheet = blocking(move || sheet.add(&page)).await?;
     }
     blocking(move || sheet.finish()).await

@@ -1,0 +1,89 @@
+//! The answers to one shard, and how they stand to each other.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use shared::ids::WorkerId;
+use shared::wire::ShardResult;
+
+use super::MIN_DISAGREEING;
+use crate::candidates::PLENTY;
+use crate::event::Voter;
+use crate::supply::Holder;
+
+/// Characters that are kept of an answer, to show how two differ.
+const EXCERPT_CHARS: usize = 80;
+
+#[derive(Debug)]
+pub(super) struct Vote {
+    pub(super) worker: WorkerId,
+    pub(super) voter: Voter,
+    /// Who keeps the result until it has word.
+    pub(super) keeper: Option<Holder>,
+    pub(super) digest: [u8; 16],
+    pub(super) excerpt: String,
+    /// Among all answers to the job.
+    pub(super) place: u64,
+    pub(super) run_us: u64,
+    /// Its device was trusted, and could not know that it would be checked: what waits of it and came before counts with it.
+    pub(super) is_sample: bool,
+    /// It was given at another server, which alone knows what speaks for its device.
+    pub(super) is_foreign: bool,
+}
+
+/// Whether enough devices that calculate alike have answered, and each in its own way.
+pub(super) fn is_contradictory(ballot: &[Vote]) -> bool {
+    if ballot.len() < MIN_DISAGREEING - 1 {
+        return false;
+    }
+    let digests: BTreeSet<_> = ballot.iter().map(|vote| vote.digest).collect();
+    let classes: BTreeSet<_> = ballot.iter().map(|it| it.voter.class).collect();
+    digests.len() == ballot.len() && classes.len() == 1
+}
+
+/// Of how many devices the answer would be refuted, if that with this digest was right: those that calculate like one
+/// who gave it.
+pub(super) fn blamed(ballot: &[Vote], digest: [u8; 16], class: u64) -> usize {
+    let (right, wrong): (Vec<_>, Vec<_>) = ballot.iter().partition(|it| it.digest == digest);
+    let classes: BTreeSet<u64> = right.iter().map(|it| it.voter.class).collect();
+    let is_alike = |vote: &&&Vote| {
+        let own = vote.voter.class;
+        own == class || classes.contains(&own)
+    };
+    wrong.iter().filter(is_alike).count()
+}
+
+/// Whether nobody else is asked, with this vote: too many gave answers of their own, or there may be nobody left.
+pub(super) fn is_exhausted(ballot: &[Vote], last: &Vote, needed: usize) -> bool {
+    let answers = ballot.len() + 1;
+    if answers <= 2 * needed {
+        return false;
+    }
+    let mut equal: BTreeMap<[u8; 16], usize> = BTreeMap::new();
+    for vote in ballot.iter().chain([last]) {
+        *equal.entry(vote.digest).or_default() += 1;
+    }
+    answers > needed + PLENTY || equal.values().all(|equal| *equal < needed)
+}
+
+/// Two answers of devices that calculate alike, where they differ.
+pub(super) fn difference(ballot: &[Vote]) -> Option<String> {
+    if ballot
+        .windows(2)
+        .all(|pair| pair[0].digest == pair[1].digest)
+    {
+        return None;
+    }
+    let mut classes: BTreeMap<u64, &Vote> = BTreeMap::new();
+    ballot.iter().find_map(|vote| {
+        let first = *classes.entry(vote.voter.class).or_insert(vote);
+        (first.digest != vote.digest).then(|| format!("{} and {}", first.excerpt, vote.excerpt))
+    })
+}
+
+pub(super) fn excerpt(result: &ShardResult) -> String {
+    let value = result.value.as_deref().unwrap_or("undefined");
+    match value.char_indices().nth(EXCERPT_CHARS) {
+        Some((end, _)) => format!("{}…", &value[..end]),
+        None => value.to_owned(),
+    }
+}

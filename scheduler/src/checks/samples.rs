@@ -1,0 +1,192 @@
+//! Adaptive checks: which answers of a trusted device are drawn, and for which of its others they speak.
+
+use std::ops::RangeInclusive;
+
+use shared::ids::{SessionId, WorkerId};
+use shared::job::CheckRule;
+
+use super::ballot::{Vote, excerpt};
+use super::line::{Line, Spared, Waited, Waiting};
+use super::{Checks, Giver};
+use crate::event::{Profile, Voter};
+use crate::supply::Holder;
+use crate::trust::Trust;
+
+/// Answers of a device that wait without any after them that is being checked, beyond which the next one is.
+const MAX_UNCOVERED: usize = 1_000;
+
+impl Checks {
+    /// For answers of a session that wait for a later one of its device to be confirmed; `None` where the next one is checked
+    /// in any case. [`Checks::hear`] takes in whatever does not find room there.
+    pub(crate) fn spare(&mut self, from: Giver<'_>, trust: &mut Trust) -> Option<Spared<'_>> {
+        let (CheckRule::Adaptive(share), Some(shard_us), false) =
+            (self.wanted.rule, self.shard_us, self.shown.is_unrepeatable)
+        else {
+            return None;
+        };
+        if self.outvoted.contains(&from.voter.profile) {
+            return None;
+        }
+        let skill = self.skill(from.voter);
+        let spared = trust.spared(skill, shard_us, share)?;
+        let line = self.lines.entry((from.voter.profile, from.session));
+        let line = line.or_insert_with(|| Line::new(from.worker.clone(), from.voter));
+        line.voter = from.voter;
+        let most = MAX_UNCOVERED.saturating_sub(line.uncovered());
+        Some(Spared {
+            line,
+            known: &self.known,
+            places: &mut self.places,
+            bytes: &mut self.bytes,
+            kept: self.kept.entry(from.session).or_default(),
+            may_wait: from.may_wait,
+            left: spared.min(most as u64),
+        })
+    }
+
+    /// The answer of a device at `place` was drawn.
+    pub(super) fn expect(&mut self, profile: Profile, place: u64) {
+        self.samples.insert((profile, place), false);
+        self.cover(profile, place);
+    }
+
+    /// Others have confirmed such an answer. A lie that was drawn before it holds back all that follows.
+    pub(super) fn vouch(&mut self, profile: Profile, place: u64, taken: &mut Vec<Waited>) {
+        if let Some(is_confirmed) = self.samples.get_mut(&(profile, place)) {
+            *is_confirmed = true;
+        }
+        let mut vouched = None;
+        while let Some((&first, true)) = self.samples.range(places_of(profile)).next() {
+            self.samples.remove(&first);
+            vouched = Some(first.1);
+        }
+        if let Some(place) = vouched.filter(|_| !self.outvoted.contains(&profile)) {
+            self.accept(profile, place, taken);
+        }
+    }
+
+    /// Nobody will say whether a vote was right. What waited for it waits for another; where it `is_disputed`, each is checked.
+    pub(super) fn leave_open(&mut self, vote: &Vote, is_disputed: bool) {
+        let profile = vote.voter.profile;
+        if self.samples.remove(&(profile, vote.place)).is_some() {
+            let confirmed = self
+                .samples
+                .extract_if(places_of(profile), |_, is_confirmed| *is_confirmed);
+            confirmed.for_each(drop);
+            self.cover(profile, 0);
+            self.outvoted.extend(is_disputed.then_some(profile));
+        }
+    }
+
+    /// All that waits of a device is to be run again, and nothing of it waits from here on. How many answers that are.
+    pub(super) fn discard(&mut self, profile: Profile, dropped: &mut Vec<Waited>) -> u64 {
+        self.outvoted.insert(profile);
+        self.samples.retain(|(it, _), _| *it != profile);
+        let before = dropped.len();
+        self.accept(profile, u64::MAX, dropped);
+        dropped.iter().skip(before).map(|it| it.count as u64).sum()
+    }
+
+    /// What waits of a device and came before `place` counts with an answer that is being checked; with 0, with none.
+    fn cover(&mut self, profile: Profile, place: u64) {
+        for (_, line) in self.lines.range_mut(sessions_of(profile)) {
+            line.covered_to = place;
+        }
+    }
+
+    /// What waits of a device and came before `place` waits no longer.
+    pub(super) fn accept(&mut self, profile: Profile, place: u64, taken: &mut Vec<Waited>) {
+        for (key, line) in self.lines.range_mut(sessions_of(profile)) {
+            let count = line.rule(place);
+            if count > 0 {
+                taken.push(Waited { line: *key, count });
+            }
+        }
+    }
+
+    /// Hands over answers that wait no longer, each with who gave it. All have to be, in the order of [`Confirmed`].
+    pub(crate) fn take(
+        &mut self,
+        waited: &Waited,
+        mut each: impl FnMut(&WorkerId, SessionId, Waiting),
+    ) {
+        let Some(line) = self.lines.get_mut(&waited.line) else {
+            return;
+        };
+        let (session, bytes, mut kept) = (waited.line.1, line.bytes, 0);
+        line.take(waited.count, |worker, answer| {
+            kept += u32::from(answer.kept.is_some());
+            each(worker, session, answer);
+        });
+        self.bytes -= bytes - line.bytes;
+        self.forget_kept(session, kept);
+    }
+
+    /// Nothing new is left to hand out: of each device the last answer that waits is checked, with all before it. Gives
+    /// the shards, and who has answered them.
+    pub(crate) fn close(&mut self) -> Vec<(u64, Voter)> {
+        let outvoted = self.outvoted.clone();
+        self.ask_after_all(|line| match outvoted.contains(&line.voter.profile) {
+            true => line.answers.len(),
+            false => line.uncovered().min(1),
+        })
+    }
+
+    /// The same of all answers that wait of devices which are alone here: no check would come back to count for them.
+    pub(crate) fn close_for(&mut self, is_alone: impl Fn(Voter) -> bool) -> Vec<(u64, Voter)> {
+        self.ask_after_all(|line| {
+            if is_alone(line.voter) {
+                line.answers.len()
+            } else {
+                0
+            }
+        })
+    }
+
+    /// Has the newest answers of each line checked, so many as `count` says.
+    fn ask_after_all(&mut self, count: impl Fn(&Line) -> usize) -> Vec<(u64, Voter)> {
+        let mut taken = Vec::new();
+        for ((_, session), line) in &mut self.lines {
+            for _ in 0..count(line) {
+                let Some((place, last)) = line.pop() else {
+                    break;
+                };
+                self.bytes -= last.result.row_bytes();
+                line.covered_to = place;
+                self.samples.insert((line.voter.profile, place), false);
+                taken.push((place, last, *session, line.worker.clone(), line.voter));
+            }
+        }
+        let asked = taken
+            .into_iter()
+            .map(|(place, last, session, worker, voter)| {
+                let vote = Vote {
+                    worker,
+                    voter,
+                    keeper: last.kept.map(|attempt| Holder { session, attempt }),
+                    digest: self.digest(&last.result),
+                    excerpt: excerpt(&last.result),
+                    place,
+                    run_us: last.result.duration_us,
+                    is_sample: true,
+                    is_foreign: false,
+                };
+                self.ballots.entry(last.shard).or_default().push(vote);
+                (last.shard, voter)
+            });
+        let asked = asked.collect();
+        self.lines.retain(|_, line| !line.answers.is_empty());
+        asked
+    }
+}
+
+/// The samples of a device.
+const fn places_of(profile: Profile) -> RangeInclusive<(Profile, u64)> {
+    (profile, 0)..=(profile, u64::MAX)
+}
+
+/// The lines of a device.
+fn sessions_of(profile: Profile) -> RangeInclusive<(Profile, SessionId)> {
+    let [first, last] = [0, u8::MAX].map(|byte| SessionId::from_bytes([byte; 16]));
+    (profile, first)..=(profile, last)
+}

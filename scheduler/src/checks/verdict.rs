@@ -1,0 +1,166 @@
+//! What follows once a shard is decided: who is trusted more, who was refuted, and whether the program is to blame.
+
+use std::collections::BTreeSet;
+
+use shared::ids::WorkerId;
+use shared::job::CheckRule;
+use shared::wire::{ResultStatus, ShardResult};
+
+use super::ballot::{Vote, difference};
+use super::{Checks, Confirmed, FIRST_CHECKS, MAX_DIFFERING, MIN_DISAGREEING, Refuted, Ruling};
+use crate::event::{Profile, Voter};
+use crate::trust::Trust;
+
+impl Checks {
+    /// What follows from all answers to a shard, of which `result` came last: those `agreed` on count, if any do. Where that
+    /// `is_clear`, the others are refuted.
+    pub(super) fn decide(
+        &mut self,
+        mut ballot: Vec<Vote>,
+        (agreed, is_clear): (Option<[u8; 16]>, bool),
+        result: ShardResult,
+        trust: &mut Trust,
+    ) -> Ruling {
+        let mut follows = Confirmed::default();
+        let is_right = |vote: &Vote| Some(vote.digest) == agreed;
+        let right = || ballot.iter().filter(|vote| is_right(vote));
+        let is_like_right = |class| right().any(|it| it.voter.class == class);
+        let run_us = right().map(|it| it.run_us).min();
+        let shard_us = self.shard_us.or(run_us).unwrap_or_default();
+        self.shown.checked += 1;
+        let difference = difference(&ballot);
+        if let Some(difference) = &difference {
+            self.shown.differing += 1;
+            self.shown
+                .difference
+                .get_or_insert_with(|| difference.clone());
+            let outvoted = ballot.iter().filter(|vote| !is_right(vote));
+            let outvoted = outvoted.map(|vote| vote.voter.profile);
+            self.disagreeing.extend(outvoted);
+        }
+        let networks = || ballot.iter().map(|it| it.voter.network);
+        let has_neighbour = |(place, own)| networks().take(place).any(|it| it == own);
+        self.shown.in_one_network += u64::from(networks().enumerate().any(has_neighbour));
+        for vote in &ballot {
+            let Voter { profile, class, .. } = vote.voter;
+            let skill = self.skill(vote.voter);
+            if is_right(vote) {
+                if !vote.is_foreign {
+                    trust.confirm(skill, shard_us);
+                }
+                self.tally.confirmed(profile, vote.is_sample);
+                if vote.is_sample {
+                    self.vouch(profile, vote.place, &mut follows.accepted);
+                }
+            } else if is_clear && is_like_right(class) {
+                let worker = vote.worker.clone();
+                self.tally.refuted(profile, vote.is_sample);
+                self.shown.refuted += 1;
+                follows.refuted.push(worker.clone());
+                self.refuted.push(Refuted {
+                    profile,
+                    worker,
+                    lost: trust.refute(profile),
+                    is_foreign: vote.is_foreign,
+                });
+                self.retract(profile, &mut follows);
+                self.expelled.insert(profile);
+                self.shown.undone += self.discard(profile, &mut follows.dropped);
+            } else if agreed.is_some() {
+                // It may calculate differently, as it says; but a liar would say so, too.
+                trust.doubt(skill);
+                self.discard(profile, &mut follows.dropped);
+            } else {
+                self.leave_open(vote, true);
+            }
+        }
+        let accepted = follows.accepted.iter().map(|it| it.count);
+        self.tally.accepted(accepted.sum());
+        let answers = ballot.len();
+        // The last one is answered by who has asked.
+        ballot.pop();
+        let heard = ballot.iter().filter_map(|vote| self.release(vote));
+        follows.heard = heard.collect();
+        // Later on, a few devices could otherwise end the checks of a job that has proved repeatable.
+        let is_early = self.shown.checked <= FIRST_CHECKS;
+        let is_odd = agreed.is_none()
+            || (self.shown.differing > MAX_DIFFERING && self.disagreeing.len() >= MIN_DISAGREEING);
+        match (agreed, self.wanted.rule) {
+            (None, CheckRule::Quorum(_) | CheckRule::None) => {
+                let such = difference.map_or_else(String::new, |it| format!(", such as {it}"));
+                let why = format!("no quorum after {answers} results{such}");
+                let failed = ShardResult::failed(ResultStatus::Threw, result.duration_us, why);
+                return Ruling::Hung(failed, Box::new(follows));
+            }
+            (_, CheckRule::Adaptive(_)) if is_early && is_odd => self.stop(&mut follows, trust),
+            (Some(_), _) | (None, CheckRule::Adaptive(_)) => {}
+        }
+        Ruling::Counts(result, Box::new(follows))
+    }
+
+    /// Gives strikes to those who were refuted, one a job, as soon as it is clear that the program is not to blame.
+    /// Gives them with how many they have.
+    pub(crate) fn strike(&mut self, is_over: bool, trust: &mut Trust) -> Vec<(WorkerId, u32)> {
+        let is_clear = is_over || self.shown.checked > FIRST_CHECKS;
+        if self.judged == self.refuted.len() || !is_clear {
+            return Vec::new();
+        }
+        let judged = std::mem::replace(&mut self.judged, self.refuted.len());
+        if self.shown.differing * FIRST_CHECKS > self.shown.checked * MAX_DIFFERING
+            && self.disagreeing.len() >= MIN_DISAGREEING
+        {
+            return Vec::new();
+        }
+        let refuted = self.refuted.iter().skip(judged);
+        let struck = refuted.filter(|it| !it.is_foreign && self.struck.insert(it.profile));
+        let strikes = struck.map(|it| {
+            let strikes = trust.strike(it.profile, &it.worker);
+            (it.worker.clone(), strikes)
+        });
+        strikes.collect()
+    }
+
+    /// Takes a device's answers out of all that is not decided.
+    fn retract(&mut self, profile: Profile, follows: &mut Confirmed) {
+        let mut retracted = Vec::new();
+        for (shard, ballot) in &mut self.ballots {
+            let own = ballot.extract_if(.., |vote| vote.voter.profile == profile);
+            retracted.extend(own.map(|vote| (*shard, vote)));
+        }
+        self.ballots.retain(|_, ballot| !ballot.is_empty());
+        for (shard, vote) in retracted {
+            follows.retracted.push((shard, vote.voter));
+            follows.unheard.extend(self.release(&vote));
+        }
+    }
+
+    /// Ends the checks of a job that gives other results each time. It was nobody's fault.
+    fn stop(&mut self, follows: &mut Confirmed, trust: &mut Trust) {
+        self.shown.is_unrepeatable = true;
+        self.shown.refuted = 0;
+        self.judged = 0;
+        for Refuted { worker, lost, .. } in std::mem::take(&mut self.refuted) {
+            trust.restore(lost);
+            follows.cleared.push(worker);
+        }
+        follows.cleared.extend(std::mem::take(&mut self.aliases));
+        self.expelled.clear();
+        self.samples.clear();
+        for profile in std::mem::take(&mut self.struck) {
+            trust.take_back_strike(profile);
+        }
+        follows.refuted.clear();
+        // Their results are not here: the next answer to each counts, whoever gives it.
+        self.disputed.clear();
+        for (shard, ballot) in std::mem::take(&mut self.ballots) {
+            for vote in ballot {
+                follows.retracted.push((shard, vote.voter));
+                follows.unheard.extend(self.release(&vote));
+            }
+        }
+        let profiles: BTreeSet<Profile> = self.lines.keys().map(|(profile, _)| *profile).collect();
+        for profile in profiles {
+            self.accept(profile, u64::MAX, &mut follows.accepted);
+        }
+    }
+}

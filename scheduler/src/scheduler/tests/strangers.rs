@@ -1,0 +1,274 @@
+//! What one person can try against a job with many names, devices at one address, and answers in an order of their choice.
+
+use shared::api::Checked;
+use shared::job::{CheckRule, KnownResult};
+
+use super::checks::{checked, trusted};
+use super::*;
+
+const STRANGER: u8 = 9;
+
+impl Bench {
+    fn join_as(&mut self, name: u8, voter: Voter) -> SessionId {
+        let session = session(name);
+        self.step(Event::WorkerJoined {
+            session,
+            worker: worker(name),
+            voter,
+            slots: 1,
+            credit: 4096,
+        });
+        session
+    }
+
+    fn say(&mut self, session: SessionId, given: Given, result: ShardResult) -> Vec<Delta> {
+        self.now += 1;
+        self.step(results_of(session, given, result));
+        let deltas = self.deltas();
+        for delta in &deltas {
+            self.commit(delta);
+        }
+        deltas
+    }
+
+    /// Answers the attempt of a shard that a worker holds.
+    fn say_of(&mut self, session: SessionId, shard: u64, result: ShardResult) -> Vec<Delta> {
+        let given = self.held(session).into_iter().find(|it| it.shard == shard);
+        self.say(session, given.expect("it holds the shard"), result)
+    }
+
+    fn checks(&self) -> Checked {
+        *self
+            .scheduler
+            .job(self.job.unwrap())
+            .unwrap()
+            .checked
+            .unwrap()
+    }
+
+    fn completed(&self) -> u64 {
+        self.scheduler
+            .job(self.job.unwrap())
+            .unwrap()
+            .progress
+            .completed
+    }
+}
+
+/// Another device of the stranger.
+fn at_home(name: u8) -> Voter {
+    Voter {
+        network: network(STRANGER),
+        ..voter(name)
+    }
+}
+
+fn honest(shard: u64) -> ShardResult {
+    result(shard, ResultStatus::Returned)
+}
+
+fn lie() -> ShardResult {
+    honest(1_000_000)
+}
+
+fn uncompiled() -> ShardResult {
+    let mut refused = ShardResult::failed(ResultStatus::Threw, 1, "compile: SyntaxError: x".into());
+    let error = refused.details.as_mut().and_then(|it| it.error.as_mut());
+    error.unwrap().stack = Some("job.js:1:1".into());
+    refused
+}
+
+#[test]
+fn a_compile_error_is_believed_once_devices_elsewhere_have_it_too() {
+    let mut bench = Bench::new();
+    bench.submit(1, 100);
+    let near = [11, 12, 13, 14].map(|name| bench.join_as(name, at_home(name)));
+    let far = bench.join(1, 1);
+    for session in near {
+        let deltas = bench.say(session, bench.held(session)[0], uncompiled());
+        assert!(deltas.iter().all(|it| it.end.is_none()));
+    }
+    let deltas = bench.say(far, bench.held(far)[0], uncompiled());
+    assert!(matches!(deltas[0].end, Some(JobEnd::Failed(_))));
+}
+
+#[test]
+fn code_of_which_a_shard_has_returned_compiles() {
+    let mut bench = Bench::new();
+    bench.submit(1, 100);
+    let only = bench.join(1, 1);
+    bench.say_of(only, 0, honest(0));
+    assert!(bench.say_of(only, 1, uncompiled()).is_empty());
+}
+
+#[test]
+fn devices_at_one_address_fail_no_checked_shard_while_another_could_run_it() {
+    for is_single in [false, true] {
+        let mut bench = Bench::new();
+        let near = [11, 12, 13].map(|name| bench.join_as(name, at_home(name)));
+        bench.submit_with(1, 1, |outline: &mut JobOutline| {
+            checked(CheckRule::Quorum(2))(outline);
+            if is_single {
+                (outline.plan, outline.reducer) = (Plan::Single, None);
+            }
+        });
+        let far = bench.join(1, 1);
+        let mut failures = 0;
+        while let Some(session) = near.into_iter().find(|it| !bench.held(*it).is_empty()) {
+            assert!(
+                bench
+                    .say_of(session, 0, result(0, ResultStatus::Threw))
+                    .is_empty()
+            );
+            failures += 1;
+        }
+        assert_eq!(failures, 3);
+        let deltas = bench.say_of(far, 0, result(0, ResultStatus::Threw));
+        assert!(deltas[0].end.is_some(), "nobody else is there");
+    }
+}
+
+#[test]
+fn a_shard_that_was_handed_on_makes_no_quorum_at_one_address() {
+    let mut bench = Bench::new();
+    let first = bench.join_as(11, at_home(11));
+    bench.submit_with(1, 1, checked(CheckRule::Quorum(2)));
+    let given = bench.held(first);
+    let second = bench.join_as(12, at_home(12));
+    bench.step(Event::Credit {
+        session: first,
+        limit: 0,
+    });
+    bench.refuse(first, &given, RefusalReason::Stopped);
+    bench.join(1, 1);
+    bench.say_of(second, 0, lie());
+    assert!(bench.say(first, given[0], lie()).is_empty());
+    assert_eq!(bench.checks().checked, 0);
+}
+
+/// A trusted stranger that calculates as `class`, alone with an adaptive job of which shards 5 and 8 are drawn, as their
+/// results are known. It has answered shards 2 to 4, which wait.
+fn with_waiting_lies(class: u64) -> (Bench, SessionId) {
+    let mut bench = Bench::new();
+    bench.scheduler.remember(trusted(STRANGER, class));
+    bench.submit_with(1, 30, |outline: &mut JobOutline| {
+        checked(CheckRule::Adaptive(0))(outline);
+        outline.policy.on_shard_error = shared::job::OnShardError::Skip;
+        let known = |shard| KnownResult {
+            shard,
+            digest: outline
+                .redundancy
+                .digest_of(&serde_json::json!({"hits": shard})),
+        };
+        outline.known = [0, 1, 5, 8].map(known).into();
+    });
+    let stranger = bench.join_as(
+        STRANGER,
+        Voter {
+            class,
+            ..voter(STRANGER)
+        },
+    );
+    for shard in 0..5 {
+        bench.say_of(
+            stranger,
+            shard,
+            if shard < 2 { honest(shard) } else { lie() },
+        );
+    }
+    assert_eq!((bench.completed(), bench.checks().waiting), (2, 3));
+    (bench, stranger)
+}
+
+/// An honest device comes, and answers shard 5.
+fn outvote(bench: &mut Bench) {
+    let session = bench.join(1, 1);
+    bench.say_of(session, 5, honest(5));
+}
+
+#[test]
+fn nothing_counts_past_a_drawn_answer_that_is_not_decided() {
+    let (mut bench, stranger) = with_waiting_lies(0);
+    bench.say_of(stranger, 5, lie());
+    bench.say_of(stranger, 8, honest(8));
+    assert_eq!(bench.completed(), 3);
+    outvote(&mut bench);
+    assert_eq!((bench.completed(), bench.checks().undone), (4, 3));
+}
+
+#[test]
+fn who_says_that_it_calculates_differently_is_not_blamed_and_not_believed() {
+    let (mut bench, stranger) = with_waiting_lies(7);
+    bench.say_of(stranger, 5, lie());
+    outvote(&mut bench);
+    bench.say_of(stranger, 8, honest(8));
+    assert_eq!((bench.completed(), bench.checks().refuted), (4, 0));
+    assert_eq!(bench.scheduler.trust.confirmed(voter(STRANGER).profile), 1);
+}
+
+#[test]
+fn who_was_refuted_is_not_heard_under_another_name_and_keeps_no_trust() {
+    let (mut bench, stranger) = with_waiting_lies(0);
+    bench.scheduler.remember(trusted(STRANGER, 7));
+    bench.say_of(stranger, 5, lie());
+    outvote(&mut bench);
+    assert_eq!(bench.scheduler.trust.confirmed(voter(STRANGER).profile), 0);
+    let again = bench.join_as(10, voter(STRANGER));
+    let waiting = bench.checks().waiting;
+    for given in bench.held(again) {
+        bench.say(again, given, lie());
+    }
+    assert!(!bench.given_ever(again).is_empty() && bench.held(again).is_empty());
+    assert_eq!(bench.checks().waiting, waiting);
+}
+
+#[test]
+fn a_device_that_cannot_run_what_another_can_does_not_try_for_ever() {
+    for failure in [uncompiled(), result(0, ResultStatus::Threw)] {
+        let mut bench = Bench::new();
+        let modern = bench.join(1, 1);
+        bench.submit_with(1, 1, checked(CheckRule::Quorum(2)));
+        let old = bench.join(2, 1);
+        bench.say_of(modern, 0, honest(0));
+        let mut tries = 0;
+        while !bench.held(old).is_empty() {
+            bench.say_of(old, 0, failure.clone());
+            tries += 1;
+            assert!(tries <= 3, "{failure:?}");
+        }
+    }
+}
+
+#[test]
+fn a_neighbour_confirms_an_answer_where_the_device_elsewhere_hangs() {
+    let mut bench = Bench::new();
+    let first = bench.join_as(11, at_home(11));
+    bench.submit_with(1, 30, checked(CheckRule::Quorum(2)));
+    for shard in 0..30 {
+        bench.say_of(first, shard, honest(shard));
+    }
+    let far = bench.join(1, 1);
+    for _ in 0..29 {
+        let given = bench.held(far)[0];
+        bench.say(far, given, honest(given.shard));
+    }
+    let second = bench.join_as(12, at_home(12));
+    bench.wait(2_000);
+    let copy = bench.held(second)[0];
+    let deltas = bench.say(second, copy, honest(copy.shard));
+    assert_eq!(deltas[0].end, Some(JobEnd::Reduced));
+}
+
+#[test]
+fn nothing_counts_unchecked_behind_a_dispute_that_was_not_decided() {
+    let (mut bench, stranger) = with_waiting_lies(0);
+    bench.say_of(stranger, 5, lie());
+    let other = bench.join(1, 1);
+    bench.say_of(other, 5, honest(7));
+    let third = bench.join(2, 1);
+    while bench.completed() == 2 {
+        bench.say_of(third, 5, result(5, ResultStatus::Threw));
+    }
+    bench.say_of(stranger, 8, honest(8));
+    assert_eq!(bench.completed(), 4);
+}

@@ -1,0 +1,38 @@
+//! Attempts at something secret that have failed, on their way to the other servers: an address has so many in all.
+
+use std::collections::BTreeMap;
+use std::net::IpAddr;
+
+use serde::{Deserialize, Serialize};
+
+/// Addresses that are told at once. Further ones count only where they have tried.
+const MAX_TOLD: usize = 4_096;
+
+/// What is tried.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub(crate) enum Secret {
+    Key,
+    Link,
+}
+
+/// How often an address has failed.
+pub(crate) type Failed = (Secret, IpAddr, u64);
+
+/// Those that no other server was told of.
+#[derive(Debug, Default)]
+pub(super) struct Untold(BTreeMap<(Secret, IpAddr), u64>);
+
+impl Untold {
+    pub(super) fn add(&mut self, secret: Secret, address: IpAddr) {
+        if self.0.len() < MAX_TOLD || self.0.contains_key(&(secret, address)) {
+            *self.0.entry((secret, address)).or_default() += 1;
+        }
+    }
+
+    pub(super) fn take(&mut self) -> Vec<Failed> {
+        let all = std::mem::take(&mut self.0).into_iter();
+        all.map(|((secret, address), count)| (secret, address, count))
+            .collect()
+    }
+}
