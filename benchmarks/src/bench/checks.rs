@@ -25,24 +25,18 @@ pub(crate) async fn run(setting: &Setting) -> Result<Vec<Figure>> {
         kernel: Some(trivial_kernel()),
     };
     let cluster = Cluster::start(server, &crew).await?;
-    let shards: u64 = setting.pick(3_000_000, 10_000);
+    let shards: u64 = setting.pick(1_000_000, 10_000);
     for (_, rule) in RULES {
-        cluster.measure_checked(shards.div_ceil(10), rule).await?;
+        cluster.measure_checked(shards.div_ceil(3), rule).await?;
     }
     let mut rates = RULES.map(|_| Vec::new());
     let mut cpu = RULES.map(|_| Vec::new());
-    for _ in 0..setting.pick(7, 1) {
-        for (((_, rule), rates), cpu) in RULES.iter().zip(&mut rates).zip(&mut cpu) {
-            // It takes five times as long.
-            let shards = if *rule == "quorum" {
-                shards / 5
-            } else {
-                shards
-            };
-            let run = cluster.measure_checked(shards, rule).await?;
-            rates.push(run.shards / run.seconds);
-            cpu.push(1e6 * run.server_cpu / run.shards);
-        }
+    // The machine's speed changes within seconds: so many short pairs, of which each rule begins every other one.
+    let pairs = (0..setting.pick(31, 1)).flat_map(|pair| [pair % 2, 1 - pair % 2]);
+    for place in pairs.chain(vec![2; setting.pick(3, 1)]) {
+        let run = cluster.measure_checked(shards, RULES[place].1).await?;
+        rates[place].push(run.shards / run.seconds);
+        cpu[place].push(1e6 * run.server_cpu / run.shards);
     }
     cluster.stop().await?;
     let [unchecked, adaptive, _] = &rates;

@@ -37,16 +37,15 @@ const MIB: f64 = 1024.0 * 1024.0;
 
 pub(crate) async fn run(setting: &Setting) -> Result<Vec<Figure>> {
     let many = |count| possible_connections(setting.pick(count, 12));
-    // Three times what the server waits for a head or a hello.
-    let (usual, minute) = (Duration::from_secs(30), Duration::from_secs(60));
+    // A part of it is twice what the server waits for a head or a hello: in the first, too, sockets end while others come.
+    let time = setting.pick(Duration::from_secs(60), Duration::from_millis(300));
     let mut figures = Vec::new();
-    for (load, time) in [
-        (Load::SlowSenders(many(500)), usual),
-        (Load::HalfOpen(many(3_000)), usual),
-        (Load::Handshakes(many(256)), usual),
-        (Load::Twice(many(512)), minute),
+    for load in [
+        Load::SlowSenders(many(500)),
+        Load::HalfOpen(many(3_000)),
+        Load::Handshakes(many(256)),
+        Load::Twice(many(512)),
     ] {
-        let time = setting.pick(time, Duration::from_millis(300));
         figures.extend(measure(setting, load, time).await?);
     }
     Ok(figures)
