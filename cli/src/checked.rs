@@ -22,7 +22,7 @@ fn line(checked: &Checked) -> String {
     match checked.wrong {
         None => found,
         Some(wrong) => format!(
-            "{found}; wrong results that may count all the same: {} on average, {} at most",
+            "{found}; wrong results that may count all the same: {} on average, no more than {} in 19 of 20 jobs",
             wrong.expected.0, wrong.at_most.0
         ),
     }

@@ -135,7 +135,7 @@ pub fn checks(checked: &Checked) -> String {
     }
     if let Some(wrong) = checked.wrong.filter(|_| checked.checked > 0) {
         text.push_str(&format!(
-            "; wrong results that may count all the same: {} on average, {} at most",
+            "; wrong results that may count all the same: {} on average, no more than {} in 19 of 20 jobs",
             wrong.expected.0, wrong.at_most.0
         ));
     }
@@ -233,7 +233,10 @@ mod tests {
         assert!(!checks(&checked).contains("wrong"), "nothing is known yet");
         checked.checked = 40;
         let said = checks(&checked);
-        assert!(said.ends_with(": 0.5 on average, 3.1 at most."), "{said}");
+        assert!(
+            said.ends_with(": 0.5 on average, no more than 3.1 in 19 of 20 jobs."),
+            "{said}"
+        );
     }
 
     #[test]

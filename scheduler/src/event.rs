@@ -518,6 +518,8 @@ pub struct JobProgress {
 /// What keeps a job from going on.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Obstacle {
+    /// No worker takes work: if there are any, they pause or are about to leave.
+    Absence,
     /// Each of the connected workers refuses it.
     Refusals,
     /// The store refuses what it computes, and its end as well.

@@ -250,7 +250,9 @@ impl Job {
         }
         let candidates = self.candidates(active);
         if active.is_empty() {
-            self.missing_voters(candidates, false).map(Obstacle::Voters)
+            let voters = self.missing_voters(candidates, false).map(Obstacle::Voters);
+            // Of the workers of other servers only the number is known.
+            voters.or((!self.is_shared()).then_some(Obstacle::Absence))
         } else if !candidates.has_other(&[]) {
             Some(Obstacle::Refusals)
         } else if self.supply.is_lost_on_all(candidates) {

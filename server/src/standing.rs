@@ -36,7 +36,7 @@ pub(crate) fn waiting_for(
         };
         return Some(match checked.and_then(|it| it.difference.as_ref()) {
             Some(difference) => format!(
-                "{devices} to decide between results that differ, such as {difference}; a program that uses random numbers or the time needs `deterministic`"
+                "{devices} to decide between results that differ, such as {difference}; a program that reads the time needs the option `deterministic`"
             ),
             None => {
                 format!("{devices} to confirm results: tabs of one browser count as one device")
@@ -63,6 +63,9 @@ fn obstacle(progress: &JobProgress, has_workers: bool) -> Option<&'static str> {
     match progress.obstacle {
         Some(Obstacle::Store) => Some(STUCK),
         Some(Obstacle::Room) => Some(FULL),
+        Some(Obstacle::Absence) => {
+            Some("a worker that takes work: those connected have paused, or are leaving")
+        }
         Some(Obstacle::Refusals) => Some("a worker that does not refuse the job"),
         Some(Obstacle::Losses) => {
             Some("another worker: those connected were lost while running it")

@@ -34,7 +34,13 @@ pub(super) const JOBS: Entry = Entry {
         if filters.is_empty() {
             listing::show(args, &client.metrics()?, "/runtime/jobs", columns);
         } else {
-            listing::show(args, &client.jobs(&filters)?, "/jobs", columns_with_name);
+            let list: Value = client.jobs(&filters)?;
+            listing::show(args, &list, "/jobs", columns_with_name);
+            if list["next"].is_string() {
+                output::err(
+                    "Note: only the newest are listed; --status and --search narrow them down",
+                );
+            }
         }
         Ok(())
     },

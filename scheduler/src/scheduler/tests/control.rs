@@ -69,3 +69,15 @@ fn a_cancelled_job_folds_nothing_more_and_is_taken_from_its_workers() {
     let revoked: u32 = bench.revoked(alice).iter().map(|range| range.count).sum();
     assert_eq!(revoked as usize, given.len() - 1);
 }
+
+#[test]
+fn a_job_says_so_where_all_workers_have_paused() {
+    let mut bench = Bench::new();
+    let session = bench.join(1, 1);
+    bench.step(Event::Credit { session, limit: 0 });
+    let job = bench.submit(1, 10);
+    let obstacle = |bench: &Bench| bench.scheduler.job(job).unwrap().progress.obstacle;
+    assert_eq!(obstacle(&bench), Some(Obstacle::Absence));
+    bench.step(Event::Credit { session, limit: 9 });
+    assert_eq!(obstacle(&bench), None);
+}

@@ -208,7 +208,7 @@ async fn table(
     let items = data.map(|data| app.storage.items(data.dataset)).transpose();
     let items = items.map_err(|_| {
         ApiError::Gone(
-            "The data set of this job is deleted, and with it the columns; take format=ndjson.",
+            "The data set of this job is deleted, and with it the columns; take the results as NDJSON (format=ndjson).",
         )
     })?;
     let range = (question.from, question.from.saturating_add(question.limit));

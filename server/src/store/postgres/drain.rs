@@ -47,7 +47,7 @@ impl fmt::Display for Drained {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         writeln!(
             f,
-            "Drained: the server has ended, and its devices are with the others."
+            "Drained: the server has ended, and its devices were sent on. Behind a proxy they go to the others."
         )
     }
 }
