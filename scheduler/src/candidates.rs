@@ -103,7 +103,7 @@ impl<'a> Candidates<'a> {
             return self.may_run(worker, tried);
         }
         voter.is_new_to(others)
-            && !(tried.contains(worker) && self.untried(tried).any(|it| it.is_new_to(others)))
+            && !(tried.contains(worker) && self.has_untried(tried, others))
             && !self.is_too_near(voter, tried, others)
     }
 

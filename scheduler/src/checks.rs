@@ -29,7 +29,7 @@ use crate::job::MAX_REFUSERS;
 use crate::supply::Holder;
 use crate::trust::{Proof, Skill, Trust};
 
-use ballot::{Vote, blamed, difference, excerpt, is_contradictory, is_exhausted};
+use ballot::{Vote, blamed, difference, excerpt, is_contradictory, is_exhausted, is_unanimous};
 use line::{Line, Waited};
 
 pub(crate) use line::Spared;
@@ -358,7 +358,7 @@ impl Checks {
     pub(crate) fn forget(&mut self, shard: u64) -> Vec<Holder> {
         let ballot = self.ballots.remove(&shard).unwrap_or_default();
         self.disputed.remove(&shard);
-        let is_disputed = ballot.windows(2).any(|it| it[0].digest != it[1].digest);
+        let is_disputed = !is_unanimous(&ballot);
         for vote in &ballot {
             self.leave_open(vote, is_disputed);
         }

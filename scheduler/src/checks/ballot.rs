@@ -65,12 +65,16 @@ pub(super) fn is_exhausted(ballot: &[Vote], last: &Vote, needed: usize) -> bool 
     answers > needed + PLENTY || equal.values().all(|equal| *equal < needed)
 }
 
-/// Two answers of devices that calculate alike, where they differ.
-pub(super) fn difference(ballot: &[Vote]) -> Option<String> {
-    if ballot
+/// Whether all have given the same answer.
+pub(super) fn is_unanimous(ballot: &[Vote]) -> bool {
+    ballot
         .windows(2)
         .all(|pair| pair[0].digest == pair[1].digest)
-    {
+}
+
+/// Two answers of devices that calculate alike, where they differ.
+pub(super) fn difference(ballot: &[Vote]) -> Option<String> {
+    if is_unanimous(ballot) {
         return None;
     }
     let mut classes: BTreeMap<u64, &Vote> = BTreeMap::new();
