@@ -198,7 +198,7 @@ async fn the_table_of_devices_tells_what_each_does_and_what_others_found() -> Re
         "/api/jobs/run",
         &json!({
             "name": "Slow & <b>steady</b>", "code": "await new Promise(done => setTimeout(done, 200)); return 1",
-            "units": 1000, "unitsPerShard": 1,
+            "units": 1000, "unitsPerShard": 1, "reducer": {"type": "count"},
         }),
     )?;
     page.wait_until(&format!("{} === 'Slow & <b>steady</b>'", cell("Job")))

@@ -44,9 +44,12 @@ async fn survives_two_kills(kind: BrowserKind, reclaim_sec: &str) -> Result<()> 
     let mut cluster = Cluster::start_in(kind, settings).await?;
     let tabs = cluster.join_two().await?;
     let (units, per_shard) = (80_000_000, 100_000);
-    let job = cluster
-        .api()
-        .run_js(&sharded(&pi_script()?, units, per_shard))?;
+    // The tab that is back first must not have done all before the other one is.
+    let code = format!(
+        "await new Promise(done => setTimeout(done, 20)); {}",
+        pi_script()?
+    );
+    let job = cluster.api().run_js(&sharded(&code, units, per_shard))?;
     let mut before = 0;
     for _ in 0..2 {
         before = completed_more(&cluster.api(), &job, before).await?;
