@@ -136,7 +136,7 @@ impl<'a> Candidates<'a> {
         }
     }
 
-    fn untried(self, tried: &[WorkerId]) -> impl Iterator<Item = Voter> {
+    pub(crate) fn untried(self, tried: &[WorkerId]) -> impl Iterator<Item = Voter> {
         let untried = self.willing().filter(|(it, _)| !tried.contains(it));
         untried.map(|(_, voter)| voter)
     }

@@ -10,6 +10,7 @@
 //! Nothing of this is stored but what goes to other servers (`referral`). Workers keep what they were not answered for, and bring it back after a restart.
 
 mod ballot;
+mod dissent;
 mod line;
 mod referral;
 mod samples;
@@ -30,6 +31,7 @@ use crate::supply::Holder;
 use crate::trust::{Proof, Skill, Trust};
 
 use ballot::{Vote, blamed, difference, excerpt, is_contradictory, is_exhausted, is_unanimous};
+use dissent::Dissent;
 use line::{Line, Waited};
 
 pub(crate) use line::Spared;
@@ -48,7 +50,6 @@ const MAX_DISPUTED: usize = 64;
 /// devices of which one in five errs, nobody could make a cluster. One that errs always is not enough for that.
 const FIRST_CHECKS: u64 = 20;
 const MAX_DIFFERING: u64 = 4;
-const MIN_DISAGREEING: usize = 3;
 /// Workers that are named for having been refuted.
 const MAX_NAMED: usize = 16;
 
@@ -131,8 +132,7 @@ pub(crate) struct Checks {
     /// Of these so many were looked at for strikes.
     judged: usize,
     struck: BTreeSet<Profile>,
-    /// Whose answers were not what others agreed on.
-    disagreeing: BTreeSet<Profile>,
+    dissent: Dissent,
     tally: Tally,
     shown: Checked,
 }
@@ -163,7 +163,7 @@ impl Checks {
                 refuted: Vec::new(),
                 judged: 0,
                 struck: BTreeSet::new(),
-                disagreeing: BTreeSet::new(),
+                dissent: Dissent::default(),
                 tally: Tally::default(),
                 shown: Checked::default(),
             })

@@ -192,13 +192,6 @@ pub enum NoRoom {
 impl NoRoom {
     /// There is room for all.
     pub const NOBODY: Self = Self::For(Vec::new());
-
-    pub(crate) fn holds_for(&self, owner: Owner) -> bool {
-        match self {
-            Self::For(owners) => owners.contains(&owner),
-            Self::AtAll => true,
-        }
-    }
 }
 
 /// What an owner may tell a job that has not ended.

@@ -26,7 +26,7 @@ use shared::wire::Disposition;
 use crate::candidates::{Active, Candidates};
 use crate::checks::Checks;
 use crate::event::{
-    Command, JobEnd, JobKind, JobOutline, JobProgress, JobView, Obstacle, Owner, Voter,
+    Command, JobEnd, JobKind, JobOutline, JobProgress, JobView, NoRoom, Obstacle, Owner, Voter,
 };
 use crate::guests::Guests;
 use crate::ledger::{Ledger, Pending, Uncommitted, Verdict};
@@ -81,6 +81,8 @@ pub(crate) struct Job {
     deaths: BTreeMap<WorkerId, u32>,
     /// The first devices that could not compile it, and one of each further network.
     uncompiled: Vec<Voter>,
+    /// What the first of them has said.
+    compile_error: Option<String>,
     plan: Plan,
     reducer: Option<Reducer>,
     policy: Policy,
@@ -160,6 +162,7 @@ impl Job {
             checks: Checks::new(outline.redundancy, &outline.known, outline.language),
             deaths: BTreeMap::new(),
             uncompiled: Vec::new(),
+            compile_error: None,
             plan: outline.plan,
             reducer: outline.reducer,
             policy: outline.policy,
@@ -365,10 +368,14 @@ impl Job {
         self.policy.priority.weight() as u64
     }
 
-    /// Whether its results have no bound but the room for all that people store.
-    pub(crate) fn fills_room(&self) -> bool {
-        let keeps_rows = self.reducer.as_ref().is_some_and(Reducer::keeps_rows);
-        self.kind == JobKind::Program && keeps_rows
+    /// Whether it has to wait for room. What scripts collect has a bound of its own, so they wait only for the sake of
+    /// other keys.
+    pub(crate) fn is_held_back_by(&self, no_room: &NoRoom) -> bool {
+        let has_none = match no_room {
+            NoRoom::For(owners) => owners.contains(&self.owner),
+            NoRoom::AtAll => self.kind == JobKind::Program,
+        };
+        has_none && self.reducer.as_ref().is_some_and(Reducer::keeps_rows)
     }
 
     const fn is_open(&self) -> bool {
@@ -426,10 +433,22 @@ impl Job {
 
     /// A worker was lost while it ran the shard. Where that can hardly be chance any more, it ends the
     /// job. Additions run nothing that could kill a worker.
-    pub(crate) fn lose(&mut self, shard: u64, by: Holder, lost: Lost<'_>, now: Millis) {
+    pub(crate) fn lose(
+        &mut self,
+        shard: u64,
+        by: Holder,
+        (lost, active): (Lost<'_>, &Active),
+        now: Millis,
+    ) {
+        let candidates = Candidates {
+            active,
+            refusers: &self.refusers,
+        };
         let is_deadly = match self.kind {
             JobKind::Add => return self.supply.take_back(shard, by),
-            JobKind::RunJs | JobKind::Program => self.supply.lose(shard, by, lost, now),
+            JobKind::RunJs | JobKind::Program => {
+                self.supply.lose(shard, by, (lost, candidates), now)
+            }
         };
         if !is_deadly || self.is_ending {
             return;

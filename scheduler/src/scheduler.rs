@@ -335,10 +335,11 @@ impl Scheduler {
         self.no_room = no_room;
         let jobs: Vec<JobId> = self.jobs.keys().copied().collect();
         for id in jobs {
-            if self.jobs.get(&id).is_some_and(Job::fills_room)
+            let is_news = |job: &Job| job.lacks_room != job.is_held_back_by(&self.no_room);
+            if self.jobs.get(&id).is_some_and(is_news)
                 && let Some(job) = self.jobs.change(id)
             {
-                job.lacks_room = self.no_room.holds_for(job.owner);
+                job.lacks_room = !job.lacks_room;
                 self.outbox.job_changed(id);
             }
         }
@@ -363,6 +364,11 @@ impl Scheduler {
                     it.supply.end_rests(self.now);
                 }
             }
+            Timer::Doubt(job) => {
+                if let Some(it) = self.jobs.change(job) {
+                    it.reconsider_compile_error(&self.queues.active);
+                }
+            }
             Timer::Grace(session) => self.end_session(session, Farewell::Vanished),
             Timer::Speculate(job) => self.speculate(job),
             Timer::Lease(session) => self.expire_leases(session),
@@ -382,7 +388,7 @@ impl Scheduler {
         }
         let is_reclaimed = outline.reclaim;
         let mut job = Job::new(outline);
-        job.lacks_room = self.no_room.holds_for(job.owner) && job.fills_room();
+        job.lacks_room = job.is_held_back_by(&self.no_room);
         job.end_if_complete();
         if !is_reclaimed || self.config.reclaim_ms == 0 {
             job.supply.stop_withholding();

@@ -9,7 +9,7 @@ use shared::limits::{MAX_SLOTS, MAX_UNDISPOSED_RESULTS};
 use shared::time::Millis;
 use shared::wire::{Disposition, Held};
 
-use crate::event::Voter;
+use crate::event::{Owner, Voter};
 use crate::leaf::{Leaf, Slot, SlotState, attempt};
 use crate::rounds::Round;
 use crate::speed::{Latency, Speed};
@@ -35,11 +35,20 @@ pub(crate) const FULL: u64 = 1_000_000;
 /// What a session has to do with one job.
 #[derive(Debug, Default)]
 pub(crate) struct Share {
+    /// Whose the job is.
+    pub(crate) owner: Owner,
     /// Attempts with the worker.
     pub(crate) held: u32,
     pub(crate) speed: Speed,
     /// Attempts that it should hold at most, were this its only job; at least 1 once it holds any.
     pub(crate) capacity: u32,
+}
+
+impl Share {
+    /// How much of the worker's capacity it takes, in millionths.
+    fn fill(&self) -> u64 {
+        u64::from(self.held) * FULL / u64::from(self.capacity.max(1))
+    }
 }
 
 /// An attempt that a slot runs.
@@ -95,6 +104,8 @@ pub(crate) struct Places {
     pub(crate) is_reserved: bool,
     /// Slots that count for work to be shared; 0 while it gets none.
     pub(crate) counted_slots: u32,
+    /// What is counted for owners.
+    pub(crate) loads: Vec<(Owner, u64)>,
 }
 
 #[derive(Debug)]
@@ -290,10 +301,19 @@ impl Session {
 
     /// How much of its capacity is taken, in millionths; jobs add up.
     pub(crate) fn fill(&self) -> u64 {
-        self.shares
-            .values()
-            .map(|share| u64::from(share.held) * FULL / u64::from(share.capacity.max(1)))
-            .sum()
+        self.shares.values().map(Share::fill).sum()
+    }
+
+    /// The slots that each of its jobs keeps busy, in millionths, with whose job it is.
+    pub(crate) fn loads(&self) -> impl Iterator<Item = (Owner, u64)> {
+        let held = self.shares.values().filter(|share| share.held > 0);
+        let slots = u64::from(self.slots);
+        held.map(move |share| {
+            let all = FULL * slots.min(share.held.into());
+            // Before the first result each attempt may be a long one.
+            let known = share.speed.shard_us().map(|_| share.fill() * slots);
+            (share.owner, known.map_or(all, |it| it.min(all)))
+        })
     }
 
     /// How long its queue will keep it busy, in microseconds; `None` while it works at a job whose

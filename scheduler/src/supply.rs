@@ -538,7 +538,13 @@ impl Supply {
 
     /// A worker was lost while it ran the shard. Whether that has happened so often that the shard
     /// must be what did it.
-    pub(crate) fn lose(&mut self, shard: u64, by: Holder, lost: Lost<'_>, now: Millis) -> bool {
+    pub(crate) fn lose(
+        &mut self,
+        shard: u64,
+        by: Holder,
+        (lost, candidates): (Lost<'_>, Candidates<'_>),
+        now: Millis,
+    ) -> bool {
         if !self.is_open(shard) {
             return false;
         }
@@ -547,7 +553,7 @@ impl Supply {
         }
         let (is_deadly, rests_until) = self.release_noting(shard, by, |entry| {
             entry.note_loss(lost, now);
-            (entry.is_deadly(), entry.rests_until)
+            (entry.is_deadly(candidates), entry.rests_until)
         });
         if rests_until > now {
             self.rests.insert(rests_until);

@@ -16,6 +16,8 @@ pub(crate) enum Timer {
     Reclaim(JobId),
     /// A suspect shard has rested.
     Rest(JobId),
+    /// It is looked whether anybody is left who could compile a job that others could not.
+    Doubt(JobId),
     /// Shards that take too long are looked for.
     Speculate(JobId),
     /// A session without socket ends.
@@ -36,6 +38,7 @@ impl Timer {
             Self::Retry(_)
             | Self::Reclaim(_)
             | Self::Rest(_)
+            | Self::Doubt(_)
             | Self::Speculate(_)
             | Self::Pause(_)
             | Self::Balance => false,

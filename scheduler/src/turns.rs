@@ -3,6 +3,9 @@
 //!
 //! Both go by the priorities of the jobs: each turn moves who takes it forward in virtual time by the inverse of the job's
 //! weight, and who is furthest behind is next (stride scheduling, Waldspurger and Weihl, 1995).
+//!
+//! A turn may keep a slot for a millisecond or for an hour. So an owner that has its part of all slots goes behind those
+//! that have not, whosever turn it is. Nothing that runs is taken away.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -11,6 +14,7 @@ use shared::ids::JobId;
 use crate::event::Owner;
 use crate::job::Job;
 use crate::rounds::Round;
+use crate::session::FULL;
 
 /// Virtual time that a turn of weight 1 takes.
 const STRIDE: u64 = 1 << 20;
@@ -76,7 +80,17 @@ impl<T: Copy + Ord> Line<T> {
 pub(crate) struct Turns {
     owners: Line<Owner>,
     /// Of every owner that there has been; they are the keys that operators make.
-    jobs: BTreeMap<Owner, (Turn, Line<JobId>)>,
+    accounts: BTreeMap<Owner, Account>,
+}
+
+#[derive(Debug, Default)]
+struct Account {
+    turn: Turn,
+    jobs: Line<JobId>,
+    /// Of its job that was served last, or of the first that had work.
+    weight: u64,
+    /// Slots that its jobs keep busy, in millionths.
+    load: u64,
 }
 
 /// Where a worker's last look at them ended that found nothing.
@@ -95,33 +109,46 @@ impl Turns {
     pub(crate) fn place(&mut self, job: &mut Job, was_served: bool) {
         let (weight, has_work) = (job.weight(), job.has_work());
         let cause = Cause { weight, was_served };
-        let (turn, line) = self.jobs.entry(job.owner).or_default();
-        line.place(job.id, &mut job.turn, has_work, cause);
+        let account = self.accounts.entry(job.owner).or_default();
+        if was_served || account.jobs.places.is_empty() {
+            account.weight = weight;
+        }
+        account.jobs.place(job.id, &mut job.turn, has_work, cause);
+        let has_work = !account.jobs.places.is_empty();
         self.owners
-            .place(job.owner, turn, !line.places.is_empty(), cause);
+            .place(job.owner, &mut account.turn, has_work, cause);
     }
 
     pub(crate) fn remove(&mut self, job: &Job) {
-        let Some((turn, line)) = self.jobs.get_mut(&job.owner) else {
+        let Some(Account { turn, jobs, .. }) = self.accounts.get_mut(&job.owner) else {
             return;
         };
-        move_place(&mut line.places, job.id, job.turn.place, None);
-        if line.places.is_empty() {
+        move_place(&mut jobs.places, job.id, job.turn.place, None);
+        if jobs.places.is_empty() {
             move_place(&mut self.owners.places, job.owner, turn.place.take(), None);
         }
     }
 
-    /// About `most` jobs in the order of their turns, from where `round` has come to.
-    pub(crate) fn look(&self, round: &mut JobsRound, most: usize) -> Vec<JobId> {
-        let owners = round.owners.look(&self.owners.places, most);
+    /// What owners take of a worker has changed.
+    pub(crate) fn replace_loads(&mut self, old: &[(Owner, u64)], new: &[(Owner, u64)]) {
+        for (owner, load) in new {
+            self.accounts.entry(*owner).or_default().load += load;
+        }
+        for (owner, load) in old {
+            self.accounts.entry(*owner).or_default().load -= load;
+        }
+    }
+
+    /// About `most` jobs in the order of their turns, from where `round` has come to. All workers have so many `slots`.
+    pub(crate) fn look(&self, round: &mut JobsRound, most: usize, slots: u64) -> Vec<JobId> {
+        let owners = round.owners.look(&self.owners.places, most).into_iter();
+        let mut owners: Vec<_> = owners.map(|(_, it)| (it, &self.accounts[&it])).collect();
+        let weights: u64 = owners.iter().map(|(_, it)| it.weight).sum();
+        owners.sort_by_key(|(_, it)| it.load * weights >= slots * FULL * it.weight);
         let each = most.div_ceil(owners.len().max(1));
-        let jobs = owners.into_iter().flat_map(|(_, owner)| {
-            let (_, line) = &self.jobs[&owner];
-            round
-                .jobs
-                .entry(owner)
-                .or_default()
-                .look(&line.places, each)
+        let jobs = owners.into_iter().flat_map(|(owner, account)| {
+            let round = round.jobs.entry(owner).or_default();
+            round.look(&account.jobs.places, each)
         });
         jobs.map(|(_, job)| job).collect()
     }

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use shared::ids::WorkerId;
 use shared::wire::ShardResult;
 
-use super::MIN_DISAGREEING;
+use super::dissent::WIDESPREAD;
 use crate::candidates::PLENTY;
 use crate::event::Voter;
 use crate::supply::Holder;
@@ -32,7 +32,7 @@ pub(super) struct Vote {
 
 /// Whether enough devices that calculate alike have answered, and each in its own way.
 pub(super) fn is_contradictory(ballot: &[Vote]) -> bool {
-    if ballot.len() < MIN_DISAGREEING - 1 {
+    if ballot.len() < WIDESPREAD - 1 {
         return false;
     }
     let digests: BTreeSet<_> = ballot.iter().map(|vote| vote.digest).collect();

@@ -7,7 +7,7 @@ use shared::job::CheckRule;
 use shared::wire::{ResultStatus, ShardResult};
 
 use super::ballot::{Vote, difference};
-use super::{Checks, Confirmed, FIRST_CHECKS, MAX_DIFFERING, MIN_DISAGREEING, Refuted, Ruling};
+use super::{Checks, Confirmed, FIRST_CHECKS, MAX_DIFFERING, Refuted, Ruling};
 use crate::event::{Profile, Voter};
 use crate::trust::Trust;
 
@@ -34,9 +34,6 @@ impl Checks {
             self.shown
                 .difference
                 .get_or_insert_with(|| difference.clone());
-            let outvoted = ballot.iter().filter(|vote| !is_right(vote));
-            let outvoted = outvoted.map(|vote| vote.voter.profile);
-            self.disagreeing.extend(outvoted);
         }
         let networks = || ballot.iter().map(|it| it.voter.network);
         let has_neighbour = |(place, own)| networks().take(place).any(|it| it == own);
@@ -44,6 +41,8 @@ impl Checks {
         for vote in &ballot {
             let Voter { profile, class, .. } = vote.voter;
             let skill = self.skill(vote.voter);
+            let differs = difference.is_some() && !is_right(vote);
+            self.dissent.note(vote.voter, differs);
             if is_right(vote) {
                 if !vote.is_foreign {
                     trust.confirm(skill, shard_us);
@@ -84,7 +83,7 @@ impl Checks {
         // Later on, a few devices could otherwise end the checks of a job that has proved repeatable.
         let is_early = self.shown.checked <= FIRST_CHECKS;
         let is_odd = agreed.is_none()
-            || (self.shown.differing > MAX_DIFFERING && self.disagreeing.len() >= MIN_DISAGREEING);
+            || (self.shown.differing > MAX_DIFFERING && self.dissent.is_widespread());
         match (agreed, self.wanted.rule) {
             (None, CheckRule::Quorum(_) | CheckRule::None) => {
                 let such = difference.map_or_else(String::new, |it| format!(", such as {it}"));
@@ -107,7 +106,7 @@ impl Checks {
         }
         let judged = std::mem::replace(&mut self.judged, self.refuted.len());
         if self.shown.differing * FIRST_CHECKS > self.shown.checked * MAX_DIFFERING
-            && self.disagreeing.len() >= MIN_DISAGREEING
+            && self.dissent.is_widespread()
         {
             return Vec::new();
         }

@@ -80,8 +80,8 @@ impl Job {
             return Answer::AtOnce(Disposition::Stale);
         }
         let compile_error = self.compile_error(&result);
-        let is_retried = match compile_error {
-            Some(_) => !self.believes_compile_error(from, active),
+        let is_retried = match &compile_error {
+            Some(error) => !self.believes_compile_error(error, from, active),
             None => self.shall_retry(slot, attempt, &result, from, active),
         };
         if is_retried {
@@ -302,10 +302,12 @@ impl Job {
     /// Either gets no more of it.
     fn believes_compile_error(
         &mut self,
+        error: &str,
         Giver { worker, voter, .. }: Giver<'_>,
         active: &Active,
     ) -> bool {
         self.refused_by(worker);
+        self.compile_error.get_or_insert_with(|| error.to_owned());
         let known = &self.uncompiled;
         let is_news = voter.is_apart_from(known)
             || (known.len() < MAX_SHARD_ATTEMPTS && voter.is_new_to(known));
@@ -313,6 +315,24 @@ impl Job {
             self.uncompiled.push(voter);
         }
         self.candidates(active).believe(&self.uncompiled, &[])
+    }
+
+    /// Whether some say that the code does not compile, and none has shown that it does.
+    pub(crate) fn may_not_compile(&self) -> bool {
+        let has_returned =
+            || self.completed_count > self.failed_shards || self.supply.answered() > 0;
+        self.compile_error.is_some() && !self.is_ending && !has_returned()
+    }
+
+    /// Believes them after all where the devices that were waited for have left, or refuse the job.
+    pub(crate) fn reconsider_compile_error(&mut self, active: &Active) {
+        if self.may_not_compile()
+            && !active.is_empty()
+            && self.candidates(active).believe(&self.uncompiled, &[])
+            && let Some(error) = self.compile_error.take()
+        {
+            self.end(JobEnd::Failed(error));
+        }
     }
 
     /// Notes in what is kept of a shard that failed for good how often it was tried.

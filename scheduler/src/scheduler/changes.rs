@@ -6,6 +6,9 @@ use crate::event::ShardResults;
 use crate::session::Session;
 use crate::timers::Timer;
 
+/// Between two looks at a compile error that is not believed yet, in milliseconds.
+const DOUBT_MS: u64 = 5_000;
+
 impl Scheduler {
     /// Puts what has changed where it now belongs. Jobs stay noted until they are persisted.
     pub(super) fn place_changed(&mut self) {
@@ -33,6 +36,9 @@ impl Scheduler {
             match job.supply.rest_ends() {
                 Some(at) => self.timers.set(Timer::Rest(id), at),
                 None => self.timers.cancel(Timer::Rest(id)),
+            }
+            if job.may_not_compile() && !self.timers.is_set(Timer::Doubt(id)) {
+                self.timers.set(Timer::Doubt(id), self.now.plus(DOUBT_MS));
             }
             if let Some(delta) = closed.delta {
                 self.outbox.persist(delta);

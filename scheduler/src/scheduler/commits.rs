@@ -136,6 +136,7 @@ impl Scheduler {
             Timer::Retry(id),
             Timer::Reclaim(id),
             Timer::Rest(id),
+            Timer::Doubt(id),
             Timer::Speculate(id),
         ] {
             self.timers.cancel(timer);

@@ -85,11 +85,8 @@ impl Scheduler {
         }
         let leaf = Leaf::new(serial, self.now, session.held() == 0);
         let mut filling = Filling::new(leaf, session.fill());
-        for job in self
-            .queues
-            .jobs
-            .look(&mut session.jobs_round, self.config.looks)
-        {
+        let Queues { jobs, slots, .. } = &self.queues;
+        for job in jobs.look(&mut session.jobs_round, self.config.looks, *slots) {
             if filling.jobs.len() < MAX_JOBS_PER_LEAF {
                 self.fill_from(id, job, &mut filling);
             }
@@ -110,7 +107,9 @@ impl Scheduler {
             session.is_alone = false;
             session.jobs_round = JobsRound::default();
             for (assignment, capacity) in filling.jobs.iter().zip(filling.capacities) {
-                session.shares.entry(assignment.job).or_default().capacity = capacity;
+                let share = session.shares.entry(assignment.job).or_default();
+                share.capacity = capacity;
+                share.owner = self.jobs[&assignment.job].owner;
             }
         }
         self.watch_leases(id);

@@ -227,7 +227,8 @@ impl Scheduler {
             && let Some(job) = self.jobs.change(job)
             && let Some(session) = self.sessions.get(&holder.session)
         {
-            job.lose(shard, holder, session.as_lost(), self.now);
+            let lost = (session.as_lost(), &self.queues.active);
+            job.lose(shard, holder, lost, self.now);
         }
     }
 

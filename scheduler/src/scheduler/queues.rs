@@ -59,6 +59,7 @@ impl Queues {
         move_place(&mut self.free, id, places.free, None);
         move_place(&mut self.away, id, places.away, None);
         self.note_clearing(id, false);
+        self.jobs.replace_loads(&places.loads, &[]);
         self.reserved -= usize::from(places.is_reserved);
         self.slots -= u64::from(places.counted_slots);
         if places.counted_slots > 0 {
@@ -99,7 +100,9 @@ impl Queues {
             } else {
                 0
             },
+            loads: session.loads().collect(),
         };
+        self.jobs.replace_loads(&old.loads, &new.loads);
         move_place(&mut self.idle, id, old.idle, new.idle);
         move_place(&mut self.wanting, id, old.wanting, new.wanting);
         move_place(&mut self.backlog, id, old.backlog, new.backlog);

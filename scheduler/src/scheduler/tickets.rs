@@ -75,7 +75,7 @@ impl Scheduler {
         session.add_leaf(nonce, leaf, self.now);
         for JobAssignment { job, .. } in jobs {
             if let Some(it) = self.jobs.change(*job) {
-                session.shares.entry(*job).or_default();
+                session.shares.entry(*job).or_default().owner = it.owner;
                 it.members.insert(id);
             }
         }

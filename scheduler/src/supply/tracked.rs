@@ -21,7 +21,7 @@ const MAX_TRIED: usize = 32;
 const REST_MS: (u64, u64) = (5_000, 600_000);
 
 /// A shard is called deadly once workers of so many networks were lost with it, or so many of fewer
-/// networks. One person's devices can all go out at once, and one stranger can have many names.
+/// networks while there is no other. One person's devices can all go out at once, and one stranger can have many names.
 const DEADLY_NETWORKS: usize = MAX_SHARD_ATTEMPTS;
 const DEADLY_WORKERS: usize = 10;
 
@@ -103,9 +103,20 @@ impl Tracked {
     }
 
     /// Whether it can hardly be chance that workers were lost with it.
-    pub(super) fn is_deadly(&self) -> bool {
+    pub(super) fn is_deadly(&self, candidates: Candidates<'_>) -> bool {
         let networks: BTreeSet<Network> = self.lost_on.iter().map(|(_, it)| *it).collect();
-        networks.len() >= DEADLY_NETWORKS || self.lost_on.len() >= DEADLY_WORKERS
+        networks.len() >= DEADLY_NETWORKS
+            || (self.lost_on.len() >= DEADLY_WORKERS && !self.is_kept_for_others(candidates))
+    }
+
+    /// Whether so many were lost with it that only a device in another network is still to try, and there is one.
+    fn is_kept_for_others(&self, candidates: Candidates<'_>) -> bool {
+        let may_try = |it: Voter| self.is_elsewhere(it) && it.is_new_to(&self.voters);
+        self.lost_on.len() >= DEADLY_WORKERS && candidates.untried(&self.tried).any(may_try)
+    }
+
+    fn is_elsewhere(&self, voter: Voter) -> bool {
+        self.lost_on.iter().all(|(_, it)| *it != voter.network)
     }
 
     /// Workers whose loss it is blamed for.
@@ -127,7 +138,9 @@ impl Tracked {
     ) -> bool {
         let has_rested =
             self.rests_until <= now || self.ever_tried.binary_search(worker.0).is_err();
-        has_rested && self.is_for(worker, candidates)
+        has_rested
+            && self.is_for(worker, candidates)
+            && (self.is_elsewhere(worker.1) || !self.is_kept_for_others(candidates))
     }
 
     /// It is given to `worker`. If that has tried it, everyone has: all may once more.

@@ -74,6 +74,20 @@ fn without_room_for_results_a_program_waits_and_others_go_on() {
 }
 
 #[test]
+fn a_key_that_has_had_its_share_of_the_room_collects_nothing_by_scripts_either() {
+    for (no_room, in_flight) in [(NoRoom::For(vec![Owner(0)]), 0), (NoRoom::AtAll, 1)] {
+        let mut bench = Bench::new();
+        bench.step(Event::ResultsFull(no_room));
+        let job = bench.submit_with(1, 1, |outline| {
+            outline.reducer = Some(Reducer::Collect(Collect { max_bytes: 1 << 20 }));
+        });
+        bench.join(1, 8);
+        let progress = bench.scheduler.job(job).unwrap().progress;
+        assert_eq!(progress.in_flight, in_flight);
+    }
+}
+
+#[test]
 fn a_shard_that_fails_for_good_can_fail_the_job() {
     let mut bench = Bench::new();
     let delta = fail_one(&mut bench, with(OnShardError::Fail), |_| {});
@@ -115,7 +129,7 @@ fn nothing_is_kept_of_a_shard_that_was_left_out() {
 }
 
 /// Joins with room for one attempt at a time.
-fn join_narrow(bench: &mut Bench, name: u8) -> SessionId {
+pub(super) fn join_narrow(bench: &mut Bench, name: u8) -> SessionId {
     let session = session(name);
     bench.step(Event::WorkerJoined {
         session,
@@ -178,6 +192,22 @@ fn a_key_with_many_jobs_gets_no_more_turns_than_one_with_a_single_job() {
         }
         assert_eq!(turns, 20, "{shards} shards");
     }
+}
+
+#[test]
+fn a_key_with_long_shards_gets_no_more_slots_than_one_with_short_ones() {
+    let mut bench = Bench::new();
+    let long = bench.submit(1, 1_000);
+    bench.submit_with(2, 1_000, |outline| outline.owner = Owner(1));
+    let workers = [1, 2, 3, 4, 5, 6].map(|name| join_narrow(&mut bench, name));
+    let is_long = |bench: &Bench, it| bench.scheduler.held_shards(it, 1)[0].job == long;
+    for worker in workers.repeat(10) {
+        if !is_long(&bench, worker) {
+            bench.work(worker, &bench.held(worker));
+        }
+    }
+    let taken = workers.into_iter().filter(|it| is_long(&bench, *it));
+    assert_eq!(taken.count(), 3);
 }
 
 #[test]

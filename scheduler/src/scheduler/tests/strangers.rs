@@ -4,6 +4,7 @@ use shared::api::Checked;
 use shared::job::{CheckRule, KnownResult};
 
 use super::checks::{checked, trusted};
+use super::policy::join_narrow;
 use super::*;
 
 const STRANGER: u8 = 9;
@@ -90,6 +91,62 @@ fn a_compile_error_is_believed_once_devices_elsewhere_have_it_too() {
     }
     let deltas = bench.say(far, bench.held(far)[0], uncompiled());
     assert!(matches!(deltas[0].end, Some(JobEnd::Failed(_))));
+}
+
+#[test]
+fn a_compile_error_is_believed_once_the_others_have_left_without_a_word() {
+    let mut bench = Bench::new();
+    bench.submit(1, 100);
+    let [first, silent] = [1, 2].map(|name| bench.join(name, 1));
+    assert_eq!(bench.say_of(first, 0, uncompiled()), []);
+    bench.wait(6_000);
+    assert_eq!(bench.deltas(), []);
+    bench.step(Event::WorkerLeft { session: silent });
+    bench.wait(6_000);
+    let said = "SyntaxError in line 1, column 1: x";
+    assert_eq!(bench.delta().end, Some(JobEnd::Failed(said.into())));
+}
+
+#[test]
+fn devices_at_one_address_that_are_outvoted_end_no_checks() {
+    let mut bench = Bench::new();
+    let near = [11, 12, 13, 14, 15].map(|name| bench.join_as(name, at_home(name)));
+    let far = [1, 2, 3, 4].map(|name| join_narrow(&mut bench, name));
+    bench.submit_with(1, 1_000, checked(CheckRule::Adaptive(200)));
+    for session in near {
+        bench.say(session, bench.held(session)[0], lie());
+    }
+    for session in far.repeat(20) {
+        let given = bench.held(session)[0];
+        bench.say(session, given, honest(given.shard));
+    }
+    let checks = bench.checks();
+    assert_eq!((checks.is_unrepeatable, checks.refuted), (false, 5));
+}
+
+#[test]
+fn many_names_at_one_address_end_no_job_while_a_device_elsewhere_could_try() {
+    let mut bench = Bench::new();
+    let far = join_narrow(&mut bench, 1);
+    bench.submit(1, 1);
+    let busy = bench.held(far);
+    bench.submit(2, 1);
+    let mut lost = 0;
+    for name in 11..30 {
+        let near = bench.join_as(name, at_home(name));
+        lost += bench.held(near).len();
+        // Its name comes back, and knows of nothing.
+        bench.step(Event::WorkerJoined {
+            session: session(100 + name),
+            worker: worker(name),
+            voter: at_home(name),
+            slots: 1,
+            credit: 0,
+        });
+        assert_eq!(bench.deltas(), []);
+    }
+    assert_eq!(lost, 10);
+    assert_eq!(shards(&bench.work(far, &busy)), [0]);
 }
 
 #[test]
