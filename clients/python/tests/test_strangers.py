@@ -26,6 +26,15 @@ def test_the_error_of_a_device_steers_no_terminal() -> None:
         assert not {"\x1b", "\u202e"} & set(shown)
 
 
+@pytest.mark.parametrize(
+    ("name", "message", "args"), [("SyntaxError", "m", ["m", ["f", 1, 1, "\x1b[2J"]]), ("KeyError", "{[]:1}", None)]
+)
+def test_an_error_that_no_function_raises_is_an_error_like_others(name: str, message: str, args: Any) -> None:
+    told = {"type": name, "module": "builtins", "message": message, "args": args}
+    for error in raised(told, {}), reported(told, is_python=True):
+        assert "\x1b" not in "".join(traceback.format_exception(type(error), error, None))
+
+
 @pytest.mark.parametrize("value", [[[], {}], [[1, 2, 3], {}], [[1, 2], {"7": {}}], 5, None])
 def test_an_answer_of_another_length_shifts_no_values(value: Any) -> None:
     found = outcomes({"value": value}, 2, {})

@@ -101,13 +101,32 @@ function bounded(algorithm) {
   return copy;
 }
 
-// PBKDF2 takes all its rounds anew for each block that it gives.
+// PBKDF2 takes all its rounds and its salt anew for each block that it gives, and HKDF its `info`.
 const DERIVED_BITS = 512;
+// A round hashes about so many bytes. Salts as people use them count for nothing.
+const ROUND_BYTES = 64;
+const SHORT_BYTES = 1024;
+const LENGTHS = [byteLength, getter(DataView.prototype, 'byteLength'), getter(ArrayBuffer.prototype, 'byteLength')];
+
+function roundsOver(bytes) {
+  for (let i = 0; i < LENGTHS.length; i += 1) {
+    try {
+      const length = LENGTHS[i](bytes);
+      return length > SHORT_BYTES ? length / ROUND_BYTES : 0;
+    } catch {
+      // It is of another kind, or of none that the browser takes.
+    }
+  }
+  return 0;
+}
 
 // Has the length that is asked for say the same each time, too.
 function boundLength(name, given) {
-  const iterations = typeof given[0] === 'object' ? given[0]?.iterations : undefined;
-  if (name === 'generateKey' || given.length < 3 || typeof iterations !== 'number') return;
+  const how = given[0];
+  if (name === 'generateKey' || given.length < 3 || how === null || typeof how !== 'object') return;
+  // What is no number the browser refuses.
+  const iterations = (how.iterations > 0 ? how.iterations : 0) + roundsOver(how.salt) + roundsOver(how.info);
+  if (iterations === 0) return;
   let bits = 0;
   if (name === 'deriveBits') bits = given[2] = given[2] >>> 0;
   else {

@@ -115,13 +115,16 @@ def _argument(type_name: str, message: str) -> object:
         return message
     try:
         return ast.literal_eval(message)
-    except (SyntaxError, ValueError):
+    except (SyntaxError, ValueError, TypeError, MemoryError, RecursionError):
         return message
 
 
 def _builtin(name: str, args: object) -> Exception | None:
     found = getattr(builtins, name, None)
     if not (isinstance(found, type) and issubclass(found, Exception) and isinstance(args, list)):
+        return None
+    # No function of ours sends these, and tracebacks show the parts of a SyntaxError as they are.
+    if any(isinstance(it, (list, dict)) for it in args):
         return None
     try:
         return found(*(_harmless(it) if isinstance(it, str) else it for it in args))
