@@ -1,5 +1,6 @@
 //! The HTTP API: one file a resource. Here: what all of them share.
 
+pub(crate) mod answer_room;
 mod body;
 pub(crate) mod connection;
 pub(crate) mod contents;

@@ -2,6 +2,7 @@
 
 use std::ops::Deref;
 use std::sync::Arc;
+use std::time::Duration;
 
 use axum::extract::FromRequestParts;
 use axum::http::request::Parts;
@@ -9,7 +10,9 @@ use axum::http::{HeaderMap, header};
 use shared::api::KeyRole;
 use shared::ids::{SessionId, WorkerId};
 use shared::mnemonic;
+use tokio::sync::OwnedSemaphorePermit;
 
+use crate::api::answer_room::Asker;
 use crate::api::stream_room::StreamRoom;
 use crate::app::App;
 use crate::client_keys::Holder;
@@ -46,6 +49,9 @@ impl FromRequestParts<App> for ApiClient {
         };
         attempt.forgive();
         let claim = app.client_keys.claim_to_read(holder.name.clone());
+        if let Some(asker) = parts.extensions.get::<Asker>() {
+            asker.note(&claim);
+        }
         let turn = app.client_keys.turns.take(claim).await;
         Ok(Self {
             holder,
@@ -75,7 +81,17 @@ impl ApiClient {
         Ok(StreamRoom {
             _permit: permit,
             removal: app.client_keys.removal_of(&self.holder.name),
+            ends_in: self
+                .holder
+                .until
+                .map(|until| Duration::from_millis(until.since(app.clock.wall()))),
         })
+    }
+
+    /// Room for a list of the cluster that nobody follows yet.
+    pub(crate) fn list(&self, app: &App) -> Result<OwnedSemaphorePermit, Overloaded> {
+        let claim = app.client_keys.claim_to_read(self.owner());
+        app.streams.open_list(&claim).map_err(|_| Overloaded::Lists)
     }
 
     /// What its files and data sets count for.

@@ -82,6 +82,8 @@ pub(crate) struct Holder {
     /// Of the key; empty for `CLIENT_API_KEY`.
     pub(crate) name: String,
     pub(crate) role: KeyRole,
+    /// The end of one that was replaced.
+    pub(crate) until: Option<UnixMillis>,
 }
 
 impl ClientKeys {
@@ -141,16 +143,13 @@ impl ClientKeys {
     /// Whose key `given` is. Each is compared, so that the time it takes tells nothing.
     pub(crate) fn holder(&self, given: &str, now: UnixMillis) -> Option<Holder> {
         let shown = ShownKey::new(given);
-        let is_previous = |found: bool, previous: &PreviousKey| {
-            found | (previous.key.is(&shown) & (now < previous.until))
-        };
-        let is_first = self
-            .previous
-            .iter()
-            .fold(self.current.is(&shown), is_previous);
-        let mut holder = is_first.then(|| Holder {
+        let previous = self.previous.iter();
+        let previous = previous.filter(|it| it.key.is(&shown) & (now < it.until));
+        let (until, is_current) = (previous.map(|it| it.until).max(), self.current.is(&shown));
+        let mut holder = (is_current | until.is_some()).then(|| Holder {
             name: String::new(),
             role: KeyRole::Admin,
+            until: until.filter(|_| !is_current),
         });
         let named = self.named.read().unwrap_or_else(PoisonError::into_inner);
         for key in named.iter().map(|it| &it.stored) {
@@ -158,6 +157,7 @@ impl ClientKeys {
                 holder = Some(Holder {
                     name: key.name.clone(),
                     role: key.role,
+                    until: None,
                 });
             }
         }

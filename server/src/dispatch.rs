@@ -10,6 +10,7 @@ mod dispatcher;
 mod event_log;
 mod letters;
 mod moment;
+mod on_disk;
 mod ready;
 mod room;
 mod running;

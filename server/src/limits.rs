@@ -10,6 +10,7 @@ pub(crate) mod connections;
 mod failures;
 pub(crate) mod input;
 mod intake;
+mod lines;
 mod pace;
 mod places;
 mod requests;
@@ -23,6 +24,7 @@ mod windows;
 
 pub(crate) use failures::Failed;
 pub(crate) use intake::Intake;
+pub(crate) use lines::Lines;
 pub(crate) use pace::Pace;
 pub(crate) use places::{Place, Places};
 pub(crate) use requests::{Exceeded, Limits};

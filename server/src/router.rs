@@ -10,7 +10,9 @@ use axum::routing::{get, post};
 use axum::{Router, middleware::from_fn_with_state};
 use tower_http::catch_panic::CatchPanicLayer;
 
-use crate::api::{self, contents, entry, health, links, metrics, prometheus, throttle};
+use crate::api::{
+    self, answer_room, contents, entry, health, links, metrics, prometheus, throttle,
+};
 use crate::app::App;
 use crate::{gateway, headers, pages, problem, requests};
 
@@ -40,18 +42,21 @@ pub(crate) fn router(app: App) -> Router {
         .route(&at("/assets/{*name}"), get(pages::asset))
         .route(&secret("/j"), get(links::open))
         .route(&secret("/p"), get(links::open))
-        .route(&at("/api/worker/metrics"), get(metrics::worker))
-        .route(&at("/api/worker/entry"), get(entry::show))
-        .route(&at("/api/content/{hash}"), get(contents::show))
         .route(&at("/ws/worker"), get(gateway::open))
         .route(&at("/frames"), post(gateway::frames::open))
         .route(&at("/frames/{name}"), post(gateway::frames::receive))
         // Always at the root.
         .route("/client.html", get(pages::client))
         .route("/worker.html", get(pages::worker));
+    let mut calls = Router::new()
+        .route(&at("/api/worker/metrics"), get(metrics::worker))
+        .route(&at("/api/worker/entry"), get(entry::show))
+        .route(&at("/api/content/{hash}"), get(contents::show));
     for route in api::routes() {
-        routes = routes.route(&at(route.path), route.handlers);
+        calls = calls.route(&at(route.path), route.handlers);
     }
+    let counted = from_fn_with_state(Arc::default(), answer_room::count);
+    routes = routes.merge(calls.route_layer(counted));
     routes = if base.is_empty() {
         routes.route("/", get(move || async move { found(&client) }))
     } else {

@@ -17,6 +17,9 @@ const PLATFORM: &str = "pyemscripten_2026_0_wasm32";
 const MINOR_VERSION: u32 = 14;
 /// Bytes that a wheel may say of itself.
 const MAX_METADATA: u64 = 1 << 20;
+/// Bytes of a name or tag in it, and how many packages or tags it may name.
+const MAX_NAME_BYTES: usize = 128;
+const MAX_NAMES: usize = 256;
 
 /// A wheel in the folder.
 #[derive(Debug, Clone)]
@@ -82,6 +85,7 @@ pub(crate) struct Sent {
 /// Reads a wheel that was sent, or says why it is none for workers.
 pub(crate) fn sent(file: File) -> Result<Sent, String> {
     match read(file) {
+        Err(error) if error.kind() == io::ErrorKind::QuotaExceeded => Err(error.to_string()),
         Err(_) => Err("is no wheel".into()),
         Ok(wheel) if wheel.fits() => Ok(Sent {
             name: wheel.name,
@@ -113,10 +117,12 @@ fn read(file: File) -> io::Result<Metadata> {
         entry.take(MAX_METADATA).read_to_string(&mut text)?;
         io::Result::Ok(text)
     };
-    Ok(understood(
-        &text(".dist-info/METADATA")?,
-        &text(".dist-info/WHEEL")?,
-    ))
+    let wheel = understood(&text(".dist-info/METADATA")?, &text(".dist-info/WHEEL")?);
+    let is_bounded = wheel.is_bounded();
+    is_bounded.then_some(wheel).ok_or_else(|| {
+        let text = format!("names more than {MAX_NAMES} packages or tags, or has a name of more than {MAX_NAME_BYTES} bytes");
+        io::Error::new(io::ErrorKind::QuotaExceeded, text)
+    })
 }
 
 /// Both files are headers like those of a mail; a body may follow.
@@ -150,6 +156,13 @@ fn understood(metadata: &str, wheel: &str) -> Metadata {
 }
 
 impl Metadata {
+    fn is_bounded(&self) -> bool {
+        let needs = self.needs.iter().map(|(name, _)| name);
+        let mut names = needs.chain(&self.tags).chain([&self.name]);
+        self.needs.len().max(self.tags.len()) <= MAX_NAMES
+            && names.all(|name| name.len() <= MAX_NAME_BYTES)
+    }
+
     fn fits(&self) -> bool {
         self.tags.iter().any(|tag| {
             let mut parts = tag.split('-');
@@ -190,6 +203,27 @@ mod tests {
             "cp313-cp313-pyemscripten_2026_0_wasm32",
         ] {
             assert!(!fits(tag), "{tag}");
+        }
+    }
+
+    #[test]
+    fn a_wheel_with_endless_names_or_needs_is_refused() {
+        use std::io::Write;
+        let read = |name_bytes, needs| {
+            let needs = "Requires-Dist: b\n".repeat(needs);
+            let metadata = format!("Name: {}\n{needs}", "a".repeat(name_bytes));
+            let mut zip = zip::ZipWriter::new(tempfile::tempfile().unwrap());
+            for (name, text) in [("METADATA", &*metadata), ("WHEEL", "Tag: py3-none-any")] {
+                let options = zip::write::SimpleFileOptions::default();
+                zip.start_file(format!("a.dist-info/{name}"), options)
+                    .unwrap();
+                zip.write_all(text.as_bytes()).unwrap();
+            }
+            sent(zip.finish().unwrap())
+        };
+        assert_eq!(read(128, 256).unwrap().needs.len(), 256);
+        for refused in [read(129, 1), read(1, 257)] {
+            assert!(refused.unwrap_err().starts_with("names more than 256"));
         }
     }
 

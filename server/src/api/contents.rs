@@ -4,15 +4,19 @@ use std::io;
 use std::path::PathBuf;
 use std::sync::Arc;
 
+use axum::Extension;
+use axum::body::Bytes;
 use axum::extract::rejection::PathRejection;
 use axum::extract::{Path, Request, State};
 use axum::http::header;
 use axum::response::{IntoResponse, Response};
 use serde::{Deserialize, Serialize};
 use shared::ids::{DatasetId, Digest32, SessionId, ShardIndex};
+use shared::job::SharedText;
 use tower::ServiceExt;
 use tower_http::services::ServeFile;
 
+use super::answer_room::InMemory;
 use crate::app::App;
 use crate::auth::SessionWorker;
 use crate::peers::Question;
@@ -39,9 +43,17 @@ pub(crate) async fn show(
     let Path(hash) = hash.map_err(|_| ApiError::UnknownContent)?;
     let hash: Digest32 = hash.parse().map_err(|_| ApiError::UnknownContent)?;
     if let Some(pack) = app.pages.runtime(hash).await {
-        return Ok(([(header::CONTENT_TYPE, PACK), FOR_EVER], pack).into_response());
+        return Ok((
+            [(header::CONTENT_TYPE, PACK), FOR_EVER],
+            Extension(InMemory),
+            pack,
+        )
+            .into_response());
     }
     let content = match here(&app, session, hash).await? {
+        Some(Content::Text(text)) => {
+            return Ok((Extension(InMemory), respond(text)).into_response());
+        }
         Some(content) => Some(content),
         // A proxy may have passed the worker's socket to another server.
         None => app.peers.ask(&Question::Content(session, hash)).await.pop(),
@@ -67,7 +79,7 @@ pub(crate) async fn show(
 #[derive(Debug, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub(crate) enum Content {
-    Text(String),
+    Text(SharedText),
     Items(DatasetId, Vec<ShardIndex>),
     /// The stored one of that hash.
     File,
@@ -80,7 +92,7 @@ pub(crate) async fn here(
     hash: Digest32,
 ) -> Result<Option<Content>, ApiError> {
     if let Some(text) = app.dispatch.content(hash, session).await? {
-        return Ok(Some(Content::Text(text.as_str().to_owned())));
+        return Ok(Some(Content::Text(text)));
     }
     if let Some(slice) = app.slices.get(hash) {
         return Ok(Some(Content::Items(slice.items.dataset, slice.shards)));
@@ -90,9 +102,9 @@ pub(crate) async fn here(
     Ok(is_needed.then_some(Content::File))
 }
 
-fn respond(text: String) -> Response {
+fn respond(text: impl AsRef<[u8]> + Send + 'static) -> Response {
     let content_type = (header::CONTENT_TYPE, "text/plain; charset=utf-8");
-    ([content_type, FOR_EVER], text).into_response()
+    ([content_type, FOR_EVER], Bytes::from_owner(text)).into_response()
 }
 
 async fn serve(file: PathBuf, request: Request) -> Result<Response, ApiError> {

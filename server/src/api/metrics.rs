@@ -32,13 +32,15 @@ pub(crate) async fn cluster(
         return Ok(Json(everywhere(&app, limit).await?).into_response());
     }
     let limit = limit.unwrap_or(usize::MAX);
-    let looked_at = app.clone();
-    let look = move || {
-        let app = looked_at.clone();
-        async move { Ok(Seen::whole(&everywhere(&app, Some(limit)).await?, false)) }
+    let open = async {
+        let kept = (app.clone(), client.list(&app)?);
+        Ok(Repeated::new(&app.streams, move || {
+            let (app, _room) = &kept;
+            let app = app.clone();
+            async move { Ok(Seen::whole(&everywhere(&app, Some(limit)).await?, false)) }
+        }))
     };
-    let source = Repeated::new(&app.streams, look);
-    follow(&app, &client, Subject::Cluster(limit), async { Ok(source) }).await
+    follow(&app, &client, Subject::Cluster(limit), open).await
 }
 
 /// With the workers of all servers.

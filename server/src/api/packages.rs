@@ -21,6 +21,8 @@ use crate::wheels::{self, Sent, Wheel, normalised};
 
 /// Bytes of a wheel that are read at a time.
 const BUFFER_BYTES: usize = 1 << 16;
+/// Packages that a refusal names.
+const MAX_MISSING: usize = 20;
 
 /// `GET /api/packages`
 pub(crate) async fn list(
@@ -56,8 +58,9 @@ pub(super) async fn find(
         match package {
             Package::Named(name) => names.push(normalised(name)),
             Package::Stored(hash) => {
-                sent.push(sent_wheel(app, *hash).await?);
-                found.insert(format!("{hash}.whl"), *hash);
+                if found.insert(format!("{hash}.whl"), *hash).is_none() {
+                    sent.push(sent_wheel(app, client, *hash).await?);
+                }
             }
         }
     }
@@ -71,16 +74,11 @@ pub(super) async fn find(
     Ok(found)
 }
 
-async fn sent_wheel(app: &App, hash: Digest32) -> Result<Sent, ApiError> {
-    let storage = Arc::clone(&app.storage);
-    let read = tokio::task::spawn_blocking(move || storage.open_file(hash).map(wheels::sent));
-    match read.await.map_err(|_| ApiError::Internal)? {
-        Ok(Ok(wheel)) => Ok(wheel),
-        Ok(Err(fault)) => Err(ApiError::BadRequest(format!(
-            "packages: the file {hash} {fault}."
-        ))),
-        Err(_) => Err(ApiError::Internal),
-    }
+async fn sent_wheel(app: &App, client: &ApiClient, hash: Digest32) -> Result<Sent, ApiError> {
+    let (storage, account) = (Arc::clone(&app.storage), client.account(app).await?);
+    let read = move || Ok(wheels::sent(storage.open_file(hash)?));
+    let wheel = app.storage.in_turn(&account, read).await?;
+    wheel.map_err(|fault| ApiError::BadRequest(format!("packages: the file {hash} {fault}.")))
 }
 
 /// The wheels with these names, and with those that they and the ones that were sent need.
@@ -101,8 +99,11 @@ fn with_needs<'w>(
     let mut missing = BTreeSet::new();
     let mut open: Vec<(String, Option<String>)> = names.into_iter().map(|it| (it, None)).collect();
     open.extend(sent.iter().flat_map(|it| needs_of(&it.name, &it.needs)));
-    while let Some((name, needed_by)) = open.pop() {
-        if sent.iter().any(|it| it.name == name) {
+    let sent: BTreeSet<&str> = sent.iter().map(|it| &*it.name).collect();
+    while missing.len() < MAX_MISSING
+        && let Some((name, needed_by)) = open.pop()
+    {
+        if sent.contains(&*name) {
             continue;
         }
         let Some(wheel) = wheels.get(&name) else {

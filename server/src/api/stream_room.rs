@@ -1,10 +1,11 @@
 //! Answers that go on for long: each takes room of its key, and ends with that key.
 
-use std::future::ready;
+use std::task::Poll;
+use std::time::Duration;
 
 use axum::BoxError;
 use axum::body::{Body, Bytes};
-use futures_util::{Stream, StreamExt, TryStreamExt, stream};
+use futures_util::{Stream, TryStreamExt, stream};
 use tokio::sync::OwnedSemaphorePermit;
 use tokio_util::sync::CancellationToken;
 
@@ -14,6 +15,8 @@ pub(crate) struct StreamRoom {
     pub(crate) _permit: OwnedSemaphorePermit,
     /// Cancelled once the key is removed.
     pub(crate) removal: CancellationToken,
+    /// How long a key that was replaced is still good.
+    pub(crate) ends_in: Option<Duration>,
 }
 
 impl StreamRoom {
@@ -22,14 +25,27 @@ impl StreamRoom {
         self,
         pieces: impl Stream<Item = Result<Bytes, E>> + Send + 'static,
     ) -> Body {
-        let pieces = pieces.map_err(Into::into);
-        let pieces = pieces.take_until(self.removal.clone().cancelled_owned());
-        let end = stream::once(async move {
-            let room = self;
-            room.removal
-                .is_cancelled()
-                .then(|| Err("the key was removed".into()))
-        });
-        Body::from_stream(pieces.chain(end.filter_map(ready::<Option<Result<Bytes, BoxError>>>)))
+        let mut ended = Box::pin(self.end());
+        let mut pieces = Box::pin(pieces.map_err(Into::into));
+        let mut is_over = false;
+        Body::from_stream(stream::poll_fn(move |context| {
+            if is_over {
+                return Poll::Ready(None);
+            }
+            is_over = ended.as_mut().poll(context).is_ready();
+            match is_over {
+                true => Poll::Ready(Some(Err(BoxError::from("the key is good no more")))),
+                false => pieces.as_mut().poll_next(context),
+            }
+        }))
+    }
+
+    /// Keeps the room until the key is good no more.
+    async fn end(self) {
+        let removed = self.removal.cancelled();
+        match self.ends_in {
+            Some(time) => drop(tokio::time::timeout(time, removed).await),
+            None => removed.await,
+        }
     }
 }

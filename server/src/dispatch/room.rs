@@ -33,6 +33,12 @@ pub(crate) enum Overloaded {
     /// The rest of them is for other keys.
     #[error("too many streams of this key are open")]
     OwnStreams,
+    /// Each `limit` is a list of its own.
+    #[error("the cluster is followed with too many different limits")]
+    Lists,
+    /// They wait to be taken.
+    #[error("too many large answers are under way")]
+    Answers,
     /// Too much waits to be stored.
     #[error("the store is behind")]
     Store,

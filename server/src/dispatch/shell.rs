@@ -17,6 +17,7 @@ use tokio::sync::{Notify, mpsc};
 
 use super::event_log::{EventLog, EventNumbers, EventPage};
 use super::moment::Moment;
+use super::on_disk;
 use super::ready::ReadyJob;
 use super::running::RunningJobs;
 use super::sessions::Sessions;
@@ -96,7 +97,9 @@ impl Shell {
 
     pub(super) fn add_job(&mut self, job: ReadyJob) -> JobOutline {
         let items = self.open_items(&job.spec);
+        let bytes = on_disk::of_job(&job.spec);
         let outline = self.jobs.add(job, items);
+        self.count_on_disk(outline.job, bytes);
         let running = self.jobs.get_mut(outline.job);
         if let Some(events) = running.and_then(|job| job.events.as_mut())
             && !outline.reclaim
@@ -108,7 +111,6 @@ impl Shell {
 
     pub(super) fn forget(&mut self, ended: &StoredJob) {
         self.tallies.forget(ended.job);
-        self.parts.storage.results.forget(ended.job);
         if let Some(outcome) = &ended.outcome {
             let plan = ended.spec.plan();
             let completed = ended.progress.completed;
@@ -529,14 +531,19 @@ impl Shell {
         texts
     }
 
+    /// Has so many more bytes of the store count for the key of a job. One that servers share has no bound.
+    fn count_on_disk(&self, job: JobId, bytes: u64) {
+        let is_counted = bytes > 0 && !self.parts.store.may_be_shared();
+        if let Some(running) = self.jobs.get(job).filter(|_| is_counted) {
+            let (results, kept) = (&self.parts.storage.results, self.parts.retention);
+            results.add(job, &running.owner, bytes, kept);
+        }
+    }
+
     fn persist(&self, delta: Box<Delta>) {
         let (job, seq) = (delta.job, delta.seq);
         let commits = self.commits.clone();
-        if let Some(running) = self.jobs.get(job).filter(|_| !delta.rows.is_empty()) {
-            let bytes = delta.rows.iter().map(|(_, result)| result.row_bytes());
-            let (results, kept) = (&self.parts.storage.results, self.parts.retention);
-            results.add(job, &running.owner, bytes.sum(), kept);
-        }
+        self.count_on_disk(job, on_disk::of_delta(&delta));
         let (instruments, began) = (Arc::clone(&self.parts.instruments), Instant::now());
         let done = Box::new(move |stored: Result<Sharing, _>| {
             match &stored {

@@ -5,6 +5,7 @@
 //! first frame of an answer is the name under which the worker's come. They must come one request after the other.
 
 use std::collections::HashMap;
+use std::pin::pin;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
@@ -16,7 +17,7 @@ use axum::http::{HeaderMap, StatusCode, header};
 use axum::response::{IntoResponse, Response};
 use futures_util::{StreamExt, stream};
 use shared::wire::SUBPROTOCOL;
-use tokio::sync::mpsc;
+use tokio::sync::{Semaphore, mpsc};
 
 use super::line::Line;
 use super::{Gateway, check_origin, connection, seat_for};
@@ -46,6 +47,8 @@ pub(super) struct Streams(Arc<Mutex<HashMap<String, Peer>>>);
 struct Peer {
     frames: mpsc::Sender<Message>,
     is_welcome: Arc<AtomicBool>,
+    /// Had by the one request that brings some.
+    turn: Arc<Semaphore>,
 }
 
 /// Keeps a stream open for as long as its answer is.
@@ -84,6 +87,7 @@ impl Streams {
         let peer = Peer {
             frames,
             is_welcome: Arc::clone(&is_welcome),
+            turn: Arc::new(Semaphore::new(1)),
         };
         let mut open = self.lock();
         if open.len() >= MAX_OPEN {
@@ -184,7 +188,14 @@ pub(crate) async fn receive(
 ) -> Result<StatusCode, ApiError> {
     let peer = name.ok().and_then(|Path(name)| gateway.streams.find(&name));
     let peer = peer.ok_or(ApiError::NotFound)?;
-    let mut body = body.into_data_stream();
+    let _turn = peer.turn.try_acquire().map_err(|_| {
+        ApiError::Conflict(
+            "Frames of this stream are being received; send one request after the other.",
+        )
+    })?;
+    // It has as much time as its stream, which ends without a hello or without answers to its pings.
+    let ended = pin!(peer.frames.closed());
+    let mut body = body.into_data_stream().take_until(ended);
     let mut rest = Vec::new();
     while let Some(bytes) = body.next().await {
         let bytes = bytes.map_err(|_| ApiError::BodyTooSlow)?;
@@ -201,6 +212,9 @@ pub(crate) async fn receive(
             let taken = peer.frames.send(message).await;
             taken.map_err(|_| ApiError::NotFound)?;
         }
+    }
+    if body.take_result().is_some() {
+        return Err(ApiError::NotFound);
     }
     match rest.is_empty() {
         true => Ok(StatusCode::NO_CONTENT),

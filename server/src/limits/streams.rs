@@ -9,11 +9,14 @@ use super::shares::{Claim, Lack, Shares};
 
 /// Streams of events that may be open at the same time.
 const MAX_STREAMS: usize = 1024;
+/// Different lists of the cluster that they follow: each is made anew several times a second.
+const MAX_LISTS: usize = 32;
 
 /// Room for streams.
 #[derive(Debug, Clone)]
 pub(crate) struct Streams {
     room: Arc<Shares>,
+    lists: Arc<Shares>,
     are_closed: Arc<AtomicBool>,
 }
 
@@ -21,6 +24,7 @@ impl Default for Streams {
     fn default() -> Self {
         Self {
             room: Arc::new(Shares::new(MAX_STREAMS)),
+            lists: Arc::new(Shares::new(MAX_LISTS)),
             are_closed: Arc::default(),
         }
     }
@@ -36,6 +40,14 @@ impl Streams {
             return Err(Lack::All);
         }
         self.room.take(claim, 1)
+    }
+
+    /// Room for one more list of the cluster, until it is dropped.
+    ///
+    /// # Errors
+    /// [`Lack`].
+    pub(crate) fn open_list(&self, claim: &Claim) -> Result<OwnedSemaphorePermit, Lack> {
+        self.lists.take(claim, 1)
     }
 
     /// Opens no more, and has those end that are open.

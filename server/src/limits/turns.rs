@@ -3,12 +3,11 @@
 //! Its further ones wait in a line of their own. So the request of another key finds few before it at the store, the
 //! scheduler and the processors, however many one key sends.
 
-use std::collections::HashMap;
-use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
-use tokio::sync::{Semaphore, oneshot};
+use tokio::sync::oneshot;
 
+use super::lines::Lines;
 use super::shares::Claim;
 
 /// Requests of a key that have their turn.
@@ -16,9 +15,9 @@ const AT_ONCE: usize = 32;
 /// A request that takes longer goes on without its turn: it waits for something, such as its body or a job's end.
 const LONGEST_TURN: Duration = Duration::from_millis(100);
 
-/// The lines of all keys. Who waits there has a connection, and those are bounded.
+/// The lines of all keys.
 #[derive(Debug, Default)]
-pub(crate) struct Turns(Mutex<HashMap<String, Arc<Semaphore>>>);
+pub(crate) struct Turns(Lines<String, AT_ONCE>);
 
 /// Ends when it is dropped, or after [`LONGEST_TURN`].
 #[derive(Debug)]
@@ -32,22 +31,13 @@ impl Turns {
         if !claim.has_rivals {
             return None;
         }
-        let permit = self.line(claim.key).acquire_owned().await.ok()?;
+        let permit = self.0.enter(claim.key).await;
         let (end, ended) = oneshot::channel();
         tokio::spawn(async move {
             let _ = tokio::time::timeout(LONGEST_TURN, ended).await;
             drop(permit);
         });
         Some(Turn { _end: end })
-    }
-
-    fn line(&self, key: String) -> Arc<Semaphore> {
-        let mut lines = self.0.lock().unwrap_or_else(PoisonError::into_inner);
-        if !lines.contains_key(&key) {
-            lines.retain(|_, line| Arc::strong_count(line) > 1);
-        }
-        let line = lines.entry(key);
-        Arc::clone(line.or_insert_with(|| Arc::new(Semaphore::new(AT_ONCE))))
     }
 }
 

@@ -38,6 +38,10 @@ pub(crate) enum Exhausted {
     )]
     Share { max: u64 },
     #[error(
+        "There is no room for this: the jobs of this key and their results take its share of the disk. Delete jobs that you do not need, or have the operator raise STORAGE_MAX_BYTES."
+    )]
+    Jobs,
+    #[error(
         "The server's disk is nearly full; delete files and data sets that you do not need, or have the operator make room on it."
     )]
     Disk,
@@ -87,13 +91,13 @@ impl Budget {
     }
 
     /// Notes what the database takes. What results take of it, and what is left for more; `None` where nothing is.
-    pub(crate) fn room_for_results(&self, database: u64, folder: &Path) -> Option<(u64, u64)> {
+    pub(crate) fn room_for_results(&self, database: u64, folder: &Path) -> (u64, Option<u64>) {
         let results = database.saturating_sub(BARE_DATABASE_BYTES);
         self.results.store(results, Ordering::Relaxed);
         let taken = *self.taken.lock().unwrap_or_else(PoisonError::into_inner);
-        let free = self.max.checked_sub(taken.saturating_add(results))?;
-        let of_disk = free_bytes(folder).checked_sub(RESERVE_BYTES)?;
-        Some((results, free.min(of_disk)))
+        let free = self.max.checked_sub(taken.saturating_add(results));
+        let of_disk = free_bytes(folder).checked_sub(RESERVE_BYTES);
+        (results, free.min(of_disk))
     }
 
     /// Whether so many bytes could be taken if nothing else was.

@@ -46,7 +46,13 @@ impl Storage {
 
     /// Copies what another server has received, unless it is here. What nobody has stays missing.
     pub(crate) async fn bring(self: &Arc<Self>, stored: Stored) -> Result<(), StorageError> {
-        if !self.store.may_be_shared() || self.folder.place_of(stored).exists() {
+        let is_here = || self.folder.place_of(stored).exists();
+        if !self.store.may_be_shared() || is_here() {
+            return Ok(());
+        }
+        // All devices of a job ask at the same moment.
+        let _alone = self.copying.enter(stored).await;
+        if is_here() {
             return Ok(());
         }
         let mut drafts = Vec::new();
@@ -97,7 +103,7 @@ impl Storage {
                     file.map_err(|error| error.error)?;
                     rooms.push(draft.room);
                 }
-                // Of two who bring it one comes first, and both are content.
+                // One whose client has gone may have come first.
                 if folder.place_dataset(whole, dataset).is_ok() {
                     let mut left = disk_bytes(&folder.place_of(stored))?;
                     for room in rooms {

@@ -27,6 +27,10 @@ use crate::store::{
 const FILE_MEMBER: &str = "$file";
 /// Files that the items of a data set may name: as many rows are written in one transaction.
 const MAX_FILES: usize = 100_000;
+/// Of a list, each with its sample.
+const LOADED_AT_ONCE: u32 = 8;
+/// A page of the list ends beyond so many bytes.
+const LISTED_BYTES: usize = 4 << 20;
 
 impl Storage {
     /// The bytes of stored files, in this order.
@@ -54,22 +58,16 @@ impl Storage {
         .await
     }
 
-    /// Reads a data set from what was received. Few are read at the same time; others wait.
+    /// Reads a data set from what was received.
     pub(crate) async fn read_dataset(
         self: &Arc<Self>,
         text: Draft,
         options: Options,
     ) -> Result<ReadDataset, StorageError> {
         let account = text.room.account.clone();
-        let own_turn = account.turn().await;
-        let turn = Arc::clone(&self.turns).acquire_owned().await;
         let storage = Arc::clone(self);
-        blocking(move || {
-            // The reading goes on when its client has gone.
-            let _turns = (own_turn, turn);
-            Reading::new(&storage, account)?.read(&text, &options)
-        })
-        .await
+        let read = move || Reading::new(&storage, text.room.account.clone())?.read(&text, &options);
+        self.in_turn(&account, read).await
     }
 
     /// Stores a data set that was read.
@@ -138,21 +136,34 @@ impl Storage {
         Ok(stored.map(|stored| self.view(stored)))
     }
 
+    /// A page without samples; a shorter one where they have very many columns.
     pub(crate) async fn datasets(
         &self,
         owner: String,
-        page: Page,
+        mut page: Page,
     ) -> Result<DatasetList, StoreError> {
-        let mut stored = self.store.datasets(owner, page.and_one()).await?;
-        let next = page.cut(&mut stored, |dataset| dataset.standing);
-        let rows = stored.into_iter().map(|stored| DatasetView {
-            sample: Vec::new(),
-            ..self.view(stored)
-        });
-        Ok(DatasetList {
-            datasets: rows.collect(),
-            next,
-        })
+        let (mut datasets, mut bytes) = (Vec::new(), 0);
+        loop {
+            let few = Page {
+                limit: page.limit.min(LOADED_AT_ONCE),
+                ..page
+            };
+            let mut stored = self.store.datasets(owner.clone(), few.and_one()).await?;
+            let next = few.cut(&mut stored, |dataset| dataset.standing);
+            page.limit -= few.limit;
+            for stored in stored {
+                page.before = stored.standing.serial;
+                let view = DatasetView {
+                    sample: Vec::new(),
+                    ..self.view(stored)
+                };
+                bytes += serde_json::to_vec(&view).map_or(0, |json| json.len());
+                datasets.push(view);
+            }
+            if next.is_none() || page.limit == 0 || bytes >= LISTED_BYTES {
+                return Ok(DatasetList { datasets, next });
+            }
+        }
     }
 
     /// Items from `from` on, `limit` at most, and fewer where they are large.

@@ -15,18 +15,23 @@ use tokio::sync::{Notify, RwLock, Semaphore};
 use super::budget::{self, Budget};
 use super::error::StorageError;
 use super::folder::StoredFolder;
-use super::holdings::Holdings;
+use super::holdings::{Account, Holdings};
 use super::items::Items;
 use super::results::Results;
 use super::settings::StorageSettings;
 use crate::clock::Clock;
 use crate::data_folder::{DataFolder, FolderError};
+use crate::limits::Lines;
 use crate::store::{Possession, Standing, Store, StoreError, Stored, StoredDataset};
 
 /// Data sets that are kept open though nobody reads them at the moment.
 const MAX_IDLE: usize = 64;
 /// Files of people that are read at the same time.
 const MAX_READING: usize = 2;
+/// Threads that wait for room to be made. Making it takes others of the same pool, which has 512.
+const MAX_WAITING_FOR_ROOM: usize = 128;
+/// Workbooks of one key that are on the disk at the same time.
+const MAX_WORKBOOKS: usize = 2;
 
 /// What people have stored.
 #[derive(Debug)]
@@ -44,7 +49,12 @@ pub(crate) struct Storage {
     /// Rings when a row was added or removed through this server.
     pub(super) changed: Notify,
     /// For reading people's files, which takes a whole core each.
-    pub(super) turns: Arc<Semaphore>,
+    turns: Arc<Semaphore>,
+    pub(super) waiting_for_room: Semaphore,
+    /// What is being copied from the store that servers share.
+    pub(super) copying: Lines<Stored, 1>,
+    /// By key. No budget bounds them: results can be taken away when it is used up.
+    pub(crate) workbooks: Lines<String, MAX_WORKBOOKS>,
     open: Mutex<HashMap<DatasetId, Arc<Items>>>,
 }
 
@@ -83,6 +93,9 @@ impl Storage {
             changes: RwLock::default(),
             changed: Notify::new(),
             turns: Arc::new(Semaphore::new(MAX_READING)),
+            waiting_for_room: Semaphore::new(MAX_WAITING_FOR_ROOM),
+            copying: Lines::default(),
+            workbooks: Lines::default(),
             open: Mutex::default(),
         })
     }
@@ -129,9 +142,25 @@ impl Storage {
     /// For who writes into such a folder, which no budget bounds.
     ///
     /// # Errors
-    /// What stays free of the disk is not.
-    pub(crate) fn check_disk(&self) -> Result<(), StorageError> {
-        Ok(budget::check_disk(0, self.folder.path())?)
+    /// What stays free of the disk would not with so many more bytes.
+    pub(crate) fn check_disk(&self, bytes: u64) -> Result<(), StorageError> {
+        Ok(budget::check_disk(bytes, self.folder.path())?)
+    }
+
+    /// Does what reads one of people's files, on a thread that may block. Few are read at the same time; others wait.
+    pub(crate) async fn in_turn<T: Send + 'static>(
+        &self,
+        account: &Account,
+        read: impl FnOnce() -> Result<T, StorageError> + Send + 'static,
+    ) -> Result<T, StorageError> {
+        let own_turn = account.turn().await;
+        let turn = Arc::clone(&self.turns).acquire_owned().await;
+        blocking(move || {
+            // The reading goes on when its client has gone.
+            let _turns = (own_turn, turn);
+            read()
+        })
+        .await
     }
 
     /// A data set, whosever it is.

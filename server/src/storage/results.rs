@@ -1,4 +1,4 @@
-//! What each key's results take of the budget, so that none fills it for all (`limits/shares`).
+//! What each key's jobs and their results take of the budget, so that none fills it for all (`limits/shares`).
 //!
 //! The store does not say whose its bytes are. So they are counted for each job as they are written, from the start of the
 //! server on.
@@ -9,13 +9,27 @@ use std::time::{Duration, Instant};
 
 use shared::ids::JobId;
 
+use super::budget::Exhausted;
 use crate::limits::Claim;
 
-/// Jobs that are counted. Beyond them those are forgotten that take no more than the mean.
+/// Jobs that are counted apart. Beyond them those that take no more than the mean are counted together, for each key.
 const MAX_JOBS: usize = 1 << 16;
+/// A key is held back only once it has one in so many parts of what all jobs take.
+const BLAMED_PART: u64 = 64;
 
 #[derive(Debug, Default)]
-pub(crate) struct Results(Mutex<HashMap<JobId, Written>>);
+pub(crate) struct Results {
+    written: Mutex<HashMap<Subject, Written>>,
+    /// The keys that have had their share, as of the last look.
+    full: Mutex<Vec<Arc<str>>>,
+}
+
+#[derive(Debug, Clone, PartialEq, Eq, Hash)]
+enum Subject {
+    Job(JobId),
+    /// Small jobs of a key. Deleting one of them takes nothing off.
+    Rest(Arc<str>),
+}
 
 #[derive(Debug)]
 struct Written {
@@ -26,24 +40,35 @@ struct Written {
 }
 
 impl Results {
-    /// A job that is kept for so long after its end has more of them.
+    /// A job that is kept for so long after its end takes more.
     pub(crate) fn add(&self, job: JobId, key: &Arc<str>, bytes: u64, kept: Option<Duration>) {
         let mut jobs = self.jobs();
         let written = Written {
             key: Arc::clone(key),
-            bytes: bytes + jobs.get(&job).map_or(0, |it| it.bytes),
+            bytes,
             until: kept.and_then(|kept| Instant::now().checked_add(kept)),
         };
-        jobs.insert(job, written);
+        add(&mut jobs, Subject::Job(job), written);
         if jobs.len() > MAX_JOBS {
             let mean = jobs.values().map(|it| it.bytes).sum::<u64>() / MAX_JOBS as u64;
-            jobs.retain(|_, it| it.bytes > mean);
+            let small: Vec<_> = jobs.extract_if(|_, it| it.bytes <= mean).collect();
+            for (_, written) in small {
+                add(&mut jobs, Subject::Rest(Arc::clone(&written.key)), written);
+            }
         }
     }
 
     /// The job was deleted.
     pub(crate) fn forget(&self, job: JobId) {
-        self.jobs().remove(&job);
+        self.jobs().remove(&Subject::Job(job));
+    }
+
+    /// Whether a key may submit another job.
+    pub(crate) fn check_share(&self, key: &str) -> Result<(), Exhausted> {
+        match self.full().iter().any(|it| **it == *key) {
+            true => Err(Exhausted::Jobs),
+            false => Ok(()),
+        }
     }
 
     /// The keys that have had their share, where all results take `stored` bytes and `free` are left.
@@ -63,14 +88,29 @@ impl Results {
         let part = (stored as f64 / keys.values().sum::<u64>() as f64).min(1.0);
         keys.retain(|key, bytes| {
             let own = (*bytes as f64 * part) as u64;
-            own > claim(key).most_of(own + free)
+            // Where nothing is free, who has little is not to blame.
+            own > claim(key).most_of(own + free) && own > stored / BLAMED_PART
         });
-        keys.into_keys().collect()
+        let full: Vec<_> = keys.into_keys().collect();
+        self.full().clone_from(&full);
+        full
     }
 
-    fn jobs(&self) -> MutexGuard<'_, HashMap<JobId, Written>> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+    fn jobs(&self) -> MutexGuard<'_, HashMap<Subject, Written>> {
+        self.written.lock().unwrap_or_else(PoisonError::into_inner)
     }
+
+    fn full(&self) -> MutexGuard<'_, Vec<Arc<str>>> {
+        self.full.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+fn add(all: &mut HashMap<Subject, Written>, subject: Subject, mut written: Written) {
+    if let Some(before) = all.get(&subject) {
+        written.bytes += before.bytes;
+        written.until = written.until.max(before.until);
+    }
+    all.insert(subject, written);
 }
 
 #[cfg(test)]
@@ -104,5 +144,16 @@ mod tests {
         );
         results.forget(job(2));
         assert_eq!(beyond(7_110, true), "");
+    }
+
+    #[test]
+    fn very_many_small_jobs_count_as_much_as_one_large() {
+        let (results, key) = (Results::default(), "ada".into());
+        for number in 0..200_000_u128 {
+            results.add(JobId::from_random(number.to_le_bytes()), &key, 10, None);
+        }
+        assert!(results.jobs().len() <= MAX_JOBS);
+        let bytes = results.jobs().values().map(|it| it.bytes).sum::<u64>();
+        assert_eq!(bytes, 2_000_000);
     }
 }

@@ -44,8 +44,12 @@ impl Room {
         let mut more = needed.next_multiple_of(STEP_BYTES);
         if self.storage.take(more, &self.account).is_err() {
             more = needed;
-            self.runtime
-                .block_on(self.storage.make_room(more, &self.account))?;
+            match self.storage.waiting_for_room.try_acquire() {
+                Ok(_waits) => self
+                    .runtime
+                    .block_on(self.storage.make_room(more, &self.account))?,
+                Err(_) => self.storage.take(more, &self.account)?,
+            }
         }
         self.taken += more;
         self.counted += more;

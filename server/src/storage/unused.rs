@@ -60,11 +60,14 @@ impl Storage {
         }
         loop {
             let database = self.store.used_bytes().await?;
-            let room = self.budget.room_for_results(database, self.folder.path());
-            let lack = room.map_or(NoRoom::AtAll, |room| {
-                let keys = self.results.beyond_share(room, &claim);
-                NoRoom::For(keys.iter().map(|key| Owner::named(key)).collect())
-            });
+            let (stored, free) = self.budget.room_for_results(database, self.folder.path());
+            let keys = self
+                .results
+                .beyond_share((stored, free.unwrap_or_default()), &claim);
+            let lack = match free {
+                Some(_) => NoRoom::For(keys.iter().map(|key| Owner::named(key)).collect()),
+                None => NoRoom::AtAll,
+            };
             if lack == NoRoom::NOBODY || self.remove_unused(PROMISED_MS, FREED_BYTES).await? == 0 {
                 return Ok(lack);
             }

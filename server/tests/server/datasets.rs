@@ -162,3 +162,25 @@ async fn a_data_set_names_so_many_files_and_no_more() {
     let refused = post(&server.client, "", lines.as_bytes()).await.error(400);
     assert!(refused.contains("100000 files"), "{refused}");
 }
+
+#[tokio::test]
+async fn a_list_of_very_wide_data_sets_has_shorter_pages_and_leaves_none_out() {
+    let server = TestServer::start().await;
+    let names: Vec<_> = (0..3_000).map(|it| format!("c{it:099}")).collect();
+    let table = format!("{}\n{}\n", names.join(","), ["1"; 3_000].join(","));
+    for _ in 0..20 {
+        let path = "/api/datasets?format=csv";
+        let made = server.client.send("POST", path, &[], table.clone().into());
+        assert_eq!(made.await.status, 201);
+    }
+    let list = async |query: &str| {
+        let page = server.client.get(&format!("/api/datasets?{query}")).await;
+        let page = page.json();
+        let next = page["next"].as_str().map(str::to_owned);
+        (page["datasets"].as_array().unwrap().len(), next)
+    };
+    assert_eq!(list("limit=9").await.0, 9);
+    let (count, next) = list("limit=1000").await;
+    assert_eq!(count, 16);
+    assert_eq!(list(&format!("after={}", next.unwrap())).await, (4, None));
+}

@@ -1,6 +1,10 @@
 //! Named keys, and what each role may do: `/api/keys`.
 
+use std::time::{Duration, SystemTime, UNIX_EPOCH};
+
 use serde_json::{Value, json};
+use shared::api::IsoTime;
+use shared::time::UnixMillis;
 
 use crate::support::{Client, TestServer};
 
@@ -98,6 +102,20 @@ async fn the_streams_of_a_key_end_with_it() {
     let cancel = format!("/api/jobs/{job}/cancel");
     server.client.post(&cancel, &json!({})).await;
     assert!(kept.next().await.is_some());
+}
+
+#[tokio::test]
+async fn the_streams_of_a_previous_key_end_with_it() {
+    const BEFORE: &str = "the-key-of-the-day-before-this-one";
+    let now = SystemTime::now().duration_since(UNIX_EPOCH).unwrap();
+    let until = IsoTime(UnixMillis(now.as_millis() as u64 + 10_000));
+    let previous = format!("key:{BEFORE}@{until}");
+    let server = TestServer::with(&[("CLIENT_API_KEY_PREVIOUS", &previous)]).await;
+    let job = server.client.submit("/api/jobs/run-js", &script()).await;
+    let mut stream = Client::new(&server.url, BEFORE).stream(&job).await;
+    assert!(stream.next().await.is_some());
+    let end = tokio::time::timeout(Duration::from_secs(30), stream.next());
+    assert_eq!(end.await, Ok(None));
 }
 
 #[tokio::test]

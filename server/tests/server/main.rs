@@ -15,6 +15,7 @@ mod edge;
 mod events;
 mod faults;
 mod files;
+mod frames;
 mod gone_clients;
 mod hostile;
 mod idempotency;

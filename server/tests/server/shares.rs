@@ -1,10 +1,13 @@
 //! What keys share: no key takes the last of it.
 
+use std::time::Duration;
+
 use futures_util::future::join_all;
 use serde_json::json;
 use shared::ids::Digest32;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
-use tokio::net::TcpStream;
+use tokio::net::{TcpSocket, TcpStream};
+use tokio::time::sleep;
 
 use crate::keys::holder;
 use crate::support::server::KEY;
@@ -13,15 +16,29 @@ use crate::support::{Answer, Client, TestServer};
 /// Room for 16 short files, which take a block each.
 const SMALL_DISK: [(&str, &str); 1] = [("STORAGE_MAX_BYTES", "64kb")];
 
-/// Opens streams with `CLIENT_API_KEY` until one is refused.
+const EVENTS: &str = "text/event-stream";
+
 async fn open_streams(server: &TestServer, job: &str) -> Vec<TcpStream> {
+    open_until_refused(server, 1025, |_| format!("/api/jobs/{job}/stream"), EVENTS).await
+}
+
+/// Asks with `CLIENT_API_KEY`, and takes no more of each answer than its status.
+async fn open_until_refused(
+    server: &TestServer,
+    most: usize,
+    path: impl Fn(usize) -> String,
+    accept: &str,
+) -> Vec<TcpStream> {
     let address = server.url.strip_prefix("http://").unwrap();
-    let request = format!(
-        "GET /api/jobs/{job}/stream HTTP/1.1\r\nHost: {address}\r\nAuthorization: Bearer {KEY}\r\n\r\n"
-    );
     let mut open = Vec::new();
-    while open.len() <= 1024 {
-        let mut socket = TcpStream::connect(address).await.unwrap();
+    while open.len() < most {
+        let request = format!(
+            "GET {} HTTP/1.1\r\nHost: {address}\r\nAuthorization: Bearer {KEY}\r\nAccept: {accept}\r\n\r\n",
+            path(open.len())
+        );
+        let socket = TcpSocket::new_v4().unwrap();
+        socket.set_recv_buffer_size(4096).unwrap();
+        let mut socket = socket.connect(address.parse().unwrap()).await.unwrap();
         socket.write_all(request.as_bytes()).await.unwrap();
         let mut status = [0; 12];
         socket.read_exact(&mut status).await.unwrap();
@@ -148,4 +165,65 @@ async fn nothing_of_the_disk_is_left_to_keys_that_only_read() {
     let (count, refusal) = fill(&server.client, "first").await;
     assert_eq!(count, 16);
     assert!(refusal.contains("in all"), "{refusal}");
+}
+
+#[tokio::test]
+async fn a_key_whose_jobs_take_its_share_of_the_disk_submits_no_more_until_it_deletes_some() {
+    const PATH: &str = "/api/jobs/run-js";
+    let server = TestServer::with(&[("STORAGE_MAX_BYTES", "1mb")]).await;
+    let ada = holder(&server, "ada", "submit").await;
+    let long = json!({"code": format!("return 1 // {}", "x".repeat(30_000))});
+    let mut jobs = Vec::new();
+    let refused = loop {
+        let answer = ada.post(PATH, &long).await;
+        if answer.status != 201 {
+            break answer.error(507);
+        }
+        jobs.push(answer.json()["jobId"].as_str().unwrap().to_owned());
+        assert!(jobs.len() < 400, "there is room for any number");
+        sleep(Duration::from_millis(20)).await;
+    };
+    assert!(refused.contains("jobs of this key"), "{refused}");
+    server.client.submit(PATH, &long).await;
+
+    ada.post("/api/jobs/stop-all", &json!({})).await;
+    for job in jobs {
+        assert_eq!(ada.delete(&format!("/api/jobs/{job}")).await.status, 204);
+    }
+    for _ in 0..100 {
+        if ada.post(PATH, &long).await.status == 201 {
+            return;
+        }
+        sleep(Duration::from_millis(100)).await;
+    }
+    panic!("deleting makes no room");
+}
+
+#[tokio::test]
+async fn a_key_that_takes_its_large_answers_slowly_leaves_room_for_those_of_others() {
+    let server = TestServer::start().await;
+    let ada = holder(&server, "ada", "submit").await;
+    let lines = format!("{}\n", "x".repeat(1_000_000)).repeat(4);
+    let mut paths = Vec::new();
+    for client in [&server.client, &ada] {
+        let path = "/api/datasets?format=lines";
+        let made = client.send("POST", path, &[], lines.clone().into()).await;
+        let id = made.json()["dataset"].as_str().unwrap().to_owned();
+        paths.push(format!("/api/datasets/{id}/items"));
+    }
+    let waiting = open_until_refused(&server, 100, |_| paths[0].clone(), "*/*").await;
+    assert_eq!(waiting.len(), 58, "seven eighths of 256 MiB");
+    let refused = server.client.get(&paths[0]).await.error(503);
+    assert!(refused.contains("large answers"), "{refused}");
+    assert_eq!(ada.get(&paths[1]).await.status, 200);
+}
+
+#[tokio::test]
+async fn the_cluster_is_followed_with_few_different_limits() {
+    let server = TestServer::start().await;
+    let path = |limit| format!("/api/metrics/cluster?limit={limit}");
+    let different = open_until_refused(&server, 40, path, EVENTS).await;
+    assert_eq!(different.len(), 32);
+    let same = open_until_refused(&server, 40, |_| path(1), EVENTS).await;
+    assert_eq!(same.len(), 40);
 }

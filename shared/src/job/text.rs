@@ -26,6 +26,12 @@ impl Deref for SharedText {
     }
 }
 
+impl AsRef<[u8]> for SharedText {
+    fn as_ref(&self) -> &[u8] {
+        self.0.as_bytes()
+    }
+}
+
 impl From<String> for SharedText {
     fn from(text: String) -> Self {
         Self(text.into())

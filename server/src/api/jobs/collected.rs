@@ -4,7 +4,7 @@
 use std::pin::pin;
 use std::sync::Arc;
 
-use axum::body::{Body, Bytes};
+use axum::body::Bytes;
 use axum::http::header;
 use axum::response::{IntoResponse, Response};
 use futures_util::{Stream, StreamExt, TryStreamExt, stream};
@@ -14,6 +14,7 @@ use shared::ids::{JobId, ShardIndex};
 use shared::job::RunJs;
 use shared::wire::ShardResult;
 
+use crate::api::stream_room::StreamRoom;
 use crate::store::{Store, StoreError};
 
 /// Where the rows go. No text inside the state looks like it: quotes in texts are escaped.
@@ -27,7 +28,7 @@ pub(super) struct Rows {
 }
 
 /// The state, whose result has no rows, with the rows in their place.
-pub(super) fn respond(state: &JobState, rows: Rows) -> Response {
+pub(super) fn respond(state: &JobState, rows: Rows, room: StreamRoom) -> Response {
     let text = serde_json::to_string(state).expect("a state has no unserialisable part");
     let Some((before, after)) = text.split_once(PLACE) else {
         return ([(header::CONTENT_TYPE, JSON)], text).into_response();
@@ -35,7 +36,7 @@ pub(super) fn respond(state: &JobState, rows: Rows) -> Response {
     let before = format!("{before}{}", PLACE.trim_end_matches(']'));
     let after = format!("]{after}");
     let body = once(before).chain(rows.into_json()).chain(once(after));
-    ([(header::CONTENT_TYPE, JSON)], Body::from_stream(body)).into_response()
+    ([(header::CONTENT_TYPE, JSON)], room.body(body)).into_response()
 }
 
 const JSON: &str = "application/json";

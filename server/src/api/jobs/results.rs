@@ -15,7 +15,7 @@ use axum::extract::rejection::PathRejection;
 use axum::extract::{Path, Query, State};
 use axum::http::header;
 use axum::response::{IntoResponse, Response};
-use futures_util::stream;
+use futures_util::{StreamExt, stream};
 use scheduler::Ending;
 use shared::api::{RESULT_FORMATS, ResultsEnd};
 use shared::ids::{JobId, ShardIndex};
@@ -153,7 +153,7 @@ pub(crate) async fn results(
     }
     let room = client.stream(&app)?;
     if matches!(question.format, Format::Csv | Format::Xlsx) {
-        return table(app, &stored, question, room).await;
+        return table(app, &stored, question, (room, client.owner())).await;
     }
     let watch = match question.follow {
         true => app.dispatch.watch(job).await?,
@@ -196,7 +196,7 @@ async fn table(
     app: App,
     stored: &StoredJob,
     question: Question,
-    room: StreamRoom,
+    (room, key): (StreamRoom, String),
 ) -> Result<Response, ApiError> {
     if stored.outcome.is_none() {
         return Err(ApiError::Conflict(
@@ -213,7 +213,10 @@ async fn table(
     })?;
     let range = (question.from, question.from.saturating_add(question.limit));
     let folder = match question.format {
-        Format::Xlsx => Some(app.storage.scratch_folder()?),
+        Format::Xlsx => Some((
+            app.storage.workbooks.enter(key).await,
+            app.storage.scratch_folder()?,
+        )),
         Format::Ndjson | Format::Json | Format::Csv => None,
     };
     let table = Table::open(app, stored.job, items, range).await?;
@@ -223,9 +226,12 @@ async fn table(
             let body = room.body(stream::try_unfold(reader, csv::Reader::piece));
             (CSV, "csv", body)
         }
-        Some(folder) => {
+        Some((place, folder)) => {
             let file = tokio::fs::File::from_std(xlsx::write(table, folder).await?);
-            (XLSX, "xlsx", room.body(ReaderStream::new(file)))
+            let pieces = ReaderStream::new(file).inspect(move |_| {
+                let _kept = &place;
+            });
+            (XLSX, "xlsx", room.body(pieces))
         }
     };
     let disposition = format!("attachment; filename=\"results.{name}\"");

@@ -17,7 +17,7 @@ use crate::problem::ApiError;
 /// `GET /api/jobs/<id>`; with `?result=none` the result is left out, other parameters say nothing.
 pub(crate) async fn show(
     State(app): State<App>,
-    _: ApiClient,
+    client: ApiClient,
     job: Result<Path<String>, PathRejection>,
     Query(query): Query<Vec<(String, String)>>,
 ) -> Result<Response, ApiError> {
@@ -41,7 +41,7 @@ pub(crate) async fn show(
                     job,
                     run: run.clone(),
                 };
-                collected::respond(&state, rows)
+                collected::respond(&state, rows, client.stream(&app)?)
             }
             None => Json(state).into_response(),
         },

@@ -71,6 +71,10 @@ pub(super) async fn accept<T: Serialize + Send + 'static>(
     tell: impl Fn(JobId, JobStatus) -> T + Send + 'static,
 ) -> Result<(StatusCode, Json<T>), ApiError> {
     let claim = app.client_keys.claim_to_make(origin.client.owner());
+    app.storage
+        .results
+        .check_share(&claim.key)
+        .map_err(ApiError::Exhausted)?;
     let permit = app.dispatch.for_key(claim).reserve(&spec).await?;
     let app = app.clone();
     to_its_end(async move {

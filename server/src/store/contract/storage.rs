@@ -148,7 +148,16 @@ pub(crate) async fn a_file_goes_with_the_last_of_its_owners(home: &dyn Home) {
     assert_eq!(add_file(&*store, "1", "ben").await, file);
     assert_eq!(store.use_file(file, "eve".into()).await, Ok(None));
     let remove = |owner: &str| store.remove_file(file, owner.into());
+    let of_ben = NewDataset {
+        owner: "ben".into(),
+        ..dataset(1, vec![file])
+    };
+    let id = of_ben.dataset;
+    assert_eq!(store.add_dataset(of_ben).await, Ok(vec![]));
+    let (jobs, datasets) = (0, 1);
+    assert_eq!(remove("ben").await, Ok(Removal::Needed { jobs, datasets }));
     assert_eq!(remove("ann").await, Ok(Removal::Shared));
+    store.remove_dataset(id, "ben".into()).await.unwrap();
     assert_eq!(remove("ann").await, Ok(Removal::Unknown));
     let all = || store.inventory();
     let left = crate::store::Possession {

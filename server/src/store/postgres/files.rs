@@ -7,7 +7,7 @@ use super::answers;
 use super::errors::PostgresError;
 use super::handle::Writing;
 use super::session::{Columns, Session, number};
-use crate::store::storage::{NewFile, Page, Removal, Standing, StoredFile};
+use crate::store::storage::{KEEPING, NewFile, Page, Removal, Standing, StoredFile};
 
 pub(super) fn add(writing: &mut Writing<'_>, file: &NewFile) -> Result<bool, PostgresError> {
     let hash = file.hash.as_bytes().as_slice();
@@ -95,11 +95,7 @@ pub(super) fn remove(
     owner: &str,
 ) -> Result<Removal, PostgresError> {
     let hash = file.as_bytes().as_slice();
-    let sql = format!(
-        "SELECT {NEEDS} FROM file_owners o JOIN files f ON f.hash = o.hash \
-         WHERE o.hash = $1 AND o.owner = $2"
-    );
-    let found = session.first(&sql, &[&hash, &owner], |row| {
+    let found = session.first(KEEPING, &[&hash, &owner], |row| {
         Ok((row.count("jobs")?, row.count("datasets")?))
     })?;
     match found {

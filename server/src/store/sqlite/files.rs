@@ -6,7 +6,7 @@ use shared::time::UnixMillis;
 
 use super::answers;
 use super::writing::Writing;
-use crate::store::storage::{NewFile, Page, Removal, Standing, StoredFile};
+use crate::store::storage::{KEEPING, NewFile, Page, Removal, Standing, StoredFile};
 
 pub(super) fn add(writing: &Writing<'_>, file: &NewFile) -> rusqlite::Result<bool> {
     let (transaction, hash) = (writing.transaction, file.hash.as_bytes());
@@ -101,12 +101,8 @@ pub(super) fn remove(
     owner: &str,
 ) -> rusqlite::Result<Removal> {
     let hash = file.as_bytes();
-    let sql = format!(
-        "SELECT {NEEDS} FROM file_owners o JOIN files f ON f.hash = o.hash \
-         WHERE o.hash = ?1 AND o.owner = ?2"
-    );
     let found: Option<(u64, u64)> = transaction
-        .prepare_cached(&sql)?
+        .prepare_cached(KEEPING)?
         .query_row(params![hash, owner], |row| Ok((row.get(0)?, row.get(1)?)))
         .optional()?;
     match found {

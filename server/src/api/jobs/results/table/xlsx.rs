@@ -14,14 +14,21 @@ use crate::storage::StorageError;
 const MAX_ROWS: u64 = 1_048_576;
 /// Digits that spreadsheet programs keep of a number.
 const MAX_DIGITS: usize = 15;
+/// Of a cell in the ZIP file beside its text: its place, and a number.
+const PACKED_CELL_BYTES: u64 = 16;
 
 /// Writes the table, in `folder` and with temporary files there. The file is at its beginning, and gone from the
 /// folder.
 pub(in super::super) async fn write(table: Table, folder: TempDir) -> Result<File, ApiError> {
     let mut sheet = blocking(move || Sheet::begin(table, folder)).await?;
     while let Some(page) = sheet.table.next().await? {
-        sheet.table.rows.app.storage.check_disk()?;
         sheet = blocking(move || sheet.add(&page)).await?;
+        sheet
+            .table
+            .rows
+            .app
+            .storage
+            .check_disk(sheet.packed_bytes)?;
     }
     blocking(move || sheet.finish()).await
 }
@@ -39,6 +46,8 @@ struct Sheet {
     workbook: Workbook,
     /// Rows that are written.
     rows: u64,
+    /// What they will take once more in the end, at most about.
+    packed_bytes: u64,
 }
 
 impl Sheet {
@@ -56,6 +65,7 @@ impl Sheet {
             folder,
             workbook,
             rows: 1,
+            packed_bytes: 0,
         })
     }
 
@@ -74,8 +84,12 @@ impl Sheet {
                     Value::None => continue,
                     Value::Boolean(value) => sheet.write_boolean(row, column, value),
                     Value::Number(value) => sheet.write_number(row, column, value),
-                    Value::Text(text) => sheet.write_string(row, column, text),
+                    Value::Text(text) => {
+                        self.packed_bytes += text.len() as u64;
+                        sheet.write_string(row, column, text)
+                    }
                 };
+                self.packed_bytes += PACKED_CELL_BYTES;
                 if let Err(XlsxError::MaxStringLengthExceeded) = written {
                     return Err(ApiError::BadRequest(format!(
                         "The text in row {}, column '{}' is longer than a cell may be; take format=csv.",

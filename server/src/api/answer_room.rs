@@ -1,0 +1,105 @@
+//! Large answers stay in memory until they are taken, however slowly: keys share the room for those of clients, and
+//! addresses that for those of workers.
+//!
+//! Not here: answers that are read piece by piece (`stream_room`).
+
+use std::sync::{Arc, OnceLock};
+
+use axum::body::{Body, Bytes, HttpBody};
+use axum::extract::{Request, State};
+use axum::http::Method;
+use axum::middleware::Next;
+use axum::response::{IntoResponse, Response};
+use tokio::sync::OwnedSemaphorePermit;
+
+use crate::address::AddressBlock;
+use crate::dispatch::Overloaded;
+use crate::limits::{Claim, Shares};
+use crate::problem::ApiError;
+use crate::proxy::Caller;
+
+/// Shorter ones are not counted: the kernel takes them at once.
+const LARGE_BYTES: u64 = 64 * 1024;
+/// For clients, and as much for workers, in KiB.
+const ROOM_KIB: u32 = 256 * 1024;
+
+/// See the module.
+#[derive(Debug)]
+pub(crate) struct AnswerRoom {
+    keys: Shares,
+    addresses: Shares,
+}
+
+impl Default for AnswerRoom {
+    fn default() -> Self {
+        Self {
+            keys: Shares::new(ROOM_KIB as usize),
+            addresses: Shares::new(ROOM_KIB as usize),
+        }
+    }
+}
+
+/// In a request: whose key it has shown, once that is known.
+#[derive(Debug, Clone, Default)]
+pub(crate) struct Asker(Arc<OnceLock<Claim>>);
+
+impl Asker {
+    pub(crate) fn note(&self, claim: &Claim) {
+        self.0.get_or_init(|| claim.clone());
+    }
+}
+
+/// In an answer: its bytes are in memory anyway.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct InMemory;
+
+/// The connection keeps the bytes after it has dropped their body, so the room goes with them.
+struct Counted {
+    bytes: Bytes,
+    _room: OwnedSemaphorePermit,
+}
+
+impl AsRef<[u8]> for Counted {
+    fn as_ref(&self) -> &[u8] {
+        &self.bytes
+    }
+}
+
+/// Refuses a large answer for which there is no room. Only questions are, which can be asked again.
+pub(crate) async fn count(
+    State(room): State<Arc<AnswerRoom>>,
+    mut request: Request,
+    next: Next,
+) -> Response {
+    if request.method() != Method::GET {
+        return next.run(request).await;
+    }
+    let (asker, caller) = (Asker::default(), Caller::noted(request.extensions()));
+    request.extensions_mut().insert(asker.clone());
+    let (head, body) = next.run(request).await.into_parts();
+    let is_own = head.extensions.get::<InMemory>().is_none();
+    let length = body.size_hint().exact();
+    let Some(length) = length.filter(|it| is_own && *it >= LARGE_BYTES) else {
+        return Response::from_parts(head, body);
+    };
+    // The largest fits where little else is under way.
+    let kib = (length / 1024).min(u64::from(ROOM_KIB / 2)) as u32;
+    let taken = match asker.0.get() {
+        Some(claim) => room.keys.take(claim, kib),
+        None => {
+            let key = format!("{:?}", AddressBlock::of(caller.address));
+            let has_rivals = true;
+            room.addresses.take(&Claim { key, has_rivals }, kib)
+        }
+    };
+    let Ok(_room) = taken else {
+        return ApiError::from(Overloaded::Answers).into_response();
+    };
+    match axum::body::to_bytes(body, usize::MAX).await {
+        Ok(bytes) => Response::from_parts(
+            head,
+            Body::from(Bytes::from_owner(Counted { bytes, _room })),
+        ),
+        Err(_) => ApiError::Internal.into_response(),
+    }
+}

@@ -1,0 +1,26 @@
+//! What stays of a job in the store after its end, about, in bytes.
+
+use postcard::experimental::serialized_size;
+use scheduler::{Delta, JobEnd};
+use shared::job::JobSpec;
+
+/// Its rows beside code, args and results.
+const JOB_BYTES: u64 = 512;
+
+pub(super) fn of_job(spec: &JobSpec) -> u64 {
+    let script = spec.script();
+    JOB_BYTES + script.map_or(0, |run| run.code.len() + run.args.len()) as u64
+}
+
+/// The state of a reducer replaces the one before, so only the last counts.
+pub(super) fn of_delta(delta: &Delta) -> u64 {
+    let rows = delta.rows.iter().map(|(_, result)| result.row_bytes());
+    let end = match &delta.end {
+        None => 0,
+        Some(JobEnd::Single(result)) => result.row_bytes(),
+        Some(JobEnd::Reduced | JobEnd::Failed(_) | JobEnd::Cancelled) => {
+            serialized_size(&delta.reducer_state).unwrap_or_default() as u64
+        }
+    };
+    rows.sum::<u64>() + end
+}

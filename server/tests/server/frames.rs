@@ -1,0 +1,47 @@
+//! The way in without a WebSocket, as strangers use it.
+
+use std::time::Duration;
+
+use shared::wire::SUBPROTOCOL;
+use tokio::io::{AsyncBufReadExt, AsyncWriteExt, BufReader};
+use tokio::net::TcpStream;
+use tokio::time::timeout;
+
+use crate::support::TestServer;
+
+/// Sends the head of a request, and none of its body.
+async fn begin(server: &TestServer, path: &str, length: usize) -> BufReader<TcpStream> {
+    let address = server.url.strip_prefix("http://").unwrap();
+    let head = format!(
+        "POST {path} HTTP/1.1\r\nHost: {address}\r\nX-Worker-Protocol: {SUBPROTOCOL}\r\n\
+         Expect: 100-continue\r\nContent-Length: {length}\r\n\r\n"
+    );
+    let mut socket = TcpStream::connect(address).await.unwrap();
+    socket.write_all(head.as_bytes()).await.unwrap();
+    BufReader::new(socket)
+}
+
+/// The rest of the next line that begins so.
+async fn line(socket: &mut BufReader<TcpStream>, beginning: &str) -> String {
+    loop {
+        let mut line = String::new();
+        let read = timeout(Duration::from_secs(30), socket.read_line(&mut line));
+        assert_ne!(read.await.expect("an answer").unwrap(), 0);
+        if let Some(rest) = line.strip_prefix(beginning) {
+            return rest.trim_end().into();
+        }
+    }
+}
+
+#[tokio::test]
+async fn a_stream_has_one_request_at_a_time_which_ends_with_it() {
+    let server = TestServer::start().await;
+    let mut stream = begin(&server, "/frames", 0).await;
+    let path = format!("/frames/{}", line(&mut stream, "\x20\0\0\0").await);
+    let mut silent = begin(&server, &path, 9).await;
+    assert_eq!(line(&mut silent, "HTTP/1.1 ").await, "100 Continue");
+    let mut second = begin(&server, &path, 9).await;
+    assert_eq!(line(&mut second, "HTTP/1.1 ").await, "409 Conflict");
+    drop(stream);
+    assert_eq!(line(&mut silent, "HTTP/1.1 ").await, "404 Not Found");
+}
