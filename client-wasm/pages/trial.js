@@ -63,9 +63,14 @@ const runtimeOf = async (language) => {
   });
 };
 
-/** @type {(stored: Record<string, string>, key?: string) => Promise<(string | Blob)[]>} */
+// WebKit lets no executor read a blob.
+const isWebKit = /AppleWebKit/.test(navigator.userAgent) && !/Chrome\//.test(navigator.userAgent);
+const forExecutors = (/** @type {Blob} */ blob) => (isWebKit ? blob.arrayBuffer() : blob);
+
+/** @type {(stored: Record<string, string>, key?: string) => Promise<(string | Blob | ArrayBuffer)[]>} */
 const storedFiles = async (stored, key) => {
-  const list = Object.entries(stored).map(async ([name, hash]) => [name, await (await bytesOf(`api/files/${hash}`, key)).blob()]);
+  const fetched = async (/** @type {string} */ hash) => (await bytesOf(`api/files/${hash}`, key)).blob().then(forExecutors);
+  const list = Object.entries(stored).map(async ([name, hash]) => [name, await fetched(hash)]);
   return (await Promise.all(list)).flat();
 };
 
@@ -80,9 +85,9 @@ const filesOfItem = (/** @type {string | undefined} */ item, /** @type {string |
   return storedFiles(stored, key);
 };
 
-/** @type {(request: any, key?: string) => Promise<(string | Blob)[]>} */
+/** @type {(request: any, key?: string) => Promise<(string | Blob | ArrayBuffer)[]>} */
 const filesOf = async ({ language = 'javascript', program, files = {} }, key) => {
-  const runtime = language === 'javascript' ? [] : [':runtime', await runtimeOf(language)];
+  const runtime = language === 'javascript' ? [] : [':runtime', await runtimeOf(language).then(forExecutors)];
   return [...runtime, ...await storedFiles({ ...files, ...(program && { ':program': program }) }, key)];
 };
 
@@ -121,7 +126,7 @@ const UNSAFE = 'This browser cannot keep code in its sandbox, so nothing is trie
 
 // Resolves with the text of `told`. With no rows nothing runs: only a compile error is told then, and else `null`.
 /**
- * @typedef {{ load: object, row: number[] | null, item?: string, files?: (string | Blob)[], longestMs: number,
+ * @typedef {{ load: object, row: number[] | null, item?: string, files?: (string | Blob | ArrayBuffer)[], longestMs: number,
  *   startMs?: number }} Asked
  */
 

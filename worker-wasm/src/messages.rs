@@ -67,8 +67,8 @@ pub(crate) struct JoinOrder {
     pub(crate) contents_url: String,
     /// What is known of the device.
     pub(crate) device: DeviceFacts,
-    /// The browser is known to let go of no WebAssembly that does not end by itself.
-    pub(crate) keeps_loops: bool,
+    /// The browser lets go of no WebAssembly that does not end by itself, and lets no executor read a blob.
+    pub(crate) is_webkit: bool,
 }
 
 /// Runtime -> page.

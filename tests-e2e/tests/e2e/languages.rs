@@ -81,6 +81,12 @@ async fn python_runs_in_firefox() -> Result<()> {
     python(BrowserKind::Firefox).await
 }
 
+#[cfg(feature = "webkit")]
+#[tokio::test(flavor = "multi_thread")]
+async fn python_runs_in_webkit() -> Result<()> {
+    python(BrowserKind::WebKit).await
+}
+
 async fn python(kind: BrowserKind) -> Result<()> {
     let net = Cluster::start_in(kind, |setup| setup).await?;
     let _tab = net.join().await?;
@@ -215,7 +221,17 @@ const PLACES: &str = r#"
 
 #[tokio::test(flavor = "multi_thread")]
 async fn compiled_programs_read_their_files_from_any_place() -> Result<()> {
-    let net = Cluster::start().await?;
+    read_files(BrowserKind::Chromium).await
+}
+
+#[cfg(feature = "webkit")]
+#[tokio::test(flavor = "multi_thread")]
+async fn programs_read_their_files_in_webkit() -> Result<()> {
+    read_files(BrowserKind::WebKit).await
+}
+
+async fn read_files(kind: BrowserKind) -> Result<()> {
+    let net = Cluster::start_in(kind, |setup| setup).await?;
     let _tab = net.join().await?;
     let folder = tempfile::tempdir()?;
     let [program, letters] = ["places.wasm", "letters"].map(|name| folder.path().join(name));
@@ -223,6 +239,17 @@ async fn compiled_programs_read_their_files_from_any_place() -> Result<()> {
     fs::write(&letters, "abcdef")?;
     let file = ["--file", letters.to_str().context("UTF-8")?];
     assert_eq!(map(&net, &program, "1", &file).await?, [r#""cda1""#]);
+    let script = folder.path().join("text.js");
+    fs::write(&script, "return files.letters.text()")?;
+    for saved in [
+        &b"\xc3\xa4"[..],
+        b"\xef\xbb\xbf\xc3\xa4",
+        b"\xff\xfe\xe4\0",
+        b"\xfe\xff\0\xe4",
+    ] {
+        fs::write(&letters, saved)?;
+        assert_eq!(map(&net, &script, "1", &file).await?, [r#""ä""#]);
+    }
     net.close().await
 }
 

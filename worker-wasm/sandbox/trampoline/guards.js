@@ -106,7 +106,7 @@ const DERIVED_BITS = 512;
 // A round hashes about so many bytes. Salts as people use them count for nothing.
 const ROUND_BYTES = 64;
 const SHORT_BYTES = 1024;
-const LENGTHS = [byteLength, getter(DataView.prototype, 'byteLength'), getter(ArrayBuffer.prototype, 'byteLength')];
+const LENGTHS = [byteLength, getter(DataView.prototype, 'byteLength'), bufferLength];
 
 function roundsOver(bytes) {
   for (let i = 0; i < LENGTHS.length; i += 1) {

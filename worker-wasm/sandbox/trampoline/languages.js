@@ -11,14 +11,14 @@ let foreign = null;
 
 async function startRuntime(hasItems) {
   const pack = job.files[1];
-  const begin = 8 + +readText(reader, sliceFile(pack, 0, 8));
   const { code, args, seed } = job;
   try {
+    const begin = 8 + +textIn(pack, 0, 8);
     const start = new AsyncFunction(
       'pack,job,files,itemFiles,console,hold',
-      '"use strict";\n' + readText(reader, sliceFile(pack, 8, begin)),
+      '"use strict";\n' + textIn(pack, 8, begin),
     );
-    const bytes = new Bytes(readBytes(reader, sliceFile(pack, begin)));
+    const bytes = bytesIn(pack, begin);
     const restartClock = () => {
       reads = 0;
     };

@@ -38,6 +38,7 @@ const decode = uncurry(TextDecoder.prototype.decode);
 const encode = uncurry(TextEncoder.prototype.encode);
 const TypedArray = getPrototypeOf(Uint8Array);
 const byteLength = getter(TypedArray.prototype, 'byteLength');
+const bufferLength = getter(ArrayBuffer.prototype, 'byteLength');
 const sortList = uncurry(Array.prototype.sort);
 const eachOfMap = uncurry(Map.prototype.forEach);
 const eachOfSet = uncurry(Set.prototype.forEach);

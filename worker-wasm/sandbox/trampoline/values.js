@@ -6,14 +6,38 @@
 // A character for each byte is what the native function takes.
 const toBase64 = (bytes) => textToBase64(decode(utf16, new Codes(bytes)));
 
+// Stored files come as blobs, which take no memory here. WebKit lets no executor read one, so there they come as buffers.
+function isBuffer(file) {
+  try {
+    return bufferLength(file) >= 0;
+  } catch {
+    return false;
+  }
+}
+
+// A copy; up to the end without `to`.
+function bytesIn(file, from, to) {
+  if (!isBuffer(file)) return new Bytes(readBytes(reader, sliceFile(file, from, to)));
+  return new Bytes(new Bytes(file, from, (to ?? bufferLength(file)) - from));
+}
+
+const DECODERS = { __proto__: null, 0xfffe: new TextDecoder('utf-16le'), 0xfeff: new TextDecoder('utf-16be'), 0: new TextDecoder() };
+
+// In UTF-8, unless a byte order mark says otherwise.
+function textIn(file, from, to) {
+  if (!isBuffer(file)) return readText(reader, sliceFile(file, from, to));
+  const bytes = bytesIn(file, from, to);
+  return decode(DECODERS[(bytes[0] << 8) | bytes[1]] ?? DECODERS[0], bytes);
+}
+
 // A stored file as job code reads it.
-function fileOf(blob) {
+function fileOf(file) {
   let known = null;
   const text = () => {
-    if (known === null) known = readText(reader, blob);
+    if (known === null) known = textIn(file, 0);
     return known;
   };
-  return freeze({ text, json: () => parse(text()), bytes: () => new Bytes(readBytes(reader, blob)) });
+  return freeze({ text, json: () => parse(text()), bytes: () => bytesIn(file, 0) });
 }
 
 // Files by their names or hashes, which stand before each in the list.

@@ -81,9 +81,8 @@ pub(super) fn hands_on(window: &Window) -> bool {
     is_one_of(&window.navigator(), &["; wv)", "iPhone", "iPad"])
 }
 
-/// Whether the browser goes on with WebAssembly whose worker has been terminated, until the tab is closed. All that are
-/// made of WebKit do, as those on iPhones; Chromium has taken over its name.
-pub(super) fn keeps_loops(window: &Window) -> bool {
+/// Whether the browser is made of WebKit, as all on iPhones are; Chromium has only taken over its name.
+pub(super) fn is_webkit(window: &Window) -> bool {
     let navigator = window.navigator();
     is_one_of(&navigator, &["AppleWebKit"]) && !is_one_of(&navigator, &["Chrome/"])
 }

@@ -9,7 +9,7 @@ use wasm_bindgen::prelude::*;
 use wasm_bindgen_futures::{JsFuture, spawn_local};
 use web_sys::{Blob, DedicatedWorkerGlobalScope, Request, Response};
 
-use super::event::{Emit, Event};
+use super::event::{Emit, Event, File};
 use crate::bearer::request;
 
 /// Bytes that are hashed at a time: the runtime has more to do, and its memory never shrinks.
@@ -24,15 +24,26 @@ extern "C" {
     fn unpack(packed: &Blob, hash: &str) -> Promise;
 }
 
+/// In which a content is wanted.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Form {
+    Text,
+    /// A file that the browser may keep elsewhere than in memory.
+    Blob,
+    /// A file of which each executor gets a copy.
+    Buffer,
+}
+
 /// Gets a content and emits what came of it. The session checks a text against its hash; a file is checked here.
 pub(super) fn fetch(
     scope: &DedicatedWorkerGlobalScope,
     url: &str,
     token: Option<&str>,
     hash: Digest32,
-    is_file: bool,
+    form: Form,
     emit: &Emit,
 ) {
+    let is_file = form != Form::Text;
     let url = [url, &hash.to_string()].concat();
     let request = request(&url, token.unwrap_or_default());
     let scope = scope.clone();
@@ -59,17 +70,25 @@ pub(super) fn fetch(
             } else {
                 false
             };
-            Event::FetchedFile {
-                hash,
-                file,
-                bytes,
-                is_right,
-            }
+            let file = match file.filter(|_| is_right) {
+                Some(file) => for_executors(file, form).await.ok(),
+                None => None,
+            };
+            Event::FetchedFile { hash, file, bytes }
         } else {
             let text = got.and_then(|text| text.as_string());
             Event::Fetched { hash, text }
         });
     });
+}
+
+async fn for_executors(blob: Blob, form: Form) -> Result<File, JsValue> {
+    let bytes = blob.size() as u64;
+    let content = match form == Form::Buffer {
+        true => JsFuture::from(blob.array_buffer()).await?,
+        false => blob.into(),
+    };
+    Ok(File { content, bytes })
 }
 
 /// Whether the browser had it, so that no line has carried it.

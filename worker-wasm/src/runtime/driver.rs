@@ -142,17 +142,11 @@ impl Runtime {
                 self.traffic.carry(text.as_ref().map_or(0, String::len));
                 self.input(now, Input::Fetched { hash, text });
             }
-            Event::FetchedFile {
-                hash,
-                file,
-                bytes,
-                is_right,
-            } => {
+            Event::FetchedFile { hash, file, bytes } => {
                 self.traffic.carry(bytes);
-                let file = file.filter(|_| is_right);
-                let bytes = file.as_ref().map(|file| file.size() as u64);
+                let bytes = file.as_ref().map(|file| file.bytes);
                 if let Some(file) = file {
-                    self.sandbox.keep_file(hash, file);
+                    self.sandbox.keep_file(hash, file.content);
                 }
                 self.input(now, Input::FetchedFile { hash, bytes });
             }

@@ -3,7 +3,8 @@
 use std::rc::Rc;
 
 use shared::ids::Digest32;
-use web_sys::{Blob, MessagePort};
+use wasm_bindgen::JsValue;
+use web_sys::MessagePort;
 
 use super::pool::ExecutorId;
 use crate::messages::ToRuntime;
@@ -22,14 +23,12 @@ pub(super) enum Event {
         hash: Digest32,
         text: Option<String>,
     },
-    /// `None` where it could not be had.
+    /// `None` where it could not be had, or its bytes have another hash.
     FetchedFile {
         hash: Digest32,
-        file: Option<Blob>,
+        file: Option<File>,
         /// What the line has carried.
         bytes: usize,
-        /// Whether its bytes have that hash.
-        is_right: bool,
     },
     Timer,
 }
@@ -58,4 +57,12 @@ pub(super) enum SandboxEvent {
         id: ExecutorId,
         text: Option<String>,
     },
+}
+
+/// A stored file as executors get it.
+#[derive(Debug)]
+pub(super) struct File {
+    /// A `Blob` or an `ArrayBuffer`.
+    pub(super) content: JsValue,
+    pub(super) bytes: u64,
 }

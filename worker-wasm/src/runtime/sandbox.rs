@@ -9,7 +9,7 @@ use js_sys::{Array, Float64Array, Object, Reflect};
 use shared::ids::Digest32;
 use shared::job::{files_of_items, read_file_list};
 use wasm_bindgen::prelude::*;
-use web_sys::{Blob, MessageChannel, MessageEvent, MessagePort};
+use web_sys::{MessageChannel, MessageEvent, MessagePort};
 
 use super::event::{Emit, Event, SandboxEvent};
 use super::pool::ExecutorId;
@@ -74,7 +74,7 @@ pub(super) struct Sandbox {
     emit: Emit,
     control: Option<(Ear, End)>,
     executors: SmallMap<ExecutorId, Ear>,
-    files: SmallMap<Digest32, Blob>,
+    files: SmallMap<Digest32, JsValue>,
 }
 
 impl Sandbox {
@@ -164,7 +164,7 @@ impl Sandbox {
     }
 
     /// Keeps a file that job code may read.
-    pub(super) fn keep_file(&mut self, hash: Digest32, file: Blob) {
+    pub(super) fn keep_file(&mut self, hash: Digest32, file: JsValue) {
         self.files.insert(hash, file);
     }
 

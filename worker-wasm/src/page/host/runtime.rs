@@ -166,7 +166,7 @@ impl Host {
             socket_url: address::socket_url(&self.document)?,
             contents_url: address::below_base(&self.document, CONTENTS_PATH)?.href(),
             device: self.facts(),
-            keeps_loops: device::keeps_loops(&self.window),
+            is_webkit: device::is_webkit(&self.window),
         })
     }
 

@@ -133,7 +133,7 @@ impl Runtime {
 
     /// Slots whose processors a program uses that the browser has not let go of.
     pub(super) fn haunted_slots(&self) -> u16 {
-        let keeps_loops = self.order.as_ref().is_some_and(|it| it.keeps_loops);
+        let keeps_loops = self.order.as_ref().is_some_and(|it| it.is_webkit);
         if keeps_loops {
             self.pool.ended_in_wasm()
         } else {

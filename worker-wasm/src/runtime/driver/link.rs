@@ -109,7 +109,12 @@ impl Runtime {
         if let (Some(order), Some(session)) = (&self.order, &self.session) {
             let (url, token) = (&order.contents_url, session.token());
             let scope = self.platform.scope();
-            contents::fetch(scope, url, token, hash, is_file, &self.emit);
+            let form = match (is_file, order.is_webkit) {
+                (false, _) => contents::Form::Text,
+                (true, false) => contents::Form::Blob,
+                (true, true) => contents::Form::Buffer,
+            };
+            contents::fetch(scope, url, token, hash, form, &self.emit);
         }
     }
 
