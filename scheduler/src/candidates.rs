@@ -107,12 +107,12 @@ impl<'a> Candidates<'a> {
             && !self.is_too_near(voter, tried, others)
     }
 
-    /// Whether one of `others` is in the network of `voter`, while a device elsewhere could answer as well.
+    /// Whether more of `others` are in the network of `voter` than in that of a device which could answer as well.
     pub(crate) fn is_too_near(self, voter: Voter, tried: &[WorkerId], others: &[Voter]) -> bool {
-        let is_better = |it: Voter| it.is_new_to(others) && it.is_apart_from(others);
-        self.active.networks.len() > 1
-            && !voter.is_apart_from(others)
-            && self.untried(tried).any(is_better)
+        let near = |of: Voter| others.iter().filter(|it| it.network == of.network).count();
+        let own = near(voter);
+        let is_better = |it: Voter| near(it) < own && it.is_new_to(others);
+        self.active.networks.len() > 1 && own > 0 && self.untried(tried).any(is_better)
     }
 
     /// Whether a failure is believed that `witnesses` have told of: one stranger with many names could not be all of

@@ -83,6 +83,8 @@ pub(crate) struct Job {
     uncompiled: Vec<Voter>,
     /// What the first of them has said.
     compile_error: Option<String>,
+    /// Some device has returned a value, whether or not that counts.
+    has_returned: bool,
     plan: Plan,
     reducer: Option<Reducer>,
     policy: Policy,
@@ -163,6 +165,7 @@ impl Job {
             deaths: BTreeMap::new(),
             uncompiled: Vec::new(),
             compile_error: None,
+            has_returned: false,
             plan: outline.plan,
             reducer: outline.reducer,
             policy: outline.policy,

@@ -434,6 +434,14 @@ impl Supply {
         self.tracked.get(&shard).map_or(&[], |entry| &entry.tried)
     }
 
+    /// Whether the answer of `voter` is not wanted, as a device farther from those who have answered could give one.
+    pub(crate) fn is_too_near(&self, shard: u64, voter: Voter, candidates: Candidates<'_>) -> bool {
+        self.tracked.get(&shard).is_some_and(|entry| {
+            candidates.is_too_near(voter, &entry.tried, &entry.voters)
+                && !entry.is_last_resort(voter)
+        })
+    }
+
     /// Who has answered the shard, so that others are to.
     pub(crate) fn voters(&self, shard: u64) -> &[Voter] {
         self.tracked.get(&shard).map_or(&[], |entry| &entry.voters)

@@ -2,33 +2,30 @@
 
 use std::collections::BTreeSet;
 
-use crate::event::{Network, Profile, Voter};
+use super::ballot::Vote;
+use crate::event::{Network, Profile};
 
-/// Devices that have to differ, in as many networks where answers came from so many.
+/// Devices that have to differ: in as many networks, or in all of those that were compared last.
 pub(super) const WIDESPREAD: usize = 3;
 
-/// Each set has [`WIDESPREAD`] members at most.
 #[derive(Debug, Default)]
 pub(super) struct Dissent {
-    /// Whose answers were not what others agreed on, and where they are.
+    /// Whose answers were not what others agreed on, and where they are; [`WIDESPREAD`] of each at most.
     devices: BTreeSet<Profile>,
     networks: BTreeSet<Network>,
-    /// Of all whose answers were compared.
-    heard: BTreeSet<Network>,
+    pub(super) is_widespread: bool,
 }
 
 impl Dissent {
-    /// An answer was compared with others.
-    pub(super) fn note(&mut self, voter: Voter, differs: bool) {
-        note(&mut self.heard, voter.network);
-        if differs {
-            note(&mut self.devices, voter.profile);
-            note(&mut self.networks, voter.network);
+    /// The answers to a shard differed.
+    pub(super) fn note(&mut self, ballot: &[Vote], is_right: impl Fn(&Vote) -> bool) {
+        for vote in ballot.iter().filter(|vote| !is_right(vote)) {
+            note(&mut self.devices, vote.voter.profile);
+            note(&mut self.networks, vote.voter.network);
         }
-    }
-
-    pub(super) fn is_widespread(&self) -> bool {
-        self.devices.len() == WIDESPREAD && self.networks.len() == self.heard.len()
+        let has_differed = |vote: &Vote| self.networks.contains(&vote.voter.network);
+        self.is_widespread |= self.devices.len() == WIDESPREAD
+            && (self.networks.len() == WIDESPREAD || ballot.iter().all(has_differed));
     }
 }
 

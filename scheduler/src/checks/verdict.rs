@@ -34,6 +34,7 @@ impl Checks {
             self.shown
                 .difference
                 .get_or_insert_with(|| difference.clone());
+            self.dissent.note(&ballot, is_right);
         }
         let networks = || ballot.iter().map(|it| it.voter.network);
         let has_neighbour = |(place, own)| networks().take(place).any(|it| it == own);
@@ -41,8 +42,6 @@ impl Checks {
         for vote in &ballot {
             let Voter { profile, class, .. } = vote.voter;
             let skill = self.skill(vote.voter);
-            let differs = difference.is_some() && !is_right(vote);
-            self.dissent.note(vote.voter, differs);
             if is_right(vote) {
                 if !vote.is_foreign {
                     trust.confirm(skill, shard_us);
@@ -83,7 +82,7 @@ impl Checks {
         // Later on, a few devices could otherwise end the checks of a job that has proved repeatable.
         let is_early = self.shown.checked <= FIRST_CHECKS;
         let is_odd = agreed.is_none()
-            || (self.shown.differing > MAX_DIFFERING && self.dissent.is_widespread());
+            || (self.shown.differing > MAX_DIFFERING && self.dissent.is_widespread);
         match (agreed, self.wanted.rule) {
             (None, CheckRule::Quorum(_) | CheckRule::None) => {
                 let such = difference.map_or_else(String::new, |it| format!(", such as {it}"));
@@ -106,7 +105,7 @@ impl Checks {
         }
         let judged = std::mem::replace(&mut self.judged, self.refuted.len());
         if self.shown.differing * FIRST_CHECKS > self.shown.checked * MAX_DIFFERING
-            && self.dissent.is_widespread()
+            && self.dissent.is_widespread
         {
             return Vec::new();
         }

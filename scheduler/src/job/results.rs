@@ -79,6 +79,7 @@ impl Job {
             self.supply.take_back(slot.shard, by);
             return Answer::AtOnce(Disposition::Stale);
         }
+        self.has_returned |= result.has_returned();
         let compile_error = self.compile_error(&result);
         let is_retried = match &compile_error {
             Some(error) => !self.believes_compile_error(error, from, active),
@@ -132,9 +133,8 @@ impl Job {
         };
         let refusers = &self.refusers;
         let candidates = Candidates { active, refusers };
-        let (tried, voters) = (self.supply.tried(shard), self.supply.voters(shard));
         // Whoever had the shard before it had an answer may still give one.
-        if candidates.is_too_near(from.voter, tried, voters) {
+        if self.supply.is_too_near(shard, from.voter, candidates) {
             self.supply.take_back(shard, by);
             return Err(Answer::AtOnce(Disposition::Stale));
         }
@@ -319,15 +319,18 @@ impl Job {
 
     /// Whether some say that the code does not compile, and none has shown that it does.
     pub(crate) fn may_not_compile(&self) -> bool {
-        let has_returned =
-            || self.completed_count > self.failed_shards || self.supply.answered() > 0;
-        self.compile_error.is_some() && !self.is_ending && !has_returned()
+        self.compile_error.is_some() && !self.is_ending && !self.compiles()
+    }
+
+    fn compiles(&self) -> bool {
+        self.has_returned || self.completed_count > self.failed_shards || self.supply.answered() > 0
     }
 
     /// Believes them after all where the devices that were waited for have left, or refuse the job.
     pub(crate) fn reconsider_compile_error(&mut self, active: &Active) {
         if self.may_not_compile()
             && !active.is_empty()
+            && self.supply.in_flight() == 0
             && self.candidates(active).believe(&self.uncompiled, &[])
             && let Some(error) = self.compile_error.take()
         {
@@ -397,10 +400,7 @@ impl Job {
     /// What the compiler says of code of which no shard has returned. The result of a single run is its result,
     /// whatever it is.
     fn compile_error(&self, result: &ShardResult) -> Option<String> {
-        if result.has_returned()
-            || self.reducer.is_none()
-            || self.completed_count > self.failed_shards
-        {
+        if result.has_returned() || self.reducer.is_none() || self.compiles() {
             return None;
         }
         let error = ItemError::of(result).filter(ItemError::is_of_compiler)?;

@@ -109,14 +109,17 @@ impl Tracked {
             || (self.lost_on.len() >= DEADLY_WORKERS && !self.is_kept_for_others(candidates))
     }
 
-    /// Whether so many were lost with it that only a device in another network is still to try, and there is one.
+    /// Whether only a device in another network is still to try it, and there is one.
     fn is_kept_for_others(&self, candidates: Candidates<'_>) -> bool {
-        let may_try = |it: Voter| self.is_elsewhere(it) && it.is_new_to(&self.voters);
+        let may_try = |it: Voter| self.is_last_resort(it);
         self.lost_on.len() >= DEADLY_WORKERS && candidates.untried(&self.tried).any(may_try)
     }
 
-    fn is_elsewhere(&self, voter: Voter) -> bool {
-        self.lost_on.iter().all(|(_, it)| *it != voter.network)
+    /// Whether very many were lost with it, none of them in the network of this device, and that has not answered it.
+    pub(super) fn is_last_resort(&self, voter: Voter) -> bool {
+        self.lost_on.len() >= DEADLY_WORKERS
+            && self.lost_on.iter().all(|(_, it)| *it != voter.network)
+            && voter.is_new_to(&self.voters)
     }
 
     /// Workers whose loss it is blamed for.
@@ -139,8 +142,10 @@ impl Tracked {
         let has_rested =
             self.rests_until <= now || self.ever_tried.binary_search(worker.0).is_err();
         has_rested
-            && self.is_for(worker, candidates)
-            && (self.is_elsewhere(worker.1) || !self.is_kept_for_others(candidates))
+            && match self.is_kept_for_others(candidates) {
+                true => self.is_last_resort(worker.1),
+                false => self.is_for(worker, candidates),
+            }
     }
 
     /// It is given to `worker`. If that has tried it, everyone has: all may once more.

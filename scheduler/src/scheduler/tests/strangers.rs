@@ -22,6 +22,17 @@ impl Bench {
         session
     }
 
+    /// A name of the stranger comes back, knows of nothing, and takes nothing.
+    fn forget(&mut self, name: u8) {
+        self.step(Event::WorkerJoined {
+            session: session(100 + name),
+            worker: worker(name),
+            voter: at_home(name),
+            slots: 1,
+            credit: 0,
+        });
+    }
+
     fn say(&mut self, session: SessionId, given: Given, result: ShardResult) -> Vec<Delta> {
         self.now += 1;
         self.step(results_of(session, given, result));
@@ -97,7 +108,7 @@ fn a_compile_error_is_believed_once_devices_elsewhere_have_it_too() {
 fn a_compile_error_is_believed_once_the_others_have_left_without_a_word() {
     let mut bench = Bench::new();
     bench.submit(1, 100);
-    let [first, silent] = [1, 2].map(|name| bench.join(name, 1));
+    let [first, silent] = [1, 2].map(|name| join_narrow(&mut bench, name));
     assert_eq!(bench.say_of(first, 0, uncompiled()), []);
     bench.wait(6_000);
     assert_eq!(bench.deltas(), []);
@@ -135,18 +146,78 @@ fn many_names_at_one_address_end_no_job_while_a_device_elsewhere_could_try() {
     for name in 11..30 {
         let near = bench.join_as(name, at_home(name));
         lost += bench.held(near).len();
-        // Its name comes back, and knows of nothing.
-        bench.step(Event::WorkerJoined {
-            session: session(100 + name),
-            worker: worker(name),
-            voter: at_home(name),
-            slots: 1,
-            credit: 0,
-        });
+        bench.forget(name);
         assert_eq!(bench.deltas(), []);
     }
     assert_eq!(lost, 10);
     assert_eq!(shards(&bench.work(far, &busy)), [0]);
+}
+
+#[test]
+fn a_compile_error_is_not_believed_while_a_device_runs_the_code_or_after_one_has() {
+    let mut bench = Bench::new();
+    bench.submit_with(1, 100, checked(CheckRule::Quorum(2)));
+    let [old, modern] = [1, 2].map(|name| join_narrow(&mut bench, name));
+    bench.say(old, bench.held(old)[0], uncompiled());
+    let (session, limit) = (modern, 0);
+    bench.step(Event::Credit { session, limit });
+    bench.wait(6_000);
+    assert_eq!(bench.deltas(), []);
+    bench.say_of(modern, 1, honest(1));
+    bench.step(Event::WorkerLeft { session });
+    bench.wait(6_000);
+    assert_eq!(bench.deltas(), []);
+}
+
+#[test]
+fn a_neighbour_confirms_what_many_names_elsewhere_were_lost_with() {
+    let mut bench = Bench::new();
+    let in_class = |name| Voter {
+        network: network(1),
+        ..voter(name)
+    };
+    let first = bench.join_as(1, in_class(1));
+    bench.submit_with(1, 1, checked(CheckRule::Quorum(2)));
+    let mut near = bench.join_as(11, at_home(11));
+    let second = bench.join_as(2, in_class(2));
+    bench.say_of(first, 0, honest(0));
+    for name in 11..21 {
+        assert_eq!(shards(&bench.held(near)), [0]);
+        near = bench.join_as(name + 1, at_home(name + 1));
+        bench.forget(name);
+    }
+    let deltas = bench.say_of(second, 0, honest(0));
+    assert_eq!(deltas[0].end, Some(JobEnd::Reduced));
+}
+
+#[test]
+fn one_address_has_no_more_votes_than_another_that_could_have_them() {
+    let mut bench = Bench::new();
+    let near = [11, 12, 13, 14, 15].map(|name| bench.join_as(name, at_home(name)));
+    let far = [1, 2, 3, 4, 5, 6, 7, 8, 21, 22].map(|name| {
+        let network = network(name % 2);
+        bench.join_as(
+            name,
+            Voter {
+                network,
+                ..voter(name)
+            },
+        )
+    });
+    bench.submit_with(1, 1, checked(CheckRule::Quorum(2)));
+    let refuted = loop {
+        let mut all = near.into_iter().chain(far);
+        let asked = all.find(|it| !bench.held(*it).is_empty()).unwrap();
+        let answer = if near.contains(&asked) {
+            lie()
+        } else {
+            honest(0)
+        };
+        if let Some(last) = bench.say_of(asked, 0, answer).pop() {
+            break last.checked.unwrap().refuted_workers;
+        }
+    };
+    assert!(refuted.contains(&worker(11)), "{refuted:?}");
 }
 
 #[test]
