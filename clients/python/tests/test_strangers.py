@@ -27,7 +27,13 @@ def test_the_error_of_a_device_steers_no_terminal() -> None:
 
 
 @pytest.mark.parametrize(
-    ("name", "message", "args"), [("SyntaxError", "m", ["m", ["f", 1, 1, "\x1b[2J"]]), ("KeyError", "{[]:1}", None)]
+    ("name", "message", "args"),
+    [
+        ("SyntaxError", "m", ["m", ["f", 1, 1, "\x1b[2J"]]),
+        ("SyntaxError", "m", ["m", "abcd"]),
+        ("ExceptionGroup", "m", ["m", "x"]),
+        ("KeyError", "{[]:1}", None),
+    ],
 )
 def test_an_error_that_no_function_raises_is_an_error_like_others(name: str, message: str, args: Any) -> None:
     told = {"type": name, "module": "builtins", "message": message, "args": args}

@@ -123,12 +123,12 @@ def _builtin(name: str, args: object) -> Exception | None:
     found = getattr(builtins, name, None)
     if not (isinstance(found, type) and issubclass(found, Exception) and isinstance(args, list)):
         return None
-    # No function of ours sends these, and tracebacks show the parts of a SyntaxError as they are.
-    if any(isinstance(it, (list, dict)) for it in args):
+    # No function of ours sends lists. What follows the message of a SyntaxError is its place, which tracebacks trust.
+    if any(isinstance(it, (list, dict)) for it in args) or (issubclass(found, SyntaxError) and len(args) > 1):
         return None
     try:
         return found(*(_harmless(it) if isinstance(it, str) else it for it in args))
-    except TypeError:  # It wants other arguments than those that could travel.
+    except (TypeError, ValueError, OverflowError):  # It wants other arguments than those that could travel.
         return None
 
 
