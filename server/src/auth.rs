@@ -49,9 +49,7 @@ impl FromRequestParts<App> for ApiClient {
         };
         attempt.forgive();
         let claim = app.client_keys.claim_to_read(holder.name.clone());
-        if let Some(asker) = parts.extensions.get::<Asker>() {
-            asker.note(&claim);
-        }
+        Asker::Key(claim.clone()).note(parts);
         let turn = app.client_keys.turns.take(claim).await;
         Ok(Self {
             holder,
@@ -167,6 +165,7 @@ impl FromRequestParts<App> for SessionWorker {
         worker_token(&parts.headers)
             .and_then(|token| app.tokens.check(token, app.clock.running()))
             .filter(|claims| app.orders.allow(claims))
+            .inspect(|_| Asker::Worker.note(parts))
             .map(|claims| Self {
                 worker: claims.worker,
                 session: claims.session,

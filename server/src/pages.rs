@@ -1,29 +1,27 @@
 //! The pages and what they load: built into the program, or served from a folder.
 //!
-//! Lives here: finding files, compression, caching, the base path. Not here: which headers hold a
+//! Lives here: compression, caching, the base path. Not here: finding files (`pages/files`), which headers hold a
 //! page down (`pages/csp`), and how the files are made and come into the program (`build.rs`). Names under
 //! `/assets` contain a hash of the content, so they are cached for ever; pages are asked for anew each time. Nobody on
 //! the way may change them (`no-transform`): scripts that a CDN has improved do not start.
 
 mod csp;
+mod files;
 mod packs;
 pub(crate) mod settings;
 
-use std::borrow::Cow;
-use std::path::PathBuf;
 use std::sync::Arc;
 
-use axum::body::Body;
+use axum::body::{Body, Bytes};
 use axum::extract::rejection::PathRejection;
 use axum::extract::{Path, State};
 use axum::http::{HeaderMap, HeaderValue, StatusCode, header};
 use axum::response::{IntoResponse, Response};
-use rust_embed::RustEmbed;
-use sha2::{Digest, Sha256};
 use shared::job::Runtimes;
 
 use crate::problem::ApiError;
 use crate::proxy::{Authority, Caller};
+use files::{File, Files};
 use settings::PageSettings;
 
 /// Where a page expects the base path.
@@ -38,16 +36,6 @@ const HTML: HeaderValue = HeaderValue::from_static("text/html; charset=utf-8");
 const NOT_BUILT: &str =
     "The pages are not built. Run `cargo xtask build` and start the server again.\n";
 
-#[derive(RustEmbed)]
-#[folder = "$CLUSTER_PAGES"]
-#[allow_missing = true]
-// Their compressed form is there as well.
-#[exclude = "*.css"]
-#[exclude = "*.js"]
-#[exclude = "*.wasm"]
-#[exclude = "licences.html"]
-struct Built;
-
 /// The pages of one server.
 #[derive(Debug)]
 pub(crate) struct Pages {
@@ -59,22 +47,13 @@ pub(crate) struct Pages {
     server_name: String,
 }
 
-/// Where files come from.
-#[derive(Debug)]
-enum Files {
-    /// The program itself.
-    BuiltIn,
-    /// A folder (`ASSETS_DIR`), read at each request.
-    Folder(PathBuf),
-}
-
 /// `/client`
 pub(crate) async fn client(
     State(pages): State<Arc<Pages>>,
     caller: Caller,
     headers: HeaderMap,
 ) -> Response {
-    pages.page(caller, &headers, "client.html").await
+    pages.page(caller, &headers, "client.html")
 }
 
 /// `/worker`
@@ -83,7 +62,7 @@ pub(crate) async fn worker(
     caller: Caller,
     headers: HeaderMap,
 ) -> Response {
-    pages.page(caller, &headers, "worker.html").await
+    pages.page(caller, &headers, "worker.html")
 }
 
 /// `/metrics`
@@ -92,7 +71,7 @@ pub(crate) async fn metrics(
     caller: Caller,
     headers: HeaderMap,
 ) -> Response {
-    pages.page(caller, &headers, "metrics.html").await
+    pages.page(caller, &headers, "metrics.html")
 }
 
 /// `/raytrace-viewer`
@@ -101,7 +80,7 @@ pub(crate) async fn raytrace_viewer(
     caller: Caller,
     headers: HeaderMap,
 ) -> Response {
-    pages.page(caller, &headers, "raytrace-viewer.html").await
+    pages.page(caller, &headers, "raytrace-viewer.html")
 }
 
 /// `/parallel-guide`
@@ -110,7 +89,7 @@ pub(crate) async fn parallel_guide(
     caller: Caller,
     headers: HeaderMap,
 ) -> Response {
-    pages.page(caller, &headers, "parallel-guide.html").await
+    pages.page(caller, &headers, "parallel-guide.html")
 }
 
 /// `/licences`
@@ -119,7 +98,7 @@ pub(crate) async fn licences(
     caller: Caller,
     headers: HeaderMap,
 ) -> Response {
-    pages.page(caller, &headers, "licences.html").await
+    pages.page(caller, &headers, "licences.html")
 }
 
 /// `/sandbox`: the frame in which job code runs, of an opaque origin.
@@ -128,7 +107,7 @@ pub(crate) async fn sandbox(
     caller: Caller,
     headers: HeaderMap,
 ) -> Response {
-    pages.page(caller, &headers, "sandbox.html").await
+    pages.page(caller, &headers, "sandbox.html")
 }
 
 /// `/assets/<name>`
@@ -143,21 +122,11 @@ pub(crate) async fn asset(
     if matches!(extension, "html" | "br") {
         return Err(ApiError::NotFound);
     }
-    let compressed = if accepts_brotli(&headers) {
-        pages.files.read(&format!("{name}.br")).await
-    } else {
-        None
-    };
+    let compressed = accepts_brotli(&headers).then(|| pages.files.get(&format!("{name}.br")));
+    let compressed = compressed.flatten();
     let is_compressed = compressed.is_some();
-    let bytes = match compressed {
-        Some(bytes) => bytes,
-        None => pages
-            .files
-            .unpacked(&name)
-            .await
-            .ok_or(ApiError::NotFound)?,
-    };
-    let mut response = cacheable(&headers, bytes);
+    let file = compressed.or_else(|| pages.files.get(&name));
+    let mut response = cacheable(&headers, file.ok_or(ApiError::NotFound)?);
     let answer = response.headers_mut();
     answer.insert(header::CONTENT_TYPE, media_type(extension));
     answer.insert(
@@ -183,7 +152,7 @@ pub(crate) async fn asset(
 impl Pages {
     /// Those of a server below `base_path`. The log tells if there are none.
     pub(crate) fn new(settings: PageSettings, base_path: String) -> Self {
-        let files = settings.assets_dir.map_or(Files::BuiltIn, Files::Folder);
+        let files = Files::new(settings.assets_dir);
         if let Some(fault) = files.fault() {
             tracing::warn!("{fault}");
         }
@@ -197,16 +166,17 @@ impl Pages {
 
     /// The worker page in the place of `answer`, to a link that leads nowhere for the reason `why`. It takes
     /// another invitation.
-    pub(crate) async fn of_dead_link(
+    pub(crate) fn of_dead_link(
         &self,
         caller: Caller,
         headers: &HeaderMap,
         answer: Response,
         why: &str,
     ) -> Response {
-        let Some(html) = self.html("worker.html").await else {
+        let Some(page) = self.html("worker.html") else {
             return answer;
         };
+        let html = String::from_utf8_lossy(&page.bytes);
         let (mut head, _) = answer.into_parts();
         head.headers.insert(header::CONTENT_TYPE, HTML);
         let policy = csp::of_pages(&Authority::of(headers, caller));
@@ -216,36 +186,40 @@ impl Pages {
     }
 
     /// A page with the base path and the server's name in their places.
-    async fn html(&self, name: &str) -> Option<String> {
-        let bytes = self.files.unpacked(name).await?;
-        let base = format!("{}/", self.base_path);
-        let html = String::from_utf8_lossy(&bytes).replace(BASE_MARK, &base);
-        Some(html.replace(ASKER_MARK, &asker(&self.server_name)))
+    fn html(&self, name: &str) -> Option<File> {
+        self.files.adapted(name, |bytes| {
+            let base = format!("{}/", self.base_path);
+            let html = String::from_utf8_lossy(&bytes).replace(BASE_MARK, &base);
+            html.replace(ASKER_MARK, &asker(&self.server_name)).into()
+        })
     }
 
-    async fn page(&self, caller: Caller, headers: &HeaderMap, name: &str) -> Response {
-        self.with_content(caller, headers, name, "").await
+    fn page(&self, caller: Caller, headers: &HeaderMap, name: &str) -> Response {
+        self.with_content(caller, headers, name, "")
     }
 
     /// A page with HTML of ours in its place.
-    pub(crate) async fn with_content(
+    pub(crate) fn with_content(
         &self,
         caller: Caller,
         headers: &HeaderMap,
         name: &str,
         content: &str,
     ) -> Response {
-        let Some(html) = self.html(name).await else {
+        let Some(mut page) = self.html(name) else {
             return (StatusCode::SERVICE_UNAVAILABLE, NOT_BUILT).into_response();
         };
         let authority = Authority::of(headers, caller);
         let policy = match name {
-            "sandbox.html" => csp::of_sandbox(&html),
+            "sandbox.html" => csp::of_sandbox(&String::from_utf8_lossy(&page.bytes)),
             "client.html" | "worker.html" => csp::of_pages(&authority),
             _ => csp::of_plain_pages(&authority),
         };
-        let html = html.replace(CONTENT_MARK, content);
-        let mut response = cacheable(headers, html.into_bytes().into());
+        if !content.is_empty() {
+            let html = String::from_utf8_lossy(&page.bytes).replace(CONTENT_MARK, content);
+            page = Bytes::from(html).into();
+        }
+        let mut response = cacheable(headers, page);
         let answer = response.headers_mut();
         answer.insert(header::CONTENT_TYPE, HTML);
         answer.insert(
@@ -265,74 +239,9 @@ fn asker(name: &str) -> String {
     format!("{} at ", name.replace('&', "&amp;").replace('<', "&lt;"))
 }
 
-impl Files {
-    /// Why there are none, if so.
-    fn fault(&self) -> Option<String> {
-        const PROOF: &str = "client.html";
-        let (is_there, fault) = match self {
-            Self::BuiltIn => (
-                Built::get(PROOF).is_some(),
-                "the pages are not built, as this program is for development: run `cargo xtask wasm`".into(),
-            ),
-            Self::Folder(folder) => (
-                folder.join(PROOF).is_file(),
-                format!(
-                    "ASSETS_DIR holds no pages: leave it out, or run `cargo xtask wasm` and name its dist/ instead of {}",
-                    folder.display()
-                ),
-            ),
-        };
-        (!is_there).then_some(fault)
-    }
-
-    async fn read(&self, name: &str) -> Option<Cow<'static, [u8]>> {
-        if !is_plain(name) {
-            return None;
-        }
-        match self {
-            Self::BuiltIn => Built::get(name).map(|file| file.data),
-            Self::Folder(folder) => tokio::fs::read(folder.join(name))
-                .await
-                .ok()
-                .map(Cow::Owned),
-        }
-    }
-
-    /// As [`Self::read`], of a file that may be there in its compressed form only: for browsers that do not take that,
-    /// as over plain http. It takes some milliseconds.
-    async fn unpacked(&self, name: &str) -> Option<Cow<'static, [u8]>> {
-        if let Some(bytes) = self.read(name).await {
-            return Some(bytes);
-        }
-        let packed = self.read(&format!("{name}.br")).await?;
-        let mut bytes = Vec::new();
-        brotli_decompressor::BrotliDecompress(&mut &packed[..], &mut bytes).ok()?;
-        Some(bytes.into())
-    }
-
-    /// As [`Self::read`], of a name that is known to be plain, before anybody waits for anything.
-    fn read_now(&self, name: &str) -> Option<Cow<'static, [u8]>> {
-        match self {
-            Self::BuiltIn => Built::get(name).map(|file| file.data),
-            Self::Folder(folder) => std::fs::read(folder.join(name)).ok().map(Cow::Owned),
-        }
-    }
-}
-
-/// Whether a name stays inside the folder.
-fn is_plain(name: &str) -> bool {
-    name.split('/').all(|segment| {
-        !segment.is_empty()
-            && !segment.starts_with('.')
-            && segment
-                .bytes()
-                .all(|byte| byte.is_ascii_alphanumeric() || matches!(byte, b'.' | b'_' | b'-'))
-    })
-}
-
 /// The bytes with their ETag, or 304 where the client has them.
-fn cacheable(headers: &HeaderMap, bytes: Cow<'static, [u8]>) -> Response {
-    let etag = etag(&bytes);
+fn cacheable(headers: &HeaderMap, file: File) -> Response {
+    let etag = format!("\"{}\"", &file.hash.to_string()[..24]);
     let is_known = headers
         .get(header::IF_NONE_MATCH)
         .and_then(|known| known.to_str().ok())
@@ -344,23 +253,11 @@ fn cacheable(headers: &HeaderMap, bytes: Cow<'static, [u8]>) -> Response {
     let mut response = if is_known {
         StatusCode::NOT_MODIFIED.into_response()
     } else {
-        Response::new(match bytes {
-            Cow::Borrowed(bytes) => Body::from(bytes),
-            Cow::Owned(bytes) => Body::from(bytes),
-        })
+        Response::new(Body::from(file.bytes))
     };
     let etag = HeaderValue::from_str(&etag).expect("quoted hex is a header value");
     response.headers_mut().insert(header::ETAG, etag);
     response
-}
-
-fn etag(bytes: &[u8]) -> String {
-    let digest = Sha256::digest(bytes);
-    let hex: String = digest[..12]
-        .iter()
-        .map(|byte| format!("{byte:02x}"))
-        .collect();
-    format!("\"{hex}\"")
 }
 
 fn accepts_brotli(headers: &HeaderMap) -> bool {
@@ -394,34 +291,6 @@ fn media_type(extension: &str) -> HeaderValue {
 #[cfg(test)]
 mod tests {
     use super::*;
-
-    #[test]
-    fn names_stay_inside_the_folder() {
-        for good in ["worker-1a2b.js", "snippets/a_b/inline0.js"] {
-            assert!(is_plain(good), "{good}");
-        }
-        for bad in [
-            "",
-            "../Cargo.toml",
-            "a/../../b",
-            "/etc/passwd",
-            ".env",
-            "a//b",
-            "a\\b",
-            "a%2fb",
-        ] {
-            assert!(!is_plain(bad), "{bad}");
-        }
-    }
-
-    #[test]
-    fn a_folder_without_pages_is_told() {
-        let folder = tempfile::tempdir().unwrap();
-        let pages = Files::Folder(folder.path().into());
-        assert!(pages.fault().unwrap().contains("holds no pages"));
-        std::fs::write(folder.path().join("client.html"), "").unwrap();
-        assert_eq!(pages.fault(), None);
-    }
 
     #[test]
     fn brotli_is_sent_to_who_takes_it() {

@@ -1,5 +1,5 @@
 //! Large answers stay in memory until they are taken, however slowly: keys share the room for those of clients, and
-//! addresses that for those of workers.
+//! addresses that for those of workers, and a little for everybody else.
 //!
 //! Not here: answers that are read piece by piece (`stream_room`).
 
@@ -7,7 +7,7 @@ use std::sync::{Arc, OnceLock};
 
 use axum::body::{Body, Bytes, HttpBody};
 use axum::extract::{Request, State};
-use axum::http::Method;
+use axum::http::request::Parts;
 use axum::middleware::Next;
 use axum::response::{IntoResponse, Response};
 use tokio::sync::OwnedSemaphorePermit;
@@ -22,30 +22,41 @@ use crate::proxy::Caller;
 const LARGE_BYTES: u64 = 64 * 1024;
 /// For clients, and as much for workers, in KiB.
 const ROOM_KIB: u32 = 256 * 1024;
+const STRANGERS_KIB: usize = 32 * 1024;
 
 /// See the module.
 #[derive(Debug)]
 pub(crate) struct AnswerRoom {
     keys: Shares,
-    addresses: Shares,
+    workers: Shares,
+    strangers: Shares,
 }
 
 impl Default for AnswerRoom {
     fn default() -> Self {
         Self {
             keys: Shares::new(ROOM_KIB as usize),
-            addresses: Shares::new(ROOM_KIB as usize),
+            workers: Shares::new(ROOM_KIB as usize),
+            strangers: Shares::new(STRANGERS_KIB),
         }
     }
 }
 
-/// In a request: whose key it has shown, once that is known.
-#[derive(Debug, Clone, Default)]
-pub(crate) struct Asker(Arc<OnceLock<Claim>>);
+/// Who has proved to ask.
+#[derive(Debug)]
+pub(crate) enum Asker {
+    Key(Claim),
+    Worker,
+}
+
+type Noted = Arc<OnceLock<Asker>>;
 
 impl Asker {
-    pub(crate) fn note(&self, claim: &Claim) {
-        self.0.get_or_init(|| claim.clone());
+    /// Has the answer to a request count for it.
+    pub(crate) fn note(self, request: &Parts) {
+        if let Some(noted) = request.extensions.get::<Noted>() {
+            noted.get_or_init(|| self);
+        }
     }
 }
 
@@ -65,17 +76,14 @@ impl AsRef<[u8]> for Counted {
     }
 }
 
-/// Refuses a large answer for which there is no room. Only questions are, which can be asked again.
+/// Refuses a large answer for which there is no room.
 pub(crate) async fn count(
     State(room): State<Arc<AnswerRoom>>,
     mut request: Request,
     next: Next,
 ) -> Response {
-    if request.method() != Method::GET {
-        return next.run(request).await;
-    }
-    let (asker, caller) = (Asker::default(), Caller::noted(request.extensions()));
-    request.extensions_mut().insert(asker.clone());
+    let (asker, caller) = (Noted::default(), Caller::noted(request.extensions()));
+    request.extensions_mut().insert(Arc::clone(&asker));
     let (head, body) = next.run(request).await.into_parts();
     let is_own = head.extensions.get::<InMemory>().is_none();
     let length = body.size_hint().exact();
@@ -84,13 +92,14 @@ pub(crate) async fn count(
     };
     // The largest fits where little else is under way.
     let kib = (length / 1024).min(u64::from(ROOM_KIB / 2)) as u32;
-    let taken = match asker.0.get() {
-        Some(claim) => room.keys.take(claim, kib),
-        None => {
-            let key = format!("{:?}", AddressBlock::of(caller.address));
-            let has_rivals = true;
-            room.addresses.take(&Claim { key, has_rivals }, kib)
-        }
+    let of_address = Claim {
+        key: format!("{:?}", AddressBlock::of(caller.address)),
+        has_rivals: true,
+    };
+    let taken = match asker.get() {
+        Some(Asker::Key(claim)) => room.keys.take(claim, kib),
+        Some(Asker::Worker) => room.workers.take(&of_address, kib),
+        None => room.strangers.take(&of_address, kib),
     };
     let Ok(_room) = taken else {
         return ApiError::from(Overloaded::Answers).into_response();

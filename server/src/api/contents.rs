@@ -42,7 +42,7 @@ pub(crate) async fn show(
 ) -> Result<Response, ApiError> {
     let Path(hash) = hash.map_err(|_| ApiError::UnknownContent)?;
     let hash: Digest32 = hash.parse().map_err(|_| ApiError::UnknownContent)?;
-    if let Some(pack) = app.pages.runtime(hash).await {
+    if let Some(pack) = app.pages.runtime(hash) {
         return Ok((
             [(header::CONTENT_TYPE, PACK), FOR_EVER],
             Extension(InMemory),

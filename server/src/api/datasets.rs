@@ -24,6 +24,8 @@ use crate::storage::{Draft, StorageError};
 
 /// Items in an answer that is asked for no number, and at most.
 const ITEMS: (u64, u64) = (100, 10_000);
+/// Of what is no hash.
+const SHOWN_CHARS: usize = 80;
 
 type IdInPath = Result<Path<String>, PathRejection>;
 
@@ -74,6 +76,7 @@ fn pieces(list: &[u8]) -> Result<Vec<Digest32>, ApiError> {
         serde_json::from_slice(list).map_err(|error| ApiError::MalformedJson(error.to_string()))?;
     let hashes = list.files.iter().map(|hash| {
         hash.parse().map_err(|_| {
+            let hash: String = hash.chars().take(SHOWN_CHARS).collect();
             ApiError::BadRequest(format!("files names {hash:?}, which is no SHA-256."))
         })
     });

@@ -23,11 +23,11 @@ pub(crate) async fn open(
 ) -> Response {
     let link = typed.ok().and_then(|Path(text)| links::typed(&text));
     let answer = follow(&app, caller, link).await.into_response();
-    for_people(&app, caller, &headers, answer).await
+    for_people(&app, caller, &headers, answer)
 }
 
 /// Who reads pages is told by one why a link leads nowhere; programs get the plain answer.
-async fn for_people(app: &App, caller: Caller, headers: &HeaderMap, answer: Response) -> Response {
+fn for_people(app: &App, caller: Caller, headers: &HeaderMap, answer: Response) -> Response {
     let why = match answer.status() {
         StatusCode::GONE => "expired_token",
         StatusCode::NOT_FOUND => "unknown_link",
@@ -38,7 +38,7 @@ async fn for_people(app: &App, caller: Caller, headers: &HeaderMap, answer: Resp
     if !accepted.is_some_and(|accepted| accepted.contains("text/html")) {
         return answer;
     }
-    app.pages.of_dead_link(caller, headers, answer, why).await
+    app.pages.of_dead_link(caller, headers, answer, why)
 }
 
 /// `link` is `None` for what cannot be one.

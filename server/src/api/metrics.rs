@@ -40,7 +40,10 @@ pub(crate) async fn cluster(
             async move { Ok(Seen::whole(&everywhere(&app, Some(limit)).await?, false)) }
         }))
     };
-    follow(&app, &client, Subject::Cluster(limit), open).await
+    let subject = Subject::Cluster(limit);
+    // Who come together take the room of one list.
+    let _alone = app.followed.opening.enter(subject).await;
+    follow(&app, &client, subject, open).await
 }
 
 /// With the workers of all servers.

@@ -5,6 +5,7 @@ mod page;
 use std::collections::BTreeMap;
 use std::sync::LazyLock;
 
+use axum::Extension;
 use axum::body::Bytes;
 use axum::extract::State;
 use axum::http::{HeaderMap, Method, header};
@@ -14,6 +15,7 @@ use schemars::generate::SchemaSettings;
 use serde_json::{Map, Value, json};
 use shared::api::Problem;
 
+use super::answer_room::InMemory;
 use super::route::{Content, Operation, Route};
 use super::routes::routes;
 use crate::app::App;
@@ -66,7 +68,11 @@ impl Description {
 /// `GET /api/openapi.json`
 pub(crate) async fn document(State(app): State<App>) -> impl IntoResponse {
     let json = app.description.0.json.clone();
-    ([(header::CONTENT_TYPE, "application/json")], json)
+    (
+        [(header::CONTENT_TYPE, "application/json")],
+        Extension(InMemory),
+        json,
+    )
 }
 
 /// `GET /api/docs`
@@ -75,7 +81,6 @@ pub(crate) async fn page(State(app): State<App>, caller: Caller, headers: Header
     let content = app.description.0.html.replace(page::HOST_MARK, &host);
     app.pages
         .with_content(caller, &headers, "api.html", &content)
-        .await
 }
 
 /// The document of these routes below a base path.

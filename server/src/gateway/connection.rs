@@ -11,6 +11,7 @@ use axum::extract::ws::Message;
 use scheduler::Network;
 use shared::envelope::{Leaf, TimeLeaf};
 use shared::ids::{Nonce, SessionId};
+use shared::limits::MAX_TICKETS_PER_FRAME;
 use shared::wire::{
     self, ByeReason, Hello, Renewed, ResultDetails, ResultRow, SignedLeaf, ToServer, ToWorker,
 };
@@ -67,6 +68,7 @@ pub(super) async fn serve(gateway: Arc<Gateway>, socket: Line, network: Network,
         outgoing,
         heartbeat,
         pinged: None,
+        tickets: 0,
         pace,
     };
     // What only some moments need is apart, so that a worker that waits takes no room for it.
@@ -99,6 +101,8 @@ struct Connection {
     heartbeat: Heartbeat,
     /// When the ping was sent that was not answered yet.
     pinged: Option<Instant>,
+    /// That may still come: each costs a verification.
+    tickets: usize,
     pace: Pace,
 }
 
@@ -148,6 +152,7 @@ impl Connection {
 
     async fn join(&mut self, hello: Hello, admitted: &Admitted, bytes: usize) -> Result<(), End> {
         self.is_secure = hello.device.secure_context;
+        self.tickets = hello.held.len() + MAX_TICKETS_PER_FRAME;
         tracing::info!(
             worker.id = %admitted.claims.worker,
             resumes = admitted.resumes,
@@ -320,11 +325,16 @@ impl Connection {
         tickets: Vec<SignedLeaf>,
         bytes: usize,
     ) -> Result<(), End> {
+        self.tickets = self.tickets.checked_sub(tickets.len()).ok_or(Violation)?;
+        let mut idle = 0;
         for ticket in tickets {
             match tickets::prove(ticket, &self.gateway.keys, &me.claims) {
                 Some(report) => self.report(me.claims.session, report, bytes).await?,
-                None => tracing::warn!(worker.id = %me.claims.worker, "a ticket proves nothing"),
+                None => idle += 1,
             }
+        }
+        if idle > 0 {
+            tracing::warn!(worker.id = %me.claims.worker, count = idle, "a ticket proves nothing");
         }
         Ok(())
     }

@@ -1,12 +1,11 @@
 //! What workers load for programs in other languages than JavaScript: packed files beside the pages, named by their
 //! hash in each job that needs one.
 
-use std::borrow::Cow;
-
+use axum::body::Bytes;
 use shared::ids::Digest32;
 use shared::job::{JobFile, Runtimes};
 
-use super::{Files, Pages};
+use super::{File, Files, Pages};
 
 /// How their names end.
 pub(super) const EXTENSION: &str = "pack";
@@ -16,9 +15,9 @@ const WASM: &str = "wasm.pack";
 /// Those that lie beside the pages.
 pub(super) fn runtimes(files: &Files) -> Runtimes {
     let find = |name| {
-        let bytes = files.read_now(name)?;
+        let File { bytes, hash } = files.get(name)?;
         Some(JobFile {
-            hash: Digest32::of(&bytes),
+            hash,
             bytes: bytes.len() as u64,
         })
     };
@@ -35,10 +34,10 @@ impl Pages {
     }
 
     /// The pack with this hash.
-    pub(crate) async fn runtime(&self, hash: Digest32) -> Option<Cow<'static, [u8]>> {
+    pub(crate) fn runtime(&self, hash: Digest32) -> Option<Bytes> {
         let Runtimes { python, wasm } = self.runtimes;
         let mut known = [(python, PYTHON), (wasm, WASM)].into_iter();
         let (_, name) = known.find(|(file, _)| file.is_some_and(|file| file.hash == hash))?;
-        self.files.read(name).await
+        self.files.get(name).map(|file| file.bytes)
     }
 }

@@ -13,7 +13,7 @@ use tempfile::TempDir;
 
 use super::draft::Draft;
 use super::error::StorageError;
-use super::folder::disk_bytes;
+use super::folder::{BLOCK_BYTES, disk_bytes};
 use super::handle::{Storage, blocking};
 use super::holdings::Account;
 use super::items::ItemsWriter;
@@ -90,11 +90,14 @@ impl Storage {
                 datasets: 0,
             },
         });
+        // Its row has the sample and the columns, which count for the key where they are long.
+        let row_blocks =
+            serde_json::to_vec(&view).map_or(0, |json| json.len() as u64 / BLOCK_BYTES);
         let new = NewDataset {
             dataset,
             owner: owner.clone(),
             created_at,
-            bytes: read.disk_bytes,
+            bytes: read.disk_bytes + row_blocks * BLOCK_BYTES,
             understood: read.understood,
             files: read.files.into_iter().collect(),
             answer: answer(&view),

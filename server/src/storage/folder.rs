@@ -20,7 +20,7 @@ const DATASETS: &str = "datasets";
 /// What is being received or read.
 const DRAFTS: &str = "drafts";
 /// What file systems give to a file at once.
-const BLOCK_BYTES: u64 = 4096;
+pub(super) const BLOCK_BYTES: u64 = 4096;
 
 #[derive(Debug, Clone)]
 pub(crate) struct StoredFolder(PathBuf);

@@ -19,16 +19,16 @@ const BLAMED_PART: u64 = 64;
 
 #[derive(Debug, Default)]
 pub(crate) struct Results {
-    written: Mutex<HashMap<Subject, Written>>,
+    counted: Mutex<Counted>,
     /// The keys that have had their share, as of the last look.
     full: Mutex<Vec<Arc<str>>>,
 }
 
-#[derive(Debug, Clone, PartialEq, Eq, Hash)]
-enum Subject {
-    Job(JobId),
-    /// Small jobs of a key. Deleting one of them takes nothing off.
-    Rest(Arc<str>),
+#[derive(Debug, Default)]
+struct Counted {
+    apart: HashMap<JobId, Written>,
+    /// Small jobs of a key that came at about the same time, and how many they are.
+    together: Vec<(Written, u64)>,
 }
 
 #[derive(Debug)]
@@ -39,28 +39,66 @@ struct Written {
     until: Option<Instant>,
 }
 
-impl Results {
-    /// A job that is kept for so long after its end takes more.
-    pub(crate) fn add(&self, job: JobId, key: &Arc<str>, bytes: u64, kept: Option<Duration>) {
-        let mut jobs = self.jobs();
-        let written = Written {
-            key: Arc::clone(key),
-            bytes,
-            until: kept.and_then(|kept| Instant::now().checked_add(kept)),
-        };
-        add(&mut jobs, Subject::Job(job), written);
-        if jobs.len() > MAX_JOBS {
-            let mean = jobs.values().map(|it| it.bytes).sum::<u64>() / MAX_JOBS as u64;
-            let small: Vec<_> = jobs.extract_if(|_, it| it.bytes <= mean).collect();
-            for (_, written) in small {
-                add(&mut jobs, Subject::Rest(Arc::clone(&written.key)), written);
+impl Counted {
+    fn merge_small(&mut self) {
+        let mean = self.apart.values().map(|it| it.bytes).sum::<u64>() / MAX_JOBS as u64;
+        for (_, small) in self.apart.extract_if(|_, it| it.bytes <= mean) {
+            let last = self.together.iter_mut().rfind(|it| it.0.key == small.key);
+            match last.filter(|(_, jobs)| *jobs < MAX_JOBS as u64) {
+                Some((written, jobs)) => {
+                    written.bytes += small.bytes;
+                    written.until = written.until.max(small.until);
+                    *jobs += 1;
+                }
+                None => self.together.push((small, 1)),
             }
         }
     }
 
-    /// The job was deleted.
-    pub(crate) fn forget(&self, job: JobId) {
-        self.jobs().remove(&Subject::Job(job));
+    /// Of each key, without what has expired.
+    fn bytes(&mut self) -> BTreeMap<Arc<str>, u64> {
+        let now = Instant::now();
+        let is_kept = |it: &Written| it.until.is_none_or(|until| until > now);
+        self.apart.retain(|_, it| is_kept(it));
+        self.together.retain(|(it, jobs)| is_kept(it) && *jobs > 0);
+        let mut keys: BTreeMap<Arc<str>, u64> = BTreeMap::new();
+        for written in self
+            .apart
+            .values()
+            .chain(self.together.iter().map(|it| &it.0))
+        {
+            *keys.entry(Arc::clone(&written.key)).or_default() += written.bytes;
+        }
+        keys
+    }
+}
+
+impl Results {
+    /// A job that is kept for so long after its end takes more.
+    pub(crate) fn add(&self, job: JobId, key: &Arc<str>, bytes: u64, kept: Option<Duration>) {
+        let mut counted = self.counted();
+        let written = Written {
+            key: Arc::clone(key),
+            bytes: bytes + counted.apart.get(&job).map_or(0, |it| it.bytes),
+            until: kept.and_then(|kept| Instant::now().checked_add(kept)),
+        };
+        counted.apart.insert(job, written);
+        if counted.apart.len() > MAX_JOBS {
+            counted.merge_small();
+        }
+    }
+
+    /// A job of the key was deleted. One that is not counted apart takes off what those around it take on average.
+    pub(crate) fn forget(&self, job: JobId, key: &str) {
+        let mut counted = self.counted();
+        if counted.apart.remove(&job).is_some() {
+            return;
+        }
+        let mut together = counted.together.iter_mut();
+        if let Some((written, jobs)) = together.find(|(it, jobs)| *it.key == *key && *jobs > 0) {
+            written.bytes -= written.bytes / *jobs;
+            *jobs -= 1;
+        }
     }
 
     /// Whether a key may submit another job.
@@ -77,13 +115,7 @@ impl Results {
         (stored, free): (u64, u64),
         claim: impl Fn(&str) -> Claim,
     ) -> Vec<Arc<str>> {
-        let (mut jobs, now) = (self.jobs(), Instant::now());
-        jobs.retain(|_, it| it.until.is_none_or(|until| until > now));
-        let mut keys: BTreeMap<Arc<str>, u64> = BTreeMap::new();
-        for written in jobs.values() {
-            *keys.entry(Arc::clone(&written.key)).or_default() += written.bytes;
-        }
-        drop(jobs);
+        let mut keys = self.counted().bytes();
         // Short results take less on the disk than they count for.
         let part = (stored as f64 / keys.values().sum::<u64>() as f64).min(1.0);
         keys.retain(|key, bytes| {
@@ -96,21 +128,13 @@ impl Results {
         full
     }
 
-    fn jobs(&self) -> MutexGuard<'_, HashMap<Subject, Written>> {
-        self.written.lock().unwrap_or_else(PoisonError::into_inner)
+    fn counted(&self) -> MutexGuard<'_, Counted> {
+        self.counted.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     fn full(&self) -> MutexGuard<'_, Vec<Arc<str>>> {
         self.full.lock().unwrap_or_else(PoisonError::into_inner)
     }
-}
-
-fn add(all: &mut HashMap<Subject, Written>, subject: Subject, mut written: Written) {
-    if let Some(before) = all.get(&subject) {
-        written.bytes += before.bytes;
-        written.until = written.until.max(before.until);
-    }
-    all.insert(subject, written);
 }
 
 #[cfg(test)]
@@ -142,18 +166,22 @@ mod tests {
             "ada",
             "what has expired counts no more"
         );
-        results.forget(job(2));
+        results.forget(job(2), "ada");
         assert_eq!(beyond(7_110, true), "");
     }
 
     #[test]
     fn very_many_small_jobs_count_as_much_as_one_large() {
         let (results, key) = (Results::default(), "ada".into());
-        for number in 0..200_000_u128 {
-            results.add(JobId::from_random(number.to_le_bytes()), &key, 10, None);
+        let jobs = (0..200_000_u128).map(|it| JobId::from_random(it.to_le_bytes()));
+        for job in jobs.clone() {
+            results.add(job, &key, 10, None);
         }
-        assert!(results.jobs().len() <= MAX_JOBS);
-        let bytes = results.jobs().values().map(|it| it.bytes).sum::<u64>();
-        assert_eq!(bytes, 2_000_000);
+        assert!(results.counted().apart.len() <= MAX_JOBS);
+        assert_eq!(results.counted().bytes()[&key], 2_000_000);
+        for job in jobs.skip(1) {
+            results.forget(job, &key);
+        }
+        assert_eq!(results.counted().bytes()[&key], 10);
     }
 }

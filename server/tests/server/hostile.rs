@@ -169,6 +169,16 @@ async fn another_protocol_version_is_told_so() {
 }
 
 #[tokio::test]
+async fn who_shows_more_tickets_than_it_holds_leaves_is_closed() {
+    let server = TestServer::start().await;
+    let mut worker = server.worker().await;
+    let tickets = ToServer::Tickets(vec![nonsense_ticket(); MAX_TICKETS_PER_FRAME]);
+    worker.say(&tickets).await;
+    worker.say(&tickets).await;
+    assert_eq!(worker.bye().await, ByeReason::ProtocolViolation);
+}
+
+#[tokio::test]
 async fn results_for_attempts_of_others_are_refused() {
     let server = TestServer::start().await;
     let id = server

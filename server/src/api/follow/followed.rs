@@ -7,13 +7,18 @@ use tokio::sync::watch;
 
 use super::news::{News, Seen};
 use super::{Source, Subject};
+use crate::limits::Lines;
 
 type Sender = watch::Sender<Arc<News>>;
 type Receiver = watch::Receiver<Arc<News>>;
 
 /// The subjects that somebody looks at.
 #[derive(Debug, Clone, Default)]
-pub(crate) struct Followed(Arc<Mutex<HashMap<Subject, Sender>>>);
+pub(crate) struct Followed {
+    senders: Arc<Mutex<HashMap<Subject, Sender>>>,
+    /// For who must not begin to look while another does.
+    pub(crate) opening: Arc<Lines<Subject, 1>>,
+}
 
 impl Followed {
     /// The news of a subject that others follow already.
@@ -44,7 +49,7 @@ impl Followed {
 
     fn lock(&self) -> MutexGuard<'_, HashMap<Subject, Sender>> {
         // Nothing is done with it that could leave it half changed.
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        self.senders.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 

@@ -162,7 +162,7 @@ pub(crate) async fn remove(
     to_its_end(async move {
         match app.store.remove_job(job).await? {
             JobRemoval::Removed(stored) => {
-                app.storage.results.forget(job);
+                app.storage.results.forget(job, &stored.owner);
                 app.dispatch.forget(&stored).await?;
                 Ok(StatusCode::NO_CONTENT)
             }

@@ -10,6 +10,8 @@ use crate::store::idempotency::{Answer, AnswerName, AnswerStore, KEPT_MS, MAX_KE
 
 /// Expired answers that go with each new one, so that they never pile up.
 const EXPIRING: u64 = 8;
+/// A longer answer counts for several: the disk is that of all keys.
+const USUAL_BYTES: u64 = 1024;
 
 impl AnswerStore for SqliteStore {
     fn answer(&self, name: AnswerName) -> StoreFuture<Option<Answer>> {
@@ -42,7 +44,7 @@ pub(super) fn keep(writing: &Writing<'_>, named: &NamedAnswer) -> rusqlite::Resu
         .execute(params![now.saturating_sub(KEPT_MS), EXPIRING])?;
     // One of the same name is there only if it has expired.
     let sql = "INSERT INTO answers (owner, number, route, key, request, status, body, kept_ms) VALUES \
-               (?1, (SELECT coalesce(max(number), 0) + 1 FROM answers WHERE owner = ?1), ?2, ?3, ?4, ?5, ?6, ?7) \
+               (?1, (SELECT coalesce(max(number), 0) + ?8 FROM answers WHERE owner = ?1), ?2, ?3, ?4, ?5, ?6, ?7) \
                ON CONFLICT (owner, route, key) DO UPDATE \
                SET request = ?4, status = ?5, body = ?6, kept_ms = ?7";
     transaction.prepare_cached(sql)?.execute(params![
@@ -52,7 +54,8 @@ pub(super) fn keep(writing: &Writing<'_>, named: &NamedAnswer) -> rusqlite::Resu
         answer.request.as_bytes(),
         answer.status,
         answer.body,
-        now
+        now,
+        1 + answer.body.len() as u64 / USUAL_BYTES
     ])?;
     let sql = "DELETE FROM answers WHERE owner = ?1 \
                AND number <= (SELECT max(number) FROM answers WHERE owner = ?1) - ?2";

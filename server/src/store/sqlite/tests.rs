@@ -375,3 +375,30 @@ async fn a_delta_that_is_refused_takes_none_of_another_job_with_it_and_the_end_t
     assert_eq!(ended.outcome, Some(Outcome::Failed("why".into())));
     assert_eq!(ended.progress.completed, 0);
 }
+
+#[tokio::test]
+async fn long_answers_that_are_kept_count_for_many() {
+    use crate::store::{Answer, AnswerName, NamedAnswer, NewJob};
+    let folder = Folder::new();
+    let store = folder.open();
+    let name = |number: u8| AnswerName {
+        owner: String::new(),
+        route: "POST /api/datasets".into(),
+        key: number.to_string(),
+    };
+    for number in 1..=11 {
+        let answer = Answer {
+            request: shared::ids::Digest32::of(b""),
+            status: 201,
+            body: "1".repeat(10 << 20),
+        };
+        let name = name(number);
+        let job = NewJob {
+            answer: Some(NamedAnswer { name, answer }),
+            ..sharded_job(number)
+        };
+        store.insert_job(job).await.unwrap();
+    }
+    assert!(store.answer(name(1)).await.unwrap().is_none());
+    assert!(store.answer(name(2)).await.unwrap().is_some());
+}

@@ -1,16 +1,22 @@
 //! A result as a line of JSON.
 
+use std::borrow::Cow;
 use std::io::Write;
 
 use shared::api::{ItemError, ResultLine, ResultsEnd};
 use shared::ids::ShardIndex;
 use shared::wire::ShardResult;
 
-/// Writes a result without a line break. What job code returned is passed on as the text it came as.
+/// Writes a result without a line break. What job code returned is passed on as the text it came as, in which
+/// line breaks can only stand between tokens.
 pub(super) fn write(index: ShardIndex, seq: Option<u64>, result: &ShardResult, text: &mut Vec<u8>) {
     let line = match ItemError::of(result) {
         None => {
             let value = result.value.as_deref().unwrap_or("null");
+            let value = match memchr::memchr2(b'\n', b'\r', value.as_bytes()) {
+                None => Cow::Borrowed(value),
+                Some(_) => Cow::Owned(value.replace(['\n', '\r'], " ")),
+            };
             let written = match seq {
                 None => write!(text, r#"{{"index":{index},"value":{value}"#),
                 Some(seq) => write!(text, r#"{{"index":{index},"seq":{seq},"value":{value}"#),
@@ -46,4 +52,22 @@ pub(super) fn write_end(end: ResultsEnd, text: &mut Vec<u8>) {
 
 fn write_line(line: &ResultLine, text: &mut Vec<u8>) {
     serde_json::to_writer(text, line).expect("a line has no unserialisable part");
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_value_with_line_breaks_makes_one_line() {
+        let result = ShardResult {
+            status: shared::wire::ResultStatus::Returned,
+            duration_us: 1,
+            value: Some("[\n{\"index\":7}\r\n]".into()),
+            details: None,
+        };
+        let mut text = Vec::new();
+        write(ShardIndex(3), None, &result, &mut text);
+        assert_eq!(text, br#"{"index":3,"value":[ {"index":7}  ]}"#);
+    }
 }

@@ -1,0 +1,178 @@
+//! The files of the pages: built into the program, or in a folder.
+//!
+//! Anybody may ask for them, and often. So each is unpacked and hashed once, and all answers share its bytes.
+
+use std::borrow::Cow;
+use std::collections::HashMap;
+use std::path::PathBuf;
+use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::time::SystemTime;
+
+use axum::body::Bytes;
+use rust_embed::RustEmbed;
+use shared::ids::Digest32;
+
+#[derive(RustEmbed)]
+#[folder = "$CLUSTER_PAGES"]
+#[allow_missing = true]
+// Their compressed form is there as well.
+#[exclude = "*.css"]
+#[exclude = "*.js"]
+#[exclude = "*.wasm"]
+#[exclude = "licences.html"]
+struct Built;
+
+/// See the module.
+#[derive(Debug)]
+pub(super) struct Files {
+    /// `ASSETS_DIR`, where a file may change at any time.
+    folder: Option<PathBuf>,
+    /// By name, with when the file in the folder was written.
+    ready: Mutex<HashMap<String, (Option<SystemTime>, File)>>,
+}
+
+/// As it is sent.
+#[derive(Debug, Clone)]
+pub(super) struct File {
+    pub(super) bytes: Bytes,
+    pub(super) hash: Digest32,
+}
+
+impl From<Bytes> for File {
+    fn from(bytes: Bytes) -> Self {
+        let hash = Digest32::of(&bytes);
+        Self { bytes, hash }
+    }
+}
+
+impl Files {
+    pub(super) fn new(folder: Option<PathBuf>) -> Self {
+        let ready = Mutex::default();
+        Self { folder, ready }
+    }
+
+    /// Why there are none, if so.
+    pub(super) fn fault(&self) -> Option<String> {
+        const PROOF: &str = "client.html";
+        let (is_there, fault) = match &self.folder {
+            None => (
+                Built::get(PROOF).is_some(),
+                "the pages are not built, as this program is for development: run `cargo xtask wasm`".into(),
+            ),
+            Some(folder) => (
+                folder.join(PROOF).is_file(),
+                format!(
+                    "ASSETS_DIR holds no pages: leave it out, or run `cargo xtask wasm` and name its dist/ instead of {}",
+                    folder.display()
+                ),
+            ),
+        };
+        (!is_there).then_some(fault)
+    }
+
+    /// The file as it is. It may be there in its compressed form only, which is unpacked for browsers that do not take
+    /// that, as over plain http.
+    pub(super) fn get(&self, name: &str) -> Option<File> {
+        self.adapted(name, |bytes| bytes)
+    }
+
+    /// As [`Self::get`], of one that is always changed in the same way.
+    pub(super) fn adapted(&self, name: &str, adapt: impl FnOnce(Bytes) -> Bytes) -> Option<File> {
+        if !is_plain(name) {
+            return None;
+        }
+        let written = self.written(name);
+        if let Some((_, file)) = self.ready().get(name).filter(|it| it.0 == written) {
+            return Some(file.clone());
+        }
+        let file = File::from(adapt(self.read(name).or_else(|| self.unpack(name))?));
+        self.ready().insert(name.into(), (written, file.clone()));
+        Some(file)
+    }
+
+    fn written(&self, name: &str) -> Option<SystemTime> {
+        let folder = self.folder.as_ref()?;
+        folder.join(name).metadata().ok()?.modified().ok()
+    }
+
+    fn read(&self, name: &str) -> Option<Bytes> {
+        let bytes = match &self.folder {
+            None => Built::get(name)?.data,
+            Some(folder) => Cow::Owned(std::fs::read(folder.join(name)).ok()?),
+        };
+        Some(Bytes::from_owner(bytes))
+    }
+
+    fn unpack(&self, name: &str) -> Option<Bytes> {
+        let packed = self.read(&format!("{name}.br"))?;
+        let mut bytes = Vec::new();
+        brotli_decompressor::BrotliDecompress(&mut &packed[..], &mut bytes).ok()?;
+        Some(bytes.into())
+    }
+
+    fn ready(&self) -> MutexGuard<'_, HashMap<String, (Option<SystemTime>, File)>> {
+        self.ready.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+/// Whether a name stays inside the folder.
+fn is_plain(name: &str) -> bool {
+    name.split('/').all(|segment| {
+        !segment.is_empty()
+            && !segment.starts_with('.')
+            && segment
+                .bytes()
+                .all(|byte| byte.is_ascii_alphanumeric() || matches!(byte, b'.' | b'_' | b'-'))
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn names_stay_inside_the_folder() {
+        for good in ["worker-1a2b.js", "snippets/a_b/inline0.js"] {
+            assert!(is_plain(good), "{good}");
+        }
+        for bad in [
+            "",
+            "../Cargo.toml",
+            "a/../../b",
+            "/etc/passwd",
+            ".env",
+            "a//b",
+            "a\\b",
+            "a%2fb",
+        ] {
+            assert!(!is_plain(bad), "{bad}");
+        }
+    }
+
+    #[test]
+    fn a_folder_without_pages_is_told() {
+        let folder = tempfile::tempdir().unwrap();
+        let pages = Files::new(Some(folder.path().into()));
+        assert!(pages.fault().unwrap().contains("holds no pages"));
+        std::fs::write(folder.path().join("client.html"), "").unwrap();
+        assert_eq!(pages.fault(), None);
+    }
+
+    #[test]
+    fn all_who_ask_for_a_file_share_its_bytes_until_it_is_written_anew() {
+        let folder = tempfile::tempdir().unwrap();
+        let (files, path) = (
+            Files::new(Some(folder.path().into())),
+            folder.path().join("a.js"),
+        );
+        std::fs::write(&path, "first").unwrap();
+        let written = std::fs::File::open(&path).unwrap();
+        written.set_modified(SystemTime::UNIX_EPOCH).unwrap();
+        let [first, again] = [(); 2].map(|()| files.get("a.js").unwrap().bytes);
+        assert_eq!(first.as_ptr(), again.as_ptr());
+        std::fs::write(&path, "second").unwrap();
+        assert_eq!(files.get("a.js").unwrap().bytes, "second");
+        std::fs::remove_file(&path).unwrap();
+        assert!(files.get("a.js").is_none());
+    }
+}
