@@ -104,14 +104,20 @@ impl<'a> Candidates<'a> {
         }
         voter.is_new_to(others)
             && !(tried.contains(worker) && self.has_untried(tried, others))
-            && !self.is_too_near(voter, tried, others)
+            && !self.is_too_near(voter, (tried, others), |_| true)
     }
 
-    /// Whether more of `others` are in the network of `voter` than in that of a device which could answer as well.
-    pub(crate) fn is_too_near(self, voter: Voter, tried: &[WorkerId], others: &[Voter]) -> bool {
+    /// Whether more of `others` are in the network of `voter` than in that of a device which could answer as well,
+    /// and `is_wanted`.
+    pub(crate) fn is_too_near(
+        self,
+        voter: Voter,
+        (tried, others): (&[WorkerId], &[Voter]),
+        is_wanted: impl Fn(Voter) -> bool,
+    ) -> bool {
         let near = |of: Voter| others.iter().filter(|it| it.network == of.network).count();
         let own = near(voter);
-        let is_better = |it: Voter| near(it) < own && it.is_new_to(others);
+        let is_better = |it: Voter| near(it) < own && it.is_new_to(others) && is_wanted(it);
         self.active.networks.len() > 1 && own > 0 && self.untried(tried).any(is_better)
     }
 

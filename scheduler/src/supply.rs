@@ -436,10 +436,8 @@ impl Supply {
 
     /// Whether the answer of `voter` is not wanted, as a device farther from those who have answered could give one.
     pub(crate) fn is_too_near(&self, shard: u64, voter: Voter, candidates: Candidates<'_>) -> bool {
-        self.tracked.get(&shard).is_some_and(|entry| {
-            candidates.is_too_near(voter, &entry.tried, &entry.voters)
-                && !entry.is_last_resort(voter)
-        })
+        let entry = self.tracked.get(&shard);
+        entry.is_some_and(|entry| entry.is_too_near(voter, candidates))
     }
 
     /// Who has answered the shard, so that others are to.

@@ -7,7 +7,7 @@ use shared::wire::ShardResult;
 
 use super::dissent::WIDESPREAD;
 use crate::candidates::PLENTY;
-use crate::event::Voter;
+use crate::event::{Network, Voter};
 use crate::supply::Holder;
 
 /// Characters that are kept of an answer, to show how two differ.
@@ -58,11 +58,19 @@ pub(super) fn is_exhausted(ballot: &[Vote], last: &Vote, needed: usize) -> bool 
     if answers <= 2 * needed {
         return false;
     }
-    let mut equal: BTreeMap<[u8; 16], usize> = BTreeMap::new();
+    let mut equal: BTreeMap<[u8; 16], (usize, BTreeSet<Network>)> = BTreeMap::new();
     for vote in ballot.iter().chain([last]) {
-        *equal.entry(vote.digest).or_default() += 1;
+        let (votes, networks) = equal.entry(vote.digest).or_default();
+        *votes += 1;
+        networks.insert(vote.voter.network);
     }
-    answers > needed + PLENTY || equal.values().all(|equal| *equal < needed)
+    // It is the last answer that counts then: not where as many from more networks have given another.
+    let (own, from) = &equal[&last.digest];
+    let mut all = equal.values();
+    let is_outweighed =
+        all.any(|(votes, networks)| *votes >= needed.max(*own) && networks.len() > from.len());
+    let most = (needed + PLENTY) << usize::from(is_outweighed);
+    answers > most || equal.values().all(|(votes, _)| *votes < needed)
 }
 
 /// Whether all have given the same answer.

@@ -37,6 +37,8 @@ pub(crate) struct Delivery<'a> {
     pub(crate) attempt: AttemptId,
     pub(crate) slot: Slot,
     pub(crate) result: ShardResult,
+    /// Attempts of the job that its worker has, this one included.
+    pub(crate) held: u32,
 }
 
 impl Job {
@@ -59,6 +61,7 @@ impl Job {
             attempt,
             slot,
             result,
+            held,
         } = delivery;
         let Giver {
             session, worker, ..
@@ -82,7 +85,7 @@ impl Job {
         self.has_returned |= result.has_returned();
         let compile_error = self.compile_error(&result);
         let is_retried = match &compile_error {
-            Some(error) => !self.believes_compile_error(error, from, active),
+            Some(error) => !self.believes_compile_error(error, (from, held), active),
             None => self.shall_retry(slot, attempt, &result, from, active),
         };
         if is_retried {
@@ -303,7 +306,7 @@ impl Job {
     fn believes_compile_error(
         &mut self,
         error: &str,
-        Giver { worker, voter, .. }: Giver<'_>,
+        (Giver { worker, voter, .. }, held): (Giver<'_>, u32),
         active: &Active,
     ) -> bool {
         self.refused_by(worker);
@@ -314,7 +317,10 @@ impl Job {
         if is_news {
             self.uncompiled.push(voter);
         }
-        self.candidates(active).believe(&self.uncompiled, &[])
+        // A device that pauses, or has lost its socket, may be running it all the same.
+        let is_awaited =
+            self.uncompiled.len() < MAX_SHARD_ATTEMPTS && self.supply.in_flight() > u64::from(held);
+        !is_awaited && self.candidates(active).believe(&self.uncompiled, &[])
     }
 
     /// Whether some say that the code does not compile, and none has shown that it does.

@@ -110,6 +110,7 @@ impl Intake<'_> {
         rows: impl Iterator<Item = ResultRow>,
     ) {
         let held_before = leaf.held();
+        let of_job = self.session.shares.get(&job_id).map_or(0, |it| it.held);
         let mut tally = Tally::default();
         let mut job = self.jobs.change(job_id);
         let mut rows = rows.peekable();
@@ -149,6 +150,7 @@ impl Intake<'_> {
                         attempt,
                         slot,
                         result: row.result,
+                        held: of_job + leaf.held() - held_before,
                     };
                     job.deliver(delivery, self.active, self.trust)
                 }

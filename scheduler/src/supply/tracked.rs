@@ -116,10 +116,17 @@ impl Tracked {
     }
 
     /// Whether very many were lost with it, none of them in the network of this device, and that has not answered it.
-    pub(super) fn is_last_resort(&self, voter: Voter) -> bool {
+    fn is_last_resort(&self, voter: Voter) -> bool {
         self.lost_on.len() >= DEADLY_WORKERS
             && self.lost_on.iter().all(|(_, it)| *it != voter.network)
             && voter.is_new_to(&self.voters)
+    }
+
+    /// Whether a device farther from those who have answered it could answer as well.
+    pub(super) fn is_too_near(&self, voter: Voter, candidates: Candidates<'_>) -> bool {
+        let is_kept = self.is_kept_for_others(candidates);
+        let is_wanted = |it| !is_kept || self.is_last_resort(it);
+        candidates.is_too_near(voter, (&self.tried, &self.voters), is_wanted)
     }
 
     /// Workers whose loss it is blamed for.
@@ -143,7 +150,11 @@ impl Tracked {
             self.rests_until <= now || self.ever_tried.binary_search(worker.0).is_err();
         has_rested
             && match self.is_kept_for_others(candidates) {
-                true => self.is_last_resort(worker.1),
+                true => {
+                    self.is_last_resort(worker.1)
+                        && !self.tried.contains(worker.0)
+                        && !self.is_too_near(worker.1, candidates)
+                }
                 false => self.is_for(worker, candidates),
             }
     }

@@ -221,6 +221,48 @@ fn one_address_has_no_more_votes_than_another_that_could_have_them() {
 }
 
 #[test]
+fn the_last_vote_of_one_address_does_not_beat_as_many_of_two() {
+    let mut bench = Bench::new();
+    let near = [11, 12, 13, 14].map(|name| bench.join_as(name, at_home(name)));
+    let class = [1, 2, 3, 4, 5, 6, 7, 8, 21, 22].map(|name| {
+        let network = network(1);
+        bench.join_as(
+            name,
+            Voter {
+                network,
+                ..voter(name)
+            },
+        )
+    });
+    let phone = bench.join(30, 1);
+    bench.submit_with(1, 1, checked(CheckRule::Quorum(2)));
+    let last = loop {
+        let mut all = near.into_iter().chain(class).chain([phone]);
+        let asked = all.find(|it| !bench.held(*it).is_empty()).unwrap();
+        let answer = if near.contains(&asked) {
+            lie()
+        } else {
+            honest(0)
+        };
+        if !bench.say_of(asked, 0, answer).is_empty() {
+            break asked;
+        }
+    };
+    assert!(class.contains(&last));
+}
+
+#[test]
+fn one_device_is_not_believed_that_code_does_not_compile_which_a_paused_one_runs() {
+    let mut bench = Bench::new();
+    bench.submit(1, 100);
+    let [old, session] = [1, 2].map(|name| bench.join(name, 1));
+    bench.step(Event::Credit { session, limit: 0 });
+    for given in bench.held(old) {
+        assert_eq!(bench.say(old, given, uncompiled()), []);
+    }
+}
+
+#[test]
 fn code_of_which_a_shard_has_returned_compiles() {
     let mut bench = Bench::new();
     bench.submit(1, 100);
