@@ -190,6 +190,18 @@ impl Edge {
         if let Err(error) = prepare(&socket) {
             tracing::debug!(%error, "a socket keeps the system's settings");
         }
+        let has_spoken = tokio::select! {
+            biased;
+            ready = tokio::time::timeout(self.rules.head_timeout, socket.readable()) => ready.is_ok(),
+            () = self.stop.cancelled() => false,
+        };
+        // One that stays silent takes no memory for buffers.
+        if has_spoken {
+            Box::pin(self.serve(socket, peer, permit)).await;
+        }
+    }
+
+    async fn serve(&self, socket: TcpStream, peer: SocketAddr, permit: OwnedSemaphorePermit) {
         let (turns, intake) = (Turns::default(), Intake::default());
         let answer = |request: HttpRequest<Incoming>| {
             let turn = turns.begin();

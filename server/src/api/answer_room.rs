@@ -83,6 +83,7 @@ pub(crate) async fn count(
     next: Next,
 ) -> Response {
     let (asker, caller) = (Noted::default(), Caller::noted(request.extensions()));
+    let is_question = request.method().is_safe();
     request.extensions_mut().insert(Arc::clone(&asker));
     let (head, body) = next.run(request).await.into_parts();
     let is_own = head.extensions.get::<InMemory>().is_none();
@@ -102,7 +103,11 @@ pub(crate) async fn count(
         None => room.strangers.take(&of_address, kib),
     };
     let Ok(_room) = taken else {
-        return ApiError::from(Overloaded::Answers).into_response();
+        let why = match is_question || !head.status.is_success() {
+            true => Overloaded::Answers,
+            false => Overloaded::AnswersOfChange,
+        };
+        return ApiError::from(why).into_response();
     };
     match axum::body::to_bytes(body, usize::MAX).await {
         Ok(bytes) => Response::from_parts(

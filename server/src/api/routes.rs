@@ -58,7 +58,8 @@ fn jobs_and_results() -> Vec<Route> {
                 .refuses(
                     409,
                     "files are not stored that it names: 'missing' lists them",
-                ),
+                )
+                .refuses(507, FULL),
         ),
         at("/api/jobs/run-js").post(
             jobs::submit_run_js,
@@ -66,7 +67,8 @@ fn jobs_and_results() -> Vec<Route> {
                 .takes::<RunJsRequest>(json!({"code": "return 42"}))
                 .repeatable()
                 .gives::<JobCreated>(201)
-                .refuses(400, "a field is wrong"),
+                .refuses(400, "a field is wrong")
+                .refuses(507, FULL),
         ),
         at("/api/jobs")
             .get(
@@ -89,7 +91,8 @@ fn jobs_and_results() -> Vec<Route> {
                     .takes::<Operands>(json!({"a": 2, "b": 40}))
                     .repeatable()
                     .gives::<AddCreated>(201)
-                    .refuses(400, "an operand is no integer, or too large"),
+                    .refuses(400, "an operand is no integer, or too large")
+                    .refuses(507, FULL),
             ),
         at("/api/jobs/{job}")
             .get(

@@ -39,6 +39,9 @@ pub(crate) enum Overloaded {
     /// They wait to be taken.
     #[error("too many large answers are under way")]
     Answers,
+    /// The same, of a request that has changed something.
+    #[error("too many large answers are under way; what was sent may have been accepted")]
+    AnswersOfChange,
     /// Too much waits to be stored.
     #[error("the store is behind")]
     Store,

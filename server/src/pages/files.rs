@@ -4,7 +4,7 @@
 
 use std::borrow::Cow;
 use std::collections::HashMap;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::SystemTime;
 
@@ -22,14 +22,23 @@ use shared::ids::Digest32;
 #[exclude = "licences.html"]
 struct Built;
 
+/// Where a build for development has those.
+const READ_WHILE_RUNNING: Option<&str> = match cfg!(debug_assertions) {
+    true => Some(env!("CLUSTER_PAGES")),
+    false => None,
+};
+
 /// See the module.
 #[derive(Debug)]
 pub(super) struct Files {
     /// `ASSETS_DIR`, where a file may change at any time.
     folder: Option<PathBuf>,
-    /// By name, with when the file in the folder was written.
-    ready: Mutex<HashMap<String, (Option<SystemTime>, File)>>,
+    /// By name in small letters: some file systems know a file by any spelling.
+    ready: Mutex<HashMap<String, (Source, File)>>,
 }
+
+/// The name as it was asked for, and when the file was written, where it may change.
+type Source = (String, Option<SystemTime>);
 
 /// As it is sent.
 #[derive(Debug, Clone)]
@@ -81,17 +90,23 @@ impl Files {
         if !is_plain(name) {
             return None;
         }
-        let written = self.written(name);
-        if let Some((_, file)) = self.ready().get(name).filter(|it| it.0 == written) {
+        let (key, source) = (
+            name.to_ascii_lowercase(),
+            (name.to_owned(), self.written(name)),
+        );
+        if let Some((_, file)) = self.ready().get(&key).filter(|it| it.0 == source) {
             return Some(file.clone());
         }
         let file = File::from(adapt(self.read(name).or_else(|| self.unpack(name))?));
-        self.ready().insert(name.into(), (written, file.clone()));
+        self.ready().insert(key, (source, file.clone()));
         Some(file)
     }
 
     fn written(&self, name: &str) -> Option<SystemTime> {
-        let folder = self.folder.as_ref()?;
+        let folder = self
+            .folder
+            .as_deref()
+            .or(READ_WHILE_RUNNING.map(Path::new))?;
         folder.join(name).metadata().ok()?.modified().ok()
     }
 
@@ -110,7 +125,7 @@ impl Files {
         Some(bytes.into())
     }
 
-    fn ready(&self) -> MutexGuard<'_, HashMap<String, (Option<SystemTime>, File)>> {
+    fn ready(&self) -> MutexGuard<'_, HashMap<String, (Source, File)>> {
         self.ready.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
