@@ -219,7 +219,7 @@ impl Checks {
     pub(crate) fn hear(
         &mut self,
         shard: u64,
-        (is_plain, has_others): (bool, impl FnOnce(&[Voter]) -> bool),
+        (is_plain, has_others): (bool, impl Fn(&[Voter]) -> bool),
         (from, attempt): (Giver<'_>, AttemptId),
         result: ShardResult,
         trust: &mut Trust,
@@ -282,7 +282,7 @@ impl Checks {
             self.expect(profile, vote.place);
         }
         let is_odd = equal == 1 && is_contradictory(&ballot) && self.agree_on_nothing();
-        if is_clear || is_exhausted(&ballot, &vote, needed) || is_odd {
+        if is_clear || is_exhausted(&ballot, &vote, needed, || has_others(&voters)) || is_odd {
             ballot.push(vote);
             let agreed = (is_clear || equal >= needed).then_some(digest);
             return self.decide(ballot, (agreed, is_clear), result, trust);

@@ -53,7 +53,12 @@ pub(super) fn blamed(ballot: &[Vote], digest: [u8; 16], class: u64) -> usize {
 }
 
 /// Whether nobody else is asked, with this vote: too many gave answers of their own, or there may be nobody left.
-pub(super) fn is_exhausted(ballot: &[Vote], last: &Vote, needed: usize) -> bool {
+pub(super) fn is_exhausted(
+    ballot: &[Vote],
+    last: &Vote,
+    needed: usize,
+    has_others: impl FnOnce() -> bool,
+) -> bool {
     let answers = ballot.len() + 1;
     if answers <= 2 * needed {
         return false;
@@ -64,12 +69,13 @@ pub(super) fn is_exhausted(ballot: &[Vote], last: &Vote, needed: usize) -> bool 
         *votes += 1;
         networks.insert(vote.voter.network);
     }
-    // It is the last answer that counts then: not where as many from more networks have given another.
+    // It is the last answer that counts then: not where as many from more networks have given another, and more
+    // can be asked.
     let (own, from) = &equal[&last.digest];
     let mut all = equal.values();
     let is_outweighed =
         all.any(|(votes, networks)| *votes >= needed.max(*own) && networks.len() > from.len());
-    let most = (needed + PLENTY) << usize::from(is_outweighed);
+    let most = (needed + PLENTY) << usize::from(is_outweighed && has_others());
     answers > most || equal.values().all(|(votes, _)| *votes < needed)
 }
 

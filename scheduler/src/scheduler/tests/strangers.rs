@@ -263,6 +263,18 @@ fn one_device_is_not_believed_that_code_does_not_compile_which_a_paused_one_runs
 }
 
 #[test]
+fn a_dispute_ends_with_the_last_device_that_can_be_asked() {
+    let mut bench = Bench::new();
+    let all = [1, 2, 3, 4, 5, 6, 7, 8].map(|name| bench.join(name, 1));
+    bench.submit_with(1, 1, checked(CheckRule::Quorum(2)));
+    let ends = [1, 2, 1, 3, 4, 5, 6, 7].map(|value| {
+        let asked = all.into_iter().find(|it| !bench.held(*it).is_empty());
+        !bench.say_of(asked.unwrap(), 0, honest(value)).is_empty()
+    });
+    assert_eq!(ends.iter().position(|has_ended| *has_ended), Some(7));
+}
+
+#[test]
 fn code_of_which_a_shard_has_returned_compiles() {
     let mut bench = Bench::new();
     bench.submit(1, 100);
