@@ -190,9 +190,10 @@ impl Edge {
         if let Err(error) = prepare(&socket) {
             tracing::debug!(%error, "a socket keeps the system's settings");
         }
+        let mut first = [0];
         let has_spoken = tokio::select! {
             biased;
-            ready = tokio::time::timeout(self.rules.head_timeout, socket.readable()) => ready.is_ok(),
+            seen = tokio::time::timeout(self.rules.head_timeout, socket.peek(&mut first)) => seen.is_ok(),
             () = self.stop.cancelled() => false,
         };
         // One that stays silent takes no memory for buffers.

@@ -33,12 +33,9 @@ const READ_WHILE_RUNNING: Option<&str> = match cfg!(debug_assertions) {
 pub(super) struct Files {
     /// `ASSETS_DIR`, where a file may change at any time.
     folder: Option<PathBuf>,
-    /// By name in small letters: some file systems know a file by any spelling.
-    ready: Mutex<HashMap<String, (Source, File)>>,
+    /// By name, with when the file was written, where it may change.
+    ready: Mutex<HashMap<String, (Option<SystemTime>, File)>>,
 }
-
-/// The name as it was asked for, and when the file was written, where it may change.
-type Source = (String, Option<SystemTime>);
 
 /// As it is sent.
 #[derive(Debug, Clone)]
@@ -90,24 +87,20 @@ impl Files {
         if !is_plain(name) {
             return None;
         }
-        let (key, source) = (
-            name.to_ascii_lowercase(),
-            (name.to_owned(), self.written(name)),
-        );
-        if let Some((_, file)) = self.ready().get(&key).filter(|it| it.0 == source) {
+        let folder = self.folder.as_deref().or(READ_WHILE_RUNNING.map(Path::new));
+        let path = folder.map(|folder| folder.join(name));
+        let written = path
+            .as_ref()
+            .and_then(|it| it.metadata().ok()?.modified().ok());
+        if let Some((_, file)) = self.ready().get(name).filter(|it| it.0 == written) {
             return Some(file.clone());
         }
+        if written.is_some() && !path.as_deref().is_some_and(is_spelt_so) {
+            return None;
+        }
         let file = File::from(adapt(self.read(name).or_else(|| self.unpack(name))?));
-        self.ready().insert(key, (source, file.clone()));
+        self.ready().insert(name.into(), (written, file.clone()));
         Some(file)
-    }
-
-    fn written(&self, name: &str) -> Option<SystemTime> {
-        let folder = self
-            .folder
-            .as_deref()
-            .or(READ_WHILE_RUNNING.map(Path::new))?;
-        folder.join(name).metadata().ok()?.modified().ok()
     }
 
     fn read(&self, name: &str) -> Option<Bytes> {
@@ -125,9 +118,16 @@ impl Files {
         Some(bytes.into())
     }
 
-    fn ready(&self) -> MutexGuard<'_, HashMap<String, (Source, File)>> {
+    fn ready(&self) -> MutexGuard<'_, HashMap<String, (Option<SystemTime>, File)>> {
         self.ready.lock().unwrap_or_else(PoisonError::into_inner)
     }
+}
+
+/// Some file systems know a file by any spelling, and each would be kept.
+fn is_spelt_so(path: &Path) -> bool {
+    let listed = path.parent().and_then(|folder| folder.read_dir().ok());
+    let mut entries = listed.into_iter().flatten().flatten();
+    entries.any(|entry| path.file_name() == Some(&entry.file_name()))
 }
 
 /// Whether a name stays inside the folder.
