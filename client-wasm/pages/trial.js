@@ -65,7 +65,7 @@ const runtimeOf = async (language) => {
 
 // WebKit lets no executor read a blob.
 const isWebKit = /AppleWebKit/.test(navigator.userAgent) && !/Chrome\//.test(navigator.userAgent);
-const forExecutors = (/** @type {Blob} */ blob) => (isWebKit ? blob.arrayBuffer() : blob);
+const forExecutors = async (/** @type {Blob} */ blob) => (isWebKit ? blob.arrayBuffer() : blob);
 
 /** @type {(stored: Record<string, string>, key?: string) => Promise<(string | Blob | ArrayBuffer)[]>} */
 const storedFiles = async (stored, key) => {
