@@ -11,17 +11,16 @@ use std::path::{Path, PathBuf};
 use build_pages::Fault;
 
 /// What pages are made of, below the repository.
-const SOURCES: [&str; 10] = [
+const SOURCES: [&str; 9] = [
     "Cargo.lock",
     "Cargo.toml",
     "client-wasm",
     "examples",
-    "pages",
     "shared",
     "worker-wasm",
-    "xtask/build-pages",
-    "xtask/contents",
-    "xtask/page-builder",
+    "crates/build-pages",
+    "crates/third-party",
+    "crates/page-builder",
 ];
 
 fn main() -> Result<(), Box<dyn std::error::Error>> {

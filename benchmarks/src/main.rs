@@ -1,56 +1,30 @@
 //! `bench`: measures the server against physical baselines of the same run.
 
-#[path = "bench/browser.rs"]
 mod browser;
-#[path = "bench/checks.rs"]
 mod checks;
-#[path = "bench/clean_build.rs"]
 mod clean_build;
-#[path = "bench/cluster.rs"]
 mod cluster;
-#[path = "bench/compare.rs"]
 mod compare;
-#[path = "bench/dashboard.rs"]
 mod dashboard;
-#[path = "bench/data.rs"]
 mod data;
-#[path = "bench/echo.rs"]
 mod echo;
-#[path = "bench/executors.rs"]
 mod executors;
-#[path = "bench/job.rs"]
 mod job;
-#[path = "bench/languages.rs"]
 mod languages;
-#[path = "bench/latency.rs"]
 mod latency;
-#[path = "bench/memory.rs"]
 mod memory;
-#[path = "bench/micro.rs"]
 mod micro;
-#[path = "bench/nodes.rs"]
 mod nodes;
-#[path = "bench/overload.rs"]
 mod overload;
-#[path = "bench/physical.rs"]
 mod physical;
-#[path = "bench/rates.rs"]
 mod rates;
-#[path = "bench/report.rs"]
 mod report;
-#[path = "bench/restart.rs"]
 mod restart;
-#[path = "bench/setting.rs"]
 mod setting;
-#[path = "bench/sizes.rs"]
 mod sizes;
-#[path = "bench/steps.rs"]
 mod steps;
-#[path = "bench/store.rs"]
 mod store;
-#[path = "bench/streams.rs"]
 mod streams;
-#[path = "bench/submit.rs"]
 mod submit;
 
 use std::path::{Path, PathBuf};
@@ -58,8 +32,8 @@ use std::time::Instant;
 
 use anyhow::{Result, bail};
 use clap::{Parser, Subcommand, ValueEnum};
-use tests_e2e::artifacts::root;
-use tests_e2e::process::stop_signal;
+use testkit::artifacts::root;
+use testkit::process::stop_signal;
 
 use report::{Figure, Report, Section};
 use setting::Setting;

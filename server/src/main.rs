@@ -62,11 +62,11 @@ fn run(command: Command) -> anyhow::Result<()> {
             health_check::check(&host, port)
         }
         Command::Manual { folder } => {
-            let said = manual::write(config::command(), &folder)?;
+            let said = manpages::write(config::command(), &folder)?;
             print(&format!("{said}\n"))
         }
         Command::Deploy(typed) => {
-            let is_well = deploy::run(&typed)?;
+            let is_well = installer::run(&typed)?;
             anyhow::ensure!(
                 is_well,
                 "not everything went well; the report above says what and why"

@@ -1,4 +1,4 @@
-//! What strangers send, read as a running server reads it: `fuzz/` makes it up.
+//! What strangers send, read as a running server reads it: `dev/fuzz/` makes it up.
 //!
 //! Lives here: a function for each kind of bytes. Not here: what `shared` and `datasets` read, which can be called as
 //! it is; nor any rule, for these are where the server itself finds them.

@@ -28,7 +28,7 @@ pub enum Command {
         folder: PathBuf,
     },
     /// Set this server up on the machine, or take it away.
-    Deploy(Box<deploy::Typed>),
+    Deploy(Box<installer::Typed>),
     /// Copy the database of the data folder to a file.
     Backup {
         /// Values, of which the data folder alone counts.
@@ -113,14 +113,14 @@ pub fn parse_args(
             matches,
             &[&HOST.setting, &PORT.setting],
         )?)),
-        Some((manual::NAME, matches)) => Ok(Command::Manual {
+        Some((manpages::NAME, matches)) => Ok(Command::Manual {
             folder: matches
-                .get_one::<String>(manual::FOLDER)
+                .get_one::<String>(manpages::FOLDER)
                 .map(PathBuf::from)
                 .expect("it is required"),
         }),
         Some((DEPLOY, matches)) => {
-            let typed = deploy::Typed::from_arg_matches(matches)?;
+            let typed = installer::Typed::from_arg_matches(matches)?;
             Ok(Command::Deploy(Box::new(typed)))
         }
         Some((BACKUP, matches)) => Ok(Command::Backup {
@@ -278,8 +278,8 @@ pub fn command() -> clap::Command {
                     argument(&PORT.setting),
                 ]),
         )
-        .subcommand(manual::command())
-        .subcommand(deploy::Typed::augment_args(clap::Command::new(DEPLOY)))
+        .subcommand(manpages::command())
+        .subcommand(installer::Typed::augment_args(clap::Command::new(DEPLOY)))
         .subcommand(
             of_data_folder(BACKUP, "The file to write")
                 .about("Copies the database to a file, also while a server runs; secrets are not in it")

@@ -10,7 +10,7 @@ use std::process::ExitStatus;
 
 use rustix::process::{Pid, Resource, Rlimit, Signal, getrlimit, prlimit, setrlimit};
 use tempfile::TempDir;
-use tests_e2e::Secrets;
+use testkit::Secrets;
 
 use crate::secrets::files;
 use crate::support::server::KEY;

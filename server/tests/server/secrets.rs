@@ -1,6 +1,6 @@
 //! Where secrets may stand, and how they are replaced while devices work.
 //!
-//! `tests-e2e/tests/e2e/secrets.rs` looks at what a server says to clumsy requests and real tabs, and every test at the
+//! `dev/e2e/tests/e2e/secrets.rs` looks at what a server says to clumsy requests and real tabs, and every test at the
 //! log of its server. Here is what stays: files, copies, exports, and what lesser keys are told. What a crash leaves is
 //! in `crashes.rs`.
 
@@ -10,7 +10,7 @@ use std::path::Path;
 
 use serde_json::{Value, json};
 use shared::wire::Stage;
-use tests_e2e::Secrets;
+use testkit::Secrets;
 
 use crate::support::{Client, Offer, Process, Worker, held, run_to_end};
 

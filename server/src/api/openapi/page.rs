@@ -1,7 +1,7 @@
 //! The description as a page that is whole without scripts: what each route does, takes and gives, with a command that
 //! asks it, and the types of what goes over the line.
 //!
-//! Not here: types in words (`page/types`), commands (`page/command`), and what the page looks like (`pages/api.css`).
+//! Not here: types in words (`page/types`), commands (`page/command`), and what the page looks like (`client-wasm/plain/api.css`).
 
 mod command;
 mod types;

@@ -1,6 +1,8 @@
 use std::sync::Arc;
 
-use tests_e2e::postgres::Postgres;
+use shared::ids::ShardIndex;
+use shared::wire::{ResultStatus, ShardResult};
+use testkit::postgres::Postgres;
 
 use super::*;
 use crate::store::contract::samples::{
@@ -12,8 +14,6 @@ use crate::store::postgres::PostgresStore;
 use crate::store::sqlite::SqliteStore;
 use crate::store::workers::WorkerStore;
 use crate::store::{Store, nobody};
-use shared::ids::ShardIndex;
-use shared::wire::{ResultStatus, ShardResult};
 
 /// All that clients could ask of a store.
 async fn told(store: &dyn Store) -> String {

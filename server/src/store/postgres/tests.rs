@@ -2,10 +2,10 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use range_set_blaze::RangeSetBlaze;
-use scheduler::{Claim, Delta, Ending};
+use scheduler::{Claim, Delta, Ending, Granted};
 use shared::ids::Digest32;
 use tempfile::TempDir;
-use tests_e2e::postgres::Postgres;
+use testkit::postgres::Postgres;
 use tokio::sync::oneshot;
 
 use super::*;
@@ -20,7 +20,6 @@ use crate::store::jobs::{JobStore, NewJob, Sharing};
 use crate::store::keys::KeyStore;
 use crate::store::nodes::{CommonSetting, Mark, NodeFigures, NodeStore, Over, Postmark};
 use crate::store::orders::OrderStore;
-use scheduler::Granted;
 
 struct Own {
     url: String,

@@ -27,7 +27,7 @@ pub(super) fn of_address(url: &str) -> (String, Connector) {
     });
     let config = match is_checked {
         true => checking(),
-        false => client::tls_with_anybody(),
+        false => sdk::tls_with_anybody(),
     };
     let config = config.expect("the provider knows the usual versions");
     (url, Connector(MakeRustlsConnect::new(config)))

@@ -1,0 +1,109 @@
+//! What real Chromium tabs make of the devices that they are on.
+//!
+//! Lives here: the devices, and the order of the parts. Each part is measured in a module of its
+//! own, against what it has to be compared with in the same run.
+
+mod efficiency;
+mod page;
+mod politeness;
+mod rate;
+mod verification;
+
+use std::time::Duration;
+
+use anyhow::Result;
+use tempfile::TempDir;
+use testkit::{ApiClient, Browser, BrowserKind, ServerProcess, WorkerTab};
+
+use crate::report::Figure;
+use crate::setting::Setting;
+
+/// Devices, each a browser of its own.
+const DEVICES: usize = 2;
+const JOIN_LIMIT: Duration = Duration::from_secs(30);
+/// Longest time that a job may take.
+pub(crate) const JOB_LIMIT: Duration = Duration::from_secs(600);
+
+/// A browser with a volunteer's tab.
+struct Device {
+    browser: Browser,
+    tab: WorkerTab,
+}
+
+pub(crate) struct Cluster {
+    pub(crate) server: ServerProcess,
+    devices: Vec<Device>,
+    /// Removed after the server has ended.
+    _data: TempDir,
+}
+
+impl Cluster {
+    pub(crate) async fn start(setting: &Setting) -> Result<Self> {
+        let data = setting.folder()?;
+        let server = setting.server(data.path(), DEVICES)?.start()?;
+        let invite = server.api().invite_url()?;
+        let mut devices = Vec::new();
+        for _ in 0..DEVICES {
+            let browser = Browser::launch(BrowserKind::Chromium).await?;
+            let tab = WorkerTab::join(&browser, &invite).await?;
+            devices.push(Device { browser, tab });
+        }
+        server.api().joined(DEVICES as u64, JOIN_LIMIT).await?;
+        Ok(Self {
+            server,
+            devices,
+            _data: data,
+        })
+    }
+
+    fn api(&self) -> ApiClient {
+        self.server.api()
+    }
+
+    /// Brings the devices' tabs to the front: a browser gives less to those that nobody sees.
+    pub(crate) async fn show(&self) -> Result<()> {
+        for device in &self.devices {
+            let page = device.tab.page();
+            page.call("Page.bringToFront", serde_json::json!({}))
+                .await?;
+        }
+        Ok(())
+    }
+
+    /// Has each device compute with one thread.
+    pub(crate) async fn use_a_thread_each(&self) -> Result<()> {
+        for device in &self.devices {
+            set(&device.tab, "threads", 1).await?;
+        }
+        Ok(())
+    }
+
+    pub(crate) async fn close(self) -> Result<()> {
+        for device in self.devices {
+            device.browser.close().await?;
+        }
+        Ok(())
+    }
+}
+
+/// Changes a setting of a volunteer as its form does.
+pub(crate) async fn set(tab: &WorkerTab, field: &str, value: u32) -> Result<()> {
+    let change = format!(
+        "(field => {{ field.value = {value}; \
+         field.dispatchEvent(new Event('change', {{bubbles: true}})) }})\
+         (document.getElementById('{field}'))"
+    );
+    tab.page().evaluate(&change).await?;
+    Ok(())
+}
+
+pub(crate) async fn run(setting: &Setting) -> Result<Vec<Figure>> {
+    let mut figures = vec![verification::run(setting).await?];
+    let cluster = Cluster::start(setting).await?;
+    figures.extend(rate::run(setting, &cluster).await?);
+    figures.extend(efficiency::run(setting, &cluster).await?);
+    figures.extend(page::run(setting, &cluster).await?);
+    figures.extend(politeness::run(setting, &cluster).await?);
+    cluster.close().await?;
+    Ok(figures)
+}

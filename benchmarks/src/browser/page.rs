@@ -1,0 +1,102 @@
+//! What a volunteer feels: how soon the page is there on a slow phone, and how soon a fully loaded
+//! page answers a tap.
+
+use std::time::Duration;
+
+use anyhow::{Context, Result};
+use serde_json::json;
+use shared::plan::Sharding;
+use testkit::Page;
+
+use super::Cluster;
+use crate::job;
+use crate::report::Figure;
+use crate::setting::Setting;
+
+/// Slow 4G as Lighthouse has it: round trip in milliseconds, bytes a second down and up.
+const SLOW_4G: (f64, f64, f64) = (150.0, 1_600.0 * 1024.0 / 8.0, 750.0 * 1024.0 / 8.0);
+/// The processor of an old phone, as a part of this one's.
+const CPU_SLOWDOWN: u32 = 4;
+const BETWEEN_TAPS: Duration = Duration::from_millis(100);
+
+/// Milliseconds from opening the address to the first paint, and to a Start button that works.
+const FIRST_VISIT: &str = "new Promise((done) => {
+    const paint = () => performance.getEntriesByName('first-contentful-paint')[0]?.startTime;
+    const look = () => {
+        const start = document.querySelector('#start');
+        if (paint() && start && !start.disabled) done([paint(), performance.now()]);
+        else setTimeout(look, 5);
+    };
+    look();
+})";
+
+/// Notes of each tap how long it took from the hand to the frame after it was handled.
+const LISTEN: &str = "globalThis.taps = []; addEventListener('pointerdown', (event) => {
+    requestAnimationFrame(() => setTimeout(() => taps.push(performance.now() - event.timeStamp)));
+}, true)";
+
+pub(super) async fn run(setting: &Setting, cluster: &Cluster) -> Result<Vec<Figure>> {
+    let mut figures = first_visits(cluster, setting.pick(5, 1)).await?;
+    figures.push(taps(cluster, setting.pick(60, 2)).await?);
+    Ok(figures)
+}
+
+/// On a slow phone.
+async fn first_visits(cluster: &Cluster, count: usize) -> Result<Vec<Figure>> {
+    let invite = cluster.api().invite_url()?;
+    let (mut paints, mut starts) = (Vec::new(), Vec::new());
+    for _ in 0..count {
+        let page = cluster.devices[0]
+            .browser
+            .open_isolated("about:blank")
+            .await?;
+        slow_down(&page).await?;
+        page.goto(&invite).await?;
+        let times = page.evaluate(FIRST_VISIT).await?;
+        paints.push(times[0].as_f64().context("a time")?);
+        starts.push(times[1].as_f64().context("a time")?);
+        page.close().await?;
+    }
+    Ok(vec![
+        Figure::low("first visit of a slow phone: first paint", "ms", paints).goal(1_000.0),
+        Figure::low("first visit of a slow phone: ready to start", "ms", starts),
+    ])
+}
+
+async fn slow_down(page: &Page) -> Result<()> {
+    let (latency, down, up) = SLOW_4G;
+    page.call("Network.enable", json!({})).await?;
+    let network = json!({
+        "offline": false, "latency": latency, "downloadThroughput": down, "uploadThroughput": up,
+    });
+    page.call("Network.emulateNetworkConditions", network)
+        .await?;
+    let processor = json!({"rate": CPU_SLOWDOWN});
+    page.call("Emulation.setCPUThrottlingRate", processor)
+        .await?;
+    Ok(())
+}
+
+/// While every slot of every device computes.
+async fn taps(cluster: &Cluster, count: usize) -> Result<Figure> {
+    let api = cluster.api();
+    let code =
+        "const end = performance.now() + 500; while (performance.now() < end); return {n: 1}";
+    let sharding = Sharding::new(1_000_000, 1)?;
+    let id = api.submit(&job::in_shards(code, sharding, job::sum_of(&["n"])))?;
+    let tab = &cluster.devices[0].tab;
+    tab.wait_for_state(&["running"], Duration::from_secs(30))
+        .await?;
+    let page = tab.page();
+    page.evaluate(LISTEN).await?;
+    for _ in 0..count {
+        // Where there is nothing to press.
+        page.click_at(3.0, 3.0).await?;
+        tokio::time::sleep(BETWEEN_TAPS).await;
+    }
+    page.wait_until(&format!("taps.length >= {count}")).await?;
+    let answers: Vec<f64> = serde_json::from_value(page.evaluate("taps").await?)?;
+    api.cancel(&id)?;
+    let what = "a tap on a page at work is answered and painted";
+    Ok(Figure::low(what, "ms", answers).goal(100.0))
+}

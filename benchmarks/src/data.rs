@@ -1,0 +1,71 @@
+//! People's data: on its way in, out to the devices, and back as results.
+
+mod intake;
+mod map;
+mod pools;
+mod traffic;
+
+use std::io::Write;
+use std::path::Path;
+
+use anyhow::Result;
+use sdk::{Client, Reading};
+use serde_json::Value;
+use shared::api::{DataFormat, JobCreated, RunRequest};
+
+use crate::browser::Cluster;
+use crate::report::Figure;
+use crate::setting::{KEY, Setting};
+
+pub(crate) async fn run(setting: &Setting) -> Result<Vec<Figure>> {
+    let mut figures = intake::run(setting)?;
+    figures.extend(traffic::run(setting).await?);
+    let cluster = Cluster::start(setting).await?;
+    figures.extend(map::run(setting, &cluster)?);
+    figures.extend(pools::run(setting, &cluster).await?);
+    cluster.close().await?;
+    Ok(figures)
+}
+
+/// Bytes of a line of [`write_items`], with its end.
+const ITEM_BYTES: usize = 100;
+
+/// Writes so many items as NDJSON.
+fn write_items(file: &Path, count: u64) -> Result<()> {
+    let mut file = std::io::BufWriter::new(std::fs::File::create(file)?);
+    for id in 0..count {
+        let mut line = format!(r#"{{"id":{id},"text":""#);
+        while line.len() < ITEM_BYTES - 3 {
+            line.push('x');
+        }
+        writeln!(file, "{line}\"}}")?;
+    }
+    Ok(file.flush()?)
+}
+
+pub(crate) fn client(base: &str) -> Result<Client> {
+    Ok(Client::new(base.parse()?, KEY))
+}
+
+/// Submits a program; the job's id.
+pub(crate) fn submit(client: &Client, request: &RunRequest) -> Result<String> {
+    let mut key = [0; 16];
+    getrandom::fill(&mut key)?;
+    let key = shared::mnemonic::to_base64url(&key);
+    match client.run::<JobCreated>(request, &key)? {
+        sdk::Submission::Accepted(job) => Ok(job.job_id.to_string()),
+        sdk::Submission::Missing(hashes) => anyhow::bail!("the server has no {hashes:?}"),
+    }
+}
+
+/// Has the server make a data set of these lines of JSON; its id.
+fn dataset(client: &Client, bytes: &[u8]) -> Result<String> {
+    let hash = client.store_bytes(bytes)?;
+    // Lines that are just numbers would be texts to a server that has to guess.
+    let reading = Reading {
+        format: Some(DataFormat::Ndjson),
+        ..Reading::default()
+    };
+    let made: Value = client.create_dataset(&[hash], &reading)?;
+    Ok(made["dataset"].as_str().unwrap_or_default().to_owned())
+}

@@ -1,0 +1,181 @@
+//! What another client feels while some ask too much, and how soon all is as before.
+//!
+//! Each load meets a server of its own on loopback. There no limit on an address's requests and connections holds, so the
+//! server gets more than one client on the internet could give it.
+
+mod bystander;
+mod line;
+mod loads;
+
+use std::time::{Duration, Instant};
+
+use anyhow::{Context, Result, ensure};
+use serde_json::json;
+use testkit::native_worker::trivial_kernel;
+use testkit::{ServerProcess, process_stat};
+
+use crate::cluster::{Cluster, Crew};
+use crate::report::{Figure, grouped};
+use crate::setting::{KEY, Setting, possible_connections};
+use bystander::Felt;
+use line::Requests;
+use loads::Load;
+
+/// What another client's requests may take, in milliseconds.
+const GOAL_MS: f64 = 50.0;
+/// What memory may grow by and be called flat, in MiB: an allocator takes it in pieces, and a database fills its cache.
+const FLAT_MIB: f64 = 8.0;
+/// A load is looked at in so many parts of its time.
+const PARTS: u32 = 3;
+/// After so long it is given up to wait for all to be as before.
+const LONGEST_RECOVERY: Duration = Duration::from_secs(15);
+const MIB: f64 = 1024.0 * 1024.0;
+
+pub(crate) async fn run(setting: &Setting) -> Result<Vec<Figure>> {
+    let many = |count| possible_connections(setting.pick(count, 12));
+    // A part of it is twice what the server waits for a head or a hello: in the first, too, sockets end while others come.
+    let time = setting.pick(Duration::from_secs(60), Duration::from_millis(300));
+    let mut figures = Vec::new();
+    for load in [
+        Load::SlowSenders(many(500)),
+        Load::HalfOpen(many(3_000)),
+        Load::Handshakes(many(256)),
+        Load::Twice(many(512)),
+    ] {
+        figures.extend(measure(setting, load, time).await?);
+    }
+    Ok(figures)
+}
+
+fn label(load: Load) -> String {
+    let grouped = |count: usize| grouped(count as f64);
+    match load {
+        Load::SlowSenders(count) => format!("{} slow senders", grouped(count)),
+        Load::HalfOpen(count) => format!("{} half-open sockets", grouped(count)),
+        Load::Handshakes(count) => format!("handshakes, {} at a time", grouped(count)),
+        Load::Twice(_) => "twice what it bears".into(),
+    }
+}
+
+async fn measure(setting: &Setting, load: Load, time: Duration) -> Result<Vec<Figure>> {
+    let what = |what| format!("{}: {what}", label(load));
+    let folder = setting.folder()?;
+    // As many sockets of an address may wait for their hello as by default.
+    let server = setting.server(folder.path(), 20)?.start()?;
+    let crew = Crew {
+        count: 4,
+        slots: 4,
+        kernel: Some(trivial_kernel()),
+    };
+    let cluster = Cluster::start(server, &crew).await?;
+    let pid = cluster.server.id();
+    let [theirs, own] = clients(&cluster.server)?;
+    let quiet = bystander::ask(&own, time / 6).await?;
+    ensure!(quiet.failures == 0, "requests fail without any load");
+    let (sockets, resident) = (sockets(pid)?, process_stat::resident_bytes(pid)?);
+    let mut figures = vec![Figure::baseline(
+        what("another client before it, p99"),
+        "ms",
+        vec![quiet.at(0.99)],
+    )];
+    let mut rate = 0.0;
+    if let Load::Twice(_) = load {
+        rate = loads::borne(&theirs, time / 12).await?;
+        figures.push(Figure::baseline(
+            what("what it bears"),
+            "requests/s",
+            vec![rate],
+        ));
+    }
+
+    let (done, felt, peaks) = tokio::try_join!(
+        load.put(&theirs, 2.0 * rate, time),
+        bystander::ask(&own, time),
+        peaks_mib(pid, time),
+    )?;
+    let recovery = recovery(pid, &own, &quiet, sockets, time / 60).await?;
+    cluster.stop().await?;
+
+    let done = vec![done as f64 / time.as_secs_f64()];
+    let most = peaks.iter().copied().fold(0.0, f64::max);
+    let taken = (most - resident as f64 / MIB).max(0.0);
+    let grown = (peaks[peaks.len() - 1] - peaks[0]).max(0.0);
+    figures.extend([
+        match load {
+            Load::Twice(_) => Figure::high(what("answered"), "requests/s", done),
+            Load::SlowSenders(_) | Load::HalfOpen(_) | Load::Handshakes(_) => {
+                Figure::baseline(what("opened"), "sockets/s", done)
+            }
+        },
+        Figure::low(what("another client, p50"), "ms", vec![felt.at(0.5)]),
+        Figure::low(what("another client, p99"), "ms", vec![felt.at(0.99)]).goal(GOAL_MS),
+        Figure::low(
+            what("another client, failed"),
+            "requests",
+            vec![felt.failures as f64],
+        )
+        .goal(0.0),
+        Figure::low(what("memory that it takes"), "MiB", vec![taken]).margin(FLAT_MIB),
+        Figure::low(
+            what("memory, last third beyond the first"),
+            "MiB",
+            vec![grown],
+        )
+        .goal(FLAT_MIB)
+        .margin(FLAT_MIB),
+        Figure::low(what("as before after"), "s", vec![recovery])
+            .goal(5.0)
+            .margin(1.0),
+    ]);
+    Ok(figures)
+}
+
+/// What those send who ask too much, and what another client does, with a key of its own.
+fn clients(server: &ServerProcess) -> Result<[Requests; 2]> {
+    let api = server.api();
+    let made = api.post("/api/keys", &json!({"name": "other", "role": "submit"}))?;
+    let other = made.body["key"].as_str().context("a key")?;
+    let (address, job) = (server.address()?, api.add(1, 2)?);
+    Ok([KEY, other].map(|key| Requests::new(address, key, &job)))
+}
+
+/// The most that was resident in each part of the time.
+async fn peaks_mib(pid: u32, time: Duration) -> Result<Vec<f64>> {
+    let mut peaks = Vec::new();
+    for _ in 0..PARTS {
+        process_stat::forget_peak(pid)?;
+        tokio::time::sleep(time / PARTS).await;
+        peaks.push(process_stat::peak_bytes(pid)? as f64 / MIB);
+    }
+    Ok(peaks)
+}
+
+/// Seconds until the end of the first `window` in which requests were answered as before, and after which the server has
+/// no more sockets than it had.
+async fn recovery(
+    pid: u32,
+    own: &Requests,
+    quiet: &Felt,
+    had: usize,
+    window: Duration,
+) -> Result<f64> {
+    let began = Instant::now();
+    while began.elapsed() < LONGEST_RECOVERY {
+        let felt = bystander::ask(own, window).await?;
+        let is_fast = felt.at(0.5) <= 2.0 * quiet.at(0.5) + 1.0
+            && felt.at(0.9) <= GOAL_MS.max(quiet.at(0.99));
+        // The last ones of these requests may not be closed yet.
+        if is_fast && felt.failures == 0 && sockets(pid)? <= had + 2 {
+            break;
+        }
+    }
+    Ok(began.elapsed().as_secs_f64())
+}
+
+fn sockets(pid: u32) -> Result<usize> {
+    let files = std::fs::read_dir(format!("/proc/{pid}/fd"))?.flatten();
+    let targets = files.filter_map(|file| std::fs::read_link(file.path()).ok());
+    Ok(targets
+        .filter(|it| it.to_string_lossy().starts_with("socket:"))
+        .count())
+}

@@ -1,0 +1,164 @@
+//! How late clients learn that a job has changed: from the request that changes it until the news are
+//! with those who follow it.
+
+use std::time::{Duration, Instant};
+
+use anyhow::{Context, Result, ensure};
+use serde_json::json;
+use testkit::ServerProcess;
+use testkit::native_worker::trivial_kernel;
+use tokio::io::{AsyncBufReadExt, AsyncWriteExt, BufReader};
+use tokio::net::{TcpListener, TcpStream};
+use tokio::sync::mpsc;
+use tokio::task::JoinSet;
+
+use crate::cluster::{Cluster, Crew};
+use crate::job;
+use crate::rates::WORKERS;
+use crate::report::{Figure, grouped, percentile};
+use crate::setting::{KEY, Setting};
+
+/// Longer than the server lets pass between two events of a stream.
+const BETWEEN: Duration = Duration::from_millis(250);
+const LIMIT: Duration = Duration::from_secs(30);
+
+pub(crate) async fn run(setting: &Setting) -> Result<Vec<Figure>> {
+    let folder = setting.folder()?;
+    let server = setting.server(folder.path(), WORKERS)?.start()?;
+    let mut figures = Vec::new();
+    let (rounds, changes) = setting.pick((3, 40), (1, 2));
+    for count in [1, setting.pick(1_000, 10)] {
+        let label = format!("clients that follow a job: {}", grouped(count as f64));
+        let (mut bare, mut lags) = (Vec::new(), Vec::new());
+        for _ in 0..rounds {
+            bare.push(bare_lags_ms(count, changes).await?);
+            lags.push(lags_ms(&server, count, changes).await?);
+        }
+        let at_best = at(&bare, 0.99);
+        figures.push(Figure::baseline(
+            format!("{label}: a bare line to each, p99"),
+            "ms",
+            at_best,
+        ));
+        figures.extend(spread(&label, &lags));
+    }
+    let crew = Crew {
+        count: WORKERS,
+        slots: 1,
+        kernel: Some(trivial_kernel()),
+    };
+    let cluster = Cluster::start(server, &crew).await?;
+    let mut lags = Vec::new();
+    for _ in 0..rounds {
+        lags.push(lags_ms(&cluster.server, 1, changes).await?);
+    }
+    figures.extend(spread("one that follows a job at full speed", &lags));
+    cluster.stop().await?;
+    Ok(figures)
+}
+
+fn spread(label: &str, rounds: &[Vec<f64>]) -> [Figure; 2] {
+    [("p50", 0.5), ("p99", 0.99)].map(|(name, share)| {
+        Figure::low(format!("{label}: lag, {name}"), "ms", at(rounds, share)).goal(300.0)
+    })
+}
+
+fn at(rounds: &[Vec<f64>], share: f64) -> Vec<f64> {
+    rounds.iter().map(|lags| percentile(lags, share)).collect()
+}
+
+/// The same news from nobody but a loop that writes them to one client after the other.
+async fn bare_lags_ms(count: usize, changes: usize) -> Result<Vec<f64>> {
+    let listener = TcpListener::bind("127.0.0.1:0").await?;
+    let address = listener.local_addr()?;
+    let (told, mut news) = mpsc::unbounded_channel();
+    let (mut clients, mut streams) = (JoinSet::new(), Vec::new());
+    for _ in 0..count {
+        clients.spawn(follow((address, String::new()), told.clone()));
+        streams.push(listener.accept().await?.0);
+    }
+    let mut lags = Vec::new();
+    for change in 0..changes {
+        tokio::time::sleep(BETWEEN).await;
+        let state = ["paused", "running"][change % 2];
+        let line = format!("data: {{\"controlState\":\"{state}\"}}\n");
+        let began = Instant::now();
+        for stream in &mut streams {
+            stream.write_all(line.as_bytes()).await?;
+        }
+        let seen = heard(&mut news, count).await?;
+        lags.extend(seen.iter().map(|seen| (*seen - began).as_secs_f64() * 1e3));
+    }
+    lags.sort_by(f64::total_cmp);
+    Ok(lags)
+}
+
+/// Pauses and resumes a job that `count` clients follow; how late each of them knew, sorted, in
+/// milliseconds.
+async fn lags_ms(server: &ServerProcess, count: usize, changes: usize) -> Result<Vec<f64>> {
+    let api = server.api();
+    let job = api.submit(&job::trivial(1_000_000_000)?)?;
+    let (told, mut news) = mpsc::unbounded_channel();
+    let mut clients = JoinSet::new();
+    for _ in 0..count {
+        clients.spawn(follow(request(server, &job)?, told.clone()));
+    }
+    heard(&mut news, count).await?;
+    let mut lags = Vec::new();
+    for change in 0..changes {
+        tokio::time::sleep(BETWEEN).await;
+        let order = ["pause", "resume"][change % 2];
+        let path = format!("/api/jobs/{job}/{order}");
+        let (asked, api) = (Instant::now(), api.clone());
+        let answer = tokio::task::spawn_blocking(move || api.post(&path, &json!({})));
+        let seen = heard(&mut news, count).await?;
+        lags.extend(seen.iter().map(|seen| (*seen - asked).as_secs_f64() * 1e3));
+        let answer = answer.await??;
+        ensure!(answer.status == 200, "no {order}: {answer:?}");
+    }
+    clients.abort_all();
+    api.cancel(&job)?;
+    lags.sort_by(f64::total_cmp);
+    Ok(lags)
+}
+
+/// Waits until every client has learned of a change; when each did.
+async fn heard(news: &mut mpsc::UnboundedReceiver<Instant>, count: usize) -> Result<Vec<Instant>> {
+    let mut seen = Vec::with_capacity(count);
+    while seen.len() < count {
+        let next = tokio::time::timeout(LIMIT, news.recv()).await;
+        let next = next.with_context(|| format!("{} of {count} clients know", seen.len()))?;
+        seen.push(next.context("all clients are gone")?);
+    }
+    Ok(seen)
+}
+
+/// Where to connect, and what to say.
+type Request = (std::net::SocketAddr, String);
+
+fn request(server: &ServerProcess, job: &str) -> Result<Request> {
+    let address = server.address()?;
+    let text = format!(
+        "GET /api/jobs/{job}/stream HTTP/1.1\r\nHost: {address}\r\nAuthorization: Bearer {KEY}\r\n\r\n"
+    );
+    Ok((address, text))
+}
+
+/// Tells when it learns that the job is paused or is not: first from the snapshot, then at each change.
+async fn follow((address, text): Request, told: mpsc::UnboundedSender<Instant>) -> Result<()> {
+    let mut stream = TcpStream::connect(address).await?;
+    stream.write_all(text.as_bytes()).await?;
+    let mut lines = BufReader::new(stream).lines();
+    let mut known = None;
+    while let Some(line) = lines.next_line().await? {
+        let states = [("paused", true), ("running", false)];
+        let says = |state: &str| line.contains(&format!(r#""controlState":"{state}""#));
+        let news = states.iter().find(|(state, _)| says(state));
+        if let Some((_, is_paused)) = news
+            && known.replace(*is_paused) != Some(*is_paused)
+        {
+            told.send(Instant::now())?;
+        }
+    }
+    Ok(())
+}

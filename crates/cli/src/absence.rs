@@ -1,0 +1,58 @@
+//! A server that was there, and cannot answer for a while.
+
+use std::time::Duration;
+
+use sdk::{CallError, Client, Patience};
+
+use crate::failure::Failure;
+use crate::output;
+use crate::progress::Progress;
+
+/// A year: no job takes as long.
+pub(crate) const FOREVER: Duration = Duration::from_secs(365 * 24 * 3600);
+
+/// How a server is waited for that was there.
+pub(crate) const PATIENCE: Patience = Patience {
+    limit: FOREVER,
+    pause: Duration::from_secs(3),
+    listens: true,
+};
+
+/// Tells once that somebody is waited for.
+#[derive(Debug, Default)]
+pub(crate) struct Absence {
+    is_told: bool,
+}
+
+impl Absence {
+    pub(crate) fn tell(&mut self, client: &Client, error: &CallError, progress: &Progress) {
+        if std::mem::replace(&mut self.is_told, true) {
+            return;
+        }
+        let host = client.host();
+        let note = match error {
+            CallError::Unreachable(_) => {
+                format!("Note: {host} cannot be reached; waiting for it to come back")
+            }
+            CallError::Refused { status, .. } | CallError::NotUnderstood { status, .. } => {
+                format!(
+                    "Note: {host} cannot tell at the moment (status {status}); waiting until it can"
+                )
+            }
+        };
+        progress.suspend(|| output::err(&note));
+    }
+
+    /// The answer to a call that may be made again, however long the server is away meanwhile.
+    pub(crate) fn outlast<T>(
+        &mut self,
+        client: &Client,
+        progress: &Progress,
+        call: impl FnMut() -> Result<T, CallError>,
+    ) -> Result<T, Failure> {
+        PATIENCE.insist(call, |error| {
+            self.tell(client, error, progress);
+            Ok(())
+        })
+    }
+}

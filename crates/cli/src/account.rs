@@ -1,0 +1,75 @@
+//! The server and key that `cluster login` keeps for later calls.
+
+use std::fs;
+use std::io::{self, Write};
+use std::path::PathBuf;
+
+use sdk::Host;
+use serde::{Deserialize, Serialize};
+
+use crate::failure::Failure;
+
+/// As it lies in the user's configuration folder, readable by the user alone.
+#[derive(Serialize, Deserialize)]
+pub(crate) struct Account {
+    pub(crate) host: String,
+    key: String,
+}
+
+impl Account {
+    pub(crate) fn new(host: &Host, key: &str) -> Self {
+        Self {
+            host: host.with_login(),
+            key: key.to_owned(),
+        }
+    }
+
+    /// What was kept last, if anything.
+    pub(crate) fn read() -> Result<Option<Self>, Failure> {
+        let Some(path) = path() else { return Ok(None) };
+        let account = match fs::read(&path) {
+            Ok(text) => serde_json::from_slice(&text).map_err(io::Error::from),
+            Err(error) => Err(error),
+        };
+        match account {
+            Ok(account) => Ok(Some(account)),
+            Err(error) if is_absent(&error) => Ok(None),
+            Err(error) => Err(Failure::message(format!(
+                "Cannot read {}: {error}. Run `cluster login` again, or remove the file",
+                path.display()
+            ))),
+        }
+    }
+
+    /// The key, for the server that it belongs to and no other.
+    pub(crate) fn key_for(self, host: &Host) -> Option<String> {
+        let kept: Option<Host> = self.host.parse().ok();
+        kept.is_some_and(|kept| kept.as_str() == host.as_str())
+            .then_some(self.key)
+    }
+
+    /// Keeps it instead of another one, and says where.
+    pub(crate) fn write(&self) -> io::Result<PathBuf> {
+        let path = path().ok_or_else(|| io::Error::other("there is no home folder"))?;
+        let folder = path.parent().expect("it is in a folder");
+        fs::create_dir_all(folder)?;
+        // Files of this kind are their owner's alone.
+        let mut file = tempfile::NamedTempFile::new_in(folder)?;
+        serde_json::to_writer(&mut file, self)?;
+        file.write_all(b"\n")?;
+        file.persist(&path)?;
+        Ok(path)
+    }
+}
+
+fn path() -> Option<PathBuf> {
+    Some(dirs::config_dir()?.join("cluster").join("login.json"))
+}
+
+/// Also where something on the way is no folder.
+fn is_absent(error: &io::Error) -> bool {
+    matches!(
+        error.kind(),
+        io::ErrorKind::NotFound | io::ErrorKind::NotADirectory | io::ErrorKind::PermissionDenied
+    )
+}

@@ -1,0 +1,187 @@
+//! A cluster, asked as any client would.
+
+use std::str::FromStr;
+use std::time::Instant;
+
+use sdk::{Client, JobOrder, Patience};
+use serde_json::Value;
+use shared::api::{IsoTime, ReducerView, RunJsRequest};
+use shared::plan::{Plan, Sharding};
+use shared::reduce::Parameter;
+
+use super::job::{Job, Outcome, Side};
+use super::options::Options;
+use crate::failure::Failure;
+use crate::progress::Progress;
+use crate::{output, waiting};
+
+/// A server with devices.
+#[derive(Debug)]
+pub(super) struct Cluster {
+    client: Client,
+    devices: u64,
+    slots: u64,
+    is_sharded: bool,
+    patience: Patience,
+}
+
+impl Cluster {
+    /// Looks who is there.
+    pub(super) fn open(client: Client, options: &Options) -> Result<Self, Failure> {
+        let workers = workers(&client)?;
+        let number = |name: &str| workers[name].as_u64().unwrap_or_default();
+        let (devices, slots) = (number("count"), number("totalSlots"));
+        let rows = workers["workers"].as_array().map_or(&[][..], Vec::as_slice);
+        if rows
+            .iter()
+            .any(|row| row["inFlightCount"].as_u64() > Some(0))
+        {
+            output::err("Note: the cluster works on other jobs, too, which makes it look slower");
+        }
+        let is_sharded = options.is_sharded && slots > 1;
+        if options.is_sharded && !is_sharded {
+            output::err("Note: the cluster has one slot, so jobs run as a whole, here and there");
+        }
+        Ok(Self {
+            client,
+            devices,
+            slots,
+            is_sharded,
+            patience: Patience {
+                limit: options.limit,
+                pause: options.poll,
+                listens: false,
+            },
+        })
+    }
+
+    /// Whether it runs jobs in shards.
+    pub(super) fn is_sharded(&self) -> bool {
+        self.is_sharded
+    }
+
+    fn request(&self, job: &Job<'_>) -> Result<RunJsRequest, Failure> {
+        let mut args = job.args();
+        let mut request = RunJsRequest::new(job.code);
+        request.timeout_ms = u64::try_from(self.patience.limit.as_millis()).ok();
+        if self.is_sharded {
+            let sharding = Sharding::new(job.size.units, job.size.units_per_shard);
+            let sharding = sharding.map_err(|error| Failure::message(error.to_string()))?;
+            request.plan = Some(Plan::Sharded(sharding));
+            // Devices may leave meanwhile; a job that then ran as a whole would be another one.
+            request.allow_downgrade = Some(false);
+            let fields = Parameter::Texts(job.preset.sum_fields.clone());
+            request.reducer = Some(ReducerView::new("sum").with("fields", fields));
+        } else {
+            args.insert("units".into(), job.size.units.into());
+            args.insert("offset".into(), 0.into());
+            request.plan = Some(Plan::Single);
+        }
+        request.args = Some(Value::Object(args).into());
+        Ok(request)
+    }
+
+    /// The state of a job that has ended, well or not.
+    fn ended(&self, id: &str, name: &str, progress: &Progress) -> Result<Value, Failure> {
+        let mut waiting = String::new();
+        let look = |state: &Value| {
+            let obstacle = state["waiting"].as_str();
+            waiting = obstacle.map_or_else(String::new, |what| format!(", waiting: {what}"));
+            let shards = &state["task"]["shards"];
+            let standing = match (shards["completed"].as_u64(), shards["total"].as_u64()) {
+                (Some(done), Some(all)) => format!("{done} of {all} shards"),
+                (_, _) => state["status"].as_str().unwrap_or_default().to_owned(),
+            };
+            progress.say(&format!("cluster {name}: {standing}{waiting}"));
+        };
+        let ended = waiting::until_ended(&self.client, id, self.patience, progress, look)?;
+        ended.ok_or_else(|| {
+            let limit = self.patience.limit.as_millis();
+            let waiting = output::one_line(&waiting);
+            Failure::message(format!(
+                "Timed out after {limit} ms waiting for {name} in the cluster{waiting}"
+            ))
+        })
+    }
+
+    /// How long the server had the job, by its own clock: what passes between looks does not count.
+    fn seconds(&self, id: &str) -> Option<f64> {
+        let metrics: Value = self.client.metrics().ok()?;
+        let jobs = metrics["runtime"]["jobs"].as_array()?;
+        let job = jobs.iter().find(|job| job["jobId"] == id)?;
+        let time = |name: &str| IsoTime::from_str(job[name].as_str()?).ok();
+        let (begun, ended) = (time("createdAt")?, time("updatedAt")?);
+        Some(ended.0.0.saturating_sub(begun.0.0) as f64 / 1000.0)
+    }
+}
+
+/// Who is connected; fails if nobody is.
+fn workers(client: &Client) -> Result<Value, Failure> {
+    let workers: Value = client.workers()?;
+    if workers["count"].as_u64().unwrap_or_default() > 0 {
+        return Ok(workers);
+    }
+    Err(Failure::message(format!(
+        "No device is connected to {host}. `cluster invite --host {host} --qr` makes a link for devices to \
+         join by; --mode local measures this machine alone.",
+        host = client.host()
+    )))
+}
+
+impl Side for Cluster {
+    fn name(&self) -> &'static str {
+        "cluster"
+    }
+
+    fn about(&self) -> String {
+        let (host, devices, slots) = (self.client.host(), self.devices, self.slots);
+        let devices = match devices {
+            1 => "one device".to_owned(),
+            devices => format!("{devices} devices"),
+        };
+        let how = match self.is_sharded {
+            true => format!("with {slots} slots"),
+            false => "of which one runs a job as a whole".to_owned(),
+        };
+        format!("{host}, {devices} {how}")
+    }
+
+    fn slots(&self) -> u64 {
+        if self.is_sharded { self.slots } else { 1 }
+    }
+
+    fn run(&mut self, job: &Job<'_>, progress: &Progress) -> Result<Outcome, Failure> {
+        let name = &job.preset.name;
+        let failed = |why: &str| {
+            let why = output::one_line(why);
+            Failure::message(format!("{name} in the cluster: {why}"))
+        };
+        let started = Instant::now();
+        let created = self.client.run_js(&self.request(job)?);
+        let created: Value = created.map_err(|error| failed(&error.to_string()))?;
+        let id = created["jobId"].as_str().unwrap_or_default();
+        let state = self.ended(id, name, progress).inspect_err(|_| {
+            // Nobody wants its result any more, and the devices have better things to do.
+            let _: Result<Value, _> = self.client.order_job(id, JobOrder::Cancel);
+        })?;
+        let watched = started.elapsed().as_secs_f64();
+        let result = &state["result"];
+        if let Some(error) = state["error"].as_str() {
+            return Err(failed(error));
+        }
+        if result["ok"] == false {
+            return Err(failed(
+                result["error"]["message"].as_str().unwrap_or("it failed"),
+            ));
+        }
+        let numbers = result.get("aggregate").unwrap_or(&result["returnValue"]);
+        Ok(Outcome {
+            seconds: self.seconds(id).unwrap_or(watched),
+            sums: job.sums(numbers)?,
+        })
+    }
+
+    fn recover(&mut self) -> Result<(), Failure> {
+        workers(&self.client).map(drop)
+    }
+}

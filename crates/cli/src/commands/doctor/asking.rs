@@ -1,0 +1,78 @@
+//! Asking the server.
+//!
+//! Nothing is followed and nothing is hidden here: a redirect, a page of a proxy and a refused
+//! connection are each a finding of their own.
+
+use std::io::{BufRead, BufReader};
+use std::time::{Duration, Instant};
+
+use sdk::{Answer, Host, Http, Manner, Proxy, Unreachable};
+
+use super::finding::Finding;
+use super::unreached::{self, PATIENCE};
+
+/// Bytes of an answer that are read; the server's are far smaller, but for lists of workers.
+const MAX_ANSWER_BYTES: u64 = 16 << 20;
+
+/// Asks one server.
+#[derive(Debug)]
+pub(super) struct Asking(Http);
+
+impl Asking {
+    pub(super) fn new(host: &Host) -> Self {
+        let manner = Manner {
+            limit: PATIENCE,
+            max_bytes: MAX_ANSWER_BYTES,
+            follows_redirects: false,
+            address: None,
+        };
+        Self(Http::new(host.clone(), &manner))
+    }
+
+    /// The proxy that this machine's environment names for the server.
+    pub(super) fn via(&self) -> Option<&Proxy> {
+        self.0.via()
+    }
+
+    /// The time between the first two events of a stream; `None` where it has not two.
+    ///
+    /// # Errors
+    /// Why there is no stream.
+    pub(super) fn time_between_events(
+        &self,
+        path: &str,
+        headers: &[(&str, &str)],
+    ) -> Result<Option<Duration>, Finding> {
+        let stream = self.0.open(path, headers, PATIENCE, PATIENCE);
+        let stream = stream.map_err(|error| unreached::judge(self.0.host(), &error))?;
+        let lines = BufReader::new(stream.into_body().into_reader()).lines();
+        let mut events = lines
+            .map_while(Result::ok)
+            .filter(|line| line.starts_with("event:"));
+        let first = events.next().map(|_| Instant::now());
+        let second = events.next().map(|_| Instant::now());
+        Ok(first.zip(second).map(|(first, second)| second - first))
+    }
+
+    /// The answer to a GET of `path` below `--host`.
+    ///
+    /// # Errors
+    /// Why there is none.
+    pub(super) fn get(&self, path: &str, headers: &[(&str, &str)]) -> Result<Answer, Finding> {
+        self.judged(self.0.get(path, headers))
+    }
+
+    /// As [`Self::get`], of any address.
+    pub(super) fn get_url(&self, url: &str, headers: &[(&str, &str)]) -> Result<Answer, Finding> {
+        self.judged(self.0.get_url(url, headers))
+    }
+
+    fn judged(&self, answer: Result<Answer, Unreachable>) -> Result<Answer, Finding> {
+        let host = self.0.host();
+        let answer = answer.map_err(|error| unreached::judge(host, &error))?;
+        let refused = self
+            .via()
+            .and_then(|proxy| unreached::refused_on_the_way(host, proxy, &answer));
+        refused.map_or(Ok(answer), Err)
+    }
+}

@@ -1,0 +1,100 @@
+//! Do the pages arrive as the server sends them?
+//!
+//! Proxies change scripts, add policies of the site, or say how long pages may be kept. Then they do not start, or old
+//! ones meet a new server. What the server sent is known by its `ETag`, which is a hash of it.
+
+use sdk::{Answer, Host};
+use sha2::{Digest, Sha256};
+
+use super::asking::Asking;
+use super::finding::Finding;
+use super::instead;
+
+const PATH: &str = "/client";
+/// Bytes of a SHA-256 that an `ETag` of the server has.
+const TAG_BYTES: usize = 12;
+/// Compressed ones have a hash of their own.
+const PLAIN: (&str, &str) = ("accept-encoding", "identity");
+
+pub(super) fn check(asking: &Asking, host: &Host) -> Finding {
+    look(asking, host).unwrap_or_else(|finding| finding)
+}
+
+fn look(asking: &Asking, host: &Host) -> Result<Finding, Finding> {
+    let page = asking.get(PATH, &[PLAIN])?;
+    if page.status == 503 && page.text().contains("not built") {
+        return Err(Finding::fail(
+            "the server was built without them",
+            "build it by `cargo xtask build`",
+        ));
+    }
+    if page.status != 200 {
+        return Err(instead::judge(&page, host));
+    }
+    check_headers(&page)?;
+    let text = page.text();
+    let mut scripts: Vec<&str> = text
+        .split('"')
+        .filter(|word| word.starts_with("assets/") && word.ends_with(".js"))
+        .collect();
+    scripts.sort_unstable();
+    scripts.dedup();
+    check_content("the client page", &page)?;
+    for script in &scripts {
+        let answer = asking.get(&format!("/{script}"), &[PLAIN])?;
+        if answer.status != 200 {
+            return Err(instead::judge(&answer, host));
+        }
+        check_content(script, &answer)?;
+    }
+    Ok(Finding::ok("they arrive as the server sends them"))
+}
+
+fn check_headers(page: &Answer) -> Result<(), Finding> {
+    let lines = |name: &str| -> Vec<String> {
+        let lines = page.headers.get_all(name).into_iter();
+        lines
+            .map(|line| String::from_utf8_lossy(line.as_bytes()).into_owned())
+            .collect()
+    };
+    let caching = lines("cache-control").join(", ");
+    if !caching.contains("no-cache") || caching.contains("max-age") {
+        return Err(Finding::fail(
+            format!(
+                "a proxy says how long they may be kept ({}), so browsers run old pages with a newer server",
+                if caching.is_empty() {
+                    "Cache-Control is missing"
+                } else {
+                    &caching
+                }
+            ),
+            "leave that to the server below this path (nginx: `expires off;`, and no `add_header Cache-Control` there)",
+        ));
+    }
+    let policies = lines("content-security-policy");
+    if policies.len() != 1 || !policies[0].contains("wasm-unsafe-eval") {
+        return Err(Finding::fail(
+            "a proxy adds a Content-Security-Policy of its site, or takes the server's away: pages may not start",
+            "leave it to the server below this path (nginx: `add_header X-Site \"\";` there keeps out what the site \
+             adds)",
+        ));
+    }
+    Ok(())
+}
+
+fn check_content(name: &str, answer: &Answer) -> Result<(), Finding> {
+    let digest = Sha256::digest(&answer.body);
+    let hash: String = digest[..TAG_BYTES]
+        .iter()
+        .map(|byte| format!("{byte:02x}"))
+        .collect();
+    let tag = answer.header("etag").unwrap_or_default();
+    if tag.trim_start_matches("W/").trim_matches('"') == hash {
+        return Ok(());
+    }
+    Err(Finding::fail(
+        format!("a proxy changes {name} on the way: pages may not start"),
+        "let it pass everything below this path on unchanged (nginx: no sub_filter; a CDN: no Rocket Loader, no \
+         minifying)",
+    ))
+}

@@ -1,0 +1,95 @@
+//! Is there a server, below this very path, and can it work with its store?
+
+use sdk::{Answer, Host};
+use shared::api::{Health, PublicConfig};
+
+use super::asking::Asking;
+use super::finding::Finding;
+use super::instead;
+
+/// A server that has answered.
+#[derive(Debug)]
+pub(super) struct Met {
+    pub(super) health: Health,
+    pub(super) config: PublicConfig,
+    /// The answer that held `health`.
+    pub(super) answer: Answer,
+}
+
+/// Whether the server answers. `/health` alone does not tell: it answers outside of BASE_PATH, too.
+pub(super) fn check(asking: &Asking, host: &Host) -> Result<(Finding, Met), Finding> {
+    let answer = asking.get("/health", &[])?;
+    let health: Health = match instead::read(&answer, host) {
+        Ok(health) => health,
+        Err(_) if is_elsewhere(&answer) => return Err(elsewhere(asking, host)),
+        Err(finding) => return Err(finding),
+    };
+    let config = asking.get("/api/public-config", &[])?;
+    if is_elsewhere(&config) {
+        return Err(elsewhere(asking, host));
+    }
+    let config: PublicConfig = instead::read(&config, host)?;
+    let seen = format!("{host} answers in {} ms", answer.took.as_millis());
+    let met = Met {
+        health,
+        config,
+        answer,
+    };
+    Ok((Finding::ok(seen), met))
+}
+
+/// `/readyz`
+pub(super) fn check_store(asking: &Asking, host: &Host) -> Finding {
+    let answer = match asking.get("/readyz", &[]) {
+        Ok(answer) => answer,
+        Err(finding) => return finding,
+    };
+    if let Some(error) = answer.error().filter(|_| answer.status == 503) {
+        return Finding::fail(
+            format!("the server takes no work: {error}"),
+            "see its log, and the space and permissions of its DATA_DIR",
+        );
+    }
+    match instead::read::<Health>(&answer, host) {
+        Ok(_) => Finding::ok("ready: work is taken and kept"),
+        Err(finding) => finding,
+    }
+}
+
+/// A server of ours says that there is nothing below this path.
+fn is_elsewhere(answer: &Answer) -> bool {
+    answer.status == 404 && answer.error().is_some()
+}
+
+/// The root of a server with a BASE_PATH leads there.
+fn elsewhere(asking: &Asking, host: &Host) -> Finding {
+    let (root, base) = (host.origin(), host.base_path());
+    let twice = asking.get(&format!("{base}/api/public-config"), &[]);
+    let is_cut_off = twice.is_ok_and(|answer| answer.json::<PublicConfig>().is_some());
+    if !base.is_empty() && is_cut_off {
+        return Finding::fail(
+            format!("a proxy takes {base} off the path, below which the server is (BASE_PATH)"),
+            "let it pass the path on as it is: in nginx `proxy_pass http://ADDRESS;` without a slash or path behind the \
+             address, in Caddy `handle` instead of `handle_path`",
+        );
+    }
+    let seen = format!("{root} answers, but not below {}/", host.base_path());
+    let led = asking.get_url(&format!("{root}/"), &[]);
+    let base = led
+        .ok()
+        .and_then(|answer| answer.redirect().map(str::to_owned));
+    match base.filter(|base| base.starts_with('/') && !base.ends_with("/client")) {
+        Some(base) => Finding::fail(seen, format!("--host {root}{base}")),
+        None if host.base_path().is_empty() => Finding::fail(
+            seen,
+            "set --host to the address with the server's BASE_PATH",
+        ),
+        None => Finding::fail(
+            seen,
+            format!(
+                "--host {root}, or let the server's BASE_PATH be {}",
+                host.base_path()
+            ),
+        ),
+    }
+}

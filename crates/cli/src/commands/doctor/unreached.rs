@@ -1,0 +1,200 @@
+//! Why nothing answers, and what to do about it.
+
+use std::error::Error;
+use std::io::ErrorKind;
+use std::net::ToSocketAddrs;
+use std::time::Duration;
+
+use sdk::{Answer, Host, Proxy, Unreachable};
+
+use super::finding::Finding;
+
+/// Longest wait for one answer.
+pub(super) const PATIENCE: Duration = Duration::from_secs(10);
+
+/// Why nothing answered.
+pub(super) fn judge(host: &Host, error: &Unreachable) -> Finding {
+    if let Some(cause) = tls_error(&error.cause) {
+        return tls_failed(host, cause);
+    }
+    match &error.via {
+        Some(proxy) => lost_on_the_way(host, proxy, &error.cause),
+        None => judge_direct(host, &error.cause),
+    }
+}
+
+/// Why a proxy that this machine's environment names does not lead to the server.
+#[expect(
+    clippy::wildcard_enum_match_arm,
+    reason = "an enum of another crate, which grows"
+)]
+fn lost_on_the_way(host: &Host, proxy: &Proxy, error: &ureq::Error) -> Finding {
+    let variable = proxy.variable;
+    let seen = match error {
+        ureq::Error::Io(error) if error.kind() == ErrorKind::ConnectionRefused => {
+            format!("nothing listens at the proxy {proxy}, which {variable} names")
+        }
+        ureq::Error::ConnectProxyFailed(reason) => format!(
+            "the proxy {proxy}, which {variable} names, does not let us through to {}: {reason}",
+            host.authority()
+        ),
+        other => format!("the proxy {proxy}, which {variable} names, does not answer: {other}"),
+    };
+    Finding::fail(seen, past(host, proxy))
+}
+
+/// An answer that the proxy gave itself.
+pub(super) fn refused_on_the_way(host: &Host, proxy: &Proxy, answer: &Answer) -> Option<Finding> {
+    let status = answer.status.as_u16();
+    let is_its_own = matches!(status, 403 | 407 | 502..=504) && answer.error().is_none();
+    let variable = proxy.variable;
+    is_its_own.then(|| match status {
+        407 => Finding::fail(
+            format!("the proxy {proxy}, which {variable} names, wants a login"),
+            format!("export {variable}=http://NAME:PASSWORD@{proxy}"),
+        ),
+        _ => Finding::fail(
+            format!(
+                "the proxy {proxy}, which {variable} names, does not let us through to {} (status {status})",
+                host.authority()
+            ),
+            past(host, proxy),
+        ),
+    })
+}
+
+/// How to leave a proxy out.
+pub(super) fn past(host: &Host, proxy: &Proxy) -> String {
+    format!(
+        "export NO_PROXY={} where it is reached without a proxy, else correct {}",
+        host.name(),
+        proxy.variable
+    )
+}
+
+#[expect(
+    clippy::wildcard_enum_match_arm,
+    reason = "an enum of another crate, which grows"
+)]
+fn judge_direct(host: &Host, error: &ureq::Error) -> Finding {
+    let place = host.authority();
+    match error {
+        ureq::Error::HostNotFound => unknown_name(host),
+        ureq::Error::Timeout(_) => Finding::fail(
+            format!("{place} does not answer within {} s", PATIENCE.as_secs()),
+            "open the port in the firewall, and see whether the server's machine is up",
+        ),
+        ureq::Error::Io(error) if error.kind() == ErrorKind::ConnectionRefused => Finding::fail(
+            format!("nothing listens at {place}"),
+            "start the server there, or set --host to its address and port",
+        ),
+        ureq::Error::Io(error) if is_hung_up(error.kind()) => hung_up(host),
+        ureq::Error::Protocol(_) if host.is_plain() => not_plain(host),
+        ureq::Error::Io(_) if (host.name(), host.port()).to_socket_addrs().is_err() => {
+            unknown_name(host)
+        }
+        other => Finding::fail(
+            format!("{place} cannot be asked: {other}"),
+            "check --host, and the network in between",
+        ),
+    }
+}
+
+/// Somebody speaks TLS where it was not expected.
+pub(super) fn not_plain(host: &Host) -> Finding {
+    Finding::fail(
+        "https is spoken there, not plain http",
+        format!("--host {}", host.secure()),
+    )
+}
+
+fn unknown_name(host: &Host) -> Finding {
+    Finding::fail(
+        format!("no address is known for the name {}", host.name()),
+        "check the spelling of --host, or the name's DNS entry",
+    )
+}
+
+const fn is_hung_up(kind: ErrorKind) -> bool {
+    matches!(
+        kind,
+        ErrorKind::UnexpectedEof | ErrorKind::ConnectionReset | ErrorKind::BrokenPipe
+    )
+}
+
+fn hung_up(host: &Host) -> Finding {
+    let seen = format!("{} hangs up without an answer", host.authority());
+    let fix = if host.is_plain() {
+        format!(
+            "see whether it speaks https (--host {}), and whether the proxy there reaches the server",
+            host.secure()
+        )
+    } else {
+        "see the log of the proxy that ends TLS there".into()
+    };
+    Finding::fail(seen, fix)
+}
+
+/// The TLS error inside, wherever it was wrapped.
+pub(super) fn tls_error<'e>(error: &'e (dyn Error + 'static)) -> Option<&'e rustls::Error> {
+    if let Some(ureq::Error::Rustls(error)) = error.downcast_ref() {
+        return Some(error);
+    }
+    let wrapped = match error.downcast_ref() {
+        Some(ureq::Error::Io(error)) => Some(error),
+        Some(_) | None => error.downcast_ref::<std::io::Error>(),
+    };
+    wrapped?.get_ref()?.downcast_ref()
+}
+
+/// Why there is no TLS with the host.
+#[expect(
+    clippy::wildcard_enum_match_arm,
+    reason = "an enum of another crate, which grows"
+)]
+pub(super) fn tls_failed(host: &Host, error: &rustls::Error) -> Finding {
+    match error {
+        rustls::Error::InvalidMessage(_) => Finding::fail(
+            "plain http is spoken there, not https",
+            format!("--host {}", host.plain()),
+        ),
+        rustls::Error::InvalidCertificate(cause) => bad_certificate(host, cause),
+        other => Finding::fail(
+            format!("no TLS with {}: {other}", host.authority()),
+            "see the log of the proxy that ends TLS there",
+        ),
+    }
+}
+
+#[expect(
+    clippy::wildcard_enum_match_arm,
+    reason = "an enum of another crate, which grows"
+)]
+fn bad_certificate(host: &Host, cause: &rustls::CertificateError) -> Finding {
+    use rustls::CertificateError as Bad;
+    let name = host.name();
+    match cause {
+        Bad::Expired | Bad::ExpiredContext { .. } => Finding::fail(
+            "its certificate has expired",
+            "renew it, and let the proxy load it; or set this machine's clock",
+        ),
+        Bad::NotValidYet | Bad::NotValidYetContext { .. } => Finding::fail(
+            "its certificate is not valid yet",
+            "set the clock of this machine, or of the one that made the certificate",
+        ),
+        Bad::NotValidForName | Bad::NotValidForNameContext { .. } => Finding::fail(
+            format!("its certificate is for other names than {name}"),
+            format!("set --host to a name in the certificate, or get one for {name}"),
+        ),
+        Bad::UnknownIssuer => Finding::fail(
+            "its certificate is not signed by an authority that this machine trusts",
+            "let the proxy send the whole chain (fullchain.pem) of a public authority such as Let's \
+             Encrypt; an authority of your own must be trusted by every device, here by `update-ca-certificates` or \
+             SSL_CERT_FILE",
+        ),
+        other => Finding::fail(
+            format!("its certificate is not accepted: {other}"),
+            "get one from a public authority such as Let's Encrypt",
+        ),
+    }
+}

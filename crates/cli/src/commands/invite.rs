@@ -1,0 +1,164 @@
+//! `cluster invite`: makes an invite for workers.
+
+use std::path::{Path, PathBuf};
+
+use base64::Engine;
+use base64::engine::general_purpose::STANDARD as BASE64;
+use clap::Command;
+use sdk::Host;
+use serde_json::{Map, Value};
+use shared::qr;
+
+use crate::entry::{Entry, flag, with_server};
+use crate::failure::Failure;
+use crate::typed::Typed;
+use crate::{output, settings};
+
+pub(super) const INVITE: Entry = Entry {
+    define: || {
+        with_server(
+            Command::new("invite")
+                .about("Makes an invite for workers")
+                .arg(flag("ttl-sec", "How long it lets workers in, 60 to 86400"))
+                .arg(flag("label", "A name for it, up to 64 characters"))
+                .arg(flag(
+                    "max-uses",
+                    "How many workers it lets in [default: any number]",
+                ))
+                .arg(flag("qr", "Show a QR code"))
+                .arg(flag("qr-file", "Write the QR code to this PNG file")),
+        )
+        .after_help("Example: cluster invite --label \"class 7\" --max-uses 30 --qr")
+    },
+    run,
+};
+
+fn run(args: &Typed) -> Result<(), Failure> {
+    let body = request(args)?;
+    let invite: Value = settings::server(args)?.invite(&body)?;
+    for (label, field) in [
+        ("Invite URL", "inviteUrl"),
+        ("Worker Phrase", "phraseCode"),
+        ("Phrase Invite URL", "phraseInviteUrl"),
+        ("Short Invite URL", "shortInviteUrl"),
+        ("Expires At", "expiresAt"),
+        ("TTL Seconds", "ttlSec"),
+        ("Max Uses", "maxUses"),
+    ] {
+        let value = &invite[field];
+        if let Some(text) = value.as_str() {
+            output::out(&format!("{label}: {}", output::one_line(text)));
+        } else if !value.is_null() {
+            output::out(&format!("{label}: {value}"));
+        }
+    }
+    if let Some(note) = other_time(&body["ttlSec"], &invite["ttlSec"]) {
+        output::note(&note);
+    }
+    // Where the server was asked as localhost, no other device can open the links above.
+    let network = Some(&invite["network"]).filter(|links| links.is_object());
+    if let Some(links) = network {
+        let url = output::one_line(shortest_url(links));
+        output::out(&format!("Network Invite URL: {url}"));
+    }
+    let scanned = network.unwrap_or(&invite);
+    let is_scanned = args.is_set("qr") || args.flag("qr-file").is_some();
+    if is_scanned && leads_nowhere(shortest_url(scanned)) {
+        output::note(
+            "this code leads each device to itself. Ask the server by an address that others can reach, such as \
+             --host http://192.168.1.5:8080",
+        );
+    }
+    if args.is_set("qr") {
+        output::picture(&terminal_qr(scanned)?);
+    }
+    if let Some(path) = args.flag("qr-file") {
+        let written = write_png(scanned, Path::new(path))?;
+        output::out(&format!("QR PNG: {}", written.display()));
+    }
+    Ok(())
+}
+
+/// The server has bounds for how long an invite holds.
+fn other_time(asked_sec: &Value, given_sec: &Value) -> Option<String> {
+    let is_other = asked_sec.is_number() && given_sec.is_number() && asked_sec != given_sec;
+    is_other.then(|| {
+        format!("the invite holds for {given_sec} s: the server does not allow {asked_sec} s")
+    })
+}
+
+/// Whether a link means every device itself.
+fn leads_nowhere(url: &str) -> bool {
+    url.parse().is_ok_and(|url: Host| url.is_here())
+}
+
+fn request(args: &Typed) -> Result<Value, Failure> {
+    let mut body = Map::new();
+    if args.flag("ttl-sec").is_some() {
+        body.insert(
+            "ttlSec".into(),
+            settings::required_integer(args, "ttl-sec")?.into(),
+        );
+    }
+    if args.flag("max-uses").is_some() {
+        body.insert(
+            "maxUses".into(),
+            settings::required_integer(args, "max-uses")?.into(),
+        );
+    }
+    if let Some(label) = args.flag("label") {
+        body.insert("workerLabel".into(), label.into());
+    }
+    Ok(Value::Object(body))
+}
+
+/// The address that is easiest to scan: the fewer characters, the larger the modules.
+fn shortest_url(invite: &Value) -> &str {
+    ["shortInviteUrl", "phraseInviteUrl", "inviteUrl"]
+        .iter()
+        .find_map(|field| invite[field].as_str())
+        .unwrap_or_default()
+}
+
+fn terminal_qr(invite: &Value) -> Result<String, Failure> {
+    qr::terminal(shortest_url(invite))
+        .map_err(|error| Failure::message(format!("Cannot make a QR code: {error}")))
+}
+
+fn write_png(invite: &Value, path: &Path) -> Result<PathBuf, Failure> {
+    let png = invite["inviteQrDataUrl"]
+        .as_str()
+        .and_then(|url| url.strip_prefix("data:image/png;base64,"))
+        .and_then(|text| BASE64.decode(text).ok())
+        .ok_or_else(|| Failure::message("The server sent no QR code"))?;
+    let written = std::fs::write(path, png).and_then(|()| std::path::absolute(path));
+    written.map_err(|error| {
+        Failure::message(format!(
+            "Cannot write QR code to '{}': {error}",
+            path.display()
+        ))
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn what_is_other_than_one_expects_is_told() {
+        let told = other_time(&5.into(), &60.into()).unwrap();
+        assert_eq!(
+            told,
+            "the invite holds for 60 s: the server does not allow 5 s"
+        );
+        assert_eq!(other_time(&60.into(), &60.into()), None);
+        assert_eq!(other_time(&Value::Null, &3600.into()), None);
+        for (url, is_none) in [
+            ("http://127.0.0.1:8080/j/k7m2xqa", true),
+            ("http://localhost/p/lamp-river", true),
+            ("http://192.168.1.5:8080/j/k7m2xqa", false),
+        ] {
+            assert_eq!(leads_nowhere(url), is_none, "{url}");
+        }
+    }
+}

@@ -1,0 +1,65 @@
+//! `cluster login`: keeps a server and the key to it for later calls.
+
+use clap::Command;
+use console::Term;
+use sdk::{Client, Host};
+use serde::de::IgnoredAny;
+use shared::secrets;
+
+use crate::account::Account;
+use crate::entry::{Entry, with_server};
+use crate::failure::{Failure, KEY_PLACE, Reason};
+use crate::typed::Typed;
+use crate::{output, settings};
+
+pub(super) const LOGIN: Entry = Entry {
+    define: || {
+        let about = "Keeps a server's address and your key, so that later calls need neither";
+        with_server(Command::new("login").about(about))
+            .after_help("Example: cluster login --host https://cluster.example.org")
+    },
+    run,
+};
+
+fn run(args: &Typed) -> Result<(), Failure> {
+    let host = settings::host(args)?;
+    let key = match args.flag("client-token") {
+        Some(key) => key.to_owned(),
+        None => ask(&host)?,
+    };
+    let key = secrets::typed_key(&key);
+    settings::check_key(&key)?;
+    let client = Client::new(host, &key);
+    client.check_key::<IgnoredAny>()?;
+    let host = client.host();
+    let path = Account::new(host, &key).write().map_err(|error| {
+        Failure::message(format!(
+            "The server accepts the key, but it cannot be kept: {error}"
+        ))
+    })?;
+    output::err(&format!(
+        "{host} accepts the key, which {} keeps for later calls",
+        path.display()
+    ));
+    Ok(())
+}
+
+/// Reads the key without showing it, or the first line of what is piped in.
+fn ask(host: &Host) -> Result<String, Failure> {
+    output::err(&format!(
+        "Client key or its words for {host} ({KEY_PLACE}):"
+    ));
+    let line = if std::io::IsTerminal::is_terminal(&std::io::stdin()) {
+        Term::stderr().read_secure_line()
+    } else {
+        std::io::stdin()
+            .lines()
+            .next()
+            .unwrap_or_else(|| Ok(String::new()))
+    };
+    let key = line.map_err(|error| Failure::message(format!("Cannot read the key: {error}")))?;
+    if key.trim().is_empty() {
+        return Err(Failure::Because(Reason::Usage, "No key was given".into()));
+    }
+    Ok(key)
+}

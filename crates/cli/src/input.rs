@@ -1,0 +1,177 @@
+//! The data that a program works on: a file, standard input, or a folder, on its way to becoming a data set.
+
+mod folder;
+
+use std::fs::File;
+use std::io::{self, Read};
+use std::path::{Path, PathBuf};
+
+use clap::Command;
+use sdk::{Client, Reading};
+use shared::api::{DataFormat, DatasetView};
+use shared::ids::{DatasetId, Digest32};
+
+use crate::entry::option;
+use crate::failure::Failure;
+use crate::output;
+use crate::progress::Progress;
+use crate::sending::{Pieces, Sender, unreadable};
+use crate::typed::Typed;
+
+/// Bytes that are read at a time.
+const CHUNK_BYTES: usize = 64 << 10;
+
+/// With the options of what is read.
+pub(crate) fn with_input(command: Command) -> Command {
+    command
+        .arg(option(
+            "input",
+            "PATH",
+            "Whose items the program gets, one after the other: a file, a folder, or - for standard input (required)",
+        ))
+        .arg(option(
+            "format",
+            "FORMAT",
+            "What the input is: csv, ndjson, json, xlsx or lines [default: as its name and content say]",
+        ))
+        .arg(option(
+            "types",
+            "TYPES",
+            "Types of a table's columns, like zip:text,price:number (or boolean, date)",
+        ))
+        .arg(option("header", "LINE", "The line of a table's header, or none"))
+        .arg(option(
+            "delimiter",
+            "CHARACTER",
+            "What separates the cells of a table: a character, or tab",
+        ))
+        .arg(option("sheet", "NAME", "The sheet of a workbook"))
+}
+
+/// What was typed.
+#[derive(Debug)]
+pub(crate) struct Input {
+    source: Source,
+    reading: Reading,
+}
+
+#[derive(Debug)]
+enum Source {
+    Stdin,
+    File(PathBuf),
+    Folder(PathBuf),
+}
+
+impl Input {
+    pub(crate) fn read(args: &Typed) -> Result<Self, Failure> {
+        let path = args.flag("input").ok_or_else(|| {
+            Failure::typed(
+                "Missing --input, the file or folder with your data; - is standard input",
+            )
+        })?;
+        let text = |name| args.flag(name).map(str::to_owned);
+        let format = args.flag("format").map(str::parse).transpose();
+        let format = format.map_err(|error| Failure::typed(format!("--format {error}")))?;
+        let source = match Path::new(path) {
+            _ if path == "-" => Source::Stdin,
+            path if path.is_dir() => Source::Folder(path.to_owned()),
+            path => Source::File(path.to_owned()),
+        };
+        let format = format.or(match &source {
+            Source::File(path) => format_of(path),
+            Source::Folder(_) => Some(DataFormat::Ndjson),
+            Source::Stdin => None,
+        });
+        Ok(Self {
+            source,
+            reading: Reading {
+                format,
+                types: text("types"),
+                header: text("header"),
+                delimiter: text("delimiter"),
+                sheet: text("sheet"),
+            },
+        })
+    }
+
+    pub(crate) fn is_folder(&self) -> bool {
+        matches!(self.source, Source::Folder(_))
+    }
+
+    /// Sends it, has the server read it, and tells how that was understood.
+    pub(crate) fn send(&self, client: &Client) -> Result<DatasetId, Failure> {
+        let progress = Progress::of("files");
+        let pieces = match &self.source {
+            Source::Stdin => {
+                send_stream(client, &progress, Path::new("-"), io::stdin().lock(), None)
+            }
+            Source::File(path) => {
+                let file = File::open(path).map_err(|error| unreadable(path, &error))?;
+                let length = file.metadata().ok().map(|it| it.len());
+                send_stream(client, &progress, path, file, length)
+            }
+            Source::Folder(path) => folder::send(client, &progress, path),
+        }?;
+        let mut sender = Sender::new(client, &progress);
+        let dataset = sender.ask(|| client.create_dataset(&pieces, &self.reading));
+        progress.clear();
+        let dataset: DatasetView = dataset?;
+        match &self.source {
+            Source::Folder(_) => output::err(&format!("Read {} files", dataset.items)),
+            Source::Stdin | Source::File(_) => tell(&dataset),
+        }
+        Ok(dataset.dataset)
+    }
+}
+
+fn send_stream(
+    client: &Client,
+    progress: &Progress,
+    path: &Path,
+    mut content: impl Read,
+    length: Option<u64>,
+) -> Result<Vec<Digest32>, Failure> {
+    let mut pieces = Pieces::new(Sender::new(client, progress));
+    let mut chunk = vec![0; CHUNK_BYTES];
+    let mut sent = 0;
+    loop {
+        match content.read(&mut chunk) {
+            Ok(0) => return pieces.finish(),
+            Ok(read) => {
+                pieces.push(&chunk[..read])?;
+                sent += read as u64;
+                progress.sent(sent, length);
+            }
+            Err(error) if error.kind() == io::ErrorKind::Interrupted => {}
+            Err(error) => return Err(unreadable(path, &error)),
+        }
+    }
+}
+
+/// What a name says for sure. All else is for the server to find out.
+fn format_of(path: &Path) -> Option<DataFormat> {
+    let ending = path.extension()?.to_str()?.to_lowercase();
+    match ending.as_str() {
+        "csv" | "tsv" => Some(DataFormat::Csv),
+        "ndjson" | "jsonl" => Some(DataFormat::Ndjson),
+        "txt" | "log" => Some(DataFormat::Lines),
+        _ => None,
+    }
+}
+
+fn tell(dataset: &DatasetView) {
+    let columns = dataset.columns.iter();
+    let columns: Vec<_> = columns
+        .map(|column| format!("{} ({})", column.name, column.kind))
+        .collect();
+    let columns = match columns.as_slice() {
+        [] => String::new(),
+        columns => format!(": {}", columns.join(", ")),
+    };
+    let items = output::counted(dataset.items, "item");
+    let line = format!("Read {items} of {}{columns}", dataset.format);
+    output::err(&output::one_line(&line));
+    for note in &dataset.notes {
+        output::err(&format!("Note: {}", output::one_line(note)));
+    }
+}

@@ -1,0 +1,285 @@
+//! A program as it is typed: where it is, what it gets, and how it runs.
+//!
+//! Lives here: the options, reading what they name, and submitting it. Not here: what `--arg` means (`args`) and
+//! `--reducer` (`reducer`), the data that it works on (`input`).
+
+mod args;
+mod reducer;
+mod redundancy;
+
+use std::collections::BTreeMap;
+use std::fs::File;
+use std::io::Write;
+use std::path::{Path, PathBuf};
+
+use clap::Command;
+use sdk::{Client, Named, Submission};
+use shared::api::{JobCreated, Language, RunRequest};
+use shared::mnemonic::to_base64url;
+use tempfile::NamedTempFile;
+
+use crate::absence::Absence;
+use crate::entry::{named, number, option, repeated, switch};
+use crate::failure::Failure;
+use crate::manner::{self, with_manner};
+use crate::progress::Progress;
+use crate::sending::{Sender, unreadable};
+use crate::typed::Typed;
+use crate::{output, text_file, trial};
+
+/// What is longer travels as a stored file: servers take 32 KiB of code in a request, or what they are set to.
+const LONGEST_IN_REQUEST: usize = 16 << 10;
+/// As long as the server lets a job's name be.
+const LONGEST_NAME: usize = 120;
+/// Between two tries the server may have thrown away what it was sent, to make room.
+const MOST_TRIES: usize = 3;
+
+/// With the options of a program.
+pub(crate) fn with_program(command: Command) -> Command {
+    let command = command
+        .arg(named(
+            "program",
+            "PROGRAM",
+            "The program: a .js, .py or .wasm file, or - for JavaScript on standard input (required)",
+        ))
+        .arg(repeated(
+            "arg",
+            "NAME=VALUE",
+            "What it gets as args.NAME: a number, true, false or null, else text; may be repeated",
+        ))
+        .arg(option(
+            "args-json",
+            "JSON",
+            "What it gets as args: JSON, @FILE, or - for standard input",
+        ))
+        .arg(repeated(
+            "file",
+            "[NAME=]PATH",
+            "A file that it reads as files[\"NAME\"]; may be repeated",
+        ))
+        .arg(repeated(
+            "package",
+            "NAME|WHEEL",
+            "A package for Python: one that the server has, or a .whl file; may be repeated",
+        ))
+        .arg(number(
+            "timeout-ms",
+            "N",
+            "Time limit of one run in milliseconds; 0 for none",
+        ))
+        .arg(option("reducer", "REDUCER", "").help(reducer::help()))
+        .arg(option("redundancy", "RULE", redundancy::HELP))
+        .arg(option(
+            "check-rate",
+            "SHARE",
+            "With adaptive, how much is checked of trusted devices, such as 0.05 or 5% [default: 1%]",
+        ))
+        .arg(switch(
+            "deterministic",
+            "Have clocks, too, follow from what the program does: its results do not depend on the time",
+        ))
+        .arg(option(
+            "name",
+            "NAME",
+            "What the job is called [default: the name of the program's file]",
+        ))
+        .arg(trial::option())
+        .arg(switch(
+            "json",
+            "Print the job's last state as JSON: instead of one result, or beside those of items",
+        ));
+    with_manner(command)
+}
+
+/// A program that can be submitted.
+#[derive(Debug)]
+pub(crate) struct Program {
+    pub(crate) request: RunRequest,
+    /// The files whose hashes stand in the request.
+    files: BTreeMap<String, (PathBuf, Named)>,
+    /// What one of them is.
+    code: Option<NamedTempFile>,
+}
+
+impl Program {
+    /// Reads everything that was named.
+    pub(crate) fn read(args: &Typed) -> Result<Self, Failure> {
+        let path = args.flag("program").ok_or_else(|| {
+            Failure::typed("Missing PROGRAM, the file with your script, such as score.js")
+        })?;
+        let reads_input = |name| args.flag(name) == Some("-");
+        if ["program", "args-json", "input"]
+            .into_iter()
+            .filter(|name| reads_input(name))
+            .count()
+            > 1
+        {
+            return Err(Failure::typed(
+                "Only one of PROGRAM, --args-json and --input can be standard input",
+            ));
+        }
+        let mut program = Self {
+            request: RunRequest {
+                args: args::read(args)?,
+                timeout_ms: args.number("timeout-ms"),
+                deterministic: args.is_set("deterministic").then_some(true),
+                reducer: args.flag("reducer").map(reducer::read).transpose()?,
+                name: args
+                    .flag("name")
+                    .map(str::to_owned)
+                    .or_else(|| name_of(path)),
+                ..RunRequest::default()
+            },
+            files: BTreeMap::new(),
+            code: None,
+        };
+        redundancy::read(args, &mut program.request)?;
+        manner::read(args, &mut program.request)?;
+        program.read_code(path)?;
+        for file in args.all("file") {
+            program.read_file(file)?;
+        }
+        for package in args.all("package") {
+            let is_wheel = Path::new(package).extension().is_some_and(|it| it == "whl");
+            let package = if is_wheel {
+                program.named_file(Path::new(package))?
+            } else {
+                package.to_owned()
+            };
+            program.request.packages.push(package);
+        }
+        Ok(program)
+    }
+
+    fn read_code(&mut self, path: &str) -> Result<(), Failure> {
+        self.request.language = language_of(path)?;
+        if self.request.language == Some(Language::Wasm) {
+            self.request.program = Some(self.named_file(Path::new(path))?);
+            return Ok(());
+        }
+        let code = text_file::read(path).map_err(|error| {
+            Failure::message(format!("Cannot read the program '{path}': {error}"))
+        })?;
+        if code.len() > LONGEST_IN_REQUEST {
+            self.request.program = Some(self.named_text(&code)?);
+        } else {
+            self.request.code = Some(code);
+        }
+        Ok(())
+    }
+
+    /// A long program, as it was understood: its file may be in another encoding.
+    fn named_text(&mut self, code: &str) -> Result<String, Failure> {
+        let unkept = |error| Failure::message(format!("Cannot keep the program here: {error}"));
+        let mut file = NamedTempFile::new().map_err(unkept)?;
+        file.write_all(code.as_bytes()).map_err(unkept)?;
+        let hash = self.named_file(file.path())?;
+        self.code = Some(file);
+        Ok(hash)
+    }
+
+    /// `NAME=PATH`, or a path whose last part is the name.
+    fn read_file(&mut self, typed: &str) -> Result<(), Failure> {
+        let (name, path) = match typed.split_once('=') {
+            Some((name, path)) => (Some(name.to_owned()), Path::new(path)),
+            None => {
+                let path = Path::new(typed);
+                let name = path
+                    .file_name()
+                    .map(|name| name.to_string_lossy().into_owned());
+                (name, path)
+            }
+        };
+        let name = name.ok_or_else(|| Failure::typed(format!("--file {typed} is no file")))?;
+        let hash = self.named_file(path)?;
+        match self.request.files.insert(name.clone(), hash) {
+            None => Ok(()),
+            Some(_) => Err(Failure::typed(format!(
+                "Two files are called {name}; give one another name, like --file other.json=PATH"
+            ))),
+        }
+    }
+
+    fn named_file(&mut self, path: &Path) -> Result<String, Failure> {
+        let named = File::open(path).and_then(Named::of);
+        let named = named.map_err(|error| unreadable(path, &error))?;
+        let hash = named.hash.to_string();
+        self.files.insert(hash.clone(), (path.to_owned(), named));
+        Ok(hash)
+    }
+
+    /// Sends all files that it names, as far as the server does not have them.
+    pub(crate) fn send_files(&self, client: &Client) -> Result<(), Failure> {
+        let progress = Progress::of("files");
+        let mut sender = Sender::new(client, &progress);
+        for (path, named) in self.files.values() {
+            sender.send(path, *named)?;
+        }
+        progress.clear();
+        Ok(())
+    }
+
+    /// Submits it, with those files that the server does not have. Returns the id of the job.
+    pub(crate) fn submit(&self, client: &Client) -> Result<String, Failure> {
+        let progress = Progress::of("files");
+        let mut sender = Sender::new(client, &progress);
+        let mut absence = Absence::default();
+        let key = random_key()?;
+        for _ in 0..MOST_TRIES {
+            let submission =
+                absence.outlast(client, &progress, || client.run(&self.request, &key))?;
+            let missing = match submission {
+                Submission::Accepted(JobCreated { job_id, note, .. }) => {
+                    output::err(&format!("Job {job_id}"));
+                    if let Some(note) = note {
+                        output::err(&format!("Note: {}", output::one_line(&note)));
+                    }
+                    return Ok(job_id.to_string());
+                }
+                Submission::Missing(missing) => missing,
+            };
+            for (path, named) in missing.iter().filter_map(|hash| self.files.get(hash)) {
+                sender.send(path, *named)?;
+            }
+            progress.clear();
+        }
+        Err(Failure::message(format!(
+            "{} does not keep the files that this job needs; has it room for them?",
+            client.host()
+        )))
+    }
+}
+
+/// Nobody else submits anything by it.
+fn random_key() -> Result<String, Failure> {
+    let mut key = [0; 16];
+    getrandom::fill(&mut key)
+        .map_err(|error| Failure::message(format!("The system gives no random bytes: {error}")))?;
+    Ok(to_base64url(&key))
+}
+
+/// What the job is called unless somebody has a better name.
+fn name_of(path: &str) -> Option<String> {
+    let name = Path::new(path).file_name().filter(|_| path != "-")?;
+    Some(name.to_string_lossy().chars().take(LONGEST_NAME).collect())
+}
+
+/// The language follows from the name; `None` for JavaScript.
+fn language_of(path: &str) -> Result<Option<Language>, Failure> {
+    let ending = Path::new(path)
+        .extension()
+        .and_then(|ending| ending.to_str());
+    let advice = match ending.map(str::to_lowercase).as_deref() {
+        Some("py") => return Ok(Some(Language::Python)),
+        Some("wasm") => return Ok(Some(Language::Wasm)),
+        Some("ts" | "tsx" | "jsx") => "compile it to JavaScript first",
+        Some("ipynb") => "save the notebook's code as a .py file first",
+        Some("c" | "cc" | "cpp" | "go" | "rs" | "zig") => {
+            "compile it to a .wasm file for WASI preview 1 first"
+        }
+        Some(_) | None => return Ok(None),
+    };
+    Err(Failure::typed(format!(
+        "{path}: devices run JavaScript, Python and WebAssembly; {advice}"
+    )))
+}

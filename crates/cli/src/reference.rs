@@ -1,0 +1,73 @@
+//! `docs/CLI.md`, made of what the commands say of themselves.
+
+use std::path::Path;
+
+use clap::{Arg, Command};
+
+use crate::command_line::program;
+use crate::entry::with_server;
+
+const HEAD: &str = "\
+# The command `cluster`
+
+<!-- Made from crates/cli/src/commands/ by `WRITE_CLI=1 cargo test -p cluster reference`. -->
+
+Flags are written `--name value` or `--name=value`; one without a value means `true`.
+[OUTPUT.md](OUTPUT.md) shows what commands print, and the codes they exit with.
+
+Commands that talk to a server need to know where it is and your key:
+
+";
+
+fn page() -> String {
+    let common = with_server(Command::new("any"));
+    let mut page = HEAD.to_owned() + &arguments(&common, |_| true);
+    for command in program().get_subcommands() {
+        let about = text(command.get_about());
+        let example = text(command.get_after_help());
+        let example = example.strip_prefix("Example: ").expect("an example");
+        let has =
+            |command: &Command, id: &str| command.get_arguments().any(|arg| arg.get_id() == id);
+        let talks_to_server = has(command, "host");
+        let is_own = |arg: &Arg| !talks_to_server || !has(&common, arg.get_id().as_str());
+        page += &format!(
+            "\n## {}\n\n{about}.\n\n```sh\n{example}\n```\n",
+            command.get_name()
+        );
+        let arguments = arguments(command, is_own);
+        if !arguments.is_empty() {
+            page += &format!("\n{arguments}");
+        }
+    }
+    page
+}
+
+fn arguments(command: &Command, is_shown: impl Fn(&Arg) -> bool) -> String {
+    let shown = command.get_arguments().filter(|arg| is_shown(arg));
+    let line = |arg: &Arg| {
+        let name = match arg.get_long() {
+            Some(long) => format!("--{long}"),
+            None => arg.get_id().as_str().to_uppercase(),
+        };
+        format!("- `{name}`: {}\n", text(arg.get_help()))
+    };
+    shown.map(line).collect()
+}
+
+fn text(text: Option<&clap::builder::StyledStr>) -> String {
+    text.expect("every command and flag is explained")
+        .to_string()
+}
+
+/// With `WRITE_CLI` set, the page is written instead.
+#[test]
+fn the_page_is_what_the_commands_say() {
+    let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../docs/CLI.md");
+    if std::env::var_os("WRITE_CLI").is_some() {
+        std::fs::write(&path, page()).unwrap();
+    }
+    assert!(
+        std::fs::read_to_string(&path).unwrap_or_default() == page(),
+        "docs/CLI.md is out of date; run `WRITE_CLI=1 cargo test -p cluster reference`"
+    );
+}

@@ -1,0 +1,109 @@
+//! What somebody who reads a result has to know beside it: what was changed or left out, and where a script failed.
+
+use indicatif::HumanCount;
+use sdk::Client;
+use serde_json::Value;
+use ureq::http::Method;
+
+use crate::output;
+
+/// How the place of an error begins in a stack.
+const PLACE: &str = "job.js:";
+
+/// Tells of a job that is done.
+pub(crate) fn tell(client: &Client, job: &str, state: &Value) {
+    let remarks = match state["task"]["shards"]["failed"].as_u64() {
+        Some(failed) if failed > 0 => vec![of_shards(client, job, state, failed)],
+        Some(_) => Vec::new(),
+        None => of_run(&state["result"]),
+    };
+    for remark in remarks {
+        output::err(&format!("Note: {}", output::one_line(&remark)));
+    }
+}
+
+/// Of the envelope of a single run; nothing of another result.
+pub(crate) fn of_run(run: &Value) -> Vec<String> {
+    let mut remarks = Vec::new();
+    let stack = run["error"]["stack"].as_str().unwrap_or_default();
+    // A compile error has its place in the message.
+    if let Some((_, place)) = stack
+        .split_once(PLACE)
+        .filter(|(before, _)| !before.is_empty())
+    {
+        let mut numbers = place.split(|it: char| !it.is_ascii_digit());
+        if let (Some(line), Some(column)) = (numbers.next(), numbers.next()) {
+            remarks.push(format!("it was thrown in line {line}, column {column}"));
+        }
+    }
+    let notes = run["notes"].as_array().into_iter().flatten();
+    remarks.extend(notes.filter_map(Value::as_str).map(str::to_owned));
+    let dropped = run["stats"]["droppedLogs"].as_u64().unwrap_or(0);
+    if dropped > 0 {
+        let kept = run["logs"].as_array().map_or(0, Vec::len);
+        let dropped = HumanCount(dropped);
+        remarks.push(format!(
+            "{dropped} earlier lines of output were dropped; the last {kept} are kept"
+        ));
+    }
+    if run["output"]["truncated"] == true {
+        remarks.push("the output was longer: this is its beginning".to_owned());
+    }
+    remarks
+}
+
+/// How many failed, and why the first one did, where the server still knows that.
+fn of_shards(client: &Client, job: &str, state: &Value, failed: u64) -> String {
+    let total = HumanCount(state["task"]["shards"]["total"].as_u64().unwrap_or(0));
+    let why = first_failure(client, job).map_or_else(String::new, |(shard, error)| {
+        format!("; shard {shard} for example: {error}")
+    });
+    format!("{} of {total} shards failed{why}", HumanCount(failed))
+}
+
+fn first_failure(client: &Client, job: &str) -> Option<(u64, String)> {
+    /// Pages of events that are looked at.
+    const MOST_PAGES: usize = 40;
+    let mut after = 0;
+    for _ in 0..MOST_PAGES {
+        let path = format!("/api/jobs/{job}/events?limit=256&after={after}");
+        let page: Value = client.ask(Method::GET, &path, None).ok()?.json()?;
+        let events = page["events"].as_array()?;
+        if let Some(event) = events.iter().find(|event| event["type"] == "shard_failed") {
+            let error = event["error"].as_str()?.to_owned();
+            return Some((event["shardIndex"].as_u64()?, error));
+        }
+        after = events.last()?["seq"].as_u64()?;
+        if page["hasMore"] != true {
+            return None;
+        }
+    }
+    None
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::of_run;
+
+    #[test]
+    fn what_a_run_kept_to_itself_is_told() {
+        let run = json!({
+            "ok": false, "logs": ["[log] 2"], "notes": ["-0 became 0"], "stats": {"droppedLogs": 49_840},
+            "output": {"text": "[log] 2", "truncated": true},
+            "error": {"message": "x", "stack": "Error: x\n    at eval (job.js:12:5)\n    at job.js:1:1"},
+        });
+        assert_eq!(
+            of_run(&run),
+            [
+                "it was thrown in line 12, column 5",
+                "-0 became 0",
+                "49,840 earlier lines of output were dropped; the last 1 are kept",
+                "the output was longer: this is its beginning",
+            ]
+        );
+        let compiled = json!({"error": {"message": "x (line 1, column 2)", "stack": "job.js:1:2"}});
+        assert!(of_run(&compiled).is_empty() && of_run(&json!(42)).is_empty());
+    }
+}

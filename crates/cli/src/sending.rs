@@ -1,0 +1,111 @@
+//! Sending files, however often the line breaks meanwhile.
+
+use std::fs::File;
+use std::io;
+use std::path::Path;
+
+use sdk::{CallError, Client, Named, PIECE_BYTES};
+use shared::ids::Digest32;
+
+use crate::absence::Absence;
+use crate::failure::Failure;
+use crate::output;
+use crate::progress::Progress;
+
+/// Sends one file after the other.
+pub(crate) struct Sender<'s> {
+    client: &'s Client,
+    progress: &'s Progress,
+    absence: Absence,
+}
+
+impl<'s> Sender<'s> {
+    pub(crate) fn new(client: &'s Client, progress: &'s Progress) -> Self {
+        Self {
+            client,
+            progress,
+            absence: Absence::default(),
+        }
+    }
+
+    /// The answer to a call that may be made again.
+    pub(crate) fn ask<T>(
+        &mut self,
+        call: impl FnMut() -> Result<T, CallError>,
+    ) -> Result<T, Failure> {
+        self.absence.outlast(self.client, self.progress, call)
+    }
+
+    /// Sends the file at `path` unless the server has it.
+    pub(crate) fn send(&mut self, path: &Path, named: Named) -> Result<(), Failure> {
+        let client = self.client;
+        let sent = self.ask(|| match File::open(path) {
+            Err(error) => Ok(Err(unreadable(path, &error))),
+            Ok(file) => match client.store(named, file) {
+                Err(CallError::Refused { status, text, .. }) if status == 400 => {
+                    Ok(Err(Failure::message(format!(
+                        "{} has changed while it was sent ({text}); run this again",
+                        output::one_line(&path.to_string_lossy())
+                    ))))
+                }
+                sent => sent.map(Ok),
+            },
+        });
+        sent?
+    }
+}
+
+/// Input on its way, of which never more than a piece is held here. What the server has of it is not sent again.
+pub(crate) struct Pieces<'s> {
+    sender: Sender<'s>,
+    waiting: Vec<u8>,
+    sent: Vec<Digest32>,
+}
+
+impl<'s> Pieces<'s> {
+    pub(crate) fn new(sender: Sender<'s>) -> Self {
+        Self {
+            sender,
+            waiting: Vec::new(),
+            sent: Vec::new(),
+        }
+    }
+
+    pub(crate) fn push(&mut self, mut bytes: &[u8]) -> Result<(), Failure> {
+        while !bytes.is_empty() {
+            let room = PIECE_BYTES - self.waiting.len();
+            let (now, later) = bytes.split_at(room.min(bytes.len()));
+            self.waiting.extend_from_slice(now);
+            if self.waiting.len() == PIECE_BYTES {
+                self.send()?;
+            }
+            bytes = later;
+        }
+        Ok(())
+    }
+
+    fn send(&mut self) -> Result<(), Failure> {
+        let Self {
+            sender,
+            waiting,
+            sent,
+        } = self;
+        let client = sender.client;
+        sent.push(sender.ask(|| client.store_bytes(waiting))?);
+        self.waiting.clear();
+        Ok(())
+    }
+
+    /// Sends the rest. Returns the pieces in their order.
+    pub(crate) fn finish(mut self) -> Result<Vec<Digest32>, Failure> {
+        if !self.waiting.is_empty() || self.sent.is_empty() {
+            self.send()?;
+        }
+        Ok(self.sent)
+    }
+}
+
+pub(crate) fn unreadable(path: &Path, error: &io::Error) -> Failure {
+    let text = format!("Cannot read {}: {error}", path.display());
+    Failure::message(output::one_line(&text))
+}

@@ -1,0 +1,98 @@
+//! How a job of a program goes on, for who waits for it.
+
+use std::sync::Arc;
+use std::thread;
+
+use sdk::{CallError, Client};
+use shared::api::{ControlState, ItemError, JobState, JobStatus, TaskView};
+
+use crate::absence::{Absence, PATIENCE};
+use crate::failure::{Failure, Reason};
+use crate::obstacle::Obstacle;
+use crate::output;
+use crate::progress::Progress;
+
+/// The state of a job that has ended, well or not.
+pub(crate) fn until_ended(
+    client: &Client,
+    job: &str,
+    progress: &Progress,
+) -> Result<JobState, Failure> {
+    let mut absence = Absence::default();
+    let ended = watch(client, job, progress, |error| {
+        absence.tell(client, error, progress)
+    });
+    progress.clear();
+    ended?.ok_or_else(|| Failure::message("The job does not end"))
+}
+
+/// Fails for a job that has ended without a result.
+pub(crate) fn judge(state: &JobState) -> Result<(), Failure> {
+    if state.status != JobStatus::Failed {
+        return Ok(());
+    }
+    if state.control_state == ControlState::Cancelled {
+        let text = format!("Job {} was cancelled", state.job_id);
+        return Err(Failure::Because(Reason::Cancelled, text));
+    }
+    let why = output::one_line(state.error.as_deref().unwrap_or("unknown"));
+    let hint = match why.contains(" reducer field '")
+        && !why.contains(" had failed with exit code ")
+    {
+        true => {
+            "\nNote: name what the program returns, like `--reducer sum:FIELD`, or keep the result of each shard with \
+             `--reducer collect`; without the option `hits` and `samples` are added up"
+        }
+        false => "",
+    };
+    Err(Failure::Because(
+        Reason::JobFailed,
+        format!("Job failed: {why}{hint}"),
+    ))
+}
+
+/// An item's error in a line.
+pub(crate) fn reason(error: &ItemError) -> String {
+    let line = error.line;
+    let place = line.map_or_else(String::new, |line| format!(" (line {line})"));
+    output::one_line(&format!("{}: {}{place}", error.kind, error.message))
+}
+
+/// Shows how a job goes on while its results are read.
+pub(crate) fn accompany(client: &Client, job: &str, progress: &Arc<Progress>) {
+    let (client, job, progress) = (client.clone(), job.to_owned(), Arc::clone(progress));
+    // Whoever reads the results is told of trouble by them.
+    thread::spawn(move || watch(&client, &job, &progress, |_| ()));
+}
+
+fn watch(
+    client: &Client,
+    job: &str,
+    progress: &Progress,
+    mut missed: impl FnMut(&CallError),
+) -> Result<Option<JobState>, Failure> {
+    let mut obstacle = Obstacle::default();
+    let mut is_explained = false;
+    client.watch(job, PATIENCE, |state: Result<&JobState, &CallError>| {
+        match state {
+            Ok(state) => {
+                obstacle.tell(state.waiting.as_deref(), progress);
+                if let TaskView::RunJs(task) = &state.task
+                    && let Some(shards) = task.shards
+                {
+                    if shards.failed > 0 && !is_explained && !state.status.is_final() {
+                        is_explained = true;
+                        let first = client.first_failure(job).ok().flatten();
+                        if let Some(error) = first.and_then(|line| line.error) {
+                            progress.explain(reason(&error));
+                        }
+                    }
+                    progress.count(shards.completed, shards.total, shards.failed);
+                }
+                return Ok(state.status.is_final());
+            }
+            Err(error) => missed(error),
+        }
+        Ok(false)
+    })
+}

@@ -1,0 +1,133 @@
+//! `--try`: one shard or item on this machine, before others get the job.
+//!
+//! The client page runs it, as it does for who presses "Try it here": in the installed browser without a window, and in
+//! the sandbox that devices have. What it returned comes along with the job, whose devices are held to it.
+
+use std::time::Duration;
+
+use clap::Arg;
+use sdk::Client;
+use serde::Deserialize;
+use serde_json::json;
+use serde_json::value::RawValue;
+use shared::api::{DatasetItems, KnownRow, RunEnvelope};
+
+use crate::engine::{Engine, Unanswered};
+use crate::entry::switch;
+use crate::failure::{Failure, Reason};
+use crate::program::Program;
+use crate::typed::Typed;
+use crate::{interrupt, outcome, output, settings};
+
+/// For programs with a short time limit, and for those without one.
+const SHORTEST_RUN: Duration = Duration::from_secs(10);
+const LONGEST_RUN: Duration = Duration::from_secs(600);
+/// For the page, for what runs Python, and for the files of the program.
+const LONGEST_START: Duration = Duration::from_secs(180);
+
+/// Has the client page run a shard once it is there, for ten seconds at most.
+const TRY: &str = "async ({ request, more }) => {
+    for (let looks = 0; typeof late !== 'function'; looks += 1) {
+        if (looks === 200) throw 'its client page cannot run anything';
+        await new Promise((next) => setTimeout(next, 50));
+    }
+    const run = await late('runShard', request, more);
+    return { run, request: await late('withKnown', request) };
+}";
+
+/// What the page answers, each a JSON text.
+#[derive(Deserialize)]
+struct Tried {
+    run: String,
+    /// The same one, with what was computed for it.
+    request: String,
+}
+
+/// What a request has gained.
+#[derive(Default, Deserialize)]
+#[serde(rename_all = "camelCase", default)]
+struct Known {
+    seed: Option<String>,
+    known_results: Vec<KnownRow>,
+}
+
+/// `--try`.
+pub(crate) fn option() -> Arg {
+    switch(
+        "try",
+        "First run one shard or item on this machine, in its installed browser: what fails there is not submitted, and \
+         --redundancy holds devices to what it returned",
+    )
+}
+
+/// Does so if it was typed.
+pub(crate) fn run_first(
+    args: &Typed,
+    program: &mut Program,
+    client: &Client,
+) -> Result<(), Failure> {
+    if !args.is_set("try") {
+        return Ok(());
+    }
+    if !program.request.packages.is_empty() {
+        return Err(Failure::typed(
+            "--try knows no packages; leave it out, or try the program on a few items first",
+        ));
+    }
+    let item = match &program.request.items {
+        None => None,
+        Some(dataset) => {
+            let first: DatasetItems = client.dataset_items(dataset, 0, 1)?;
+            let Some(item) = first.items.into_iter().next() else {
+                return Ok(());
+            };
+            Some(item)
+        }
+    };
+    program.send_files(client)?;
+    let longest = match program.request.timeout_ms {
+        None | Some(0) => LONGEST_RUN,
+        // The start of its page counts.
+        Some(limit) => Duration::from_millis(limit).max(SHORTEST_RUN),
+    };
+    let request = serde_json::to_string(&program.request).expect("a request is JSON");
+    let asked = json!({
+        "request": request,
+        "more": {
+            "item": item.as_deref().map(RawValue::get),
+            "key": settings::client_key(args)?,
+            "longestMs": u64::try_from(longest.as_millis()).unwrap_or(u64::MAX),
+        },
+    });
+    let page = format!("{}/client", client.host().with_login());
+    let tried = Engine::browser(None).and_then(|mut browser| {
+        let opened = browser.open(&page);
+        let tried = opened.and_then(|()| browser.call(TRY, &asked, LONGEST_START + longest));
+        interrupt::check()?;
+        tried.map_err(|error| untried(client, &error))
+    })?;
+    let unread = |error| untried(client, &Unanswered::Refused(format!("it answers {error}")));
+    let Tried { run, request } = serde_json::from_value(tried).map_err(unread)?;
+    let run: RunEnvelope = serde_json::from_str(&run).map_err(unread)?;
+    let value = outcome::returned(&run)?;
+    let what = if item.is_some() { "item" } else { "shard" };
+    output::err(&format!(
+        "The first {what}, run on this machine in {} ms, returned {}",
+        run.duration_ms,
+        output::one_line(value.get())
+    ));
+    let known: Known = serde_json::from_str(&request).map_err(unread)?;
+    program.request.seed = known.seed.or(program.request.seed.take());
+    program.request.known_results = known.known_results;
+    Ok(())
+}
+
+fn untried(client: &Client, why: &Unanswered) -> Failure {
+    let host = client.host();
+    Failure::Because(
+        Reason::Unreached,
+        output::one_line(&format!(
+            "Cannot try it here with the page of {host}: {why}. Without --try the job goes to devices at once"
+        )),
+    )
+}

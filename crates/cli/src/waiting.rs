@@ -1,0 +1,263 @@
+//! Waiting for a submitted job, and telling of it.
+
+use std::time::Duration;
+
+use clap::Command;
+use sdk::{CallError, Client, Patience};
+use serde_json::Value;
+
+use crate::absence::{Absence, FOREVER};
+use crate::entry::{flag, switch};
+use crate::failure::{Failure, Reason};
+use crate::obstacle::Obstacle;
+use crate::progress::Progress;
+use crate::typed::Typed;
+use crate::{interrupt, output, remarks, settings};
+
+const DEFAULT_LIMIT: Duration = Duration::from_secs(30);
+
+/// Longest time between looks at a job, unless its owner says otherwise.
+const PAUSE: Duration = Duration::from_millis(700);
+
+/// How a job is waited for, and what is printed of it.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct Wait {
+    patience: Patience,
+    /// Nobody chose the limit: while a job cannot begin it does not count for people.
+    is_usual: bool,
+    /// Nothing but the job's last state, for programs.
+    is_json: bool,
+    /// The server has answered before: it is waited for if it goes away.
+    is_there: bool,
+}
+
+/// With the option that [`Wait::until_limit`] reads, and the one for programs.
+pub(crate) fn with_limit(command: Command) -> Command {
+    with_json(command.arg(flag(
+        "timeout-ms",
+        "How long to wait for the result; 0 for as long as it takes [default: 30000]",
+    )))
+}
+
+/// With the option for programs.
+pub(crate) fn with_json(command: Command) -> Command {
+    command.arg(switch(
+        "json",
+        "Print the job's last state as JSON, and nothing else",
+    ))
+}
+
+impl Wait {
+    /// Until a limit that may have been typed.
+    pub(crate) fn until_limit(args: &Typed) -> Result<Self, Failure> {
+        let typed = args.flag("timeout-ms");
+        let limit = match typed.map(|text| settings::integer("timeout-ms", text)) {
+            None => DEFAULT_LIMIT,
+            Some(limit) => match u64::try_from(limit?) {
+                Ok(0) => FOREVER,
+                Ok(millis) => Duration::from_millis(millis),
+                Err(_) => return Err(Failure::message("--timeout-ms must not be negative")),
+            },
+        };
+        Ok(Self {
+            patience: Patience {
+                limit,
+                pause: PAUSE,
+                listens: false,
+            },
+            is_usual: typed.is_none(),
+            is_json: args.is_set("json"),
+            is_there: true,
+        })
+    }
+
+    /// However long it takes.
+    pub(crate) fn to_the_end(args: &Typed) -> Self {
+        Self {
+            patience: Patience {
+                limit: FOREVER,
+                pause: PAUSE,
+                listens: true,
+            },
+            is_usual: false,
+            is_json: args.is_set("json"),
+            is_there: false,
+        }
+    }
+
+    /// A line of the first release, for who does not want JSON.
+    pub(crate) fn say(&self, line: &str) {
+        if !self.is_json {
+            output::out(line);
+        }
+    }
+}
+
+/// Prints the job's id and each change of its status, then its result.
+pub(crate) fn for_result(client: &Client, created: &Value, wait: Wait) -> Result<(), Failure> {
+    let Some(job) = created["jobId"].as_str() else {
+        return Err(Failure::message(format!(
+            "{} answered without a job id",
+            client.host()
+        )));
+    };
+    wait.say(&format!("Job queued: {}", output::one_line(job)));
+    if let Some(note) = created["note"].as_str() {
+        output::err(&format!("Note: {}", output::one_line(note)));
+    }
+    follow(client, job, wait)
+}
+
+/// Prints each change of a job, then its result.
+pub(crate) fn follow(client: &Client, job: &str, mut wait: Wait) -> Result<(), Failure> {
+    let is_watched = output::has_reader();
+    if is_watched {
+        interrupt::end_with(format!("The job goes on. {}", ways_back(client, job)))?;
+    }
+    let progress = Progress::new();
+    let (mut seen, mut obstacle) = (None, Obstacle::default());
+    let ended = loop {
+        let ended = watch(client, job, &mut wait, &progress, |state, wait| {
+            if has_ended(state) {
+                progress.clear();
+            }
+            progress.suspend(|| tell_changes(state, &mut seen, wait));
+            if !has_ended(state) {
+                // Scripts know what is printed without it.
+                if is_watched {
+                    obstacle.tell(state["waiting"].as_str(), &progress);
+                }
+                progress.show(state);
+            }
+        });
+        let is_held_up = is_watched && wait.is_usual && obstacle.is_there();
+        if !matches!(ended, Ok(None)) || !is_held_up {
+            break ended;
+        }
+    };
+    progress.clear();
+    let state = ended?.ok_or_else(|| timed_out(client, job, wait.patience.limit))?;
+    if wait.is_json {
+        output::json(&state);
+        return judged(&state);
+    }
+    if state["status"] == "failed" {
+        return Err(Failure::message(failed(&state)));
+    }
+    output::out(&format!(
+        "Result: {}",
+        output::result_text(&state["result"])
+    ));
+    remarks::tell(client, job, &state);
+    Ok(())
+}
+
+/// As [`until_ended`], but fails for a server that has never answered.
+fn watch(
+    client: &Client,
+    job: &str,
+    wait: &mut Wait,
+    progress: &Progress,
+    mut look: impl FnMut(&Value, Wait),
+) -> Result<Option<Value>, Failure> {
+    let mut absence = Absence::default();
+    client.watch(job, wait.patience, |state: Result<&Value, &CallError>| {
+        interrupt::check()?;
+        match state {
+            Ok(state) => {
+                wait.is_there = true;
+                look(state, *wait);
+                Ok(has_ended(state))
+            }
+            Err(error @ CallError::Unreachable(_)) if !wait.is_there => {
+                let text = output::one_line(&error.to_string());
+                Err(Failure::Because(Reason::Unreached, text))
+            }
+            Err(error) => {
+                absence.tell(client, error, progress);
+                Ok(false)
+            }
+        }
+    })
+}
+
+/// The state of a job that has ended, well or not; `None` if it had not in time. `look` is shown every state.
+/// Ctrl-C ends the wait where it is noticed.
+pub(crate) fn until_ended(
+    client: &Client,
+    job: &str,
+    patience: Patience,
+    progress: &Progress,
+    mut look: impl FnMut(&Value),
+) -> Result<Option<Value>, Failure> {
+    let mut wait = Wait {
+        patience,
+        is_usual: false,
+        is_json: false,
+        is_there: true,
+    };
+    watch(client, job, &mut wait, progress, |state, _| look(state))
+}
+
+fn has_ended(state: &Value) -> bool {
+    matches!(state["status"].as_str(), Some("done" | "failed"))
+}
+
+fn failed(state: &Value) -> String {
+    let why = output::one_line(state["error"].as_str().unwrap_or("unknown"));
+    format!("Job failed: {why}")
+}
+
+/// Fails as the commands do that tell failures apart by their exit code.
+fn judged(state: &Value) -> Result<(), Failure> {
+    if state["status"] == "failed" {
+        let reason = match state["controlState"].as_str() {
+            Some("cancelled") => Reason::Cancelled,
+            Some(_) | None => Reason::JobFailed,
+        };
+        return Err(Failure::Because(reason, failed(state)));
+    }
+    let run = &state["result"];
+    if run["ok"] != false {
+        return Ok(());
+    }
+    let reason = match run["exitCode"].as_u64() {
+        Some(124) => Reason::TimedOut,
+        Some(_) | None => Reason::JobFailed,
+    };
+    let message = run["error"]["message"].as_str().unwrap_or("unknown");
+    let text = format!("The script failed: {}", output::one_line(message));
+    Err(Failure::Because(reason, text))
+}
+
+fn timed_out(client: &Client, job: &str, limit: Duration) -> Failure {
+    let hint = output::hint(&format!(
+        "the job goes on. {}; --timeout-ms only says how long to wait",
+        ways_back(client, job)
+    ));
+    let limit = limit.as_millis();
+    Failure::message(format!(
+        "Timed out after {limit} ms waiting for job completion{hint}"
+    ))
+}
+
+/// What can be done about a job that nobody waits for.
+fn ways_back(client: &Client, job: &str) -> String {
+    let (job, server) = (output::one_line(job), settings::same_server(client.host()));
+    format!(
+        "`cluster watch {job}{server}` shows its result; `cluster cancel {job}{server}` ends it"
+    )
+}
+
+fn tell_changes(state: &Value, seen: &mut Option<(String, String)>, wait: Wait) {
+    let text = |name: &str| state[name].as_str().unwrap_or("unknown").to_owned();
+    let current = (text("status"), text("executionModel"));
+    if seen.as_ref() != Some(&current) {
+        wait.say(&format!("Status: {}", output::one_line(&current.0)));
+        wait.say(&format!(
+            "Execution Model: {}",
+            output::one_line(&current.1)
+        ));
+        *seen = Some(current);
+    }
+}

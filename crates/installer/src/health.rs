@@ -1,0 +1,186 @@
+//! Does the server do what its users need, seen from where they are?
+//!
+//! The same checks run twice: directly, and through the web server in front, which has to pass on
+//! upgrades, streams, names and addresses. `cluster doctor` looks at more, from any machine.
+
+mod site;
+mod socket;
+
+use std::thread;
+use std::time::{Duration, Instant};
+
+use anyhow::{Context, Result, bail, ensure};
+use sdk::Answer;
+use serde_json::Value;
+use shared::secrets::PUBLIC_KEY;
+
+use crate::env_file::EnvFile;
+
+pub(crate) use site::Site;
+
+/// Time in which a server must be well after it was changed.
+const PATIENCE: Duration = Duration::from_secs(6);
+/// The server sends them a second apart. What is buffered arrives together.
+const EVENTS_APART: Duration = Duration::from_millis(300);
+/// Stands for an address that somebody else claims to have (RFC 5737).
+const FORGED: &str = "203.0.113.7";
+
+/// Between two looks at a server that is not well.
+const PAUSE: Duration = Duration::from_millis(250);
+
+/// Looks until all is well: after a reload, a web server answers by its old configuration for a moment.
+///
+/// # Errors
+/// What was wrong at the last look.
+pub(crate) fn wait_for(site: &Site, env: &EnvFile) -> Result<String> {
+    let start = Instant::now();
+    loop {
+        match check(site, env) {
+            Err(_) if start.elapsed() < PATIENCE => thread::sleep(PAUSE),
+            found => return found,
+        }
+    }
+}
+
+/// Looks at everything, in the order in which one fault explains the next. Returns what was found well.
+///
+/// # Errors
+/// What is wrong first, with what to do.
+fn check(site: &Site, env: &EnvFile) -> Result<String> {
+    let (key, _) = env.client_key().context("there is no client key")?;
+    let bearer = format!("Bearer {key}");
+    let ready = site.get("/readyz", &[])?;
+    json_of(&ready, "the server does not take work")?;
+    check_signing_key(site, env)?;
+    let accepted = site.get("/api/auth/check", &[("authorization", &bearer)])?;
+    json_of(
+        &accepted,
+        "the client key is not accepted; does the web server pass the Authorization header on?",
+    )?;
+    let assets = check_pages(site)?;
+    check_address(site, &bearer)?;
+    socket::check(site).context("workers cannot connect")?;
+    let apart = site.time_between_events("/api/connection/stream", &bearer);
+    let apart = apart.context("events do not arrive")?;
+    ensure!(
+        apart >= EVENTS_APART,
+        "events are held back: switch the buffering of answers off in the web server"
+    );
+    Ok(format!(
+        "key, {assets} files of the pages, WebSocket and events are well at {}",
+        site.url()
+    ))
+}
+
+fn check_signing_key(site: &Site, env: &EnvFile) -> Result<()> {
+    let config = site.get("/api/public-config", &[])?;
+    let config = json_of(&config, "the server does not say how it signs")?;
+    ensure!(
+        config["jobSigningPublicKeySpkiB64"].as_str() == env.get(PUBLIC_KEY),
+        "another cluster server answers at {}: its signing key is not the one in .env",
+        site.url()
+    );
+    Ok(())
+}
+
+/// The pages name their files relative to the base path.
+fn check_pages(site: &Site) -> Result<usize> {
+    let page = site.get("/worker", &[])?;
+    ensure!(
+        page.status == 200
+            && page
+                .text()
+                .contains(&format!("<base href=\"{}/\"", site.base_path())),
+        "{}/worker is not the worker's page but {}",
+        site.url(),
+        shown(&page)
+    );
+    let text = page.text();
+    let names = quoted_assets(&text);
+    ensure!(!names.is_empty(), "the worker's page names no files");
+    for name in &names {
+        let asset = site.get(&format!("/{name}"), &[])?;
+        ensure!(
+            asset.status == 200,
+            "{}/{name}, which the worker's page needs, is answered with {}",
+            site.url(),
+            shown(&asset)
+        );
+    }
+    Ok(names.len())
+}
+
+/// What stands in quotes and begins with `assets/`.
+fn quoted_assets(page: &str) -> Vec<&str> {
+    let quoted = page.split('"').filter(|text| text.starts_with("assets/"));
+    let mut names: Vec<&str> = quoted.collect();
+    names.sort_unstable();
+    names.dedup();
+    names
+}
+
+/// Limits count by address: everybody would share one, or could claim any, if the proxy and
+/// `TRUST_PROXY` did not fit together.
+fn check_address(site: &Site, bearer: &str) -> Result<()> {
+    let headers = [("authorization", bearer), ("x-forwarded-for", FORGED)];
+    let seen = site.get("/api/connection", &headers)?;
+    let seen = json_of(&seen, "the server does not say how it is reached")?;
+    if site.is_direct() {
+        return Ok(());
+    }
+    ensure!(
+        seen["client"] != FORGED,
+        "callers can claim any address: let the web server set X-Forwarded-For, or append to it, and keep TRUST_PROXY=1 for one proxy"
+    );
+    ensure!(
+        seen["isPeerTrusted"] == true && !seen["forwarded"]["x-forwarded-for"].is_null(),
+        "the server does not learn its callers' addresses: the web server must set X-Forwarded-For, and TRUST_PROXY must be 1"
+    );
+    let url = seen["url"].as_str().unwrap_or_default();
+    ensure!(
+        url == site.url(),
+        "invites would lead to {url} instead of {}: let the web server pass on Host and X-Forwarded-Proto",
+        site.url()
+    );
+    Ok(())
+}
+
+/// The JSON of a 200.
+fn json_of(answer: &Answer, otherwise: &str) -> Result<Value> {
+    match answer.json::<Value>() {
+        Some(json) if answer.status == 200 => Ok(json),
+        Some(json) if json["error"].is_string() => bail!(
+            "{otherwise} (status {}: {})",
+            answer.status.as_u16(),
+            json["error"].as_str().unwrap_or_default()
+        ),
+        Some(_) | None => bail!("{otherwise} ({} came instead)", shown(answer)),
+    }
+}
+
+/// Status, program and the beginning of the text.
+fn shown(answer: &Answer) -> String {
+    let text = answer.text();
+    let words = text.split_whitespace().collect::<Vec<_>>().join(" ");
+    let start: String = words
+        .chars()
+        .filter(|c| !c.is_control())
+        .take(100)
+        .collect();
+    let program = answer
+        .header("server")
+        .unwrap_or("a program without a name");
+    format!("status {} of {program}: {start}", answer.status.as_u16())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn files_of_a_page_are_found_once_each() {
+        let page =
+            r#"<link href="assets/a.css"><script src="assets/b.js"></script> "assets/b.js" "x""#;
+        assert_eq!(quoted_assets(page), ["assets/a.css", "assets/b.js"]);
+    }
+}

@@ -1,0 +1,111 @@
+//! Asking one server at one address, whatever its name resolves to.
+//!
+//! Certificates are not checked: it is this machine that answers, and `cluster doctor` says from outside what
+//! browsers think of them.
+
+use std::io::{BufRead, BufReader};
+use std::net::SocketAddr;
+use std::time::{Duration, Instant};
+
+use anyhow::{Context, Result, ensure};
+use sdk::{Answer, Host, Http, Manner};
+
+/// Longest wait for one answer.
+pub(super) const PATIENCE: Duration = Duration::from_secs(10);
+
+/// Where users find the server, and where that is on this machine.
+#[derive(Debug)]
+pub(crate) struct Site {
+    origin: String,
+    base_path: String,
+    address: SocketAddr,
+    is_direct: bool,
+    /// Missing where a web server's name for a site can stand in no address.
+    http: Option<Http>,
+}
+
+impl Site {
+    /// The server itself.
+    pub(crate) fn direct(address: SocketAddr, base_path: &str) -> Self {
+        Self::new(format!("http://{address}"), base_path, address, true)
+    }
+
+    /// The web server in front, asked for a domain.
+    pub(crate) fn behind(domain: &str, is_tls: bool, address: SocketAddr, base_path: &str) -> Self {
+        let (scheme, usual) = if is_tls { ("https", 443) } else { ("http", 80) };
+        let origin = match address.port() {
+            port if port == usual => format!("{scheme}://{domain}"),
+            port => format!("{scheme}://{domain}:{port}"),
+        };
+        Self::new(origin, base_path, address, false)
+    }
+
+    fn new(origin: String, base_path: &str, address: SocketAddr, is_direct: bool) -> Self {
+        let manner = Manner {
+            limit: PATIENCE,
+            follows_redirects: false,
+            address: Some(address),
+            ..Manner::default()
+        };
+        let host: Option<Host> = format!("{origin}{base_path}").parse().ok();
+        Self {
+            origin,
+            base_path: base_path.into(),
+            address,
+            is_direct,
+            http: host.map(|host| Http::new(host, &manner)),
+        }
+    }
+
+    /// The application's root, without a trailing slash.
+    pub(crate) fn url(&self) -> String {
+        format!("{}{}", self.origin, self.base_path)
+    }
+
+    pub(super) fn origin(&self) -> &str {
+        &self.origin
+    }
+
+    pub(super) fn base_path(&self) -> &str {
+        &self.base_path
+    }
+
+    pub(super) const fn address(&self) -> SocketAddr {
+        self.address
+    }
+
+    pub(super) const fn is_direct(&self) -> bool {
+        self.is_direct
+    }
+
+    /// The answer to a GET below the root.
+    pub(crate) fn get(&self, path: &str, headers: &[(&str, &str)]) -> Result<Answer> {
+        let answer = self.http()?.get(path, headers);
+        answer.with_context(|| self.silent(path))
+    }
+
+    /// The time between the first two events of a stream.
+    pub(super) fn time_between_events(&self, path: &str, bearer: &str) -> Result<Duration> {
+        let headers = [("authorization", bearer)];
+        let answer = self.http()?.open(path, &headers, PATIENCE, PATIENCE);
+        let answer = answer.with_context(|| self.silent(path))?;
+        ensure!(answer.status() == 200, "status {}", answer.status());
+        let lines = BufReader::new(answer.into_body().into_reader()).lines();
+        let mut events =
+            lines.filter(|line| line.as_ref().is_ok_and(|line| line.starts_with("event:")));
+        let mut next = || events.next().context("the stream ends too early");
+        let _first = next()?;
+        let came = Instant::now();
+        let _second = next()?;
+        Ok(came.elapsed())
+    }
+
+    fn http(&self) -> Result<&Http> {
+        let http = self.http.as_ref();
+        http.with_context(|| format!("{} is no address", self.url()))
+    }
+
+    fn silent(&self, path: &str) -> String {
+        format!("{}{path} does not answer at {}", self.url(), self.address)
+    }
+}

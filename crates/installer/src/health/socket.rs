@@ -1,0 +1,63 @@
+//! A worker's socket, as a page of the server opens it, with a ping that must come back: some proxies answer
+//! 101 and pass nothing on.
+
+use std::io::{Read, Write};
+use std::net::TcpStream;
+use std::sync::Arc;
+
+use anyhow::{Context, Result, bail};
+use rustls::pki_types::ServerName;
+use rustls::{ClientConnection, StreamOwned};
+use shared::wire::SUBPROTOCOL;
+use tungstenite::client::IntoClientRequest;
+use tungstenite::http::header::{ORIGIN, SEC_WEBSOCKET_PROTOCOL};
+use tungstenite::{HandshakeError, Message};
+
+use super::site::{PATIENCE, Site};
+
+const PING: &[u8] = b"deploy";
+/// Frames that may come before the answer to a ping.
+const MAX_FRAMES: usize = 8;
+
+/// What a socket runs over.
+trait Stream: Read + Write {}
+impl<T: Read + Write> Stream for T {}
+
+/// Opens a socket and waits for the answer to a ping.
+pub(super) fn check(site: &Site) -> Result<()> {
+    let url = format!("{}/ws/worker", site.url().replacen("http", "ws", 1));
+    let mut request = url.into_client_request()?;
+    let headers = request.headers_mut();
+    headers.insert(SEC_WEBSOCKET_PROTOCOL, SUBPROTOCOL.parse()?);
+    headers.insert(ORIGIN, site.origin().parse()?);
+    let mut socket = match tungstenite::client(request, connect(site)?) {
+        Ok((socket, _)) => socket,
+        Err(HandshakeError::Failure(tungstenite::Error::Http(answer))) => bail!(
+            "the handshake is answered with {}: let the web server pass on Upgrade, Connection and Host",
+            answer.status()
+        ),
+        Err(HandshakeError::Failure(error)) => return Err(error.into()),
+        Err(HandshakeError::Interrupted(_)) => bail!("the handshake is not answered"),
+    };
+    socket.send(Message::Ping(PING.into()))?;
+    for _ in 0..MAX_FRAMES {
+        let frame = socket.read().context("a ping does not come back")?;
+        if matches!(frame, Message::Pong(answer) if answer == PING) {
+            return Ok(());
+        }
+    }
+    bail!("a ping does not come back")
+}
+
+fn connect(site: &Site) -> Result<Box<dyn Stream>> {
+    let tcp = TcpStream::connect_timeout(&site.address(), PATIENCE)?;
+    tcp.set_read_timeout(Some(PATIENCE))?;
+    tcp.set_write_timeout(Some(PATIENCE))?;
+    let Some(authority) = site.origin().strip_prefix("https://") else {
+        return Ok(Box::new(tcp));
+    };
+    let config = sdk::tls_with_anybody()?;
+    let name = authority.split(':').next().unwrap_or(authority).to_owned();
+    let session = ClientConnection::new(Arc::new(config), ServerName::try_from(name)?)?;
+    Ok(Box::new(StreamOwned::new(session, tcp)))
+}

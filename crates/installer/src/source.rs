@@ -1,0 +1,287 @@
+//! Where the programs come from: given, built from a clone, or this program itself.
+//!
+//! A clone belongs to somebody, and so does a Rust toolchain: git and cargo run as the owner of the clone.
+
+use std::env;
+use std::fs;
+use std::os::unix::fs::MetadataExt;
+use std::path::{Path, PathBuf};
+use std::time::Duration;
+
+use anyhow::{Context, Result, bail, ensure};
+
+use crate::account;
+use crate::changes::Changes;
+use crate::command::Run;
+use crate::options::{Options, Order, SourceMode};
+use crate::programs::{Programs, SERVER};
+use crate::report::Report;
+
+/// Time for a build on a small machine.
+const BUILD_LIMIT: Duration = Duration::from_secs(3 * 3600);
+/// Time for a clone or a pull.
+const GIT_LIMIT: Duration = Duration::from_secs(600);
+/// Has git learn name and token from the environment: among its arguments everybody could see them.
+const CREDENTIALS: &str = r#"!echo "url=$REPOSITORY" #"#;
+/// Where clones are made, in the folder of the application.
+const CLONE: &str = "source";
+
+/// What the options come to.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(crate) enum Source {
+    /// These files.
+    Given(PathBuf),
+    /// This clone is built.
+    Clone(PathBuf),
+    /// This repository is cloned, and built.
+    Repository(String),
+}
+
+impl Source {
+    /// Decides by what was typed and what is there.
+    ///
+    /// # Errors
+    /// What was typed is not there.
+    pub(crate) fn choose(options: &Options, order: &Order) -> Result<Self> {
+        if let Some(binary) = &order.binary {
+            ensure!(binary.is_file(), "--binary {} is no file", binary.display());
+            return Ok(Self::Given(std::path::absolute(binary)?));
+        }
+        let me = env::current_exe().context("cannot find this program's own file")?;
+        let around = me.ancestors().nth(3).filter(|folder| is_clone(folder));
+        let is_repository_typed = options.repo_url.is_some() || options.repo_branch.is_some();
+        let is_remote = match options.source_mode {
+            SourceMode::Remote => true,
+            SourceMode::Auto => options.source_dir.is_none() && is_repository_typed,
+            SourceMode::Local => false,
+        };
+        let clone = options.source_dir.clone().or(around.map(Path::to_owned));
+        if is_remote {
+            let url = options.repo_url.clone();
+            let url = url.or_else(|| clone.and_then(|clone| origin(&clone)));
+            return Ok(Self::Repository(url.context(
+                "which repository is to be cloned? Name it as --repo-url URL",
+            )?));
+        }
+        match clone {
+            Some(clone) => {
+                ensure!(
+                    is_clone(&clone),
+                    "{} is no clone of this project: name its folder as --source-dir",
+                    clone.display()
+                );
+                Ok(Self::Clone(clone))
+            }
+            None if options.source_mode == SourceMode::Local => {
+                bail!("--source-mode local needs the folder of a clone: --source-dir FOLDER")
+            }
+            None => Ok(Self::Given(me)),
+        }
+    }
+
+    /// For people.
+    pub(crate) fn shown(&self) -> String {
+        match self {
+            Self::Given(file) => file.display().to_string(),
+            Self::Clone(folder) => format!("built from {}", folder.display()),
+            Self::Repository(url) => format!("built from {}", without_user(url)),
+        }
+    }
+
+    /// The programs, built first where that is needed.
+    ///
+    /// # Errors
+    /// The build fails.
+    pub(crate) fn programs(
+        &self,
+        options: &Options,
+        order: &Order,
+        changes: &mut Changes,
+        report: &mut Report,
+    ) -> Result<Programs> {
+        match self {
+            Self::Given(server) => Ok(Programs::beside(server)),
+            Self::Clone(folder) => {
+                if order.pull_local_source {
+                    let said = pull(folder)?;
+                    report.note("source", said);
+                }
+                build(folder)
+            }
+            Self::Repository(url) => {
+                let folder = options.app_dir.join(CLONE);
+                fetch(url, options.repo_branch.as_deref(), &folder, changes)?;
+                build(&folder)
+            }
+        }
+    }
+}
+
+fn is_clone(folder: &Path) -> bool {
+    ["dev/xtask/Cargo.toml", "crates/installer/Cargo.toml"]
+        .iter()
+        .all(|file| folder.join(file).is_file())
+}
+
+fn build(folder: &Path) -> Result<Programs> {
+    let cargo = as_owner(folder, "cargo")?;
+    ensure!(
+        cargo.clone().arg("--version").succeeds(),
+        "Rust is missing, with which {} is built: install it for the owner of that folder \
+         (https://rustup.rs), or build elsewhere and give the result as --binary FILE",
+        folder.display()
+    );
+    cargo
+        .args(["xtask", "build"])
+        .limit(BUILD_LIMIT)
+        .show_output()
+        .output()
+        .context("the build failed; a machine with less than 2 GB of memory cannot: build elsewhere and give --binary FILE")?;
+    Ok(Programs::beside(
+        &folder.join("target/release").join(SERVER),
+    ))
+}
+
+/// Brings a clone up to date where that loses nothing; says what came of it.
+fn pull(folder: &Path) -> Result<String> {
+    let git = || as_owner(folder, "git").map(|git| git.limit(GIT_LIMIT));
+    let is_changed = |changes: String| !changes.trim().is_empty();
+    let status = git()?
+        .args(["status", "--porcelain", "--untracked-files=no"])
+        .output()?;
+    if is_changed(status.stdout) {
+        return Ok(format!(
+            "{} has changes of its own: built as it is, not brought up to date",
+            folder.display()
+        ));
+    }
+    if !git()?
+        .args(["rev-parse", "--abbrev-ref", "@{upstream}"])
+        .succeeds()
+    {
+        return Ok(format!(
+            "{} follows no branch elsewhere: built as it is",
+            folder.display()
+        ));
+    }
+    git()?.args(["pull", "--ff-only", "--quiet"]).output().context(
+        "the clone cannot be brought up to date without a merge; do that by hand, or build it as it is with --pull-local-source 0",
+    )?;
+    let head = git()?.args(["log", "-1", "--format=%h %s"]).output()?;
+    Ok(format!("{} is at {}", folder.display(), head.stdout.trim()))
+}
+
+/// A clone of our own, which is made to be what the repository has.
+fn fetch(url: &str, branch: Option<&str>, folder: &Path, changes: &mut Changes) -> Result<()> {
+    let shown = without_user(url);
+    let git = |words: &[&str]| {
+        let git = Run::new("git").args(words).limit(GIT_LIMIT);
+        let git = git
+            .env("REPOSITORY", url)
+            .env("GIT_CONFIG_COUNT", "1")
+            .env("GIT_CONFIG_KEY_0", "credential.helper")
+            .env("GIT_CONFIG_VALUE_0", CREDENTIALS)
+            .env("GIT_TERMINAL_PROMPT", "0");
+        git.output()
+            .with_context(|| format!("cannot get {shown}; check --repo-url and --repo-branch"))
+    };
+    let path = folder.display().to_string();
+    if !is_clone(folder) {
+        changes.make_folder(folder, 0o755)?;
+        git(&["init", "--quiet", &path])?;
+    }
+    git(&[
+        "-C",
+        &path,
+        "fetch",
+        "--quiet",
+        "--depth=1",
+        &shown,
+        branch.unwrap_or("HEAD"),
+    ])?;
+    git(&["-C", &path, "reset", "--quiet", "--hard", "FETCH_HEAD"])?;
+    Ok(())
+}
+
+/// An address without the name and the token that may stand before its host. With SSH, the name is no secret.
+fn without_user(url: &str) -> String {
+    let Some((scheme @ ("https" | "http"), rest)) = url.split_once("://") else {
+        return url.into();
+    };
+    let (authority, path) = rest.split_at(rest.find('/').unwrap_or(rest.len()));
+    let host = authority.rsplit('@').next().unwrap_or(authority);
+    format!("{scheme}://{host}{path}")
+}
+
+fn origin(clone: &Path) -> Option<String> {
+    let git = as_owner(clone, "git").ok()?;
+    let origin = git.args(["remote", "get-url", "origin"]).output().ok()?;
+    Some(origin.stdout.trim().to_owned())
+}
+
+/// A program that runs in a folder as its owner, with the toolchain that the owner has.
+fn as_owner(folder: &Path, program: &str) -> Result<Run> {
+    let failed = || format!("cannot read {}", folder.display());
+    let owner = fs::metadata(folder).with_context(failed)?.uid();
+    let entry = account::entry("passwd", &owner.to_string());
+    let entry =
+        entry.with_context(|| format!("{} belongs to nobody known here", folder.display()))?;
+    let [name, home] = [0, 5].map(|field| entry.get(field).map_or("", String::as_str));
+    let path = env::var("PATH").unwrap_or_default();
+    let run = if owner == rustix::process::geteuid().as_raw() {
+        Run::new(program)
+    } else {
+        Run::new("runuser").args(["-u", name, "--", program])
+    };
+    let run = run.in_folder(folder).env("HOME", home);
+    Ok(run.env("PATH", &format!("{home}/.cargo/bin:{path}")))
+}
+
+#[cfg(test)]
+mod tests {
+    use clap::{Args, FromArgMatches};
+
+    use super::*;
+    use crate::options::Typed;
+
+    /// What these flags come to, beside a folder of this clone.
+    fn choose(words: &[&str]) -> Source {
+        let command = Typed::augment_args(clap::Command::new("deploy"));
+        let words = ["deploy", "--app-dir=/nowhere/app"].iter().chain(words);
+        let typed = Typed::from_arg_matches(&command.get_matches_from(words)).unwrap();
+        let (options, _) = typed.resolve().unwrap();
+        Source::choose(&options, &typed.order).unwrap()
+    }
+
+    #[test]
+    fn what_is_typed_decides_where_the_programs_come_from() {
+        let root = testkit::artifacts::root();
+        let here = format!("--source-dir={}", root.display());
+        let url = "https://example.org/x.git";
+        let repository = Source::Repository(url.into());
+        let clone = Source::Clone(root);
+        let from = format!("--repo-url={url}");
+        assert_eq!(choose(&[&from]), repository);
+        assert_eq!(choose(&[&here, &from, "--source-mode=remote"]), repository);
+        assert_eq!(choose(&[&here, &from]), clone);
+        assert_eq!(choose(&[&here]), clone);
+    }
+
+    #[test]
+    fn a_token_in_an_address_is_not_shown() {
+        for (url, shown) in [
+            (
+                "https://me:token@example.org/a@b.git",
+                "https://example.org/a@b.git",
+            ),
+            ("https://token@example.org", "https://example.org"),
+            ("https://example.org/x.git", "https://example.org/x.git"),
+            ("git@example.org:x.git", "git@example.org:x.git"),
+            ("ssh://git@example.org/x.git", "ssh://git@example.org/x.git"),
+            ("/srv/x.git", "/srv/x.git"),
+        ] {
+            let source = Source::Repository(url.into());
+            assert_eq!(source.shown(), format!("built from {shown}"));
+        }
+    }
+}

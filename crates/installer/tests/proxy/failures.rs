@@ -1,0 +1,103 @@
+//! What goes wrong between the first change and the last look is taken back, and the site notices nothing.
+
+use std::fs;
+use std::os::unix::fs::PermissionsExt;
+use std::path::Path;
+use std::process::Command;
+
+use installer::changes::Changes;
+use installer::proxy::{self, Mode};
+use testkit::machine::{run_in_matrix, run_on_machine};
+
+use crate::files::{below, write};
+use crate::site::Site;
+use crate::{caddy, docker, find, nginx, wanted};
+
+/// Puts a program in place of one that runs, which fails when one of its arguments is this.
+fn break_program(path: &str, argument: &str) {
+    let real = format!("{path}.real");
+    fs::copy(path, &real).unwrap();
+    fs::remove_file(path).unwrap();
+    let script = format!(
+        "#!/bin/sh\nfor word; do [ \"$word\" != {argument} ] || {{ echo no {argument} today; exit 1; }}; done\n\
+         exec {real} \"$@\"\n"
+    );
+    write(path, &script);
+    fs::set_permissions(path, fs::Permissions::from_mode(0o755)).unwrap();
+}
+
+/// An installation fails with these words, and leaves nothing behind.
+fn check_fails(site: &Site, folder: &str, words: &str) {
+    let before = below(Path::new(folder));
+    // Nothing is reloaded, so nobody is cut off.
+    let visit = site.visit(false);
+    let wanted = wanted(Mode::Auto);
+    let mut changes = Changes::new();
+    let error = proxy::install(&wanted, &find(&wanted), &mut changes).unwrap_err();
+    assert!(format!("{error:#}").contains(words), "{error:#}");
+    assert_eq!(changes.undo(), Vec::<String>::new());
+    assert_eq!(below(Path::new(folder)), before);
+    visit.end();
+}
+
+#[test]
+fn what_nginx_does_not_accept_is_taken_back() {
+    run_on_machine(&nginx::PACKAGES, || {
+        let site = Site::with_tls();
+        nginx::start(&nginx::shop());
+        break_program("/usr/sbin/nginx", "-t");
+        check_fails(
+            &site,
+            "/etc/nginx",
+            "does not accept its changed configuration",
+        );
+    });
+}
+
+#[test]
+fn what_caddy_does_not_load_is_taken_back() {
+    run_in_matrix(&["caddy"], || {
+        let site = Site::with_tls();
+        let _caddy = caddy::start(&caddy::shop());
+        site.wait_for("/", |answer| answer.status == 200);
+        break_program("/usr/bin/caddy", "reload");
+        check_fails(&site, "/etc/caddy", "no reload today");
+    });
+}
+
+#[test]
+fn a_location_that_nobody_can_use_is_taken_back() {
+    run_on_machine(&nginx::PACKAGES, || {
+        let site = Site::with_tls();
+        nginx::start(&nginx::shop());
+        let before = below(Path::new("/etc/nginx"));
+        let visit = site.visit(false);
+        let wanted = wanted(Mode::Auto);
+        let mut changes = Changes::new();
+        proxy::install(&wanted, &find(&wanted), &mut changes).unwrap();
+        // No server listens there.
+        site.wait_for("/cluster/", |answer| answer.status == 502);
+        assert_eq!(changes.undo(), Vec::<String>::new());
+        site.wait_for("/cluster/", |answer| answer.status == 404);
+        assert_eq!(below(Path::new("/etc/nginx")), before);
+        visit.end();
+    });
+}
+
+#[test]
+fn a_container_that_sees_an_older_file_is_told() {
+    run_in_matrix(&["caddy"], || {
+        let site = docker::site();
+        docker::start_caddy();
+        site.wait_for("/", |answer| answer.status == 200);
+        // As many editors do.
+        let replace = "cp Caddyfile new; mv new Caddyfile";
+        let mut shell = Command::new("sh");
+        let replaced = shell
+            .args(["-c", replace])
+            .current_dir("/srv/edge")
+            .status();
+        assert!(replaced.unwrap().success());
+        check_fails(&site, "/srv/edge", "docker restart edge");
+    });
+}

@@ -1,0 +1,113 @@
+//! Caddyfiles as people write them. What Caddy accepts must be understood, and left as it was.
+
+use std::fs;
+use std::path::Path;
+use std::process::{Command, Stdio};
+
+use installer::changes::Changes;
+use installer::proxy::{self, Mode};
+use testkit::artifacts;
+use testkit::machine::run_in_matrix;
+use testkit::process::OwnedProcess;
+
+use crate::files::{below, write};
+use crate::site::Site;
+use crate::upstream::Upstream;
+use crate::{UPSTREAM, find, wanted};
+
+/// A Caddyfile, and a part of why nothing can be done with it.
+const ODD: [(&str, Option<&str>); 7] = [
+    ("http://grid.example\n{\n\trespond hi\n}\n", None),
+    (
+        "http://shop.example\n{\n\trespond shop\n}\n\nhttp://grid.example\n{\n\trespond hi\n}\n",
+        None,
+    ),
+    (
+        "{\n\tadmin localhost:2019\n}\nhttp://grid.example\nrespond hi\n",
+        None,
+    ),
+    (
+        "(site) {\n\thttp://grid.example {\n\t\trespond hi\n\t}\n}\nimport site\n",
+        Some("from a snippet"),
+    ),
+    (
+        "(app) {\n\thandle /cluster/* {\n\t\trespond mine\n\t}\n}\nhttp://grid.example {\n\timport app\n}\n",
+        Some("is taken by `handle /cluster/*"),
+    ),
+    (
+        "http://grid.example {\n\timport app.conf\n}\n",
+        Some("something else answers at http://grid.example/cluster/"),
+    ),
+    (
+        "http://grid.example {\n\trespond \"{http.request.uuid} {uri}\"\n}\n",
+        None,
+    ),
+];
+
+fn start(caddyfile: &str) -> OwnedProcess {
+    write("/etc/caddy/Caddyfile", caddyfile);
+    let mut caddy = Command::new("caddy");
+    caddy
+        .args(["run", "--config", "/etc/caddy/Caddyfile"])
+        .env("HOME", "/root")
+        .stdout(Stdio::null())
+        .stderr(fs::File::create("/var/log/caddy.log").unwrap());
+    let caddy = OwnedProcess::spawn(&mut caddy).unwrap();
+    site().wait_for("/", |answer| answer.status == 200);
+    caddy
+}
+
+fn site() -> Site {
+    Site::plain("127.0.0.1:80".parse().unwrap())
+}
+
+#[test]
+fn odd_caddyfiles_are_understood_or_refused() {
+    run_in_matrix(&["caddy"], || {
+        let _upstream = Upstream::start(UPSTREAM);
+        write("/etc/caddy/app.conf", "respond /cluster/* mine\n");
+        check_all();
+        let newer = artifacts::newer_caddy().unwrap();
+        fs::copy(newer, "/usr/bin/caddy").unwrap();
+        check_all();
+    });
+}
+
+fn check_all() {
+    for (caddyfile, refusal) in ODD {
+        let _caddy = start(caddyfile);
+        check(caddyfile, refusal);
+    }
+}
+
+fn check(caddyfile: &str, refusal: Option<&str>) {
+    let before = below(Path::new("/etc/caddy"));
+    let wanted = wanted(Mode::HostCaddy);
+    match (proxy::find(&wanted), refusal) {
+        (Ok(found), None) => {
+            proxy::install(&wanted, &found.unwrap(), &mut Changes::new()).unwrap();
+            site().wait_for("/cluster/", |answer| answer.head.contains("ours"));
+            proxy::uninstall(&wanted, &mut Changes::new()).unwrap();
+        }
+        (Err(error), Some(refusal)) => {
+            let error = format!("{error:#}");
+            assert!(error.contains(refusal), "{error}: {caddyfile}");
+        }
+        (found, _) => panic!("{found:?} instead of {refusal:?}: {caddyfile}"),
+    }
+    assert_eq!(below(Path::new("/etc/caddy")), before, "{caddyfile}");
+}
+
+#[test]
+fn other_names_of_a_caddy_site_keep_the_path() {
+    run_in_matrix(&["caddy"], || {
+        let _upstream = Upstream::start(UPSTREAM);
+        let _caddy = start(
+            "http://*.example {\n\t@shop host shop.example\n\thandle @shop {\n\t\trespond shop\n\t}\n}\n",
+        );
+        let wanted = wanted(Mode::Auto);
+        proxy::install(&wanted, &find(&wanted), &mut Changes::new()).unwrap();
+        site().wait_for("/cluster/", |answer| answer.head.contains("ours"));
+        assert_eq!(site().called("shop.example").get("/cluster/x").body, "shop");
+    });
+}

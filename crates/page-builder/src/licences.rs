@@ -1,0 +1,198 @@
+//! The page with the licences of all that the server and its pages contain: whole without scripts, as a list that one
+//! unfolds.
+
+use std::collections::BTreeMap;
+use std::fmt::Write;
+use std::path::Path;
+
+use anyhow::Result;
+use third_party::{Package, Place};
+
+/// The page that it goes into, and where.
+pub(crate) const PAGE: &str = "licences.html";
+pub(crate) const MARK: &str = "__CONTENT__";
+
+type Belongs = fn(&Package) -> bool;
+
+/// Sections of the page: title, what it says, and whether a package belongs there.
+const SECTIONS: [(&str, &str, Belongs); 3] = [
+    (
+        "Programs",
+        "Built into the server, into what it gives to browsers, or into the command <code>cluster</code>.",
+        |it| !is_in(it, Place::Editor) && !is_in(it, Place::Python),
+    ),
+    (
+        "Editor",
+        "What the editor of the client page is made of.",
+        |it| is_in(it, Place::Editor),
+    ),
+    ("Python", "What devices load to run jobs in Python.", |it| {
+        is_in(it, Place::Python)
+    }),
+];
+
+fn is_in(package: &Package, place: Place) -> bool {
+    package.places.contains(&place)
+}
+
+/// The content of the page.
+pub(crate) fn render(root: &Path) -> Result<String> {
+    Ok(page(&third_party::all(root)?))
+}
+
+fn page(packages: &[Package]) -> String {
+    let mut html = String::from(
+        "<nav id=\"contents\" aria-label=\"Sections\"><h2><a href=\"licences#Cluster\">Cluster</a></h2>",
+    );
+    for (title, ..) in SECTIONS {
+        put(
+            &mut html,
+            format_args!("<h2><a href=\"licences#{title}\">{title}</a></h2>"),
+        );
+    }
+    let own = escaped(include_str!("../../../LICENSE"));
+    let count = packages.len();
+    put(
+        &mut html,
+        format_args!(
+            "</nav><div id=\"routes\"><section id=\"Cluster\"><h2>Cluster</h2>\
+             <p>It is free software, and contains {count} packages by others, who are named below with their licences.</p>\
+             <details class=\"route\"><summary><b>Cluster</b> <span>MIT</span></summary>\
+             <div id=\"MIT\"><pre>{own}</pre></div></details></section>"
+        ),
+    );
+    let mut shown = BTreeMap::new();
+    for (title, says, belongs) in SECTIONS {
+        put(
+            &mut html,
+            format_args!("<section id=\"{title}\"><h2>{title}</h2><p class=\"hint\">{says}</p>"),
+        );
+        for package in packages.iter().filter(|package| belongs(package)) {
+            entry(&mut html, package, &mut shown);
+        }
+        html.push_str("</section>");
+    }
+    html.push_str("</div>");
+    html
+}
+
+/// `shown` has the texts that stand on the page already, each with its name there.
+fn entry<'p>(html: &mut String, package: &'p Package, shown: &mut BTreeMap<&'p str, String>) {
+    let [name, version, licence, source] = [
+        &package.name,
+        &package.version,
+        &package.licence,
+        &package.source,
+    ]
+    .map(|text| escaped(text));
+    put(
+        html,
+        format_args!(
+            "<details class=\"route\"><summary><b>{name} <small>{version}</small></b> <span>{licence}</span></summary><div>"
+        ),
+    );
+    if !source.is_empty() {
+        put(
+            html,
+            format_args!("<p><a href=\"{source}\" rel=\"noreferrer\">{source}</a></p>"),
+        );
+    }
+    for text in &package.texts {
+        // Most packages are under this one, which stands above.
+        if let Some(notice) = without_mit(text) {
+            let notice = escaped(notice);
+            put(
+                html,
+                format_args!(
+                    "<pre>{notice}</pre><p>Under the <a href=\"licences#MIT\">MIT licence</a>.</p>"
+                ),
+            );
+        } else if let Some(name) = shown.get(text.as_str()) {
+            put(
+                html,
+                format_args!(
+                    "<p>Under <a href=\"licences#{name}\">this licence</a>, word for word.</p>"
+                ),
+            );
+        } else {
+            let name = format!("text-{}", shown.len() + 1);
+            put(
+                html,
+                format_args!("<pre id=\"{name}\">{}</pre>", escaped(text)),
+            );
+            shown.insert(text, name);
+        }
+    }
+    html.push_str("</div></details>");
+}
+
+/// What stands before the MIT licence, if a text is that and nothing more.
+fn without_mit(text: &str) -> Option<&str> {
+    const BEGIN: &str = "permission is hereby granted";
+    let begin = text.to_ascii_lowercase().find(BEGIN)?;
+    let (notice, licence) = text.split_at(begin);
+    // Authors break, quote and dash it differently.
+    let letters = |text: &str| -> String {
+        let letters = text.chars().filter(char::is_ascii_alphabetic);
+        letters.map(|it| it.to_ascii_lowercase()).collect()
+    };
+    (letters(licence) == letters(third_party::mit())).then(|| notice.trim())
+}
+
+fn escaped(text: &str) -> String {
+    text.replace('&', "&amp;")
+        .replace('<', "&lt;")
+        .replace('"', "&quot;")
+}
+
+fn put(html: &mut String, text: std::fmt::Arguments<'_>) {
+    html.write_fmt(text).expect("a text takes all");
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_notice_is_all_that_is_left_of_the_usual_licence() {
+        let licence = third_party::mit().replace('\n', " ").replace('"', "``");
+        assert_eq!(
+            without_mit(&format!("Copyright (c) A\n\n{licence}")),
+            Some("Copyright (c) A")
+        );
+        assert_eq!(
+            without_mit(&format!("Copyright (c) A\n\n{licence} But not on Mondays.")),
+            None
+        );
+        assert_eq!(without_mit("Do what you like."), None);
+    }
+
+    #[test]
+    fn everything_that_is_built_in_is_on_the_page_with_a_text() {
+        let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("../..");
+        let packages = third_party::all(&root).unwrap();
+        let without: Vec<_> = packages
+            .iter()
+            .filter(|it| it.texts.is_empty() || it.licence.is_empty())
+            .collect();
+        assert!(without.is_empty(), "{without:#?}");
+        let html = page(&packages);
+        assert_eq!(
+            html.matches("<details class=\"route\">").count(),
+            packages.len() + 1
+        );
+        for name in [
+            "axum",
+            "leptos",
+            "SQLite",
+            "@codemirror/state",
+            "Pyodide",
+            "Rust standard library",
+        ] {
+            assert!(
+                html.contains(&format!("<summary><b>{name} <small>")),
+                "{name}"
+            );
+        }
+    }
+}

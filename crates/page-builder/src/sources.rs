@@ -1,0 +1,217 @@
+//! Hand-written sources of the pages: what lies in the folders called `pages/`, and the sandbox.
+//!
+//! A `.html` file is a page; every other file beside it is an asset under its own name. The
+//! sandbox's scripts are not assets: they stand in `sandbox.html`, whose policy names their hash.
+
+use std::fs;
+use std::path::{Path, PathBuf};
+
+use anyhow::{Context, Result, ensure};
+
+use crate::assets::{Assets, Page};
+use crate::compact::compact;
+use crate::gallery;
+use crate::licences;
+use crate::shorten::shorten;
+
+/// Folders with pages and their assets.
+const PAGE_DIRS: [&str; 3] = [
+    "worker-wasm/pages",
+    "client-wasm/pages",
+    "client-wasm/plain",
+];
+/// The editor of the client page, as `cargo xtask editor` has bundled it, and the name that scripts have for it.
+const EDITOR_FILE: &str = "client-wasm/editor/bundle.js";
+pub(crate) const EDITOR: &str = "editor.js";
+/// The frame that job code runs in.
+const SANDBOX_DIR: &str = "worker-wasm/sandbox";
+/// The scripts that run before job code, as one function: each may use what those before it have made.
+const TRAMPOLINE: [&str; 17] = [
+    "primordials",
+    "text",
+    "values",
+    "look",
+    "console",
+    "random",
+    "clock",
+    "guards",
+    "compile",
+    "languages",
+    "shard",
+    "errors",
+    "outcomes",
+    "replies",
+    "work",
+    "self-test",
+    "start",
+];
+
+/// Every file that `dist/` is made of beside the programs, in order.
+pub(crate) fn files(root: &Path) -> Result<Vec<PathBuf>> {
+    let mut files = Vec::new();
+    for folder in PAGE_DIRS.iter().chain([&SANDBOX_DIR]) {
+        files.extend(files_in(&root.join(folder))?);
+    }
+    files.extend(files_in(&root.join(SANDBOX_DIR).join("trampoline"))?);
+    files.extend(gallery::files(root)?);
+    files.push(root.join(EDITOR_FILE));
+    Ok(files)
+}
+
+/// The assets among them.
+pub(crate) fn collect(root: &Path) -> Result<Assets> {
+    let mut assets = Assets::default();
+    let editor = root.join(EDITOR_FILE);
+    let editor = fs::read(&editor).with_context(|| editor.display().to_string())?;
+    assets.add(EDITOR, editor)?;
+    gallery::add(root, &mut assets)?;
+    for folder in PAGE_DIRS {
+        for file in files_in(&root.join(folder))? {
+            match extension(&file) {
+                "html" => {}
+                "css" | "js" => {
+                    assets.add_template(name_of(&file), compact(&fs::read_to_string(&file)?))?;
+                }
+                "webmanifest" => {
+                    assets.add_template(name_of(&file), fs::read_to_string(&file)?)?;
+                }
+                _ => assets.add(name_of(&file), fs::read(&file)?)?,
+            }
+        }
+    }
+    Ok(assets)
+}
+
+/// The pages by file name, filled in.
+pub(crate) fn pages(
+    root: &Path,
+    assets: &mut Assets,
+    licences: &str,
+) -> Result<Vec<(String, Page)>> {
+    let mut pages = Vec::new();
+    for folder in PAGE_DIRS {
+        for file in files_in(&root.join(folder))? {
+            if extension(&file) == "html" {
+                let page = assets.page(&fs::read_to_string(&file)?);
+                let mut page = page.with_context(|| file.display().to_string())?;
+                let name = name_of(&file);
+                if name == licences::PAGE {
+                    page.html = put_in(&page.html, licences::MARK, licences)?;
+                }
+                pages.push((name, page));
+            }
+        }
+    }
+    pages.push((
+        "sandbox.html".into(),
+        sandbox(&root.join(SANDBOX_DIR), assets)?,
+    ));
+    Ok(pages)
+}
+
+fn sandbox(folder: &Path, assets: &mut Assets) -> Result<Page> {
+    let read = |name: &str| {
+        let path = folder.join(name);
+        fs::read_to_string(&path).with_context(|| path.display().to_string())
+    };
+    let mut trampoline = String::from("(() => {\n'use strict';\n");
+    for name in TRAMPOLINE {
+        trampoline += &compact(&read(&format!("trampoline/{name}.js"))?);
+    }
+    trampoline += "})();\n";
+    ensure!(
+        !trampoline.contains('`'),
+        "a line of a template could look like a comment"
+    );
+    // As text, which compresses; the broker makes base64 of it, which knows ASCII only.
+    ensure!(trampoline.is_ascii(), "the trampoline is not all ASCII");
+    let trampoline = serde_json::to_string(&shorten(&trampoline))?;
+    let broker = shorten(&compact(&read("broker.js")?));
+    let broker = put_in(&broker, "{{trampoline}}", &trampoline)?;
+    ensure!(
+        !["</script", "<!--"].iter().any(|it| broker.contains(it)),
+        "the sandbox's script would not end where its element does"
+    );
+    let page = assets.page(&put_in(&read("sandbox.html")?, "{{broker}}", "\u{0}")?)?;
+    Ok(Page {
+        html: page.html.replace('\u{0}', &broker),
+        ..page
+    })
+}
+
+fn put_in(template: &str, mark: &str, text: &str) -> Result<String> {
+    ensure!(
+        template.matches(mark).count() == 1,
+        "{mark} must stand exactly once in its template"
+    );
+    Ok(template.replace(mark, text))
+}
+
+fn files_in(folder: &Path) -> Result<Vec<PathBuf>> {
+    let entries = fs::read_dir(folder).with_context(|| folder.display().to_string())?;
+    let mut files = Vec::new();
+    for entry in entries {
+        let entry = entry?;
+        if entry.file_type()?.is_file() {
+            files.push(entry.path());
+        }
+    }
+    files.sort();
+    Ok(files)
+}
+
+fn extension(file: &Path) -> &str {
+    let extension = file.extension().unwrap_or_default();
+    extension.to_str().unwrap_or_default()
+}
+
+fn name_of(file: &Path) -> String {
+    let name = file.file_name().unwrap_or_default();
+    name.to_string_lossy().into_owned()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_sandbox_holds_its_scripts() {
+        let folder = tempfile::tempdir().unwrap();
+        let write = |name: &str, text: &str| fs::write(folder.path().join(name), text).unwrap();
+        write("sandbox.html", "<script>{{broker}}</script>");
+        write("broker.js", "const T = {{trampoline}}, U = {{}};");
+        fs::create_dir(folder.path().join("trampoline")).unwrap();
+        for name in TRAMPOLINE {
+            write(&format!("trampoline/{name}.js"), "// what it does\n");
+        }
+        write("trampoline/start.js", "\"it's\"\n");
+        let page = sandbox(folder.path(), &mut Assets::default()).unwrap();
+        assert_eq!(
+            page.html,
+            "<script>const T=\"(()=>{\\n'use strict';\\n\\\"it's\\\"\\n})();\\n\",U={{}};</script>"
+        );
+    }
+
+    #[test]
+    fn a_sandbox_whose_script_ends_elsewhere_or_cannot_be_encoded_is_refused() {
+        let folder = tempfile::tempdir().unwrap();
+        let write = |name: &str, text: &str| fs::write(folder.path().join(name), text).unwrap();
+        write("sandbox.html", "<script>{{broker}}</script>");
+        write("broker.js", "btoa({{trampoline}})");
+        fs::create_dir(folder.path().join("trampoline")).unwrap();
+        for name in TRAMPOLINE {
+            write(&format!("trampoline/{name}.js"), "");
+        }
+        for (script, is_fine) in [
+            ("1", true),
+            ("'</script>'", false),
+            ("'<!--'", false),
+            ("'\u{e9}'", false),
+            ("`// text`", false),
+        ] {
+            write("trampoline/text.js", script);
+            let page = sandbox(folder.path(), &mut Assets::default());
+            assert_eq!(page.is_ok(), is_fine, "{script}");
+        }
+    }
+}

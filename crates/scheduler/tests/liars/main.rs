@@ -1,0 +1,77 @@
+//! What liars among many devices can do to a job whose results are checked. `examples/liars.rs` measures more.
+
+mod cluster;
+
+use cluster::{Habit, run};
+use shared::job::{CheckRule, Redundancy};
+
+fn checked(rule: CheckRule) -> Redundancy {
+    Redundancy { rule, digits: 0 }
+}
+
+#[test]
+fn ten_who_always_lie_change_next_to_nothing() {
+    let trials = 1..=5;
+    let (mut adaptive, mut work) = (0, 0.0);
+    for seed in trials.clone() {
+        let outcome = run(checked(CheckRule::Adaptive(100)), Habit::Always, seed);
+        adaptive += outcome.wrong;
+        work += outcome.work / 5.0;
+    }
+    assert!(adaptive <= 2 * 5, "{adaptive} in five jobs");
+    assert!((100.0 * work).round() <= 115.0, "{work}");
+    let quorum = trials.map(|seed| run(checked(CheckRule::Quorum(2)), Habit::Always, seed).wrong);
+    let quorum: u64 = quorum.sum();
+    assert!(quorum <= 3 * 5, "{quorum} in five jobs");
+    assert!(run(checked(CheckRule::None), Habit::Always, 1).wrong > 500);
+}
+
+#[test]
+fn a_job_knows_how_many_wrong_results_it_may_have() {
+    let rules = [
+        CheckRule::USUAL,
+        CheckRule::Adaptive(2_000),
+        CheckRule::Quorum(2),
+    ];
+    let habits = [
+        Habit::Always,
+        Habit::OnceTrusted,
+        Habit::Rarely,
+        Habit::Together,
+    ];
+    let (mut jobs, mut held, mut framed) = (0, 0, 0);
+    for (rule, habit) in rules
+        .into_iter()
+        .flat_map(|rule| habits.map(|habit| (rule, habit)))
+    {
+        for seed in 1..=5 {
+            let outcome = run(checked(rule), habit, seed);
+            let judged = outcome.judged.unwrap();
+            jobs += 1;
+            held += u64::from(outcome.wrong as f64 <= judged.at_most.0);
+            framed += outcome.framed;
+        }
+    }
+    assert!(held * 10 >= jobs * 9, "{held} of {jobs}");
+    assert_eq!(framed, 0, "honest devices have nothing to fear");
+}
+
+#[test]
+fn who_lies_once_trusted_loses_what_was_not_confirmed() {
+    let unchecked = run(Redundancy::default(), Habit::OnceTrusted, 1);
+    let adaptive = run(checked(CheckRule::Adaptive(100)), Habit::OnceTrusted, 1);
+    assert!(adaptive.wrong * 20 < unchecked.wrong, "{adaptive:?}");
+    assert!(adaptive.seconds < 1.3 * unchecked.seconds, "{adaptive:?}");
+}
+
+#[test]
+fn liars_who_cover_for_each_other_need_a_majority() {
+    for habit in [Habit::Rarely, Habit::Together] {
+        let two = run(checked(CheckRule::Quorum(2)), habit, 1);
+        let three = run(checked(CheckRule::Quorum(3)), habit, 1);
+        assert!(
+            three.wrong <= two.wrong && two.wrong <= 10,
+            "{two:?} {three:?}"
+        );
+    }
+}

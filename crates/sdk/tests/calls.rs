@@ -1,0 +1,187 @@
+//! Calls against a scripted server.
+
+#![allow(clippy::unwrap_used, reason = "a test")]
+
+#[path = "../../cli/tests/support/mod.rs"]
+mod support;
+
+use std::time::Duration;
+
+use sdk::{CallError, Client, Host, Http, Line, Manner, Patience};
+use serde_json::{Value, json};
+use shared::api::{Health, JobStatus};
+
+use support::Server;
+
+fn client(server: &Server) -> Client {
+    Client::new(server.host.parse().unwrap(), "key")
+}
+
+fn patience(limit_ms: u64) -> Patience {
+    Patience {
+        limit: Duration::from_millis(limit_ms),
+        pause: Duration::from_millis(5),
+        listens: false,
+    }
+}
+
+#[test]
+fn an_answer_is_read_as_what_the_caller_asks_for() {
+    let health = r#"{"ok":true,"now":"2026-01-01T00:00:00.000Z"}"#;
+    let server = Server::answering(&[(200, health), (200, health), (200, "[1]"), (200, "{}")]);
+    let http = Http::new(server.host.parse().unwrap(), &Manner::default());
+    let answer = http.get("/health", &[]).unwrap();
+    assert!(answer.json::<Health>().unwrap().ok);
+    let answer = http.get("/health", &[]).unwrap();
+    assert_eq!(answer.json::<Value>().unwrap()["ok"], json!(true));
+    let client = client(&server);
+    assert_eq!(client.workers::<Value>().unwrap(), json!([1]));
+    let other = client.workers::<shared::api::WorkerList>().unwrap_err();
+    assert!(
+        matches!(other, CallError::NotUnderstood { .. }),
+        "{other:?}"
+    );
+}
+
+#[test]
+fn a_refusal_has_the_servers_words_and_its_status() {
+    let server = Server::answering(&[(404, r#"{"error":"Job not found."}"#), (404, "<html>")]);
+    let client = client(&server);
+    let refused = client.job::<Value>("x").unwrap_err();
+    assert_eq!(refused.to_string(), "Job not found.");
+    let CallError::Refused { status, .. } = refused else {
+        panic!("{refused:?}");
+    };
+    assert_eq!(status, 404);
+    let foreign = client.job::<Value>("x").unwrap_err().to_string();
+    let told = format!(
+        "{} answered with status 404 Not Found, but not",
+        server.host
+    );
+    assert!(foreign.starts_with(&told), "{foreign}");
+}
+
+#[test]
+fn a_job_outlives_a_server_that_cannot_tell_for_a_while() {
+    let server = Server::answering(&[
+        (200, r#"{"status":"running"}"#),
+        (502, "<html>"),
+        (503, r#"{"error":"Too busy."}"#),
+        (200, r#"{"status":"done"}"#),
+    ]);
+    let mut missed = Vec::new();
+    let ended = client(&server).watch(
+        "j",
+        patience(10_000),
+        |state: Result<&Value, &CallError>| {
+            missed.extend(state.err().map(ToString::to_string));
+            let status = state.ok().map(|state| state["status"].clone());
+            let status = status.and_then(|status| serde_json::from_value(status).ok());
+            Ok::<_, CallError>(status.is_some_and(JobStatus::is_final))
+        },
+    );
+    assert_eq!(ended.unwrap().unwrap(), json!({"status": "done"}));
+    assert_eq!((missed.len(), missed[1].as_str()), (2, "Too busy."));
+}
+
+#[test]
+fn who_listens_hears_of_changes_and_gets_the_result_in_the_end() {
+    let told = "event: snapshot\ndata: {\"status\":\"running\"}\n\nevent: change\ndata: {\"status\":\"done\"}\n\n";
+    let server = Server::answering(&[
+        (200, r#"{"status":"queued","result":null}"#),
+        (200, told),
+        (200, r#"{"status":"done","result":7}"#),
+    ]);
+    let patience = Patience {
+        listens: true,
+        ..patience(10_000)
+    };
+    let mut seen = Vec::new();
+    let ended = client(&server).watch("j", patience, |state: Result<&Value, &CallError>| {
+        let status = state.unwrap()["status"].clone();
+        seen.push(status.clone());
+        Ok::<_, CallError>(status == "done")
+    });
+    assert_eq!(ended.unwrap().unwrap()["result"], 7);
+    assert_eq!(seen, ["queued", "running", "done", "done"]);
+    assert!(server.asked()[1].starts_with("GET /api/jobs/j/stream HTTP/1.1"));
+}
+
+#[test]
+fn results_are_followed_to_their_end_over_however_many_connections() {
+    let server = Server::answering(&[
+        (200, "{\"index\":3,\"value\":1.0}\n\n{\"index\":4,\"va"),
+        (502, "<html>"),
+        (200, "{\"index\":4,\"value\":null}\n"),
+        (
+            200,
+            "{\"end\":{\"status\":\"done\",\"items\":5,\"failed\":0}}\n",
+        ),
+        (200, "<html>\n"),
+    ]);
+    let client = client(&server);
+    let (mut heard, mut missed) = (String::new(), 0);
+    let mut follow = || {
+        client.follow_results(
+            "j",
+            3,
+            patience(10_000),
+            |line: Result<Line<'_>, &CallError>| {
+                match line {
+                    Ok(line) => heard += std::str::from_utf8(line.text).unwrap(),
+                    Err(_) => missed += 1,
+                }
+                Ok::<_, CallError>(())
+            },
+        )
+    };
+    assert_eq!(follow().unwrap().items, 5);
+    assert!(matches!(follow(), Err(CallError::NotUnderstood { .. })));
+    assert_eq!(
+        heard,
+        "{\"index\":3,\"value\":1.0}\n{\"index\":4,\"value\":null}\n"
+    );
+    assert_eq!(missed, 1);
+    let asked = server.asked();
+    for (asked, from) in asked.iter().zip([3, 4, 4, 5]) {
+        let line = format!("GET /api/jobs/j/results?follow=1&from={from} HTTP/1.1");
+        assert!(asked.starts_with(&line), "{asked}");
+    }
+}
+
+#[test]
+fn trouble_at_the_first_look_does_not_end_a_wait_either() {
+    let server = Server::answering(&[
+        (503, r#"{"error":"Too busy."}"#),
+        (200, r#"{"status":"done"}"#),
+    ]);
+    let mut missed = 0;
+    let look = |state: Result<&Value, &CallError>| {
+        missed += u32::from(state.is_err());
+        Ok::<_, CallError>(state.is_ok())
+    };
+    let ended = client(&server).watch("j", patience(10_000), look);
+    assert_eq!(ended.unwrap().unwrap(), json!({"status": "done"}));
+    assert_eq!(missed, 1);
+}
+
+#[test]
+fn a_machine_is_asked_by_a_name_that_leads_elsewhere() {
+    let server = Server::answering(&[(302, "{}")]);
+    let manner = Manner {
+        address: Some(
+            server
+                .host
+                .strip_prefix("http://")
+                .unwrap()
+                .parse()
+                .unwrap(),
+        ),
+        follows_redirects: false,
+        ..Manner::default()
+    };
+    let public: Host = "http://cluster.invalid/base".parse().unwrap();
+    let answer = Http::new(public, &manner).get("/readyz", &[]).unwrap();
+    assert_eq!(answer.status, 302);
+    assert!(server.asked()[0].starts_with("GET /base/readyz HTTP/1.1"));
+}

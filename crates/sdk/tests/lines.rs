@@ -1,0 +1,168 @@
+//! Lines that are cut, held back or closed for a while.
+
+#![allow(clippy::unwrap_used, reason = "a test")]
+
+#[path = "../../cli/tests/support/routes.rs"]
+mod routes;
+
+use std::io::{Read, Write};
+use std::net::TcpListener;
+use std::sync::atomic::{AtomicUsize, Ordering};
+use std::time::{Duration, Instant};
+
+use sdk::{CallError, Client, Http, Line, Manner, Patience};
+use serde_json::Value;
+
+use routes::{Reply, Request, Routes};
+
+fn client(host: &str) -> Client {
+    Client::new(host.parse().unwrap(), "key")
+}
+
+fn patience(listens: bool) -> Patience {
+    Patience {
+        limit: Duration::from_secs(60),
+        pause: Duration::from_millis(20),
+        listens,
+    }
+}
+
+/// Answers by how often it was asked.
+fn by_turn(answer: impl Fn(usize) -> Reply + Send + Sync + 'static) -> Routes {
+    let turn = AtomicUsize::new(0);
+    Routes::new(move |_| answer(turn.fetch_add(1, Ordering::Relaxed)))
+}
+
+#[test]
+fn a_cut_connection_and_a_proxy_that_restarts_do_not_end_a_wait() {
+    let server = by_turn(|turn| match turn {
+        0 => Reply::Cut,
+        1 => Reply::Later(502, 0),
+        2 => Reply::Later(522, 0),
+        _ => Reply::Json(200, r#"{"status":"done"}"#.into()),
+    });
+    let look = |state: Result<&Value, &CallError>| Ok::<_, CallError>(state.is_ok());
+    let ended = client(&server.host).watch("j", patience(false), look);
+    assert_eq!(ended.unwrap().unwrap()["status"], "done");
+}
+
+#[test]
+fn who_asks_too_often_comes_back_when_it_is_told_to() {
+    let server = by_turn(|turn| match turn {
+        0 => Reply::Later(429, 1),
+        _ => Reply::Json(201, r#"{"jobId":"j"}"#.into()),
+    });
+    let start = Instant::now();
+    let added: Value = client(&server.host).add(1, 2).unwrap();
+    assert_eq!(added["jobId"], "j");
+    assert!(start.elapsed() >= Duration::from_secs(1));
+    assert_eq!(server.asked("").len(), 2);
+}
+
+#[test]
+fn an_answer_may_take_as_long_as_it_comes() {
+    let listener = TcpListener::bind("127.0.0.1:0").unwrap();
+    let host = format!("http://{}", listener.local_addr().unwrap());
+    let served = std::thread::spawn(move || {
+        let (mut stream, _) = listener.accept().unwrap();
+        let _ = stream.read(&mut [0; 4096]).unwrap();
+        stream
+            .write_all(b"HTTP/1.1 200 OK\r\ncontent-length: 8\r\nconnection: close\r\n\r\n")
+            .unwrap();
+        for _ in 0..8 {
+            std::thread::sleep(Duration::from_millis(200));
+            stream.write_all(b"1").unwrap();
+        }
+        // The next one is silent.
+        let (stream, _) = listener.accept().unwrap();
+        std::thread::sleep(Duration::from_secs(3));
+        drop(stream);
+    });
+    let manner = Manner {
+        limit: Duration::from_millis(800),
+        ..Manner::default()
+    };
+    let http = Http::new(host.parse().unwrap(), &manner);
+    assert_eq!(http.get("/", &[]).unwrap().body, b"11111111");
+    let start = Instant::now();
+    http.get("/", &[]).unwrap_err();
+    assert!(start.elapsed() < Duration::from_secs(2));
+    served.join().unwrap();
+}
+
+/// A server behind something that passes answers on only when they are whole.
+fn behind_a_buffer(states: &'static [&'static str]) -> Routes {
+    let looks = AtomicUsize::new(0);
+    Routes::new(move |request: &Request| {
+        if request.line.ends_with("/stream") || request.line.contains("follow=1") {
+            std::thread::sleep(Duration::from_secs(60));
+            return Reply::Cut;
+        }
+        let look = looks.fetch_add(1, Ordering::Relaxed);
+        Reply::Json(200, states[look.min(states.len() - 1)].into())
+    })
+}
+
+#[test]
+fn where_events_are_held_back_the_server_is_asked_instead() {
+    const STATES: &[&str] = &[
+        r#"{"status":"queued"}"#,
+        r#"{"status":"running"}"#,
+        r#"{"status":"running"}"#,
+        r#"{"status":"done"}"#,
+    ];
+    let server = behind_a_buffer(STATES);
+    let start = Instant::now();
+    let look = |state: Result<&Value, &CallError>| {
+        Ok::<_, CallError>(state.is_ok_and(|state| state["status"] == "done"))
+    };
+    let ended = client(&server.host).watch("j", patience(true), look);
+    assert_eq!(ended.unwrap().unwrap()["status"], "done");
+    assert!(start.elapsed() < Duration::from_secs(12));
+    assert_eq!(server.asked("get /api/jobs/j/stream").len(), 1);
+}
+
+#[test]
+fn where_followed_results_are_held_back_they_are_fetched_piece_by_piece() {
+    let looks = AtomicUsize::new(0);
+    let server = Routes::new(move |request: &Request| {
+        let line = request.line.as_str();
+        let has_ended = looks.load(Ordering::Relaxed) > 2;
+        if line == "get /api/jobs/j" {
+            looks.fetch_add(1, Ordering::Relaxed);
+            let status = if has_ended { "done" } else { "running" };
+            return Reply::Json(200, format!(r#"{{"status":"{status}"}}"#));
+        }
+        if line.contains("follow=1") && !has_ended {
+            std::thread::sleep(Duration::from_secs(60));
+            return Reply::Cut;
+        }
+        let from: u64 = line.rsplit('=').next().unwrap().parse().unwrap();
+        let all = match has_ended {
+            // The second is not there yet.
+            false => vec![0, 2],
+            true => vec![0, 1, 2],
+        };
+        let lines = all.into_iter().filter(|index| *index >= from);
+        let lines: String = lines
+            .map(|index| format!("{{\"index\":{index},\"value\":1}}\n"))
+            .collect();
+        let end = r#"{"end":{"status":"done","items":3,"failed":0}}"#;
+        Reply::Json(
+            200,
+            if has_ended {
+                format!("{lines}{end}\n")
+            } else {
+                lines
+            },
+        )
+    });
+    let mut heard = Vec::new();
+    let hear = |line: Result<Line<'_>, &CallError>| {
+        heard.extend(line.ok().and_then(|line| line.result.index));
+        Ok::<_, CallError>(())
+    };
+    let end = client(&server.host).follow_results("j", 0, patience(false), hear);
+    assert_eq!(end.unwrap().items, 3);
+    assert_eq!(heard, [0, 1, 2]);
+}

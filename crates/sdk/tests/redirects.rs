@@ -1,0 +1,120 @@
+//! A server that turns out to be elsewhere on its machine, and one that is on another.
+
+#![allow(clippy::unwrap_used, reason = "a test")]
+
+#[path = "../../cli/tests/support/routes.rs"]
+mod routes;
+
+use sdk::{CallError, Client};
+use serde_json::{Value, json};
+
+use routes::{Reply, Request, Routes};
+
+fn client(host: &str) -> Client {
+    Client::new(host.parse().unwrap(), "key")
+}
+
+fn moved(status: u16, to: &str) -> Reply {
+    Reply::Moved(status, to.to_owned())
+}
+
+#[test]
+fn a_redirect_on_the_same_machine_keeps_method_key_and_body() {
+    for status in [301, 302, 307, 308] {
+        let server = Routes::new(move |request: &Request| match request.line.as_str() {
+            "post /grid/api/jobs" => Reply::Json(201, r#"{"jobId":"j"}"#.into()),
+            "get /grid/api/workers" => Reply::Json(200, "[]".into()),
+            "post /api/jobs" => moved(status, "/grid/api/jobs"),
+            _ => Reply::Json(500, "{}".into()),
+        });
+        let client = client(&server.host);
+        assert_eq!(client.add::<Value>(1, 2).unwrap()["jobId"], "j");
+        assert_eq!(client.workers::<Value>().unwrap(), json!([]));
+        let asked = server.asked("");
+        assert_eq!(asked.len(), 3, "where it is is remembered: {asked:?}");
+        for request in &asked {
+            assert_eq!(request.authorization, "bearer key", "{request:?}");
+        }
+        assert_eq!(asked[1].body, br#"{"a":1,"b":2}"#);
+        assert_eq!(client.host().as_str(), format!("{}/grid", server.host));
+    }
+}
+
+#[test]
+fn a_redirect_to_another_machine_is_told_and_gets_no_key() {
+    let other = Routes::new(|_| Reply::Json(200, "[]".into()));
+    let place = format!("{}/base", other.host);
+    let to = format!("{place}/api/workers");
+    let server = Routes::new(move |_| moved(302, &to));
+    let error = client(&server.host).workers::<Value>().unwrap_err();
+    assert_eq!(
+        error.to_string(),
+        format!(
+            "{} leads to {place}, where your key was not sent. If that is the server, set --host to it.",
+            server.host
+        )
+    );
+    assert!(other.asked("").is_empty());
+}
+
+#[test]
+fn a_redirect_that_names_two_machines_gets_no_key() {
+    let other = Routes::new(|_| Reply::Json(200, "[]".into()));
+    let own = std::sync::Arc::new(std::sync::OnceLock::<String>::new());
+    let (place, named) = (other.host.clone(), own.clone());
+    let server = Routes::new(move |_| {
+        let own = named.get().unwrap().trim_start_matches("http://");
+        moved(302, &format!("{place}?@{own}/api/workers"))
+    });
+    own.set(server.host.clone()).unwrap();
+    assert!(client(&server.host).workers::<Value>().is_err());
+    assert!(other.asked("").is_empty());
+}
+
+#[test]
+fn redirects_in_a_circle_end_and_are_named() {
+    let server = Routes::new(|request: &Request| {
+        let path = request.line.split(' ').next_back().unwrap();
+        moved(302, path)
+    });
+    let error = client(&server.host).workers::<Value>().unwrap_err();
+    assert!(
+        error.to_string().contains("leads back to itself"),
+        "{error}"
+    );
+    assert!(server.asked("").len() < 10);
+}
+
+#[test]
+fn a_base_path_that_was_left_out_or_made_up_is_found() {
+    let answer = |request: &Request| match request.line.as_str() {
+        "get /grid/api/public-config" => {
+            Reply::Json(200, r#"{"jobSigningPublicKeySpkiB64":"MIIB"}"#.into())
+        }
+        "get /grid/api/workers" => Reply::Json(200, "[]".into()),
+        "get /" => moved(302, "/grid"),
+        _ => Reply::Json(404, r#"{"error":"Not found."}"#.into()),
+    };
+    let server = Routes::new(answer);
+    for typed in ["", "/wrong"] {
+        let client = client(&format!("{}{typed}", server.host));
+        assert_eq!(client.workers::<Value>().unwrap(), json!([]));
+        assert_eq!(client.host().base_path(), "/grid");
+    }
+    let shown = server.asked("get /grid/api/public-config");
+    assert!(!shown.is_empty());
+    assert!(shown.iter().all(|request| request.authorization.is_empty()));
+    let nothing = Routes::new(|_| Reply::Json(404, r#"{"error":"Not found."}"#.into()));
+    let error = client(&nothing.host).workers::<Value>().unwrap_err();
+    assert!(matches!(error, CallError::Refused { .. }), "{error:?}");
+}
+
+#[test]
+fn behind_a_login_of_a_proxy_the_key_has_a_header_of_its_own() {
+    let server = Routes::new(|_| Reply::Json(200, "[]".into()));
+    let host = server.host.replace("://", "://ada:secret@");
+    assert_eq!(client(&host).workers::<Value>().unwrap(), json!([]));
+    let asked = server.asked("");
+    assert_eq!(asked[0].authorization, "basic ywrhonnly3jlda==");
+    assert_eq!(asked[0].client_token, "key");
+}

@@ -1,0 +1,71 @@
+//! `deploy/compose.yaml` without Docker: what it starts, with the file systems that it allows.
+
+use std::net::{Ipv4Addr, TcpStream};
+use std::process::{Command, Stdio};
+use std::time::Duration;
+use std::{fs, thread};
+
+use testkit::machine::run_on_machine;
+use testkit::process::OwnedProcess;
+use testkit::{ServerSetup, artifacts};
+
+const KEY: &str = "AAECAwQFBgcICQoLDA0ODxAREhMUFRYXGBkaGxwdHh8";
+/// Over plain http, as nobody gives this machine a certificate.
+const DOMAIN: &str = "http://grid.test";
+
+/// The command of the service `caddy`, its variable filled in.
+fn command() -> Vec<String> {
+    let text = fs::read_to_string(artifacts::root().join("deploy/compose.yaml")).unwrap();
+    let (_, caddy) = text.split_once("\n  caddy:\n").expect("the service");
+    let (_, command) = caddy.split_once("    command:\n").expect("its command");
+    let words = command
+        .lines()
+        .map_while(|line| line.strip_prefix("      - "));
+    words
+        .map(|word| match word.starts_with("${DOMAIN:?") {
+            true => DOMAIN.to_owned(),
+            false => word.to_owned(),
+        })
+        .collect()
+}
+
+#[test]
+fn what_compose_starts_needs_no_file_system_that_it_may_not_write() {
+    run_on_machine(&["caddy"], || {
+        fs::write("/etc/hosts", "127.0.0.1 localhost server grid.test\n").unwrap();
+        let data = tempfile::tempdir().unwrap();
+        let program = artifacts::program("cluster-server").unwrap();
+        let setup = ServerSetup::new(program, data.path(), KEY).unwrap();
+        let _server = setup.port(8080).env("TRUST_PROXY", "1").start().unwrap();
+
+        // As `read_only`, with `tmpfs` and the volume of certificates.
+        fs::create_dir_all("/config").unwrap();
+        fs::create_dir_all("/data").unwrap();
+        let start = "mount -t tmpfs tmpfs /config; mount -t tmpfs tmpfs /data; mount -t tmpfs -o ro tmpfs /tmp; \
+                     mount -o remount,bind,ro /; ! touch /x 2>/dev/null; exec \"$@\"";
+        let mut caddy = Command::new("unshare");
+        caddy
+            .args(["--mount", "sh", "-ec", start, "caddy"])
+            .args(command())
+            .env("XDG_CONFIG_HOME", "/config")
+            .env("XDG_DATA_HOME", "/data")
+            .stdin(Stdio::null())
+            .stdout(Stdio::null());
+        let _caddy = OwnedProcess::spawn(&mut caddy).unwrap();
+        while TcpStream::connect((Ipv4Addr::LOCALHOST, 80)).is_err() {
+            thread::sleep(Duration::from_millis(50));
+        }
+        let told = Command::new(artifacts::program("cluster").unwrap())
+            .args(["doctor", "--host", DOMAIN])
+            .env_clear()
+            .env("CLIENT_API_KEY", KEY)
+            .output()
+            .unwrap();
+        let said = String::from_utf8_lossy(&told.stdout);
+        assert!(told.status.success(), "{said}");
+        assert!(
+            said.contains("one proxy is in front of the server"),
+            "{said}"
+        );
+    });
+}

@@ -1,0 +1,82 @@
+//! One operator's way, from a clean machine and back.
+
+use anyhow::{Result, ensure};
+use serde_json::json;
+use testkit::{ApiClient, Browser, BrowserKind, WorkerTab};
+
+use crate::vps::{APP_DIR, JOB_LIMIT, SERVICE, URL, Vps, other_version};
+
+#[tokio::test]
+async fn an_operator_installs_works_rotates_updates_rolls_back_and_uninstalls() -> Result<()> {
+    let Some(vps) = Vps::with_nginx()? else {
+        return Ok(());
+    };
+    let before = vps.traces()?;
+
+    // One command.
+    let report = vps.install(&[])?;
+    vps.check_site()?;
+    assert_eq!(report["url"], URL);
+    let api = vps.api()?;
+
+    // A volunteer and a job, through nginx.
+    let browser = Browser::launch(BrowserKind::Chromium).await?;
+    let tab = WorkerTab::join(&browser, &api.invite_url()?).await?;
+    let sum = api.add(2, 40)?;
+    assert_eq!(api.result(&sum, JOB_LIMIT).await?, json!(42));
+
+    // Again: nothing to do, and nobody is disturbed.
+    let again = vps.install(&["--rotate-client-key", "0"])?;
+    assert_eq!(again["changes"], json!([]), "{again:#}");
+
+    // A new key; the old one goes on for a while.
+    let old_key = vps.key()?;
+    let rotated = vps.install(&[])?;
+    assert_ne!(vps.key()?, old_key);
+    let api = vps.api()?;
+    for key in [vps.key()?, old_key] {
+        let checked = ApiClient::new(api.base(), key).get("/api/auth/check")?;
+        assert_eq!(checked.status, 200);
+    }
+    let text = format!("{report}{again}{rotated}");
+    ensure!(!text.contains(&vps.key()?), "a key is in a report");
+
+    // An update, with the volunteer still there.
+    let newer = "/root/cluster-server";
+    other_version(&vps, newer)?;
+    let updated = vps.deploy(&["--binary", newer, "--rotate-client-key", "0"])?;
+    assert_eq!(updated["ok"], true, "{updated:#}");
+    let links = || {
+        vps.machine
+            .shell(&format!("readlink {APP_DIR}/current {APP_DIR}/previous"))
+    };
+    let after_update = links()?;
+    let job = api.add(20, 3)?;
+    assert_eq!(api.result(&job, JOB_LIMIT).await?, json!(23));
+    assert_eq!(api.job(&sum)?["result"], 42, "jobs of before are there");
+
+    // And back.
+    let rolled_back = vps.deploy(&["--rollback"])?;
+    assert_eq!(rolled_back["ok"], true, "{rolled_back:#}");
+    let mut swapped: Vec<&str> = after_update.lines().collect();
+    swapped.reverse();
+    assert_eq!(links()?.lines().collect::<Vec<_>>(), swapped);
+    let job = api.add(1, 1)?;
+    assert_eq!(api.result(&job, JOB_LIMIT).await?, json!(2));
+    tab.wait_for_state(&["idle"], JOB_LIMIT).await?;
+    browser.close().await?;
+
+    // A folder of somebody else's is not an installation.
+    let wrong = vps.deploy(&["--uninstall", "--yes", "--app-dir", "/srv/shop"])?;
+    assert_eq!(wrong["ok"], false, "{wrong:#}");
+    vps.check_site()?;
+
+    // Nothing is left.
+    let removed = vps.deploy(&["--uninstall", "--yes"])?;
+    assert_eq!(removed["ok"], true, "{removed:#}");
+    vps.check_site()?;
+    assert_eq!(vps.traces()?, before);
+    let state = vps.machine.run("systemctl", &["is-active", SERVICE])?;
+    assert_eq!(state.stdout.trim(), "inactive");
+    Ok(())
+}

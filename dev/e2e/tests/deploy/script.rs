@@ -1,0 +1,43 @@
+//! `deploy/setup_vps.sh`, where there is nothing to build with.
+
+use anyhow::{Result, ensure};
+
+use crate::vps::{APP_DIR, Vps};
+
+const SCRIPT: &str = include_str!("../../../../deploy/setup_vps.sh");
+/// A clone of somebody who has no Rust.
+const PLACE: &str = "/srv/clone/deploy/setup_vps.sh";
+
+#[test]
+fn the_script_says_what_is_missing_or_takes_a_binary() -> Result<()> {
+    let Some(vps) = Vps::in_matrix()? else {
+        return Ok(());
+    };
+    vps.machine.shell("mkdir -p /srv/clone/deploy")?;
+    std::fs::write(vps.machine.file(PLACE), SCRIPT)?;
+    vps.machine
+        .shell(&format!("chmod 755 {PLACE}; chown -R daemon /srv/clone"))?;
+    let run = |arguments: &[&str]| vps.machine.run(PLACE, arguments);
+
+    let helped = run(&["--help"])?;
+    ensure!(
+        helped.is_ok && helped.stdout.contains("docs/OPERATIONS.md"),
+        "{helped:?}"
+    );
+    let refused = run(&["--domain", "localhost"])?;
+    ensure!(
+        !refused.is_ok && refused.stderr.contains("is missing, with which"),
+        "{refused:?}"
+    );
+    let binary = format!("--binary={}", vps.binary());
+    let installed = run(&[&binary, "--domain=localhost"])?;
+    ensure!(installed.is_ok, "{installed:?}");
+    ensure!(installed.stdout.contains("http://localhost/cluster"));
+
+    // The program that is installed knows the rest.
+    ensure!(run(&["--help"])?.stdout.contains("--uninstall"));
+    let removed = run(&["--uninstall", "--yes"])?;
+    ensure!(removed.is_ok, "{removed:?}");
+    ensure!(!vps.machine.file(APP_DIR).exists());
+    Ok(())
+}

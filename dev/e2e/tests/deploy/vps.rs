@@ -1,0 +1,168 @@
+//! A machine with a web server and a site, and the operator's commands on it.
+
+use std::time::Duration;
+
+use anyhow::{Context, Result, ensure};
+use devenv::is_root;
+use serde_json::Value;
+use testkit::machine::{has_packages, is_matrix};
+use testkit::{ApiClient, BootedMachine, artifacts};
+
+/// What the site answers at `/`.
+const PAGE: &str = "the shop is open\n";
+/// A site as Debian's operators write them.
+const SITE: &str = r"
+server {
+    listen 80;
+    listen [::]:80;
+    server_name localhost;
+    root /srv/shop;
+    location /cart { return 200 'an empty cart'; }
+}
+";
+
+/// Where the cluster is, through nginx.
+pub(crate) const URL: &str = "http://localhost/cluster";
+/// Where everything is by default.
+pub(crate) const APP_DIR: &str = "/opt/cluster-app";
+pub(crate) const SERVICE: &str = "cluster-app";
+
+/// A machine that serves something already.
+pub(crate) struct Vps {
+    pub(crate) machine: BootedMachine,
+    server: String,
+}
+
+impl Vps {
+    /// As [`Self::with_nginx`], in the matrix alone.
+    pub(crate) fn in_matrix() -> Result<Option<Self>> {
+        if is_matrix() {
+            Self::with_nginx()
+        } else {
+            Ok(None)
+        }
+    }
+
+    /// As [`Self::in_matrix`], with an installation.
+    pub(crate) fn installed() -> Result<Option<Self>> {
+        let vps = Self::in_matrix()?;
+        if let Some(vps) = &vps {
+            vps.install(&[])?;
+        }
+        Ok(vps)
+    }
+
+    /// With nginx in front. `None` where there can be no machine, which is said.
+    pub(crate) fn with_nginx() -> Result<Option<Self>> {
+        if !is_root() {
+            eprintln!("LEFT OUT: only root can make a machine with a systemd of its own");
+            return Ok(None);
+        }
+        if !has_packages(&["nginx"]) {
+            return Ok(None);
+        }
+        Self::serving(BootedMachine::boot()?).map(Some)
+    }
+
+    /// With nginx in front and its site.
+    pub(crate) fn serving(machine: BootedMachine) -> Result<Self> {
+        machine.shell(
+            "DEBIAN_FRONTEND=noninteractive apt-get install -y -q --no-install-recommends nginx",
+        )?;
+        machine.shell(&format!(
+            "mkdir /srv/shop; printf '{PAGE}' > /srv/shop/index.html; rm /etc/nginx/sites-enabled/default\n\
+             cat > /etc/nginx/sites-enabled/shop <<'END'\n{SITE}END\n\
+             systemctl enable nginx; systemctl restart nginx"
+        ))?;
+        machine.enter_network()?;
+        let server = artifacts::program("cluster-server")?;
+        let vps = Self {
+            machine,
+            server: server.display().to_string(),
+        };
+        vps.check_site()?;
+        Ok(vps)
+    }
+
+    /// The binary that this build made.
+    pub(crate) fn binary(&self) -> &str {
+        &self.server
+    }
+
+    /// The operator's command, with its report.
+    pub(crate) fn deploy(&self, arguments: &[&str]) -> Result<Value> {
+        let words = [&["deploy", "--json"], arguments].concat();
+        let said = self.machine.run(&self.server, &words)?;
+        let report: Value = serde_json::from_str(&said.stdout)
+            .with_context(|| format!("no report: {} {}", said.stdout, said.stderr))?;
+        ensure!(
+            report["ok"] == said.is_ok,
+            "the exit code does not fit {report:#}"
+        );
+        Ok(report)
+    }
+
+    /// As [`Self::deploy`], of the binary that was built, which must go well.
+    pub(crate) fn install(&self, arguments: &[&str]) -> Result<Value> {
+        let usual = ["--domain", "localhost", "--binary", &self.server];
+        let report = self.deploy(&[&usual, arguments].concat())?;
+        ensure!(report["ok"] == true, "{report:#}");
+        Ok(report)
+    }
+
+    /// Who has the key that is in force.
+    pub(crate) fn api(&self) -> Result<ApiClient> {
+        Ok(ApiClient::new(URL, self.key()?))
+    }
+
+    pub(crate) fn key(&self) -> Result<String> {
+        let line = self
+            .machine
+            .shell(&format!("grep ^CLIENT_API_KEY= {APP_DIR}/.env"))?;
+        let (_, key) = line.trim().split_once('=').context("NAME=value")?;
+        Ok(key.into())
+    }
+
+    /// The site that was there first is as it was.
+    pub(crate) fn check_site(&self) -> Result<()> {
+        for (path, text) in [("/", PAGE), ("/cart", "an empty cart")] {
+            let mut answer = ureq::get(format!("http://localhost{path}")).call()?;
+            let found = answer.body_mut().read_to_string()?;
+            ensure!(found == text, "{path} is {found:?}");
+        }
+        Ok(())
+    }
+
+    /// Content, owners and permissions of all that an installation could touch and must leave as it was.
+    pub(crate) fn traces(&self) -> Result<String> {
+        self.machine.shell(
+            "cd /; for place in etc/nginx etc/caddy etc/systemd etc/fail2ban etc/passwd etc/group etc/shadow opt srv\n\
+             do [ -e $place ] && find $place -not -type d -printf '%p %l %U %G %m ' \\( -type l -printf '\\n' -o -exec sha256sum {} \\; \\); done | sort",
+        )
+    }
+
+    /// As [`Self::traces`], without jobs, which go on, the copy of them before an update, and the report.
+    pub(crate) fn lasting_traces(&self) -> Result<Vec<String>> {
+        let is_lasting = |line: &&str| {
+            let parts = ["/data/", "/backups/", "deploy-status"];
+            !parts.iter().any(|part| line.contains(part))
+        };
+        let traces = self.traces()?;
+        Ok(traces
+            .lines()
+            .filter(is_lasting)
+            .map(str::to_owned)
+            .collect())
+    }
+}
+
+/// Time for one device to finish a small job on a busy machine.
+pub(crate) const JOB_LIMIT: Duration = Duration::from_secs(120);
+
+/// Another version of a program: a byte after its end changes nothing but its name.
+pub(crate) fn other_version(vps: &Vps, path: &str) -> Result<()> {
+    let from = vps.binary();
+    vps.machine
+        .shell(&format!("cp {from} {path}; printf x >> {path}"))?;
+    Ok(())
+}

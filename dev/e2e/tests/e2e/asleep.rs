@@ -1,0 +1,93 @@
+//! Pages that nobody looks at, and that the browser puts to sleep.
+
+use std::time::{Duration, Instant};
+
+use anyhow::{Result, ensure};
+use serde_json::{Value, json};
+use testkit::page::LIMIT;
+use testkit::{ApiClient, Page, WorkerTab};
+
+use crate::cluster::{Cluster, single};
+
+/// The locks that pages of this browser profile hold.
+const LOCKS: &str = "navigator.locks.query().then(it => it.held.length)";
+
+/// Says to the page what a browser says when its tab goes out of view or comes back.
+async fn look(page: &Page, visibility: &str) -> Result<()> {
+    let change = format!(
+        "Object.defineProperty(document, 'visibilityState', \
+         {{value: '{visibility}', configurable: true}}); \
+         document.dispatchEvent(new Event('visibilitychange')); 0"
+    );
+    page.evaluate(&change).await?;
+    Ok(())
+}
+
+/// Says to the page what a browser says before it puts its tab to sleep, or when it wakes it: `freeze` or `resume`. A
+/// browser that really does so may stop the page before its word is out, where a machine has much to do.
+async fn set_life(page: &Page, event: &str) -> Result<()> {
+    let change = format!("document.dispatchEvent(new Event('{event}')); 0");
+    page.evaluate(&change).await?;
+    Ok(())
+}
+
+/// Waits until what the server knows of the only worker is as `is_so` says.
+async fn known(api: &ApiClient, is_so: impl Fn(&Value) -> bool) -> Result<()> {
+    let deadline = Instant::now() + LIMIT;
+    loop {
+        let metrics = api.get("/api/metrics/cluster")?.body;
+        let worker = &metrics["workers"]["workers"][0];
+        if is_so(worker) {
+            return Ok(());
+        }
+        ensure!(Instant::now() < deadline, "{worker}");
+        tokio::time::sleep(Duration::from_millis(50)).await;
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_server_knows_which_pages_are_out_of_view() -> Result<()> {
+    let cluster = Cluster::start().await?;
+    let tab = cluster.join().await?;
+    for visibility in ["hidden", "visible"] {
+        look(tab.page(), visibility).await?;
+        let is_so = |worker: &Value| worker["capabilities"]["visibility"] == visibility;
+        known(&cluster.api(), is_so).await?;
+    }
+    tab.check_console(&[])?;
+    cluster.close().await
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_page_that_is_put_to_sleep_hands_back_what_it_runs_and_goes_on_later() -> Result<()> {
+    let cluster = Cluster::start().await?;
+    let tab = cluster.join().await?;
+    let job = cluster.api().run_js(&single("for (;;);"))?;
+    let runs = |count: u64| move |worker: &Value| worker["inFlightCount"] == count;
+    known(&cluster.api(), runs(1)).await?;
+    tab.wait_for_state(&["running"], LIMIT).await?;
+    set_life(tab.page(), "freeze").await?;
+    known(&cluster.api(), runs(0)).await?;
+    assert_eq!(cluster.api().job(&job)?["error"], json!(null));
+    set_life(tab.page(), "resume").await?;
+    known(&cluster.api(), runs(1)).await?;
+    let told = "document.querySelector('#explanation').innerText.includes('to sleep')";
+    tab.page().wait_until(told).await?;
+    cluster.close().await
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_page_that_works_asks_not_to_be_put_to_sleep() -> Result<()> {
+    let cluster = Cluster::start().await?;
+    let invite = cluster.api().invite_url()?;
+    let first = WorkerTab::open(&cluster.browser, &invite).await?;
+    let second = WorkerTab::open_beside(&cluster.browser, &first, &invite).await?;
+    assert_eq!(first.page().evaluate(LOCKS).await?, 0);
+    first.start().await?;
+    second.start().await?;
+    assert_eq!(first.page().evaluate(LOCKS).await?, 2, "each has its own");
+    first.page().click("#leave").await?;
+    first.wait_for_state(&["left"], LIMIT).await?;
+    assert_eq!(second.page().evaluate(LOCKS).await?, 1);
+    cluster.close().await
+}

@@ -1,0 +1,43 @@
+//! An owner ends jobs whose code never does: the tabs hear of it, and their devices are free again.
+
+use anyhow::{Result, ensure};
+use serde_json::json;
+use testkit::page::LIMIT;
+
+use crate::cluster::{Cluster, JOB_LIMIT, sharded};
+use crate::spinning::becomes_calm;
+
+const SHARDS: u64 = 8;
+
+#[tokio::test(flavor = "multi_thread")]
+async fn tabs_are_free_for_others_once_a_job_that_never_ends_is_cancelled() -> Result<()> {
+    let cluster = Cluster::start().await?;
+    let tabs = cluster.join_two().await?;
+    let api = cluster.api();
+    for is_for_all in [false, true] {
+        let endless = api.run_js(&sharded("for (;;) {}", 1_000_000, 1))?;
+        for tab in &tabs {
+            tab.wait_for_state(&["running"], LIMIT).await?;
+        }
+        let order = if is_for_all {
+            "stop-all".into()
+        } else {
+            format!("{endless}/cancel")
+        };
+        let answer = api.post(&format!("/api/jobs/{order}"), &json!({}))?;
+        ensure!(answer.status == 200, "{answer:?}");
+        for tab in &tabs {
+            tab.wait_for_state(&["idle"], LIMIT).await?;
+        }
+        becomes_calm(&cluster.browser).await?;
+
+        let next = api.run_js(&sharded("return {hits: 1, samples: 1}", SHARDS, 1))?;
+        let result = api.result(&next, JOB_LIMIT).await?;
+        let sum = json!({"hits": SHARDS, "samples": SHARDS});
+        assert_eq!(result["aggregate"], sum);
+    }
+    for tab in &tabs {
+        tab.check_console(&[])?;
+    }
+    cluster.close().await
+}

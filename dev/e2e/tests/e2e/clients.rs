@@ -1,0 +1,38 @@
+//! The clients in other languages: their own tests, against the real server with two real tabs.
+
+use std::process::Command;
+
+use anyhow::{Result, ensure};
+use testkit::artifacts;
+
+use crate::cluster::{Cluster, KEY};
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_client_in_javascript_passes_its_tests() -> Result<()> {
+    let mut npm = Command::new("npm");
+    npm.arg("test")
+        .current_dir(artifacts::root().join("clients/js"));
+    pass(npm, "NOT TESTED").await
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_client_in_python_passes_its_tests() -> Result<()> {
+    let tools = artifacts::python_client_folder(&artifacts::target_dir()?);
+    let mut pytest = Command::new(tools.join("bin/pytest"));
+    pytest.current_dir(artifacts::root().join("clients/python"));
+    pass(pytest, "needs a server with devices").await
+}
+
+/// Runs tests that leave nothing out, which they would tell of with `left_out`.
+async fn pass(mut tests: Command, left_out: &str) -> Result<()> {
+    let net = Cluster::start().await?;
+    net.join_two().await?;
+    tests.env("CLUSTER_HOST", net.server.base());
+    tests.env("CLIENT_API_KEY", KEY);
+    let output = tokio::task::spawn_blocking(move || tests.output()).await??;
+    let said = String::from_utf8_lossy(&output.stdout);
+    let complained = String::from_utf8_lossy(&output.stderr);
+    ensure!(output.status.success(), "{said}\n{complained}");
+    ensure!(!said.contains(left_out), "{said}");
+    net.close().await
+}

@@ -1,0 +1,326 @@
+//! Real web servers and a real proxy on the way, each set up as people do: what the doctor finds, and that its remedy
+//! works.
+//!
+//! On machines of their own, where the name `grid.test` leads to the machine itself.
+
+use std::net::{Ipv4Addr, TcpStream};
+use std::process::{Command, Stdio};
+use std::time::Duration;
+use std::{fs, thread};
+
+use testkit::machine::run_on_machine;
+use testkit::process::OwnedProcess;
+
+use super::{Served, Told, ask, ask_with, serve};
+
+const NAME: &str = "grid.test";
+const PORT: u16 = 8000;
+const NGINX: [&str; 2] = ["nginx", "nginx-common"];
+/// What every location needs.
+const FORWARDED: &str = "proxy_http_version 1.1; proxy_set_header Host $http_host; proxy_set_header \
+     X-Forwarded-For $remote_addr; proxy_set_header X-Forwarded-Proto $scheme; proxy_set_header Upgrade \
+     $http_upgrade; proxy_set_header Connection upgrade;";
+
+/// The machine knows itself by its name.
+fn name_machine() {
+    let hosts = format!("127.0.0.1 localhost {NAME} www.{NAME}\n");
+    fs::write("/etc/hosts", hosts).unwrap();
+}
+
+/// Waits until somebody listens.
+fn wait_for(port: u16) {
+    for _ in 0..200 {
+        if TcpStream::connect((Ipv4Addr::LOCALHOST, port)).is_ok() {
+            return;
+        }
+        thread::sleep(Duration::from_millis(50));
+    }
+    panic!("nobody listens on port {port}");
+}
+
+fn start(program: &str, arguments: &[&str], port: u16) -> OwnedProcess {
+    let mut command = Command::new(program);
+    let log = fs::File::create("/var/log/front.log").unwrap();
+    command
+        .args(arguments)
+        .env("HOME", "/root")
+        .stdin(Stdio::null())
+        .stdout(log.try_clone().unwrap())
+        .stderr(log);
+    let started = OwnedProcess::spawn(&mut command).unwrap();
+    wait_for(port);
+    started
+}
+
+/// An nginx with a site of these lines.
+fn nginx(listen: &str, lines: &str) -> OwnedProcess {
+    let text = format!(
+        "events {{}}\nhttp {{\n include /etc/nginx/mime.types;\n access_log off;\n server {{\n  listen {listen};\n  \
+         {lines}\n }}\n}}\n"
+    );
+    fs::write("/etc/nginx/nginx.conf", text).unwrap();
+    start("nginx", &["-g", "daemon off;"], PORT)
+}
+
+/// One that passes on what is below a path, to the server with this end of its address.
+fn passing(served: &Served, path: &str, end: &str, more: &str) -> String {
+    let server = served.server.address().unwrap();
+    format!("location {path} {{ proxy_pass http://{server}{end}; {FORWARDED} {more} }}")
+}
+
+fn host(path: &str) -> String {
+    format!("http://{NAME}:{PORT}{path}")
+}
+
+#[track_caller]
+fn assert_well(told: &Told) {
+    assert_eq!(told.failed(), Vec::<&str>::new(), "{told:?}");
+}
+
+#[test]
+fn an_nginx_that_takes_the_base_path_off_is_named_and_its_remedy_works() {
+    run_on_machine(&NGINX, || {
+        name_machine();
+        let trusting = |setup: testkit::ServerSetup| setup.env("TRUST_PROXY", "1");
+        let based = serve(|setup| trusting(setup).env("BASE_PATH", "/grid")).unwrap();
+        let plain = serve(trusting).unwrap();
+        let listen = PORT.to_string();
+        {
+            let _front = nginx(&listen, &passing(&based, "/grid/", "/", ""));
+            let told = ask(&host("/grid"), &[]).unwrap();
+            told.assert_fails(
+                "server",
+                "a proxy takes /grid off the path, below which the server is (BASE_PATH)",
+                "`proxy_pass http://ADDRESS;` without a slash",
+            );
+        }
+        {
+            let _front = nginx(&listen, &passing(&based, "/grid/", "", ""));
+            assert_well(&ask(&host("/grid"), &[]).unwrap());
+        }
+        let _front = nginx(&listen, &passing(&plain, "/grid/", "/", ""));
+        let told = ask(&host("/grid"), &[]).unwrap();
+        let (_, fix) = told.lines_of("address");
+        assert!(
+            fix.starts_with("set BASE_PATH=/grid on the server"),
+            "{told:?}"
+        );
+    });
+}
+
+#[test]
+fn what_the_site_of_an_nginx_does_to_pages_and_events_is_named_and_mended() {
+    run_on_machine(&NGINX, || {
+        name_machine();
+        let served = serve(|setup| setup.env("TRUST_PROXY", "1")).unwrap();
+        let cases = [
+            (
+                "expires 30d;",
+                "",
+                "pages",
+                "fail a proxy says how long",
+                "expires off;",
+            ),
+            (
+                "add_header Content-Security-Policy \"default-src 'self'\" always;",
+                "",
+                "pages",
+                "fail a proxy adds a Content-Security-Policy",
+                "add_header X-Site \"\";",
+            ),
+            (
+                "",
+                "sub_filter const let; sub_filter_types *; sub_filter_once off;",
+                "pages",
+                "fail a proxy changes ",
+                "",
+            ),
+            (
+                "",
+                "proxy_ignore_headers X-Accel-Buffering; gzip on; gzip_proxied any; gzip_types *;",
+                "events",
+                "warn they are held back",
+                "proxy_buffering off;",
+            ),
+        ];
+        for (site, location, check, seen, remedy) in cases {
+            let lines = |more: &str| format!("{site} {}", passing(&served, "/", "", more));
+            {
+                let _front = nginx(&PORT.to_string(), &lines(location));
+                let told = ask(&host(""), &[]).unwrap();
+                let (line, fix) = told.lines_of(check);
+                assert!(line.starts_with(seen), "{told:?}");
+                assert!(fix.contains(remedy), "{remedy}: {fix}");
+            }
+            if !remedy.is_empty() {
+                let _front = nginx(&PORT.to_string(), &lines(&format!("{location} {remedy}")));
+                let told = ask(&host(""), &[]).unwrap();
+                assert!(told.lines_of(check).0.starts_with("ok"), "{told:?}");
+            }
+        }
+    });
+}
+
+#[test]
+fn an_nginx_that_wants_a_login_is_named_and_can_be_given_one() {
+    run_on_machine(&NGINX, || {
+        name_machine();
+        let served = serve(|setup| setup.env("TRUST_PROXY", "1")).unwrap();
+        fs::write("/etc/nginx/people", "ada:{PLAIN}secret\n").unwrap();
+        let login = "auth_basic cluster; auth_basic_user_file /etc/nginx/people;";
+        let _front = nginx(&PORT.to_string(), &passing(&served, "/", "", login));
+        let told = ask(&host(""), &[]).unwrap();
+        told.assert_fails(
+            "server",
+            "something in front of the server wants a login (status 401)",
+            "--host http://NAME:PASSWORD@grid.test:8000",
+        );
+        let with_login = |login: &str| host("").replace("://", &format!("://{login}@"));
+        assert_well(&ask(&with_login("ada:secret"), &[]).unwrap());
+        let wrong = ask(&with_login("ada:wrong"), &[]).unwrap();
+        assert!(
+            wrong
+                .lines_of("server")
+                .0
+                .contains("does not accept the login")
+        );
+    });
+}
+
+#[test]
+fn an_authority_counts_once_this_machine_trusts_it_and_plain_http_leads_there() {
+    run_on_machine(&NGINX, || {
+        name_machine();
+        let served = serve(|setup| setup.env("TRUST_PROXY", "1")).unwrap();
+        make_certificate();
+        let tls = "ssl_certificate /etc/nginx/grid.pem; ssl_certificate_key /etc/nginx/grid.key;";
+        let lines = format!(
+            "{tls} {}\n }}\n server {{\n  listen 80;\n  return 301 https://$host:{PORT}$request_uri;",
+            passing(&served, "/", "", "")
+        );
+        let _front = nginx(&format!("{PORT} ssl"), &lines);
+        let secure = host("").replace("http://", "https://");
+        let told = ask(&secure, &[]).unwrap();
+        told.assert_fails(
+            "server",
+            "its certificate is not signed by an authority that this machine trusts",
+            "SSL_CERT_FILE",
+        );
+        let trusts = [("SSL_CERT_FILE", "/etc/nginx/authority.pem")];
+        assert_well(&ask_with(&secure, &[], &trusts).unwrap());
+        let mut command = Command::new(testkit::artifacts::program("cluster").unwrap());
+        let listed = command
+            .args(["workers", "--json", "--host", &format!("http://{NAME}")])
+            .env_clear()
+            .envs(trusts)
+            .env("CLIENT_API_KEY", crate::cluster::KEY)
+            .output()
+            .unwrap();
+        assert!(listed.status.success(), "{listed:?}");
+    });
+}
+
+/// An authority of nobody but this machine, and a certificate that it has signed.
+fn make_certificate() {
+    let script = format!(
+        "cd /etc/nginx; openssl req -x509 -newkey rsa:2048 -nodes -days 9 -subj /CN=Authority -keyout authority.key \
+         -out authority.pem -addext basicConstraints=critical,CA:TRUE; openssl req -newkey rsa:2048 -nodes -subj \
+         /CN={NAME} -keyout grid.key -out grid.csr; printf 'subjectAltName=DNS:{NAME}\\n' > names; openssl x509 -req \
+         -in grid.csr -CA authority.pem -CAkey authority.key -CAcreateserial -days 9 -extfile names -out grid.pem"
+    );
+    let made = Command::new("sh").args(["-ec", &script]).output().unwrap();
+    assert!(made.status.success(), "{made:?}");
+}
+
+#[test]
+fn a_caddy_that_takes_the_base_path_off_is_named_and_its_remedy_works() {
+    run_on_machine(&["caddy"], || {
+        name_machine();
+        let based = serve(|setup| setup.env("BASE_PATH", "/grid").env("TRUST_PROXY", "1")).unwrap();
+        let server = based.server.address().unwrap();
+        let caddy = |directive: &str| {
+            let text = format!(
+                "{{\n admin off\n}}\nhttp://{NAME}:{PORT} {{\n {directive} /grid/* {{\n  reverse_proxy {server}\n }}\n}}\n"
+            );
+            fs::write("/etc/Caddyfile", text).unwrap();
+            start(
+                "caddy",
+                &[
+                    "run",
+                    "--config",
+                    "/etc/Caddyfile",
+                    "--adapter",
+                    "caddyfile",
+                ],
+                PORT,
+            )
+        };
+        {
+            let _front = caddy("handle_path");
+            let told = ask(&host("/grid"), &[]).unwrap();
+            let words = "a proxy takes /grid off the path, below which the server is (BASE_PATH)";
+            told.assert_fails("server", words, "`handle` instead of `handle_path`");
+        }
+        let _front = caddy("handle");
+        assert_well(&ask(&host("/grid"), &[]).unwrap());
+    });
+}
+
+const SQUID_PACKAGES: [&str; 7] = [
+    "squid",
+    "squid-common",
+    "squid-langpack",
+    "libecap3",
+    "libltdl7",
+    "libnetfilter-conntrack3",
+    "libnfnetlink0",
+];
+
+/// The proxy of a company, with the rules that its package brings.
+const SQUID: &str = "\
+http_port 127.0.0.1:3128
+acl SSL_ports port 443
+acl CONNECT method CONNECT
+http_access deny CONNECT !SSL_ports
+http_access allow localhost
+http_access deny all
+cache deny all
+pid_filename none
+cache_log /var/log/squid.log
+access_log none
+visible_hostname proxy.test
+";
+
+#[test]
+fn behind_a_squid_commands_work_and_the_doctor_tells_why_browsers_do_not() {
+    run_on_machine(&SQUID_PACKAGES, || {
+        name_machine();
+        let served = serve(|setup| setup).unwrap();
+        let port = served.server.address().unwrap().port();
+        let host = format!("http://{NAME}:{port}");
+        fs::write("/etc/squid.conf", SQUID).unwrap();
+        let _proxy = start("squid", &["-N", "-f", "/etc/squid.conf"], 3128);
+        let named = [("HTTP_PROXY", "http://127.0.0.1:3128")];
+        let told = ask_with(&host, &[], &named).unwrap();
+        let (line, fix) = told.lines_of("websocket");
+        assert!(
+            line.starts_with(&format!(
+                "fail the proxy 127.0.0.1:3128, which HTTP_PROXY names, opens no tunnel to {NAME}:{port} (status 403)"
+            )),
+            "{told:?}"
+        );
+        assert!(fix.contains(&format!("export NO_PROXY={NAME}")), "{fix}");
+        assert_eq!(told.failed().len(), 1, "{told:?}");
+        let [name, value] = ["NO_PROXY", "localhost, grid.test"];
+        assert_well(&ask_with(&host, &[], &[named[0], (name, value)]).unwrap());
+        let dead = [("HTTP_PROXY", "http://127.0.0.1:3129")];
+        let told = ask_with(&host, &[], &dead).unwrap();
+        told.assert_fails(
+            "server",
+            "nothing listens at the proxy 127.0.0.1:3129, which HTTP_PROXY names",
+            &format!("export NO_PROXY={NAME}"),
+        );
+        let here = format!("http://127.0.0.1:{port}");
+        assert_well(&ask_with(&here, &[], &dead).unwrap());
+    });
+}

@@ -1,0 +1,247 @@
+//! Tabs that are left alone for long: devices that sleep, networks that go away, servers that die, jobs
+//! that misbehave, again and again. No result is lost or counted twice, and a tab does not grow.
+//!
+//! `ENDURANCE_SEC` sets how long it goes on.
+
+use std::time::{Duration, Instant};
+
+use anyhow::{Context, Result, ensure};
+use serde_json::{Value, json};
+use testkit::{Page, WorkerTab};
+
+use crate::cable::{Cable, Old};
+use crate::cluster::{AWAY, Cluster, INVITE_SECRET, JOB_LIMIT, invite_that_ends_in, text};
+
+/// In every run of the tests, so many seconds at least, and each event once.
+const SECONDS: u64 = 30;
+/// Rounds before what a tab holds is taken as its measure.
+const WARM_UP: usize = 3;
+const SHARDS: u64 = 400;
+const ASLEEP: Duration = Duration::from_millis(1_500);
+/// Nothing but silence tells a device that its connection is lost, and that takes so long.
+const UNTIL_SILENCE_TELLS: Duration = Duration::from_secs(110);
+
+/// What happens while a job of many shards runs.
+#[derive(Debug, Clone, Copy)]
+enum Event {
+    DeviceSleeps,
+    NetworkAway,
+    NetworkChanges,
+    ServerStalls,
+    ServerDies,
+    InviteReplaced,
+    TabHidden,
+    SandboxKilled,
+    Spinner,
+    Thrower,
+    Bomb,
+    Reload,
+    NetworkForgets,
+}
+
+/// The last takes too long for every run of the tests.
+const EVENTS: [Event; 13] = [
+    Event::DeviceSleeps,
+    Event::NetworkAway,
+    Event::NetworkChanges,
+    Event::ServerStalls,
+    Event::ServerDies,
+    Event::InviteReplaced,
+    Event::TabHidden,
+    Event::SandboxKilled,
+    Event::Spinner,
+    Event::Thrower,
+    Event::Bomb,
+    Event::Reload,
+    Event::NetworkForgets,
+];
+
+/// What a page holds after a collection: bytes of its heap and of its runtime's memory, nodes and listeners
+/// of its document.
+#[derive(Debug, Clone, Copy)]
+struct Held {
+    heap: f64,
+    runtime: f64,
+    nodes: f64,
+    listeners: f64,
+}
+
+impl Held {
+    async fn by(page: &Page) -> Result<Self> {
+        page.call("Performance.enable", json!({})).await?;
+        page.call("HeapProfiler.collectGarbage", json!({})).await?;
+        let metrics = page.call("Performance.getMetrics", json!({})).await?;
+        let metrics = metrics["metrics"].as_array().context("metrics")?.clone();
+        let value = |name: &str| {
+            let found = metrics.iter().find(|metric| metric["name"] == name);
+            found.and_then(|metric| metric["value"].as_f64())
+        };
+        Ok(Self {
+            heap: value("JSHeapUsedSize").context("a heap")?,
+            runtime: memory_of_runtime(page).await?,
+            nodes: value("Nodes").context("nodes")?,
+            listeners: value("JSEventListeners").context("listeners")?,
+        })
+    }
+
+    /// A page may hold a few lines more of what it shows, and what the browser notes of its own.
+    fn check_growth(self, later: Self) -> Result<()> {
+        ensure!(later.heap < self.heap * 1.5 + 1e6, "{self:?} to {later:?}");
+        ensure!(later.runtime <= self.runtime + 5e5, "{self:?} to {later:?}");
+        ensure!(later.nodes <= self.nodes + 200.0, "{self:?} to {later:?}");
+        ensure!(
+            later.listeners <= self.listeners + 20.0,
+            "{self:?} to {later:?}"
+        );
+        Ok(())
+    }
+}
+
+/// Bytes of the WebAssembly memory of the worker that computes and connects.
+async fn memory_of_runtime(page: &Page) -> Result<f64> {
+    let prototype = json!({"expression": "WebAssembly.Memory.prototype"});
+    let prototype = page.call_worker("Runtime.evaluate", prototype).await?;
+    let all = json!({"prototypeObjectId": prototype["result"]["objectId"]});
+    let all = page.call_worker("Runtime.queryObjects", all).await?;
+    let size = json!({
+        "objectId": all["objects"]["objectId"], "returnByValue": true,
+        "functionDeclaration":
+            "function () { return this.reduce((sum, it) => sum + it.buffer.byteLength, 0) }",
+    });
+    let size = page.call_worker("Runtime.callFunctionOn", size).await?;
+    size["result"]["value"].as_f64().context("a size")
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn tabs_that_are_left_alone_lose_nothing_and_do_not_grow() -> Result<()> {
+    let seconds = std::env::var("ENDURANCE_SEC").ok();
+    let seconds = seconds.map_or(Ok(SECONDS), |text| text.parse())?;
+    let started = Instant::now();
+    let events = EVENTS.len() - usize::from(seconds <= SECONDS);
+    let mut cluster = Cluster::start_with(|setup| {
+        let setup = setup.env("RECLAIM_SEC", "1");
+        setup.env("WORKER_INVITE_SECRET", INVITE_SECRET)
+    })
+    .await?;
+    let cable = Cable::to(cluster.server.base()).await?;
+    let tabs = join_two(&cluster, &cable).await?;
+    let mut measure = None;
+    let mut round = 0;
+    while round < events + WARM_UP || started.elapsed() < Duration::from_secs(seconds) {
+        if round == WARM_UP {
+            measure = Some(Held::by(tabs[1].page()).await?);
+        }
+        let event = EVENTS[round % events];
+        let result = play(&mut cluster, &cable, &tabs, round as u64, event).await;
+        result.with_context(|| format!("round {round}, {event:?}"))?;
+        round += 1;
+    }
+    let measure = measure.expect("there are more rounds than those to warm up");
+    let end = Held::by(tabs[1].page()).await?;
+    println!(
+        "{round} rounds in {:?}: {measure:?} to {end:?}",
+        started.elapsed()
+    );
+    measure.check_growth(end)?;
+    for tab in &tabs {
+        tab.check_console(AWAY)?;
+    }
+    cluster.close().await
+}
+
+/// Two volunteers at the other end of the cable.
+async fn join_two(cluster: &Cluster, cable: &Cable) -> Result<[WorkerTab; 2]> {
+    let invite = cluster.api().invite_url()?;
+    let invite = invite.replace(cluster.server.base(), cable.base());
+    Ok([
+        WorkerTab::join(&cluster.browser, &invite).await?,
+        WorkerTab::join(&cluster.browser, &invite).await?,
+    ])
+}
+
+/// A job during which something happens. The second tab is never reloaded: its growth is measured.
+async fn play(
+    cluster: &mut Cluster,
+    cable: &Cable,
+    tabs: &[WorkerTab; 2],
+    round: u64,
+    event: Event,
+) -> Result<()> {
+    let api = cluster.api();
+    let job = api.run_js(&job(round))?;
+    api.completed(&job, SHARDS / 10, JOB_LIMIT).await?;
+    match event {
+        Event::DeviceSleeps => tokio::task::block_in_place(|| cluster.browser.sleep(ASLEEP))?,
+        Event::NetworkAway => away(cable, ASLEEP, Old::GoOn).await,
+        Event::NetworkChanges => away(cable, ASLEEP, Old::LeftByDevices).await,
+        Event::NetworkForgets => away(cable, UNTIL_SILENCE_TELLS, Old::Forgotten).await,
+        Event::ServerStalls => tokio::task::block_in_place(|| cluster.server.freeze(ASLEEP))?,
+        Event::ServerDies => {
+            cluster.server.kill()?;
+            cluster.server.start_again()?;
+        }
+        Event::InviteReplaced => drop(api.invite()?),
+        Event::TabHidden => {
+            let other = cluster
+                .browser
+                .open_beside(tabs[0].page(), "about:blank")
+                .await?;
+            tokio::time::sleep(ASLEEP).await;
+            other.close().await?;
+        }
+        Event::SandboxKilled => tabs[1].page().crash_frame()?,
+        Event::Spinner => {
+            fails(cluster, "for (;;) {}", "Execution timeout exceeded").await?;
+        }
+        Event::Thrower => fails(cluster, "throw new Error('on purpose')", "on purpose").await?,
+        Event::Bomb => {
+            let bomb = "const all = []; for (;;) if (all.length < 128) all.push(new Uint8Array(1 << 24).fill(1))";
+            fails(cluster, bomb, "").await?;
+        }
+        Event::Reload => {
+            // The tab comes back with an invite that has expired since.
+            let expired = invite_that_ends_in(text(&api.invite()?, "inviteToken")?, -60)?;
+            let keep = format!("sessionStorage.setItem('cluster_worker_invite', '{expired}')");
+            tabs[0].page().evaluate(&keep).await?;
+            tabs[0].page().reload().await?;
+            tabs[0].wait_for_start().await?;
+            tabs[0].start().await?;
+        }
+    }
+    let result = cluster.api().result(&job, JOB_LIMIT).await?;
+    let sum: u64 = (0..SHARDS).map(|shard| shard * (round + 1)).sum();
+    ensure!(result["aggregate"] == json!({"n": sum}), "{result}");
+    ensure!(result["completedShards"] == SHARDS, "{result}");
+    for tab in tabs {
+        tab.wait_for_state(&["idle", "running"], JOB_LIMIT).await?;
+    }
+    Ok(())
+}
+
+async fn away(cable: &Cable, time: Duration, old: Old) {
+    cable.cut();
+    tokio::time::sleep(time).await;
+    cable.mend(old);
+}
+
+/// Shards of a few milliseconds.
+fn job(round: u64) -> Value {
+    json!({
+        "code": "const end = performance.now() + 4; while (performance.now() < end); \
+                 return {n: __BRAIN__.shardId * args.factor}",
+        "args": {"factor": round + 1},
+        "executionModel": "sharded", "allowDowngrade": false,
+        "shardConfig": {"totalUnits": SHARDS, "unitsPerShard": 1},
+        "reducer": {"type": "sum", "fields": ["n"]},
+    })
+}
+
+/// A job of its own that cannot succeed, and the reason that it is told.
+async fn fails(cluster: &Cluster, code: &str, why: &str) -> Result<()> {
+    let job = json!({"code": code, "timeoutMs": 2_000});
+    let job = cluster.api().run_js(&job)?;
+    let ended = cluster.api().ended(&job, JOB_LIMIT).await?;
+    ensure!(ended["result"]["ok"] == json!(false), "{ended}");
+    ensure!(ended.to_string().contains(why), "{ended}");
+    Ok(())
+}

@@ -1,0 +1,477 @@
+//! Every way in which a volunteer cannot go on has a page that says why, and what helps. Each is as
+//! accessible as the rest, and asks nothing of another server.
+
+use std::net::SocketAddr;
+use std::time::Duration;
+
+use anyhow::{Context, Result, ensure};
+use serde_json::{Value, json};
+use tempfile::TempDir;
+use testkit::page::LIMIT;
+use testkit::{Page, ServerSetup, WorkerTab, artifacts};
+use tokio::io::{AsyncReadExt, AsyncWriteExt};
+use tokio::net::{TcpListener, TcpStream};
+use tokio::task::JoinSet;
+
+use crate::accessibility;
+use crate::bad_frames::RawSocket;
+use crate::cluster::{
+    AWAY, Cluster, INVITE_SECRET, JOB_LIMIT, claims, invite_that_ends_in, setup, sharded, text,
+};
+use crate::hostile_server::HostileServer;
+use crate::layers::copy;
+
+/// What a page says that leads no further.
+struct Wall {
+    headline: &'static str,
+    explanation: &'static str,
+    /// Another invitation can be typed in.
+    asks_for_invite: bool,
+    /// What the button says that loads the page anew.
+    again: &'static str,
+}
+
+const fn dead_invite(explanation: &'static str) -> Wall {
+    Wall {
+        headline: "This invitation does not work",
+        explanation,
+        asks_for_invite: true,
+        again: "",
+    }
+}
+
+async fn check(page: &Page, state: &str, wall: &Wall) -> Result<()> {
+    let is_there = format!("document.body.dataset.state === '{state}'");
+    page.wait_until_within(LIMIT, &is_there).await?;
+    let text = async |id: &str| page.text(id).await;
+    assert_eq!(text("#headline").await?, wall.headline);
+    let explanation = text("#explanation").await?;
+    ensure!(explanation.contains(wall.explanation), "{explanation}");
+    let shown = page
+        .evaluate(
+            "['#invite', '#again', '#start', '#leave'].map(id => \
+             document.querySelector(id).getClientRects().length > 0 \
+             && !document.querySelector(id).disabled)",
+        )
+        .await?;
+    let can_leave = state == "connecting";
+    let expected = json!([
+        wall.asks_for_invite,
+        !wall.again.is_empty(),
+        false,
+        can_leave
+    ]);
+    assert_eq!(
+        shown, expected,
+        "invite, again, start, leave: {explanation}"
+    );
+    assert_eq!(page.text("#again").await?, wall.again);
+    let strangers = "performance.getEntriesByType('resource').map(it => it.name)\
+                     .filter(it => new URL(it).origin !== location.origin)";
+    assert_eq!(page.evaluate(strangers).await?, json!([]));
+    accessibility::check(page, wall.headline).await
+}
+
+const fn old(lacks: &'static str) -> Wall {
+    Wall {
+        headline: "This browser is too old",
+        explanation: lacks,
+        asks_for_invite: false,
+        again: "",
+    }
+}
+
+async fn cluster() -> Result<Cluster> {
+    Cluster::start_with(|setup| setup.env("WORKER_INVITE_SECRET", INVITE_SECRET)).await
+}
+
+fn invite(cluster: &Cluster, body: &Value) -> Result<Value> {
+    Ok(cluster.api().post("/api/invites/worker", body)?.body)
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_invite_that_does_not_hold_says_why_before_anything_is_asked() -> Result<()> {
+    let cluster = cluster().await?;
+    let base = cluster.server.base().to_owned();
+    let page_of = |token: &str| format!("{base}/worker?invite={token}");
+
+    let single_use = invite(&cluster, &json!({"maxUses": 1}))?;
+    let single_use = text(&single_use, "inviteUrl")?;
+    let member = WorkerTab::join(&cluster.browser, single_use).await?;
+    let used_up = dead_invite("has been used up");
+    let other = cluster.browser.open_isolated(single_use).await?;
+    check(&other, "blocked", &used_up).await?;
+    other.check_console(&[])?;
+    other.close().await?;
+    member.close().await?;
+
+    let withdrawn = invite(&cluster, &json!({}))?;
+    let token = text(&withdrawn, "inviteToken")?;
+    let jti = text(&claims(token)?, "jti")?.to_owned();
+    let deleted = cluster.api().delete(&format!("/api/invites/{jti}"))?;
+    ensure!(deleted.status == 200, "{deleted:?}");
+    let forged = format!("{}x", &token[..token.len() - 1]);
+    let replaced = invite(&cluster, &json!({}))?;
+    let newest = invite(&cluster, &json!({}))?;
+    for (url, why) in [
+        (page_of(token), "was withdrawn"),
+        (page_of(&invite_that_ends_in(token, -60)?), "has expired"),
+        (page_of(&forged), "is not valid"),
+        (
+            text(&replaced, "inviteUrl")?.to_owned(),
+            "replaced by a newer one",
+        ),
+    ] {
+        let page = cluster.browser.open_isolated(&url).await?;
+        check(&page, "blocked", &dead_invite(why)).await?;
+        let address = page.evaluate("location.search + document.referrer").await?;
+        assert_eq!(address, "", "the invitation stays in no address");
+        page.check_console(&[])?;
+        page.close().await?;
+    }
+
+    let page = cluster
+        .browser
+        .open_isolated(&format!("{base}/worker"))
+        .await?;
+    let nothing = Wall {
+        headline: "An invitation is needed",
+        ..dead_invite("needs an invitation")
+    };
+    check(&page, "blocked", &nothing).await?;
+    page.fill("#invite-words", "no such words").await?;
+    page.click("#invite button").await?;
+    page.wait_until("location.pathname.endsWith('/j/no%20such%20words')")
+        .await?;
+    check(&page, "blocked", &dead_invite("Nothing is known")).await?;
+    page.check_console(&["404"])?;
+    page.fill("#invite-words", text(&newest, "phraseCode")?)
+        .await?;
+    page.click("#invite button").await?;
+    page.wait_until("document.body?.dataset.state === 'ready'")
+        .await?;
+    cluster.close().await
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn who_is_sent_away_is_told_by_whom_and_what_helps() -> Result<()> {
+    let cluster = cluster().await?;
+    let order = async |what: &str| -> Result<()> {
+        let workers = cluster.api().joined(1, LIMIT).await?;
+        let id = text(&workers["workers"][0], "workerId")?;
+        let path = format!("/api/workers/{id}/{what}");
+        let answer = cluster.api().post(&path, &json!({}))?;
+        ensure!(answer.status == 200, "{answer:?}");
+        Ok(())
+    };
+    let tab = cluster.join().await?;
+    let dead_link = format!("{}/p/no-such-words", cluster.server.base());
+    let returning = cluster.browser.open_beside(tab.page(), &dead_link).await?;
+    returning
+        .wait_until("document.body.dataset.state === 'ready'")
+        .await?;
+    order("disconnect").await?;
+    let disconnected = Wall {
+        headline: "Disconnected",
+        ..dead_invite("has disconnected this device")
+    };
+    check(tab.page(), "dismissed", &disconnected).await?;
+    tab.check_console(&[])?;
+    let worker = format!("{}/worker", cluster.server.base());
+    returning.reload().await?;
+    check(&returning, "blocked", &dead_invite("Nothing is known")).await?;
+    returning.goto(&worker).await?;
+    let over = Wall {
+        headline: "A new invitation is needed",
+        ..dead_invite("does not know this device any more")
+    };
+    check(&returning, "blocked", &over).await?;
+    returning.close().await?;
+    tab.close().await?;
+
+    let tab = cluster.join().await?;
+    order("ban").await?;
+    let banned = Wall {
+        headline: "This device is banned",
+        explanation: "the operator can lift the ban",
+        asks_for_invite: false,
+        again: "Try again",
+    };
+    check(tab.page(), "dismissed", &banned).await?;
+    tab.page().click("#again").await?;
+    tab.wait_for_start().await?;
+    tab.page().click("#start").await?;
+    check(tab.page(), "dismissed", &banned).await?;
+    tab.check_console(&[])?;
+    cluster.close().await
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_server_that_signs_with_another_key_is_not_believed() -> Result<()> {
+    let mut cluster = cluster().await?;
+    let invite = cluster.api().invite_url()?;
+    let tab = WorkerTab::join(&cluster.browser, &invite).await?;
+    let invited = WorkerTab::open(&cluster.browser, &invite).await?;
+    cluster.server.kill()?;
+    change_signing_key(&cluster)?;
+    cluster.server.start_again()?;
+    cluster
+        .api()
+        .run_js(&sharded("return {hits: 1, samples: 1}", 10, 1))?;
+    let changed = Wall {
+        headline: "Stopped: the key has changed",
+        explanation: "signs with another key",
+        asks_for_invite: false,
+        again: "Check the key again",
+    };
+    check(tab.page(), "blocked", &changed).await?;
+    assert!(tab.done_count().await? == 0, "nothing of it was run");
+    // Whoever loads the page anew learns that the invitation names another key.
+    let other = Wall {
+        headline: "Do not continue here",
+        again: "",
+        ..changed
+    };
+    invited.page().reload().await?;
+    check(invited.page(), "blocked", &other).await?;
+    tab.page().click("#again").await?;
+    check(tab.page(), "blocked", &other).await?;
+    // Whoever comes back without an invitation learns that it is not the key of before.
+    let worker = format!("{}/worker", cluster.server.base());
+    let returning = cluster.browser.open_beside(tab.page(), &worker).await?;
+    check(&returning, "blocked", &changed).await?;
+    let fresh = cluster.api().invite_url()?;
+    WorkerTab::follow(returning, &fresh).await?.start().await?;
+    let returning = cluster.browser.open_beside(tab.page(), &worker).await?;
+    returning
+        .wait_until("document.body.dataset.state === 'ready'")
+        .await?;
+    cluster.close().await
+}
+
+/// Gives the server the secrets of another, all but the one of its invites.
+fn change_signing_key(cluster: &Cluster) -> Result<()> {
+    let other = TempDir::new()?;
+    drop(setup(&other)?.start()?);
+    let secrets = std::fs::read(other.path().join("secrets.env"))?;
+    Ok(std::fs::write(cluster.data().join("secrets.env"), secrets)?)
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_browser_that_will_not_do_is_told_why() -> Result<()> {
+    let cluster = cluster().await?;
+    let invite = cluster.api().invite_url()?;
+    for (missing, lacks) in [
+        (
+            "delete HTMLScriptElement.prototype.noModule",
+            "scripts in modules",
+        ),
+        (
+            "WebAssembly.Module = function () { throw new EvalError('not by this policy') }",
+            "a WebAssembly that is recent enough",
+        ),
+        ("delete globalThis.Worker", "module workers"),
+    ] {
+        let page = cluster.browser.open_isolated("about:blank").await?;
+        page.run_before_load(missing).await?;
+        page.goto(&invite).await?;
+        check(&page, "blocked", &old(lacks)).await?;
+        page.check_console(&[])?;
+        page.close().await?;
+    }
+    for (off, wall) in [
+        (
+            "delete globalThis.WebAssembly; delete globalThis.structuredClone",
+            old("a WebAssembly that is recent enough"),
+        ),
+        (
+            "delete globalThis.WebAssembly",
+            Wall {
+                headline: "WebAssembly is switched off",
+                ..old("Lockdown Mode")
+            },
+        ),
+    ] {
+        let page = cluster.browser.open_isolated("about:blank").await?;
+        page.run_before_load(off).await?;
+        page.goto(&invite).await?;
+        check(&page, "blocked", &wall).await?;
+        page.close().await?;
+    }
+    let without_policy = HostileServer::start_with(cluster.server.base(), |_| None).await?;
+    let invite = without_policy.invite_url();
+    let page = cluster.browser.open_isolated(&invite).await?;
+    let leaks = Wall {
+        headline: "This browser cannot take part",
+        explanation: "could reach the network",
+        asks_for_invite: false,
+        again: "",
+    };
+    check(&page, "blocked", &leaks).await?;
+    cluster.close().await
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_page_that_did_not_arrive_whole_says_so_and_can_be_loaded_again() -> Result<()> {
+    let cluster = cluster().await?;
+    let page = cluster.browser.open_isolated("about:blank").await?;
+    let block = async |urls: Value| {
+        page.call("Network.setBlockedURLs", json!({"urls": urls}))
+            .await
+    };
+    page.call("Network.enable", json!({})).await?;
+    let broken = Wall {
+        headline: "Something broke",
+        explanation: "did not load whole",
+        asks_for_invite: false,
+        again: "Reload",
+    };
+    for missing in ["*.wasm", "*/worker-page-*"] {
+        block(json!([missing])).await?;
+        page.goto(&cluster.api().invite_url()?).await?;
+        check(&page, "blocked", &broken).await.context(missing)?;
+    }
+    block(json!([])).await?;
+    page.click("#again").await?;
+    page.wait_until("!document.querySelector('#start').disabled")
+        .await?;
+    cluster.close().await
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_sandbox_that_does_not_arrive_is_asked_for_again() -> Result<()> {
+    let assets = TempDir::new()?;
+    copy(&artifacts::root().join("dist"), assets.path())?;
+    let [there, away] = ["sandbox.html", "away.html"].map(|name| assets.path().join(name));
+    std::fs::rename(&there, &away)?;
+    let cluster = Cluster::start_with(|setup| setup.env("ASSETS_DIR", assets.path())).await?;
+    let invite = cluster.api().invite_url()?;
+    let page = cluster.browser.open_isolated(&invite).await?;
+    page.wait_until("document.querySelector('iframe')").await?;
+    page.printed("503").await?;
+    std::fs::rename(&away, &there)?;
+    page.wait_until("document.body.dataset.state === 'ready'")
+        .await?;
+    cluster.close().await
+}
+
+/// How the requests begin that a worker's connection takes.
+const SOCKET: &str = "GET /ws/worker";
+const FRAMES: &str = "POST /frames";
+
+/// A way to the server on which something ends every connection with such a request, as some filters do; its address.
+async fn filtered(server: &str, ended: &'static [&'static str]) -> Result<String> {
+    let server: SocketAddr = server.strip_prefix("http://").context("http")?.parse()?;
+    let listener = TcpListener::bind(("127.0.0.1", 0)).await?;
+    let base = format!("http://{}", listener.local_addr()?);
+    tokio::spawn(async move {
+        while let Ok((device, _)) = listener.accept().await {
+            tokio::spawn(async move {
+                let (mut from_server, mut to_server) =
+                    TcpStream::connect(server).await?.into_split();
+                let (mut from_device, mut to_device) = device.into_split();
+                let answers = tokio::io::copy(&mut from_server, &mut to_device);
+                let requests = async {
+                    let mut bytes = vec![0; 1 << 16];
+                    loop {
+                        let read = from_device.read(&mut bytes).await?;
+                        let is_ended = |start: &&str| bytes[..read].starts_with(start.as_bytes());
+                        if read == 0 || ended.iter().any(is_ended) {
+                            return std::io::Result::Ok(());
+                        }
+                        to_server.write_all(&bytes[..read]).await?;
+                    }
+                };
+                tokio::select! {
+                    _ = answers => {}
+                    _ = requests => {}
+                }
+                anyhow::Ok(())
+            });
+        }
+    });
+    Ok(base)
+}
+
+/// A tab that comes to the server through such a filter.
+async fn behind_filter(cluster: &Cluster, ended: &'static [&'static str]) -> Result<WorkerTab> {
+    let way = filtered(cluster.server.base(), ended).await?;
+    let invite = cluster.api().invite_url()?;
+    let invite = invite.replace(cluster.server.base(), &way);
+    WorkerTab::open(&cluster.browser, &invite).await
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_device_works_where_a_filter_ends_websockets() -> Result<()> {
+    let cluster = cluster().await?;
+    let tab = behind_filter(&cluster, &[SOCKET]).await?;
+    tab.page().click("#start").await?;
+    tab.wait_for_state(&["idle"], LIMIT).await?;
+    // More than a frame in each direction.
+    let code = "return {text: 'x'.repeat(20000), hits: 0, samples: __BRAIN__.units}";
+    let job = cluster.api().run_js(&sharded(code, 400, 1))?;
+    let result = cluster.api().result(&job, JOB_LIMIT).await?;
+    assert_eq!(result["aggregate"]["samples"], 400, "{result}");
+    // Silence is no end: pings pass, too.
+    tokio::time::sleep(Duration::from_secs(3)).await;
+    let job = cluster.api().run_js(&json!({"code": "return 42"}))?;
+    let result = cluster.api().result(&job, JOB_LIMIT).await?;
+    assert_eq!(result["returnValue"], 42, "{result}");
+    tab.page().click("#leave").await?;
+    cluster.close().await
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_filter_that_ends_all_ways_is_told_apart_from_a_server_that_is_away() -> Result<()> {
+    let cluster = cluster().await?;
+    let tab = behind_filter(&cluster, &[SOCKET, FRAMES]).await?;
+    tab.page().click("#start").await?;
+    let is_told = "document.querySelector('#explanation').textContent.includes('(WebSocket)')";
+    tab.page().wait_until(is_told).await?;
+    let filtered = Wall {
+        headline: "Connecting",
+        explanation: "Another network or browser may do",
+        asks_for_invite: false,
+        again: "",
+    };
+    check(tab.page(), "connecting", &filtered).await?;
+    cluster.close().await
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_full_cluster_is_told_apart_and_let_in_again_without_a_touch() -> Result<()> {
+    let only_one = |setup: ServerSetup| setup.env("WS_MAX_CONNECTIONS_PER_IP", "1");
+    let cluster = Cluster::start_with(only_one).await?;
+    let tab = WorkerTab::open(&cluster.browser, &cluster.api().invite_url()?).await?;
+    // Each takes the one place of this address for as long as a socket may wait with its hello, and there are always
+    // others who wait for it.
+    let address = cluster.server.address()?;
+    let crowd = tokio::spawn(async move {
+        let mut silent = JoinSet::new();
+        loop {
+            silent.spawn(async move {
+                let socket = RawSocket::open(address).await;
+                tokio::time::sleep(LIMIT).await;
+                drop(socket);
+            });
+            tokio::time::sleep(Duration::from_millis(100)).await;
+        }
+    });
+    tab.page().click("#start").await?;
+    let page = tab.page();
+    let is_told = "document.querySelector('#headline').textContent === 'This cluster is full'";
+    page.wait_until(is_told).await?;
+    let counts_down = "document.querySelector('#countdown').textContent.startsWith('Next try in')";
+    page.wait_until(counts_down).await?;
+    let full = Wall {
+        headline: "This cluster is full",
+        explanation: "try again by itself",
+        asks_for_invite: false,
+        again: "",
+    };
+    check(page, "connecting", &full).await?;
+    crowd.abort();
+    tab.wait_for_state(&["idle"], LIMIT).await?;
+    tab.check_console(AWAY)?;
+    cluster.close().await
+}

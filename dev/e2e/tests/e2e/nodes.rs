@@ -1,0 +1,320 @@
+//! Several servers share their jobs through one PostgreSQL. They are stopped, killed, and suspended until the others have given
+//! them up; every result is exact, whichever is asked.
+
+mod checks;
+mod commands;
+mod everywhere;
+mod limits;
+mod moving;
+mod outages;
+mod rotation;
+mod upgrade;
+
+use std::fs;
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use anyhow::{Context, Result, ensure};
+use serde_json::{Value, json};
+use tempfile::TempDir;
+use testkit::native_worker::{
+    Kernel, WorkerCounters, WorkerOptions, returned, run_worker, signing_key,
+};
+use testkit::postgres::Postgres;
+use testkit::{ApiClient, Browser, BrowserKind, ServerProcess, ServerSetup, WorkerTab};
+use tokio::task::JoinHandle;
+use tokio_util::sync::CancellationToken;
+
+use crate::cluster::{JOB_LIMIT, setup, sharded};
+use crate::crash::{Dice, Known, REDUCTIONS, kernel};
+
+const SERVERS: usize = 3;
+/// Deaths, after each of which more jobs are submitted.
+const KILLS: u64 = 6;
+const PAUSE: Duration = Duration::from_millis(100);
+/// Longer than others wait for a server.
+const AWAY: Duration = Duration::from_secs(7);
+/// What was asked of one server holds at the others after so long.
+const EVERYWHERE: Duration = Duration::from_secs(1);
+
+/// Servers on one database, each with a worker.
+struct Nodes {
+    servers: Vec<ServerProcess>,
+    workers: Vec<JoinHandle<Result<()>>>,
+    stop: CancellationToken,
+    url: String,
+    /// Removed after the servers have ended.
+    data: Vec<TempDir>,
+}
+
+impl Nodes {
+    fn start(postgres: &Postgres) -> Result<Self> {
+        let mut nodes = Self::without_workers(postgres)?;
+        nodes.join()?;
+        Ok(nodes)
+    }
+
+    fn without_workers(postgres: &Postgres) -> Result<Self> {
+        Self::set_up(postgres, |setup| setup)
+    }
+
+    /// The same with other settings.
+    fn set_up(postgres: &Postgres, change: impl Fn(ServerSetup) -> ServerSetup) -> Result<Self> {
+        let url = postgres.create_database()?;
+        let (mut servers, mut data) = (Vec::new(), Vec::new());
+        for number in 0..SERVERS {
+            let folder = TempDir::with_prefix("cluster-node-")?;
+            if number > 0 {
+                let first: &TempDir = &data[0];
+                fs::copy(
+                    first.path().join("secrets.env"),
+                    folder.path().join("secrets.env"),
+                )?;
+            }
+            let setup = setup(&folder)?
+                .env("DATABASE_URL", &url)
+                .env("TRUST_PROXY", "1");
+            servers.push(change(setup.env("RECLAIM_SEC", "1")).start()?);
+            data.push(folder);
+        }
+        Ok(Self {
+            servers,
+            workers: Vec::new(),
+            stop: CancellationToken::new(),
+            url,
+            data,
+        })
+    }
+
+    /// How a server is set up.
+    fn setup(&self, place: usize) -> Result<ServerSetup> {
+        Ok(setup(&self.data[place])?.env("DATABASE_URL", &self.url))
+    }
+
+    /// A worker for each server.
+    fn join(&mut self) -> Result<()> {
+        let invite = self.servers[0].api().invite()?;
+        for place in 0..SERVERS {
+            let base = self.servers[place].base().to_owned();
+            self.add_worker(&base, &invite, 2, kernel())?;
+        }
+        Ok(())
+    }
+
+    /// A worker that is called by its number; what it counts.
+    fn add_worker(
+        &mut self,
+        base: &str,
+        invite: &Value,
+        slots: u16,
+        kernel: Kernel,
+    ) -> Result<Arc<WorkerCounters>> {
+        let options = WorkerOptions {
+            base: base.into(),
+            invite: invite["inviteToken"].as_str().unwrap_or_default().into(),
+            signing_key: signing_key(base)?,
+            name: format!("native-{}", self.workers.len()),
+            slots,
+            kernel: Some(kernel),
+        };
+        let counters = Arc::<WorkerCounters>::default();
+        let running = run_worker(options, Arc::clone(&counters), self.stop.clone());
+        self.workers.push(tokio::spawn(running));
+        Ok(counters)
+    }
+
+    /// Waits until each has heard of all.
+    async fn acquainted(&self) -> Result<()> {
+        for server in &self.servers {
+            let has_beaten = |node: &Value| node["url"] != "";
+            until(&server.api(), "/api/nodes", |list| {
+                let nodes = list["nodes"].as_array();
+                nodes.is_some_and(|it| it.len() == SERVERS && it.iter().all(has_beaten))
+            })
+            .await?;
+        }
+        tokio::time::sleep(EVERYWHERE).await;
+        Ok(())
+    }
+
+    fn api(&self, dice: &mut Dice) -> ApiClient {
+        self.servers[dice.below(SERVERS as u64) as usize].api()
+    }
+
+    async fn end(self) -> Result<()> {
+        self.stop.cancel();
+        for worker in self.workers {
+            worker.await??;
+        }
+        Ok(())
+    }
+}
+
+/// Counts each shard, after so long.
+fn steady_kernel(time: Duration) -> Kernel {
+    Arc::new(move |_, _| {
+        std::thread::sleep(time);
+        returned(r#"{"hits":1,"samples":1}"#.into(), time)
+    })
+}
+
+/// A job of so many shards for it, or for a tab.
+fn counting(shards: u64) -> Value {
+    sharded("return {hits: 1, samples: 1}", shards, 1)
+}
+
+/// Asks until `is_wanted` holds of the answer; how long that took.
+async fn until(
+    api: &ApiClient,
+    path: &str,
+    is_wanted: impl Fn(&Value) -> bool,
+) -> Result<Duration> {
+    let since = Instant::now();
+    loop {
+        // A server that begins anew does not listen for a moment.
+        let state = api.get(path).map_or(Value::Null, |answer| answer.body);
+        if is_wanted(&state) {
+            return Ok(since.elapsed());
+        }
+        ensure!(since.elapsed() < JOB_LIMIT, "{path} stays {state}");
+        tokio::time::sleep(Duration::from_millis(20)).await;
+    }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 4)]
+async fn servers_that_share_a_database_die_and_come_back_and_every_result_is_exact() -> Result<()> {
+    let Some(postgres) = Postgres::start() else {
+        return Ok(());
+    };
+    let mut nodes = Nodes::start(&postgres)?;
+    let mut dice = Dice(7);
+    let mut jobs = Vec::new();
+    for round in 0..KILLS {
+        for reduction in REDUCTIONS {
+            // One that begins anew refuses for a moment; whoever asks goes to another then.
+            let submitted = (0..20).find_map(|_| {
+                let job = Known::submit(&nodes.api(&mut dice), round, reduction);
+                job.inspect_err(|_| std::thread::sleep(PAUSE)).ok()
+            });
+            jobs.push(submitted.context("no server takes jobs")?);
+        }
+        tokio::time::sleep(Duration::from_millis(dice.below(700))).await;
+        let place = dice.below(SERVERS as u64) as usize;
+        if round == 1 {
+            nodes.servers[place].stop()?;
+            nodes.servers[place].start_again()?;
+        } else if round == KILLS / 2 {
+            tokio::task::block_in_place(|| nodes.servers[place].freeze(AWAY))?;
+        } else {
+            nodes.servers[place].kill()?;
+            nodes.servers[place].start_again()?;
+        }
+    }
+    for job in &jobs {
+        let api = nodes.api(&mut dice);
+        until(&api, &format!("/api/jobs/{}", job.id), |state| {
+            state["status"] == "done"
+        })
+        .await?;
+        job.check(&api.result(&job.id, JOB_LIMIT).await?)?;
+    }
+    let api = nodes.api(&mut dice);
+    until(&api, "/api/nodes", |list| {
+        list["nodes"]
+            .as_array()
+            .is_some_and(|it| it.len() == SERVERS)
+    })
+    .await?;
+    nodes.end().await
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 4)]
+async fn what_one_server_is_asked_holds_at_the_others() -> Result<()> {
+    let Some(postgres) = Postgres::start() else {
+        return Ok(());
+    };
+    let nodes = Nodes::start(&postgres)?;
+    let [one, two, three] = [0, 1, 2].map(|place| nodes.servers[place].api());
+    let id = one.run_js(&json!({
+        "code": "return {n: 1}", "args": {"salt": 1}, "reducer": {"type": "sum", "fields": ["n"]},
+        "executionModel": "sharded", "allowDowngrade": false,
+        "shardConfig": {"totalUnits": 100_000_000, "unitsPerShard": 1},
+    }))?;
+    let path = format!("/api/jobs/{id}");
+    let completed = |state: &Value| state["task"]["shards"]["completed"].as_u64().unwrap_or(0);
+    until(&three, &path, |state| completed(state) > 100).await?;
+
+    two.post(&format!("{path}/pause"), &json!({}))?;
+    for api in [&one, &three] {
+        let took = until(api, &path, |state| state["controlState"] == "paused").await?;
+        ensure!(took < EVERYWHERE, "paused after {took:?}");
+    }
+    three.post(&format!("{path}/resume"), &json!({}))?;
+    let before = completed(&one.job(&id)?);
+    until(&one, &path, |state| completed(state) > before + 100).await?;
+    one.cancel(&id)?;
+    for api in [&two, &three] {
+        let took = until(api, &path, |state| state["controlState"] == "cancelled").await?;
+        ensure!(took < EVERYWHERE, "cancelled after {took:?}");
+    }
+
+    // A key that one makes opens the others, until another removes it.
+    let key = one.post("/api/keys", &json!({"name": "room", "role": "read"}))?;
+    let key = key.body["key"].as_str().context("a key")?;
+    let guest = ApiClient::new(nodes.servers[1].base(), key);
+    until(&guest, "/api/jobs", |answer| answer["jobs"].is_array()).await?;
+    three.delete("/api/keys/room")?;
+    until(&guest, "/api/jobs", |answer| answer["jobs"].is_null()).await?;
+    nodes.end().await
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 4)]
+async fn devices_of_one_server_work_on_what_another_has_received() -> Result<()> {
+    let Some(postgres) = Postgres::start() else {
+        return Ok(());
+    };
+    let nodes = Nodes::without_workers(&postgres)?;
+    let browser = Browser::launch(BrowserKind::Chromium).await?;
+    let tab = WorkerTab::join(&browser, &nodes.servers[0].api().invite_url()?).await?;
+    let items: Vec<Value> = (0..3_000).map(|n| json!({"n": n})).collect();
+    let dataset = nodes.servers[1]
+        .api()
+        .post("/api/datasets", &json!(items))?;
+    let dataset = dataset.body["dataset"]
+        .as_str()
+        .context("a data set")?
+        .to_owned();
+    // Its devices have to work on it there, too.
+    for asked in [0, 2] {
+        let api = nodes.servers[asked].api();
+        let job = api.post(
+            "/api/jobs/run",
+            &json!({"code": "return item.n * 2", "items": dataset}),
+        )?;
+        let job = job.body["jobId"]
+            .as_str()
+            .with_context(|| format!("{job:?}"))?;
+        let path = format!("/api/jobs/{job}");
+        until(&api, &path, |state| state["status"] == "done").await?;
+        let results = nodes.servers[1]
+            .api()
+            .get(&format!("{path}/results?format=json"))?;
+        let results = results.body.as_array().context("a list")?.clone();
+        let sum: u64 = results
+            .iter()
+            .filter_map(|it| it["value"].as_u64().or_else(|| it.as_u64()))
+            .sum();
+        assert_eq!(
+            (results.len(), sum),
+            (3_000, 2_999 * 3_000),
+            "{:?}",
+            results.first()
+        );
+    }
+    let since = Instant::now();
+    while tab.done_count().await? == 0 {
+        ensure!(since.elapsed() < JOB_LIMIT, "the tab has done nothing");
+        tokio::time::sleep(PAUSE).await;
+    }
+    browser.close().await
+}

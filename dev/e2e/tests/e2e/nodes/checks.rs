@@ -1,0 +1,63 @@
+//! Devices confirm each other's results, whichever server each is at.
+
+use std::sync::atomic::Ordering;
+use std::time::Duration;
+
+use anyhow::Result;
+use serde_json::json;
+use testkit::postgres::Postgres;
+
+use super::{Nodes, steady_kernel, until};
+use crate::cluster::{JOB_LIMIT, text};
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 4)]
+async fn devices_that_are_alone_at_their_servers_confirm_each_other() -> Result<()> {
+    const SHARDS: u64 = 60;
+    let Some(postgres) = Postgres::start() else {
+        return Ok(());
+    };
+    let mut nodes = Nodes::without_workers(&postgres)?;
+    nodes.acquainted().await?;
+    let api = nodes.servers[2].api();
+    let invite = api.invite()?;
+    let join = |nodes: &mut Nodes, place: usize| {
+        let base = nodes.servers[place].base().to_owned();
+        nodes.add_worker(&base, &invite, 1, steady_kernel(Duration::from_millis(1)))
+    };
+    let submit = |rule: &str| -> Result<String> {
+        let job = json!({
+            "code": "return 1", "units": SHARDS, "unitsPerShard": 1, "reducer": {"type": "count"}, "redundancy": rule,
+        });
+        Ok(text(&api.post("/api/jobs/run", &job)?.body, "jobId")?.to_owned())
+    };
+    let mut devices = vec![join(&mut nodes, 0)?];
+    let job = submit("quorum")?;
+    // The server that is asked has neither a device nor a shard.
+    until(&api, &format!("/api/jobs/{job}"), |state| {
+        let why = state["waiting"].as_str().unwrap_or_default();
+        why.starts_with("another device to confirm") && state["checks"]["waiting"] == SHARDS
+    })
+    .await?;
+
+    devices.push(join(&mut nodes, 1)?);
+    api.result(&job, JOB_LIMIT).await?;
+    let checks = &api.get(&format!("/api/jobs/{job}"))?.body["checks"];
+    assert!(
+        checks["checked"] == SHARDS && checks["waiting"] == 0,
+        "{checks}"
+    );
+    for device in &devices {
+        assert_eq!(
+            device.computed.load(Ordering::Relaxed),
+            SHARDS,
+            "no answer was lost on its way"
+        );
+    }
+
+    // Two are at the first server, and one is alone beside them.
+    join(&mut nodes, 0)?;
+    for _ in 0..2 {
+        api.result(&submit("adaptive")?, JOB_LIMIT).await?;
+    }
+    nodes.end().await
+}

@@ -1,0 +1,125 @@
+//! `migrate` and `drain`, as operators type them.
+
+use anyhow::{Context, Result, ensure};
+use serde_json::{Value, json};
+use tempfile::TempDir;
+use testkit::postgres::Postgres;
+use testkit::{ApiClient, Ended, ServerSetup};
+
+use super::Nodes;
+use crate::cluster::setup;
+
+fn refused(ended: &Ended, why: &str) {
+    assert!(!ended.status.success(), "{ended:?}");
+    assert_eq!(ended.stderr.trim(), format!("cluster-server: {why}"));
+}
+
+fn done(setup: ServerSetup, said: &str) -> Result<()> {
+    let ended = setup.run_to_end()?;
+    ensure!(ended.status.success(), "{ended:?}");
+    ensure!(ended.stdout.starts_with(said), "{ended:?}");
+    Ok(())
+}
+
+/// What clients see of what is stored.
+fn stored(api: &ApiClient) -> Result<(Value, Value)> {
+    let mut jobs = api.get("/api/jobs")?.body["jobs"].clone();
+    let items = api.get("/api/datasets")?.body;
+    ensure!(jobs.as_array().is_some_and(|it| it.len() == 2), "{jobs}");
+    for job in jobs.as_array_mut().into_iter().flatten() {
+        // What a server goes on with after a restore is changed by that.
+        job["updatedAt"].take();
+    }
+    Ok((jobs, items))
+}
+
+#[test]
+fn a_file_is_moved_into_postgres_and_back_and_nothing_is_missing() -> Result<()> {
+    let Some(postgres) = Postgres::start() else {
+        return Ok(());
+    };
+    let (url, data) = (postgres.create_database()?, TempDir::new()?);
+    let in_file = || setup(&data);
+    let shared = || Ok::<_, anyhow::Error>(setup(&data)?.env("DATABASE_URL", &url));
+    refused(
+        &in_file()?.arg("migrate").run_to_end()?,
+        "set DATABASE_URL to the PostgreSQL database, like postgres://USER:PASSWORD@HOST/DATABASE",
+    );
+    let folder = data.path().display();
+    refused(
+        &shared()?.arg("migrate").run_to_end()?,
+        &format!(
+            "there is no database in the data folder {folder}; set DATA_DIR (--data-dir) to that of the server"
+        ),
+    );
+
+    let mut server = in_file()?.start()?;
+    let api = server.api();
+    let items = api.post("/api/datasets", &json!([{"n": 1}, {"n": 2}]))?;
+    let items = items.body["dataset"]
+        .as_str()
+        .context("a data set")?
+        .to_owned();
+    api.post(
+        "/api/jobs/run",
+        &json!({"code": "return item.n", "items": items}),
+    )?;
+    api.post(
+        "/api/jobs/run",
+        &json!({"code": "return 1", "name": "Grüße \u{1f600}"}),
+    )?;
+    let before = stored(&api)?;
+    let busy = shared()?.arg("migrate").run_to_end()?;
+    ensure!(
+        busy.stderr.contains("another server uses the data folder"),
+        "{busy:?}"
+    );
+    server.stop()?;
+
+    done(
+        shared()?.arg("migrate"),
+        "Moved 2 jobs with 0 completed shards",
+    )?;
+    refused(
+        &shared()?.arg("migrate").run_to_end()?,
+        "the database of DATABASE_URL has jobs or devices already; give an empty one",
+    );
+    let mut server = shared()?.start()?;
+    assert_eq!(stored(&server.api())?, before);
+    server.stop()?;
+
+    let file = data.path().join("back.db");
+    let back = || Ok::<_, anyhow::Error>(shared()?.arg("migrate").arg("--back").arg(&file));
+    done(back()?, "Moved 2 jobs with 0 completed shards")?;
+    refused(
+        &back()?.run_to_end()?,
+        &format!("{} exists; choose another name", file.display()),
+    );
+    done(in_file()?.arg("restore").arg(&file), "")?;
+    let server = in_file()?.start()?;
+    assert_eq!(stored(&server.api())?, before);
+    Ok(())
+}
+
+#[test]
+fn only_who_shares_with_others_is_drained() -> Result<()> {
+    let Some(postgres) = Postgres::start() else {
+        return Ok(());
+    };
+    let mut nodes = Nodes::without_workers(&postgres)?;
+    let elsewhere = TempDir::new()?;
+    let nobody = setup(&elsewhere)?.env("DATABASE_URL", &nodes.url);
+    refused(
+        &nobody.arg("drain").run_to_end()?,
+        "no server runs on this data folder with the database of DATABASE_URL; set DATA_DIR (--data-dir) to that of the server",
+    );
+    for server in &mut nodes.servers[1..] {
+        server.stop()?;
+    }
+    refused(
+        &nodes.setup(0)?.arg("drain").run_to_end()?,
+        "no other server shares the database, so nobody would take the devices; start another one first, or stop this one: nothing is lost",
+    );
+    ensure!(nodes.servers[0].is_running()?, "it goes on");
+    Ok(())
+}

@@ -1,0 +1,89 @@
+//! Nobody gets more by going from one server to the next.
+
+use anyhow::Result;
+use serde_json::json;
+use testkit::ApiClient;
+use testkit::postgres::Postgres;
+
+use super::{EVERYWHERE, Nodes, SERVERS};
+use crate::cluster::{KEY, text};
+
+/// Below a data folder.
+const FILES: &str = "cluster.db-files/files";
+
+#[tokio::test(flavor = "multi_thread")]
+async fn wrong_keys_and_dead_links_count_at_all_servers() -> Result<()> {
+    let Some(postgres) = Postgres::start() else {
+        return Ok(());
+    };
+    let nodes = Nodes::without_workers(&postgres)?;
+    nodes.acquainted().await?;
+    let config = ureq::Agent::config_builder().http_status_as_error(false);
+    let agent = config.proxy(None).build().new_agent();
+    let status = |place: usize, path: &str, key: &str, from: &str| {
+        let request = agent.get(format!("{}{path}", nodes.servers[place].base()));
+        let request = request.header("x-client-token", key);
+        let answer = request.header("x-forwarded-for", from).call()?;
+        anyhow::Ok(answer.status().as_u16())
+    };
+    for (path, most, refusal) in [("/api/workers", 30, 401), ("/j/zzzzzz", 120, 404)] {
+        for turn in 1..most {
+            assert_eq!(status(turn % 2, path, "guess", "192.0.2.1")?, refusal);
+        }
+        tokio::time::sleep(2 * EVERYWHERE).await;
+        assert_eq!(status(2, path, "guess", "192.0.2.1")?, refusal);
+        tokio::time::sleep(2 * EVERYWHERE).await;
+        for place in 0..SERVERS {
+            assert_eq!(status(place, path, KEY, "192.0.2.1")?, 429, "{path}");
+        }
+    }
+    assert_eq!(status(2, "/api/workers", KEY, "192.0.2.2")?, 200);
+    Ok(())
+}
+
+/// Sends files of one block until one is refused; their hashes.
+fn fill(api: &ApiClient, name: &str) -> Result<Vec<String>> {
+    let mut hashes = Vec::new();
+    loop {
+        let answer = api.post("/api/files", &json!([name, hashes.len()]))?;
+        if answer.status == 507 {
+            return Ok(hashes);
+        }
+        hashes.push(text(&answer.body, "hash")?.to_owned());
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_key_has_one_share_of_one_budget_and_copies_go_with_their_files() -> Result<()> {
+    let Some(postgres) = Postgres::start() else {
+        return Ok(());
+    };
+    // Sixteen blocks.
+    let nodes = Nodes::set_up(&postgres, |setup| setup.env("STORAGE_MAX_BYTES", "65536"))?;
+    let made = json!({"name": "ada", "role": "submit"});
+    let made = nodes.servers[0].api().post("/api/keys", &made)?.body;
+    nodes.acquainted().await?;
+    let key = text(&made, "key")?;
+    let ada = |place: usize| ApiClient::new(nodes.servers[place].base(), key);
+    let hashes = fill(&ada(0), "first")?;
+    assert_eq!(hashes.len(), 14);
+    tokio::time::sleep(2 * EVERYWHERE).await;
+    assert_eq!(fill(&ada(1), "second")?.len(), 0);
+    assert_eq!(fill(&nodes.servers[2].api(), "another's")?.len(), 1);
+
+    let path = format!("/api/files/{}", hashes[0]);
+    assert_eq!(ada(1).text(&path)?, r#"["first",0]"#);
+    let copies = || {
+        let folders = nodes.data.iter().map(|it| it.path().join(FILES));
+        folders.filter(|it| it.join(&hashes[0]).exists()).count()
+    };
+    assert_eq!(copies(), 2);
+    for hash in &hashes[..2] {
+        assert_eq!(ada(2).delete(&format!("/api/files/{hash}"))?.status, 204);
+    }
+    tokio::time::sleep(2 * EVERYWHERE).await;
+    assert_eq!(copies(), 0);
+    // Seven eighths of the fifteen that the other key leaves.
+    assert_eq!(fill(&ada(0), "third")?.len(), 1);
+    Ok(())
+}

@@ -1,0 +1,79 @@
+//! Devices go from one server to another, and take along what they hold and what is thought of them.
+
+use std::sync::Arc;
+use std::sync::atomic::Ordering;
+use std::time::Duration;
+
+use anyhow::Result;
+use serde_json::{Value, json};
+use shared::limits::RESUME_GRACE_MS;
+use testkit::native_worker::Kernel;
+use testkit::postgres::Postgres;
+use tokio::task::block_in_place;
+
+use super::{Nodes, counting, steady_kernel, until};
+use crate::cable::Cable;
+use crate::cluster::JOB_LIMIT;
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 4)]
+async fn a_device_goes_on_with_what_it_holds_whether_its_server_lives_or_dies() -> Result<()> {
+    const SHARDS: u64 = 14;
+    let Some(postgres) = Postgres::start() else {
+        return Ok(());
+    };
+    let mut nodes = Nodes::without_workers(&postgres)?;
+    let api = nodes.servers[2].api();
+    let cable = Cable::to(nodes.servers[0].base()).await?;
+    let slow = steady_kernel(Duration::from_secs(1));
+    // The cable goes on meanwhile.
+    let kernel: Kernel = Arc::new(move |run, shard| block_in_place(|| slow(run, shard)));
+    let counters = nodes.add_worker(cable.base(), &api.invite()?, 1, kernel)?;
+    nodes.acquainted().await?;
+    let job = api.run_js(&counting(SHARDS))?;
+
+    api.completed(&job, 1, JOB_LIMIT).await?;
+    cable.lead_to(nodes.servers[1].address()?);
+    let has_it = |list: &Value| list["nodes"][0]["workers"] == 1;
+    until(&nodes.servers[1].api(), "/api/nodes", has_it).await?;
+    // Not only after the half minute for which a worker is waited for.
+    let took = until(&nodes.servers[0].api(), "/api/nodes", |list| !has_it(list)).await?;
+    assert!(
+        took.as_millis() < u128::from(RESUME_GRACE_MS) / 2,
+        "{took:?}"
+    );
+    api.completed(&job, 4, JOB_LIMIT).await?;
+    nodes.servers[1].kill()?;
+    cable.lead_to(nodes.servers[2].address()?);
+
+    let result = api.result(&job, JOB_LIMIT).await?;
+    assert_eq!(result["aggregate"]["hits"], SHARDS);
+    assert_eq!(counters.joins.load(Ordering::Relaxed), 3);
+    assert_eq!(counters.computed.load(Ordering::Relaxed), SHARDS);
+    nodes.end().await
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 4)]
+async fn devices_that_have_proved_themselves_at_one_server_are_known_at_another() -> Result<()> {
+    let Some(postgres) = Postgres::start() else {
+        return Ok(());
+    };
+    let mut nodes = Nodes::without_workers(&postgres)?;
+    let api = nodes.servers[1].api();
+    let (cable, invite) = (Cable::to(nodes.servers[0].base()).await?, api.invite()?);
+    for _ in 0..2 {
+        nodes.add_worker(cable.base(), &invite, 1, steady_kernel(Duration::ZERO))?;
+    }
+    nodes.acquainted().await?;
+    let job = json!({"code": "return 1", "units": 20, "unitsPerShard": 1, "reducer": {"type": "count"}, "redundancy": "quorum"});
+    let job = api.post("/api/jobs/run", &job)?.body;
+    api.result(job["jobId"].as_str().unwrap_or_default(), JOB_LIMIT)
+        .await?;
+
+    nodes.servers[0].stop()?;
+    cable.lead_to(nodes.servers[1].address()?);
+    until(&api, "/api/workers", |list| {
+        list["count"] == 2 && (0..2).all(|place| list["workers"][place]["confirmed"] == 20)
+    })
+    .await?;
+    nodes.end().await
+}

@@ -1,0 +1,135 @@
+//! The database goes away, for all servers or for one. Devices stay, and every result is exact.
+
+use std::sync::atomic::Ordering;
+use std::time::Duration;
+
+use anyhow::{Context, Result};
+use testkit::postgres::{Postgres, USER};
+use tokio::net::{TcpListener, UnixStream};
+
+use super::{AWAY, EVERYWHERE, Nodes, SERVERS, counting, steady_kernel, until};
+use crate::cable::{Cable, Old};
+use crate::cluster::JOB_LIMIT;
+
+const SHARDS: u64 = 30_000;
+
+/// An address at which the database answers, which itself has only a socket in its folder.
+async fn over_tcp(postgres: &Postgres) -> Result<String> {
+    let (listener, socket) = (
+        TcpListener::bind(("127.0.0.1", 0)).await?,
+        postgres.socket(),
+    );
+    let base = format!("http://{}", listener.local_addr()?);
+    tokio::spawn(async move {
+        while let Ok((mut server, _)) = listener.accept().await {
+            if let Ok(mut database) = UnixStream::connect(&socket).await {
+                tokio::spawn(async move {
+                    tokio::io::copy_bidirectional(&mut server, &mut database).await
+                });
+            }
+        }
+    });
+    Ok(base)
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 4)]
+async fn the_database_is_killed_ends_connections_and_is_cut_off_from_one_server() -> Result<()> {
+    let Some(mut postgres) = Postgres::start() else {
+        return Ok(());
+    };
+    let mut nodes = Nodes::without_workers(&postgres)?;
+    let cable = Cable::to(&over_tcp(&postgres).await?).await?;
+    let (database, _) = nodes.url.split_once("host=").context("a folder")?;
+    let (_, port) = cable.base().rsplit_once(':').context("a port")?;
+    let url = format!("{database}host=127.0.0.1&port={port}&user={USER}");
+    nodes.servers[0].stop()?;
+    nodes.servers[0].set_up(|setup| setup.env("DATABASE_URL", url));
+    nodes.servers[0].start_again()?;
+    let api = nodes.servers[1].api();
+    let (invite, mut counters) = (api.invite()?, Vec::new());
+    for place in 0..SERVERS {
+        let base = nodes.servers[place].base().to_owned();
+        counters.push(nodes.add_worker(
+            &base,
+            &invite,
+            1,
+            steady_kernel(Duration::from_millis(1)),
+        )?);
+    }
+    let job = api.run_js(&counting(SHARDS))?;
+    let path = format!("/api/jobs/{job}");
+    let has_tenths = async |tenths: u64| {
+        let completed = |state: &serde_json::Value| state["task"]["shards"]["completed"].as_u64();
+        until(&api, &path, |state| {
+            completed(state) > Some(tenths * SHARDS / 10)
+        })
+        .await
+    };
+
+    has_tenths(1).await?;
+    postgres.kill()?;
+    // Longer than servers wait for each other.
+    tokio::time::sleep(AWAY).await;
+    postgres.start_again()?;
+    has_tenths(4).await?;
+    postgres.end_connections()?;
+    has_tenths(5).await?;
+    for counters in &counters {
+        assert_eq!(
+            counters.joins.load(Ordering::Relaxed),
+            1,
+            "a device was lost"
+        );
+    }
+
+    cable.cut();
+    let servers = |count: usize| {
+        move |list: &serde_json::Value| list["nodes"].as_array().is_some_and(|it| it.len() == count)
+    };
+    until(&api, "/api/nodes", servers(SERVERS - 1)).await?;
+    cable.mend(Old::GoOn);
+    until(&api, "/api/nodes", servers(SERVERS)).await?;
+    assert_eq!(
+        api.result(&job, JOB_LIMIT).await?["aggregate"]["hits"],
+        SHARDS
+    );
+    nodes.end().await
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 4)]
+async fn a_standby_takes_over_without_the_last_commits_and_connections_run_out() -> Result<()> {
+    let Some(mut postgres) = Postgres::start() else {
+        return Ok(());
+    };
+    let mut nodes = Nodes::without_workers(&postgres)?;
+    let api = nodes.servers[0].api();
+    let invite = api.invite()?;
+    for place in 0..SERVERS {
+        let base = nodes.servers[place].base().to_owned();
+        nodes.add_worker(&base, &invite, 1, steady_kernel(Duration::from_millis(1)))?;
+    }
+    let job = api.run_js(&counting(SHARDS))?;
+    let path = format!("/api/jobs/{job}");
+    let completed =
+        |state: &serde_json::Value| state["task"]["shards"]["completed"].as_u64().unwrap_or(0);
+    until(&api, &path, |state| completed(state) > 0).await?;
+    postgres.make_standby()?;
+    let kept = completed(&api.job(&job)?);
+    until(&api, &path, |state| completed(state) > kept + SHARDS / 20).await?;
+    postgres.fail_over()?;
+    tokio::time::sleep(EVERYWHERE * 2).await;
+
+    postgres.kill()?;
+    postgres.start_again_with(&["--max_connections=2", "--superuser_reserved_connections=0"])?;
+    tokio::time::sleep(EVERYWHERE * 3).await;
+    postgres.kill()?;
+    postgres.start_again()?;
+    let has_ended =
+        |state: &serde_json::Value| state["status"] == "done" || state["status"] == "failed";
+    until(&api, &path, has_ended).await?;
+    assert_eq!(
+        api.result(&job, JOB_LIMIT).await?["aggregate"]["hits"],
+        SHARDS
+    );
+    nodes.end().await
+}

@@ -1,0 +1,92 @@
+//! Secrets are replaced as `docs/SCALING.md` says, while a tab goes from server to server.
+
+use std::collections::BTreeMap;
+use std::fs;
+
+use anyhow::Result;
+use shared::secrets::{INVITE_SECRET, PRIVATE_KEY, PUBLIC_KEY};
+use tempfile::TempDir;
+use testkit::postgres::Postgres;
+use testkit::{Browser, BrowserKind, ServerSetup, WorkerTab};
+
+use super::{Nodes, SERVERS, counting, until};
+use crate::cable::Cable;
+use crate::cluster::{JOB_LIMIT, setup};
+
+type Secrets = BTreeMap<String, String>;
+
+fn secrets_in(folder: &TempDir) -> Result<Secrets> {
+    let text = fs::read_to_string(folder.path().join("secrets.env"))?;
+    let pairs = text.lines().filter_map(|line| line.split_once('='));
+    Ok(pairs
+        .map(|(name, value)| (name.into(), value.into()))
+        .collect())
+}
+
+fn with(setup: ServerSetup, used: &Secrets, previous: Option<&Secrets>) -> ServerSetup {
+    [PRIVATE_KEY, PUBLIC_KEY, INVITE_SECRET]
+        .into_iter()
+        .fold(setup, |setup, name| {
+            let previous = previous.map_or("", |it| &it[name]);
+            setup
+                .env(name, &used[name])
+                .env(format!("{name}_PREVIOUS"), previous)
+        })
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 4)]
+async fn signing_keys_are_replaced_server_by_server_while_a_tab_works() -> Result<()> {
+    let Some(postgres) = Postgres::start() else {
+        return Ok(());
+    };
+    let mut nodes = Nodes::without_workers(&postgres)?;
+    let fresh = TempDir::new()?;
+    drop(setup(&fresh)?.start()?);
+    let (old, new) = (secrets_in(&nodes.data[0])?, secrets_in(&fresh)?);
+    let cable = Cable::to(nodes.servers[0].base()).await?;
+    let link = nodes.servers[0].api().invite_url()?;
+    let link = link.replace(nodes.servers[0].base(), cable.base());
+    let browser = Browser::launch(BrowserKind::Chromium).await?;
+    let tab = WorkerTab::join(&browser, &link).await?;
+
+    let hasty = with(setup(&fresh)?, &new, Some(&old)).env("DATABASE_URL", &nodes.url);
+    let refusal = hasty.run_to_end()?.stderr;
+    assert!(
+        refusal.contains("JOB_SIGNING_PUBLIC_KEY_B64 differs"),
+        "{refusal}"
+    );
+
+    let works_at = async |nodes: &Nodes, place: usize| -> Result<()> {
+        cable.lead_to(nodes.servers[place].address()?);
+        let api = nodes.servers[place].api();
+        until(&api, "/api/nodes", |list| list["nodes"][0]["workers"] == 1).await?;
+        let job = api.run_js(&counting(10))?;
+        assert_eq!(api.result(&job, JOB_LIMIT).await?["aggregate"]["hits"], 10);
+        Ok(())
+    };
+    for (step, (used, previous)) in [(&old, Some(&new)), (&new, Some(&old)), (&new, None)]
+        .into_iter()
+        .enumerate()
+    {
+        for place in 0..SERVERS {
+            nodes.servers[place].stop()?;
+            nodes.servers[place].set_up(|setup| with(setup, used, previous));
+            nodes.servers[place].start_again()?;
+            if step == 1 && place == 0 {
+                // To the new key, and back to the old one.
+                works_at(&nodes, 0).await?;
+                works_at(&nodes, 1).await?;
+            }
+        }
+        if step == 1 {
+            works_at(&nodes, 2).await?;
+            // The invite names the old key.
+            WorkerTab::join(&browser, &link).await?.close().await?;
+        }
+    }
+    works_at(&nodes, 0).await?;
+    assert_eq!(tab.refusals().await?, "");
+    tab.page().reload().await?;
+    tab.wait_for_start().await?;
+    browser.close().await
+}

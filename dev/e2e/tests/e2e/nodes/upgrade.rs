@@ -1,0 +1,112 @@
+//! Servers behind a real nginx, set up as `docs/SCALING.md` says, are replaced one after the other while a job runs.
+
+use std::fs;
+use std::net::TcpStream;
+use std::process::Command;
+use std::sync::atomic::Ordering;
+use std::time::{Duration, Instant};
+
+use anyhow::{Context, Result, ensure};
+use testkit::machine::run_on_machine;
+use testkit::postgres::Postgres;
+use testkit::process::OwnedProcess;
+use testkit::{ApiClient, artifacts};
+use tokio::runtime::Runtime;
+
+use super::{Nodes, SERVERS, counting, steady_kernel, until};
+use crate::cluster::{JOB_LIMIT, KEY};
+
+const GUIDE: &str = include_str!("../../../../../docs/SCALING.md");
+/// Names the server program of an earlier release, with which the servers begin.
+const EARLIER: &str = "EARLIER_SERVER";
+/// Where the nginx of the guide listens.
+const FRONT: &str = "http://127.0.0.1";
+const SHARDS: u64 = 60_000;
+const SHARD_TIME: Duration = Duration::from_micros(500);
+/// Of a device's work, each time that it moves: what it computes until it hears that its server wants no more of it.
+const MAX_LOST: Duration = Duration::from_millis(500);
+/// For a tenth of the job, which takes three seconds.
+const PATIENCE: Duration = Duration::from_secs(40);
+
+/// What the guide has people write, for our servers.
+fn site(nodes: &Nodes) -> Result<String> {
+    let block = GUIDE.split("```nginx\n").nth(1);
+    let block = block.and_then(|rest| rest.split("```").next());
+    let block = block.context("the guide has a block for nginx")?;
+    let (mut lines, mut servers) = (Vec::new(), nodes.servers.iter());
+    for line in block.lines() {
+        if !line.trim_start().starts_with("server 10.0.0.") {
+            lines.push(line.to_owned());
+        } else if let Some(server) = servers.next() {
+            lines.push(format!("server {};", server.address()?));
+        }
+    }
+    ensure!(servers.next().is_none(), "the guide has too few servers");
+    let site = lines.join("\n");
+    Ok(format!(
+        "events {{}}\nhttp {{\naccess_log off;\n{site}\n}}\n"
+    ))
+}
+
+async fn upgrade() -> Result<()> {
+    let Some(postgres) = Postgres::start() else {
+        return Ok(());
+    };
+    let mut nodes = Nodes::set_up(&postgres, |setup| match std::env::var_os(EARLIER) {
+        Some(program) => setup.binary(program.into()),
+        None => setup,
+    })?;
+    fs::write("/etc/nginx/nginx.conf", site(&nodes)?)?;
+    let mut nginx = Command::new("nginx");
+    let _nginx = OwnedProcess::spawn(nginx.args(["-g", "daemon off;"]))?;
+    while TcpStream::connect(("127.0.0.1", 80)).is_err() {
+        tokio::time::sleep(Duration::from_millis(20)).await;
+    }
+    let api = ApiClient::new(FRONT, KEY);
+    until(&api, "/api/nodes", |list| list["nodes"].is_array()).await?;
+
+    let invite = api.invite()?;
+    let counters =
+        (0..SERVERS).map(|_| nodes.add_worker(FRONT, &invite, 1, steady_kernel(SHARD_TIME)));
+    let counters = counters.collect::<Result<Vec<_>>>()?;
+    let id = api.run_js(&counting(SHARDS))?;
+    let completed = || {
+        let state = api.job(&id).ok()?;
+        state["task"]["shards"]["completed"].as_u64()
+    };
+    for place in 0..SERVERS {
+        let (before, since) = (completed().unwrap_or(0), Instant::now());
+        while completed().is_none_or(|now| now < before + SHARDS / 10) {
+            ensure!(
+                since.elapsed() < PATIENCE,
+                "nothing goes on: {:?}",
+                api.get("/api/nodes")
+            );
+            tokio::time::sleep(Duration::from_millis(50)).await;
+        }
+        let ended = nodes.setup(place)?.arg("drain").run_to_end()?;
+        ensure!(ended.status.success(), "{ended:?}");
+        ensure!(ended.stdout.starts_with("Drained: "), "{ended:?}");
+        let program = artifacts::program("cluster-server")?;
+        nodes.servers[place].set_up(|setup| setup.binary(program));
+        nodes.servers[place].start_again()?;
+    }
+    let result = api.result(&id, JOB_LIMIT).await?;
+    ensure!(result["aggregate"]["hits"] == SHARDS, "{result}");
+    let computed: u64 = counters
+        .iter()
+        .map(|it| it.computed.load(Ordering::Relaxed))
+        .sum();
+    let lost = SHARD_TIME * u32::try_from(computed - SHARDS)?;
+    // Each time all devices may be at the server that goes.
+    let moves = u32::try_from(SERVERS * SERVERS)?;
+    ensure!(lost < MAX_LOST * moves, "{lost:?} of work was lost");
+    nodes.end().await
+}
+
+#[test]
+fn servers_behind_an_nginx_are_replaced_while_a_job_runs_and_hardly_anything_is_computed_twice() {
+    run_on_machine(&["nginx", "nginx-common"], || {
+        Runtime::new().unwrap().block_on(upgrade()).unwrap();
+    });
+}

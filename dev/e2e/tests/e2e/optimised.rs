@@ -1,0 +1,42 @@
+//! Job code is worth as much to the engine as code of the page: nothing that contains it slows it down.
+
+use anyhow::Result;
+use serde_json::json;
+use testkit::{Browser, BrowserKind, WorkerTab};
+
+use crate::cluster::{Cluster, JOB_LIMIT};
+
+/// Lets code ask the engine what it makes of it.
+const FLAGS: &[&str] = &["--js-flags=--allow-natives-syntax"];
+
+/// Far more calls of a function than the engine watches before it compiles it as well as it can. Between
+/// them is time for the compiler's thread.
+const CODE: &str = "
+    const hot = (n) => { let x = 1; for (let i = 0; i < n; i++) x = Math.floor(x + i) | 0; return x };
+    let isCompiled = false;
+    for (let round = 0; round < 400 && !isCompiled; round++) {
+        for (let call = 0; call < 100; call++) hot(10000);
+        await new Promise((done) => setTimeout(done, 5));
+        isCompiled = %ActiveTierIsTurbofan(hot);
+    }
+    return {isCompiled, isMathFast: %HasFastProperties(Math)}";
+
+#[tokio::test(flavor = "multi_thread")]
+async fn job_code_is_compiled_as_well_as_the_engine_can_and_math_stays_fast() -> Result<()> {
+    let cluster = Cluster::start().await?;
+    let browser = Browser::launch_with(BrowserKind::Chromium, FLAGS, &[]).await?;
+    let tab = WorkerTab::join(&browser, &cluster.api().invite_url()?).await?;
+    let shards = json!({
+        "code": CODE, "executionModel": "sharded", "allowDowngrade": false,
+        "shardConfig": {"totalUnits": 4, "unitsPerShard": 1}, "reducer": {"type": "collect"},
+    });
+    let job = cluster.api().run_js(&shards)?;
+    let result = cluster.api().result(&job, JOB_LIMIT).await?;
+    for shard in result["aggregate"].as_array().into_iter().flatten() {
+        let expected = json!({"isCompiled": true, "isMathFast": true});
+        assert_eq!(shard["returnValue"], expected, "{shard}");
+    }
+    tab.check_console(&[])?;
+    browser.close().await?;
+    cluster.close().await
+}

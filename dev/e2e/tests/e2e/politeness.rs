@@ -1,0 +1,104 @@
+//! What a volunteer's device is spared, and how soon.
+
+use std::time::{Duration, Instant};
+
+use anyhow::{Context, Result, ensure};
+use serde_json::json;
+use testkit::page::LIMIT;
+use testkit::{ApiClient, WorkerTab};
+
+use crate::cluster::{Cluster, single};
+use crate::spinning::frees_the_processor;
+
+/// A device of three processors, whose lock on the screen can be looked at.
+const DEVICE: &str = "Object.defineProperty(navigator, 'hardwareConcurrency', {value: 3}); \
+    const request = navigator.wakeLock.request.bind(navigator.wakeLock); \
+    navigator.wakeLock.request = async (kind) => (globalThis.lock = await request(kind)); \
+    globalThis.set = (id, value) => { \
+        const field = document.getElementById(id); \
+        field[field.type === 'checkbox' ? 'checked' : 'value'] = value; \
+        field.dispatchEvent(new Event('change', {bubbles: true})); \
+    };";
+
+/// Time until the processor is free again.
+const REFUSED: Duration = Duration::from_millis(2_500);
+const LEFT: Duration = Duration::from_secs(1);
+
+/// Longer than the sandbox may take to answer, whenever it is asked.
+const BUSY_ELSEWHERE: Duration = Duration::from_secs(4);
+
+async fn join(cluster: &Cluster) -> Result<WorkerTab> {
+    let page = cluster.browser.open_isolated("about:blank").await?;
+    page.run_before_load(DEVICE).await?;
+    let tab = WorkerTab::follow(page, &cluster.api().invite_url()?).await?;
+    tab.start().await?;
+    Ok(tab)
+}
+
+fn slots(api: &ApiClient) -> Result<Option<u64>> {
+    Ok(api.workers()?["totalSlots"].as_u64())
+}
+
+/// Waits until the server knows of so many slots.
+async fn has_slots(api: &ApiClient, count: u64) -> Result<()> {
+    let deadline = Instant::now() + LIMIT;
+    while slots(api)? != Some(count) {
+        ensure!(Instant::now() < deadline, "not {count}: {}", api.workers()?);
+        tokio::time::sleep(Duration::from_millis(20)).await;
+    }
+    Ok(())
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn what_a_volunteer_sets_takes_effect_at_once() -> Result<()> {
+    let cluster = Cluster::start().await?;
+    let tab = join(&cluster).await?;
+    let (api, page) = (cluster.api(), tab.page());
+    has_slots(&api, 3).await?;
+    for threads in [1, 2, 3] {
+        page.evaluate(&format!("set('threads', {threads})")).await?;
+        has_slots(&api, threads).await?;
+    }
+    page.evaluate("set('awake', true)").await?;
+    page.wait_until("globalThis.lock?.released === false")
+        .await?;
+    page.evaluate("set('awake', false)").await?;
+    page.wait_until("lock.released").await?;
+    tab.check_console(&[])?;
+    cluster.close().await
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn who_refuses_a_job_or_leaves_has_the_processor_back_at_once() -> Result<()> {
+    let cluster = Cluster::start().await?;
+    let tab = join(&cluster).await?;
+    let page = tab.page();
+    for (limit, button) in [(REFUSED, "#jobs [name=refuse]"), (LEFT, "#leave")] {
+        let job = cluster.api().run_js(&single("for (;;);"))?;
+        page.wait_until(&format!("document.getElementById('job-{job}')"))
+            .await?;
+        let asked = page.click(button);
+        let freed = frees_the_processor(&cluster.browser, limit, asked).await;
+        freed.context(button)?;
+        assert_ne!(cluster.api().job(&job)?["status"], json!("done"));
+    }
+    tab.check_console(&[])?;
+    cluster.close().await
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_device_that_is_busy_with_something_else_runs_less() -> Result<()> {
+    let cluster = Cluster::start().await?;
+    let tab = join(&cluster).await?;
+    let api = cluster.api();
+    api.run_js(&single("for (;;);"))?;
+    tab.wait_for_state(&["running"], LIMIT).await?;
+    let deadline = Instant::now() + 4 * LIMIT;
+    while slots(&api)? == Some(3) {
+        ensure!(Instant::now() < deadline, "{}", api.workers()?);
+        tab.page().block_frame(BUSY_ELSEWHERE).await?;
+    }
+    has_slots(&api, 2).await?;
+    tab.check_console(&[])?;
+    cluster.close().await
+}

@@ -1,0 +1,181 @@
+//! What programs see of their data in real tabs, and how their results and errors come back.
+
+use std::collections::BTreeMap;
+
+use anyhow::{Result, bail};
+use shared::api::ItemError;
+use shared::ids::Digest32;
+use shared::plan::{Plan, Sharding};
+use shared::wire::{RefusalReason, ShardResult, ToServer};
+use tempfile::TempDir;
+use testkit::{Browser, BrowserKind, WorkerTab};
+
+use crate::cluster;
+use crate::hostile_server::{HostileServer, Script, Tab};
+
+/// Code, items, and what comes out of each.
+type Case = (
+    &'static str,
+    &'static [&'static str],
+    &'static [&'static str],
+);
+
+const CASES: &[Case] = &[
+    (
+        "return [item, index, args.n]",
+        &[r#"{"a":"\u00e4\ud83d\ude00"}"#, "null", r#""x""#],
+        &[r#"[{"a":"ä😀"},0,7]"#, "[null,1,7]", r#"["x",2,7]"#],
+    ),
+    (
+        "const item = 5; let index = 1; return item + index + __BRAIN__.shardId",
+        &["1", "2"],
+        &["6", "7"],
+    ),
+    (
+        "item.seen = (item.seen ?? 0) + 1; return item.seen",
+        &["{}", "{}"],
+        &["1", "1"],
+    ),
+    (
+        "const factor = 3;\nexport default async (item, job) => item * factor + job.index",
+        &["1", "2"],
+        &["3", "7"],
+    ),
+    (
+        "// export default 1\nconst text = `\nexport default 2`;\nfunction score(item, { args }) {\n  \
+         return item + args.n + text }\nexport { score as default }",
+        &["1"],
+        &[r#""8\nexport default 2""#],
+    ),
+    (
+        "export const rate = 2;\nexport default function (item) { return item.a.b * rate }\n[1].map(String)",
+        &[r#"{"a":{"b":4}}"#, r#"{"a":null}"#],
+        &["8", "TypeError 2:"],
+    ),
+    (
+        "const a = 1;\nimport { b } from 'c';\nexport default () => b",
+        &["1"],
+        &["SyntaxError 2:1"],
+    ),
+    ("const a = 1;\nreturn )", &["1"], &["SyntaxError 2:8"]),
+    (
+        "return { nan: NaN, date: new Date(0), bytes: new Uint8Array([1, 250]), blob: new Blob(['hey']), \
+         map: new Map([['a', new Set([10, 9])]]), given: item.given }",
+        &[r#"{"given":{"$bytes":"AQID"}}"#],
+        &[concat!(
+            r#"{"nan":null,"date":"1970-01-01T00:00:00.000Z","bytes":{"$bytes":"Afo="},"#,
+            r#""blob":{"$bytes":"aGV5"},"map":{"a":[9,10]},"given":{"$bytes":"AQID"}}"#
+        )],
+    ),
+    (
+        "return item === 1 ? { rows: [1, Promise.resolve(2)] } : 'x'.repeat(1e6)",
+        &["1", "2"],
+        &[
+            "TypeError: result.rows.1 is of type Promise, which cannot be sent",
+            "ResultTooLarge: it has 1000002 bytes, and 58342 are allowed",
+        ],
+    ),
+];
+
+#[tokio::test(flavor = "multi_thread")]
+async fn programs_get_their_items_and_give_results_in_chromium() -> Result<()> {
+    programs(BrowserKind::Chromium).await
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn programs_get_their_items_and_give_results_in_firefox() -> Result<()> {
+    programs(BrowserKind::Firefox).await
+}
+
+async fn programs(kind: BrowserKind) -> Result<()> {
+    let data = TempDir::new()?;
+    let pages = cluster::setup(&data)?.start()?;
+    let mut server = HostileServer::start(pages.base()).await?;
+    let browser = Browser::launch(kind).await?;
+    let worker = WorkerTab::open(&browser, &server.invite_url()).await?;
+    worker.page().click("#start").await?;
+    let mut tab = server.accept().await?;
+    for (code, items, expected) in CASES {
+        let outcomes = outcomes(&mut tab, code, items, "").await?;
+        for (outcome, expected) in outcomes.iter().zip(*expected) {
+            assert!(outcome.contains(expected), "{code}\n{outcome}");
+        }
+        assert_eq!(outcomes.len(), expected.len(), "{code}");
+    }
+    files(&mut tab).await?;
+    browser.close().await
+}
+
+/// Files of the job and of single items; one of them is not what its hash says.
+async fn files(tab: &mut Tab<'_>) -> Result<()> {
+    let model = tab.store(br#"{"rate":3}"#);
+    let text = tab.store("\u{e4}".as_bytes());
+    let large = tab.store(&vec![7; 3_000_000]);
+    let list = format!("{model} 10 models/model.json\n{large} 3000000 large\n");
+    let code = "const { rate } = files['models/model.json'].json();\nexport default (item, { files }) => \
+                [rate, files.large.bytes().length, files.large.bytes()[2999999], item.picture.text()]";
+    let item = |hash: &Digest32| format!(r#"{{"picture":{{"$file":"{hash}"}}}}"#);
+    let items = [item(&text), item(&model)];
+    let items: Vec<&str> = items.iter().map(String::as_str).collect();
+    let outcomes = outcomes(tab, code, &items, &list).await?;
+    assert_eq!(
+        outcomes,
+        [r#"[3,3000000,7,"ä"]"#, r#"[3,3000000,7,"{\"rate\":3}"]"#]
+    );
+
+    let missing = item(&Digest32::of(b"a file that nobody has"));
+    start(tab, "return item", &[&missing], "").await?;
+    let ToServer::Refused(refused) = tab.next().await? else {
+        bail!("a refusal was expected");
+    };
+    assert_eq!(refused[0].reason, RefusalReason::ContentUnavailable);
+    Ok(())
+}
+
+/// Runs a program over items, and says what came out of each.
+async fn outcomes(
+    tab: &mut Tab<'_>,
+    code: &str,
+    items: &[&str],
+    files: &str,
+) -> Result<Vec<String>> {
+    start(tab, code, items, files).await?;
+    let mut outcomes = BTreeMap::new();
+    while outcomes.len() < items.len() {
+        let ToServer::Results(batches) = tab.next().await? else {
+            bail!("results were expected");
+        };
+        for batch in batches {
+            tab.dispose(&batch).await?;
+            let rows = batch.rows.iter();
+            outcomes.extend(rows.map(|row| (row.index, outcome(&row.result))));
+        }
+    }
+    Ok(outcomes.into_values().collect())
+}
+
+async fn start(tab: &mut Tab<'_>, code: &str, items: &[&str], files: &str) -> Result<()> {
+    let shards: Vec<u64> = (0..).take(items.len()).collect();
+    let script = Script {
+        code,
+        args: r#"{"n":7}"#,
+        plan: Plan::Sharded(Sharding::new(u64::try_from(items.len())?, 1)?),
+        shards: &shards,
+        timeout_ms: 20_000,
+    };
+    tab.run_program(&script, &items.join("\n"), files).await?;
+    Ok(())
+}
+
+fn outcome(result: &ShardResult) -> String {
+    match ItemError::of(result) {
+        Some(error) => format!(
+            "{} {}:{} {0}: {}",
+            error.kind,
+            error.line.unwrap_or(0),
+            error.column.unwrap_or(0),
+            error.message
+        ),
+        None => result.value.clone().unwrap_or_default(),
+    }
+}

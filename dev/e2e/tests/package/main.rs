@@ -1,0 +1,35 @@
+//! What a release offers, installed as its users would: each way ends with a browser that computes pi.
+//!
+//! `cargo xtask package --try` makes the packages and runs this; other runs of the tests have no time for it.
+
+#![allow(clippy::unwrap_used, reason = "the helpers of tests, too")]
+
+mod cargo;
+mod image;
+mod pi;
+mod service;
+
+use std::path::PathBuf;
+
+use anyhow::{Context, Result};
+use testkit::{BootedMachine, artifacts};
+
+/// The folder with the packages, if they are to be tried.
+fn packages() -> Option<PathBuf> {
+    std::env::var_os("PACKAGES").map(PathBuf::from)
+}
+
+/// A clean Debian, in whose network we are from now on, and the package there whose name begins and ends so.
+fn machine_for(begin: &str, end: &str) -> Result<Option<(BootedMachine, String)>> {
+    let Some(folder) = packages() else {
+        return Ok(None);
+    };
+    let files = std::fs::read_dir(&folder)?.flatten();
+    let mut names = files.map(|file| file.file_name().to_string_lossy().into_owned());
+    let name = names.find(|name| name.starts_with(begin) && name.ends_with(end));
+    let name = name.with_context(|| format!("no {begin}*{end} in {}", folder.display()))?;
+    let machine = BootedMachine::boot_from(&artifacts::clean_debian()?)?;
+    machine.enter_network()?;
+    // A machine sees the folder that is built into.
+    Ok(Some((machine, folder.join(name).display().to_string())))
+}

@@ -1,0 +1,52 @@
+//! The archive and the Debian package: a service that is there from then on.
+
+use anyhow::{Context, Result, ensure};
+use testkit::{ApiClient, BootedMachine};
+
+use crate::{machine_for, pi};
+
+const URL: &str = "http://127.0.0.1:8080";
+const DATA: &str = "/var/lib/cluster-server";
+
+#[tokio::test]
+async fn the_debian_package_starts_a_service_and_leaves_nothing() -> Result<()> {
+    let Some((machine, package)) = machine_for("cluster-server_", ".deb")? else {
+        return Ok(());
+    };
+    machine.shell(&format!("dpkg --install {package}"))?;
+    check(&machine).await?;
+    // An update keeps what the operator has set.
+    machine.shell(&format!(
+        "echo SERVER_NAME=Ours >> /etc/cluster-server.env; dpkg --install {package}
+         grep -q ^SERVER_NAME=Ours /etc/cluster-server.env"
+    ))?;
+    check(&machine).await?;
+    machine.shell(&format!(
+        "dpkg --purge cluster-server; ! systemctl is-active cluster-server
+         [ ! -e {DATA} ] && [ ! -e /usr/bin/cluster ] && [ ! -e /etc/cluster-server.env ]"
+    ))?;
+    Ok(())
+}
+
+#[tokio::test]
+async fn the_archive_is_unpacked_and_started() -> Result<()> {
+    let Some((machine, archive)) = machine_for("cluster-0", ".tar.gz")? else {
+        return Ok(());
+    };
+    machine.shell(&format!(
+        "tar --extract --file {archive} --strip-components=1 --directory /usr/local
+         systemctl daemon-reload; systemctl enable --now cluster-server"
+    ))?;
+    check(&machine).await
+}
+
+/// The service computes, with keys that it has made, and the command reaches it.
+async fn check(machine: &BootedMachine) -> Result<()> {
+    machine.shell("systemctl is-active cluster-server")?;
+    let line = machine.shell(&format!("grep ^CLIENT_API_KEY= {DATA}/secrets.env"))?;
+    let (_, key) = line.trim().split_once('=').context("NAME=value")?;
+    pi::compute(&ApiClient::new(URL, key)).await?;
+    let jobs = machine.shell(&format!("cluster jobs --client-token {key}"))?;
+    ensure!(jobs.contains("done"), "{jobs}");
+    Ok(())
+}

@@ -1,0 +1,86 @@
+//! Client keys in words, hex and base64url, as people type them and requests show them; and public keys, which tabs get
+//! from invites.
+
+use base64::Engine;
+use base64::engine::general_purpose::STANDARD as BASE64;
+use serde_json::Value;
+use shared::envelope::VerifyingKey;
+use shared::mnemonic::{self, ClientKey};
+
+use super::{gets_everything, owned};
+use crate::Target;
+
+pub(super) const TARGET: Target = Target {
+    name: "keys",
+    run,
+    seeds,
+    hard,
+    max_bytes: 2 * 1024,
+};
+
+const KEY: &str = "000102030405060708090a0b0c0d0e0f";
+/// A public key of 96 bits: it is read to its end like any other, without the arithmetic of a long one.
+const SHORT_KEY: &str = "MCgwDQYJKoZIhvcNAQEBBQADFwAwFAINALwKKN8HYuWc5ayTLwIDAQAB";
+
+fn run(input: &[u8]) {
+    let _ = VerifyingKey::from_spki_der(input);
+    let Ok(text) = str::from_utf8(input) else {
+        return;
+    };
+    let _ = VerifyingKey::from_spki_b64(text);
+    let mut bytes = None;
+    if !has_suggestion(text) || gets_everything(input) {
+        bytes = mnemonic::from_words(text).ok();
+        let _ = mnemonic::slip(text);
+    }
+    if let Some(bytes) = &bytes {
+        let words = mnemonic::to_words(&mnemonic::to_base64url(bytes));
+        // A text of hex digits alone is hex, so some keys in base64url are not what they were.
+        if let Ok(words) = words {
+            assert!(mnemonic::from_words(&words).is_ok());
+        }
+    }
+    let _ = ClientKey::from_digests(text);
+    let shown = mnemonic::key_bytes(text).or(bytes);
+    let is_key = shown.is_some_and(|bytes| bytes == (0..16).collect::<Vec<u8>>());
+    assert_eq!(ClientKey::new(KEY).accepts(text), is_key, "{text:?}");
+}
+
+/// Whether a text is refused for a word, which is then compared with each of the list.
+fn has_suggestion(text: &str) -> bool {
+    let is_unknown = |word: &str| {
+        let word = word.to_lowercase();
+        mnemonic::word_list().binary_search(&word.as_str()).is_err()
+    };
+    matches!(text.split_whitespace().count(), 12 | 15 | 18 | 21 | 24)
+        && text.split_whitespace().any(is_unknown)
+}
+
+fn seeds() -> Vec<Vec<u8>> {
+    let words = mnemonic::to_words(KEY).expect("16 bytes have words");
+    let mut seeds = owned([
+        &words,
+        &words.replacen(' ', "  ", 3).to_uppercase(),
+        &words.replacen("ab", "abb", 1),
+        KEY,
+        "AAECAwQFBgcICQoLDA0ODw",
+    ]);
+    seeds.push(ClientKey::new(KEY).to_digests().into());
+    let keys = include_str!("../../../../shared/testdata/keys.json");
+    let keys: Value = serde_json::from_str(keys).expect("keys of the tests");
+    for key in [keys["signer"]["spki"].as_str().expect("a key"), SHORT_KEY] {
+        seeds.extend([key.into(), BASE64.decode(key).expect("base64")]);
+    }
+    seeds
+}
+
+fn hard(bytes: usize) -> Vec<Vec<u8>> {
+    owned([
+        "abandon ".repeat(bytes / 8),
+        "abandonn ".repeat(bytes / 9),
+        " ".repeat(bytes),
+        "f".repeat(bytes),
+        vec!["z".repeat(bytes / 24); 24].join(" "),
+        "A".repeat(bytes),
+    ])
+}

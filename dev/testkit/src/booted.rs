@@ -1,0 +1,224 @@
+//! A machine on this machine: with a root file system, a network and a systemd of its own.
+//!
+//! What is installed, written and started there is gone with it. It sees this machine's files as they are at its
+//! start, or those of a system in a folder, and no network but its loopback. Only root can make one, as it needs namespaces and mounts.
+
+use std::io::Read;
+use std::os::fd::AsFd;
+use std::path::{Path, PathBuf};
+use std::process::{Command, Stdio};
+use std::time::{Duration, Instant};
+
+use anyhow::{Context, Result, ensure};
+use devenv::artifacts;
+use rustix::thread::{LinkNameSpaceType, move_into_link_name_space};
+use tempfile::TempDir;
+
+use crate::process::OwnedProcess;
+
+/// How long it may take to start.
+const START_LIMIT: Duration = Duration::from_secs(60);
+const LOOK_INTERVAL: Duration = Duration::from_millis(20);
+const SEARCH_PATH: &str = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin";
+
+/// Runs in namespaces of its own; `$1` is an empty folder, `$2` one that must be seen as well, `$3` has
+/// packages, `$4` is the root that it begins with. Of the services only the journal is started: the others belong to this machine's hardware and users.
+const BOOT: &str = r#"
+set -e
+mount -t tmpfs tmpfs "$1"
+mkdir "$1/upper" "$1/work" "$1/root"
+root=$1/root
+mount -t overlay overlay -o "lowerdir=$4,upperdir=$1/upper,workdir=$1/work" "$root"
+mount -t proc proc "$root/proc"
+mount --rbind /dev "$root/dev"
+mount -t sysfs sysfs "$root/sys"
+if [ "$(stat -f -c %T /sys/fs/cgroup)" = cgroup2fs ]; then
+    mount -t cgroup2 cgroup2 "$root/sys/fs/cgroup"
+else
+    mount -t tmpfs tmpfs "$root/sys/fs/cgroup"
+    mkdir "$root/sys/fs/cgroup/systemd"
+    mount -t cgroup -o none,name=systemd cgroup "$root/sys/fs/cgroup/systemd"
+fi
+mount -t tmpfs tmpfs "$root/run"
+mount -t tmpfs tmpfs "$root/tmp"
+mkdir -p "$root/run/lock" "$root$2"
+mount --bind "$2" "$root$2"
+echo "Dir::Cache::archives \"$3\";" > "$root/etc/apt/apt.conf.d/99-packages-at-hand"
+ip link set lo up
+units=$root/lib/systemd/system
+rm -rf "$units"/*.target.wants/* "$root"/etc/systemd/system/*.wants
+ln -s ../systemd-journald.socket "$units/sockets.target.wants/"
+ln -sf /lib/systemd/system/multi-user.target "$root/etc/systemd/system/default.target"
+# Not just `chroot`: who is in one may have no namespace of users, and services want that.
+mkdir "$root/before"
+cd "$root"
+pivot_root . before
+umount --lazy /before
+rmdir /before
+exec env -i container=test PATH=/usr/sbin:/usr/bin:/sbin:/bin /lib/systemd/systemd --system
+"#;
+
+/// A machine that runs. Dropping it ends everything in it.
+#[derive(Debug)]
+pub struct BootedMachine {
+    process: OwnedProcess,
+    /// Its first process, seen from here.
+    init: u32,
+    _folder: TempDir,
+}
+
+/// What a program said, and whether it ended well.
+#[derive(Debug, Clone)]
+pub struct Said {
+    /// Exit status 0.
+    pub is_ok: bool,
+    /// To standard output.
+    pub stdout: String,
+    /// To standard error.
+    pub stderr: String,
+}
+
+impl BootedMachine {
+    /// Starts one with the files of this machine.
+    ///
+    /// # Errors
+    /// We are not root, or this system does not allow it.
+    pub fn boot() -> Result<Self> {
+        Self::boot_from(Path::new("/"))
+    }
+
+    /// Starts one with the files below a folder, which stay as they are.
+    ///
+    /// # Errors
+    /// As [`Self::boot`].
+    pub fn boot_from(root: &Path) -> Result<Self> {
+        let folder = tempfile::tempdir()?;
+        let built = artifacts::target_dir()?;
+        let mut command = Command::new("unshare");
+        command
+            .args([
+                "--mount",
+                "--net",
+                "--pid",
+                "--cgroup",
+                "--fork",
+                "--mount-proc",
+                "--kill-child",
+            ])
+            .args(["sh", "-c", BOOT, "boot"])
+            .arg(folder.path())
+            .arg(&built)
+            .arg(artifacts::packages_folder(&built))
+            .arg(root)
+            .stdout(Stdio::null())
+            .stderr(Stdio::piped());
+        let process = OwnedProcess::spawn(&mut command).context("cannot run unshare")?;
+        let init = wait_until(|| child_of(process.id()));
+        let mut machine = Self {
+            init: init.unwrap_or_default(),
+            _folder: folder,
+            process,
+        };
+        let is_up = wait_until(|| {
+            let ended = machine.process.try_wait().ok().flatten();
+            let state = machine
+                .run("systemctl", &["is-system-running", "--wait"])
+                .ok();
+            let is_up =
+                state.is_some_and(|said| matches!(said.stdout.trim(), "running" | "degraded"));
+            (is_up || ended.is_some()).then_some(is_up)
+        });
+        if is_up == Some(true) {
+            return Ok(machine);
+        }
+        let mut said = String::new();
+        let stderr = machine.process.child_mut().stderr.take();
+        machine.process.kill()?;
+        stderr.context("piped above")?.read_to_string(&mut said)?;
+        anyhow::bail!("no machine can be made on this one; root and systemd are needed: {said}")
+    }
+
+    /// A command that will be run there, as root.
+    pub fn command(&self, program: impl AsRef<Path>) -> Command {
+        let mut command = Command::new("nsenter");
+        command
+            .args(["--target", &self.init.to_string()])
+            .args(["--mount", "--net", "--pid", "--cgroup", "--root", "--wd"])
+            .args(["env", "-i", "HOME=/root", "LC_ALL=C.UTF-8"])
+            .arg(format!("PATH={SEARCH_PATH}"))
+            .arg(program.as_ref())
+            .stdin(Stdio::null());
+        command
+    }
+
+    /// Runs a program there to its end.
+    ///
+    /// # Errors
+    /// It cannot be started.
+    pub fn run(&self, program: impl AsRef<Path>, arguments: &[&str]) -> Result<Said> {
+        let output = self.command(program).args(arguments).output()?;
+        let text = |bytes: &[u8]| String::from_utf8_lossy(bytes).into_owned();
+        Ok(Said {
+            is_ok: output.status.success(),
+            stdout: text(&output.stdout),
+            stderr: text(&output.stderr),
+        })
+    }
+
+    /// Runs lines of a shell there, of which none may fail, and returns what they print.
+    ///
+    /// # Errors
+    /// One fails.
+    pub fn shell(&self, script: &str) -> Result<String> {
+        let said = self.run("sh", &["-euc", script])?;
+        ensure!(
+            said.is_ok,
+            "{script}\nfailed: {}{}",
+            said.stdout,
+            said.stderr
+        );
+        Ok(said.stdout)
+    }
+
+    /// One of its files, under a name that it has here.
+    pub fn file(&self, path: &str) -> PathBuf {
+        PathBuf::from(format!("/proc/{}/root{path}", self.init))
+    }
+
+    /// Moves this thread, and what it starts from now on, into the machine's network. Files stay those of here.
+    ///
+    /// # Errors
+    /// Those of the system.
+    pub fn enter_network(&self) -> Result<()> {
+        let network = std::fs::File::open(format!("/proc/{}/ns/net", self.init))?;
+        Ok(move_into_link_name_space(
+            network.as_fd(),
+            Some(LinkNameSpaceType::Network),
+        )?)
+    }
+}
+
+impl Drop for BootedMachine {
+    fn drop(&mut self) {
+        // Its first process is not in our group: `--kill-child` has it end with this one, and all others with it.
+        let _ = self.process.kill();
+    }
+}
+
+fn child_of(parent: u32) -> Option<u32> {
+    let children =
+        std::fs::read_to_string(format!("/proc/{parent}/task/{parent}/children")).ok()?;
+    children.split_whitespace().next()?.parse().ok()
+}
+
+/// Asks until there is an answer, for as long as a machine may take to start.
+fn wait_until<T>(mut ask: impl FnMut() -> Option<T>) -> Option<T> {
+    let start = Instant::now();
+    while start.elapsed() < START_LIMIT {
+        if let Some(answer) = ask() {
+            return Some(answer);
+        }
+        std::thread::sleep(LOOK_INTERVAL);
+    }
+    None
+}

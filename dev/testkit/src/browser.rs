@@ -1,0 +1,273 @@
+//! A headless browser with a profile of its own, started and ended by us.
+//!
+//! Lives here: what is the same for every browser. Not here: where each is found (`installed`) and how it is
+//! started (`chromium`, `firefox`, `webkit`), and the protocols that they speak (`cdp`, `bidi`, `webdriver`).
+
+use std::io::{BufRead, BufReader, Read};
+use std::path::Path;
+use std::process::{Command, Stdio};
+use std::sync::mpsc;
+use std::time::{Duration, Instant};
+
+use anyhow::{Context, Result, anyhow};
+use devenv::BrowserKind;
+use tempfile::TempDir;
+
+use crate::address::Address;
+use crate::bidi::BidiBrowser;
+use crate::cdp::CdpBrowser;
+use crate::console::Console;
+use crate::page::{Page, Tab};
+use crate::process::OwnedProcess;
+use crate::webdriver::WebDriverBrowser;
+use crate::{chromium, firefox, webkit};
+
+const START_LIMIT: Duration = Duration::from_secs(60);
+const STOP_GRACE: Duration = Duration::from_secs(5);
+/// Time between two looks at what processes have used, which is lost with those that end in between.
+const LOOK: Duration = Duration::from_millis(50);
+
+/// What starts a browser, and how to learn where it listens then.
+fn command(
+    kind: BrowserKind,
+    program: &Path,
+    profile: &Path,
+    flags: &[&str],
+    environment: &[(&str, &str)],
+) -> Result<(Command, Address)> {
+    let mut command = Command::new(program);
+    let scratch = profile.join("tmp");
+    std::fs::create_dir(&scratch)?;
+    if kind != BrowserKind::Firefox {
+        command.args(flags);
+    }
+    command
+        .envs(environment.iter().copied())
+        .env("TMPDIR", scratch)
+        .stdin(Stdio::null())
+        .stdout(Stdio::null())
+        .stderr(Stdio::piped());
+    let address = match kind {
+        BrowserKind::Chromium => chromium::prepare(&mut command, profile),
+        BrowserKind::Firefox => firefox::prepare(&mut command, profile, flags)?,
+        BrowserKind::WebKit => webkit::prepare(&mut command, profile)?,
+    };
+    Ok((command, address))
+}
+
+#[derive(Debug)]
+enum Control {
+    Cdp(CdpBrowser),
+    Bidi(BidiBrowser),
+    WebDriver(WebDriverBrowser),
+}
+
+/// A running browser. Dropping it ends every process of it and removes its profile.
+#[derive(Debug)]
+pub struct Browser {
+    control: Control,
+    process: OwnedProcess,
+    profile: TempDir,
+}
+
+impl Browser {
+    /// Starts the browser that [`BrowserKind::find`] finds, with a fresh profile.
+    ///
+    /// # Errors
+    /// No such browser is there, it does not start, or it does not open its debugging address within
+    /// a minute.
+    pub async fn launch(kind: BrowserKind) -> Result<Self> {
+        Self::launch_with(kind, &[], &[]).await
+    }
+
+    /// Like [`Browser::launch`], with more flags on its command line, and variables in its environment. What other
+    /// browsers have flags for, Firefox has settings for, such as `"privacy.resistFingerprinting", true`.
+    ///
+    /// # Errors
+    /// As [`Browser::launch`].
+    pub async fn launch_with(
+        kind: BrowserKind,
+        flags: &[&str],
+        environment: &[(&str, &str)],
+    ) -> Result<Self> {
+        let program = kind
+            .find()
+            .with_context(|| format!("there is none: {}", kind.how_to_get()))?;
+        let profile = TempDir::with_prefix("cluster-browser-")?;
+        let (mut command, address) = command(kind, &program, profile.path(), flags, environment)?;
+        let mut process = OwnedProcess::spawn(&mut command)
+            .with_context(|| format!("cannot start {}", program.display()))?;
+        let stderr = process.child_mut().stderr.take();
+        let lines = lines_of(stderr.expect("stderr is piped in command()"));
+        let url = match address {
+            Address::Announced(text) => {
+                tokio::task::spawn_blocking(move || announced(&lines, text)).await??
+            }
+            Address::Chosen(url) => url,
+        };
+        let control = match kind {
+            BrowserKind::Chromium => Control::Cdp(CdpBrowser::connect(&url).await?),
+            BrowserKind::Firefox => Control::Bidi(BidiBrowser::connect(&url).await?),
+            BrowserKind::WebKit => {
+                let connected = WebDriverBrowser::connect(url, START_LIMIT).await;
+                Control::WebDriver(connected?)
+            }
+        };
+        Ok(Self {
+            control,
+            process,
+            profile,
+        })
+    }
+
+    /// Opens `url` in a tab that shares nothing (cookies, storage, cache) with other tabs, as if on
+    /// another device. In WebKit tabs share what they store, so that they are two devices only for
+    /// servers at two addresses.
+    ///
+    /// # Errors
+    /// The browser refuses, or is gone.
+    pub async fn open_isolated(&self, url: &str) -> Result<Page> {
+        let profile = match &self.control {
+            Control::Cdp(browser) => Some(browser.new_profile().await?),
+            Control::Bidi(browser) => Some(browser.new_profile().await?),
+            Control::WebDriver(_) => None,
+        };
+        self.open_in(profile, url).await
+    }
+
+    /// Opens `url` in a tab of the browser's own profile.
+    ///
+    /// # Errors
+    /// The browser refuses, or is gone.
+    pub async fn open(&self, url: &str) -> Result<Page> {
+        self.open_in(None, url).await
+    }
+
+    /// Opens `url` in a tab of the same profile as `page`.
+    ///
+    /// # Errors
+    /// The browser refuses, or is gone.
+    pub async fn open_beside(&self, page: &Page, url: &str) -> Result<Page> {
+        self.open_in(page.profile().map(str::to_owned), url).await
+    }
+
+    async fn open_in(&self, profile: Option<String>, url: &str) -> Result<Page> {
+        let (tab, console) = match &self.control {
+            Control::Cdp(browser) => {
+                let (tab, console) = browser.new_tab(profile.as_deref()).await?;
+                (Tab::Cdp(tab), console)
+            }
+            Control::Bidi(browser) => {
+                let (tab, console) = browser.new_tab(profile.as_deref()).await?;
+                (Tab::Bidi(tab), console)
+            }
+            Control::WebDriver(browser) => {
+                (Tab::WebDriver(browser.new_tab().await?), Console::default())
+            }
+        };
+        let page = Page::new(tab, profile, console);
+        page.goto(url).await?;
+        Ok(page)
+    }
+
+    /// The process id of the browser, which is the id of its process group too.
+    pub fn id(&self) -> u32 {
+        self.process.id()
+    }
+
+    /// How much of one processor its living processes use, on average over `window`.
+    ///
+    /// # Errors
+    /// The system does not tell.
+    pub async fn processor_share(&self, window: Duration) -> Result<f64> {
+        let (before, started) = (self.process.processor_time_of_group()?, Instant::now());
+        tokio::time::sleep(window).await;
+        let used = self.process.processor_time_of_group()?;
+        let used = used.saturating_sub(before);
+        Ok(used.as_secs_f64() / started.elapsed().as_secs_f64())
+    }
+
+    /// Processor time that it uses within `window`, also in processes that end meanwhile.
+    ///
+    /// # Errors
+    /// The system does not tell.
+    pub async fn processor_time(&self, window: Duration) -> Result<Duration> {
+        let (mut before, started) = (self.process.processor_time_of_group()?, Instant::now());
+        let mut used = Duration::ZERO;
+        while started.elapsed() < window {
+            tokio::time::sleep(LOOK).await;
+            let now = self.process.processor_time_of_group()?;
+            used += now.saturating_sub(before);
+            before = now;
+        }
+        Ok(used)
+    }
+
+    /// Stops all of it for a time, as a device that sleeps.
+    ///
+    /// # Errors
+    /// It has ended.
+    pub fn sleep(&self, time: Duration) -> Result<()> {
+        Ok(self.process.freeze_group(time)?)
+    }
+
+    /// Where its profile lies.
+    pub fn profile(&self) -> &Path {
+        self.profile.path()
+    }
+
+    /// Closes the browser in order: tabs unload, then every process of it ends.
+    ///
+    /// # Errors
+    /// Those of ending a process.
+    pub async fn close(mut self) -> Result<()> {
+        // An answer may not come any more; the process tells.
+        match &self.control {
+            Control::Cdp(browser) => browser.close(),
+            Control::Bidi(browser) => browser.close(),
+            Control::WebDriver(browser) => {
+                browser.close().await?;
+                self.process.kill()?;
+            }
+        }
+        tokio::task::spawn_blocking(move || {
+            self.process.wait_for(STOP_GRACE)?;
+            self.process.kill()?;
+            Ok(())
+        })
+        .await?
+    }
+}
+
+impl Drop for Browser {
+    fn drop(&mut self) {
+        // The profile can be removed for good only when nobody writes to it any more.
+        let _ = self.process.kill();
+    }
+}
+
+/// What the browser prints. It is read to its end, so that its pipe never fills.
+fn lines_of(stderr: impl Read + Send + 'static) -> mpsc::Receiver<String> {
+    let (sender, lines) = mpsc::channel();
+    std::thread::spawn(move || {
+        for line in BufReader::new(stderr).lines().map_while(Result::ok) {
+            // Once its address is known nobody listens any more.
+            let _ = sender.send(line);
+        }
+    });
+    lines
+}
+
+/// Waits until the browser names its debugging address.
+fn announced(lines: &mpsc::Receiver<String>, announcement: &str) -> Result<String> {
+    let mut seen = Vec::new();
+    loop {
+        match lines.recv_timeout(START_LIMIT) {
+            Ok(line) => match line.split_once(announcement) {
+                Some((_, url)) => return Ok(url.trim().to_owned()),
+                None => seen.push(line),
+            },
+            Err(_) => return Err(anyhow!("the browser did not start:\n{}", seen.join("\n"))),
+        }
+    }
+}

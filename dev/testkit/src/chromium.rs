@@ -1,0 +1,42 @@
+//! Chromium and Chrome: how they are started for tests.
+
+use std::path::Path;
+use std::process::Command;
+
+use devenv::is_root;
+
+use crate::address::Address;
+
+/// Without a first-run page, background traffic, or anything else that a test would have to expect.
+const FLAGS: &[&str] = &[
+    // A name that is no secure context over plain http, as the loopback address is.
+    "--host-resolver-rules=MAP lan.test 127.0.0.1",
+    "--headless=new",
+    "--disable-gpu",
+    "--disable-quic",
+    "--disable-dev-shm-usage",
+    "--disable-background-networking",
+    "--disable-component-update",
+    "--disable-default-apps",
+    "--disable-extensions",
+    "--disable-sync",
+    "--no-default-browser-check",
+    "--no-first-run",
+    "--mute-audio",
+    "--password-store=basic",
+    "--window-size=1280,900",
+    "--remote-debugging-port=0",
+];
+
+/// Adds what makes it run for a test, with `profile` as its profile.
+pub(crate) fn prepare(command: &mut Command, profile: &Path) -> Address {
+    command
+        .args(FLAGS)
+        .arg(format!("--user-data-dir={}", profile.display()));
+    if is_root() {
+        // Chromium refuses to run as root with its own process sandbox.
+        command.arg("--no-sandbox");
+    }
+    command.arg("about:blank");
+    Address::Announced("DevTools listening on ")
+}

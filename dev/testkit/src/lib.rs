@@ -1,0 +1,39 @@
+//! What black-box tests and the demo need: the real server as a process, its HTTP API, and real
+//! browser tabs.
+//!
+//! Lives here: starting, driving and ending processes from the outside. Not here: any part of the
+//! product, and any judgement about it; those are the tests'. Whatever this crate starts it ends
+//! when its handle is dropped, whole process groups at once.
+
+mod address;
+pub mod api;
+mod bidi;
+pub mod booted;
+pub mod browser;
+mod cdp;
+mod chromium;
+mod connection;
+pub mod console;
+mod firefox;
+pub mod kernels;
+pub mod machine;
+pub mod native_worker;
+pub mod page;
+pub mod postgres;
+pub mod process;
+pub mod process_stat;
+mod requests;
+pub mod secrets;
+pub mod server;
+mod webdriver;
+mod webkit;
+pub mod worker_tab;
+
+pub use api::ApiClient;
+pub use booted::BootedMachine;
+pub use browser::Browser;
+pub use devenv::{BrowserKind, artifacts};
+pub use page::Page;
+pub use secrets::Secrets;
+pub use server::{Ended, ServerProcess, ServerSetup};
+pub use worker_tab::WorkerTab;

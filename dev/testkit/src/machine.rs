@@ -1,0 +1,131 @@
+//! A machine of its own for a test: files, processes and network that nobody else sees, and that are gone with it.
+//!
+//! Its files are those of this machine under a layer that takes all changes, so every program is there.
+//! Its network is the loopback interface alone. For tests that need to be root: without root they
+//! are it in a user namespace of theirs.
+
+use std::path::{Path, PathBuf};
+use std::process::{Command, Stdio};
+
+use devenv::{artifacts, is_root};
+
+/// Set on the machine.
+const MARK: &str = "CLUSTER_TEST_MACHINE";
+
+/// Makes the machine and runs the rest of its arguments there. The first is a folder for its files; up to
+/// each `--` come archives that are unpacked, and folders that it shares with this machine.
+const START: &str = r#"
+set -eu
+files=$1 root=$1/root; shift
+mount -t tmpfs -o mode=755 tmpfs "$files"
+mkdir "$files/changes" "$files/work" "$root"
+mount -t overlay -o "lowerdir=/,upperdir=$files/changes,workdir=$files/work" overlay "$root"
+while [ "$1" != -- ]; do
+    dpkg-deb --fsys-tarfile "$1" | tar --extract --keep-directory-symlink --directory "$root"
+    shift
+done
+shift
+mount --rbind /dev "$root/dev"
+mount -t proc proc "$root/proc"
+while [ "$1" != -- ]; do
+    mkdir -p "$root$1"
+    mount --rbind "$1" "$root$1"
+    shift
+done
+shift
+ip link set lo up
+exec chroot "$root" "$@"
+"#;
+
+/// Whether there is time for every case (`cargo xtask deploy-matrix`), not only for those of every test run.
+pub fn is_matrix() -> bool {
+    std::env::var_os("DEPLOY_MATRIX").is_some()
+}
+
+/// Whether these packages of Debian's have been fetched for machines. If not, says that a test is left out.
+///
+/// # Panics
+/// In the matrix, which leaves nothing out.
+pub fn has_packages(packages: &[&str]) -> bool {
+    let target = artifacts::target_dir().expect("a test is built by cargo");
+    let is_missing = |package: &&&str| archive(&target, package).is_none();
+    let Some(missing) = packages.iter().find(is_missing) else {
+        return true;
+    };
+    let folder = artifacts::packages_folder(&target);
+    let said = format!("no package {missing} in {}", folder.display());
+    assert!(!is_matrix(), "{said}; run `cargo xtask deploy-matrix`");
+    eprintln!("LEFT OUT: {said}; `cargo xtask test` fetches it as root");
+    false
+}
+
+/// As [`run_on_machine`], in the matrix alone.
+///
+/// # Panics
+/// As [`run_on_machine`].
+pub fn run_in_matrix<F: FnOnce()>(packages: &[&str], body: F) {
+    if is_matrix() {
+        run_on_machine(packages, body);
+    }
+}
+
+/// Runs the body of a test on a machine that has these packages of Debian's, unpacked and not started; nothing where
+/// they have not been fetched. To be the only thing in a test: it starts the test anew, in a process of that machine.
+///
+/// # Panics
+/// If the body does, or there can be no machine.
+pub fn run_on_machine<F: FnOnce()>(packages: &[&str], body: F) {
+    if std::env::var_os(MARK).is_some() {
+        return body();
+    }
+    if !has_packages(packages) {
+        return;
+    }
+    let files = tempfile::tempdir().expect("a folder for its files");
+    let target = artifacts::target_dir().expect("a test is built by cargo");
+    let test = std::env::current_exe().expect("this program");
+    let mut machine = Command::new("unshare");
+    machine.args([
+        "--mount",
+        "--net",
+        "--pid",
+        "--ipc",
+        "--uts",
+        "--fork",
+        "--kill-child",
+    ]);
+    if !is_root() {
+        machine.arg("--map-root-user");
+    }
+    machine
+        .args(["sh", "-c", START, "machine"])
+        .arg(files.path())
+        .args(packages.iter().filter_map(|name| archive(&target, name)))
+        .args([Path::new("--"), &artifacts::root(), &target])
+        .args([Path::new("--"), &test])
+        .args([name_of(&body), "--exact", "--nocapture"])
+        .env(MARK, "1")
+        .stdin(Stdio::null());
+    let ended = machine.status().expect("`unshare` is installed");
+    assert!(
+        ended.success(),
+        "it failed on a machine of its own ({ended})"
+    );
+}
+
+/// A package, if it has been fetched.
+fn archive(target: &Path, package: &str) -> Option<PathBuf> {
+    let folder = artifacts::packages_folder(target);
+    let begin = format!("{package}_");
+    let files = std::fs::read_dir(&folder).into_iter().flatten().flatten();
+    let mut names = files.map(|file| file.file_name().to_string_lossy().into_owned());
+    let name = names.find(|name| name.starts_with(&begin))?;
+    Some(folder.join(name))
+}
+
+/// The path of the test that a closure stands in, as the test runner knows it: without that of the crate.
+fn name_of<F>(_: &F) -> &'static str {
+    let name = std::any::type_name::<F>();
+    let path = name.split_once("::").map_or(name, |(_, path)| path);
+    path.split("::{{").next().unwrap_or(path)
+}

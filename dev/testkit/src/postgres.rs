@@ -1,0 +1,227 @@
+//! A PostgreSQL server of a test's own, reached over a socket in its folder, and gone with it.
+
+use std::io;
+use std::os::unix::fs::chown;
+use std::os::unix::process::CommandExt;
+use std::path::{Path, PathBuf};
+use std::process::{Command, Stdio};
+use std::sync::atomic::{AtomicU32, Ordering};
+use std::time::{Duration, Instant};
+
+use anyhow::{Context, Result, ensure};
+use devenv::{is_root, postgres_programs};
+use tempfile::TempDir;
+
+use crate::process::OwnedProcess;
+
+const START_LIMIT: Duration = Duration::from_secs(60);
+/// It does not run as root. Nobody has this id.
+const NOBODY: u32 = 65534;
+/// The folder of a standby.
+const STANDBY: &str = "standby";
+/// Whom it lets in.
+pub const USER: &str = "cluster";
+
+/// A server with databases of its own.
+#[derive(Debug)]
+pub struct Postgres {
+    programs: PathBuf,
+    folder: TempDir,
+    process: Option<OwnedProcess>,
+    databases: AtomicU32,
+    /// What it has written outlives a power cut, which takes time.
+    is_durable: bool,
+}
+
+impl Postgres {
+    /// Starts one. `None` where PostgreSQL is not installed, which it says.
+    ///
+    /// # Panics
+    /// It is installed and does not start.
+    pub fn start() -> Option<Self> {
+        let Some(programs) = postgres_programs() else {
+            eprintln!(
+                "LEFT OUT: PostgreSQL is not installed; `cargo xtask test` does that as root"
+            );
+            return None;
+        };
+        Some(Self::start_with(programs, false).expect("PostgreSQL starts"))
+    }
+
+    /// As [`Self::start`], but each commit is on the disk, as people have it.
+    ///
+    /// # Panics
+    /// As [`Self::start`].
+    pub fn start_durable() -> Option<Self> {
+        let programs = postgres_programs()?;
+        Some(Self::start_with(programs, true).expect("PostgreSQL starts"))
+    }
+
+    fn start_with(programs: PathBuf, is_durable: bool) -> Result<Self> {
+        let folder = TempDir::with_prefix("cluster-postgres-")?;
+        if is_root() {
+            chown(folder.path(), Some(NOBODY), Some(NOBODY))?;
+        }
+        let mut postgres = Self {
+            programs,
+            folder,
+            process: None,
+            databases: AtomicU32::new(0),
+            is_durable,
+        };
+        let data = postgres.data();
+        postgres.run("initdb", |command| {
+            command.arg("--pgdata").arg(data);
+            command.args(["--username", USER, "--auth=trust", "--no-sync"]);
+            command.args(["--encoding=UTF8", "--locale=C"])
+        })?;
+        postgres.start_again()?;
+        Ok(postgres)
+    }
+
+    /// Starts it where it was.
+    ///
+    /// # Errors
+    /// It does not listen.
+    pub fn start_again(&mut self) -> Result<()> {
+        self.start_again_with(&[])
+    }
+
+    /// The same with further arguments.
+    ///
+    /// # Errors
+    /// As [`Self::start_again`].
+    pub fn start_again_with(&mut self, arguments: &[&str]) -> Result<()> {
+        let mut command = self.program("postgres");
+        command.args(arguments);
+        command.arg("-D").arg(self.data());
+        command.arg("-k").arg(self.folder.path());
+        // Whoever kills it leaves the system with what it has written.
+        let fsync = format!("fsync={}", if self.is_durable { "on" } else { "off" });
+        command.args(["-c", "listen_addresses=", "-c", &fsync]);
+        command.stdout(Stdio::null()).stderr(Stdio::null());
+        let mut process = OwnedProcess::spawn(&mut command)?;
+        let since = Instant::now();
+        while self.run("pg_isready", |command| command).is_err() {
+            ensure!(since.elapsed() < START_LIMIT, "PostgreSQL does not listen");
+            std::thread::sleep(Duration::from_millis(50));
+            // Processes of a killed one take a moment to notice, and keep the next one out.
+            if process.try_wait()?.is_some() {
+                process = OwnedProcess::spawn(&mut command)?;
+            }
+        }
+        self.process = Some(process);
+        Ok(())
+    }
+
+    /// `kill -9` of all its processes.
+    ///
+    /// # Errors
+    /// Those of ending a process.
+    pub fn kill(&mut self) -> Result<()> {
+        if let Some(mut process) = self.process.take() {
+            process.kill()?;
+        }
+        Ok(())
+    }
+
+    /// Makes a standby that has all until now, and gets nothing more.
+    ///
+    /// # Errors
+    /// It cannot be made.
+    pub fn make_standby(&self) -> Result<()> {
+        self.run("pg_basebackup", |command| {
+            command.args(["-U", USER, "--checkpoint=fast", "--no-sync", "--pgdata"]);
+            command.arg(self.folder.path().join(STANDBY))
+        })
+        .map(drop)
+    }
+
+    /// Kills it, and has that one take its place.
+    ///
+    /// # Errors
+    /// There is none, or it does not start.
+    pub fn fail_over(&mut self) -> Result<()> {
+        self.kill()?;
+        std::fs::rename(self.data(), self.folder.path().join("lost"))?;
+        std::fs::rename(self.folder.path().join(STANDBY), self.data())?;
+        self.start_again()
+    }
+
+    /// Makes a database, and gives its address.
+    ///
+    /// # Errors
+    /// It cannot be made.
+    pub fn create_database(&self) -> Result<String> {
+        let number = self.databases.fetch_add(1, Ordering::Relaxed);
+        let name = format!("cluster{number}");
+        self.run("createdb", |command| command.args(["-U", USER, &name]))?;
+        let folder = self.folder.path().display();
+        Ok(format!("postgresql:///{name}?host={folder}&user={USER}"))
+    }
+
+    /// Ends all connections of servers, as a broken network does.
+    ///
+    /// # Errors
+    /// It does not answer.
+    pub fn end_connections(&self) -> Result<()> {
+        let sql = "SELECT pg_terminate_backend(pid, 5000) FROM pg_stat_activity \
+                   WHERE application_name LIKE 'cluster-server%'";
+        self.run("psql", |command| {
+            command.args(["-U", USER, "-d", "postgres", "-c", sql])
+        })
+        .map(drop)
+    }
+
+    /// Where it listens.
+    pub fn socket(&self) -> PathBuf {
+        self.folder.path().join(".s.PGSQL.5432")
+    }
+
+    fn data(&self) -> PathBuf {
+        self.folder.path().join("data")
+    }
+
+    fn program(&self, name: &str) -> Command {
+        let mut command = Command::new(self.programs.join(name));
+        command
+            .env_clear()
+            .env("PGHOST", self.folder.path())
+            .current_dir(Path::new("/"))
+            .stdin(Stdio::null());
+        if is_root() {
+            command.uid(NOBODY).gid(NOBODY);
+        }
+        command
+    }
+
+    /// How many transactions a database has committed.
+    ///
+    /// # Errors
+    /// It does not answer.
+    pub fn transactions(&self, url: &str) -> Result<u64> {
+        let sql = "SELECT xact_commit FROM pg_stat_database WHERE datname = current_database()";
+        let said = self.run("psql", |command| {
+            command.args(["-At", "-d", url, "-c", sql])
+        })?;
+        Ok(said.trim().parse()?)
+    }
+
+    fn run(&self, name: &str, with: impl FnOnce(&mut Command) -> &mut Command) -> Result<String> {
+        let mut command = self.program(name);
+        let output = with(&mut command).output();
+        let output = output.with_context(|| name.to_owned())?;
+        let said = String::from_utf8_lossy(&output.stderr);
+        ensure!(output.status.success(), "{name}: {said}");
+        Ok(String::from_utf8_lossy(&output.stdout).into_owned())
+    }
+}
+
+impl Drop for Postgres {
+    fn drop(&mut self) {
+        let _: Result<(), io::Error> = match &mut self.process {
+            Some(process) => process.kill().map(drop),
+            None => Ok(()),
+        };
+    }
+}

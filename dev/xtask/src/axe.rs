@@ -1,0 +1,52 @@
+//! The accessibility checker of the browser tests: fetched from npm once, checked, and kept in the
+//! target folder. It is a tool of ours and part of nothing that is shipped.
+
+use std::fs;
+use std::path::Path;
+use std::process::Command;
+
+use anyhow::{Result, ensure};
+use devenv::artifacts::{AXE_VERSION, axe_folder};
+
+use crate::tools;
+
+/// SHA-256 of the package of [`AXE_VERSION`], in hex.
+const PACKAGE_SHA256: &str = "e6b0ce02b84d892e2e33e403485e7f3d6c29e2be6df65daf44d89ba564139745";
+/// What is kept of it: paths in the package.
+const KEPT: [&str; 2] = ["package/axe.min.js", "package/LICENSE"];
+
+/// Sees to it that the checker is there.
+///
+/// # Errors
+/// It is not, and npm is not there or does not give it, or gives something else.
+pub(crate) fn ensure() -> Result<()> {
+    let folder = axe_folder(&tools::target_dir()?);
+    if folder.is_dir() {
+        return Ok(());
+    }
+    ensure!(
+        tools::ensure_npm()?,
+        "the accessibility tests need npm to fetch axe-core: install it"
+    );
+    // A fetch that was broken off leaves nothing that counts as done.
+    let fresh = folder.with_extension("new");
+    if fresh.exists() {
+        fs::remove_dir_all(&fresh)?;
+    }
+    fs::create_dir_all(&fresh)?;
+    fetch(&fresh)?;
+    fs::rename(&fresh, &folder)?;
+    Ok(())
+}
+
+fn fetch(folder: &Path) -> Result<()> {
+    let package = format!("axe-core@{AXE_VERSION}");
+    let mut npm = Command::new("npm");
+    tools::run(npm.args(["pack", "--silent", &package]).current_dir(folder))?;
+    let archive = folder.join(format!("axe-core-{AXE_VERSION}.tgz"));
+    tools::ensure_pinned(&archive, PACKAGE_SHA256)?;
+    let mut tar = Command::new("tar");
+    tar.args(["--strip-components=1", "-xzf"]).arg(&archive);
+    tools::run(tar.args(KEPT).current_dir(folder))?;
+    Ok(fs::remove_file(&archive)?)
+}

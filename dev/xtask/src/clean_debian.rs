@@ -1,0 +1,37 @@
+//! A Debian for the test that builds from a clone: with what a web server's machine has, and what
+//! `docs/OPERATIONS.md` tells to install on it.
+
+use std::fs;
+use std::process::Command;
+
+use anyhow::{Context, Result, ensure};
+use devenv::artifacts::clean_debian_folder;
+
+use crate::tools;
+
+const RELEASE: &str = "bookworm";
+const PACKAGES: &str = "systemd,nginx,build-essential,curl,git";
+
+/// Sees to it that it is there.
+///
+/// # Errors
+/// It is not, and cannot be made.
+pub(crate) fn ensure() -> Result<()> {
+    let folder = clean_debian_folder(&tools::target_dir()?);
+    if folder.is_dir() {
+        return Ok(());
+    }
+    ensure!(
+        tools::ensure_mmdebstrap()?,
+        "the full matrix needs mmdebstrap to make a clean Debian"
+    );
+    // One that was broken off leaves nothing that counts as done.
+    let fresh = folder.with_extension("new");
+    if fresh.exists() {
+        fs::remove_dir_all(&fresh)?;
+    }
+    let mut make = Command::new("mmdebstrap");
+    make.args(["--variant=minbase", "--include", PACKAGES, RELEASE]);
+    tools::run(make.arg(&fresh)).context("no clean Debian can be made")?;
+    Ok(fs::rename(&fresh, &folder)?)
+}

@@ -1,0 +1,57 @@
+//! The clients in Python and JavaScript: what their tests need, and their linters.
+
+use std::path::{Path, PathBuf};
+use std::process::Command;
+
+use anyhow::{Context, Result, ensure};
+use devenv::artifacts::python_client_folder;
+
+use crate::tools;
+
+/// Sees to it that both can be tested: fetches their linters and test runners from npm and PyPI where they are not
+/// there.
+///
+/// # Errors
+/// Node, npm or Python is missing, or a registry does not answer.
+pub(crate) fn ensure() -> Result<()> {
+    let javascript = folder("js");
+    ensure!(
+        tools::ensure_npm()?,
+        "the client in JavaScript needs npm: install it"
+    );
+    if !javascript.join("node_modules/.package-lock.json").exists() {
+        let mut npm = Command::new("npm");
+        npm.args(["ci", "--ignore-scripts", "--no-audit", "--no-fund"]);
+        tools::run(npm.current_dir(&javascript))?;
+    }
+    let environment = python_client_folder(&tools::target_dir()?);
+    let own = ["--editable", ".[test]"];
+    tools::ensure_python_program(&environment, "pytest", &own, &folder("python")).map(drop)
+}
+
+/// Runs their linters and type checkers.
+///
+/// # Errors
+/// They find something.
+pub(crate) fn lint() -> Result<()> {
+    let mut npm = Command::new("npm");
+    tools::run(npm.args(["run", "lint"]).current_dir(folder("js")))?;
+    // The scripts of the client page have types in their comments.
+    let mut types = Command::new(folder("js").join("node_modules/.bin/tsc"));
+    tools::run(
+        types
+            .args(["--project", "client-wasm"])
+            .current_dir(tools::root()),
+    )?;
+    let tools_folder = python_client_folder(&tools::target_dir()?).join("bin");
+    for (program, arguments) in [("ruff", &["check"][..]), ("mypy", &[])] {
+        let mut command = Command::new(tools_folder.join(program));
+        let command = command.args(arguments).current_dir(folder("python"));
+        tools::run(command).with_context(|| program.to_owned())?;
+    }
+    Ok(())
+}
+
+fn folder(client: &str) -> PathBuf {
+    tools::root().join(Path::new("clients").join(client))
+}

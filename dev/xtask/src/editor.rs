@@ -1,0 +1,105 @@
+//! `cargo xtask editor`: the editor of the client page, bundled anew from the packages that its lock file names.
+//!
+//! The bundle is part of the repository, and so are the licences of what is in it: whoever builds the pages needs neither
+//! Node.js nor a registry, and waits for nothing. `cargo xtask test` sees to it that both are what their sources make.
+
+use std::fs;
+use std::path::{Path, PathBuf};
+use std::process::Command;
+
+use anyhow::{Context, Result, ensure};
+
+use crate::tools;
+
+const FOLDER: &str = "client-wasm/editor";
+const BUNDLE: &str = "bundle.js";
+const LICENCES: &str = "licences.txt";
+/// What the bundler tells of the bundle.
+const PARTS: &str = "parts.json";
+/// What it is made of, and with.
+const SOURCES: [&str; 3] = ["package.json", "package-lock.json", "editor.js"];
+/// The browsers that have the page's own scripts know all of it.
+const BUNDLING: [&str; 9] = [
+    "editor.js",
+    "--bundle",
+    "--minify",
+    "--format=esm",
+    "--target=es2022",
+    "--legal-comments=none",
+    "--log-level=warning",
+    "--outfile=bundle.js",
+    "--metafile=parts.json",
+];
+
+/// What `cargo xtask editor` takes.
+#[derive(Debug, clap::Args)]
+pub(crate) struct Args {
+    /// Compare with the file instead of writing it.
+    #[arg(long)]
+    check: bool,
+}
+
+/// Writes the bundle and its licences, or compares them.
+pub(crate) fn run(args: &Args) -> Result<()> {
+    let made = bundle()?;
+    let own = tools::root().join(FOLDER);
+    for name in [BUNDLE, LICENCES] {
+        let (path, fresh) = (own.join(name), fs::read(made.join(name))?);
+        if args.check {
+            let kept = fs::read(&path).with_context(|| path.display().to_string())?;
+            ensure!(
+                kept == fresh,
+                "{FOLDER}/{name} is not what its sources make: run `cargo xtask editor`"
+            );
+        } else {
+            fs::write(&path, fresh).with_context(|| path.display().to_string())?;
+        }
+    }
+    Ok(())
+}
+
+/// As [`run`] with `--check`.
+pub(crate) fn check() -> Result<()> {
+    run(&Args { check: true })
+}
+
+/// The folder in which both were made.
+fn bundle() -> Result<PathBuf> {
+    ensure!(
+        tools::ensure_npm()?,
+        "the packages of the editor come from npm: install it"
+    );
+    let (sources, folder) = (
+        tools::root().join(FOLDER),
+        tools::target_dir()?.join("editor"),
+    );
+    fs::create_dir_all(&folder)?;
+    let is_new = copy(&sources, &folder)?;
+    if is_new || !folder.join("node_modules/.package-lock.json").exists() {
+        let install = ["ci", "--ignore-scripts", "--no-audit", "--no-fund"];
+        tools::run(Command::new("npm").args(install).current_dir(&folder))?;
+    }
+    let mut esbuild = Command::new(folder.join("node_modules/.bin/esbuild"));
+    let made = esbuild.args(BUNDLING).current_dir(&folder).output()?;
+    ensure!(
+        made.status.success(),
+        "the editor cannot be bundled:\n{}",
+        String::from_utf8_lossy(&made.stderr)
+    );
+    let parts = fs::read_to_string(folder.join(PARTS))?;
+    let licences = third_party::written(&third_party::bundled(&folder, &parts)?);
+    fs::write(folder.join(LICENCES), licences)?;
+    Ok(folder)
+}
+
+/// Whether other packages are asked for than before.
+fn copy(sources: &Path, folder: &Path) -> Result<bool> {
+    let mut is_new = false;
+    for name in SOURCES {
+        let source = fs::read(sources.join(name)).with_context(|| name.to_owned())?;
+        let known = fs::read(folder.join(name)).unwrap_or_default();
+        is_new |= source != known && name.starts_with("package");
+        fs::write(folder.join(name), source)?;
+    }
+    Ok(is_new)
+}

@@ -1,0 +1,160 @@
+//! `cargo xtask fuzz`: ten million inputs for each parser of strangers' bytes, with libFuzzer.
+//!
+//! Coverage comes from the compiler that there is: `sancov` is a pass of it, and needs no nightly one. The programs are
+//! built apart from all others, as they count where they come by; `dev/fuzz/coverage.sh` says which crates do.
+
+use std::path::Path;
+use std::process::Command;
+
+use anyhow::{Result, ensure};
+use build_pages::host;
+
+use crate::tools;
+
+/// What `cargo xtask fuzz` takes.
+#[derive(Debug, clap::Args)]
+pub(crate) struct Args {
+    /// What to put inputs to, as `dev/fuzz/src/targets/` names it; everything if nothing is named.
+    targets: Vec<String>,
+    /// Inputs for each target.
+    #[arg(long, default_value_t = 10_000_000)]
+    inputs: u64,
+    /// Give up on a target after so many minutes.
+    #[arg(long)]
+    minutes: Option<u64>,
+    /// Keep the inputs that reached something new in `dev/fuzz/corpus/`, where every test run tries them.
+    #[arg(long)]
+    keep: bool,
+}
+
+/// Most of what the server is made of is never called here, and is built as fast as it can be.
+const UNUSED: [&str; 26] = [
+    "aho-corasick",
+    "brotli-decompressor",
+    "clap_builder",
+    "clap_complete",
+    "clap_mangen",
+    "sdk",
+    "crypto-bigint",
+    "installer",
+    "hyper",
+    "libsqlite3-sys",
+    "png",
+    "procfs",
+    "procfs-core",
+    "regex-automata",
+    "regex-syntax",
+    "rsa",
+    "rust_xlsxwriter",
+    "rustls",
+    "scheduler",
+    "schemars",
+    "tokio",
+    "tokio-postgres",
+    "tracing-subscriber",
+    "tungstenite",
+    "ureq",
+    "zopfli",
+];
+/// Memory of the whole process, in MiB. What a single input may take is checked by the targets.
+const MOST_MEMORY: &str = "-rss_limit_mb=1024";
+/// Seconds after which an input counts as endless.
+const MOST_TIME: &str = "-timeout=5";
+/// Inputs that are read fast are changed more often than others.
+const FAST_FIRST: &str = "-entropic_scale_per_exec_time=1";
+
+/// What takes compiled programs apart runs in tabs, and is no part of the fuzzer.
+const MODULES: &str = "modules";
+
+/// Builds the fuzzer, and lets it loose on each target; the first fault ends it, and lies in the folder that it names.
+pub(crate) fn run(args: &Args) -> Result<()> {
+    let (modules, named): (Vec<_>, _) = args.targets.iter().cloned().partition(|it| it == MODULES);
+    if !modules.is_empty() || args.targets.is_empty() {
+        tools::step(MODULES, || {
+            let script = tools::root().join("dev/fuzz/tests/modules.mjs");
+            let inputs = args.inputs.to_string();
+            tools::run(Command::new("node").arg(script).arg(inputs))
+        })?;
+    }
+    if named.is_empty() && !modules.is_empty() {
+        return Ok(());
+    }
+    let target = tools::target_dir()?.join("fuzz");
+    tools::step("fuzzer", || build(&target))?;
+    let program = target.join(host()?).join("debug/fuzz");
+    for name in targets(&named)? {
+        tools::step(&name, || fuzz(args, &program, &name, &target.join(&name)))?;
+    }
+    Ok(())
+}
+
+/// Unoptimised, an input would take ten times as long; as a release, the server would have the pages built for it.
+fn build(target: &Path) -> Result<()> {
+    let package = ["build", "--locked", "--package=fuzz", "--features=engine"];
+    let mut cargo = tools::cargo(package)?;
+    let unused = UNUSED.map(|name| format!("package.{name}.opt-level=0"));
+    // Overflows are still checked everywhere.
+    let all = [
+        "opt-level=2",
+        "debug=false",
+        "incremental=false",
+        "package.'*'.debug-assertions=false",
+        // By these it knows, as the server does, that pages are read from the disk.
+        "package.rust-embed.debug-assertions=true",
+        "package.rust-embed-impl.debug-assertions=true",
+        "package.rust-embed-utils.debug-assertions=true",
+    ];
+    for setting in all.into_iter().chain(unused.iter().map(String::as_str)) {
+        cargo.arg(format!("--config=profile.dev.{setting}"));
+    }
+    // Where a target is named, what runs during the build is not made to count.
+    cargo.args(["--target", &host()?, "--target-dir"]);
+    let wrapper = tools::root().join("dev/fuzz/coverage.sh");
+    tools::run(cargo.arg(target).env("RUSTC_WRAPPER", wrapper))
+}
+
+/// Those that were named, or all.
+fn targets(named: &[String]) -> Result<Vec<String>> {
+    let mut all = Vec::new();
+    for entry in std::fs::read_dir(tools::root().join("dev/fuzz/src/targets"))? {
+        let path = entry?.path();
+        all.extend(
+            path.file_stem()
+                .map(|name| name.to_string_lossy().into_owned()),
+        );
+    }
+    all.sort();
+    let unknown = named.iter().find(|name| !all.contains(name));
+    ensure!(unknown.is_none(), "there are: {}", all.join(", "));
+    Ok(if named.is_empty() {
+        all
+    } else {
+        named.to_vec()
+    })
+}
+
+fn fuzz(args: &Args, program: &Path, name: &str, folder: &Path) -> Result<()> {
+    let [inputs, fewest] = ["inputs", "fewest"].map(|name| folder.join(name));
+    std::fs::create_dir_all(&inputs)?;
+    let start = || {
+        let mut fuzzer = Command::new(program);
+        fuzzer.current_dir(folder).env("FUZZ_TARGET", name);
+        fuzzer
+    };
+    let mut fuzzer = start();
+    fuzzer.env("FUZZ_FOLDER", &inputs).arg(&inputs);
+    fuzzer.args([MOST_MEMORY, MOST_TIME, FAST_FIRST, "-print_final_stats=1"]);
+    fuzzer.arg(format!("-runs={}", args.inputs));
+    if let Some(minutes) = args.minutes {
+        fuzzer.arg(format!("-max_total_time={}", 60 * minutes));
+    }
+    tools::run(&mut fuzzer)?;
+    if !args.keep {
+        return Ok(());
+    }
+    // As few as reach the same.
+    let _ = std::fs::remove_dir_all(&fewest);
+    std::fs::create_dir_all(&fewest)?;
+    tools::run(start().arg("-set_cover_merge=1").args([&fewest, &inputs]))?;
+    tools::run(start().env("FUZZ_KEEP", &fewest))
+}

@@ -1,0 +1,61 @@
+//! The context of a container's image, for `docker build - < FILE`: as `deploy/Dockerfile`, whose first stage is done.
+
+use std::fs;
+use std::path::PathBuf;
+
+use anyhow::{Context, Result, ensure};
+
+use super::layout::SERVER;
+use super::{Workshop, compress, file_name, needs};
+
+const DOCKERFILE: &str = include_str!("../../../../deploy/Dockerfile");
+/// The stage that compiles, as the last one refers to what it made.
+const MADE: &str = "--from=build";
+const MADE_IN: &str = " /image/";
+
+/// The releases of Debian that there are base images of, with their glibc 2.x.
+const BASES: [(u32, u32); 2] = [(12, 36), (13, 41)];
+
+/// Packs the program, an empty folder for its data, and what makes an image of them.
+pub(super) fn pack(workshop: &Workshop<'_>) -> Result<PathBuf> {
+    let server = workshop.files.join(SERVER);
+    fs::copy(workshop.programs.join(SERVER), &server)?;
+    fs::create_dir(workshop.files.join("data"))?;
+    let dockerfile = last_stage(DOCKERFILE, needs::glibc(&server)?)?;
+    fs::write(workshop.files.join("Dockerfile"), dockerfile)?;
+    compress(workshop, ".", &file_name("cluster-server-image"))
+}
+
+/// The last stage, which takes from the context what the first made, on a base with this glibc or a newer one.
+fn last_stage(dockerfile: &str, glibc: u32) -> Result<String> {
+    let begin = dockerfile.rfind("\nFROM ").context("it has stages")? + 1;
+    let stage = dockerfile[begin..]
+        .replace(&format!("{MADE} "), "")
+        .replace(MADE_IN, " ");
+    let (usual, _) = BASES[0];
+    let usual = format!("-debian{usual}:");
+    ensure!(
+        stage.contains(&usual) && !stage.contains("--from"),
+        "deploy/Dockerfile has changed: its last stage does not stand alone"
+    );
+    let base = BASES.iter().find(|(_, has)| *has >= glibc);
+    let (release, _) = base.with_context(|| {
+        format!("the programs need glibc 2.{glibc}, which no base image has: build them on an older system")
+    })?;
+    Ok(stage.replace(&usual, &format!("-debian{release}:")))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_last_stage_takes_all_from_the_context() {
+        let stage = last_stage(DOCKERFILE, 34).unwrap();
+        assert!(stage.starts_with("FROM gcr.io/distroless/cc-debian12:nonroot\n"));
+        assert!(stage.contains("\nCOPY cluster-server /usr/local/bin/"));
+        assert!(stage.contains("\nHEALTHCHECK "), "{stage}");
+        assert!(last_stage(DOCKERFILE, 38).unwrap().contains("cc-debian13:"));
+        assert!(last_stage(DOCKERFILE, 99).is_err());
+    }
+}

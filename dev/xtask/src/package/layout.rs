@@ -1,0 +1,98 @@
+//! Where the files of both programs lie below a prefix such as `/usr`: the programs, what `man` and shells look for,
+//! and the unit of the service.
+
+use std::fs;
+use std::path::Path;
+use std::process::Command;
+
+use anyhow::{Context, Result};
+
+use crate::tools;
+
+pub(super) const SERVER: &str = "cluster-server";
+const PROGRAMS: [&str; 2] = [SERVER, "cluster"];
+/// How a server runs, whoever installed it.
+const RUNNING: &str = include_str!("../../../../crates/installer/src/service/running.conf");
+
+/// Lays the files of what is in `programs` into `folder`, which will be `prefix` on the machines of others.
+pub(super) fn lay_out(programs: &Path, prefix: &str, folder: &Path) -> Result<()> {
+    let commands = made(folder, "bin")?;
+    let share = made(folder, "share")?;
+    for program in PROGRAMS {
+        let command = commands.join(program);
+        let built = programs.join(program);
+        fs::copy(&built, &command).with_context(|| built.display().to_string())?;
+        tools::run(Command::new(command).arg("manual").arg(&share))?;
+    }
+    let papers = made(&share, "doc/cluster-server")?;
+    for paper in ["LICENSE", "README.md"] {
+        fs::copy(tools::root().join(paper), papers.join(paper))?;
+    }
+    let units = made(folder, "lib/systemd/system")?;
+    Ok(fs::write(
+        units.join(format!("{SERVER}.service")),
+        unit(prefix),
+    )?)
+}
+
+fn made(folder: &Path, name: &str) -> Result<std::path::PathBuf> {
+    let folder = folder.join(name);
+    fs::create_dir_all(&folder)?;
+    Ok(folder)
+}
+
+fn unit(prefix: &str) -> String {
+    format!(
+        "\
+[Unit]
+Description=Cluster server
+Documentation=man:{SERVER}(1)
+Wants=network-online.target
+After=network-online.target
+# It may take long until it can start: its address, or a disk, may come late.
+StartLimitIntervalSec=0
+
+[Service]
+# Settings of yours; `{SERVER} env-example` lists them all.
+EnvironmentFile=-/etc/{SERVER}.env
+ExecStart={prefix}/bin/{SERVER} --data-dir %S/{SERVER}
+DynamicUser=yes
+StateDirectory={SERVER}
+StateDirectoryMode=0700
+WorkingDirectory=%S/{SERVER}
+ProtectHome=yes
+{RUNNING}
+[Install]
+WantedBy=multi-user.target
+"
+    )
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_programs_come_with_their_manual_and_a_service() {
+        let built = devenv::artifacts::program(SERVER).unwrap();
+        let folder = tempfile::tempdir().unwrap();
+        lay_out(built.parent().unwrap(), "/opt/cluster", folder.path()).unwrap();
+        let text = |file: &str| fs::read_to_string(folder.path().join(file)).expect(file);
+        for (file, word) in [
+            ("share/man/man1/cluster.1", "run\\-js"),
+            ("share/man/man1/cluster-run-js.1", "total\\-units"),
+            ("share/man/man1/cluster-server.1", "PORT"),
+            ("share/bash-completion/completions/cluster", "run-js"),
+            ("share/bash-completion/completions/cluster-server", "--port"),
+            ("share/fish/vendor_completions.d/cluster.fish", "run-js"),
+            ("share/zsh/site-functions/_cluster-server", "--port"),
+            ("share/doc/cluster-server/LICENSE", "MIT"),
+            (
+                "lib/systemd/system/cluster-server.service",
+                "ExecStart=/opt/cluster/bin/cluster-server ",
+            ),
+        ] {
+            assert!(text(file).contains(word), "{file} lacks {word}");
+        }
+    }
+}

@@ -1,0 +1,248 @@
+//! The machine: where things lie, how to run a tool, and what to install when it is missing.
+
+use std::ffi::OsStr;
+use std::path::{Path, PathBuf};
+use std::process::{Command, Stdio};
+use std::time::Instant;
+
+use anyhow::{Context, Result, ensure};
+pub(crate) use build_pages::WASM_TARGET;
+use devenv::artifacts::packages_folder;
+pub(crate) use devenv::artifacts::{root, target_dir};
+use devenv::{BrowserKind, forget_package, is_root, postgres_programs};
+use sha2::{Digest, Sha256};
+
+/// A cargo command in the root of the repository, into the same target folder as this program.
+pub(crate) fn cargo<S: AsRef<OsStr>>(arguments: impl IntoIterator<Item = S>) -> Result<Command> {
+    let mut command = Command::new(std::env::var_os("CARGO").unwrap_or_else(|| "cargo".into()));
+    command
+        .args(arguments)
+        .current_dir(root())
+        .env("CARGO_TARGET_DIR", target_dir()?);
+    forget_package(&mut command);
+    Ok(command)
+}
+
+/// Runs a command to its end, its output shown.
+pub(crate) fn run(command: &mut Command) -> Result<()> {
+    let shown = shown(command);
+    println!("$ {shown}");
+    let status = command
+        .status()
+        .with_context(|| format!("cannot start `{shown}`"))?;
+    ensure!(status.success(), "`{shown}` failed ({status})");
+    Ok(())
+}
+
+/// Runs one step of several and says how long it took.
+pub(crate) fn step(name: &str, work: impl FnOnce() -> Result<()>) -> Result<()> {
+    println!("== {name}");
+    let start = Instant::now();
+    work().with_context(|| format!("step failed: {name}"))?;
+    println!("== {name}: {:.1} s", start.elapsed().as_secs_f64());
+    Ok(())
+}
+
+/// Whether a program is there and answers `--version`.
+pub(crate) fn is_installed(program: &str) -> bool {
+    succeeds(program, "--version")
+}
+
+fn succeeds(program: &str, argument: &str) -> bool {
+    let asked = Command::new(program)
+        .arg(argument)
+        .stdin(Stdio::null())
+        .stdout(Stdio::null())
+        .stderr(Stdio::null())
+        .status();
+    asked.is_ok_and(|status| status.success())
+}
+
+/// Adds the wasm32 target to the Rust toolchain if it is missing.
+pub(crate) fn ensure_wasm_target() -> Result<()> {
+    if build_pages::has_wasm_target().context("install Rust with rustup")? {
+        return Ok(());
+    }
+    let mut rustup = Command::new("rustup");
+    run(rustup
+        .args(["target", "add", WASM_TARGET])
+        .current_dir(root()))
+    .with_context(|| {
+        format!("the Rust target {WASM_TARGET} is missing and rustup could not add it")
+    })
+}
+
+/// A browser: one that is installed, or one that apt can install because we are root. `None` where
+/// neither is possible.
+pub(crate) fn ensure_browser(kind: BrowserKind) -> Result<Option<PathBuf>> {
+    if let Some(browser) = kind.find() {
+        return Ok(Some(browser));
+    }
+    if !install(kind.package())? {
+        return Ok(None);
+    }
+    Ok(kind.find())
+}
+
+/// Sees to it that `node` can be run: it is there, or apt can install it because we are root.
+/// Whether it is there.
+pub(crate) fn ensure_node() -> Result<bool> {
+    Ok(is_installed("node") || (install("nodejs")? && is_installed("node")))
+}
+
+/// Sees to it that `npm` can be run, likewise. Whether it is there.
+pub(crate) fn ensure_npm() -> Result<bool> {
+    Ok(is_installed("npm") || (install("npm")? && is_installed("npm")))
+}
+
+/// Sees to it that the virtual environment `folder` has a program of Python, which `pip install` brings with these
+/// arguments in `place`. Where it is.
+pub(crate) fn ensure_python_program(
+    folder: &Path,
+    program: &str,
+    arguments: &[&str],
+    place: &Path,
+) -> Result<PathBuf> {
+    let path = folder.join("bin").join(program);
+    if !path.exists() {
+        ensure!(
+            ensure_python()?,
+            "{program} needs Python 3.10 or newer with its module venv: install it"
+        );
+        let mut python = Command::new("python3");
+        run(python.args(["-m", "venv", "--clear"]).arg(folder))?;
+        let mut pip = Command::new(folder.join("bin/pip"));
+        run(pip
+            .args(["install", "--quiet"])
+            .args(arguments)
+            .current_dir(place))?;
+    }
+    Ok(path)
+}
+
+/// Sees to it that Python can make virtual environments; likewise. Whether it can.
+fn ensure_python() -> Result<bool> {
+    let can = || succeeds("python3", "-cimport ensurepip");
+    Ok(can() || (install("python3-venv")? && can()))
+}
+
+/// Sees to it that `libfaketime` is there, with which the tests of the server set its clock; or apt can
+/// install it because we are root. Whether it is there.
+pub(crate) fn ensure_faketime() -> Result<bool> {
+    Ok(is_installed("faketime") || (install("faketime")? && is_installed("faketime")))
+}
+
+/// Sees to it that PostgreSQL's programs are there, of which tests start servers of their own; likewise. Whether
+/// they are. The package would make and start one for the whole machine, unless it is told not to.
+pub(crate) fn ensure_postgres() -> Result<bool> {
+    const SETTINGS: &str = "/etc/postgresql-common";
+    if postgres_programs().is_some() {
+        return Ok(true);
+    }
+    if is_root() {
+        std::fs::create_dir_all(SETTINGS)?;
+        let settings = Path::new(SETTINGS).join("createcluster.conf");
+        std::fs::write(settings, "create_main_cluster = false\n")?;
+    }
+    Ok(install("postgresql")? && postgres_programs().is_some())
+}
+
+/// Sees to it that `systemd-analyze` can be run, which judges the unit of the server; likewise. Whether it is
+/// there.
+pub(crate) fn ensure_systemd_analyze() -> Result<bool> {
+    let is_there = || succeeds("systemd-analyze", "--version");
+    Ok(is_there() || (install("systemd")? && is_there()))
+}
+
+/// Sees to it that `xvfb-run` can be run, which gives a program a display that nobody sees; likewise.
+/// Whether it is there.
+pub(crate) fn ensure_display() -> Result<bool> {
+    let is_there = || succeeds("xvfb-run", "--help");
+    Ok(is_there() || (install("xauth")? && install("xvfb")? && is_there()))
+}
+
+/// Sees to it that `mmdebstrap` can be run, which makes a Debian in a folder; likewise. Whether it is there.
+pub(crate) fn ensure_mmdebstrap() -> Result<bool> {
+    Ok(is_installed("mmdebstrap") || (install("mmdebstrap")? && is_installed("mmdebstrap")))
+}
+
+/// Sees to it that packages for the machines of the tests are in a folder: nothing of them is installed here.
+///
+/// # Errors
+/// They are not there, and cannot be fetched.
+pub(crate) fn ensure_packages(names: &[&str]) -> Result<()> {
+    let folder = packages_folder(&target_dir()?);
+    let marker = folder.join(format!("{}.complete", names.join("-")));
+    if marker.exists() {
+        return Ok(());
+    }
+    ensure!(
+        is_root() && is_installed("apt-get"),
+        "the tests of the deployment need root on a Debian-like system with apt-get"
+    );
+    std::fs::create_dir_all(folder.join("partial"))?;
+    run(apt().arg("update"))?;
+    let archives = format!("Dir::Cache::archives={}", folder.display());
+    run(apt()
+        .args([
+            "install",
+            "-y",
+            "--reinstall",
+            "--download-only",
+            "--no-install-recommends",
+            "-o",
+            &archives,
+        ])
+        .args(names))?;
+    Ok(std::fs::write(marker, "")?)
+}
+
+/// Sees to it that a file that was fetched is the one that we know.
+///
+/// # Errors
+/// It is not there, or another.
+pub(crate) fn ensure_pinned(file: &Path, sha256: &str) -> Result<()> {
+    let bytes = std::fs::read(file).with_context(|| file.display().to_string())?;
+    let found = hex_sha256(&bytes);
+    ensure!(
+        found == sha256,
+        "{} is not what was pinned: its SHA-256 is {found}",
+        file.display()
+    );
+    Ok(())
+}
+
+/// SHA-256 in hex.
+pub(crate) fn hex_sha256(bytes: &[u8]) -> String {
+    let hash = Sha256::digest(bytes);
+    hash.iter().map(|byte| format!("{byte:02x}")).collect()
+}
+
+/// Installs a package of a Debian-like system; false where we are not root or there is no apt.
+fn install(package: &str) -> Result<bool> {
+    if !(is_root() && is_installed("apt-get")) {
+        return Ok(false);
+    }
+    println!("{package} is not there: installing it");
+    run(apt().arg("update"))?;
+    run(apt().args(["install", "-y", "--no-install-recommends", package]))?;
+    Ok(true)
+}
+
+fn apt() -> Command {
+    let mut command = Command::new("apt-get");
+    command.arg("-q").env("DEBIAN_FRONTEND", "noninteractive");
+    // Settings that are there stay as they are.
+    command.args(["-o", "Dpkg::Options::=--force-confold"]);
+    command
+}
+
+fn shown(command: &Command) -> String {
+    let program = Path::new(command.get_program());
+    let name = program.file_name().unwrap_or(command.get_program());
+    let words = std::iter::once(name).chain(command.get_args());
+    words
+        .map(|word| word.to_string_lossy())
+        .collect::<Vec<_>>()
+        .join(" ")
+}

@@ -1,0 +1,44 @@
+//! `cargo xtask webkit`: the tests that a browser must pass before strangers' code runs in it, in the one
+//! engine that `cargo xtask test` leaves out. Its package pulls in a whole desktop.
+
+use anyhow::{Context, Result, ensure};
+use devenv::BrowserKind;
+
+use crate::{build, tools};
+
+/// Builds what the tests drive, and runs them on a display that nobody sees.
+pub(crate) fn run() -> Result<()> {
+    let kind = BrowserKind::WebKit;
+    tools::ensure_browser(kind)?.with_context(|| kind.how_to_get())?;
+    ensure!(
+        tools::ensure_display()?,
+        "WebKitGTK needs a display: install `xvfb` and `xauth`"
+    );
+    build::for_tests()?;
+    let tests = [
+        "test",
+        "--locked",
+        "--workspace",
+        "--features=e2e/webkit",
+        "--test=e2e",
+        "in_webkit",
+        "--",
+        "--test-threads=1",
+    ];
+    let tests = tools::cargo(tests)?;
+    let mut display = std::process::Command::new("xvfb-run");
+    display
+        .args(["--auto-servernum", "--server-args=-screen 0 1280x900x24"])
+        .arg(tests.get_program())
+        .args(tests.get_args());
+    for (name, value) in tests.get_envs() {
+        match value {
+            Some(value) => display.env(name, value),
+            None => display.env_remove(name),
+        };
+    }
+    if let Some(folder) = tests.get_current_dir() {
+        display.current_dir(folder);
+    }
+    tools::run(&mut display)
+}
