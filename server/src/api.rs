@@ -5,7 +5,9 @@ mod body;
 pub(crate) mod connection;
 pub(crate) mod contents;
 pub(crate) mod datasets;
+mod docs;
 pub(crate) mod entry;
+pub(crate) mod extract;
 pub(crate) mod files;
 mod follow;
 pub(crate) mod fuzzed;
@@ -21,8 +23,9 @@ pub(crate) mod openapi;
 pub(crate) mod packages;
 pub(crate) mod prometheus;
 mod route;
+pub(crate) mod router;
 mod routes;
-pub(crate) mod settings;
+mod secure;
 pub(crate) mod stream_room;
 pub(crate) mod throttle;
 mod upload;
@@ -30,9 +33,8 @@ pub(crate) mod workers;
 
 use axum::response::{IntoResponse, Response};
 
-use crate::problem::ApiError;
+use crate::http::problem::ApiError;
 
-pub(crate) use follow::Followed;
 pub(crate) use routes::routes;
 
 /// Does what has to come to its end once it is begun, even if the client goes away meanwhile: what is

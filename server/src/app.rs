@@ -1,36 +1,41 @@
 //! What every request can reach.
 
+pub(crate) mod feeds;
+pub(crate) mod settings;
+pub(crate) mod updates;
+
+use std::collections::HashSet;
 use std::net::SocketAddr;
 use std::ops::Deref;
 use std::path::PathBuf;
-use std::sync::Arc;
+use std::sync::{Arc, LazyLock, Mutex};
 
+use axum::body::Bytes;
 use axum::extract::FromRef;
 use axum::http::HeaderMap;
 use scheduler::SchedulerConfig;
 use shared::ids::Digest32;
 use shared::mnemonic::ClientKey;
+use store::blobs::Storage;
+use store::blobs::slices::Slices;
+use store::clock::Clock;
+use store::{AnswerName, Store};
 
-use crate::api::Followed;
-use crate::api::idempotency::UnderWay;
-use crate::api::openapi::Description;
-use crate::api::settings::JobSettings;
-use crate::client_keys::ClientKeys;
-use crate::clock::Clock;
+use crate::app::feeds::Followed;
+use crate::app::settings::JobSettings;
+use crate::auth::admin_actions::Orders;
+use crate::auth::client_keys::ClientKeys;
+use crate::auth::invites::Invites;
+use crate::auth::session_token::SessionTokens;
+use crate::cluster::rpc::Peers;
 use crate::dispatch::Dispatch;
 use crate::gateway::Gateway;
-use crate::hsts::Hsts;
-use crate::instruments::Instruments;
-use crate::invites::Invites;
+use crate::http::pages::Pages;
 use crate::limits::{Limits, Streams};
-use crate::orders::Orders;
-use crate::pages::Pages;
-use crate::peers::Peers;
-use crate::proxy::{self, Authority, Caller, ProxyTrust};
-use crate::session_token::SessionTokens;
-use crate::storage::Storage;
-use crate::storage::slices::Slices;
-use crate::store::Store;
+use crate::net::hsts::Hsts;
+use crate::net::proxy;
+use crate::net::proxy::{Authority, Caller, ProxyTrust};
+use crate::telemetry::metrics::Instruments;
 
 /// Handles and settings that requests need; cheap to clone.
 #[derive(Debug, Clone)]
@@ -62,8 +67,8 @@ pub(crate) struct AppParts {
     pub clock: Clock,
     /// What clients prove themselves with.
     pub client_keys: ClientKeys,
-    /// Submissions and uploads that may come again.
-    pub under_way: UnderWay,
+    /// Idempotency keys of the requests in progress.
+    pub under_way: Mutex<HashSet<AnswerName>>,
     /// Where we listen.
     pub listener: SocketAddr,
     pub invites: Arc<Invites>,
@@ -93,10 +98,18 @@ pub(crate) struct AppParts {
     /// Who may read them.
     pub metrics_token: Option<ClientKey>,
     pub pages: Arc<Pages>,
-    /// What the API says of itself.
-    pub description: Description,
+    /// Rendered on the first request for it.
+    pub api_docs: LazyLock<ApiDocs, Box<dyn FnOnce() -> ApiDocs + Send>>,
     /// Where an operator puts packages for Python.
     pub wheels: PathBuf,
+}
+
+/// The API reference, as an OpenAPI document and as HTML.
+#[derive(Debug)]
+pub(crate) struct ApiDocs {
+    pub json: Bytes,
+    /// Has a placeholder in place of the server's URL.
+    pub html: String,
 }
 
 /// The key that assignments are signed with, as it is published.

@@ -4,9 +4,11 @@
 //! printed of the settings (`printed`). Not here: the settings, which each part declares itself
 //! (`crate::settings` tells how), and keys (`secrets`), which may have to be made first.
 
+pub(crate) mod blobs;
 mod parts;
 mod printed;
 mod sources;
+pub(crate) mod store;
 
 pub use crate::settings::{Fault, Faults, Given, Kind, Mistyped, Setting};
 pub use parts::{Config, data_dir, database_url, listener, settings};

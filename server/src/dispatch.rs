@@ -8,15 +8,19 @@ mod backlog;
 mod contents;
 mod dispatcher;
 mod event_log;
+pub(crate) mod job_status;
 mod letters;
 mod moment;
 mod on_disk;
+pub(crate) mod outbox;
 mod ready;
 mod room;
 mod running;
 mod sessions;
 pub(crate) mod settings;
+pub(crate) mod shard_name;
 mod shell;
+pub(crate) mod signer;
 mod stats;
 mod tally;
 #[cfg(test)]
@@ -31,13 +35,12 @@ use scheduler::{Command, JobView, Reputation, Scheduler, SchedulerConfig};
 use shared::ids::{Digest32, JobId, SessionId, WorkerId};
 use shared::job::{Capacity, JobSpec, SharedText};
 use shared::time::Millis;
+use store::nodes::{News, Over};
+use store::{EndedJobs, StoredJob, UnfinishedJob, random};
 use tokio::sync::{OwnedSemaphorePermit, mpsc, oneshot, watch};
 use tokio::task::JoinHandle;
 
 use crate::limits::sockets::MAX_LETTERS;
-use crate::random;
-use crate::store::nodes::{News, Over};
-use crate::store::{EndedJobs, StoredJob, UnfinishedJob};
 use backlog::Backlog;
 use dispatcher::Dispatcher;
 use letters::Letter;
@@ -45,6 +48,7 @@ use room::{FrameRoom, JobRoom, in_time};
 use shell::Shell;
 use worker::device_of;
 
+use crate::auth::admin_actions::Dismissed;
 pub(crate) use event_log::{
     CompletedShards, EventPage, JobEvent, LoggedEvents, first_seq_after_restart,
 };
@@ -59,7 +63,7 @@ pub(crate) use tally::{
     MAX_RUNNING, MAX_WORKERS as MAX_TALLIED, ShardsSeen, done_cells, same_reason,
 };
 pub(crate) use watchers::Watch;
-pub(crate) use worker::{Dismissed, Join, LiveWorker, Report};
+pub(crate) use worker::{Join, LiveWorker, Report};
 
 /// A handle to the task.
 #[derive(Debug, Clone)]

@@ -9,6 +9,7 @@ mod bye;
 mod checks;
 mod connection;
 mod device;
+mod frame_stream;
 pub(crate) mod frames;
 mod heartbeat;
 mod lacks;
@@ -29,13 +30,12 @@ use axum::http::{HeaderMap, header};
 use axum::response::Response;
 use shared::wire::{self, SUBPROTOCOL, ToServer};
 
-use crate::address::AddressBlock;
 use crate::dispatch::Overloaded;
+use crate::http::problem::ApiError;
 use crate::limits::sockets::READ_BYTES;
 use crate::limits::{Greeting, Intake};
-use crate::problem::ApiError;
-use crate::proxy::{Authority, Caller};
-
+use crate::net::address::AddressBlock;
+use crate::net::proxy::{Authority, Caller};
 use line::Line;
 pub(crate) use presence::Presence;
 pub(crate) use sockets::{Gateway, GatewayParts, GatewaySettings};

@@ -1,59 +1,27 @@
-//! The server: everything that waits.
+//! The server: HTTP API, worker gateway, and the task that owns the scheduler.
 //!
-//! [`Server::start`] takes a configuration and a listener, so that tests start one on port 0.
-//! What is run is decided by `scheduler`, what is agreed on stands in `shared`; here are sockets,
-//! files, clocks and random bytes.
+//! [`Server::start`] takes a configuration and a listener, so tests can start one on port 0. Scheduling
+//! decisions are in the `scheduler` crate, durable state is in `store`, and the protocol is in `shared`.
+//! `ARCHITECTURE.md` shows the order in which these modules depend on each other.
 
-mod address;
-mod admittance;
 mod api;
 mod app;
 mod auth;
-mod client_keys;
-mod clock;
+mod cluster;
 pub mod config;
-mod core_dumps;
-mod data_folder;
 mod dispatch;
-mod edge;
+pub mod fuzzing;
 mod gateway;
-mod headers;
-pub mod health_check;
-mod hsts;
-mod instruments;
-mod introduction;
-mod invites;
-mod keys;
+mod http;
 mod limits;
-pub mod logging;
-mod nodes;
-mod orders;
-mod outbox;
-mod pages;
-mod peers;
-mod problem;
-mod proxy;
-mod random;
-mod reach;
-mod reputation;
-mod requests;
-mod results_room;
-mod router;
+mod net;
 pub mod secrets;
 mod server;
-mod session_token;
 mod settings;
-mod shard_name;
-mod signer;
-mod standing;
-mod storage;
-mod store;
-pub mod strangers;
-mod supervisor;
-mod wheels;
+mod telemetry;
 
-pub use core_dumps::forbid_core_dumps;
-pub use edge::raise_file_limit;
-pub use introduction::Introduction;
-pub use server::{Ended, Server, StartError, run};
-pub use store::{migration, postgres::drain, sqlite::copies};
+pub use http::listener::raise_file_limit;
+pub use server::banner::Introduction;
+pub use server::core_dumps::forbid_core_dumps;
+pub use server::{Ended, Server, StartError, health_check, run};
+pub use telemetry::logging;

@@ -12,8 +12,10 @@ use server::config::{
 };
 use server::secrets::{self, ServerSecrets};
 use server::{Ended, Introduction, Server, health_check, logging};
-use server::{copies, drain, migration};
 use shared::secrets::Secrets;
+use store::migration;
+use store::postgres::drain;
+use store::sqlite::copies;
 use tokio::net::TcpListener;
 use tokio::signal::unix::{SignalKind, signal};
 use tokio_util::sync::CancellationToken;

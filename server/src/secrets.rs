@@ -1,16 +1,18 @@
 //! The server's secrets: given by configuration, or made once and kept in `DATA_DIR/secrets.env`.
 
+pub(crate) mod previous_key;
 pub(crate) mod settings;
+pub(crate) mod signing_key;
 
 use std::io::{Error, ErrorKind};
 use std::path::{Path, PathBuf};
 
 use shared::env_file;
 use shared::secrets::{CLIENT_KEY, INVITE_SECRET, PRIVATE_KEY, PUBLIC_KEY, Secrets};
+use store::data_dir::{DataFolder, FolderError};
+use store::random;
 
-use crate::data_folder::{DataFolder, FolderError};
-use crate::keys::{SigningKey, SigningKeyError};
-use crate::random;
+use crate::secrets::signing_key::{SigningKey, SigningKeyError};
 use crate::settings::{MIN_SECRET_BYTES, Secret};
 use settings::SecretSettings;
 

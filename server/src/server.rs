@@ -1,5 +1,13 @@
 //! Putting the parts together, and taking them apart again.
 
+pub(crate) mod banner;
+pub(crate) mod core_dumps;
+pub mod health_check;
+pub(crate) mod node_sync;
+pub(crate) mod result_quota;
+pub(crate) mod rpc_handler;
+pub(crate) mod systemd;
+
 use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
@@ -9,42 +17,39 @@ use shared::envelope::KeyRing;
 use shared::mnemonic::ClientKey;
 use shared::secrets::Secrets;
 use shared::wire::WorkerLimits;
+use store::blobs::Storage;
+use store::blobs::slices::Slices;
+use store::clock::Clock;
+use store::postgres::PostgresStore;
+use store::sqlite::{OpenError, SqliteStore};
+use store::{IsHere, Store, StoreError, postgres};
 use tokio::net::TcpListener;
 use tokio::sync::Notify;
 use tokio::task::{JoinHandle, JoinSet};
 use tokio_util::sync::CancellationToken;
 
-use crate::api::openapi::Description;
+use crate::api::openapi;
+use crate::api::router::router;
 use crate::app::{App, AppParts, PublicKey};
-use crate::client_keys::ClientKeys;
-use crate::clock::Clock;
+use crate::auth::admin_actions::Orders;
+use crate::auth::client_keys::ClientKeys;
+use crate::auth::invites::{InviteKey, InviteRules, InviteTerms, Invites};
+use crate::auth::session_token::SessionTokens;
+use crate::cluster::reputation::ReputationKeeper;
+use crate::cluster::rpc::Peers;
 use crate::config::Config;
+use crate::config::store::StoreSettings;
+use crate::dispatch::signer::Signer;
 use crate::dispatch::{Dispatch, DispatchParts, MAX_LISTED};
-use crate::edge;
 use crate::gateway::{Gateway, GatewayParts, GatewaySettings, Presence};
-use crate::instruments::Instruments;
-use crate::invites::{InviteKey, InviteRules, InviteTerms, Invites};
-use crate::keys::{SigningKey, SigningKeyError};
+use crate::http::listener;
+use crate::http::pages::Pages;
 use crate::limits::Limits;
-use crate::nodes;
-use crate::orders::Orders;
-use crate::pages::Pages;
-use crate::peers::Peers;
-use crate::reach;
-use crate::reputation::ReputationKeeper;
-use crate::results_room;
-use crate::router::router;
+use crate::net::reach;
 use crate::secrets::settings::SecretSettings;
-use crate::session_token::SessionTokens;
+use crate::secrets::signing_key::{SigningKey, SigningKeyError};
 use crate::settings::Secret;
-use crate::signer::Signer;
-use crate::storage::Storage;
-use crate::storage::slices::Slices;
-use crate::store::postgres::{self, PostgresStore};
-use crate::store::settings::StoreSettings;
-use crate::store::sqlite::{OpenError, SqliteStore};
-use crate::store::{IsHere, Store, StoreError};
-use crate::supervisor;
+use crate::telemetry::metrics::Instruments;
 
 /// Time for sockets to hear that we stop, beyond the grace for requests.
 const SOCKETS_GRACE: Duration = Duration::from_secs(3);
@@ -137,7 +142,7 @@ pub struct Server {
     app: App,
     listener: TcpListener,
     address: SocketAddr,
-    rules: edge::Rules,
+    rules: listener::Rules,
     dispatch_task: JoinHandle<()>,
     reputation: ReputationKeeper,
     shutdown_grace: Duration,
@@ -161,8 +166,8 @@ impl Server {
         let presence = Presence::default();
         let (store, clock) = open_store(&config.store, presence.is_here()).await?;
         let mut starting = JoinSet::new();
-        starting.spawn(nodes::stay_known(Arc::clone(&store)));
-        let common = nodes::common_settings(secrets, &config);
+        starting.spawn(node_sync::stay_known(Arc::clone(&store)));
+        let common = node_sync::common_settings(secrets, &config);
         if let Some(setting) = store.agree(common).await? {
             return Err(StartError::Disagrees(setting));
         }
@@ -170,7 +175,7 @@ impl Server {
         let ended = store.ended_jobs(MAX_LISTED).await?;
         let storage = Storage::open(
             &config.store.data_dir,
-            config.storage,
+            config.storage.into(),
             Arc::clone(&store),
             clock,
             store.inventory().await?,
@@ -252,7 +257,7 @@ impl Server {
         };
         let gateway = Gateway::new(gateway_settings(&config), parts);
         let shutdown_grace = config.edge.shutdown_grace;
-        let rules = edge::Rules::new(
+        let rules = listener::Rules::new(
             config.edge.trust_proxy.clone(),
             config.edge.base_path.clone(),
             config.edge.hsts.clone(),
@@ -301,7 +306,10 @@ impl Server {
             metrics_token,
             pages: Arc::new(pages),
             wheels: config.store.data_dir.join("wheels"),
-            description: Description::new(config.edge.base_path.clone()),
+            api_docs: {
+                let base_path = config.edge.base_path.clone();
+                std::sync::LazyLock::new(Box::new(move || openapi::render(&base_path)))
+            },
             base_path: config.edge.base_path,
         });
         Ok(Self {
@@ -373,26 +381,30 @@ impl Server {
         let reputation = tokio::spawn(reputation.run(last_results.clone()));
         let visits = tokio::spawn(Arc::clone(&app.gateway).note_visits());
         let expiry = tokio::spawn(Arc::clone(&app.storage).remove_expired());
-        let room = tokio::spawn(results_room::watch(app.clone()));
+        let room = tokio::spawn(result_quota::watch(app.clone()));
         let url = format!("http://{}{}", listener.local_addr()?, app.base_path);
         let leave = CancellationToken::new();
         let others = match store.may_be_shared() {
-            true => Some(tokio::spawn(nodes::follow(app.clone(), url, leave.clone()))),
+            true => Some(tokio::spawn(node_sync::follow(
+                app.clone(),
+                url,
+                leave.clone(),
+            ))),
             false => None,
         };
         let lost = store.lost();
-        let watchdog = tokio::spawn(supervisor::keep_watchdog_calm(app.dispatch.clone()));
+        let watchdog = tokio::spawn(systemd::keep_watchdog_calm(app.dispatch.clone()));
         let serving = stop.child_token();
-        let mut served = tokio::spawn(edge::serve(
+        let mut served = tokio::spawn(listener::serve(
             listener,
             router(app.clone()),
             rules,
             serving.clone(),
         ));
-        supervisor::ready();
+        systemd::ready();
         let left = async {
             leave.cancelled().await;
-            nodes::leave(&app).await;
+            node_sync::leave(&app).await;
         };
         tokio::select! {
             biased;
@@ -404,14 +416,14 @@ impl Server {
         }
         tracing::info!("stopping");
         serving.cancel();
-        supervisor::stopping(shutdown_grace + STORE_GRACE + 3 * SOCKETS_GRACE);
+        systemd::stopping(shutdown_grace + STORE_GRACE + 3 * SOCKETS_GRACE);
         watchdog.abort();
         if let Some(others) = others {
             others.abort();
             let _ = others.await;
         }
         // What waits to be written is its own until the end.
-        let known = tokio::spawn(nodes::stay_known(Arc::clone(&store)));
+        let known = tokio::spawn(node_sync::stay_known(Arc::clone(&store)));
         jumps.abort();
         visits.abort();
         room.abort();

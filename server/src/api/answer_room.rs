@@ -10,13 +10,13 @@ use axum::extract::{Request, State};
 use axum::http::request::Parts;
 use axum::middleware::Next;
 use axum::response::{IntoResponse, Response};
+use quota::{Claim, Shares};
 use tokio::sync::OwnedSemaphorePermit;
 
-use crate::address::AddressBlock;
 use crate::dispatch::Overloaded;
-use crate::limits::{Claim, Shares};
-use crate::problem::ApiError;
-use crate::proxy::Caller;
+use crate::http::problem::ApiError;
+use crate::net::address::AddressBlock;
+use crate::net::proxy::Caller;
 
 /// Shorter ones are not counted: the kernel takes them at once.
 const LARGE_BYTES: u64 = 64 * 1024;

@@ -13,8 +13,8 @@ use serde_json::Value;
 use tokio::time::{Instant, timeout_at};
 
 use crate::app::App;
+use crate::http::problem::ApiError;
 use crate::limits::input::{BODY_TIMEOUT, MAX_BODY_DROPPING, MAX_DROPPED_BYTES, PIECE_TIMEOUT};
-use crate::problem::ApiError;
 
 /// A body as JSON: an object or an array. One of another content type than `application/json`
 /// counts as an empty object, and so does an empty one. But `curl --data` calls everything a form: what begins as JSON

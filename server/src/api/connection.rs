@@ -13,10 +13,10 @@ use axum::response::{IntoResponse, Response};
 use futures_util::{StreamExt, stream};
 use shared::api::{Connection, ProxiesTrusted};
 
+use crate::api::extract::ApiClient;
 use crate::app::App;
-use crate::auth::ApiClient;
-use crate::problem::ApiError;
-use crate::proxy::{Caller, ProxyTrust, said_by_proxies};
+use crate::http::problem::ApiError;
+use crate::net::proxy::{Caller, ProxyTrust, said_by_proxies};
 
 /// `GET /api/connection`
 pub(crate) async fn show(

@@ -13,16 +13,16 @@ use axum::response::{IntoResponse, Response};
 use serde::{Deserialize, Serialize};
 use shared::ids::{DatasetId, Digest32, SessionId, ShardIndex};
 use shared::job::SharedText;
+use store::Stored;
+use store::blobs::slices::Slice;
 use tower::ServiceExt;
 use tower_http::services::ServeFile;
 
 use super::answer_room::InMemory;
+use crate::api::extract::SessionWorker;
 use crate::app::App;
-use crate::auth::SessionWorker;
-use crate::peers::Question;
-use crate::problem::ApiError;
-use crate::storage::slices::Slice;
-use crate::store::Stored;
+use crate::cluster::rpc::Question;
+use crate::http::problem::ApiError;
 
 /// What has a hash never changes.
 const FOR_EVER: (header::HeaderName, &str) = (

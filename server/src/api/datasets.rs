@@ -11,16 +11,15 @@ use axum::response::{IntoResponse, Response};
 use datasets::Options;
 use shared::api::{DatasetItems, DatasetList, DatasetView, FilePieces, PIECES_CONTENT_TYPE};
 use shared::ids::{DatasetId, Digest32};
+use store::blobs::{Draft, StorageError};
 
-use super::body;
 use super::files::{page, removed};
 use super::idempotency::Attempt;
-use super::to_its_end;
 use super::upload::{receive, turn_down};
+use super::{body, to_its_end};
+use crate::api::extract::{ApiClient, Submitter};
 use crate::app::App;
-use crate::auth::{ApiClient, Submitter};
-use crate::problem::ApiError;
-use crate::storage::{Draft, StorageError};
+use crate::http::problem::ApiError;
 
 /// Items in an answer that is asked for no number, and at most.
 const ITEMS: (u64, u64) = (100, 10_000);

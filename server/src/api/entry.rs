@@ -8,13 +8,13 @@ use axum::extract::{Query, State};
 use axum::http::HeaderMap;
 use shared::api::WorkerEntry;
 use shared::ids::{Digest32, WorkerId};
+use store::invite_state::Closed;
+use store::{Admission, Entry, EntryInvite};
 
-use crate::admittance::Closed;
+use crate::api::extract::worker_token;
 use crate::app::App;
-use crate::auth::worker_token;
-use crate::invites::{InviteClaims, InviteRefusal, is_invite};
-use crate::proxy::Caller;
-use crate::store::{Admission, Entry, EntryInvite};
+use crate::auth::invites::{InviteClaims, InviteRefusal, is_invite};
+use crate::net::proxy::Caller;
 
 /// Why a session token lets nobody in.
 const SESSION_OVER: &str = "unknown_session";

@@ -10,6 +10,8 @@ use axum::http::{HeaderMap, HeaderValue, StatusCode, header};
 use axum::response::{IntoResponse, Response};
 use shared::api::{FileList, FileStored};
 use shared::ids::Digest32;
+use store::blobs::FileDraft;
+use store::{Page, Removal};
 use tower::ServiceExt;
 use tower_http::services::ServeFile;
 
@@ -17,11 +19,9 @@ use super::body::asks_first;
 use super::idempotency::Attempt;
 use super::to_its_end;
 use super::upload::receive;
+use crate::api::extract::{ApiClient, Submitter};
 use crate::app::App;
-use crate::auth::{ApiClient, Submitter};
-use crate::problem::ApiError;
-use crate::storage::FileDraft;
-use crate::store::{Page, Removal};
+use crate::http::problem::ApiError;
 
 /// Rows of a listing that asks for no number, and at most.
 const LISTED: (u32, u32) = (100, 1000);

@@ -5,8 +5,6 @@
 //! all of them. It begins with the first follower and ends with the last. Not here: what there is to see (`metrics`,
 //! `jobs/shards`, `jobs/stream`), and the text of the news (`follow/news`).
 
-mod followed;
-mod news;
 mod repeated;
 
 use std::convert::Infallible;
@@ -18,16 +16,15 @@ use axum::http::HeaderMap;
 use axum::http::header::{ACCEPT, CACHE_CONTROL, CONTENT_TYPE};
 use axum::response::{IntoResponse, Response};
 use futures_util::stream;
-use shared::ids::JobId;
 use tokio::sync::watch;
 
+use crate::api::extract::ApiClient;
 use crate::app::App;
-use crate::auth::ApiClient;
-use crate::problem::ApiError;
-use news::News;
+use crate::app::updates::News;
+use crate::http::problem::ApiError;
 
-pub(crate) use followed::Followed;
-pub(crate) use news::Seen;
+pub(crate) use crate::app::feeds::{Source, Subject};
+pub(crate) use crate::app::updates::Seen;
 pub(crate) use repeated::Repeated;
 
 /// Time between comments, by which proxies see that a silent connection is alive.
@@ -38,25 +35,6 @@ const COMMENT: &[u8] = b":\n\n";
 pub(crate) fn wants_events(headers: &HeaderMap) -> bool {
     let accepted = headers.get(ACCEPT).and_then(|it| it.to_str().ok());
     accepted.is_some_and(|accepted| accepted.contains("text/event-stream"))
-}
-
-/// What can be followed.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
-pub(crate) enum Subject {
-    /// The cluster, with so many rows in its lists.
-    Cluster(usize),
-    /// How a job stands.
-    Job(JobId),
-    /// Where its shards are.
-    Shards(JobId),
-}
-
-/// Who can look at a subject.
-pub(crate) trait Source: Send + 'static {
-    fn look(&mut self) -> impl Future<Output = Result<Seen, ApiError>> + Send;
-
-    /// Waits until it is worth another look; false where there will be nothing new. It may be dropped and called again.
-    fn wait(&mut self) -> impl Future<Output = bool> + Send;
 }
 
 /// Tells of a subject until nothing about it changes any more, the client has gone, or the server stops. `open` is

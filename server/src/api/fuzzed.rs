@@ -1,4 +1,4 @@
-//! Bodies of requests as their routes read them, for `crate::strangers`.
+//! Bodies of requests as their routes read them, for `crate::fuzzing`.
 
 use axum::http::HeaderMap;
 use axum::response::IntoResponse;
@@ -8,7 +8,7 @@ use shared::job::{Found, JobLimits, JobSpec, ProgramRequest, parse_add, parse_ru
 use super::body::{self, Encoding, Kind};
 use super::jobs::misspelt;
 use super::{invites, keys};
-use crate::problem::ApiError;
+use crate::http::problem::ApiError;
 
 /// The defaults of the settings.
 pub const LIMITS: JobLimits = JobLimits {

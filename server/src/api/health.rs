@@ -5,12 +5,12 @@ use std::time::Duration;
 use axum::Json;
 use axum::extract::State;
 use shared::api::{AuthCheck, CustomJobLimits, Health, IsoTime, PublicConfig};
+use store::StoreError;
 
+use crate::api::extract::ApiClient;
 use crate::app::App;
-use crate::auth::ApiClient;
 use crate::dispatch::Overloaded;
-use crate::problem::ApiError;
-use crate::store::StoreError;
+use crate::http::problem::ApiError;
 
 /// Time in which a store answers that can be worked with.
 const STORE_PATIENCE: Duration = Duration::from_secs(3);

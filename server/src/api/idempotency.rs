@@ -2,8 +2,7 @@
 //!
 //! Only what was made is answered again. A refusal made nothing, and may be none the next time.
 
-use std::collections::HashSet;
-use std::sync::{Mutex, PoisonError};
+use std::sync::PoisonError;
 
 use axum::extract::{FromRequest, FromRequestParts, Request};
 use axum::http::{StatusCode, header};
@@ -11,21 +10,17 @@ use axum::response::{IntoResponse, Response};
 use serde::Serialize;
 use serde_json::Value;
 use shared::ids::Digest32;
+use store::{Answer, AnswerName, NamedAnswer};
 
 use super::body;
+use crate::api::extract::Submitter;
 use crate::app::App;
-use crate::auth::Submitter;
-use crate::problem::ApiError;
-use crate::store::{Answer, AnswerName, NamedAnswer};
+use crate::http::problem::ApiError;
 
 const HEADER: &str = "idempotency-key";
 const MAX_KEY_BYTES: usize = 255;
 /// Says that an answer is one of before.
 const REPLAYED: (&str, &str) = ("idempotent-replayed", "true");
-
-/// Requests with a key that are being answered.
-#[derive(Debug, Default)]
-pub(crate) struct UnderWay(Mutex<HashSet<AnswerName>>);
 
 /// Taken as long as a request is being answered.
 struct Place {
@@ -35,7 +30,7 @@ struct Place {
 
 impl Place {
     fn take(app: &App, name: AnswerName) -> Result<Self, ApiError> {
-        let mut taken = app.under_way.0.lock();
+        let mut taken = app.under_way.lock();
         let taken = taken.as_mut().map_err(|_| ApiError::Internal)?;
         match taken.insert(name.clone()) {
             true => Ok(Self {
@@ -49,7 +44,7 @@ impl Place {
 
 impl Drop for Place {
     fn drop(&mut self) {
-        let taken = &self.app.under_way.0;
+        let taken = &self.app.under_way;
         let mut taken = taken.lock().unwrap_or_else(PoisonError::into_inner);
         taken.remove(&self.name);
     }

@@ -12,17 +12,17 @@ use shared::api::{
     InviteCreated, InviteList, InviteRevoked, InviteRow, InviteState, IsoTime, NetworkLinks,
 };
 use shared::time::UnixMillis;
+use store::ListedInvite;
 
 use super::body::JsonBody;
 use super::to_its_end;
+use crate::api::extract::Admin;
 use crate::app::App;
-use crate::auth::Admin;
-use crate::dispatch::Dismissed;
-use crate::invites::{InviteTerms, Issued};
-use crate::problem::ApiError;
-use crate::proxy::{Authority, Caller};
-use crate::reach;
-use crate::store::ListedInvite;
+use crate::auth::admin_actions::Dismissed;
+use crate::auth::invites::{InviteTerms, Issued};
+use crate::http::problem::ApiError;
+use crate::net::proxy::{Authority, Caller};
+use crate::net::reach;
 
 /// Seconds that an invite holds at least and at most.
 const TTL_SEC: (u64, u64) = (60, 86_400);

@@ -7,14 +7,13 @@ use axum::http::StatusCode;
 use serde_json::Value;
 use shared::api::{IsoTime, KeyCreated, KeyList, KeyRole, KeyRow};
 use shared::mnemonic::{self, ClientKey};
+use store::{StoreError, StoredKey, random};
 
 use super::body::JsonBody;
 use super::to_its_end;
+use crate::api::extract::Admin;
 use crate::app::App;
-use crate::auth::Admin;
-use crate::problem::ApiError;
-use crate::random;
-use crate::store::{StoreError, StoredKey};
+use crate::http::problem::ApiError;
 
 /// Every request compares what it shows with all of them.
 const MAX_KEYS: usize = 1000;

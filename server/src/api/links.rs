@@ -4,12 +4,12 @@ use axum::extract::rejection::PathRejection;
 use axum::extract::{Path, State};
 use axum::http::{HeaderMap, StatusCode, header};
 use axum::response::{IntoResponse, Response};
+use store::InviteLink;
 
 use crate::app::App;
-use crate::invites::{Destination, WORKER_PAGE, links};
-use crate::problem::ApiError;
-use crate::proxy::Caller;
-use crate::store::InviteLink;
+use crate::auth::invites::{Destination, WORKER_PAGE, links};
+use crate::http::problem::ApiError;
+use crate::net::proxy::Caller;
 
 const EXPIRED: &str = "This invite has expired. Ask for a new one.\n";
 const UNKNOWN: &str = "This invite link is not known. Check it, or ask for a new one.\n";

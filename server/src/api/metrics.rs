@@ -10,12 +10,13 @@ use axum::response::{IntoResponse, Response};
 use shared::api::{ClusterMetrics, RuntimeMetrics, WorkerMetrics, WorkerStanding, WorkersMetrics};
 use shared::ids::WorkerId;
 
+use crate::api::extract::{ApiClient, SessionWorker, worker_token};
 use crate::api::follow::{Repeated, Seen, Subject, follow, wants_events};
 use crate::app::App;
-use crate::auth::{ApiClient, SessionWorker, worker_token};
-use crate::invites::is_invite;
-use crate::peers::{Question, sums};
-use crate::problem::ApiError;
+use crate::auth::invites::is_invite;
+use crate::cluster::merge;
+use crate::cluster::rpc::Question;
+use crate::http::problem::ApiError;
 
 /// Workers that a worker is told of.
 const MAX_PEERS: usize = 100;
@@ -56,7 +57,7 @@ async fn everywhere(app: &App, limit: Option<usize>) -> Result<ClusterMetrics, A
         Some(limit) => beginning(&look.cluster, limit),
     };
     if !others.is_empty() {
-        sums::add_clusters(&mut cluster, others, most);
+        merge::add_clusters(&mut cluster, others, most);
     }
     Ok(cluster)
 }

@@ -4,9 +4,9 @@ use axum::Json;
 use axum::extract::State;
 use shared::api::{IsoTime, NodeList, NodeRow};
 
+use crate::api::extract::ApiClient;
 use crate::app::App;
-use crate::auth::ApiClient;
-use crate::problem::ApiError;
+use crate::http::problem::ApiError;
 
 /// `GET /api/nodes`
 pub(crate) async fn list(State(app): State<App>, _: ApiClient) -> Result<Json<NodeList>, ApiError> {

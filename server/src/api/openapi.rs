@@ -3,23 +3,16 @@
 mod page;
 
 use std::collections::BTreeMap;
-use std::sync::LazyLock;
 
-use axum::Extension;
-use axum::body::Bytes;
-use axum::extract::State;
-use axum::http::{HeaderMap, Method, header};
-use axum::response::{IntoResponse, Response};
+use axum::http::Method;
 use schemars::SchemaGenerator;
 use schemars::generate::SchemaSettings;
 use serde_json::{Map, Value, json};
 use shared::api::Problem;
 
-use super::answer_room::InMemory;
 use super::route::{Content, Operation, Route};
 use super::routes::routes;
-use crate::app::App;
-use crate::proxy::Caller;
+use crate::app::ApiDocs;
 
 /// Refusals that every request can meet, and when.
 const ANY: [(u16, &str); 2] = [
@@ -42,45 +35,13 @@ const REPEATABLE: [(u16, &str); 2] = [
     (422, "another request had this Idempotency-Key"),
 ];
 
-/// The description in both forms, made when somebody first asks: anybody may, and often.
-#[derive(Debug)]
-pub(crate) struct Description(LazyLock<Forms, Box<dyn FnOnce() -> Forms + Send>>);
-
-#[derive(Debug)]
-struct Forms {
-    json: Bytes,
-    html: String,
-}
-
-impl Description {
-    /// Of the routes below a base path.
-    pub(crate) fn new(base_path: String) -> Self {
-        Self(LazyLock::new(Box::new(move || {
-            let document = describe(&base_path, &routes());
-            Forms {
-                json: document.to_string().into(),
-                html: page::render(&document),
-            }
-        })))
+/// Renders the reference of all routes below a base path.
+pub(crate) fn render(base_path: &str) -> ApiDocs {
+    let document = describe(base_path, &routes());
+    ApiDocs {
+        json: document.to_string().into(),
+        html: page::render(&document),
     }
-}
-
-/// `GET /api/openapi.json`
-pub(crate) async fn document(State(app): State<App>) -> impl IntoResponse {
-    let json = app.description.0.json.clone();
-    (
-        [(header::CONTENT_TYPE, "application/json")],
-        Extension(InMemory),
-        json,
-    )
-}
-
-/// `GET /api/docs`
-pub(crate) async fn page(State(app): State<App>, caller: Caller, headers: HeaderMap) -> Response {
-    let host = page::escaped(&app.url_for(&headers, caller));
-    let content = app.description.0.html.replace(page::HOST_MARK, &host);
-    app.pages
-        .with_content(caller, &headers, "api.html", &content)
 }
 
 /// The document of these routes below a base path.

@@ -1,5 +1,7 @@
 //! Packages for Python programs: which there are, and the wheels that a job gets.
 
+pub(crate) mod wheels;
+
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs::File;
 use std::io::{self, Read};
@@ -12,12 +14,12 @@ use sha2::{Digest, Sha256};
 use shared::api::{PackageList, PackageView};
 use shared::ids::Digest32;
 use shared::job::Package;
+use store::blobs::{FileDraft, StorageError};
 
+use crate::api::extract::ApiClient;
+use crate::api::packages::wheels::{Sent, Wheel, normalised};
 use crate::app::App;
-use crate::auth::ApiClient;
-use crate::problem::ApiError;
-use crate::storage::{FileDraft, StorageError};
-use crate::wheels::{self, Sent, Wheel, normalised};
+use crate::http::problem::ApiError;
 
 /// Bytes of a wheel that are read at a time.
 const BUFFER_BYTES: usize = 1 << 16;

@@ -5,12 +5,13 @@ use axum::http::header;
 use axum::http::request::Parts;
 use axum::response::{IntoResponse, Response};
 
+use crate::api::extract::bearer;
 use crate::app::App;
-use crate::auth::bearer;
-use crate::instruments::{self, Measured};
-use crate::problem::ApiError;
-use crate::proxy::{Authority, Caller, is_forwarded};
-use crate::reach;
+use crate::http::problem::ApiError;
+use crate::net::proxy::{Authority, Caller, is_forwarded};
+use crate::net::reach;
+use crate::telemetry::metrics;
+use crate::telemetry::metrics::Measured;
 
 /// `GET <METRICS_PATH>`
 pub(crate) async fn read(State(app): State<App>, _: Monitor) -> Result<Response, ApiError> {
@@ -19,9 +20,9 @@ pub(crate) async fn read(State(app): State<App>, _: Monitor) -> Result<Response,
         cluster: &look.cluster,
         others: &app.peers.known(),
         uncommitted_bytes: look.uncommitted_bytes,
-        resident_bytes: instruments::resident_bytes(),
+        resident_bytes: metrics::resident_bytes(),
     });
-    Ok(([(header::CONTENT_TYPE, instruments::MEDIA_TYPE)], text).into_response())
+    Ok(([(header::CONTENT_TYPE, metrics::MEDIA_TYPE)], text).into_response())
 }
 
 /// Who may read: the bearer of the token, or, where there is none, this machine itself. A request

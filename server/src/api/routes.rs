@@ -12,7 +12,7 @@ use shared::job::Operands;
 
 use super::route::{Operation, Route, at};
 use super::{
-    connection, datasets, files, health, invites, jobs, keys, metrics, nodes, openapi, packages,
+    connection, datasets, docs, files, health, invites, jobs, keys, metrics, nodes, packages,
     workers,
 };
 
@@ -409,11 +409,11 @@ fn server() -> Vec<Route> {
                 .gives_bytes(200, EVENTS),
         ),
         at("/api/openapi.json").get(
-            openapi::document,
+            docs::document,
             Operation::open("This description, as OpenAPI 3.1").gives::<Value>(200),
         ),
         at("/api/docs").get(
-            openapi::page,
+            docs::page,
             Operation::open("This description, to be read").gives_bytes(200, "text/html"),
         ),
         at("/health").get(

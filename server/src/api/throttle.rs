@@ -6,8 +6,8 @@ use axum::middleware::Next;
 use axum::response::{IntoResponse, Response};
 
 use crate::app::App;
-use crate::problem::{ApiError, whole_seconds};
-use crate::proxy::Caller;
+use crate::http::problem::{ApiError, whole_seconds};
+use crate::net::proxy::Caller;
 
 const LIMIT: HeaderName = HeaderName::from_static("ratelimit-limit");
 const REMAINING: HeaderName = HeaderName::from_static("ratelimit-remaining");

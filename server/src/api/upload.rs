@@ -7,12 +7,12 @@ use axum::extract::Request;
 use axum::http::HeaderMap;
 use flate2::write::MultiGzDecoder;
 use futures_util::StreamExt;
+use store::blobs::{Receive, StorageError};
 use tokio::time::timeout;
 
 use super::body::{Encoding, announced, asks_first, drop_rest, not_gzip};
+use crate::http::problem::ApiError;
 use crate::limits::input::UPLOAD_PIECE_TIMEOUT;
-use crate::problem::ApiError;
-use crate::storage::{Receive, StorageError};
 
 /// Bytes that are written at once, where so many come.
 const BATCH_BYTES: usize = 1 << 20;

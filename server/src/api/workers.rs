@@ -6,14 +6,15 @@ use axum::extract::{Path, State};
 use serde::{Deserialize, Serialize};
 use shared::api::{BannedWorker, IsoTime, WorkerList, WorkerOrdered, WorkerRow, WorkerState};
 use shared::ids::{SessionId, WorkerId};
+use store::SessionOrder;
 
 use super::to_its_end;
+use crate::api::extract::{Admin, ApiClient};
 use crate::app::App;
-use crate::auth::{Admin, ApiClient};
-use crate::dispatch::{Dismissed, LiveWorker};
-use crate::peers::Question;
-use crate::problem::ApiError;
-use crate::store::SessionOrder;
+use crate::auth::admin_actions::Dismissed;
+use crate::cluster::rpc::Question;
+use crate::dispatch::LiveWorker;
+use crate::http::problem::ApiError;
 
 /// Banned devices that are listed, the last ones first.
 const MAX_BANNED: usize = 1_000;

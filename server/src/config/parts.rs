@@ -2,18 +2,18 @@
 
 use std::path::PathBuf;
 
-use crate::api::settings::{JobSettings, MonitorSettings};
+use crate::app::settings::{JobSettings, MonitorSettings};
+use crate::auth::invites::settings::InviteSettings;
+use crate::config::blobs::StorageSettings;
+use crate::config::store::{DATA_DIR, DATABASE_URL, StoreSettings};
 use crate::dispatch::settings::{DispatchSettings, EventSettings};
-use crate::edge::settings::{EdgeSettings, HOST, PORT};
 use crate::gateway::settings::WorkerSettings;
-use crate::invites::settings::InviteSettings;
+use crate::http::listener::settings::{EdgeSettings, HOST, PORT};
+use crate::http::pages::settings::PageSettings;
 use crate::limits::settings::LimitSettings;
-use crate::logging::settings::LogSettings;
-use crate::pages::settings::PageSettings;
 use crate::secrets::settings::SecretSettings;
 use crate::settings::{Faults, Given, Group, Reader, Setting};
-use crate::storage::settings::StorageSettings;
-use crate::store::settings::{DATA_DIR, DATABASE_URL, StoreSettings};
+use crate::telemetry::logging::settings::LogSettings;
 
 /// Makes [`Config`] and the table of all settings of one list.
 macro_rules! parts {

@@ -7,9 +7,9 @@ use clap::{Arg, ArgAction, ArgMatches, Args, FromArgMatches, value_parser};
 use shared::env_file;
 
 use super::parts::{GROUPS, settings};
-use crate::edge::settings::{HOST, PORT, is_compilers_target};
+use crate::config::store::{DATA_DIR, DATABASE_URL};
+use crate::http::listener::settings::{HOST, PORT, is_compilers_target};
 use crate::settings::{Fault, Faults, Given, Group, Mistyped, Setting};
-use crate::store::settings::{DATA_DIR, DATABASE_URL};
 
 /// What the command line asks for.
 #[derive(Debug)]

@@ -5,7 +5,7 @@ use std::path::Path;
 use shared::limits::MIN_FRAME_BYTES;
 
 use super::*;
-use crate::proxy::ProxyTrust;
+use crate::net::proxy::ProxyTrust;
 
 const NO_FILE: &str = "/nonexistent/.env";
 

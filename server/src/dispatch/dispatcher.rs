@@ -6,16 +6,17 @@ use std::collections::BTreeSet;
 use scheduler::{Command, Effect, Event, Scheduler};
 use shared::ids::{JobId, SessionId};
 use shared::time::Millis;
+use store::Sharing;
+use store::clock::Clock;
+use store::nodes::{News, Over};
 use tokio::sync::{mpsc, watch};
 
 use super::backlog::Backlog;
 use super::letters::{Letter, LiveJob, Unsettled};
 use super::ready::ReadyJob;
 use super::shell::{Commit, Shell};
-use super::worker::{Dismissed, Join, Report};
-use crate::clock::Clock;
-use crate::store::Sharing;
-use crate::store::nodes::{News, Over};
+use super::worker::{Join, Report};
+use crate::auth::admin_actions::Dismissed;
 
 pub(super) struct Dispatcher {
     pub(super) scheduler: Scheduler,

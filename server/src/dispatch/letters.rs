@@ -7,6 +7,8 @@ use scheduler::{Command, JobView, Profile, Reputation};
 use shared::ids::{Digest32, JobId, SessionId, WorkerId};
 use shared::job::{Capacity, JobSpec, SharedText};
 use shared::time::Millis;
+use store::StoredJob;
+use store::nodes::{News, Over};
 use tokio::sync::{OwnedSemaphorePermit, oneshot};
 
 use super::event_log::EventPage;
@@ -14,9 +16,8 @@ use super::ready::ReadyJob;
 use super::stats::Look;
 use super::tally::ShardsSeen;
 use super::watchers::Watch;
-use super::worker::{Dismissed, Join, LiveWorker, Report};
-use crate::store::StoredJob;
-use crate::store::nodes::{News, Over};
+use super::worker::{Join, LiveWorker, Report};
+use crate::auth::admin_actions::Dismissed;
 
 /// What the task is told.
 pub(super) enum Letter {

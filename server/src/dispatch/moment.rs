@@ -1,8 +1,7 @@
 //! When something happened.
 
 use shared::time::{Millis, UnixMillis};
-
-use crate::clock::Clock;
+use store::clock::Clock;
 
 /// The moment of an event, on three clocks.
 #[derive(Debug, Clone, Copy)]

@@ -6,9 +6,8 @@ use shared::ids::JobId;
 use shared::job::JobSpec;
 use shared::reduce::ReducerState;
 use shared::time::UnixMillis;
+use store::{NewJob, OwnPart, UnfinishedJob, shards_between};
 use tokio::sync::OwnedSemaphorePermit;
-
-use crate::store::{NewJob, OwnPart, UnfinishedJob, shards_between};
 
 /// Bytes of items that a worker holds, about: it should neither wait for them nor keep a slow line busy
 /// with what others could compute.

@@ -2,13 +2,13 @@
 
 use std::sync::Arc;
 
+use quota::{Claim, Lack, Shares};
 use shared::job::JobSpec;
 use shared::reduce::Reducer;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
 use super::Dispatch;
 use crate::limits::sockets::{MAX_LETTER_WAIT, MAX_LETTERS_KIB};
-use crate::limits::{Claim, Lack, Shares};
 
 /// Memory for unfinished jobs, in KiB.
 pub(super) const MAX_JOBS_KIB: usize = 1024 * 1024;

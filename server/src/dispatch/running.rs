@@ -8,20 +8,21 @@ use std::collections::HashMap;
 use std::sync::Arc;
 
 use scheduler::{JobAssignment, JobOutline};
+use shared::api::TaskBrief;
 use shared::envelope::{LeafJob, Task};
 use shared::ids::{Digest32, JobId, WorkerId};
 use shared::job::{JobSpec, Runtimes, SharedText};
+use shared::plan::Plan;
 use shared::time::UnixMillis;
+use store::blobs::items::Items;
+use store::blobs::slices::Slice;
 use tokio::sync::OwnedSemaphorePermit;
 
 use super::contents::Contents;
 use super::event_log::EventNumbers;
 use super::ready::ReadyJob;
-use super::stats::jobs::Brief;
 use super::tally::Tally;
 use super::watchers::{Watch, Watchers};
-use crate::storage::items::Items;
-use crate::storage::slices::Slice;
 
 #[derive(Debug, Default)]
 pub(super) struct RunningJobs {
@@ -192,12 +193,23 @@ impl RunningJob {
     }
 }
 
+/// A running job as it is listed, but for how far it is.
+#[derive(Debug, Clone)]
+pub(super) struct Brief {
+    pub(super) name: Option<String>,
+    pub(super) task: TaskBrief,
+    pub(super) plan: Plan,
+    pub(super) created_at: UnixMillis,
+    /// When something of it was stored last.
+    pub(super) updated_at: UnixMillis,
+}
+
 #[cfg(test)]
 mod tests {
     use shared::job::{JobLimits, parse_run_js};
 
     use super::*;
-    use crate::store::NewJob;
+    use store::NewJob;
 
     fn ready(number: u8, code: &str) -> ReadyJob {
         let limits = JobLimits {

@@ -9,9 +9,10 @@ use shared::ids::{Digest32, Nonce, SessionId, WorkerId};
 use shared::time::Millis;
 use shared::wire::{ByeReason, DeviceFacts, Welcome, WorkerLimits};
 
-use super::worker::{Dismissed, Join, LiveWorker};
+use super::worker::{Join, LiveWorker};
+use crate::auth::admin_actions::Dismissed;
+use crate::dispatch::outbox::Outbox;
 use crate::limits::sockets::MAX_KNOWN_CONTENTS;
-use crate::outbox::Outbox;
 
 #[derive(Debug, Default)]
 pub(super) struct Sessions {
@@ -266,7 +267,7 @@ impl Sessions {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::outbox::outbox;
+    use crate::dispatch::outbox::outbox;
 
     #[test]
     fn a_content_is_sent_once_a_socket_and_again_to_who_was_sent_very_many() {

@@ -13,6 +13,10 @@ use shared::ids::{Digest32, JobId, Nonce, SessionId, WorkerId};
 use shared::job::{JobSpec, Runtimes, SharedText};
 use shared::limits::INLINE_CONTENT_BYTES;
 use shared::wire::{self, ByeReason, DeviceFacts, ProtocolVersion, ToWorker};
+use store::blobs::Storage;
+use store::blobs::items::Items;
+use store::clock::Clock;
+use store::{EndedJob, EndedJobs, SessionOrder, Sharing, Store, StoreError, StoredJob};
 use tokio::sync::{Notify, mpsc};
 
 use super::event_log::{EventLog, EventNumbers, EventPage};
@@ -21,19 +25,15 @@ use super::on_disk;
 use super::ready::ReadyJob;
 use super::running::RunningJobs;
 use super::sessions::Sessions;
-use super::stats::jobs::Brief;
 use super::stats::{Live, Look, Stats};
 use super::tally::{EndedTallies, Sample, ShardsSeen};
 use super::watchers::Watch;
-use super::worker::{Dismissed, Join, LiveWorker, session_ended};
-use crate::clock::Clock;
+use super::worker::{Join, LiveWorker, session_ended};
+use crate::auth::admin_actions::{Dismissed, Orders};
+use crate::dispatch::running::Brief;
 use crate::dispatch::settings::EventSettings;
-use crate::instruments::Instruments;
-use crate::orders::Orders;
-use crate::signer::{Assignment, Signer};
-use crate::storage::Storage;
-use crate::storage::items::Items;
-use crate::store::{EndedJob, EndedJobs, SessionOrder, Sharing, Store, StoreError, StoredJob};
+use crate::dispatch::signer::{Assignment, Signer};
+use crate::telemetry::metrics::Instruments;
 
 /// What the task works with.
 #[derive(Debug)]

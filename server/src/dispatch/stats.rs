@@ -19,13 +19,13 @@ use shared::api::{ActiveShard, ClusterMetrics, IsoTime, RuntimeMetrics, ShardCon
 use shared::ids::WorkerId;
 use shared::plan::Plan;
 use shared::time::{Millis, UnixMillis};
+use store::{EndedJobs, SessionOrder};
 
 use super::moment::Moment;
 use super::running::RunningJobs;
 use super::sessions::Sessions;
-use crate::orders::Orders;
-use crate::shard_name::shard_name;
-use crate::store::{EndedJobs, SessionOrder};
+use crate::auth::admin_actions::Orders;
+use crate::dispatch::shard_name::shard_name;
 use activity::RecentActivity;
 use jobs::JobStats;
 use workers::WorkerStats;

@@ -7,6 +7,10 @@ use shared::ids::{JobId, SessionId};
 use shared::job::{JobSpec, Runtimes, parse_add};
 use shared::time::UnixMillis;
 use shared::wire::ByeReason;
+use store::blobs::Storage;
+use store::clock::Clock;
+use store::sqlite::SqliteStore;
+use store::{EndedJobs, Entry, InviteRecord, InviteToken, NewInvite, NewJob, SessionOrder, Store};
 use tempfile::TempDir;
 use tokio::sync::{mpsc, watch};
 
@@ -14,20 +18,14 @@ use super::backlog::Backlog;
 use super::letters::Letter;
 use super::room::{JOB_KIB, MAX_JOBS_KIB};
 use super::{Dispatch, DispatchParts, Join, Overloaded, ReadyJob, Report};
-use crate::clock::Clock;
+use crate::auth::admin_actions::Orders;
+use crate::config::blobs::StorageSettings;
+use crate::dispatch::outbox::outbox;
 use crate::dispatch::settings::EventSettings;
-use crate::keys::SigningKey;
+use crate::dispatch::signer::Signer;
 use crate::limits::sockets::{MAX_LETTER_WAIT, MAX_LETTERS_KIB};
-use crate::orders::Orders;
-use crate::outbox::outbox;
 use crate::secrets;
-use crate::signer::Signer;
-use crate::storage::Storage;
-use crate::storage::settings::StorageSettings;
-use crate::store::sqlite::SqliteStore;
-use crate::store::{
-    EndedJobs, Entry, InviteRecord, InviteToken, NewInvite, NewJob, SessionOrder, Store,
-};
+use crate::secrets::signing_key::SigningKey;
 
 const CONGESTED: Backlog = Backlog {
     is_too_large: true,
@@ -181,7 +179,7 @@ struct Fixture {
 async fn fixture() -> Fixture {
     let folder = tempfile::tempdir().unwrap();
     let store: Arc<dyn Store> =
-        Arc::new(SqliteStore::open(folder.path(), None, crate::store::nobody()).unwrap());
+        Arc::new(SqliteStore::open(folder.path(), None, store::nobody()).unwrap());
     let clock = Clock::start();
     let orders = Arc::new(Orders::load(Arc::clone(&store), clock).await.unwrap());
     let secrets = secrets::generate();
@@ -194,7 +192,7 @@ async fn fixture() -> Fixture {
     };
     let storage = Storage::open(
         folder.path(),
-        settings,
+        settings.into(),
         Arc::clone(&store),
         clock,
         Vec::new(),

@@ -6,9 +6,10 @@ use scheduler::{Event, JobAssignment, Network, Profile, Voter};
 use shared::api::WorkerStanding;
 use shared::ids::{Digest32, Nonce, SessionId, WorkerId};
 use shared::wire::{ByeReason, DeviceFacts, Held, Refused, ResultBatch, WorkerLimits};
+use store::invite_state::Closed;
 
-use crate::admittance::Closed;
-use crate::outbox::Outbox;
+use crate::auth::admin_actions::Dismissed;
+use crate::dispatch::outbox::Outbox;
 
 /// A connected worker, as clients see it.
 #[derive(Debug, Clone)]
@@ -25,17 +26,6 @@ pub(crate) struct LiveWorker {
     pub standing: WorkerStanding,
     /// What is known of its device.
     pub device: Arc<DeviceFacts>,
-}
-
-/// Whose sessions an operator has ended.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) enum Dismissed {
-    /// This one.
-    Session(SessionId),
-    /// Those that came by an invite.
-    Invite(String),
-    /// Those of a browser profile, by the digest of its secret.
-    Profile(Digest32),
 }
 
 impl Dismissed {

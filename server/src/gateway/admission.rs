@@ -8,14 +8,13 @@
 
 use shared::ids::{Digest32, SessionId, WorkerId};
 use shared::wire::{ByeReason, Credential, Hello, ProtocolVersion};
+use store::invite_state::Closed;
+use store::{Admission, Entry, EntryInvite, SessionOrder, StoreError, random};
 
 use super::presence::Claim;
 use super::sockets::Gateway;
-use crate::admittance::Closed;
-use crate::peers::Question;
-use crate::random;
-use crate::session_token::SessionClaims;
-use crate::store::{Admission, Entry, EntryInvite, SessionOrder, StoreError};
+use crate::auth::session_token::SessionClaims;
+use crate::cluster::rpc::Question;
 
 /// Draws of a fresh name before we give up: each fails only if it is taken.
 const MAX_DRAWS: usize = 8;

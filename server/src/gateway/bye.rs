@@ -2,8 +2,7 @@
 
 use axum::extract::ws::{CloseFrame, Utf8Bytes, close_code};
 use shared::wire::{self, ByeReason, ToWorker};
-
-use crate::random;
+use store::random;
 
 /// The last frame, which tells the worker why.
 pub(super) fn frame(reason: ByeReason) -> Vec<u8> {

@@ -18,18 +18,16 @@ use shared::wire::{
 use tokio::time::{Instant, timeout};
 
 use super::admission::Admitted;
-use super::bye;
 use super::checks::{self, Violation};
-use super::device;
 use super::heartbeat::{Beat, Heartbeat};
 use super::line::Line;
 use super::sockets::Gateway;
-use super::tickets;
+use super::{bye, device, tickets};
+use crate::dispatch::outbox::{Outbox, Outgoing, outbox};
 use crate::dispatch::{Join, Report};
-use crate::instruments::Direction;
 use crate::limits::sockets::{BYE_TIMEOUT, HELLO_TIMEOUT, MAX_FRAMES_BEFORE_HELLO};
 use crate::limits::{Greeting, Joined, Pace};
-use crate::outbox::{Outbox, Outgoing, outbox};
+use crate::telemetry::metrics::Direction;
 
 /// Memory that a decoded result takes beside its texts; in a frame it takes a few bytes.
 const ROW_BYTES: usize = size_of::<ResultRow>() + size_of::<ResultDetails>();

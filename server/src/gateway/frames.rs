@@ -4,10 +4,9 @@
 //! Each frame has its length in front, as four bytes, the lowest first. One without bytes is a ping, or its answer. The
 //! first frame of an answer is the name under which the worker's come. They must come one request after the other.
 
-use std::collections::HashMap;
 use std::pin::pin;
-use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
+use std::sync::atomic::Ordering;
 
 use axum::body::{Body, Bytes};
 use axum::extract::rejection::PathRejection;
@@ -15,138 +14,21 @@ use axum::extract::ws::Message;
 use axum::extract::{Path, State};
 use axum::http::{HeaderMap, StatusCode, header};
 use axum::response::{IntoResponse, Response};
-use futures_util::{StreamExt, stream};
+use futures_util::StreamExt;
 use shared::wire::SUBPROTOCOL;
-use tokio::sync::{Semaphore, mpsc};
 
+use super::frame_stream::LENGTH_BYTES;
 use super::line::Line;
 use super::{Gateway, check_origin, connection, seat_for};
-use crate::address::AddressBlock;
+use crate::http::problem::ApiError;
 use crate::limits::Intake;
-use crate::problem::ApiError;
-use crate::proxy::Caller;
-use crate::random;
+use crate::net::address::AddressBlock;
+use crate::net::proxy::Caller;
 
 /// The header that says which protocol the worker speaks, as the handshake of a WebSocket does.
 const PROTOCOL: &str = "x-worker-protocol";
-/// In front of a frame.
-const LENGTH_BYTES: usize = 4;
-/// Frames of a worker that wait to be read, and those that wait to be sent to it.
-const WAITING: usize = 2;
 /// What a frame may have before the worker was let in.
 const MAX_FIRST_BYTES: usize = 32 * 1024;
-/// Workers that may come this way at the same time. It is meant for the few behind filters.
-const MAX_OPEN: usize = 1024;
-
-/// Those that are open, by name.
-#[derive(Debug, Clone, Default)]
-pub(super) struct Streams(Arc<Mutex<HashMap<String, Peer>>>);
-
-/// Where the frames of a worker go.
-#[derive(Debug, Clone)]
-struct Peer {
-    frames: mpsc::Sender<Message>,
-    is_welcome: Arc<AtomicBool>,
-    /// Had by the one request that brings some.
-    turn: Arc<Semaphore>,
-}
-
-/// Keeps a stream open for as long as its answer is.
-struct Name {
-    text: String,
-    streams: Streams,
-}
-
-impl Drop for Name {
-    fn drop(&mut self) {
-        self.streams.lock().remove(&self.text);
-    }
-}
-
-/// The server's end of one.
-#[derive(Debug)]
-pub(super) struct FrameStream {
-    incoming: mpsc::Receiver<Message>,
-    /// `None` once it was closed.
-    outgoing: Option<mpsc::Sender<Bytes>>,
-    is_welcome: Arc<AtomicBool>,
-}
-
-impl Streams {
-    fn lock(&self) -> MutexGuard<'_, HashMap<String, Peer>> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
-    /// A new one, and the body of its answer; `None` where there are too many.
-    fn open(&self) -> Option<(FrameStream, Body)> {
-        let (frames, incoming) = mpsc::channel(WAITING);
-        let (outgoing, sent) = mpsc::channel(WAITING);
-        // In small letters, as paths are read.
-        let text = format!("{:032x}", u128::from_le_bytes(random::bytes()));
-        let is_welcome = Arc::new(AtomicBool::new(false));
-        let peer = Peer {
-            frames,
-            is_welcome: Arc::clone(&is_welcome),
-            turn: Arc::new(Semaphore::new(1)),
-        };
-        let mut open = self.lock();
-        if open.len() >= MAX_OPEN {
-            return None;
-        }
-        open.insert(text.clone(), peer);
-        drop(open);
-        let first = framed(text.as_bytes());
-        let streams = self.clone();
-        let rest = stream::unfold((sent, Name { text, streams }), async |(mut sent, name)| {
-            let frame = sent.recv().await?;
-            Some((frame, (sent, name)))
-        });
-        let frames = stream::once(async { first }).chain(rest);
-        let stream = FrameStream {
-            incoming,
-            outgoing: Some(outgoing),
-            is_welcome,
-        };
-        Some((stream, Body::from_stream(frames.map(Ok::<_, axum::Error>))))
-    }
-
-    fn find(&self, name: &str) -> Option<Peer> {
-        self.lock().get(name).cloned()
-    }
-}
-
-impl FrameStream {
-    /// The next frame; `None` once the worker is gone.
-    pub(super) async fn recv(&mut self) -> Option<Message> {
-        self.incoming.recv().await
-    }
-
-    /// Fails once the worker is gone.
-    pub(super) async fn send(&mut self, message: Message) -> Result<(), axum::Error> {
-        let frame = match message {
-            Message::Binary(frame) | Message::Ping(frame) => framed(&frame),
-            Message::Text(_) | Message::Pong(_) => return Ok(()),
-            Message::Close(_) => {
-                self.outgoing = None;
-                self.incoming.close();
-                return Ok(());
-            }
-        };
-        let gone = || axum::Error::new("the worker is gone");
-        let outgoing = self.outgoing.as_ref().ok_or_else(gone)?;
-        outgoing.send(frame).await.map_err(|_| gone())
-    }
-
-    /// The worker was let in, and may send as much as others.
-    pub(super) fn welcome(&self) {
-        self.is_welcome.store(true, Ordering::Relaxed);
-    }
-}
-
-fn framed(frame: &[u8]) -> Bytes {
-    let length = u32::try_from(frame.len()).expect("frames are bounded");
-    [&length.to_le_bytes(), frame].concat().into()
-}
 
 /// `POST <BASE_PATH>/frames`: opens a stream.
 pub(crate) async fn open(
@@ -241,6 +123,7 @@ fn take_frame(bytes: &mut Vec<u8>, max: usize) -> Result<Option<Bytes>, ApiError
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::gateway::frame_stream::{MAX_OPEN, Streams, framed};
 
     #[test]
     fn frames_are_taken_once_they_are_whole_and_none_that_is_too_long() {

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use crate::random;
+use store::random;
 
 /// Pings and what was heard since.
 #[derive(Debug, Clone, Copy)]

@@ -2,7 +2,7 @@
 
 use axum::extract::ws::{Message, WebSocket};
 
-use super::frames::FrameStream;
+use crate::gateway::frame_stream::FrameStream;
 
 /// A connection.
 #[expect(

@@ -5,9 +5,8 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use shared::ids::{SessionId, WorkerId};
+use store::IsHere;
 use tokio::sync::Notify;
-
-use crate::store::IsHere;
 
 /// A reloaded page may be here before the end of its old socket: this long is waited for that.
 const PATIENCE: Duration = Duration::from_millis(500);

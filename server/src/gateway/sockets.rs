@@ -7,22 +7,22 @@ use std::time::Duration;
 
 use shared::envelope::KeyRing;
 use shared::wire::WorkerLimits;
+use store::Store;
+use store::clock::Clock;
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 
-use super::frames::Streams;
 use super::presence::Presence;
-use crate::clock::Clock;
+use crate::auth::admin_actions::Orders;
+use crate::auth::invites::Invites;
+use crate::auth::session_token::SessionTokens;
+use crate::cluster::rpc::Peers;
 use crate::dispatch::Dispatch;
-use crate::instruments::Instruments;
-use crate::invites::Invites;
+use crate::dispatch::signer::Signer;
+use crate::gateway::frame_stream::Streams;
 use crate::limits::{RateLimit, Seats};
-use crate::orders::Orders;
-use crate::peers::Peers;
-use crate::proxy::Caller;
-use crate::session_token::SessionTokens;
-use crate::signer::Signer;
-use crate::store::Store;
+use crate::net::proxy::Caller;
+use crate::telemetry::metrics::Instruments;
 
 /// Accuracy with which it is known since when a worker is away.
 const VISIT_INTERVAL: Duration = Duration::from_secs(3600);

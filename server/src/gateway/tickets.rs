@@ -4,8 +4,8 @@ use scheduler::JobAssignment;
 use shared::envelope::{Envelope, KeyRing};
 use shared::wire::SignedLeaf;
 
+use crate::auth::session_token::SessionClaims;
 use crate::dispatch::Report;
-use crate::session_token::SessionClaims;
 
 /// What a ticket proves; `None` for one that is not signed by us for this worker and session.
 pub(super) fn prove(ticket: SignedLeaf, keys: &KeyRing, claims: &SessionClaims) -> Option<Report> {

@@ -18,8 +18,6 @@ pub(crate) const MAX_DROPPED_BYTES: usize = 8 * 1024 * 1024;
 /// And of a body for this long.
 pub(crate) const MAX_BODY_DROPPING: Duration = Duration::from_secs(5);
 
-/// Characters of a host name at most, and of a port behind it.
-pub(crate) const MAX_AUTHORITY_CHARS: usize = 253 + ":65535".len();
 /// Characters of an invite's token.
 pub(crate) const INVITE_TOKEN_CHARS: RangeInclusive<usize> = 20..=2048;
 /// Longest code or phrase that is looked up: eight words of eight letters, with room for separators.

@@ -4,7 +4,7 @@ use std::collections::HashMap;
 use std::hash::Hash;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
-use crate::address::AddressBlock;
+use crate::net::address::AddressBlock;
 
 /// Places for each address, or for whatever `B` tells apart. Memory is bounded by what holds them.
 #[derive(Debug)]

@@ -9,7 +9,7 @@ use std::time::{Duration, Instant};
 
 use super::failures::{Failed, Secret, Untold};
 use super::windows::{FixedWindows, RateLimit, Reservation, Standing};
-use crate::address::AddressBlock;
+use crate::net::address::AddressBlock;
 
 /// Wrong keys of one address in a minute. Who mistypes one does not come near; who guesses would
 /// need longer than the universe is old.

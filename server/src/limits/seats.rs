@@ -12,7 +12,7 @@ use tokio::time::{Instant, sleep};
 
 use super::intake::{Intake, SharedIntake};
 use super::places::{Place, Places};
-use crate::address::{AddressBlock, Neighbourhood};
+use crate::net::address::{AddressBlock, Neighbourhood};
 
 /// Joined sockets of one address: a school, or all customers behind a provider's shared address.
 const MAX_JOINED_PER_ADDRESS: usize = 1_000;

@@ -3,9 +3,8 @@
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
+use quota::{Claim, Lack, Shares};
 use tokio::sync::OwnedSemaphorePermit;
-
-use super::shares::{Claim, Lack, Shares};
 
 /// Streams of events that may be open at the same time.
 const MAX_STREAMS: usize = 1024;

@@ -5,10 +5,8 @@
 
 use std::time::Duration;
 
+use quota::{Claim, Lines};
 use tokio::sync::oneshot;
-
-use super::lines::Lines;
-use super::shares::Claim;
 
 /// Requests of a key that have their turn.
 const AT_ONCE: usize = 32;

@@ -8,7 +8,7 @@ use std::hash::{BuildHasher, RandomState};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 
-use crate::address::AddressBlock;
+use crate::net::address::AddressBlock;
 
 /// Addresses that are told apart; some 4 MiB.
 const MAX_BLOCKS: usize = 65_536;

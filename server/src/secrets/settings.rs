@@ -1,6 +1,6 @@
 //! Secrets as far as they are given.
 
-use crate::client_keys::PreviousKey;
+use crate::secrets::previous_key::PreviousKey;
 use crate::settings::{
     Reader, Secret, Setting, any_secret, optional, secret, settings, shown_secret, text,
 };

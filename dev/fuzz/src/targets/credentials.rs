@@ -1,6 +1,6 @@
 //! Tokens of sessions, invites, their codes and phrases: what anybody can try.
 
-use server::strangers;
+use server::fuzzing;
 
 use super::owned;
 use crate::Target;
@@ -15,10 +15,10 @@ pub(super) const TARGET: Target = Target {
 };
 
 fn run(input: &[u8]) {
-    strangers::read_signed_invite(input);
+    fuzzing::read_signed_invite(input);
     if let Ok(text) = str::from_utf8(input) {
-        assert!(!strangers::is_let_in(text), "{text:?}");
-        strangers::read_typed(text);
+        assert!(!fuzzing::is_let_in(text), "{text:?}");
+        fuzzing::read_typed(text);
     }
 }
 

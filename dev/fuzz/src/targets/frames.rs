@@ -1,6 +1,6 @@
 //! What workers send: a frame, its checks, and the reducers that its results go to.
 
-use server::strangers;
+use server::fuzzing;
 use shared::ids::{Nonce, WorkerSecret};
 use shared::reduce::check_value;
 use shared::wire::{
@@ -21,10 +21,10 @@ pub(super) const TARGET: Target = Target {
 };
 
 fn run(frame: &[u8]) {
-    let Some(message) = strangers::frame(frame) else {
+    let Some(message) = fuzzing::frame(frame) else {
         return;
     };
-    assert!(strangers::frame(&wire::encode(&message)).is_some());
+    assert!(fuzzing::frame(&wire::encode(&message)).is_some());
     let ToServer::Results(batches) = message else {
         return;
     };

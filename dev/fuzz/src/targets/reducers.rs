@@ -3,7 +3,7 @@
 use std::sync::LazyLock;
 
 use serde_json::json;
-use server::strangers::LIMITS;
+use server::fuzzing::LIMITS;
 use shared::limits::MAX_REDUCER_STATE_BYTES;
 use shared::reduce::{Reducer, ReducerState, names};
 use shared::wire::{ResultStatus, ShardResult};

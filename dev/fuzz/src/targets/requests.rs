@@ -1,6 +1,6 @@
 //! Requests: their headers, their bodies, and the jobs and orders that these are.
 
-use server::strangers;
+use server::fuzzing;
 
 use super::{numbered, owned};
 use crate::Target;
@@ -18,11 +18,11 @@ fn run(input: &[u8]) {
     let end = input.windows(2).position(|pair| pair == b"\n\n");
     let (head, body) = input.split_at(end.map_or(0, |end| end + 2));
     let head = String::from_utf8_lossy(head);
-    let Some(body) = strangers::request(&head, body) else {
+    let Some(body) = fuzzing::request(&head, body) else {
         return;
     };
-    strangers::orders(&body);
-    for job in strangers::jobs(&body) {
+    fuzzing::orders(&body);
+    for job in fuzzing::jobs(&body) {
         assert!(job.plan().total_shards() > 0, "{job:?}");
     }
 }

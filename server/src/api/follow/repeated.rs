@@ -4,10 +4,9 @@ use std::time::Duration;
 
 use tokio::time::Instant;
 
-use super::Source;
-use super::news::Seen;
+use super::{Seen, Source};
+use crate::http::problem::ApiError;
 use crate::limits::Streams;
-use crate::problem::ApiError;
 
 /// Time between two looks at least.
 const PACE: Duration = Duration::from_millis(250);

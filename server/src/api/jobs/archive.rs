@@ -8,16 +8,16 @@ use axum::extract::{Path, Query, State};
 use axum::http::StatusCode;
 use shared::api::{ControlState, IsoTime, JobCreated, JobList, JobState, JobStatus};
 use shared::ids::JobId;
+use store::{JobRemoval, Outcome, Reopening, StoredJob};
 
 use super::lookup;
 use super::state::{self, Detail};
 use super::submit::hand_over;
+use crate::api::extract::{ApiClient, Submitter};
 use crate::api::to_its_end;
 use crate::app::App;
-use crate::auth::{ApiClient, Submitter};
 use crate::dispatch::ReadyJob;
-use crate::problem::ApiError;
-use crate::store::{JobRemoval, Outcome, Reopening, StoredJob};
+use crate::http::problem::ApiError;
 
 /// Jobs in an answer that asks for no number, and at most.
 const LIMITS: (usize, usize) = (50, 500);

@@ -6,8 +6,8 @@ use serde_json::Value;
 use shared::job::{CheckRule, Program, Redundancy};
 use shared::plan::RandomMode;
 
-use crate::api::settings::Checking;
 use crate::app::App;
+use crate::app::settings::Checking;
 
 const ADVICE: &str = "Anybody may join this cluster: with redundancy 'adaptive' other devices confirm a part of the results.";
 const CHECKED: &str = "As anybody may join this cluster, other devices confirm a part of the results (redundancy 'adaptive').";

@@ -13,9 +13,9 @@ use shared::api::{JobState, RunEnvelope};
 use shared::ids::{JobId, ShardIndex};
 use shared::job::RunJs;
 use shared::wire::ShardResult;
+use store::{Store, StoreError};
 
 use crate::api::stream_room::StreamRoom;
-use crate::store::{Store, StoreError};
 
 /// Where the rows go. No text inside the state looks like it: quotes in texts are escaped.
 const PLACE: &str = r#""aggregate":[]"#;

@@ -8,12 +8,12 @@ use axum::extract::{Path, State};
 use scheduler::Command;
 use shared::api::{ControlState, Controlled, JobState, Stopped};
 use shared::ids::JobId;
+use store::StoreError;
 
 use super::lookup;
+use crate::api::extract::Submitter;
 use crate::app::App;
-use crate::auth::Submitter;
-use crate::problem::ApiError;
-use crate::store::StoreError;
+use crate::http::problem::ApiError;
 
 /// How long a client waits for the store.
 const PATIENCE: Duration = Duration::from_secs(10);

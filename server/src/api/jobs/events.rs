@@ -21,18 +21,17 @@ use shared::job::RunJs;
 use shared::plan::Sharding;
 use shared::time::UnixMillis;
 use shared::wire::ShardResult;
+use store::StoredJob;
 
-use super::collected;
-use super::lookup;
 use super::state::{self, Detail};
+use super::{collected, lookup};
+use crate::api::extract::ApiClient;
 use crate::app::App;
-use crate::auth::ApiClient;
+use crate::dispatch::shard_name::shard_name;
 use crate::dispatch::{
     CompletedShards, EventPage, JobEvent, LoggedEvents, first_seq_after_restart,
 };
-use crate::problem::ApiError;
-use crate::shard_name::shard_name;
-use crate::store::StoredJob;
+use crate::http::problem::ApiError;
 
 /// Events in an answer that asks for no number, and at most.
 const LIMITS: (usize, usize) = (64, 256);

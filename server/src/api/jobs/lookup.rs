@@ -4,13 +4,13 @@ use axum::extract::Path;
 use axum::extract::rejection::PathRejection;
 use shared::api::JobState;
 use shared::ids::JobId;
+use store::StoredJob;
 
 use super::state::{self, Detail};
+use crate::api::extract::Submitter;
 use crate::app::App;
-use crate::auth::Submitter;
 use crate::dispatch::LiveJob;
-use crate::problem::ApiError;
-use crate::store::StoredJob;
+use crate::http::problem::ApiError;
 
 /// The job that a path names.
 pub(super) fn job_id(job: Result<Path<String>, PathRejection>) -> Result<JobId, ApiError> {

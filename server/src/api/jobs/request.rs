@@ -7,9 +7,9 @@ use shared::api::{Args, Language, ReducerView, RedundancyName, RunRequest};
 use shared::job::{CheckRule, JobSpec, PROGRAM_FILE, Program, Redundancy, RunJs, WHEELS};
 
 use super::lookup;
+use crate::api::extract::ApiClient;
 use crate::app::App;
-use crate::auth::ApiClient;
-use crate::problem::ApiError;
+use crate::http::problem::ApiError;
 
 /// `GET /api/jobs/<id>/request`
 pub(crate) async fn request(

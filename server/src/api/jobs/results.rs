@@ -20,17 +20,16 @@ use scheduler::Ending;
 use shared::api::{RESULT_FORMATS, ResultsEnd};
 use shared::ids::{JobId, ShardIndex};
 use shared::wire::ShardResult;
+use store::{Arrival, Outcome, StoreError, StoredJob};
 use tokio::time::{Instant, timeout};
 use tokio_util::io::ReaderStream;
 
-use super::lookup;
-use super::state;
+use super::{lookup, state};
+use crate::api::extract::ApiClient;
 use crate::api::stream_room::StreamRoom;
 use crate::app::App;
-use crate::auth::ApiClient;
 use crate::dispatch::Watch;
-use crate::problem::ApiError;
-use crate::store::{Arrival, Outcome, StoreError, StoredJob};
+use crate::http::problem::ApiError;
 use table::csv::{self, Manner};
 use table::{Table, xlsx};
 

@@ -8,15 +8,15 @@ use axum::http::StatusCode;
 use shared::api::{ControlState, JobCreated, Language};
 use shared::ids::Digest32;
 use shared::job::{Found, JobSpec, ProgramRequest, Source};
+use store::random;
 
 use super::checking;
 use super::submit::accept;
+use crate::api::extract::ApiClient;
 use crate::api::idempotency::Submission;
 use crate::api::packages;
 use crate::app::App;
-use crate::auth::ApiClient;
-use crate::problem::ApiError;
-use crate::random;
+use crate::http::problem::ApiError;
 
 /// Bytes of a program that is a stored file: the server holds it while the job runs, and so does each tab.
 const MAX_PROGRAM_BYTES: u64 = 4 * 1024 * 1024;

@@ -3,23 +3,23 @@
 //! Not here: counting that (`dispatch/tally`).
 
 use axum::Json;
-use axum::extract::Path;
-use axum::extract::State;
 use axum::extract::rejection::PathRejection;
+use axum::extract::{Path, State};
 use axum::http::HeaderMap;
 use axum::response::{IntoResponse, Response};
 use shared::api::{IsoTime, JobShards, ShardCounts};
 use shared::ids::JobId;
 use shared::plan::Plan;
+use store::shards_between;
 
 use super::lookup;
+use crate::api::extract::ApiClient;
 use crate::api::follow::{Repeated, Seen, Subject, follow, wants_events};
 use crate::app::App;
-use crate::auth::ApiClient;
+use crate::cluster::merge;
+use crate::cluster::rpc::Question;
 use crate::dispatch::{ShardsSeen, done_cells};
-use crate::peers::{Question, sums};
-use crate::problem::ApiError;
-use crate::store::shards_between;
+use crate::http::problem::ApiError;
 
 /// `GET /api/jobs/<id>/shards`
 pub(crate) async fn shards(
@@ -51,7 +51,7 @@ async fn seen(app: &App, job: JobId) -> Result<JobShards, ApiError> {
         return Ok(shards);
     }
     for other in app.peers.ask(&Question::Shards(job)).await {
-        sums::add_shards(&mut shards, other);
+        merge::add_shards(&mut shards, other);
     }
     let total = shards.shards.total;
     let completed = match shards.shards.completed == total {

@@ -10,9 +10,9 @@ use axum::response::{IntoResponse, Response};
 use super::collected;
 use super::lookup::{Found, find, job_id};
 use super::state::{self, Detail};
+use crate::api::extract::ApiClient;
 use crate::app::App;
-use crate::auth::ApiClient;
-use crate::problem::ApiError;
+use crate::http::problem::ApiError;
 
 /// `GET /api/jobs/<id>`; with `?result=none` the result is left out, other parameters say nothing.
 pub(crate) async fn show(

@@ -10,10 +10,9 @@ use shared::job::{JobSpec, RunJs};
 use shared::plan::Plan;
 use shared::reduce::{Reducer, ReducerState};
 use shared::wire::ShardResult;
+use store::{Outcome, Progress, StoredJob};
 
-use crate::dispatch::LiveJob;
-use crate::standing;
-use crate::store::{Outcome, Progress, StoredJob};
+use crate::dispatch::{LiveJob, job_status};
 
 /// How much of a state is wanted.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -33,13 +32,13 @@ pub(super) fn of_live(job: JobId, live: &LiveJob) -> JobState {
         completed, failed, ..
     } = live.view.progress;
     let plan = live.spec.plan();
-    let (status, control) = standing::of_running(plan, &live.view.progress, live.has_workers);
+    let (status, control) = job_status::of_running(plan, &live.view.progress, live.has_workers);
     let mut state = unfinished(job, &live.spec, completed, failed, control);
     state.key = named(&live.owner);
     state.status = status;
     state.partial = partial(&live.spec, &live.view.reducer_state, completed);
     state.checks = live.view.checked.clone();
-    state.waiting = standing::waiting_for(
+    state.waiting = job_status::waiting_for(
         &live.view.progress,
         state.checks.as_deref(),
         live.has_workers,
@@ -63,9 +62,9 @@ pub(super) fn of_stored(stored: &StoredJob, detail: Detail) -> JobState {
     let (status, control) = match ending(stored) {
         None => (
             JobStatus::unfinished(stored.spec.plan(), false),
-            standing::control_state(is_paused),
+            job_status::control_state(is_paused),
         ),
-        Some(ending) => standing::of_ended(ending),
+        Some(ending) => job_status::of_ended(ending),
     };
     let mut state = unfinished(stored.job, &stored.spec, completed, failed_shards, control);
     state.key = named(&stored.owner);

@@ -12,11 +12,11 @@ use shared::ids::JobId;
 use tokio::time::{Instant, timeout_at};
 
 use super::lookup;
+use crate::api::extract::ApiClient;
 use crate::api::follow::{Seen, Source, Subject, follow};
 use crate::app::App;
-use crate::auth::ApiClient;
 use crate::dispatch::Watch;
-use crate::problem::ApiError;
+use crate::http::problem::ApiError;
 
 /// Time between two looks at least: more of them nobody sees. The end is told at once.
 const PACE: Duration = Duration::from_millis(200);

@@ -8,15 +8,14 @@ use shared::api::{AddCreated, ControlState, JobCreated, JobStatus};
 use shared::ids::JobId;
 use shared::job::{JobSpec, advice, downgrade, parse_add, parse_run_js};
 use shared::plan::Plan;
+use store::{NewJob, random};
 
 use super::{checking, misspelt};
 use crate::api::idempotency::{Origin, Submission};
 use crate::api::to_its_end;
 use crate::app::App;
 use crate::dispatch::{JobPermit, ReadyJob};
-use crate::problem::ApiError;
-use crate::random;
-use crate::store::NewJob;
+use crate::http::problem::ApiError;
 
 /// `POST /api/jobs`
 pub(crate) async fn submit_add(

@@ -10,10 +10,9 @@ use std::fmt::Write;
 
 use serde_json::Value;
 
+use crate::api::docs::{HOST_MARK, escaped};
 use types::{Field, choices};
 
-/// Stands where the server's address goes, which each reader knows by another name.
-pub(super) const HOST_MARK: &str = "__HOST__";
 /// How to begin.
 const BEGIN: &str = include_str!("page/begin.html");
 /// The page from the base of all pages: links within it have to name it.
@@ -263,12 +262,6 @@ fn prose(text: &str) -> String {
         _ => format!("<code>{part}</code>"),
     });
     parts.collect()
-}
-
-pub(super) fn escaped(text: &str) -> String {
-    text.replace('&', "&amp;")
-        .replace('<', "&lt;")
-        .replace('"', "&quot;")
 }
 
 #[cfg(test)]

@@ -7,27 +7,17 @@
 use std::collections::VecDeque;
 
 use scheduler::{Ending, JobProgress};
-use shared::api::{IsoTime, JobCounters, JobMetrics, JobStatus, ShardProgress, TaskBrief};
+use shared::api::{IsoTime, JobCounters, JobMetrics, JobStatus, ShardProgress};
 use shared::ids::{JobId, WorkerId};
 use shared::plan::Plan;
 use shared::time::UnixMillis;
+use store::{EndedJob, EndedJobs};
 
-use crate::standing;
-use crate::store::{EndedJob, EndedJobs};
+use crate::dispatch::job_status;
+use crate::dispatch::running::Brief;
 
 /// Jobs that are listed.
 pub(crate) const MAX_LISTED: usize = 160;
-
-/// A running job as it is listed, but for how far it is.
-#[derive(Debug, Clone)]
-pub(in crate::dispatch) struct Brief {
-    pub(in crate::dispatch) name: Option<String>,
-    pub(in crate::dispatch) task: TaskBrief,
-    pub(in crate::dispatch) plan: Plan,
-    pub(in crate::dispatch) created_at: UnixMillis,
-    /// When something of it was stored last.
-    pub(in crate::dispatch) updated_at: UnixMillis,
-}
 
 #[derive(Debug, Default)]
 pub(in crate::dispatch) struct JobStats {
@@ -157,7 +147,7 @@ impl JobStats {
 impl Brief {
     fn count(&self, progress: &JobProgress, has_workers: bool, counters: &mut JobCounters) {
         counters.visible_jobs += 1;
-        let (status, _) = standing::of_running(self.plan, progress, has_workers);
+        let (status, _) = job_status::of_running(self.plan, progress, has_workers);
         match status {
             JobStatus::Queued => counters.queued += 1,
             JobStatus::Running | JobStatus::Done | JobStatus::Failed => counters.running += 1,
@@ -177,7 +167,7 @@ impl Brief {
         has_workers: bool,
         assigned: Option<WorkerId>,
     ) -> JobMetrics {
-        let (status, control_state) = standing::of_running(self.plan, progress, has_workers);
+        let (status, control_state) = job_status::of_running(self.plan, progress, has_workers);
         JobMetrics {
             job_id: job,
             status,
@@ -203,7 +193,7 @@ impl From<EndedJob> for Ended {
 }
 
 fn line_of_ended(job: EndedJob) -> JobMetrics {
-    let (status, control_state) = standing::of_ended(job.ending);
+    let (status, control_state) = job_status::of_ended(job.ending);
     JobMetrics {
         job_id: job.job,
         status,
@@ -240,6 +230,8 @@ const fn whole(plan: Plan) -> Option<()> {
 #[cfg(test)]
 mod tests {
     use shared::plan::Sharding;
+
+    use shared::api::TaskBrief;
 
     use super::*;
 

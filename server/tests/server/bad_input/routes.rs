@@ -198,7 +198,7 @@ pub(super) fn all(base: &str, known: &Known) -> Vec<Route> {
 
 /// The routes as the server's source lists them: those that nobody describes, and the others.
 pub(super) fn of_the_router() -> Vec<String> {
-    let source = include_str!("../../../src/router.rs");
+    let source = include_str!("../../../src/api/router.rs");
     let mut names = Vec::new();
     for rest in source.split(".route(").skip(1) {
         let first = rest.trim_start();

@@ -9,9 +9,8 @@ pub(super) mod xlsx;
 
 use std::borrow::Cow;
 use std::collections::HashMap;
-use std::fmt;
-use std::io;
 use std::sync::Arc;
+use std::{fmt, io};
 
 use serde::de::{MapAccess, Visitor};
 use serde::{Deserialize, Deserializer};
@@ -19,12 +18,12 @@ use serde_json::value::RawValue;
 use shared::api::ItemError;
 use shared::ids::{JobId, ShardIndex};
 use shared::wire::ShardResult;
+use store::StoreError;
+use store::blobs::items::Items;
+use store::blobs::slices::Slice;
 
 use crate::app::App;
-use crate::problem::ApiError;
-use crate::storage::items::Items;
-use crate::storage::slices::Slice;
-use crate::store::StoreError;
+use crate::http::problem::ApiError;
 
 /// Columns of a table at most; spreadsheets show no more.
 const MAX_COLUMNS: usize = 16_384;

@@ -3,9 +3,9 @@
 use std::borrow::Cow;
 
 use axum::body::Bytes;
+use store::StoreError;
 
 use super::{Cell, Table};
-use crate::store::StoreError;
 
 /// So that old versions of Excel read UTF-8.
 const BYTE_ORDER_MARK: &[u8] = b"\xef\xbb\xbf";

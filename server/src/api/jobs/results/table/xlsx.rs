@@ -4,11 +4,11 @@ use std::fs::File;
 use std::io::{self, Seek, SeekFrom};
 
 use rust_xlsxwriter::{Workbook, XlsxError};
+use store::blobs::StorageError;
 use tempfile::TempDir;
 
 use super::{Cell, Page, Table};
-use crate::problem::ApiError;
-use crate::storage::StorageError;
+use crate::http::problem::ApiError;
 
 /// What a sheet has room for, the header included.
 const MAX_ROWS: u64 = 1_048_576;

@@ -1,0 +1,7 @@
+//! Concurrency limits and fair shares, by key. Used by the server and by the blob store.
+
+mod semaphore;
+mod shares;
+
+pub use semaphore::Lines;
+pub use shares::{Claim, Lack, Shares};

@@ -1,0 +1,124 @@
+//! How keys share what there is only so much of: streams, room for jobs, the disk.
+//!
+//! A key may have seven eighths of what the others leave. So nobody is held to a part while there is plenty, no key takes
+//! the last of it, and nothing has to be set. A key that is the only one may have everything.
+
+use std::collections::HashMap;
+use std::sync::{Arc, Mutex, PoisonError};
+
+use tokio::sync::{OwnedSemaphorePermit, Semaphore};
+
+/// A key that has rivals leaves one in so many parts of what it could have.
+const PARTS: u64 = 8;
+
+/// Who wants some of what keys share. The default is `CLIENT_API_KEY` where there is no other.
+#[derive(Debug, Clone, Default)]
+pub struct Claim {
+    /// The name of the key.
+    pub key: String,
+    /// Whether other keys may want the same.
+    pub has_rivals: bool,
+}
+
+impl Claim {
+    /// The most that it may have where other keys leave so much.
+    pub const fn most_of(&self, left: u64) -> u64 {
+        match self.has_rivals {
+            true => left - left.div_ceil(PARTS),
+            false => left,
+        }
+    }
+}
+
+/// Why a key gets no more.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Lack {
+    /// There is no more.
+    All,
+    /// The rest is for others.
+    Share,
+}
+
+/// So many of something, for all keys together.
+#[derive(Debug)]
+pub struct Shares {
+    max: usize,
+    /// Keys that have some. Each semaphore began with `max`, and lacks what its key has.
+    keys: Mutex<HashMap<String, Arc<Semaphore>>>,
+}
+
+impl Shares {
+    pub fn new(max: usize) -> Self {
+        Self {
+            max,
+            keys: Mutex::default(),
+        }
+    }
+
+    /// Takes so many, until they are dropped.
+    ///
+    /// # Errors
+    /// [`Lack`].
+    pub fn take(&self, claim: &Claim, count: u32) -> Result<OwnedSemaphorePermit, Lack> {
+        let mut keys = self.keys.lock().unwrap_or_else(PoisonError::into_inner);
+        let (mut own, mut left) = (0, self.max as u64);
+        keys.retain(|key, permits| {
+            let held = (self.max - permits.available_permits()) as u64;
+            match *key == claim.key {
+                true => own = held,
+                false => left -= held,
+            }
+            held > 0
+        });
+        let wanted = own + u64::from(count);
+        if wanted > left {
+            return Err(Lack::All);
+        }
+        if wanted > claim.most_of(left) {
+            return Err(Lack::Share);
+        }
+        let permits = keys.entry(claim.key.clone());
+        let permits = permits.or_insert_with(|| Arc::new(Semaphore::new(self.max)));
+        let taken = Arc::clone(permits).try_acquire_many_owned(count);
+        taken.map_err(|_| Lack::All)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn rival(key: &str) -> Claim {
+        Claim {
+            key: key.into(),
+            has_rivals: true,
+        }
+    }
+
+    #[test]
+    fn each_key_leaves_an_eighth_of_what_the_others_leave() {
+        let shares = Shares::new(1024);
+        let all_of = |key| {
+            let taken = std::iter::from_fn(|| shares.take(&rival(key), 1).ok());
+            taken.collect::<Vec<_>>()
+        };
+        let [ada, ben, eve] = ["ada", "ben", "eve"].map(all_of);
+        assert_eq!([ada.len(), ben.len(), eve.len()], [896, 112, 14]);
+        assert_eq!(shares.take(&rival("ada"), 1).unwrap_err(), Lack::Share);
+        assert_eq!(shares.take(&rival("new"), 3).unwrap_err(), Lack::All);
+        drop((ada, eve));
+        assert_eq!(all_of("ben").len(), 896 - 112);
+        assert_eq!(
+            shares.keys.lock().unwrap().len(),
+            1,
+            "who has none is forgotten"
+        );
+    }
+
+    #[test]
+    fn the_only_key_may_have_everything() {
+        let shares = Shares::new(1024);
+        let _all = shares.take(&Claim::default(), 1024).unwrap();
+        assert_eq!(shares.take(&Claim::default(), 1).unwrap_err(), Lack::All);
+    }
+}

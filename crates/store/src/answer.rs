@@ -1,0 +1,84 @@
+//! What a store answers: later, and not always what was wanted.
+
+use std::future::Future;
+use std::pin::Pin;
+
+/// Answer of a store.
+pub(crate) type StoreFuture<T> = Pin<Box<dyn Future<Output = Result<T, StoreError>> + Send>>;
+
+/// Why something is not stored or cannot be read. The texts are shown to clients.
+#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
+pub enum StoreError {
+    /// No room.
+    #[error("the disk is full")]
+    Full,
+    /// Somebody else holds the database.
+    #[error("the database is locked")]
+    Locked,
+    /// The file is not what was written.
+    #[error("the database is damaged")]
+    Damaged,
+    /// What is written would be gone at the next start.
+    #[error("a file of the database was moved, removed or replaced")]
+    Moved,
+    /// It cannot be reached.
+    #[error("the database cannot be reached")]
+    Away,
+    /// Other servers that share it have gone on without this one, which begins anew.
+    #[error("other servers have taken over what this one had")]
+    Taken,
+    /// A change breaks a rule of the database: it is never taken, whatever becomes of others.
+    #[error("the database does not take it")]
+    Refused,
+    /// The disk fails or may not be written.
+    #[error("the disk cannot be used")]
+    Disk,
+    /// Too much waits for it already; what was asked does not happen.
+    #[error("too much waits to be written")]
+    Busy,
+    /// It has not answered yet; what was asked may still happen.
+    #[error("it has not answered in time, what was asked may still happen")]
+    Slow,
+    /// A delta came before its predecessor.
+    #[error("delta {seq} does not follow {stored}")]
+    Gap {
+        /// What is stored.
+        stored: u64,
+        /// What came.
+        seq: u64,
+    },
+    /// The job that a delta belongs to is not stored, or has ended.
+    #[error("the job is not open")]
+    JobNotOpen,
+    /// No such job, or none any more.
+    #[error("the job is not stored any more")]
+    UnknownJob,
+    /// The store was closed.
+    #[error("the server is stopping")]
+    Closed,
+    /// Anything else; it is logged where it happens.
+    #[error("the store has failed")]
+    Failed,
+}
+
+impl StoreError {
+    /// Whether a delta that follows those that are stored fares so for good, while others may fare
+    /// well.
+    pub const fn is_refusal(&self) -> bool {
+        match self {
+            Self::Refused | Self::Gap { .. } | Self::JobNotOpen => true,
+            Self::Full
+            | Self::Locked
+            | Self::Damaged
+            | Self::Moved
+            | Self::Away
+            | Self::Taken
+            | Self::Disk
+            | Self::Busy
+            | Self::Slow
+            | Self::UnknownJob
+            | Self::Closed
+            | Self::Failed => false,
+        }
+    }
+}

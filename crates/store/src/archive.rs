@@ -1,0 +1,42 @@
+//! Jobs as their owners keep them: listed, removed, and taken up again where something of them failed.
+
+use shared::ids::JobId;
+
+use super::answer::StoreFuture;
+use super::jobs::{StoredJob, UnfinishedJob};
+
+/// What a store does for the archive of jobs.
+pub trait ArchiveStore {
+    /// At most `limit` jobs, the newest first, from the one after `after` on.
+    fn jobs(&self, after: Option<JobId>, limit: usize) -> StoreFuture<Vec<StoredJob>>;
+
+    /// Makes a job that has ended unknown; what it takes is freed bit by bit.
+    fn remove_job(&self, job: JobId) -> StoreFuture<JobRemoval>;
+
+    /// Makes a job that has ended with a result go on with those shards that failed, as if they had never
+    /// been tried.
+    fn reopen_job(&self, job: JobId) -> StoreFuture<Reopening>;
+}
+
+/// What became of a wish to remove a job.
+#[derive(Debug, Clone, PartialEq)]
+pub enum JobRemoval {
+    /// As it was.
+    Removed(Box<StoredJob>),
+    Unfinished,
+    Unknown,
+}
+
+/// What became of a wish to take a job up again.
+#[derive(Debug, Clone, PartialEq)]
+pub enum Reopening {
+    /// Ready to run.
+    Reopened(Box<UnfinishedJob>),
+    /// It runs anyway.
+    Unfinished,
+    /// It has no result, or no shard of its own failed.
+    NothingFailed,
+    /// A file or data set that it needs is deleted.
+    DataGone,
+    Unknown,
+}

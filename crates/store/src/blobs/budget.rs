@@ -1,0 +1,141 @@
+//! How much of the disk people may take.
+
+use std::path::Path;
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::{Mutex, MutexGuard, PoisonError};
+
+use super::holdings::{Account, Held};
+use crate::Stored;
+
+/// What stays free of the disk, for the database above all.
+const RESERVE_BYTES: u64 = 1 << 30;
+/// Where the operator sets no bound, it is half of what would be free, and this at most.
+const MAX_BYTES: u64 = 10 << 30;
+
+/// What a database takes without results, about.
+const BARE_DATABASE_BYTES: u64 = 1 << 20;
+
+/// Bytes that may be taken, and those that are.
+#[derive(Debug)]
+pub(super) struct Budget {
+    max: u64,
+    taken: Mutex<u64>,
+    /// What other servers have received, and this one has no copy of.
+    elsewhere: Mutex<Held>,
+    /// What the database takes, where results are.
+    results: AtomicU64,
+}
+
+/// Why nothing more may be taken.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
+pub enum Exhausted {
+    #[error(
+        "There is no room for this: files and data sets may take {max} bytes in all, and what unfinished jobs need or somebody used within the last hour stays. Delete what you do not need, try again later, or have the operator raise STORAGE_MAX_BYTES."
+    )]
+    Budget { max: u64 },
+    #[error(
+        "There is no room for this: the files and data sets of this key may take {max} bytes at the moment, as the rest is for other keys. Delete what you do not need, try again later, or have the operator raise STORAGE_MAX_BYTES."
+    )]
+    Share { max: u64 },
+    #[error(
+        "There is no room for this: the jobs of this key and their results take its share of the disk. Delete jobs that you do not need, or have the operator raise STORAGE_MAX_BYTES."
+    )]
+    Jobs,
+    #[error(
+        "The server's disk is nearly full; delete files and data sets that you do not need, or have the operator make room on it."
+    )]
+    Disk,
+}
+
+impl Budget {
+    /// `max` bytes, or a share of the disk for 0; `taken` of them are.
+    pub(super) fn new(max: u64, taken: u64, folder: &Path) -> Self {
+        let automatic = || (free_bytes(folder).saturating_add(taken) / 2).min(MAX_BYTES);
+        Self {
+            max: if max == 0 { automatic() } else { max },
+            taken: Mutex::new(taken),
+            elsewhere: Mutex::default(),
+            results: AtomicU64::new(0),
+        }
+    }
+
+    /// Takes bytes that are about to be written in `folder`.
+    pub(super) fn take(
+        &self,
+        bytes: u64,
+        account: &Account,
+        folder: &Path,
+    ) -> Result<(), Exhausted> {
+        check_disk(bytes, folder)?;
+        let mut taken = self.taken.lock().unwrap_or_else(PoisonError::into_inner);
+        let sum = taken.saturating_add(bytes);
+        if account.is_for_copy {
+            *taken = sum;
+            return Ok(());
+        }
+        let others = self.results.load(Ordering::Relaxed) + self.elsewhere().bytes;
+        let Some(free) = self.max.checked_sub(sum.saturating_add(others)) else {
+            return Err(Exhausted::Budget { max: self.max });
+        };
+        if let Some(holding) = &account.holding {
+            let mut held = holding.held();
+            let own = held.bytes + bytes;
+            let max = account.claim.most_of(own + free);
+            if own > max {
+                return Err(Exhausted::Share { max });
+            }
+            held.bytes = own;
+        }
+        *taken = sum;
+        Ok(())
+    }
+
+    /// Notes what the database takes. What results take of it, and what is left for more; `None` where nothing is.
+    pub(super) fn room_for_results(&self, database: u64, folder: &Path) -> (u64, Option<u64>) {
+        let results = database.saturating_sub(BARE_DATABASE_BYTES);
+        self.results.store(results, Ordering::Relaxed);
+        let taken = *self.taken.lock().unwrap_or_else(PoisonError::into_inner);
+        let free = self.max.checked_sub(taken.saturating_add(results));
+        let of_disk = free_bytes(folder).checked_sub(RESERVE_BYTES);
+        (results, free.min(of_disk))
+    }
+
+    /// Whether so many bytes could be taken if nothing else was.
+    pub(super) const fn could_take(&self, bytes: u64, account: &Account) -> bool {
+        bytes <= account.claim.most_of(self.max)
+    }
+
+    /// These are all that only other servers have, each with its bytes.
+    pub(super) fn note_elsewhere(&self, all: impl IntoIterator<Item = (Stored, u64)>) {
+        self.elsewhere().replace(all);
+    }
+
+    /// These are here from now on, or nowhere.
+    pub(super) fn forget_elsewhere(&self, stored: &[Stored]) {
+        self.elsewhere().remove(stored);
+    }
+
+    fn elsewhere(&self) -> MutexGuard<'_, Held> {
+        self.elsewhere
+            .lock()
+            .unwrap_or_else(PoisonError::into_inner)
+    }
+
+    pub(super) fn give_back(&self, bytes: u64) {
+        let mut taken = self.taken.lock().unwrap_or_else(PoisonError::into_inner);
+        *taken = taken.saturating_sub(bytes);
+    }
+}
+
+/// Whether so many bytes in `folder` leave the reserve free.
+pub(super) fn check_disk(bytes: u64, folder: &Path) -> Result<(), Exhausted> {
+    match free_bytes(folder) < bytes.saturating_add(RESERVE_BYTES) {
+        true => Err(Exhausted::Disk),
+        false => Ok(()),
+    }
+}
+
+/// What others than the system's owner may still write; everything where that is not known.
+fn free_bytes(folder: &Path) -> u64 {
+    rustix::fs::statvfs(folder).map_or(u64::MAX, |disk| disk.f_bavail.saturating_mul(disk.f_frsize))
+}

@@ -1,0 +1,151 @@
+//! Files and data sets of servers that share a store: it has their bytes as well, and each server copies what it needs
+//! into its own folder. They never change, so a copy is as good as any other.
+
+use std::fs::File;
+use std::io::{Read, Seek, SeekFrom, Write};
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+
+use shared::job::JobSpec;
+
+use super::draft::Draft;
+use super::error::StorageError;
+use super::folder::{disk_bytes, in_blocks};
+use super::handle::{Storage, blocking};
+use super::holdings::Account;
+use super::items;
+use crate::{BlobPiece, Stored};
+
+/// Bytes that are stored and read at once.
+const PIECE_BYTES: u64 = 1 << 20;
+
+impl Storage {
+    /// Gives the other servers what has its place here.
+    pub(super) async fn share(&self, stored: Stored) -> Result<(), StorageError> {
+        if !self.store.may_be_shared() {
+            return Ok(());
+        }
+        for (part, path) in self.parts(stored) {
+            for piece in 0.. {
+                let path = path.clone();
+                let bytes = blocking(move || read_piece(&path, piece)).await?;
+                let is_last = (bytes.len() as u64) < PIECE_BYTES;
+                let place = BlobPiece {
+                    stored,
+                    part,
+                    piece,
+                };
+                self.store.put_piece(place, bytes).await?;
+                if is_last {
+                    break;
+                }
+            }
+        }
+        Ok(())
+    }
+
+    /// Copies what another server has received, unless it is here. What nobody has stays missing.
+    pub async fn bring(self: &Arc<Self>, stored: Stored) -> Result<(), StorageError> {
+        let is_here = || self.folder.place_of(stored).exists();
+        if !self.store.may_be_shared() || is_here() {
+            return Ok(());
+        }
+        // All devices of a job ask at the same moment.
+        let _alone = self.copying.enter(stored).await;
+        if is_here() {
+            return Ok(());
+        }
+        let mut drafts = Vec::new();
+        for (part, path) in self.parts(stored) {
+            let storage = Arc::clone(self);
+            let mut draft = blocking(move || Draft::new(&storage, Account::for_copy())).await?;
+            for piece in 0.. {
+                let place = BlobPiece {
+                    stored,
+                    part,
+                    piece,
+                };
+                let Some(bytes) = self.store.piece(place).await? else {
+                    return Ok(());
+                };
+                let is_last = (bytes.len() as u64) < PIECE_BYTES;
+                draft = blocking(move || {
+                    draft.write_all(&bytes)?;
+                    Ok(draft)
+                })
+                .await?;
+                if is_last {
+                    break;
+                }
+            }
+            drafts.push((draft, path));
+        }
+        let _stays = self.changes.read().await;
+        self.budget.forget_elsewhere(&[stored]);
+        let folder = self.folder.clone();
+        blocking(move || match stored {
+            Stored::File(hash) => {
+                for (draft, _) in drafts {
+                    let bytes = in_blocks(draft.bytes);
+                    if folder.place_file(draft.file, hash)? {
+                        draft.room.keep(bytes);
+                    }
+                }
+                Ok(())
+            }
+            Stored::Dataset(dataset) => {
+                let whole = folder.draft_folder()?;
+                let mut rooms = Vec::new();
+                for (draft, path) in drafts {
+                    let name = path.file_name().unwrap_or_default();
+                    draft.file.as_file().sync_all()?;
+                    let file = draft.file.persist(whole.path().join(name));
+                    file.map_err(|error| error.error)?;
+                    rooms.push(draft.room);
+                }
+                // One whose client has gone may have come first.
+                if folder.place_dataset(whole, dataset).is_ok() {
+                    let mut left = disk_bytes(&folder.place_of(stored))?;
+                    for room in rooms {
+                        left = room.keep_of(left);
+                    }
+                }
+                Ok(())
+            }
+        })
+        .await
+    }
+
+    /// As [`Self::bring`]: what cannot be copied is missing, as if nobody had it.
+    pub async fn bring_if_it_can(self: &Arc<Self>, stored: Stored) {
+        if let Err(error) = self.bring(stored).await {
+            tracing::warn!(%error, "what another server has received cannot be copied");
+        }
+    }
+
+    /// Has the items here that the shards of a job work on.
+    pub async fn bring_items(self: &Arc<Self>, spec: &JobSpec) {
+        if let Some(data) = spec.program().and_then(|program| program.data) {
+            self.bring_if_it_can(Stored::Dataset(data.dataset)).await;
+        }
+    }
+
+    /// The files that something is made of, in an order that never changes.
+    fn parts(&self, stored: Stored) -> Vec<(i16, PathBuf)> {
+        let place = self.folder.place_of(stored);
+        match stored {
+            Stored::File(_) => vec![(0, place)],
+            Stored::Dataset(_) => (0..)
+                .zip(items::FILES.map(|name| place.join(name)))
+                .collect(),
+        }
+    }
+}
+
+fn read_piece(path: &Path, piece: u32) -> Result<Vec<u8>, StorageError> {
+    let mut file = File::open(path)?;
+    file.seek(SeekFrom::Start(u64::from(piece) * PIECE_BYTES))?;
+    let mut bytes = Vec::new();
+    file.take(PIECE_BYTES).read_to_end(&mut bytes)?;
+    Ok(bytes)
+}

@@ -1,0 +1,317 @@
+//! Data sets: reading them from people's files, and what their owners ask of them.
+
+use std::collections::BTreeSet;
+use std::io;
+use std::sync::Arc;
+
+use datasets::{Options, Sink};
+use memchr::memmem::Finder;
+use serde_json::Value;
+use shared::api::{DatasetItems, DatasetList, DatasetView, Understood};
+use shared::ids::{DatasetId, Digest32};
+use tempfile::TempDir;
+
+use super::draft::Draft;
+use super::error::StorageError;
+use super::folder::{BLOCK_BYTES, disk_bytes};
+use super::handle::{Storage, blocking};
+use super::holdings::Account;
+use super::items::ItemsWriter;
+use super::room::Room;
+use crate::{
+    NamedAnswer, NewDataset, Page, Removal, Standing, StoreError, Stored, StoredDataset, random,
+};
+
+/// The member of an item that names a file.
+const FILE_MEMBER: &str = "$file";
+/// Files that the items of a data set may name: as many rows are written in one transaction.
+const MAX_FILES: usize = 100_000;
+/// Of a list, each with its sample.
+const LOADED_AT_ONCE: u32 = 8;
+/// A page of the list ends beyond so many bytes.
+const LISTED_BYTES: usize = 4 << 20;
+
+impl Storage {
+    /// The bytes of stored files, in this order.
+    pub async fn join_files(
+        self: &Arc<Self>,
+        pieces: Vec<Digest32>,
+        account: Account,
+    ) -> Result<Draft, StorageError> {
+        for piece in &pieces {
+            self.bring(Stored::File(*piece)).await?;
+        }
+        let storage = Arc::clone(self);
+        blocking(move || {
+            let is_missing = |piece: &Digest32| !storage.file_path(*piece).exists();
+            let missing: Vec<_> = pieces.iter().copied().filter(is_missing).collect();
+            if !missing.is_empty() {
+                return Err(StorageError::Missing(missing));
+            }
+            let mut draft = Draft::new(&storage, account)?;
+            for piece in pieces {
+                draft.append(&mut storage.open_file(piece)?)?;
+            }
+            Ok(draft)
+        })
+        .await
+    }
+
+    /// Reads a data set from what was received.
+    pub async fn read_dataset(
+        self: &Arc<Self>,
+        text: Draft,
+        options: Options,
+    ) -> Result<ReadDataset, StorageError> {
+        let account = text.room.account.clone();
+        let storage = Arc::clone(self);
+        let read = move || Reading::new(&storage, text.room.account.clone())?.read(&text, &options);
+        self.in_turn(&account, read).await
+    }
+
+    /// Stores a data set that was read.
+    pub async fn add_dataset(
+        self: Arc<Self>,
+        read: ReadDataset,
+        owner: String,
+        answer: impl FnOnce(&DatasetView) -> Option<NamedAnswer>,
+    ) -> Result<DatasetView, StorageError> {
+        let dataset = DatasetId::from_bytes(random::bytes());
+        let created_at = self.clock.wall();
+        let view = self.view(StoredDataset {
+            dataset,
+            created_at,
+            understood: read.understood.clone(),
+            standing: Standing {
+                serial: 0,
+                used_at: self.clock.running(),
+                jobs: 0,
+                datasets: 0,
+            },
+        });
+        // Its row has the sample and the columns, which count for the key where they are long.
+        let row_blocks =
+            serde_json::to_vec(&view).map_or(0, |json| json.len() as u64 / BLOCK_BYTES);
+        let new = NewDataset {
+            dataset,
+            owner: owner.clone(),
+            created_at,
+            bytes: read.disk_bytes + row_blocks * BLOCK_BYTES,
+            understood: read.understood,
+            files: read.files.into_iter().collect(),
+            answer: answer(&view),
+        };
+        // Nothing goes while its bytes are in place and its row is not there yet.
+        let stays = self.changes.read().await;
+        let folder = self.folder.clone();
+        blocking(move || {
+            folder.place_dataset(read.folder, dataset)?;
+            read.room.keep(read.disk_bytes);
+            Ok(())
+        })
+        .await?;
+        self.share(Stored::Dataset(dataset)).await?;
+        self.holdings
+            .add(&owner, Stored::Dataset(dataset), new.bytes);
+        let missing = self.store.add_dataset(new).await;
+        drop(stays);
+        self.changed.notify_one();
+        if !matches!(&missing, Ok(missing) if missing.is_empty()) {
+            self.remove_bytes(vec![Stored::Dataset(dataset)]).await;
+        }
+        match missing? {
+            missing if missing.is_empty() => Ok(view),
+            missing => Err(StorageError::Missing(missing)),
+        }
+    }
+
+    /// A data set of the owner's, which stays for a while from here on.
+    pub async fn use_dataset(
+        self: &Arc<Self>,
+        dataset: DatasetId,
+        owner: String,
+    ) -> Result<Option<DatasetView>, StoreError> {
+        let stored = self.store.use_dataset(dataset, owner).await?;
+        if stored.is_some() {
+            self.bring_if_it_can(Stored::Dataset(dataset)).await;
+        }
+        Ok(stored.map(|stored| self.view(stored)))
+    }
+
+    /// A page without samples; a shorter one where they have very many columns.
+    pub async fn datasets(&self, owner: String, mut page: Page) -> Result<DatasetList, StoreError> {
+        let (mut datasets, mut bytes) = (Vec::new(), 0);
+        loop {
+            let few = Page {
+                limit: page.limit.min(LOADED_AT_ONCE),
+                ..page
+            };
+            let mut stored = self.store.datasets(owner.clone(), few.and_one()).await?;
+            let next = few.cut(&mut stored, |dataset| dataset.standing);
+            page.limit -= few.limit;
+            for stored in stored {
+                page.before = stored.standing.serial;
+                let view = DatasetView {
+                    sample: Vec::new(),
+                    ..self.view(stored)
+                };
+                bytes += serde_json::to_vec(&view).map_or(0, |json| json.len());
+                datasets.push(view);
+            }
+            if next.is_none() || page.limit == 0 || bytes >= LISTED_BYTES {
+                return Ok(DatasetList { datasets, next });
+            }
+        }
+    }
+
+    /// Items from `from` on, `limit` at most, and fewer where they are large.
+    pub async fn items_of(
+        self: &Arc<Self>,
+        dataset: DatasetId,
+        from: u64,
+        limit: u64,
+    ) -> Result<DatasetItems, StorageError> {
+        let storage = Arc::clone(self);
+        blocking(move || {
+            let items = storage.items(dataset)?;
+            let from = from.min(items.count());
+            let end = items.page_end(from..from.saturating_add(limit).min(items.count()))?;
+            let mut text = vec![b'['];
+            items.read_into(from..end, &mut text)?;
+            for byte in &mut text {
+                // Within an item a line break is written as two letters.
+                if *byte == b'\n' {
+                    *byte = b',';
+                }
+            }
+            text.push(b']');
+            let items_read = serde_json::from_slice(&text).map_err(io::Error::from)?;
+            Ok(DatasetItems {
+                items: items_read,
+                next: (end < items.count()).then_some(end),
+            })
+        })
+        .await
+    }
+
+    pub async fn remove_dataset(
+        &self,
+        dataset: DatasetId,
+        owner: String,
+    ) -> Result<Removal, StoreError> {
+        let _alone = self.changes.write().await;
+        let removal = self.store.remove_dataset(dataset, owner).await?;
+        if removal == Removal::Last {
+            self.remove_bytes(vec![Stored::Dataset(dataset)]).await;
+        }
+        Ok(removal)
+    }
+}
+
+/// Takes items as they are read.
+struct Reading {
+    folder: TempDir,
+    items: ItemsWriter,
+    room: Room,
+    bytes: u64,
+    count: u64,
+    finder: Finder<'static>,
+    files: BTreeSet<Digest32>,
+}
+
+/// A data set that was read and has no place yet.
+#[derive(Debug)]
+pub struct ReadDataset {
+    folder: TempDir,
+    room: Room,
+    disk_bytes: u64,
+    understood: Understood,
+    files: BTreeSet<Digest32>,
+}
+
+impl Reading {
+    fn new(storage: &Arc<Storage>, account: Account) -> Result<Self, StorageError> {
+        let folder = storage.folder.draft_folder()?;
+        Ok(Self {
+            items: ItemsWriter::create(folder.path())?,
+            folder,
+            room: Room::new(Arc::clone(storage), account),
+            bytes: 0,
+            count: 0,
+            finder: Finder::new(FILE_MEMBER),
+            files: BTreeSet::new(),
+        })
+    }
+
+    fn read(mut self, text: &Draft, options: &Options) -> Result<ReadDataset, StorageError> {
+        let understood = datasets::read(text.file.as_file(), options, &mut self)?;
+        self.items.finish()?;
+        let disk_bytes = disk_bytes(self.folder.path())?;
+        self.room.reach(disk_bytes)?;
+        Ok(ReadDataset {
+            folder: self.folder,
+            room: self.room,
+            disk_bytes,
+            understood,
+            files: self.files,
+        })
+    }
+
+    fn add(&mut self, json: &[u8]) -> Result<(), StorageError> {
+        if self.finder.find(json).is_some() {
+            let item = serde_json::from_slice(json).map_err(|cause| StorageError::Item {
+                number: self.count + 1,
+                cause,
+            })?;
+            note_files(&item, &mut self.files);
+            if self.files.len() > MAX_FILES {
+                return Err(StorageError::TooManyFiles { max: MAX_FILES });
+            }
+        }
+        self.count += 1;
+        self.bytes += ItemsWriter::bytes_of(json);
+        self.room.reach(self.bytes)?;
+        Ok(self.items.push(json)?)
+    }
+}
+
+impl Sink for Reading {
+    fn item(&mut self, json: &[u8]) -> io::Result<()> {
+        Ok(self.add(json)?)
+    }
+}
+
+/// Collects the hashes of all `{"$file": "<hash>"}` in an item.
+fn note_files(value: &Value, files: &mut BTreeSet<Digest32>) {
+    match value {
+        Value::Null | Value::Bool(_) | Value::Number(_) | Value::String(_) => {}
+        Value::Array(values) => values.iter().for_each(|value| note_files(value, files)),
+        Value::Object(members) => {
+            let hash = members.get(FILE_MEMBER).and_then(Value::as_str);
+            match hash.and_then(|hash| hash.parse().ok()) {
+                Some(hash) if members.len() == 1 => {
+                    files.insert(hash);
+                }
+                Some(_) | None => members.values().for_each(|value| note_files(value, files)),
+            }
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn files_are_found_wherever_an_item_names_them() {
+        let [one, two, three] = [b"1", b"2", b"3"].map(|text| Digest32::of(text));
+        let item = serde_json::json!({
+            "name": "$file", "file": {"$file": one.to_string()},
+            "more": [{"$file": two.to_string()}, {"$file": "no hash"}],
+            "other": {"$file": three.to_string(), "$file2": 1},
+        });
+        let mut files = BTreeSet::new();
+        note_files(&item, &mut files);
+        assert_eq!(files, BTreeSet::from([one, two]));
+    }
+}

@@ -1,0 +1,139 @@
+//! What is being received: it takes room as it grows, and is gone when it is dropped. All of it is for
+//! threads that may block.
+
+use std::fs::File;
+use std::io::{self, Write};
+use std::sync::Arc;
+
+use ring::digest::{Context, SHA256};
+use shared::api::FileStored;
+use shared::ids::Digest32;
+use tempfile::NamedTempFile;
+
+use super::error::StorageError;
+use super::folder::in_blocks;
+use super::handle::Storage;
+use super::holdings::Account;
+use super::room::Room;
+
+/// What bytes are received into. Its errors are [`StorageError`]s.
+pub trait Receive: Write + Send + 'static {
+    /// Makes room for so many bytes in all, or refuses them before they come.
+    fn expect(&mut self, bytes: u64) -> Result<(), StorageError>;
+}
+
+/// Bytes that a data set is going to be read from.
+#[expect(missing_debug_implementations, reason = "the hash context has none")]
+pub struct Draft {
+    pub(super) file: NamedTempFile,
+    pub(super) room: Room,
+    pub(super) bytes: u64,
+    /// Only of what may come again.
+    hash: Option<Context>,
+}
+
+impl Draft {
+    pub fn new(storage: &Arc<Storage>, account: Account) -> Result<Self, StorageError> {
+        Ok(Self {
+            file: storage.folder.draft()?,
+            room: Room::new(Arc::clone(storage), account),
+            bytes: 0,
+            hash: None,
+        })
+    }
+
+    /// One that also takes the hash of what comes.
+    pub fn hashed(storage: &Arc<Storage>, account: Account) -> Result<Self, StorageError> {
+        Ok(Self {
+            hash: Some(Context::new(&SHA256)),
+            ..Self::new(storage, account)?
+        })
+    }
+
+    /// SHA-256 of what came, if it was taken.
+    pub fn hash(&self) -> Option<Digest32> {
+        self.hash.as_ref().map(digest)
+    }
+
+    /// Adds the bytes of another file.
+    pub(super) fn append(&mut self, file: &mut File) -> Result<(), StorageError> {
+        self.expect(self.bytes + file.metadata()?.len())?;
+        self.bytes += io::copy(file, self.file.as_file_mut())?;
+        Ok(())
+    }
+}
+
+impl Receive for Draft {
+    fn expect(&mut self, bytes: u64) -> Result<(), StorageError> {
+        self.room.reach(in_blocks(bytes))
+    }
+}
+
+impl Write for Draft {
+    fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
+        let sum = self.bytes + bytes.len() as u64;
+        self.expect(sum)?;
+        if let Some(hash) = &mut self.hash {
+            hash.update(bytes);
+        }
+        self.file.write_all(bytes).map_err(StorageError::Io)?;
+        self.bytes = sum;
+        Ok(bytes.len())
+    }
+
+    fn flush(&mut self) -> io::Result<()> {
+        Ok(())
+    }
+}
+
+/// A file that is going to be stored as it is.
+#[expect(missing_debug_implementations, reason = "the hash context has none")]
+pub struct FileDraft {
+    pub(super) draft: Draft,
+    hash: Context,
+    max: u64,
+}
+
+impl FileDraft {
+    pub fn new(storage: &Arc<Storage>, account: Account) -> Result<Self, StorageError> {
+        Ok(Self {
+            draft: Draft::new(storage, account)?,
+            hash: Context::new(&SHA256),
+            max: storage.settings.max_file_bytes,
+        })
+    }
+
+    /// What came.
+    pub fn stored(&self) -> FileStored {
+        FileStored {
+            hash: digest(&self.hash),
+            bytes: self.draft.bytes,
+        }
+    }
+}
+
+fn digest(context: &Context) -> Digest32 {
+    let hash = context.clone().finish();
+    Digest32::from_bytes(hash.as_ref().try_into().expect("SHA-256 has 32 bytes"))
+}
+
+impl Receive for FileDraft {
+    fn expect(&mut self, bytes: u64) -> Result<(), StorageError> {
+        if bytes > self.max {
+            return Err(StorageError::TooLarge { max: self.max });
+        }
+        self.draft.expect(bytes)
+    }
+}
+
+impl Write for FileDraft {
+    fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
+        self.expect(self.draft.bytes + bytes.len() as u64)?;
+        self.hash.update(bytes);
+        self.draft.write(bytes)
+    }
+
+    fn flush(&mut self) -> io::Result<()> {
+        Ok(())
+    }
+}

@@ -1,0 +1,57 @@
+//! Why something is not stored.
+
+use std::io;
+
+use shared::ids::Digest32;
+
+use super::budget::Exhausted;
+use crate::StoreError;
+
+/// It travels inside of [`io::Error`] where bytes are written through others.
+#[derive(Debug, thiserror::Error)]
+pub enum StorageError {
+    #[error("a file may have {max} bytes")]
+    TooLarge { max: u64 },
+    #[error(transparent)]
+    Exhausted(#[from] Exhausted),
+    /// The items of a data set name files that are not there.
+    #[error("{} files are missing", .0.len())]
+    Missing(Vec<Digest32>),
+    #[error("the items name more than {max} files")]
+    TooManyFiles { max: usize },
+    /// An item that may name files cannot be looked through.
+    #[error("item {number} cannot be read: {cause}")]
+    Item {
+        number: u64,
+        cause: serde_json::Error,
+    },
+    /// The file cannot be understood.
+    #[error(transparent)]
+    Dataset(datasets::DatasetError),
+    #[error(transparent)]
+    Store(#[from] StoreError),
+    #[error("the disk cannot be used: {0}")]
+    Io(io::Error),
+}
+
+impl From<io::Error> for StorageError {
+    fn from(error: io::Error) -> Self {
+        error.downcast().unwrap_or_else(Self::Io)
+    }
+}
+
+impl From<StorageError> for io::Error {
+    fn from(error: StorageError) -> Self {
+        Self::other(error)
+    }
+}
+
+impl From<datasets::DatasetError> for StorageError {
+    fn from(error: datasets::DatasetError) -> Self {
+        if let datasets::DatasetError::Io(error) = error {
+            error.into()
+        } else {
+            Self::Dataset(error)
+        }
+    }
+}

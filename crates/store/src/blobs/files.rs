@@ -1,0 +1,92 @@
+//! Files: taking them in, and what their owners ask of them.
+
+use std::sync::Arc;
+
+use shared::api::{FileList, FileRow, FileStored, IsoTime};
+use shared::ids::Digest32;
+
+use super::draft::FileDraft;
+use super::error::StorageError;
+use super::folder::in_blocks;
+use super::handle::{Storage, blocking};
+use crate::{NamedAnswer, NewFile, Page, Removal, StoreError, Stored};
+
+impl Storage {
+    /// Stores what was received; whether the owner did not have it.
+    pub async fn add_file(
+        self: Arc<Self>,
+        file: FileDraft,
+        owner: String,
+        answer: Option<NamedAnswer>,
+    ) -> Result<(FileStored, bool), StorageError> {
+        let FileStored { hash, bytes } = file.stored();
+        // Nothing goes while its bytes are in place and its row is not there yet.
+        let _stays = self.changes.read().await;
+        let folder = self.folder.clone();
+        blocking(move || {
+            let draft = file.draft;
+            if folder.place_file(draft.file, hash)? {
+                draft.room.keep(in_blocks(bytes));
+            }
+            Ok(())
+        })
+        .await?;
+        self.share(Stored::File(hash)).await?;
+        let new = NewFile {
+            hash,
+            bytes,
+            owner: owner.clone(),
+            answer,
+        };
+        let is_new = self.store.add_file(new).await?;
+        self.holdings
+            .add(&owner, Stored::File(hash), in_blocks(bytes));
+        self.budget.forget_elsewhere(&[Stored::File(hash)]);
+        self.changed.notify_one();
+        Ok((FileStored { hash, bytes }, is_new))
+    }
+
+    /// Bytes of a file of the owner's, which stays for a while from here on.
+    pub async fn use_file(
+        self: &Arc<Self>,
+        hash: Digest32,
+        owner: String,
+    ) -> Result<Option<u64>, StoreError> {
+        let bytes = self.store.use_file(hash, owner).await?;
+        if bytes.is_some() {
+            self.bring_if_it_can(Stored::File(hash)).await;
+        }
+        // A backup may have been restored without its files.
+        let is_there = self.file_path(hash).exists();
+        Ok(bytes.filter(|_| is_there))
+    }
+
+    pub async fn files(&self, owner: String, page: Page) -> Result<FileList, StoreError> {
+        let mut stored = self.store.files(owner, page.and_one()).await?;
+        let next = page.cut(&mut stored, |file| file.standing);
+        let rows = stored.into_iter().map(|file| FileRow {
+            hash: file.hash,
+            bytes: file.bytes,
+            created_at: IsoTime(file.created_at),
+            expires_at: self.expiry(file.standing),
+            jobs: file.standing.jobs,
+        });
+        Ok(FileList {
+            files: rows.collect(),
+            next,
+        })
+    }
+
+    pub async fn remove_file(&self, hash: Digest32, owner: String) -> Result<Removal, StoreError> {
+        let _alone = self.changes.write().await;
+        let removal = self.store.remove_file(hash, owner.clone()).await?;
+        if removal == Removal::Shared {
+            self.holdings.remove(&owner, Stored::File(hash));
+            self.changed.notify_one();
+        }
+        if removal == Removal::Last {
+            self.remove_bytes(vec![Stored::File(hash)]).await;
+        }
+        Ok(removal)
+    }
+}

@@ -1,0 +1,160 @@
+//! The items of a data set, in a folder of their own: JSON texts, a line each, and beside them where each
+//! line ends. So any stretch is found with two small reads, and memory does not grow with the data set.
+
+use std::fs::File;
+use std::io::{self, BufWriter, Write};
+use std::ops::Range;
+use std::os::unix::fs::FileExt;
+use std::path::Path;
+
+use shared::ids::DatasetId;
+
+/// Bytes of items that are read at once, if there are more than one.
+const PAGE_BYTES: u64 = 4 << 20;
+/// The items, each followed by a line break.
+const ITEMS: &str = "items.ndjson";
+/// For each item the number of bytes up to its end, line break included: eight bytes, little-endian.
+const ENDS: &str = "ends";
+/// What a data set is made of.
+pub(super) const FILES: [&str; 2] = [ITEMS, ENDS];
+const END_BYTES: u64 = 8;
+/// Large enough that writing costs little beside reading.
+const BUFFER_BYTES: usize = 256 * 1024;
+
+/// Writes a data set, item by item.
+#[derive(Debug)]
+pub struct ItemsWriter {
+    items: BufWriter<File>,
+    ends: BufWriter<File>,
+    count: u64,
+    bytes: u64,
+}
+
+impl ItemsWriter {
+    /// Begins in an empty folder.
+    pub fn create(folder: &Path) -> io::Result<Self> {
+        let file = |name| {
+            let file = File::create_new(folder.join(name))?;
+            io::Result::Ok(BufWriter::with_capacity(BUFFER_BYTES, file))
+        };
+        Ok(Self {
+            items: file(ITEMS)?,
+            ends: file(ENDS)?,
+            count: 0,
+            bytes: 0,
+        })
+    }
+
+    /// Adds an item: one JSON text without a line break.
+    pub fn push(&mut self, json: &[u8]) -> io::Result<()> {
+        self.items.write_all(json)?;
+        self.items.write_all(b"\n")?;
+        self.bytes += json.len() as u64 + 1;
+        self.count += 1;
+        self.ends.write_all(&self.bytes.to_le_bytes())
+    }
+
+    /// Bytes that an item takes in both files.
+    pub const fn bytes_of(json: &[u8]) -> u64 {
+        json.len() as u64 + 1 + END_BYTES
+    }
+
+    /// Makes what was written survive a power cut. How many items there are, and the bytes of both files.
+    pub fn finish(self) -> io::Result<(u64, u64)> {
+        for file in [self.items, self.ends] {
+            file.into_inner()?.sync_all()?;
+        }
+        Ok((self.count, self.bytes + self.count * END_BYTES))
+    }
+}
+
+/// A data set that is read, by any number of threads.
+#[derive(Debug)]
+pub struct Items {
+    pub dataset: DatasetId,
+    items: File,
+    ends: File,
+    count: u64,
+}
+
+impl Items {
+    pub fn open(dataset: DatasetId, folder: &Path) -> io::Result<Self> {
+        let ends = File::open(folder.join(ENDS))?;
+        Ok(Self {
+            dataset,
+            items: File::open(folder.join(ITEMS))?,
+            count: ends.metadata()?.len() / END_BYTES,
+            ends,
+        })
+    }
+
+    pub const fn count(&self) -> u64 {
+        self.count
+    }
+
+    /// Bytes of a stretch, line breaks included.
+    pub fn bytes(&self, range: Range<u64>) -> io::Result<u64> {
+        Ok(self.end_of(range.end)? - self.end_of(range.start)?)
+    }
+
+    /// Where the part of a stretch ends that is read at once.
+    pub fn page_end(&self, Range { start, mut end }: Range<u64>) -> io::Result<u64> {
+        while end > start + 1 && self.bytes(start..end)? > PAGE_BYTES {
+            end = start + (end - start) / 2;
+        }
+        Ok(end)
+    }
+
+    /// Appends a stretch to `text`, a line for each item, with a line break between them but none at the end.
+    pub fn read_into(&self, range: Range<u64>, text: &mut Vec<u8>) -> io::Result<()> {
+        if range.is_empty() {
+            return Ok(());
+        }
+        let (start, end) = (self.end_of(range.start)?, self.end_of(range.end)?);
+        let bytes = end.checked_sub(start + 1).map(usize::try_from);
+        let Some(Ok(bytes)) = bytes else {
+            return Err(io::Error::from(io::ErrorKind::InvalidData));
+        };
+        let filled = text.len();
+        text.resize(filled + bytes, 0);
+        self.items.read_exact_at(&mut text[filled..], start)
+    }
+
+    /// Where the first `count` items end.
+    fn end_of(&self, count: u64) -> io::Result<u64> {
+        let Some(place) = count.checked_sub(1) else {
+            return Ok(0);
+        };
+        let mut end = [0; END_BYTES as usize];
+        self.ends.read_exact_at(&mut end, place * END_BYTES)?;
+        Ok(u64::from_le_bytes(end))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn any_stretch_is_read_as_it_was_written() {
+        let folder = tempfile::tempdir().unwrap();
+        let mut writer = ItemsWriter::create(folder.path()).unwrap();
+        for item in ["1", r#"{"a":"ä"}"#, "null", ""] {
+            writer.push(item.as_bytes()).unwrap();
+        }
+        assert_eq!(writer.finish().unwrap(), (4, 19 + 4 * 8));
+        let items = Items::open(DatasetId::from_bytes([1; 16]), folder.path()).unwrap();
+        let read = |range| {
+            let mut text = b">".to_vec();
+            items.read_into(range, &mut text).unwrap();
+            String::from_utf8(text).unwrap()
+        };
+        assert_eq!(items.count(), 4);
+        assert_eq!(read(0..1), ">1");
+        assert_eq!(read(1..3), ">{\"a\":\"ä\"}\nnull");
+        assert_eq!(read(3..4), ">");
+        assert_eq!(read(2..2), ">");
+        assert_eq!(items.bytes(1..3).unwrap(), 16);
+        assert!(items.read_into(3..5, &mut Vec::new()).is_err());
+    }
+}

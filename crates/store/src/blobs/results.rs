@@ -1,0 +1,187 @@
+//! What each key's jobs and their results take of the budget, so that none fills it for all (`limits/shares`).
+//!
+//! The store does not say whose its bytes are. So they are counted for each job as they are written, from the start of the
+//! server on.
+
+use std::collections::{BTreeMap, HashMap};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::time::{Duration, Instant};
+
+use quota::Claim;
+use shared::ids::JobId;
+
+use super::budget::Exhausted;
+
+/// Jobs that are counted apart. Beyond them those that take no more than the mean are counted together, for each key.
+const MAX_JOBS: usize = 1 << 16;
+/// A key is held back only once it has one in so many parts of what all jobs take.
+const BLAMED_PART: u64 = 64;
+
+#[derive(Debug, Default)]
+pub struct Results {
+    counted: Mutex<Counted>,
+    /// The keys that have had their share, as of the last look.
+    full: Mutex<Vec<Arc<str>>>,
+}
+
+#[derive(Debug, Default)]
+struct Counted {
+    apart: HashMap<JobId, Written>,
+    /// Small jobs of a key that came at about the same time, and how many they are.
+    together: Vec<(Written, u64)>,
+}
+
+#[derive(Debug)]
+struct Written {
+    key: Arc<str>,
+    bytes: u64,
+    /// When the job expires, if nothing more is written.
+    until: Option<Instant>,
+}
+
+impl Counted {
+    fn merge_small(&mut self) {
+        let mean = self.apart.values().map(|it| it.bytes).sum::<u64>() / MAX_JOBS as u64;
+        for (_, small) in self.apart.extract_if(|_, it| it.bytes <= mean) {
+            let last = self.together.iter_mut().rfind(|it| it.0.key == small.key);
+            match last.filter(|(_, jobs)| *jobs < MAX_JOBS as u64) {
+                Some((written, jobs)) => {
+                    written.bytes += small.bytes;
+                    written.until = written.until.max(small.until);
+                    *jobs += 1;
+                }
+                None => self.together.push((small, 1)),
+            }
+        }
+    }
+
+    /// Of each key, without what has expired.
+    fn bytes(&mut self) -> BTreeMap<Arc<str>, u64> {
+        let now = Instant::now();
+        let is_kept = |it: &Written| it.until.is_none_or(|until| until > now);
+        self.apart.retain(|_, it| is_kept(it));
+        self.together.retain(|(it, jobs)| is_kept(it) && *jobs > 0);
+        let mut keys: BTreeMap<Arc<str>, u64> = BTreeMap::new();
+        for written in self
+            .apart
+            .values()
+            .chain(self.together.iter().map(|it| &it.0))
+        {
+            *keys.entry(Arc::clone(&written.key)).or_default() += written.bytes;
+        }
+        keys
+    }
+}
+
+impl Results {
+    /// A job that is kept for so long after its end takes more.
+    pub fn add(&self, job: JobId, key: &Arc<str>, bytes: u64, kept: Option<Duration>) {
+        let mut counted = self.counted();
+        let written = Written {
+            key: Arc::clone(key),
+            bytes: bytes + counted.apart.get(&job).map_or(0, |it| it.bytes),
+            until: kept.and_then(|kept| Instant::now().checked_add(kept)),
+        };
+        counted.apart.insert(job, written);
+        if counted.apart.len() > MAX_JOBS {
+            counted.merge_small();
+        }
+    }
+
+    /// A job of the key was deleted. One that is not counted apart takes off what those around it take on average.
+    pub fn forget(&self, job: JobId, key: &str) {
+        let mut counted = self.counted();
+        if counted.apart.remove(&job).is_some() {
+            return;
+        }
+        let mut together = counted.together.iter_mut();
+        if let Some((written, jobs)) = together.find(|(it, jobs)| *it.key == *key && *jobs > 0) {
+            written.bytes -= written.bytes / *jobs;
+            *jobs -= 1;
+        }
+    }
+
+    /// Whether a key may submit another job.
+    pub fn check_share(&self, key: &str) -> Result<(), Exhausted> {
+        match self.full().iter().any(|it| **it == *key) {
+            true => Err(Exhausted::Jobs),
+            false => Ok(()),
+        }
+    }
+
+    /// The keys that have had their share, where all results take `stored` bytes and `free` are left.
+    pub(super) fn beyond_share(
+        &self,
+        (stored, free): (u64, u64),
+        claim: impl Fn(&str) -> Claim,
+    ) -> Vec<Arc<str>> {
+        let mut keys = self.counted().bytes();
+        // Short results take less on the disk than they count for.
+        let part = (stored as f64 / keys.values().sum::<u64>() as f64).min(1.0);
+        keys.retain(|key, bytes| {
+            let own = (*bytes as f64 * part) as u64;
+            // Where nothing is free, who has little is not to blame.
+            own > claim(key).most_of(own + free) && own > stored / BLAMED_PART
+        });
+        let full: Vec<_> = keys.into_keys().collect();
+        self.full().clone_from(&full);
+        full
+    }
+
+    fn counted(&self) -> MutexGuard<'_, Counted> {
+        self.counted.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    fn full(&self) -> MutexGuard<'_, Vec<Arc<str>>> {
+        self.full.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_results_of_a_key_leave_an_eighth_to_others_until_some_are_deleted() {
+        let results = Results::default();
+        let beyond = |stored, has_rivals| {
+            let claim = |key: &str| Claim {
+                key: key.into(),
+                has_rivals,
+            };
+            results
+                .beyond_share((stored, 8_100 - stored), claim)
+                .join(" ")
+        };
+        let job = |name| JobId::from_random([name; 16]);
+        results.add(job(1), &"ben".into(), 100, None);
+        results.add(job(2), &"ada".into(), 7_000, None);
+        assert_eq!(beyond(7_100, true), "");
+        results.add(job(2), &"ada".into(), 10, None);
+        assert_eq!(beyond(7_110, true), "ada");
+        assert_eq!(beyond(7_110, false), "");
+        results.add(job(3), &"ben".into(), 9_000, Some(Duration::ZERO));
+        assert_eq!(
+            beyond(7_110, true),
+            "ada",
+            "what has expired counts no more"
+        );
+        results.forget(job(2), "ada");
+        assert_eq!(beyond(7_110, true), "");
+    }
+
+    #[test]
+    fn very_many_small_jobs_count_as_much_as_one_large() {
+        let (results, key) = (Results::default(), "ada".into());
+        let jobs = (0..200_000_u128).map(|it| JobId::from_random(it.to_le_bytes()));
+        for job in jobs.clone() {
+            results.add(job, &key, 10, None);
+        }
+        assert!(results.counted().apart.len() <= MAX_JOBS);
+        assert_eq!(results.counted().bytes()[&key], 2_000_000);
+        for job in jobs.skip(1) {
+            results.forget(job, &key);
+        }
+        assert_eq!(results.counted().bytes()[&key], 10);
+    }
+}

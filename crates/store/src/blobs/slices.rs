@@ -1,0 +1,95 @@
+//! The items of assignments: read when they are signed, and sent along or, where they are long, kept in
+//! mind until the worker fetches them.
+//!
+//! The hash in the leaf is what the worker asks by. Nobody else knows it.
+
+use std::collections::{HashMap, VecDeque};
+use std::io;
+use std::sync::{Arc, Mutex, PoisonError};
+
+use shared::ids::{Digest32, ShardIndex};
+
+use super::items::Items;
+
+/// Slices that may be fetched. More are under way only if workers hold that many leaves of long items; one
+/// that is forgotten too early is handed out again.
+const MAX_SLICES: usize = 16_384;
+
+/// Items of one assignment, in the order of its shards.
+#[derive(Debug, Clone)]
+pub struct Slice {
+    pub items: Arc<Items>,
+    pub shards: Vec<ShardIndex>,
+}
+
+impl Slice {
+    pub const fn new(items: Arc<Items>, shards: Vec<ShardIndex>) -> Self {
+        Self { items, shards }
+    }
+
+    /// A JSON text a line, without a line break at the end.
+    pub fn read(&self) -> io::Result<String> {
+        let mut text = Vec::new();
+        for run in self.shards.chunk_by(|a, b| a.0 + 1 == b.0) {
+            let (Some(first), Some(last)) = (run.first(), run.last()) else {
+                continue;
+            };
+            if !text.is_empty() {
+                text.push(b'\n');
+            }
+            self.items.read_into(first.0..last.0 + 1, &mut text)?;
+        }
+        String::from_utf8(text).map_err(|error| io::Error::new(io::ErrorKind::InvalidData, error))
+    }
+}
+
+/// Slices by the hash of their text, the oldest of too many forgotten.
+#[derive(Debug, Default)]
+pub struct Slices(Mutex<Kept>);
+
+#[derive(Debug, Default)]
+struct Kept {
+    by_hash: HashMap<Digest32, Slice>,
+    order: VecDeque<Digest32>,
+}
+
+impl Slices {
+    pub fn keep(&self, hash: Digest32, slice: Slice) {
+        let mut kept = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        if kept.by_hash.insert(hash, slice).is_none() {
+            kept.order.push_back(hash);
+        }
+        if kept.order.len() > MAX_SLICES
+            && let Some(oldest) = kept.order.pop_front()
+        {
+            kept.by_hash.remove(&oldest);
+        }
+    }
+
+    pub fn get(&self, hash: Digest32) -> Option<Slice> {
+        let kept = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        kept.by_hash.get(&hash).cloned()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::super::items::ItemsWriter;
+    use super::*;
+
+    #[test]
+    fn items_come_in_the_order_of_the_shards() {
+        let folder = tempfile::tempdir().unwrap();
+        let mut writer = ItemsWriter::create(folder.path()).unwrap();
+        for item in 0..5 {
+            writer.push(item.to_string().as_bytes()).unwrap();
+        }
+        writer.finish().unwrap();
+        let items = Arc::new(
+            Items::open(shared::ids::DatasetId::from_bytes([1; 16]), folder.path()).unwrap(),
+        );
+        let shards = [3, 0, 1, 2, 4].map(ShardIndex).to_vec();
+        let slice = Slice::new(items, shards);
+        assert_eq!(slice.read().unwrap(), "3\n0\n1\n2\n4");
+    }
+}

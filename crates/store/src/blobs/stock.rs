@@ -1,0 +1,51 @@
+//! One budget for all servers that share a store: each goes by what the store says is there, and whose it is.
+//!
+//! What is being received counts only where it is, so uploads to several servers at one time can exceed the budget.
+
+use std::collections::BTreeSet;
+
+use super::error::StorageError;
+use super::handle::{Storage, blocking};
+use super::holdings::on_disk;
+use crate::{Possession, Stored};
+
+impl Storage {
+    /// Returns once something was added or removed through this server, since it last returned.
+    pub async fn changed(&self) {
+        self.changed.notified().await;
+    }
+
+    /// Counts what other servers have received, and removes the copies of what they have removed.
+    ///
+    /// # Errors
+    /// The store or the folder cannot be read.
+    pub async fn take_stock(&self) -> Result<(), StorageError> {
+        if !self.store.may_be_shared() {
+            return Ok(());
+        }
+        let folder = self.folder.clone();
+        let places = blocking(move || Ok(folder.places()?)).await?;
+        let here: BTreeSet<Stored> = places.into_iter().map(|(stored, _)| stored).collect();
+        let inventory = self.store.inventory().await?;
+        self.holdings.replace(&inventory);
+        let elsewhere = inventory.iter().filter(|it| !here.contains(&it.stored));
+        self.budget.note_elsewhere(elsewhere.map(on_disk));
+        let gone = without(here, &inventory);
+        if gone.is_empty() {
+            return Ok(());
+        }
+        // Their rows may be on their way. Where something is being added, the look that follows that will do.
+        if let Ok(_alone) = self.changes.try_write() {
+            let gone = without(gone, &self.store.inventory().await?);
+            self.remove_bytes(gone.into_iter().collect()).await;
+        }
+        Ok(())
+    }
+}
+
+fn without(mut all: BTreeSet<Stored>, inventory: &[Possession]) -> BTreeSet<Stored> {
+    for possession in inventory {
+        all.remove(&possession.stored);
+    }
+    all
+}

@@ -1,0 +1,132 @@
+//! Letting go of what nobody needs: after its time, or when its room is needed.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use quota::Claim;
+use scheduler::{NoRoom, Owner};
+use shared::time::UnixMillis;
+
+use super::budget::Exhausted;
+use super::error::StorageError;
+use super::handle::{Storage, blocking};
+use super::holdings::Account;
+use crate::{StoreError, Stored};
+
+/// Whoever asked whether a file is there may count on it for so long.
+const PROMISED_MS: u64 = 3600 * 1000;
+/// Freed at once for results.
+const FREED_BYTES: u64 = 64 << 20;
+/// Between two looks for what has had its time.
+const LOOK_INTERVAL: Duration = Duration::from_secs(60);
+
+impl Storage {
+    /// Takes so many bytes of the budget, if they are free.
+    pub(super) fn take(&self, bytes: u64, account: &Account) -> Result<(), Exhausted> {
+        self.budget.take(bytes, account, self.folder.path())
+    }
+
+    /// Takes so many bytes of the budget. What nobody needs goes for them, the longest unused first.
+    pub(super) async fn make_room(
+        &self,
+        bytes: u64,
+        account: &Account,
+    ) -> Result<(), StorageError> {
+        if self.take(bytes, account).is_ok() {
+            return Ok(());
+        }
+        // Room may have been made through another server a moment ago.
+        self.take_stock().await?;
+        while let Err(exhausted) = self.take(bytes, account) {
+            let could_fit = self.budget.could_take(bytes, account);
+            if !could_fit || self.remove_unused(PROMISED_MS, bytes).await? == 0 {
+                return Err(exhausted.into());
+            }
+        }
+        Ok(())
+    }
+
+    /// For whose results there is no room, even after what nobody needs is gone.
+    ///
+    /// # Errors
+    /// The store cannot be read or written.
+    pub async fn lack_of_room(&self, claim: impl Fn(&str) -> Claim) -> Result<NoRoom, StoreError> {
+        // Their room is that of another machine.
+        if self.store.may_be_shared() {
+            return Ok(NoRoom::NOBODY);
+        }
+        loop {
+            let database = self.store.used_bytes().await?;
+            let (stored, free) = self.budget.room_for_results(database, self.folder.path());
+            let keys = self
+                .results
+                .beyond_share((stored, free.unwrap_or_default()), &claim);
+            let lack = match free {
+                Some(_) => NoRoom::For(keys.iter().map(|key| Owner::named(key)).collect()),
+                None => NoRoom::AtAll,
+            };
+            if lack == NoRoom::NOBODY || self.remove_unused(PROMISED_MS, FREED_BYTES).await? == 0 {
+                return Ok(lack);
+            }
+        }
+    }
+
+    /// Removes what has had its time, for ever.
+    pub async fn remove_expired(self: Arc<Self>) {
+        let Some(retention) = self.settings.retention else {
+            return;
+        };
+        let unused_ms = u64::try_from(retention.as_millis()).unwrap_or(u64::MAX);
+        loop {
+            match self.remove_unused(unused_ms, u64::MAX).await {
+                Ok(0) => tokio::time::sleep(LOOK_INTERVAL).await,
+                Ok(count) => {
+                    tracing::debug!(count, "files and data sets that nobody uses are gone")
+                }
+                Err(error) => {
+                    tracing::debug!(%error, "what nobody uses cannot be removed yet");
+                    tokio::time::sleep(LOOK_INTERVAL).await;
+                }
+            }
+        }
+    }
+
+    /// Removes what nobody needs and nobody used for `unused_ms`, until that frees `bytes`; how many.
+    async fn remove_unused(&self, unused_ms: u64, bytes: u64) -> Result<usize, StoreError> {
+        let now = self.clock.running();
+        let Some(before) = now.0.checked_sub(unused_ms).map(UnixMillis) else {
+            return Ok(0);
+        };
+        let _alone = self.changes.write().await;
+        let removed = self.store.remove_unused(before, bytes).await?;
+        let count = removed.len();
+        self.remove_bytes(removed).await;
+        Ok(count)
+    }
+
+    /// Removes what has no row any more.
+    pub(super) async fn remove_bytes(&self, removed: Vec<Stored>) {
+        if removed.is_empty() {
+            return;
+        }
+        self.changed.notify_one();
+        self.budget.forget_elsewhere(&removed);
+        self.holdings.remove_all(&removed);
+        for stored in &removed {
+            if let Stored::Dataset(dataset) = stored {
+                self.close(*dataset);
+            }
+        }
+        let folder = self.folder.clone();
+        let freed = blocking(move || {
+            let remove = |stored| {
+                folder.remove(stored).unwrap_or_else(|error| {
+                    tracing::warn!(%error, "bytes that nobody needs go at the next start");
+                    0
+                })
+            };
+            Ok(removed.into_iter().map(remove).sum())
+        });
+        self.budget.give_back(freed.await.unwrap_or_default());
+    }
+}

@@ -1,0 +1,132 @@
+use shared::time::UnixMillis;
+
+use super::samples::{Home, entry, invite, named};
+use crate::Admission;
+use crate::invites::{InviteLink, InviteToken, LinkedInvite, ListedInvite, RecordedInvite};
+
+fn code(text: &str) -> InviteLink {
+    InviteLink::Code(text.into())
+}
+
+pub(crate) async fn the_newest_invite_is_known(home: &dyn Home) {
+    let mut newest = invite("second", &[], &[]);
+    newest.record.label = Some("class".into());
+    let serial = {
+        let store = home.open();
+        assert_eq!(store.newest_invite().await, Ok(None));
+        let first = store.record_invite(invite("first", &[], &[])).await;
+        let second = store.record_invite(newest.clone()).await.unwrap().serial;
+        assert!(second > first.unwrap().serial);
+        store.close().await.unwrap();
+        second
+    };
+    assert_eq!(
+        home.open().newest_invite().await,
+        Ok(Some((serial, newest.record)))
+    );
+}
+
+pub(crate) async fn links_lead_to_their_invite(home: &dyn Home) {
+    {
+        let store = home.open();
+        let both = invite("first", &["abc"], &["lamp-zoo"]);
+        store.record_invite(both).await.unwrap();
+        store.close().await.unwrap();
+    }
+    let store = home.open();
+    let first = LinkedInvite {
+        token: InviteToken("token of first".into()),
+        expires_at_sec: 2000,
+    };
+    let phrase = InviteLink::Phrase("lamp-zoo".into());
+    for link in [code("abc"), phrase] {
+        assert_eq!(store.linked_invite(link).await, Ok(Some(first.clone())));
+    }
+    for link in [code("lamp-zoo"), InviteLink::Phrase("abc".into())] {
+        assert_eq!(store.linked_invite(link).await, Ok(None));
+    }
+}
+
+pub(crate) async fn codes_and_phrases_belong_to_one_invite(home: &dyn Home) {
+    let store = home.open();
+    let record = async |invite| {
+        let RecordedInvite { code, phrase, .. } = store.record_invite(invite).await.unwrap();
+        (code, phrase)
+    };
+    let text = |text: &str| Some(text.to_owned());
+    let first = record(invite("first", &["a", "b"], &["x", "y"])).await;
+    assert_eq!(first, (text("a"), text("x")));
+    let second = record(invite("second", &["a", "b"], &["x"])).await;
+    assert_eq!(second, (text("b"), None));
+    let third = record(invite("third", &["a", "b"], &["z"])).await;
+    assert_eq!(third, (None, text("z")));
+}
+
+pub(crate) async fn of_too_many_invites_the_expired_and_the_oldest_go(home: &dyn Home) {
+    let store = home.open();
+    let is_known = async |text| store.linked_invite(code(text)).await.unwrap().is_some();
+    for name in ["a", "b", "c", "d"] {
+        let recorded = store.record_invite(invite(name, &[name], &[])).await;
+        assert_eq!(recorded.unwrap().code, Some(name.to_owned()));
+    }
+    assert!(!is_known("a").await, "three are kept");
+    assert!(is_known("b").await);
+    let mut later = invite("e", &["b"], &[]);
+    later.record.issued_at_sec = 2001;
+    later.record.expires_at_sec = 3000;
+    let recorded = store.record_invite(later).await.unwrap();
+    assert_eq!(recorded.code, Some("b".to_owned()), "free again");
+    for expired in ["c", "d"] {
+        assert!(is_known(expired).await, "{expired}: the clock may be wrong");
+    }
+    let mut last = invite("f", &["f"], &[]);
+    last.record.issued_at_sec = 2002;
+    last.record.expires_at_sec = 2003;
+    store.record_invite(last).await.unwrap();
+    let mut after = invite("g", &["g"], &[]);
+    after.record.issued_at_sec = 2004;
+    after.record.expires_at_sec = 3000;
+    for kept in [2, 1] {
+        after.max_kept = kept;
+        after.record.jti = format!("g{kept}");
+        after.codes = vec![format!("g{kept}")];
+        store.record_invite(after.clone()).await.unwrap();
+        assert_eq!(is_known("b").await, kept == 2, "it still holds");
+        assert!(!is_known("f").await, "it has expired");
+    }
+}
+
+pub(crate) async fn invites_are_listed_with_what_became_of_them(home: &dyn Home) {
+    let store = home.open();
+    let mut first = invite("first", &["abc"], &["lamp-zoo"]);
+    first.record.label = Some("class".into());
+    first.record.max_uses = Some(5);
+    let second = invite("second", &[], &[]);
+    for invite in [&first, &second] {
+        store.record_invite(invite.clone()).await.unwrap();
+    }
+    for number in 1..=2 {
+        let used = entry(named(number), b"own", Some(("first", false)));
+        assert_eq!(store.admit_worker(used).await, Ok(Admission::Noted));
+    }
+    let revoked = store.revoke_invite("second".into(), UnixMillis(u64::MAX >> 1));
+    assert_eq!(revoked.await, Ok(true));
+    let listed = [
+        ListedInvite {
+            record: second.record,
+            uses: 0,
+            is_revoked: true,
+            code: None,
+            phrase: None,
+        },
+        ListedInvite {
+            record: first.record,
+            uses: 2,
+            is_revoked: false,
+            code: Some("abc".into()),
+            phrase: Some("lamp-zoo".into()),
+        },
+    ];
+    assert_eq!(store.invites(10).await, Ok(listed.to_vec()));
+    assert_eq!(store.invites(1).await, Ok(listed[..1].to_vec()));
+}

@@ -1,0 +1,70 @@
+use shared::api::KeyRole;
+use shared::ids::Digest32;
+use shared::mnemonic::ClientKey;
+use shared::time::UnixMillis;
+
+use super::samples::{Home, sharded_job};
+use crate::{Answer, AnswerName, NamedAnswer, NewJob, StoredKey};
+
+pub(crate) async fn a_key_has_its_name_alone_until_it_is_removed(home: &dyn Home) {
+    let store = home.open();
+    let key = |name: &str, text, role| StoredKey {
+        name: name.into(),
+        role,
+        key: ClientKey::new(text),
+        created_at: UnixMillis(7),
+    };
+    let [a, b] = [
+        key("ada", "one", KeyRole::Read),
+        key("Ben", "two", KeyRole::Admin),
+    ];
+    assert_eq!(store.add_key(a.clone()).await, Ok(true));
+    assert_eq!(store.add_key(b.clone()).await, Ok(true));
+    let second = key("ada", "three", KeyRole::Admin);
+    assert_eq!(store.add_key(second).await, Ok(false));
+    drop(store);
+    let store = home.open();
+    assert_eq!(store.keys().await, Ok(vec![b.clone(), a]));
+    assert_eq!(store.remove_key("ada".into()).await, Ok(true));
+    assert_eq!(store.remove_key("ada".into()).await, Ok(false));
+    assert_eq!(store.keys().await, Ok(vec![b]));
+}
+
+pub(crate) async fn an_answer_is_stored_with_what_it_tells_of(home: &dyn Home) {
+    let store = home.open();
+    let name = |owner: &str, key: &str| AnswerName {
+        owner: owner.into(),
+        route: "POST /api/jobs".into(),
+        key: key.into(),
+    };
+    let answer = |body: &str| Answer {
+        request: Digest32::of(body.as_bytes()),
+        status: 201,
+        body: body.into(),
+    };
+    let job = |number, owner: &str, key: &str| NewJob {
+        owner: owner.into(),
+        answer: Some(NamedAnswer {
+            name: name(owner, key),
+            answer: answer(key),
+        }),
+        ..sharded_job(number)
+    };
+    store.insert_job(job(1, "", "one")).await.unwrap();
+    store.insert_job(job(2, "ada", "two")).await.unwrap();
+    // The job is there already, so that nothing of this is stored.
+    assert!(store.insert_job(job(2, "ada", "three")).await.is_err());
+    drop(store);
+    let store = home.open();
+    assert_eq!(store.answer(name("", "one")).await, Ok(Some(answer("one"))));
+    assert_eq!(
+        store.answer(name("ada", "two")).await,
+        Ok(Some(answer("two")))
+    );
+    assert_eq!(store.answer(name("ada", "one")).await, Ok(None));
+    assert_eq!(store.answer(name("ada", "three")).await, Ok(None));
+    let owner = store.owner(sharded_job(2).job).await;
+    assert_eq!(owner, Ok(Some("ada".into())));
+    store.remove_key("ada".into()).await.unwrap();
+    assert_eq!(store.answer(name("ada", "two")).await, Ok(None));
+}

@@ -1,0 +1,123 @@
+//! What claims are tried with.
+
+use std::sync::Arc;
+
+use range_set_blaze::RangeSetBlaze;
+use scheduler::Delta;
+use shared::ids::{Digest32, JobId, WorkerId};
+use shared::job::{JobLimits, parse_run_js};
+use shared::time::UnixMillis;
+use tokio::sync::oneshot;
+
+use crate::jobs::Sharing;
+use crate::{
+    Entry, EntryInvite, InviteRecord, InviteToken, NewInvite, NewJob, Store, StoreError,
+    UnfinishedJob,
+};
+
+/// A place where a store lives, so that it can be closed and opened again.
+pub(crate) trait Home {
+    fn open(&self) -> Arc<dyn Store>;
+}
+
+pub(crate) fn job_id(number: u8) -> JobId {
+    JobId::from_random([number; 16])
+}
+
+/// One that keeps a result of each of its shards.
+pub(crate) fn collecting_job(number: u8, shards: u64) -> NewJob {
+    let body = serde_json::json!({
+        "code": "return 1", "executionModel": "sharded", "reducer": {"type": "collect"},
+        "shardConfig": {"totalUnits": shards, "unitsPerShard": 1},
+    });
+    NewJob {
+        spec: parse_run_js(&body, &LIMITS, 1).unwrap(),
+        ..sharded_job(number)
+    }
+}
+
+const LIMITS: JobLimits = JobLimits {
+    max_code_bytes: 1024,
+    max_args_bytes: 1024,
+    default_timeout_ms: 0,
+    max_collect_bytes: 1 << 20,
+};
+
+pub(crate) fn sharded_job(number: u8) -> NewJob {
+    let body = serde_json::json!({
+        "code": "return {hits: 1, samples: 2}", "executionModel": "sharded",
+        "shardConfig": {"totalUnits": 1_000_000, "unitsPerShard": 1},
+    });
+    NewJob {
+        job: job_id(number),
+        owner: String::new(),
+        answer: None,
+        created_at: UnixMillis(1_000 + u64::from(number)),
+        spec: parse_run_js(&body, &LIMITS, u64::MAX).unwrap(),
+        high_water: 100,
+    }
+}
+
+pub(crate) fn delta(job: JobId, seq: u64, completed: std::ops::RangeInclusive<u64>) -> Delta {
+    Delta {
+        job,
+        seq,
+        completed: std::iter::once(completed).collect(),
+        skipped: RangeSetBlaze::new(),
+        rows: [].into(),
+        failed_shards: 0,
+        reducer_state: None,
+        high_water: 100,
+        is_paused: false,
+        checked: None,
+        claim: None,
+        end: None,
+    }
+}
+
+pub(crate) async fn persist(store: &dyn Store, delta: Delta) -> Result<(), StoreError> {
+    let (reply, answer) = oneshot::channel();
+    let done = Box::new(move |stored| drop(reply.send(stored)));
+    store.persist(Box::new(delta), done);
+    let stored: Result<Sharing, StoreError> = answer.await.expect("every delta is answered");
+    stored.map(|_| ())
+}
+
+pub(crate) async fn only_unfinished(store: &dyn Store) -> UnfinishedJob {
+    let mut jobs = store.unfinished_jobs().await.unwrap();
+    assert_eq!(jobs.len(), 1);
+    jobs.remove(0)
+}
+
+pub(crate) fn entry(worker: WorkerId, secret: &[u8], invite: Option<(&str, bool)>) -> Entry {
+    Entry {
+        worker,
+        secret: Digest32::of(secret),
+        invite: invite.map(|(jti, is_limited)| EntryInvite {
+            jti: jti.into(),
+            is_limited,
+        }),
+    }
+}
+
+/// An invite that holds from second 1000 to 2000.
+pub(crate) fn invite(jti: &str, codes: &[&str], phrases: &[&str]) -> NewInvite {
+    let texts = |texts: &[&str]| texts.iter().map(|text| (*text).to_owned()).collect();
+    NewInvite {
+        record: InviteRecord {
+            jti: jti.into(),
+            issued_at_sec: 1000,
+            expires_at_sec: 2000,
+            label: None,
+            max_uses: None,
+        },
+        token: InviteToken(format!("token of {jti}")),
+        codes: texts(codes),
+        phrases: texts(phrases),
+        max_kept: 3,
+    }
+}
+
+pub(crate) fn named(number: u8) -> WorkerId {
+    format!("worker-{number}").parse().unwrap()
+}

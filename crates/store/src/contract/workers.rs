@@ -1,0 +1,79 @@
+use super::samples::{Home, entry, invite, named};
+use crate::Admission;
+
+pub(crate) async fn a_worker_id_belongs_to_its_first_secret(home: &dyn Home) {
+    let [own, foreign] =
+        [b"own".as_slice(), b"foreign"].map(|secret| entry(named(1), secret, None));
+    {
+        let store = home.open();
+        assert_eq!(store.check_entry(own.clone()).await, Ok(Admission::Open));
+        let twice = [&own, &own].map(|own| store.admit_worker(own.clone()));
+        for admitted in twice {
+            assert_eq!(admitted.await, Ok(Admission::Noted));
+        }
+        let refused = store.admit_worker(foreign.clone()).await;
+        assert_eq!(refused, Ok(Admission::Foreign));
+        store.close().await.unwrap();
+    }
+    let store = home.open();
+    for (entry, expected) in [(foreign, Admission::Foreign), (own, Admission::Noted)] {
+        let would = store.check_entry(entry.clone()).await;
+        assert_eq!(would, Ok(expected));
+        assert_eq!(store.admit_worker(entry).await, Ok(expected));
+    }
+}
+
+pub(crate) async fn an_invite_is_used_by_as_many_workers_as_it_may_and_by_each_once(
+    home: &dyn Home,
+) {
+    let limited = |number| entry(named(number), &[number], Some(("limited", true)));
+    let any = |number| entry(named(number), &[number], Some(("any", false)));
+    {
+        let store = home.open();
+        let mut record = invite("limited", &[], &[]);
+        record.record.max_uses = Some(2);
+        store.record_invite(record).await.unwrap();
+        store.record_invite(invite("any", &[], &[])).await.unwrap();
+        let used = [1, 2, 3, 1].map(|number| store.admit_worker(limited(number)));
+        let [first, second, third, first_again] = used;
+        assert_eq!(first.await, Ok(Admission::Noted));
+        assert_eq!(second.await, Ok(Admission::Noted));
+        assert_eq!(third.await, Ok(Admission::UsedUp));
+        assert_eq!(first_again.await, Ok(Admission::Noted));
+        for number in 1..=3 {
+            let used = store.admit_worker(any(number)).await;
+            assert_eq!(used, Ok(Admission::Noted));
+        }
+        store.close().await.unwrap();
+    }
+    let store = home.open();
+    let lost = |is_limited| entry(named(6), &[6], Some(("lost", is_limited)));
+    for (entry, would, expected) in [
+        (limited(2), Admission::Noted, Admission::Noted),
+        (limited(4), Admission::UsedUp, Admission::UsedUp),
+        (any(4), Admission::Open, Admission::Noted),
+        (lost(true), Admission::Unknown, Admission::Unknown),
+        (lost(false), Admission::Open, Admission::Noted),
+    ] {
+        let checked = store.check_entry(entry.clone()).await;
+        assert_eq!(checked, Ok(would), "{entry:?}");
+        let admitted = store.admit_worker(entry.clone()).await;
+        assert_eq!(admitted, Ok(expected), "{entry:?}");
+    }
+}
+
+pub(crate) async fn who_is_refused_leaves_no_name(home: &dyn Home) {
+    let store = home.open();
+    let mut record = invite("limited", &[], &[]);
+    record.record.max_uses = Some(1);
+    store.record_invite(record).await.unwrap();
+    let limited = |secret: &[u8], number| entry(named(number), secret, Some(("limited", true)));
+    let admitted = store.admit_worker(limited(b"first", 1)).await;
+    assert_eq!(admitted, Ok(Admission::Noted));
+    let refused = store.admit_worker(limited(b"second", 2)).await;
+    assert_eq!(refused, Ok(Admission::UsedUp));
+    let lost = entry(named(2), b"second", Some(("lost", true)));
+    assert_eq!(store.admit_worker(lost).await, Ok(Admission::Unknown));
+    let third = store.admit_worker(entry(named(2), b"third", None)).await;
+    assert_eq!(third, Ok(Admission::Noted), "the name is nobody's");
+}

@@ -1,0 +1,45 @@
+//! Answers that are given again to a request that comes again, by its `Idempotency-Key`. They are stored in
+//! one transaction with what they tell of.
+
+use shared::ids::Digest32;
+
+use super::answer::StoreFuture;
+
+/// How long an answer is given again, by the running time, in milliseconds.
+pub const KEPT_MS: u64 = 24 * 3600 * 1000;
+/// Answers that are kept for one caller; the oldest go.
+pub const MAX_KEPT: u64 = 100_000;
+
+/// What a store does for requests that come again.
+pub trait AnswerStore {
+    /// The answer that a request with this name was given within [`KEPT_MS`].
+    fn answer(&self, name: AnswerName) -> StoreFuture<Option<Answer>>;
+}
+
+/// What an answer is found by.
+#[derive(Debug, Clone, PartialEq, Eq, Hash)]
+pub struct AnswerName {
+    /// Who asked: the name of a key.
+    pub owner: String,
+    /// Method and path.
+    pub route: String,
+    /// The `Idempotency-Key`.
+    pub key: String,
+}
+
+/// An answer, and what it answered.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Answer {
+    /// SHA-256 of what was asked.
+    pub request: Digest32,
+    pub status: u16,
+    /// JSON.
+    pub body: String,
+}
+
+/// An answer on its way into the store.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct NamedAnswer {
+    pub name: AnswerName,
+    pub answer: Answer,
+}

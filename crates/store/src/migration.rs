@@ -1,0 +1,167 @@
+//! Moving everything from a database file into PostgreSQL, and from there into a file.
+//!
+//! Each way is one transaction, so that what is cut short has changed nothing and can be begun again; before it ends,
+//! what was read is counted and added up on the other side. Files and data sets stay where they are. Lives here: the
+//! order of the tables, and what people are told. Not here: tables that are alike in both (`tables`), and jobs, which
+//! are not (`jobs`).
+
+mod jobs;
+mod tables;
+
+use std::fmt;
+use std::path::{Path, PathBuf};
+
+use rusqlite::{Connection, OpenFlags};
+
+use super::postgres::{self, PostgresError};
+use super::sqlite;
+use crate::data_dir::{DataFolder, FolderError};
+use jobs::Sums;
+
+/// Why nothing was moved. The texts say what to do.
+#[derive(Debug, thiserror::Error)]
+pub enum MoveError {
+    /// The data folder is in use, or has no database.
+    #[error(transparent)]
+    Folder(#[from] FolderError),
+    /// There is nothing to move.
+    #[error(
+        "there is no database in the data folder {0}; set DATA_DIR (--data-dir) to that of the server"
+    )]
+    Nothing(PathBuf),
+    /// Something would be mixed with it.
+    #[error("the database of DATABASE_URL has jobs or devices already; give an empty one")]
+    Taken,
+    /// The file is there.
+    #[error("{0} exists; choose another name")]
+    Exists(PathBuf),
+    /// The server's database.
+    #[error(transparent)]
+    Server(#[from] postgres::OpenError),
+    /// The database file.
+    #[error(transparent)]
+    File(#[from] sqlite::OpenError),
+    /// Reading or writing one of them.
+    #[error("cannot move it: {0}; nothing was changed")]
+    Failed(String),
+    /// What arrived is not what was sent.
+    #[error("{what}: {read} were read, and {written} arrived; nothing was changed")]
+    Differs {
+        /// Of what.
+        what: String,
+        /// On one side.
+        read: u64,
+        /// On the other.
+        written: u64,
+    },
+}
+
+impl From<PostgresError> for MoveError {
+    fn from(error: PostgresError) -> Self {
+        Self::Failed(error.to_string())
+    }
+}
+
+impl From<rusqlite::Error> for MoveError {
+    fn from(error: rusqlite::Error) -> Self {
+        Self::Failed(error.to_string())
+    }
+}
+
+/// What was moved. Its text tells the operator so.
+#[derive(Debug)]
+pub struct Moved {
+    sums: Sums,
+    rows: u64,
+    /// Where to, if that is a file.
+    file: Option<PathBuf>,
+}
+
+impl fmt::Display for Moved {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let Self { sums, rows, file } = self;
+        writeln!(
+            f,
+            "Moved {} jobs with {} completed shards and {} results, and {rows} other entries; both sides agree.",
+            sums.jobs, sums.completed, sums.results
+        )?;
+        match file {
+            None => writeln!(
+                f,
+                "Start the server with the same DATABASE_URL and DATA_DIR. The database file is as it was; remove it when all is well."
+            ),
+            Some(file) => writeln!(
+                f,
+                "Put it in place with `cluster-server restore {}`, without DATABASE_URL.",
+                file.display()
+            ),
+        }
+    }
+}
+
+/// Moves the database of a data folder, which no server uses, into an empty one at `url`.
+///
+/// # Errors
+/// [`MoveError`]; nothing is changed then.
+pub fn into_server(data_dir: &Path, url: &str) -> Result<Moved, MoveError> {
+    let folder = DataFolder(data_dir);
+    if !folder.database().exists() {
+        return Err(MoveError::Nothing(data_dir.into()));
+    }
+    let _held = folder.hold()?;
+    folder.check_whole()?;
+    let mut file = Connection::open(folder.database())?;
+    sqlite::migrate(&mut file)?;
+    let mut session = postgres::connect(url)?;
+    for table in ["jobs", "workers", "invites"] {
+        if session.has(&format!("SELECT 1 FROM {table} LIMIT 1"), &[])? {
+            return Err(MoveError::Taken);
+        }
+    }
+    let transaction = file.transaction()?;
+    session.run("BEGIN")?;
+    let rows = tables::to_server(&transaction, &mut session)?;
+    let sums = jobs::to_server(&transaction, &mut session)?;
+    sums.check(&Sums::of_server(&mut session)?)?;
+    session.run("COMMIT")?;
+    Ok(Moved {
+        sums,
+        rows,
+        file: None,
+    })
+}
+
+/// Writes what the database at `url` holds at this moment to a new database file, also while servers work with it.
+///
+/// # Errors
+/// [`MoveError`]; there is no file then.
+pub fn into_file(url: &str, path: &Path) -> Result<Moved, MoveError> {
+    if path.exists() {
+        return Err(MoveError::Exists(path.into()));
+    }
+    let mut session = postgres::connect(url)?;
+    session.run("BEGIN ISOLATION LEVEL REPEATABLE READ READ ONLY")?;
+    let folder = crate::data_dir::folder_of(path);
+    let failed = |error: std::io::Error| MoveError::Failed(error.to_string());
+    let draft = tempfile::NamedTempFile::new_in(folder).map_err(failed)?;
+    let mut file = Connection::open_with_flags(draft.path(), OpenFlags::SQLITE_OPEN_READ_WRITE)?;
+    sqlite::migrate(&mut file)?;
+    let transaction = file.transaction()?;
+    let rows = tables::to_file(&mut session, &transaction)?;
+    let sums = jobs::to_file(&mut session, &transaction)?;
+    sums.check(&Sums::of_file(&transaction)?)?;
+    transaction.commit()?;
+    file.close().map_err(|(_, error)| error)?;
+    draft.as_file().sync_all().map_err(failed)?;
+    draft
+        .persist_noclobber(path)
+        .map_err(|error| failed(error.error))?;
+    Ok(Moved {
+        sums,
+        rows,
+        file: Some(path.into()),
+    })
+}
+
+#[cfg(test)]
+mod tests;

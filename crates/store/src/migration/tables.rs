@@ -1,0 +1,256 @@
+//! Tables that both databases have alike, but for the types of some columns.
+
+use rusqlite::types::{Value, ValueRef};
+use rusqlite::{Transaction, params_from_iter};
+use tokio_postgres::Row;
+use tokio_postgres::types::{ToSql, Type};
+
+use super::MoveError;
+use crate::postgres::{PostgresError, Session};
+
+struct Table {
+    name: &'static str,
+    columns: &'static [&'static str],
+    /// The column that the database numbers by itself.
+    serial: Option<&'static str>,
+}
+
+const fn table(name: &'static str, columns: &'static [&'static str]) -> Table {
+    Table {
+        name,
+        columns,
+        serial: None,
+    }
+}
+
+const fn numbered(name: &'static str, columns: &'static [&'static str]) -> Table {
+    Table {
+        name,
+        columns,
+        serial: Some("serial"),
+    }
+}
+
+/// Those that others refer to come first.
+const TABLES: [Table; 16] = [
+    table("own_times", &["id", "running_ms", "signing_ms"]),
+    table(
+        "workers",
+        &[
+            "id",
+            "secret_digest",
+            "first_seen_ms",
+            "last_seen_ms",
+            "banned_ms",
+        ],
+    ),
+    numbered(
+        "invites",
+        &[
+            "serial",
+            "jti",
+            "issued_sec",
+            "expires_sec",
+            "label",
+            "max_uses",
+            "token",
+            "code",
+            "phrase",
+        ],
+    ),
+    table("invite_uses", &["jti", "worker"]),
+    table("revoked_invites", &["jti", "until_ms"]),
+    table("session_orders", &["session", "state", "until_ms"]),
+    table(
+        "device_proofs",
+        &["device", "class", "language", "answers", "work_us"],
+    ),
+    table(
+        "device_strikes",
+        &["device", "strikes", "confirmed", "worker"],
+    ),
+    table("client_keys", &["name", "role", "digests", "created_ms"]),
+    Table {
+        name: "answers",
+        columns: &[
+            "owner", "number", "route", "key", "request", "status", "body", "kept_ms",
+        ],
+        serial: Some("number"),
+    },
+    table("files", &["hash", "bytes", "used_ms"]),
+    numbered("file_owners", &["serial", "hash", "owner", "created_ms"]),
+    numbered(
+        "datasets",
+        &[
+            "serial",
+            "id",
+            "owner",
+            "created_ms",
+            "bytes",
+            "used_ms",
+            "understood",
+        ],
+    ),
+    table("dataset_files", &["dataset", "file"]),
+    table("jobs", &["id", "created_ms", "owner", "spec"]),
+    table("job_needs", &["job", "dataset", "file"]),
+];
+
+/// Copies them; how many rows.
+pub(super) fn to_server(file: &Transaction<'_>, session: &mut Session) -> Result<u64, MoveError> {
+    let mut all = 0;
+    for table in &TABLES {
+        let (name, columns) = (table.name, table.columns.join(", "));
+        // Invites of before there were links have no token.
+        let read = columns.replace(" token", " coalesce(token, '') AS token");
+        let order = if name == "jobs" { "rowid" } else { "1" };
+        let places: Vec<String> = (1..=table.columns.len()).map(|n| format!("${n}")).collect();
+        let insert = format!(
+            "INSERT INTO {name} ({columns}) OVERRIDING SYSTEM VALUE VALUES ({})",
+            places.join(", ")
+        );
+        session.run(&format!("DELETE FROM {name}"))?;
+        let types = session.types(&insert)?;
+        let sql = format!(
+            "SELECT {read} FROM {name} {} ORDER BY {order}",
+            without_removed(name)
+        );
+        let mut statement = file.prepare(&sql)?;
+        let mut rows = statement.query(())?;
+        let mut count = 0;
+        while let Some(row) = rows.next()? {
+            let values = types.iter().enumerate();
+            let values = values.map(|(place, wanted)| to_sql(row.get_ref(place)?, wanted));
+            let values: Vec<Boxed> = values.collect::<Result<_, MoveError>>()?;
+            let values: Vec<&(dyn ToSql + Sync)> = values.iter().map(|it| &**it).collect();
+            session.execute(&insert, &values)?;
+            count += 1;
+        }
+        check(name, count, session.count(name)?)?;
+        if let Some(serial) = table.serial {
+            session.run(&format!(
+                "SELECT setval(pg_get_serial_sequence('{name}', '{serial}'), \
+                 coalesce((SELECT max({serial}) FROM {name}), 0) + 1, false)"
+            ))?;
+        }
+        all += count;
+    }
+    Ok(all)
+}
+
+/// The same the other way.
+pub(super) fn to_file(session: &mut Session, file: &Transaction<'_>) -> Result<u64, MoveError> {
+    let mut all = 0;
+    for table in &TABLES {
+        let (name, columns) = (table.name, table.columns.join(", "));
+        let order = if name == "jobs" { "serial" } else { "1" };
+        let marks = vec!["?"; table.columns.len()].join(", ");
+        file.execute(&format!("DELETE FROM {name}"), ())?;
+        let mut insert =
+            file.prepare(&format!("INSERT INTO {name} ({columns}) VALUES ({marks})"))?;
+        let texts = texts(file, table)?;
+        let sql = format!(
+            "SELECT {columns} FROM {name} {} ORDER BY {order}",
+            without_removed(name)
+        );
+        let rows = session.all(&sql, &[], |row| {
+            (0..row.len())
+                .map(|place| from_sql(row, place))
+                .collect::<Result<Vec<Value>, _>>()
+        })?;
+        let count = rows.len() as u64;
+        for mut row in rows {
+            for (value, _) in row.iter_mut().zip(&texts).filter(|(_, is_text)| **is_text) {
+                if let Value::Blob(bytes) = value {
+                    let text = String::from_utf8(std::mem::take(bytes));
+                    let text = text.map_err(|error| MoveError::Failed(error.to_string()))?;
+                    *value = Value::Text(text);
+                }
+            }
+            insert.execute(params_from_iter(row))?;
+        }
+        let written = file.query_row(&format!("SELECT count(*) FROM {name}"), (), |row| {
+            row.get(0)
+        })?;
+        check(name, count, written)?;
+        all += count;
+    }
+    Ok(all)
+}
+
+/// Jobs that are being deleted are left behind.
+fn without_removed(table: &str) -> &'static str {
+    match table {
+        "jobs" => "WHERE id NOT IN (SELECT job FROM job_states WHERE outcome = 5)",
+        _ => "",
+    }
+}
+
+pub(super) fn check(what: &str, read: u64, written: u64) -> Result<(), MoveError> {
+    if read == written {
+        return Ok(());
+    }
+    Err(MoveError::Differs {
+        what: what.into(),
+        read,
+        written,
+    })
+}
+
+/// Which columns hold texts in the file.
+fn texts(file: &Transaction<'_>, table: &Table) -> rusqlite::Result<Vec<bool>> {
+    let sql = "SELECT type = 'TEXT' FROM pragma_table_info(?1) WHERE name = ?2";
+    let mut statement = file.prepare(sql)?;
+    let columns = table.columns.iter();
+    columns
+        .map(|column| statement.query_row((table.name, column), |row| row.get(0)))
+        .collect()
+}
+
+type Boxed = Box<dyn ToSql + Sync>;
+
+fn to_sql(value: ValueRef<'_>, wanted: &Type) -> Result<Boxed, MoveError> {
+    let bytes = |value: ValueRef<'_>| match value {
+        ValueRef::Null => Some(None),
+        ValueRef::Text(bytes) | ValueRef::Blob(bytes) => Some(Some(bytes.to_vec())),
+        ValueRef::Integer(_) | ValueRef::Real(_) => None,
+    };
+    let number = |value: ValueRef<'_>| match value {
+        ValueRef::Null => Some(None),
+        ValueRef::Integer(number) => Some(Some(number)),
+        ValueRef::Text(_) | ValueRef::Blob(_) | ValueRef::Real(_) => None,
+    };
+    let odd = || MoveError::Failed(format!("{value:?} where {wanted} is wanted"));
+    Ok(match *wanted {
+        Type::BYTEA => Box::new(bytes(value).ok_or_else(odd)?),
+        Type::TEXT => {
+            let text = bytes(value).ok_or_else(odd)?.map(String::from_utf8);
+            Box::new(text.transpose().map_err(|_| odd())?)
+        }
+        Type::INT8 => Box::new(number(value).ok_or_else(odd)?),
+        Type::INT4 => {
+            let number = number(value).ok_or_else(odd)?.map(i32::try_from);
+            Box::new(number.transpose().map_err(|_| odd())?)
+        }
+        Type::INT2 => {
+            let number = number(value).ok_or_else(odd)?.map(i16::try_from);
+            Box::new(number.transpose().map_err(|_| odd())?)
+        }
+        _ => return Err(odd()),
+    })
+}
+
+fn from_sql(row: &Row, place: usize) -> Result<Value, PostgresError> {
+    let found = match *row.columns()[place].type_() {
+        Type::BYTEA => row.try_get::<_, Option<Vec<u8>>>(place)?.map(Value::Blob),
+        Type::INT8 => row.try_get::<_, Option<i64>>(place)?.map(Value::Integer),
+        Type::INT4 => row
+            .try_get::<_, Option<i32>>(place)?
+            .map(|it| Value::Integer(it.into())),
+        Type::INT2 => row
+            .try_get::<_, Option<i16>>(place)?
+            .map(|it| Value::Integer(it.into())),
+        _ => row.try_get::<_, Option<String>>(place)?.map(Value::Text),
+    };
+    Ok(found.unwrap_or(Value::Null))
+}

@@ -1,0 +1,94 @@
+use std::sync::Arc;
+
+use shared::ids::ShardIndex;
+use shared::wire::{ResultStatus, ShardResult};
+use testkit::postgres::Postgres;
+
+use super::*;
+use crate::contract::samples::{
+    collecting_job, delta, entry, invite, job_id, named, persist, sharded_job,
+};
+use crate::invites::InviteStore;
+use crate::jobs::JobStore;
+use crate::postgres::PostgresStore;
+use crate::sqlite::SqliteStore;
+use crate::workers::WorkerStore;
+use crate::{Store, nobody};
+
+/// All that clients could ask of a store.
+async fn told(store: &dyn Store) -> String {
+    let mut jobs = store.jobs(None, 100).await.unwrap();
+    // How far shards may have been handed out tells the two databases nothing of each other.
+    jobs.iter_mut().for_each(|job| job.progress.high_water = 0);
+    let mut told = format!("{jobs:?}");
+    for number in 1..=3 {
+        told += &format!("\n{:?}", store.arrivals(job_id(number), 0).await);
+        told += &format!("\n{:?}", store.owner(job_id(number)).await);
+    }
+    for job in store.unfinished_jobs().await.unwrap() {
+        told += &format!("\n{:?}", job.completed);
+    }
+    told += &format!("\n{:?}", store.invites(10).await.unwrap());
+    told += &format!("\n{:?}", store.knows_worker(named(1)).await);
+    told
+}
+
+#[tokio::test]
+async fn everything_moves_into_a_server_and_back_into_a_file() {
+    let Some(postgres) = Postgres::start() else {
+        return;
+    };
+    let url = postgres.create_database().unwrap();
+    let folder = tempfile::tempdir().unwrap();
+    let store = SqliteStore::open(folder.path(), None, nobody()).unwrap();
+    store.insert_job(sharded_job(1)).await.unwrap();
+    persist(&store, delta(job_id(1), 1, 3..=9)).await.unwrap();
+    store.insert_job(collecting_job(2, 6)).await.unwrap();
+    let result = ShardResult::failed(ResultStatus::Threw, 1, "no".into());
+    for (seq, shard) in [(1, 4), (2, 0), (3, 5)] {
+        let rows = scheduler::Delta {
+            rows: [(ShardIndex(shard), result.clone())].into(),
+            ..delta(job_id(2), seq, shard..=shard)
+        };
+        persist(&store, rows).await.unwrap();
+    }
+    store
+        .record_invite(invite("a", &["ABC"], &["one two"]))
+        .await
+        .unwrap();
+    store
+        .admit_worker(entry(named(1), b"own", Some(("a", false))))
+        .await
+        .unwrap();
+    let before = told(&store).await;
+    store.close().await.unwrap();
+    drop(store);
+
+    let run = |work: Box<dyn FnOnce() -> Result<Moved, MoveError> + Send>| {
+        std::thread::spawn(work).join().unwrap()
+    };
+    let (from, to) = (folder.path().to_owned(), url.clone());
+    let moved = run(Box::new(move || into_server(&from, &to))).unwrap();
+    assert!(
+        moved
+            .to_string()
+            .starts_with("Moved 2 jobs with 10 completed shards and 3 results")
+    );
+    let (from, to) = (folder.path().to_owned(), url.clone());
+    let again = run(Box::new(move || into_server(&from, &to)));
+    assert!(matches!(again, Err(MoveError::Taken)));
+
+    let (home, to) = (tempfile::tempdir().unwrap(), url.clone());
+    let data = home.path().to_owned();
+    let opened = std::thread::spawn(move || PostgresStore::open(&to, &data, None, nobody()));
+    let server: Arc<dyn Store> = Arc::new(opened.join().unwrap().unwrap());
+    assert_eq!(told(&*server).await, before);
+    server.close().await.unwrap();
+    drop(server);
+
+    let file = home.path().join("cluster.db");
+    let (from, to) = (url.clone(), file.clone());
+    run(Box::new(move || into_file(&from, &to))).unwrap();
+    let store = SqliteStore::open(home.path(), None, nobody()).unwrap();
+    assert_eq!(told(&store).await, before);
+}

@@ -1,0 +1,123 @@
+//! The store in a PostgreSQL database, which several servers may share: `DATABASE_URL`.
+//!
+//! As with SQLite one thread writes, many changes a transaction (`store::writer`), and readers have connections of
+//! their own. Lives here: opening and closing. What is stored and read of each subject is in a file of its name; the
+//! tables are in `schema`, who may write in `node`, and whose the shards of a job are in `parts`. Not here: what people
+//! have sent, whose bytes stay in `DATA_DIR` (`storage`).
+
+mod agreement;
+mod answers;
+mod archive;
+mod ballots;
+mod connect;
+mod datasets;
+mod deltas;
+mod drain;
+mod errors;
+mod files;
+mod handle;
+mod invites;
+mod jobs;
+mod keys;
+mod letters;
+mod moving;
+mod names;
+mod needs;
+mod news;
+mod node;
+mod orders;
+mod parts;
+mod ranges;
+mod readers;
+mod reputation;
+mod rows;
+mod schema;
+mod session;
+mod storage;
+mod sweep;
+mod times;
+mod tls;
+mod workers;
+mod writer;
+
+use std::path::Path;
+use std::time::Duration;
+
+use tokio_util::sync::CancellationToken;
+
+use crate::answer::StoreFuture;
+use crate::data_dir::DataFolder;
+use crate::nodes::NodeId;
+use crate::sweeper::Sweeper;
+use crate::times::Times;
+use crate::workers::IsHere;
+use crate::{Store, random};
+use connect::Database;
+pub use drain::drain;
+pub use errors::{OpenError, PostgresError};
+pub use handle::PostgresStore;
+pub(super) use moving::{arrivals, connect, set_to_text, whole_job};
+use names::Names;
+use readers::Readers;
+pub(super) use session::{Columns, Session, number};
+
+impl PostgresStore {
+    /// Opens the database at `url`, making its tables and bringing them up to date. Jobs that ended are kept for
+    /// `retention`, or for ever; names of workers that are here are never forgotten. Blocks; not to be called where
+    /// tasks run.
+    ///
+    /// # Errors
+    /// [`OpenError`]
+    pub fn open(
+        url: &str,
+        data_dir: &Path,
+        retention: Option<Duration>,
+        is_here: IsHere,
+    ) -> Result<Self, OpenError> {
+        let folder = DataFolder(data_dir);
+        folder.make().map_err(|cause| folder.unusable(cause))?;
+        let held = folder.hold()?;
+        let node = NodeId(random::bytes());
+        let of_folder = node::of_folder(data_dir)?;
+        let database = Database::new(url, &node::application_name(node))?;
+        let mut session = database.connect()?;
+        schema::check_version(&mut session)?;
+        schema::migrate(&mut session)?;
+        let clock = times::resume(&mut session)?;
+        node::enter(&mut session, node, of_folder, clock)?;
+        letters::listen(&mut session, node)?;
+        let doorbell = database.doorbell();
+        let readers = Readers::new(database.clone());
+        let lost = CancellationToken::new();
+        let writer = writer::Writer::new(
+            (database, session),
+            (node, lost.clone()),
+            Times::new(clock),
+            Names::new(is_here),
+            Sweeper::new(retention),
+        );
+        Ok(Self {
+            writes: crate::writer::start(writer),
+            readers,
+            clock,
+            node,
+            lost,
+            doorbell,
+            reducers: Default::default(),
+            _folder: held,
+        })
+    }
+}
+
+impl Store for PostgresStore {
+    fn check_writable(&self) -> StoreFuture<()> {
+        self.writes.probe()
+    }
+
+    fn close(&self) -> StoreFuture<()> {
+        self.writes.close()
+    }
+}
+
+#[cfg(test)]
+mod tests;

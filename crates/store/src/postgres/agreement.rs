@@ -1,0 +1,62 @@
+//! Whether a server that starts fits to those that are there: each has to accept what the others sign.
+
+use shared::ids::Digest32;
+
+use super::errors::PostgresError;
+use super::node::LEASE_SEC;
+use super::session::{Columns, Session};
+use crate::codec::damaged;
+use crate::nodes::{CommonSetting, NodeId};
+
+/// Of who compares: one server at a time.
+const LOCK: &str = "SELECT pg_advisory_xact_lock(1668052339, 3)";
+
+/// Notes what a server was told, unless it does not fit. The name of the first setting that does not.
+pub(super) fn agree(
+    session: &mut Session,
+    own: NodeId,
+    settings: &[CommonSetting],
+) -> Result<Option<String>, PostgresError> {
+    session.has(LOCK, &[])?;
+    let theirs = of_others(session, own)?;
+    let is_odd =
+        |own: &&CommonSetting| theirs.iter().any(|it| it.name == own.name && !it.fits(own));
+    if let Some(odd) = settings.iter().find(is_odd) {
+        return Ok(Some(odd.name.clone()));
+    }
+    let json = serde_json::to_vec(settings).map_err(damaged)?;
+    session.execute(
+        "UPDATE nodes SET settings = $2 WHERE node = $1",
+        &[&own.0.as_slice(), &json],
+    )?;
+    for setting in settings {
+        let sql = "INSERT INTO common_settings (name, digest) VALUES ($1, $2) \
+                   ON CONFLICT (name) DO UPDATE SET digest = $2";
+        session.execute(sql, &[&setting.name, &setting.used.as_bytes().as_slice()])?;
+    }
+    Ok(None)
+}
+
+/// What the other servers were told. Those of the release before say it in `common_settings` alone.
+fn of_others(session: &mut Session, own: NodeId) -> Result<Vec<CommonSetting>, PostgresError> {
+    let sql = "SELECT settings FROM nodes WHERE NOT retired AND node <> $1 \
+               AND seen > clock_timestamp() - make_interval(secs => $2)";
+    let told = session.all(sql, &[&own.0.as_slice(), &LEASE_SEC], |row| {
+        row.value::<Option<Vec<u8>>>("settings")
+    })?;
+    let mut all = Vec::new();
+    for json in &told {
+        all.extend(match json {
+            Some(json) => serde_json::from_slice(json).map_err(damaged)?,
+            None => session.all("SELECT name, digest FROM common_settings", &[], |row| {
+                Ok(CommonSetting {
+                    name: row.value("name")?,
+                    used: Digest32::from_bytes(row.id("digest")?),
+                    accepted: Vec::new(),
+                    is_mutual: false,
+                })
+            })?,
+        });
+    }
+    Ok(all)
+}

@@ -1,0 +1,98 @@
+//! Jobs as their owners keep them.
+
+use range_set_blaze::RangeSetBlaze;
+use shared::ids::JobId;
+
+use super::errors::PostgresError;
+use super::handle::{PostgresStore, Writing};
+use super::jobs::{JOB_COLUMNS, JOB_TABLES, job, skipped, stored_job, unfinished_job};
+use super::session::{Columns, Session, number};
+use super::{needs, ranges};
+use crate::answer::StoreFuture;
+use crate::archive::{ArchiveStore, JobRemoval, Reopening};
+use crate::jobs::StoredJob;
+use crate::outcomes::{REDUCED, REMOVED};
+
+impl ArchiveStore for PostgresStore {
+    fn jobs(&self, after: Option<JobId>, limit: usize) -> StoreFuture<Vec<StoredJob>> {
+        self.read(move |session| {
+            let sql = format!(
+                "SELECT {JOB_COLUMNS} FROM {JOB_TABLES} \
+                 WHERE outcome IS DISTINCT FROM $1 \
+                 AND ($2::bytea IS NULL OR serial < (SELECT serial FROM jobs WHERE id = $2)) \
+                 ORDER BY serial DESC LIMIT $3"
+            );
+            let after = after.as_ref().map(|after| after.as_bytes().as_slice());
+            let limit = i64::try_from(limit).unwrap_or(i64::MAX);
+            session.all(&sql, &[&REMOVED, &after, &limit], stored_job)
+        })
+    }
+
+    fn remove_job(&self, id: JobId) -> StoreFuture<JobRemoval> {
+        self.write(move |writing| remove(writing.session, id))
+    }
+
+    fn reopen_job(&self, id: JobId) -> StoreFuture<Reopening> {
+        self.write(move |writing| reopen(writing, id))
+    }
+}
+
+fn remove(session: &mut Session, id: JobId) -> Result<JobRemoval, PostgresError> {
+    let Some(stored) = job(session, id)? else {
+        return Ok(JobRemoval::Unknown);
+    };
+    if stored.outcome.is_none() {
+        return Ok(JobRemoval::Unfinished);
+    }
+    let sql = "UPDATE job_states SET outcome = $2, sweep = true WHERE job = $1";
+    session.execute(sql, &[&id.as_bytes().as_slice(), &REMOVED])?;
+    Ok(JobRemoval::Removed(Box::new(stored)))
+}
+
+/// Shards whose last result is a failure, kept as a row or left out.
+fn failed_shards(session: &mut Session, job: JobId) -> Result<RangeSetBlaze<u64>, PostgresError> {
+    // The second byte, after that of the version, is the status; 0 is `ResultStatus::Returned`.
+    let sql = "SELECT shard FROM job_rows WHERE job = $1 AND get_byte(result, 1) <> 0";
+    let kept = session.all(sql, &[&job.as_bytes().as_slice()], |row| row.count("shard"))?;
+    Ok(kept.into_iter().collect::<RangeSetBlaze<u64>>() | skipped(session, job)?)
+}
+
+fn reopen(writing: &mut Writing<'_>, id: JobId) -> Result<Reopening, PostgresError> {
+    let session = &mut *writing.session;
+    let key = id.as_bytes().as_slice();
+    let sql = "SELECT outcome FROM job_states WHERE job = $1 AND outcome IS DISTINCT FROM $2";
+    let outcome = session.first(sql, &[&key, &REMOVED], |row| {
+        row.value::<Option<i16>>("outcome")
+    })?;
+    match outcome {
+        None => return Ok(Reopening::Unknown),
+        Some(None) => return Ok(Reopening::Unfinished),
+        Some(Some(REDUCED)) => {}
+        Some(Some(_)) => return Ok(Reopening::NothingFailed),
+    }
+    let failed = failed_shards(session, id)?;
+    let Some(stored) = job(session, id)?.filter(|_| !failed.is_empty()) else {
+        return Ok(Reopening::NothingFailed);
+    };
+    if !needs::are_met(session, &stored.spec)? {
+        return Ok(Reopening::DataGone);
+    }
+    needs::hold(session, id, &stored.spec)?;
+    let failed_text = ranges::to_text(&failed);
+    let sql = "DELETE FROM job_rows WHERE job = $1 AND shard <@ $2::text::int8multirange";
+    session.execute(sql, &[&key, &failed_text])?;
+    // The others keep their order no longer, but the places of all that came stay taken: whoever has read them goes on
+    // with what comes.
+    let sql = "UPDATE job_rows r SET place = kept.place FROM \
+               (SELECT shard, row_number() OVER (ORDER BY shard) AS place FROM job_rows WHERE job = $1) kept \
+               WHERE r.job = $1 AND r.shard = kept.shard AND r.place <> kept.place";
+    session.execute(sql, &[&key])?;
+    let sql = "UPDATE job_states SET outcome = NULL, ended_ms = NULL, updated_ms = $2, failed_shards = 0, \
+               skipped = '{}', completed = completed - $3, free = $4::text::int8multirange, \
+               changed = pg_current_xact_id() WHERE job = $1";
+    let count = i64::try_from(failed.len()).unwrap_or(i64::MAX);
+    let now = number(writing.now.0);
+    session.execute(sql, &[&key, &now, &count, &failed_text])?;
+    let reopened = unfinished_job(session, writing.node, id)?;
+    Ok(reopened.map_or(Reopening::Unknown, |job| Reopening::Reopened(Box::new(job))))
+}

@@ -1,0 +1,176 @@
+//! What the scheduler changes of jobs, as rows. Not here: how deltas are folded, and which count (`folds`), and whose
+//! a shard is (`parts`).
+
+use range_set_blaze::RangeSetBlaze;
+use shared::ids::JobId;
+use shared::time::UnixMillis;
+
+use super::errors::PostgresError;
+use super::session::{Columns, Session, number};
+use super::{parts, ranges, rows};
+use crate::codec::encode;
+use crate::folds::{Folded, Found};
+use crate::nodes::NodeId;
+use crate::ranges::between;
+
+/// What follows from a change.
+#[derive(Debug, Default, Clone, Copy)]
+pub(super) struct Written {
+    pub(super) has_ended: bool,
+    /// It leaves rows that can never be read.
+    pub(super) has_litter: bool,
+}
+
+/// Another server has ended the job.
+const OVER: Written = Written {
+    has_ended: true,
+    has_litter: false,
+};
+
+/// What there is of a job.
+pub(super) fn find(
+    session: &mut Session,
+    (job, node): (JobId, NodeId),
+) -> Result<Found, PostgresError> {
+    let sql = "SELECT s.seq AS last, p.seq AS own, outcome IS NULL AS open FROM job_states s \
+               LEFT JOIN job_parts p ON p.job = s.job AND p.node = $2 WHERE s.job = $1";
+    let (key, own) = (job.as_bytes().as_slice(), node.0.as_slice());
+    let found = session.first(sql, &[&key, &own], |row| {
+        let last = row.count("last")?;
+        let own: Option<i64> = row.value("own")?;
+        Ok(match row.value("open")? {
+            true => Found::Open(own.map_or(last, i64::unsigned_abs)),
+            false => Found::Ended(last),
+        })
+    })?;
+    Ok(found.unwrap_or(Found::Unknown))
+}
+
+/// Writes what was folded. `now` is the time by the wall clock and by the running time.
+pub(super) fn write(
+    session: &mut Session,
+    (job, node): (JobId, NodeId),
+    folded: &Folded<'_>,
+    now: (UnixMillis, UnixMillis),
+) -> Result<Written, PostgresError> {
+    let last = folded.last;
+    let is_alone = last.claim.is_none();
+    let has_rows = folded.rows.iter().any(|rows| !rows.is_empty());
+    let changes_job = is_alone
+        || has_rows
+        || !folded.skipped.is_empty()
+        || folded.asks.is_some()
+        || folded.wish.is_some()
+        || last.end.is_some();
+    let mut free = RangeSetBlaze::new();
+    if changes_job {
+        match parts::lock(session, job)? {
+            Some(found) => free = found,
+            // Another server has ended it since it was looked for; nothing of this counts.
+            None => return Ok(OVER),
+        }
+    }
+    if is_alone {
+        let taken = &free & &between(0, last.high_water);
+        ensure_part(session, (job, node), last.seq, now.0)?;
+        if !taken.is_empty() {
+            parts::take(session, (job, node), &taken, 0)?;
+        }
+    }
+    if folded.is_readable() {
+        rows::add(session, job, &folded.rows)?;
+    }
+    let Some(is_done) = update_part(session, (job, node), folded, now.0)? else {
+        return Ok(OVER);
+    };
+    if !folded.skipped.is_empty() || folded.wish.is_some() {
+        let sql = "UPDATE job_states SET skipped = skipped + $2::text::int8multirange, \
+                   paused = coalesce($3, paused), changed = pg_current_xact_id() WHERE job = $1";
+        let skipped = ranges::to_text(&folded.skipped);
+        let key = job.as_bytes().as_slice();
+        session.execute(sql, &[&key, &skipped, &folded.wish])?;
+    }
+    if let Some((seq, claim)) = folded.asks.filter(|_| last.end.is_none()) {
+        if claim.leaves {
+            parts::leave(session, (job, node), seq)?;
+        } else {
+            parts::claim(session, (job, node), free, (seq, claim))?;
+        }
+    }
+    if let Some(end) = &last.end {
+        parts::end(session, job, end, last.seq, now)?;
+        return Ok(Written {
+            has_ended: true,
+            has_litter: !folded.is_readable(),
+        });
+    }
+    let may_be_complete = is_done && !is_alone;
+    let is_open = may_be_complete && (changes_job || parts::lock(session, job)?.is_some());
+    Ok(Written {
+        has_ended: is_open && parts::end_if_complete(session, job, last.seq, now)?,
+        has_litter: false,
+    })
+}
+
+/// Makes what this server has of a job, if there is none yet.
+fn ensure_part(
+    session: &mut Session,
+    (job, node): (JobId, NodeId),
+    seq: u64,
+    now: UnixMillis,
+) -> Result<(), PostgresError> {
+    let sql = "INSERT INTO job_parts (job, node, seq, updated_ms) VALUES ($1, $2, $3, $4) \
+               ON CONFLICT (job, node) DO NOTHING";
+    let (job, node) = (job.as_bytes().as_slice(), node.0.as_slice());
+    session.execute(sql, &[&job, &node, &number(seq), &number(now.0)])?;
+    Ok(())
+}
+
+/// Counts completed shards, all of which have to be open at this server. Whether nothing is any more; `None` where the
+/// job has ended.
+fn update_part(
+    session: &mut Session,
+    (job, node): (JobId, NodeId),
+    folded: &Folded<'_>,
+    now: UnixMillis,
+) -> Result<Option<bool>, PostgresError> {
+    let last = folded.last;
+    let sql = "UPDATE job_parts SET seq = $3, updated_ms = $4, open = open - $5::text::int8multirange, \
+               completed = completed + $6, failed_shards = $7, reducer_state = coalesce($8, reducer_state), \
+               checks = coalesce($9, checks), changed = pg_current_xact_id() \
+               WHERE job = $1 AND node = $2 AND open @> $5::text::int8multirange RETURNING isempty(open) AS done";
+    let completed = ranges::to_text(&folded.completed);
+    let checks = last
+        .checked
+        .as_ref()
+        .map(|checked| serde_json::to_vec(checked).expect("numbers and texts can be written"));
+    let state = folded.reducer_state.map(encode);
+    let (key, own) = (job.as_bytes().as_slice(), node.0.as_slice());
+    for is_first in [true, false] {
+        let done = session.first(
+            sql,
+            &[
+                &key,
+                &own,
+                &number(last.seq),
+                &number(now.0),
+                &completed,
+                &i64::try_from(folded.completed.len()).unwrap_or(i64::MAX),
+                &number(last.failed_shards),
+                &state,
+                &checks,
+            ],
+            |row| row.value("done"),
+        )?;
+        match done {
+            Some(done) => return Ok(Some(done)),
+            None if parts::over(session, job)?.is_some() => return Ok(None),
+            None if is_first && folded.completed.is_empty() => {
+                ensure_part(session, (job, node), last.seq, now)?;
+            }
+            None => break,
+        }
+    }
+    tracing::error!(job.id = %job, "completed shards are not this server's");
+    Err(PostgresError::Taken)
+}

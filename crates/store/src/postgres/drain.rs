@@ -1,0 +1,83 @@
+//! `cluster-server drain`: has the server of a data folder leave its devices and shards to the others, and waits for its
+//! end.
+//!
+//! The order is in the database, where the server sees it at its next look (`crate::server::node_sync`). Not here: what it does then.
+
+use std::fmt;
+use std::path::Path;
+use std::thread::sleep;
+use std::time::Duration;
+
+use super::connect::Database;
+use super::errors::{OpenError, PostgresError};
+use super::node::{APPLICATION, LEASE_SEC, of_folder};
+use super::session::Session;
+
+const LOOK_INTERVAL: Duration = Duration::from_millis(250);
+
+/// Why a server was not drained. The texts say what to do.
+#[derive(Debug, thiserror::Error)]
+pub enum DrainError {
+    /// There is nothing to drain.
+    #[error(
+        "no server runs on this data folder with the database of DATABASE_URL; set DATA_DIR (--data-dir) to that of the server"
+    )]
+    Nobody,
+    /// Nobody would go on with its work.
+    #[error(
+        "no other server shares the database, so nobody would take the devices; start another one first, or stop this one: nothing is lost"
+    )]
+    Alone,
+    /// The database.
+    #[error(transparent)]
+    Database(#[from] OpenError),
+}
+
+impl From<PostgresError> for DrainError {
+    fn from(error: PostgresError) -> Self {
+        Self::Database(error.into())
+    }
+}
+
+/// A server has ended, and others go on with all that it had.
+#[derive(Debug)]
+pub struct Drained;
+
+impl fmt::Display for Drained {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        writeln!(
+            f,
+            "Drained: the server has ended, and its devices were sent on. Behind a proxy they go to the others."
+        )
+    }
+}
+
+/// Returns once the server has ended.
+///
+/// # Errors
+/// [`DrainError`]; the server goes on then.
+pub fn drain(data_dir: &Path, url: &str) -> Result<Drained, DrainError> {
+    let folder = of_folder(data_dir)?;
+    let mut session = Database::new(url, APPLICATION)?.connect()?;
+    if !is_there(&mut session, "folder = $1", &folder)? {
+        return Err(DrainError::Nobody);
+    }
+    if !is_there(&mut session, "folder <> $1 AND NOT draining", &folder)? {
+        return Err(DrainError::Alone);
+    }
+    let sql = "UPDATE nodes SET draining = true WHERE folder = $1 AND NOT retired";
+    session.execute(sql, &[&folder.as_slice()])?;
+    while is_there(&mut session, "folder = $1 AND draining", &folder)? {
+        sleep(LOOK_INTERVAL);
+    }
+    Ok(Drained)
+}
+
+/// Whether a server of which `what` holds has been heard of lately.
+fn is_there(session: &mut Session, what: &str, folder: &[u8; 16]) -> Result<bool, PostgresError> {
+    let sql = format!(
+        "SELECT 1 FROM nodes WHERE {what} AND NOT retired \
+         AND seen > clock_timestamp() - make_interval(secs => $2)"
+    );
+    session.has(&sql, &[&folder.as_slice(), &LEASE_SEC])
+}

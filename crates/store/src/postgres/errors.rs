@@ -1,0 +1,111 @@
+//! What an error of PostgreSQL means: for who waits for the store, and for who opens it.
+
+use tokio_postgres::error::SqlState;
+
+use crate::answer::StoreError;
+use crate::codec::Damaged;
+use crate::data_dir::FolderError;
+
+/// Something went wrong between us and the database.
+#[derive(Debug, thiserror::Error)]
+pub enum PostgresError {
+    #[error("{}", told(.0))]
+    Database(#[from] tokio_postgres::Error),
+    #[error(transparent)]
+    Damaged(#[from] Damaged),
+    /// Other servers have given back what this one had.
+    #[error("other servers have gone on without this one")]
+    Taken,
+}
+
+/// Why the database cannot be used. The texts say what to do.
+#[derive(Debug, thiserror::Error)]
+pub enum OpenError {
+    /// The data folder, where files and secrets are.
+    #[error(transparent)]
+    Folder(#[from] FolderError),
+    /// Not the address of a database.
+    #[error("DATABASE_URL must be like postgres://USER:PASSWORD@HOST/DATABASE: {0}")]
+    Address(String),
+    /// A server of before, which does not share, runs on it.
+    #[error(
+        "a server of an older version uses the database of DATABASE_URL, and cannot share it; stop that one first"
+    )]
+    InUse,
+    /// Written by a later version of this program.
+    #[error(
+        "the database has schema {found}, this program knows up to {known}; use the newer program"
+    )]
+    Newer {
+        /// In the database.
+        found: i32,
+        /// Known here.
+        known: i32,
+    },
+    /// It lacks what we need.
+    #[error("the database is PostgreSQL {0}; version 14 or later is needed")]
+    Old(String),
+    /// Anything else that it says.
+    #[error("cannot use the database of DATABASE_URL: {0}")]
+    Database(String),
+}
+
+impl From<PostgresError> for OpenError {
+    fn from(error: PostgresError) -> Self {
+        Self::Database(error.to_string())
+    }
+}
+
+/// What the server said, or else why there is no connection to it.
+fn told(error: &tokio_postgres::Error) -> String {
+    if let Some(said) = error.as_db_error() {
+        return format!("{} ({})", said.message(), said.code().code());
+    }
+    let cause = std::error::Error::source(error);
+    cause.map_or_else(|| error.to_string(), |cause| format!("{error}: {cause}"))
+}
+
+impl PostgresError {
+    /// Another server has written the same at the same moment: once more, it may be taken.
+    pub(super) fn is_collision(&self) -> bool {
+        let Self::Database(error) = self else {
+            return false;
+        };
+        let codes = [
+            SqlState::T_R_DEADLOCK_DETECTED,
+            SqlState::T_R_SERIALIZATION_FAILURE,
+            SqlState::UNIQUE_VIOLATION,
+        ];
+        error.code().is_some_and(|code| codes.contains(code))
+    }
+
+    /// What it means for who waits for the store.
+    pub(super) fn kind(&self) -> StoreError {
+        match self {
+            Self::Damaged(_) => StoreError::Damaged,
+            Self::Taken => StoreError::Taken,
+            Self::Database(error) => error.code().map_or(StoreError::Away, of_code),
+        }
+    }
+}
+
+/// The first two characters of a code are its class: <https://www.postgresql.org/docs/current/errcodes-appendix.html>.
+fn of_code(code: &SqlState) -> StoreError {
+    if *code == SqlState::DISK_FULL {
+        return StoreError::Full;
+    }
+    if *code == SqlState::READ_ONLY_SQL_TRANSACTION {
+        return StoreError::Disk;
+    }
+    match code.code().get(..2) {
+        // Connections; an operator; resources, of which connections are one.
+        Some("08" | "57" | "53") => StoreError::Away,
+        // Values, rules, limits of the program.
+        Some("22" | "23" | "54") => StoreError::Refused,
+        // Deadlocks; locks.
+        Some("40" | "55") => StoreError::Locked,
+        Some("58") => StoreError::Disk,
+        Some("XX") => StoreError::Damaged,
+        _ => StoreError::Failed,
+    }
+}

@@ -1,0 +1,78 @@
+//! The store as its users hold it, and what a change is made with.
+
+use std::sync::Arc;
+
+use shared::time::UnixMillis;
+use tokio::sync::Notify;
+use tokio_util::sync::CancellationToken;
+
+use super::errors::PostgresError;
+use super::names::Names;
+use super::news::Reducers;
+use super::readers::Readers;
+use super::session::Session;
+use crate::answer::StoreFuture;
+use crate::change::Medium;
+use crate::clock::Clock;
+use crate::data_dir::Held;
+use crate::nodes::NodeId;
+use crate::queue::Queue;
+
+/// A database on a server.
+#[derive(Debug)]
+pub(super) enum Postgres {}
+
+impl Medium for Postgres {
+    type Writing<'w> = Writing<'w>;
+    type Error = PostgresError;
+}
+
+/// A transaction that was begun, and what goes with it.
+#[derive(Debug)]
+pub(super) struct Writing<'w> {
+    pub(super) session: &'w mut Session,
+    /// By the wall clock.
+    pub(super) now: UnixMillis,
+    pub(super) running: UnixMillis,
+    pub(super) names: &'w mut Names,
+    /// This server.
+    pub(super) node: NodeId,
+}
+
+/// A database that is open.
+#[derive(Debug)]
+pub struct PostgresStore {
+    pub(super) writes: Queue<Postgres>,
+    pub(super) readers: Readers,
+    pub(super) clock: Clock,
+    pub(super) node: NodeId,
+    /// See [`NodeStore::lost`](crate::nodes::NodeStore::lost).
+    pub(super) lost: CancellationToken,
+    pub(super) doorbell: Arc<Notify>,
+    pub(super) reducers: Arc<Reducers>,
+    pub(super) _folder: Held,
+}
+
+impl PostgresStore {
+    /// Clocks that go on from where those of the last server on this store were.
+    pub const fn clock(&self) -> Clock {
+        self.clock
+    }
+
+    /// Has the writing thread make a change; its answer comes once that is stored. The function may be
+    /// called more than once, and what it does counts once.
+    pub(super) fn write<T: Send + 'static>(
+        &self,
+        change: impl Fn(&mut Writing<'_>) -> Result<T, PostgresError> + Send + 'static,
+    ) -> StoreFuture<T> {
+        self.writes.write(change)
+    }
+
+    /// Runs a query on a thread that may block.
+    pub(super) fn read<T: Send + 'static>(
+        &self,
+        query: impl FnOnce(&mut Session) -> Result<T, PostgresError> + Send + 'static,
+    ) -> StoreFuture<T> {
+        self.readers.read(query)
+    }
+}

@@ -1,0 +1,71 @@
+//! What moving everything from one database to another reads and writes here (`store::migration`).
+
+use range_set_blaze::RangeSetBlaze;
+use shared::ids::JobId;
+
+use super::connect::Database;
+use super::errors::{OpenError, PostgresError};
+use super::jobs::{job, unfinished_job};
+use super::node::APPLICATION;
+use super::session::{Columns, Session};
+use super::{ranges, rows, schema};
+use crate::codec::damaged;
+use crate::jobs::{Arrival, StoredJob};
+use crate::nodes::NodeId;
+
+/// A job with all that its row says.
+#[derive(Debug)]
+pub(crate) struct WholeJob {
+    pub(crate) stored: StoredJob,
+    /// Of one that has not ended.
+    pub(crate) completed: RangeSetBlaze<u64>,
+    pub(crate) outcome: Option<i16>,
+    pub(crate) result: Option<Vec<u8>>,
+    pub(crate) error: Option<String>,
+    pub(crate) ended_ms: Option<i64>,
+    pub(crate) is_swept: bool,
+    /// Places of results that are taken.
+    pub(crate) arrived: u64,
+}
+
+/// Connects to a database, whose tables are there and up to date then.
+pub(crate) fn connect(url: &str) -> Result<Session, OpenError> {
+    let mut session = Database::new(url, APPLICATION)?.connect()?;
+    schema::check_version(&mut session)?;
+    schema::migrate(&mut session)?;
+    Ok(session)
+}
+
+pub(crate) fn set_to_text(shards: &RangeSetBlaze<u64>) -> String {
+    ranges::to_text(shards)
+}
+
+pub(crate) fn arrivals(
+    session: &mut Session,
+    job: JobId,
+    after: u64,
+) -> Result<Option<Vec<Arrival>>, PostgresError> {
+    rows::by_place(session, job, after)
+}
+
+pub(crate) fn whole_job(session: &mut Session, id: JobId) -> Result<WholeJob, PostgresError> {
+    let gone = || damaged("a job without its row");
+    let completed = unfinished_job(session, NodeId([0; 16]), id)?.map(|job| job.completed);
+    let stored = job(session, id)?.ok_or_else(gone)?;
+    let sql =
+        "SELECT outcome, result, error, ended_ms, sweep, arrived FROM job_states WHERE job = $1";
+    let whole = session.first(sql, &[&id.as_bytes().as_slice()], |row| {
+        let error: Option<Vec<u8>> = row.value("error")?;
+        Ok(WholeJob {
+            stored: stored.clone(),
+            completed: completed.clone().unwrap_or_default(),
+            outcome: row.value("outcome")?,
+            result: row.value("result")?,
+            error: error.map(String::from_utf8).transpose().map_err(damaged)?,
+            ended_ms: row.value("ended_ms")?,
+            is_swept: row.value("sweep")?,
+            arrived: row.count("arrived")?,
+        })
+    })?;
+    Ok(whole.ok_or_else(gone)?)
+}

@@ -1,0 +1,115 @@
+//! Who this server is among those that share the database.
+//!
+//! A server has a row from its start on. Every transaction renews it first, and comes to nothing once others have
+//! retired it: so whoever was away for too long, and whose work was given back, never writes again. Not here: retiring
+//! others (`news`).
+
+use std::path::Path;
+
+use shared::ids::Digest32;
+
+use super::errors::{OpenError, PostgresError};
+use super::session::{Columns, Session, number};
+use crate::clock::Clock;
+use crate::data_dir::DataFolder;
+use crate::nodes::NodeId;
+
+/// For so long a server may be silent, in seconds. Much longer than a commit takes on a busy disk, and what the others
+/// wait before they go on with its work.
+pub(super) const LEASE_SEC: f64 = 5.0;
+
+/// How connections are named, so that those of a dead server can be ended; its number follows.
+pub(super) const APPLICATION: &str = "cluster-server";
+
+/// In the connection's name, as the database cuts names off after 63 bytes.
+pub(super) fn application_name(node: NodeId) -> String {
+    format!("{APPLICATION} {node}")
+}
+
+/// Takes up what the server before this one on the same data folder has left: it has ended, as its folder is free.
+pub(super) fn enter(
+    session: &mut Session,
+    node: NodeId,
+    folder: [u8; 16],
+    clock: Clock,
+) -> Result<(), PostgresError> {
+    let (node, folder) = (node.0.as_slice(), folder.as_slice());
+    let name = machine_name();
+    session.run("BEGIN")?;
+    let sql = "INSERT INTO nodes (node, folder, name, started_ms, settings) VALUES ($1, $2, $3, $4, '[]')";
+    session.execute(sql, &[&node, &folder, &name, &number(clock.wall().0)])?;
+    // Of a folder that was copied under a server, both copies say this. The later start counts.
+    let sql = "UPDATE nodes SET retired = true WHERE folder = $1 AND node <> $2 AND NOT retired \
+               RETURNING node";
+    let before = session.all(sql, &[&folder, &node], |row| {
+        Ok(row.try_get::<_, Vec<u8>>("node")?)
+    })?;
+    if let Some(before) = before.last() {
+        let sql = "UPDATE job_parts SET node = $1, changed = pg_current_xact_id() WHERE node = $2";
+        session.execute(sql, &[&node, before])?;
+    }
+    // Nobody asks any more for those that are long gone.
+    let sql = "DELETE FROM nodes WHERE retired AND seen < clock_timestamp() - interval '1 day'";
+    session.execute(sql, &[])?;
+    session.run("COMMIT")
+}
+
+/// The first statement of every transaction, of a server that knows of so many `commits`; the number of this one. A
+/// standby that has taken over may lack some, and the server's memory is then ahead of it for good.
+pub(super) fn fence(
+    session: &mut Session,
+    node: NodeId,
+    commits: i64,
+) -> Result<i64, PostgresError> {
+    let sql = "UPDATE nodes SET commits = commits + 1, seen = clock_timestamp(), since = CASE \
+               WHEN seen < clock_timestamp() - make_interval(secs => $2) THEN clock_timestamp() ELSE since END \
+               WHERE node = $1 AND NOT retired AND commits >= $3 RETURNING commits";
+    let number = session.first(sql, &[&node.0.as_slice(), &LEASE_SEC, &commits], |row| {
+        row.value("commits")
+    })?;
+    number.ok_or(PostgresError::Taken)
+}
+
+/// Whether another server is there.
+pub(super) fn has_others(session: &mut Session, node: NodeId) -> Result<bool, PostgresError> {
+    let sql = "SELECT 1 FROM nodes WHERE NOT retired AND node <> $1 \
+               AND seen > clock_timestamp() - make_interval(secs => $2)";
+    session.has(sql, &[&node.0.as_slice(), &LEASE_SEC])
+}
+
+/// Leaves all that a server has to others, if there are any; else the next one on its folder takes it up.
+pub(super) fn leave(session: &mut Session, node: NodeId) -> Result<(), PostgresError> {
+    if !has_others(session, node)? {
+        return Ok(());
+    }
+    let sql = "UPDATE nodes SET retired = true WHERE node = $1";
+    session.execute(sql, &[&node.0.as_slice()])?;
+    give_back(session, node).map(|_| ())
+}
+
+/// Frees the shards of a server that is retired; of how many jobs.
+pub(super) fn give_back(session: &mut Session, node: NodeId) -> Result<u64, PostgresError> {
+    let key = node.0.as_slice();
+    let sql = "UPDATE job_states s SET free = s.free + p.open, changed = pg_current_xact_id() FROM job_parts p \
+               WHERE p.node = $1 AND p.job = s.job AND NOT isempty(p.open)";
+    let jobs = session.execute(sql, &[&key])?;
+    let sql = "UPDATE job_parts SET open = '{}', changed = pg_current_xact_id() \
+               WHERE node = $1 AND NOT isempty(open)";
+    session.execute(sql, &[&key])?;
+    Ok(jobs)
+}
+
+/// What a data folder is called.
+pub(super) fn of_folder(folder: &Path) -> Result<[u8; 16], OpenError> {
+    let folder = DataFolder(folder);
+    let (known, file) = folder.node().map_err(|cause| folder.unusable(cause))?;
+    let digest = Digest32::of(&[&known[..], &file.to_le_bytes()].concat());
+    let mut short = [0; 16];
+    short.copy_from_slice(&digest.as_bytes()[..16]);
+    Ok(short)
+}
+
+fn machine_name() -> String {
+    let name = std::fs::read_to_string("/proc/sys/kernel/hostname");
+    name.map_or_else(|_| String::new(), |name| name.trim().to_owned())
+}

@@ -1,0 +1,399 @@
+//! What each server has of a job that has not ended: taking shards, leaving them, and the end of the job.
+//!
+//! A shard is free, or open at one server, or completed. Only the server at which it is open can complete it, and only
+//! once, as it leaves that set with the commit that counts it. Rows are locked in this order: a job's, then its parts'.
+
+use range_set_blaze::RangeSetBlaze;
+use scheduler::{Claim, Elsewhere, Ending, Granted, JobEnd};
+use shared::api::Checked;
+use shared::ids::JobId;
+use shared::job::JobSpec;
+use shared::reduce::{ReduceError, Reducer, ReducerState};
+use shared::time::UnixMillis;
+use tokio_postgres::Row;
+
+use super::errors::PostgresError;
+use super::node::LEASE_SEC;
+use super::session::{Columns, Session, number};
+use super::{ballots, needs, ranges};
+use crate::codec::{damaged, decode, decode_spec, encode};
+use crate::nodes::{NodeId, Over};
+use crate::outcomes;
+use crate::outcomes::Written;
+
+/// Of what a server asks for, one part in so many is taken even where little is left: each time costs a commit.
+const FINEST: u64 = 8;
+
+/// Shards of the job `$1` that are kept for other servers than `$2`: their workers have brought them along.
+const RESERVED: &str = "(SELECT coalesce(range_agg(r), '{}') FROM job_parts o, unnest(o.wanted) r \
+                        WHERE o.job = $1 AND o.node <> $2 AND o.wanted_until > clock_timestamp())";
+
+/// What a server has of a job. The job's own row is one that has nothing open.
+#[derive(Debug, Default)]
+pub(super) struct Part {
+    pub(super) node: Option<NodeId>,
+    pub(super) seq: u64,
+    pub(super) open: RangeSetBlaze<u64>,
+    /// Shards of others that its workers hold.
+    pub(super) wanted: RangeSetBlaze<u64>,
+    pub(super) completed: u64,
+    pub(super) failed: u64,
+    pub(super) state: Option<ReducerState>,
+    pub(super) checked: Option<Checked>,
+}
+
+/// All parts of a job.
+pub(super) fn of_job(session: &mut Session, job: JobId) -> Result<Vec<Part>, PostgresError> {
+    let sql = "SELECT node, seq, open::text AS open, completed, failed_shards, reducer_state, checks, \
+               CASE WHEN wanted_until > clock_timestamp() THEN wanted::text ELSE '{}' END AS wanted \
+               FROM job_parts WHERE job = $1 ORDER BY node";
+    session.all(sql, &[&job.as_bytes().as_slice()], |row| {
+        Ok(Part {
+            node: Some(NodeId(row.id("node")?)),
+            open: row.set("open")?,
+            wanted: row.set("wanted")?,
+            ..done(row)?
+        })
+    })
+}
+
+/// What a row tells of completed shards.
+pub(super) fn done(row: &Row) -> Result<Part, PostgresError> {
+    let state: Option<&[u8]> = row.try_get("reducer_state")?;
+    let checks: Option<&[u8]> = row.try_get("checks")?;
+    let checked = checks.map(serde_json::from_slice).transpose();
+    Ok(Part {
+        seq: row.count("seq")?,
+        completed: row.count("completed")?,
+        failed: row.count("failed_shards")?,
+        state: state.map(decode).transpose()?,
+        checked: checked.map_err(damaged)?,
+        ..Part::default()
+    })
+}
+
+/// The sum of several. States need the reducer that made them.
+pub(super) fn sum<'p>(
+    parts: impl IntoIterator<Item = &'p Part>,
+    reducer: Option<&Reducer>,
+) -> Result<Part, ReduceError> {
+    let mut sum = Part::default();
+    for part in parts {
+        sum.seq = sum.seq.max(part.seq);
+        sum.open |= &part.open;
+        sum.completed += part.completed;
+        sum.failed += part.failed;
+        match (&mut sum.state, &part.state, reducer) {
+            (Some(sum), Some(own), Some(reducer)) => reducer.merge(sum, own)?,
+            (none @ None, Some(own), _) => *none = Some(own.clone()),
+            (_, Some(_) | None, _) => {}
+        }
+        match (&mut sum.checked, &part.checked) {
+            (Some(sum), Some(own)) => sum.merge(own.clone()),
+            (none @ None, own) => none.clone_from(own),
+            (Some(_), None) => {}
+        }
+    }
+    Ok(sum)
+}
+
+/// How a job stands at servers that have these `parts` of it, with `free` shards at none.
+pub(super) fn elsewhere<'p>(
+    parts: impl IntoIterator<Item = &'p Part>,
+    reducer: Option<&Reducer>,
+    free: u64,
+) -> Elsewhere {
+    // What exceeds a bound ends the job when it is whole.
+    let sum = sum(parts, reducer).unwrap_or_default();
+    Elsewhere {
+        has_servers: false,
+        workers: 0,
+        checked: sum.checked,
+        wanted: RangeSetBlaze::new(),
+        free,
+        open: u64::try_from(sum.open.len()).unwrap_or(u64::MAX),
+        completed: sum.completed,
+        failed: sum.failed,
+        reducer_state: sum.state.unwrap_or_default(),
+        is_paused: false,
+    }
+}
+
+/// Locks a job that has not ended; its free shards.
+pub(super) fn lock(
+    session: &mut Session,
+    job: JobId,
+) -> Result<Option<RangeSetBlaze<u64>>, PostgresError> {
+    let sql =
+        "SELECT free::text AS free FROM job_states WHERE job = $1 AND outcome IS NULL FOR UPDATE";
+    session.first(sql, &[&job.as_bytes().as_slice()], |row| row.set("free"))
+}
+
+/// Gives a server shards of a job that is locked, by the delta `seq`.
+pub(super) fn take(
+    session: &mut Session,
+    (job, node): (JobId, NodeId),
+    shards: &RangeSetBlaze<u64>,
+    seq: u64,
+) -> Result<(), PostgresError> {
+    let (job, node, text) = (
+        job.as_bytes().as_slice(),
+        node.0.as_slice(),
+        ranges::to_text(shards),
+    );
+    if !shards.is_empty() {
+        let sql = "UPDATE job_states SET free = free - $2::text::int8multirange, \
+                   changed = pg_current_xact_id() WHERE job = $1";
+        session.execute(sql, &[&job, &text])?;
+    }
+    let sql = "UPDATE job_parts SET open = open + $3::text::int8multirange, claim = $4, \
+               claimed = $3::text::int8multirange, changed = pg_current_xact_id() WHERE job = $1 AND node = $2";
+    session.execute(sql, &[&job, &node, &text, &number(seq)])?;
+    Ok(())
+}
+
+/// Does what a server asks for by the delta `seq`, of a job that is locked and has these `free` shards.
+pub(super) fn claim(
+    session: &mut Session,
+    (job, node): (JobId, NodeId),
+    mut free: RangeSetBlaze<u64>,
+    (seq, claim): (u64, &Claim),
+) -> Result<(), PostgresError> {
+    let (key, own) = (job.as_bytes().as_slice(), node.0.as_slice());
+    if !claim.gives.is_empty() {
+        let sql = "WITH given AS (UPDATE job_parts SET open = open - $3::text::int8multirange \
+                   WHERE job = $1 AND node = $2 AND open @> $3::text::int8multirange RETURNING job) \
+                   UPDATE job_states SET free = free + $3::text::int8multirange, changed = pg_current_xact_id() \
+                   WHERE job IN (SELECT job FROM given)";
+        if session.execute(sql, &[&key, &own, &ranges::to_text(&claim.gives)])? == 0 {
+            return Err(PostgresError::Taken);
+        }
+        free |= &claim.gives;
+    }
+    if !claim.held.is_empty() {
+        let sql = "UPDATE job_parts SET wanted_until = clock_timestamp() + make_interval(secs => $4), \
+                   wanted = $3::text::int8multirange * (SELECT coalesce(range_agg(r), '{}') \
+                   FROM job_parts o, unnest(o.open) r WHERE o.job = $1 AND o.node <> $2) WHERE job = $1 AND node = $2";
+        session.execute(
+            sql,
+            &[&key, &own, &ranges::to_text(&claim.held), &LEASE_SEC],
+        )?;
+    }
+    ballots::give(session, (job, node), &claim.ballots)?;
+    let held = &free & &claim.held;
+    let free = ballots::without_own(session, (job, node), free - &held)?;
+    let any = share(session, (job, node), free, claim.wanted)?;
+    take(session, (job, node), &(held | any), seq)
+}
+
+/// The first of the free shards, so many that something is left for the other servers: all shall end together.
+fn share(
+    session: &mut Session,
+    (job, node): (JobId, NodeId),
+    free: RangeSetBlaze<u64>,
+    wanted: u64,
+) -> Result<RangeSetBlaze<u64>, PostgresError> {
+    let sql = format!(
+        "SELECT count(*) AS nodes, {RESERVED}::text AS reserved FROM nodes WHERE NOT retired \
+         AND seen > clock_timestamp() - make_interval(secs => $3)"
+    );
+    let (job, node) = (job.as_bytes().as_slice(), node.0.as_slice());
+    let found = session.first(&sql, &[&job, &node, &LEASE_SEC], |row| {
+        Ok((row.count("nodes")?, row.set("reserved")?))
+    })?;
+    let (nodes, reserved) = found.unwrap_or_default();
+    let free = free - reserved;
+    let left = u64::try_from(free.len()).unwrap_or(u64::MAX);
+    let most = match nodes {
+        0 | 1 => left,
+        nodes => left.div_ceil(2 * nodes).max(wanted.div_ceil(FINEST)),
+    };
+    Ok(first(&free, wanted.min(most)))
+}
+
+/// The first `most` of a set.
+fn first(set: &RangeSetBlaze<u64>, most: u64) -> RangeSetBlaze<u64> {
+    let mut left = most;
+    let ranges = set.ranges().map_while(|range| {
+        let (start, end) = range.into_inner();
+        let taken = left.min(end - start + 1);
+        left -= taken;
+        (taken > 0).then(|| start..=start + taken - 1)
+    });
+    ranges.collect()
+}
+
+/// Gives back all that a server has of a job that is locked.
+pub(super) fn leave(
+    session: &mut Session,
+    (job, node): (JobId, NodeId),
+    seq: u64,
+) -> Result<(), PostgresError> {
+    let (job, node) = (job.as_bytes().as_slice(), node.0.as_slice());
+    let sql = "UPDATE job_states s SET free = s.free + p.open, changed = pg_current_xact_id() \
+               FROM job_parts p WHERE s.job = $1 AND p.job = $1 AND p.node = $2";
+    session.execute(sql, &[&job, &node])?;
+    let sql = "UPDATE job_parts SET open = '{}', wanted = '{}', claim = $3, claimed = '{}', \
+               changed = pg_current_xact_id() WHERE job = $1 AND node = $2";
+    session.execute(sql, &[&job, &node, &number(seq)])?;
+    Ok(())
+}
+
+/// What came of a server's delta `seq` that asked for shards; `None` for any other.
+pub(super) fn granted(
+    session: &mut Session,
+    (job, node): (JobId, NodeId),
+    seq: u64,
+) -> Result<Option<Granted>, PostgresError> {
+    let sql = format!(
+        "SELECT claimed::text AS claimed, wanted::text AS wanted, (free - {RESERVED})::text AS free \
+         FROM job_parts JOIN job_states USING (job) WHERE job = $1 AND node = $2 AND claim = $3"
+    );
+    let values = (job.as_bytes().as_slice(), node.0.as_slice());
+    let found = session.first(&sql, &[&values.0, &values.1, &number(seq)], |row| {
+        Ok((row.set("claimed")?, row.set("free")?, row.set("wanted")?))
+    })?;
+    let Some((shards, free, pending)) = found else {
+        return Ok(None);
+    };
+    let free = ballots::without_own(session, (job, node), free)?;
+    Ok(Some(Granted {
+        shards,
+        free: u64::try_from(free.len()).unwrap_or(u64::MAX),
+        pending,
+        ballots: ballots::granted(session, (job, node))?,
+    }))
+}
+
+/// How a job ended; `None` while it has not. Of one that is not known any more little is.
+pub(super) fn over(session: &mut Session, job: JobId) -> Result<Option<Over>, PostgresError> {
+    let sql = "SELECT outcome, completed, failed_shards FROM job_states WHERE job = $1";
+    let found = session.first(sql, &[&job.as_bytes().as_slice()], |row| {
+        let outcome: Option<i16> = row.value("outcome")?;
+        Ok((
+            outcome,
+            row.count("completed")?,
+            row.count("failed_shards")?,
+        ))
+    })?;
+    let Some((outcome, completed, failed)) = found else {
+        return Ok(Some(Over {
+            ending: Ending::Cancelled,
+            completed: 0,
+            failed: 0,
+        }));
+    };
+    Ok(outcome.map(|outcome| Over {
+        ending: outcomes::ending(outcome).unwrap_or(Ending::Cancelled),
+        completed,
+        failed,
+    }))
+}
+
+/// Ends a job that is locked if all of it is completed. Whether it was.
+pub(super) fn end_if_complete(
+    session: &mut Session,
+    job: JobId,
+    seq: u64,
+    now: (UnixMillis, UnixMillis),
+) -> Result<bool, PostgresError> {
+    // A statement of its own: it sees what was committed while the lock was waited for.
+    let sql = "SELECT 1 FROM job_states s WHERE job = $1 AND isempty(free) \
+               AND NOT EXISTS (SELECT 1 FROM job_parts p WHERE p.job = s.job AND NOT isempty(p.open))";
+    let is_complete = session.has(sql, &[&job.as_bytes().as_slice()])?;
+    if is_complete {
+        end(session, job, &JobEnd::Reduced, seq, now)?;
+    }
+    Ok(is_complete)
+}
+
+/// Ends a job that is locked with what all servers have done of it. `seq` is of the delta that does so.
+pub(super) fn end(
+    session: &mut Session,
+    job: JobId,
+    end: &JobEnd,
+    seq: u64,
+    (now, running): (UnixMillis, UnixMillis),
+) -> Result<(), PostgresError> {
+    let key = job.as_bytes().as_slice();
+    let mut parts = of_job(session, job)?;
+    let sql = "SELECT seq, completed, failed_shards, reducer_state, checks FROM job_states WHERE job = $1";
+    parts.extend(session.first(sql, &[&key], done)?);
+    let has_states = parts.iter().filter(|part| part.state.is_some()).count() > 1;
+    let spec = match has_states {
+        true => session.first("SELECT spec FROM jobs WHERE id = $1", &[&key], |row| {
+            Ok(decode_spec(row.try_get("spec")?)?)
+        })?,
+        false => None,
+    };
+    let reducer = spec.as_ref().and_then(JobSpec::reducer);
+    let too_much;
+    let (whole, end) = match sum(&parts, reducer) {
+        Ok(whole) => (whole, end),
+        Err(error) => {
+            too_much = JobEnd::Failed(format!("reducer_error:{error}"));
+            (elsewhere_without_state(&parts), &too_much)
+        }
+    };
+    let is_readable = matches!(end, JobEnd::Single(_) | JobEnd::Reduced);
+    let checks = whole
+        .checked
+        .as_ref()
+        .map(|checked| serde_json::to_vec(checked).expect("numbers and texts can be written"));
+    let Written {
+        outcome,
+        result,
+        error,
+    } = Written::of(Some(end));
+    let sql = "UPDATE job_states SET updated_ms = $2, seq = $3, free = '{}', completed = $4, failed_shards = $5, \
+               reducer_state = $6, checks = $7, outcome = $8, result = $9, error = $10, ended_ms = $11, \
+               sweep = ($12 AND EXISTS (SELECT 1 FROM job_rows r WHERE r.job = $1)), \
+               changed = pg_current_xact_id() WHERE job = $1";
+    session.execute(
+        sql,
+        &[
+            &key,
+            &number(now.0),
+            &number(seq),
+            &number(whole.completed),
+            &number(whole.failed),
+            &whole.state.as_ref().map(encode),
+            &checks,
+            &outcome,
+            &result,
+            &error.map(str::as_bytes),
+            &number(running.0),
+            &!is_readable,
+        ],
+    )?;
+    session.execute("DELETE FROM job_parts WHERE job = $1", &[&key])?;
+    ballots::forget(session, job)?;
+    needs::release(session, job, running)
+}
+
+fn elsewhere_without_state(parts: &[Part]) -> Part {
+    Part {
+        completed: parts.iter().map(|part| part.completed).sum(),
+        failed: parts.iter().map(|part| part.failed).sum(),
+        ..Part::default()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_first_of_a_set_are_taken_whatever_its_gaps() {
+        let set: RangeSetBlaze<u64> = [0..=2, 5..=5, 10..=20].into_iter().collect();
+        for (most, taken) in [
+            (0, vec![]),
+            (2, vec![0..=1]),
+            (3, vec![0..=2]),
+            (5, vec![0..=2, 5..=5, 10..=10]),
+            (99, vec![0..=2, 5..=5, 10..=20]),
+        ] {
+            assert_eq!(first(&set, most), taken.into_iter().collect(), "{most}");
+        }
+    }
+}

@@ -1,0 +1,91 @@
+//! What the shards of a job returned, by their numbers and in the order in which it came.
+
+use shared::ids::{JobId, ShardIndex};
+use shared::wire::ShardResult;
+use tokio_postgres::Row;
+
+use super::errors::PostgresError;
+use super::session::{Columns, Session, number};
+use crate::codec::{decode_row, encode_row};
+use crate::jobs::Arrival;
+use crate::outcomes::REMOVED;
+
+/// Bytes of rows that are read at once; one more row is, so that there is always one.
+const PAGE_BYTES: i64 = 256 * 1024;
+/// Rows that are read at once at most.
+const PAGE_ROWS: i64 = 8192;
+
+/// Adds results that come now.
+pub(super) fn add(
+    session: &mut Session,
+    job: JobId,
+    rows: &[&[(ShardIndex, ShardResult)]],
+) -> Result<(), PostgresError> {
+    let mut rows: Vec<_> = rows.iter().copied().flatten().collect();
+    if rows.is_empty() {
+        return Ok(());
+    }
+    rows.sort_unstable_by_key(|(shard, _)| *shard);
+    let id = job.as_bytes().as_slice();
+    let count = i64::try_from(rows.len()).unwrap_or(i64::MAX);
+    let sql = "UPDATE job_states SET arrived = arrived + $2 WHERE job = $1 RETURNING arrived - $2 AS before";
+    let before = session.first(sql, &[&id, &count], |row| row.value::<i64>("before"))?;
+    let shards: Vec<i64> = rows.iter().map(|(shard, _)| number(shard.0)).collect();
+    let results: Vec<Vec<u8>> = rows.iter().map(|(_, result)| encode_row(result)).collect();
+    let sql = "INSERT INTO job_rows (job, shard, place, result) SELECT $1, shard, $2 + nth, result \
+               FROM unnest($3::bigint[], $4::bytea[]) WITH ORDINALITY AS t (shard, result, nth)";
+    let before = before.unwrap_or_default();
+    session.execute(sql, &[&id, &before, &shards, &results])?;
+    Ok(())
+}
+
+/// A page in order of the shards from `from` on; at least one row, if there is one. `None` for a job that is not
+/// known after that: rows may have gone meanwhile.
+pub(super) fn by_shard(
+    session: &mut Session,
+    job: JobId,
+    from: ShardIndex,
+) -> Result<Option<Vec<(ShardIndex, ShardResult)>>, PostgresError> {
+    page(session, job, "shard", from.0, |row| {
+        let shard = ShardIndex(row.count("shard")?);
+        Ok((shard, decode_row(row.try_get("result")?)?))
+    })
+}
+
+/// The same in the order in which they came, from the one after the first `after` on.
+pub(super) fn by_place(
+    session: &mut Session,
+    job: JobId,
+    after: u64,
+) -> Result<Option<Vec<Arrival>>, PostgresError> {
+    page(session, job, "place", after.saturating_add(1), |row| {
+        Ok(Arrival {
+            place: row.count("place")?,
+            shard: ShardIndex(row.count("shard")?),
+            result: decode_row(row.try_get("result")?)?,
+        })
+    })
+}
+
+fn page<T>(
+    session: &mut Session,
+    job: JobId,
+    order: &str,
+    from: u64,
+    read: impl Fn(&Row) -> Result<T, PostgresError>,
+) -> Result<Option<Vec<T>>, PostgresError> {
+    let sql = format!(
+        "SELECT shard, place, result FROM (SELECT shard, place, result, \
+             sum(length(result)) OVER (ORDER BY {order}) - length(result) AS before \
+             FROM (SELECT * FROM job_rows WHERE job = $1 AND {order} >= $2 ORDER BY {order} LIMIT $3) few) sized \
+         WHERE before < $4 ORDER BY {order}"
+    );
+    let id = job.as_bytes().as_slice();
+    let rows = session.all(&sql, &[&id, &number(from), &PAGE_ROWS, &PAGE_BYTES], read)?;
+    Ok(is_known(session, job)?.then_some(rows))
+}
+
+fn is_known(session: &mut Session, job: JobId) -> Result<bool, PostgresError> {
+    let sql = "SELECT 1 FROM job_states WHERE job = $1 AND outcome IS DISTINCT FROM $2";
+    session.has(sql, &[&job.as_bytes().as_slice(), &REMOVED])
+}

@@ -1,0 +1,137 @@
+//! A connection, used from threads that may block, and what it answers in this program's types.
+
+use std::collections::HashMap;
+use std::sync::Arc;
+
+use range_set_blaze::RangeSetBlaze;
+use shared::time::UnixMillis;
+use tokio_postgres::types::{FromSqlOwned, ToSql, Type};
+use tokio_postgres::{Client, Row, Statement};
+
+use super::connect::Background;
+use super::errors::PostgresError;
+use super::ranges;
+use crate::codec::damaged;
+
+/// Values for `$1`, `$2` and so on.
+pub(crate) type Values<'v> = &'v [&'v (dyn ToSql + Sync)];
+
+/// A connection.
+#[derive(Debug)]
+pub(crate) struct Session {
+    client: Client,
+    runtime: Arc<Background>,
+    prepared: HashMap<String, Statement>,
+}
+
+impl Session {
+    pub(crate) fn new(client: Client, runtime: Arc<Background>) -> Self {
+        Self {
+            client,
+            runtime,
+            prepared: HashMap::new(),
+        }
+    }
+
+    /// It has ended, and another one is needed.
+    pub(crate) fn is_closed(&self) -> bool {
+        self.client.is_closed()
+    }
+
+    /// Runs statements without values.
+    pub(crate) fn run(&mut self, sql: &str) -> Result<(), PostgresError> {
+        Ok(self.runtime.block_on(self.client.batch_execute(sql))?)
+    }
+
+    /// Changes rows; how many.
+    pub(crate) fn execute(&mut self, sql: &str, values: Values<'_>) -> Result<u64, PostgresError> {
+        let statement = self.prepare(sql)?;
+        let changed = self.client.execute(&statement, values);
+        Ok(self.runtime.block_on(changed)?)
+    }
+
+    /// All rows, read by `read`.
+    pub(crate) fn all<T>(
+        &mut self,
+        sql: &str,
+        values: Values<'_>,
+        read: impl Fn(&Row) -> Result<T, PostgresError>,
+    ) -> Result<Vec<T>, PostgresError> {
+        let statement = self.prepare(sql)?;
+        let rows = self.client.query(&statement, values);
+        self.runtime.block_on(rows)?.iter().map(read).collect()
+    }
+
+    /// The first row, if there is one.
+    pub(crate) fn first<T>(
+        &mut self,
+        sql: &str,
+        values: Values<'_>,
+        read: impl Fn(&Row) -> Result<T, PostgresError>,
+    ) -> Result<Option<T>, PostgresError> {
+        Ok(self.all(sql, values, read)?.into_iter().next())
+    }
+
+    /// Whether there is a row.
+    pub(crate) fn has(&mut self, sql: &str, values: Values<'_>) -> Result<bool, PostgresError> {
+        Ok(self.first(sql, values, |_| Ok(()))?.is_some())
+    }
+
+    /// How many rows a table has.
+    pub(crate) fn count(&mut self, table: &str) -> Result<u64, PostgresError> {
+        let sql = format!("SELECT count(*) AS rows FROM {table}");
+        let rows = self.first(&sql, &[], |row| row.count("rows"))?;
+        Ok(rows.unwrap_or_default())
+    }
+
+    /// Of which types the values of a statement are.
+    pub(crate) fn types(&mut self, sql: &str) -> Result<Vec<Type>, PostgresError> {
+        Ok(self.prepare(sql)?.params().to_vec())
+    }
+
+    fn prepare(&mut self, sql: &str) -> Result<Statement, PostgresError> {
+        if let Some(statement) = self.prepared.get(sql) {
+            return Ok(statement.clone());
+        }
+        let statement = self.runtime.block_on(self.client.prepare(sql))?;
+        self.prepared.insert(sql.to_owned(), statement.clone());
+        Ok(statement)
+    }
+}
+
+/// A number as the database has it. Those above its greatest are no numbers of anything.
+pub(crate) fn number(number: u64) -> i64 {
+    i64::try_from(number).unwrap_or(i64::MAX)
+}
+
+/// Values of a row by the names of their columns.
+pub(crate) trait Columns {
+    fn value<T: FromSqlOwned>(&self, column: &str) -> Result<T, PostgresError>;
+    fn count(&self, column: &str) -> Result<u64, PostgresError>;
+    fn id<const N: usize>(&self, column: &str) -> Result<[u8; N], PostgresError>;
+
+    /// Of a column that is selected as text.
+    fn set(&self, column: &str) -> Result<RangeSetBlaze<u64>, PostgresError> {
+        Ok(ranges::from_text(&self.value::<String>(column)?)?)
+    }
+
+    fn time(&self, column: &str) -> Result<UnixMillis, PostgresError> {
+        self.count(column).map(UnixMillis)
+    }
+}
+
+impl Columns for Row {
+    fn value<T: FromSqlOwned>(&self, column: &str) -> Result<T, PostgresError> {
+        Ok(self.try_get(column)?)
+    }
+
+    fn count(&self, column: &str) -> Result<u64, PostgresError> {
+        let number: i64 = self.value(column)?;
+        Ok(u64::try_from(number).map_err(damaged)?)
+    }
+
+    fn id<const N: usize>(&self, column: &str) -> Result<[u8; N], PostgresError> {
+        let bytes: &[u8] = self.try_get(column)?;
+        Ok(bytes.try_into().map_err(damaged)?)
+    }
+}

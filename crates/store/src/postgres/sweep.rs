@@ -1,0 +1,49 @@
+//! Deleting what can never be read again (`sweeper`).
+
+use shared::time::UnixMillis;
+
+use super::errors::PostgresError;
+use super::session::{Columns, Session, number};
+use crate::outcomes::REMOVED;
+
+/// Rows that a slice deletes.
+const SLICE_ROWS: i64 = 5_000;
+/// Jobs that expire together.
+const EXPIRING: i64 = 64;
+
+/// Deletes a slice; whether there may be more.
+pub(super) fn slice(
+    session: &mut Session,
+    expired_before: Option<UnixMillis>,
+) -> Result<bool, PostgresError> {
+    let sql = "SELECT job, outcome FROM job_states WHERE sweep LIMIT 1";
+    let swept = session.first(sql, &[], |row| {
+        Ok((row.id::<16>("job")?, row.value::<i16>("outcome")?))
+    })?;
+    let Some((job, outcome)) = swept else {
+        return match expired_before {
+            Some(before) => expire(session, before),
+            None => Ok(false),
+        };
+    };
+    let job = job.as_slice();
+    let sql = "DELETE FROM job_rows WHERE job = $1 AND shard <= \
+               (SELECT max(shard) FROM (SELECT shard FROM job_rows WHERE job = $1 ORDER BY shard LIMIT $2) few)";
+    if session.execute(sql, &[&job, &SLICE_ROWS])? < SLICE_ROWS.unsigned_abs() {
+        let sql = match outcome {
+            REMOVED => "DELETE FROM jobs WHERE id = $1",
+            _ => "UPDATE job_states SET sweep = false WHERE job = $1",
+        };
+        session.execute(sql, &[&job])?;
+    }
+    Ok(true)
+}
+
+/// Makes jobs unknown that ended before `before`; whether there were any.
+fn expire(session: &mut Session, before: UnixMillis) -> Result<bool, PostgresError> {
+    let sql = "UPDATE job_states SET outcome = $1, sweep = true WHERE job IN \
+               (SELECT job FROM job_states WHERE outcome IS NOT NULL AND outcome <> $1 AND ended_ms < $2 \
+                ORDER BY ended_ms LIMIT $3)";
+    let expired = session.execute(sql, &[&REMOVED, &number(before.0), &EXPIRING])?;
+    Ok(expired > 0)
+}

@@ -1,0 +1,532 @@
+use std::sync::Arc;
+use std::time::Duration;
+
+use range_set_blaze::RangeSetBlaze;
+use scheduler::{Claim, Delta, Ending, Granted};
+use shared::ids::Digest32;
+use tempfile::TempDir;
+use testkit::postgres::Postgres;
+use tokio::sync::oneshot;
+
+use super::*;
+use crate::StoreError;
+use crate::archive::ArchiveStore;
+use crate::contract::samples::{
+    collecting_job, delta, job_id, only_unfinished, persist, sharded_job,
+};
+use crate::contract::{Home, try_claims};
+use crate::invites::InviteStore;
+use crate::jobs::{JobStore, NewJob, Sharing};
+use crate::keys::KeyStore;
+use crate::nodes::{CommonSetting, Mark, NodeFigures, NodeStore, Over, Postmark};
+use crate::orders::OrderStore;
+
+struct Own {
+    url: String,
+    folder: TempDir,
+}
+
+impl Own {
+    fn new(postgres: &Postgres) -> Self {
+        Self {
+            url: postgres.create_database().unwrap(),
+            folder: tempfile::tempdir().unwrap(),
+        }
+    }
+
+    /// With what a dump says.
+    fn with(postgres: &Postgres, dump: &'static str) -> Self {
+        let own = Self::new(postgres);
+        own.run(dump);
+        own
+    }
+
+    fn run(&self, sql: &'static str) {
+        let database = Database::new(&self.url, "test").unwrap();
+        let written = std::thread::spawn(move || database.connect().unwrap().run(sql).unwrap());
+        written.join().unwrap();
+    }
+
+    /// Another server on the same database.
+    fn another(&self) -> Self {
+        Self {
+            url: self.url.clone(),
+            folder: tempfile::tempdir().unwrap(),
+        }
+    }
+
+    fn try_open(&self) -> Result<PostgresStore, OpenError> {
+        let open = || {
+            let nobody = crate::nobody();
+            PostgresStore::open(&self.url, self.folder.path(), None, nobody)
+        };
+        // No thread may wait that runs tasks.
+        std::thread::scope(|scope| scope.spawn(open).join()).unwrap()
+    }
+}
+
+impl Home for Own {
+    fn open(&self) -> Arc<dyn Store> {
+        Arc::new(self.try_open().unwrap())
+    }
+}
+
+#[tokio::test]
+async fn what_every_store_must_do() {
+    let Some(postgres) = Postgres::start() else {
+        return;
+    };
+    try_claims!(Own::new(&postgres));
+}
+
+#[tokio::test]
+async fn the_bytes_of_a_data_set_that_is_refused_do_not_stay() {
+    use crate::storage::{BlobPiece, StorageStore, Stored};
+    let Some(postgres) = Postgres::start() else {
+        return;
+    };
+    let store = Own::new(&postgres).try_open().unwrap();
+    let missing = vec![shared::ids::Digest32::of(b"missing")];
+    let new = crate::contract::storage::dataset(1, missing.clone());
+    let place = BlobPiece {
+        stored: Stored::Dataset(new.dataset),
+        part: 0,
+        piece: 0,
+    };
+    store.put_piece(place, vec![1]).await.unwrap();
+    assert_eq!(store.add_dataset(new).await, Ok(missing));
+    assert_eq!(store.piece(place).await, Ok(None));
+}
+
+/// A delta that asks for so many shards.
+fn asking(seq: u64, completed: std::ops::RangeInclusive<u64>, wanted: u64) -> Delta {
+    Delta {
+        claim: Some(Claim {
+            wanted,
+            ..Claim::default()
+        }),
+        ..delta(job_id(1), seq, completed)
+    }
+}
+
+async fn told(store: &PostgresStore, delta: Delta) -> Result<Sharing, StoreError> {
+    let (reply, answer) = oneshot::channel();
+    let done = Box::new(move |stored| drop(reply.send(stored)));
+    store.persist(Box::new(delta), done);
+    answer.await.unwrap()
+}
+
+fn shards(ranges: impl IntoIterator<Item = std::ops::RangeInclusive<u64>>) -> RangeSetBlaze<u64> {
+    ranges.into_iter().collect()
+}
+
+#[tokio::test]
+async fn servers_share_a_job_and_the_last_commit_ends_it() {
+    let Some(postgres) = Postgres::start() else {
+        return;
+    };
+    let first = Own::new(&postgres);
+    let second = first.another();
+    let (one, two) = (first.try_open().unwrap(), second.try_open().unwrap());
+    let job = NewJob {
+        high_water: 4,
+        ..collecting_job(1, 20)
+    };
+    one.insert_job(job).await.unwrap();
+
+    // Whoever asks gets a part of what is left, and the same again where the answer was lost.
+    let other = two.unfinished_job(job_id(1)).await.unwrap().unwrap();
+    assert_eq!(other.own.as_ref().unwrap().share.elsewhere.free, 16);
+    let ask = Delta {
+        completed: RangeSetBlaze::new(),
+        ..asking(1, 0..=0, 100)
+    };
+    let granted = Sharing {
+        granted: Some(Granted {
+            shards: shards([4..=16]),
+            free: 3,
+            ..Granted::default()
+        }),
+        over: None,
+    };
+    for _ in 0..2 {
+        assert_eq!(told(&two, ask.clone()).await, Ok(granted.clone()));
+    }
+    assert_eq!(
+        told(&one, asking(1, 0..=3, 0)).await,
+        Ok(Sharing::default())
+    );
+    assert_eq!(
+        told(&two, asking(2, 4..=16, 0)).await,
+        Ok(Sharing::default())
+    );
+
+    let seen = one.unfinished_job(job_id(1)).await.unwrap().unwrap();
+    assert_eq!(seen.completed, shards([0..=16]));
+    let own = seen.own.unwrap();
+    assert_eq!(
+        (own.seq, own.share.completed, own.share.elsewhere.completed),
+        (1, 4, 13)
+    );
+    let rest = Delta {
+        completed: RangeSetBlaze::new(),
+        ..asking(2, 0..=0, 100)
+    };
+    let granted = told(&one, rest).await.unwrap().granted.unwrap();
+    assert_eq!((granted.shards, granted.free), (shards([17..=19]), 0));
+    let end = told(&one, asking(3, 17..=19, 0)).await.unwrap();
+    let over = Over {
+        ending: Ending::Done,
+        completed: 20,
+        failed: 0,
+    };
+    assert_eq!(end.over, Some(over));
+    // Who comes too late is told how it ended.
+    assert_eq!(
+        told(&two, asking(3, 4..=4, 0)).await.unwrap().over,
+        Some(over)
+    );
+    assert!(two.unfinished_job(job_id(1)).await.unwrap().is_none());
+}
+
+#[tokio::test]
+async fn what_a_silent_server_had_goes_to_others_and_it_never_writes_again() {
+    let Some(postgres) = Postgres::start() else {
+        return;
+    };
+    let first = Own::new(&postgres);
+    let (one, two) = (
+        first.try_open().unwrap(),
+        first.another().try_open().unwrap(),
+    );
+    one.insert_job(sharded_job(1)).await.unwrap();
+    told(&one, asking(1, 0..=4, 0)).await.unwrap();
+    let free = async || {
+        let job = two.unfinished_job(job_id(1)).await.unwrap().unwrap();
+        job.own.unwrap().share.elsewhere.free
+    };
+    assert_eq!(free().await, 1_000_000 - 100);
+    let since = std::time::Instant::now();
+    while free().await == 1_000_000 - 100 {
+        assert!(since.elapsed().as_secs_f64() < 3.0 * node::LEASE_SEC);
+        two.beat(NodeFigures::default()).await.unwrap();
+        tokio::time::sleep(Duration::from_millis(100)).await;
+    }
+    assert!(since.elapsed().as_secs_f64() > node::LEASE_SEC);
+    assert_eq!(free().await, 1_000_000 - 5);
+    assert!(!one.lost().is_cancelled());
+    let late = told(&one, asking(2, 5..=5, 0)).await;
+    assert_eq!(late, Err(StoreError::Taken));
+    assert!(one.lost().is_cancelled());
+    assert_eq!(two.nodes().await.unwrap().len(), 1);
+
+    // It begins anew, with nothing of its own.
+    drop(one);
+    let again = first.try_open().unwrap();
+    let own = again
+        .unfinished_job(job_id(1))
+        .await
+        .unwrap()
+        .unwrap()
+        .own
+        .unwrap();
+    assert_eq!((own.seq, own.share.open), (0, RangeSetBlaze::new()));
+    assert_eq!(own.share.elsewhere.completed, 5);
+}
+
+#[tokio::test]
+async fn shards_that_a_worker_took_elsewhere_are_kept_for_that_server() {
+    let Some(postgres) = Postgres::start() else {
+        return;
+    };
+    let first = Own::new(&postgres);
+    let (second, third) = (first.another(), first.another());
+    let [one, two, three] = [&first, &second, &third].map(|it| it.try_open().unwrap());
+    let job = NewJob {
+        high_water: 10,
+        ..collecting_job(1, 11)
+    };
+    one.insert_job(job).await.unwrap();
+    let granted = async |store, seq, claim| {
+        let delta = Delta {
+            completed: RangeSetBlaze::new(),
+            claim: Some(claim),
+            ..delta(job_id(1), seq, 0..=0)
+        };
+        let granted = told(store, delta).await.unwrap().granted.unwrap();
+        (granted.shards, granted.pending, granted.free)
+    };
+    let none = RangeSetBlaze::new;
+    told(&one, asking(1, 0..=2, 0)).await.unwrap();
+
+    // One is completed, two are another server's, one is nobody's.
+    let held = |held| Claim {
+        held,
+        ..Claim::default()
+    };
+    let answer = granted(&two, 1, held(shards([2..=4, 10..=10]))).await;
+    assert_eq!(answer, (shards([10..=10]), shards([3..=4]), 0));
+    let news = one.news(Mark::default()).await.unwrap();
+    assert_eq!(news.changed[0].1.wanted, shards([3..=4]));
+
+    let gives = Claim {
+        gives: shards([3..=5]),
+        ..Claim::default()
+    };
+    assert_eq!(granted(&one, 2, gives).await, (none(), none(), 1));
+    let all = Claim {
+        wanted: 100,
+        ..Claim::default()
+    };
+    assert_eq!(granted(&three, 1, all).await, (shards([5..=5]), none(), 0));
+    let answer = granted(&two, 2, held(shards([3..=4]))).await;
+    assert_eq!(answer, (shards([3..=4]), none(), 0));
+}
+
+#[tokio::test]
+async fn a_letter_is_found_once_by_whom_it_is_for_whether_or_not_the_doorbell_is_heard() {
+    let Some(postgres) = Postgres::start() else {
+        return;
+    };
+    let first = Own::new(&postgres);
+    let (second, third) = (first.another(), first.another());
+    let [one, two, three] = [&first, &second, &third].map(|it| it.try_open().unwrap());
+    let (mark, _) = one.letters(Postmark::default()).await.unwrap();
+    one.send_letter(None, b"all".into()).await.unwrap();
+    one.send_letter(Some(three.node), b"three".into())
+        .await
+        .unwrap();
+    two.doorbell().notified().await;
+    let expected: [(_, &[&[u8]]); 3] = [
+        (&one, &[]),
+        (&two, &[b"all"]),
+        (&three, &[b"all", b"three"]),
+    ];
+    for (store, bodies) in expected {
+        let (next, letters) = store.letters(mark.clone()).await.unwrap();
+        assert!(
+            letters
+                .iter()
+                .map(|it| &it.body[..])
+                .eq(bodies.iter().copied()),
+            "{letters:?}"
+        );
+        assert!(letters.iter().all(|it| it.from == one.node));
+        assert!(store.letters(next).await.unwrap().1.is_empty());
+    }
+}
+
+#[tokio::test]
+async fn a_secret_is_replaced_in_steps_that_each_fit_to_the_one_before() {
+    let Some(postgres) = Postgres::start() else {
+        return;
+    };
+    let first = Own::new(&postgres);
+    let second = first.another();
+    let [one, two] = [&first, &second].map(|it| it.try_open().unwrap());
+    let [old, new] = [b"old", b"new"].map(|it| Digest32::of(it));
+    let steps = [
+        (old, vec![]),
+        (old, vec![new]),
+        (new, vec![old]),
+        (new, vec![]),
+    ];
+    let told = |step: usize| {
+        let (used, accepted) = steps[step].clone();
+        vec![CommonSetting {
+            name: "KEY".into(),
+            used,
+            accepted,
+            is_mutual: true,
+        }]
+    };
+    for step in 0..3 {
+        assert_eq!(one.agree(told(step)).await, Ok(None));
+        if step < 2 {
+            assert_eq!(two.agree(told(step + 2)).await, Ok(Some("KEY".into())));
+        }
+        assert_eq!(two.agree(told(step + 1)).await, Ok(None));
+    }
+}
+
+#[tokio::test]
+async fn changes_of_others_are_heard_of() {
+    let Some(postgres) = Postgres::start() else {
+        return;
+    };
+    let first = Own::new(&postgres);
+    let one = first.try_open().unwrap();
+    let alone = one.news(Mark::default()).await.unwrap();
+    assert!(alone.others.is_empty() && alone.unfinished.is_empty());
+    let two = first.another().try_open().unwrap();
+    two.insert_job(sharded_job(1)).await.unwrap();
+    let news = one.news(alone.mark).await.unwrap();
+    assert_eq!(news.others.len(), 1);
+    assert_eq!(news.unfinished, [(job_id(1), false)]);
+    let [(_, elsewhere)] = &news.changed[..] else {
+        panic!("{news:?}");
+    };
+    assert_eq!((elsewhere.free, elsewhere.open), (1_000_000 - 100, 100));
+    let quiet = one.news(news.mark).await.unwrap();
+    let quiet = one.news(quiet.mark).await.unwrap();
+    assert_eq!((quiet.unfinished.len(), quiet.changed.len()), (1, 0));
+    told(&two, asking(1, 0..=4, 0)).await.unwrap();
+    two.revoke_invite("a".into(), shared::time::UnixMillis(1))
+        .await
+        .unwrap();
+    let news = one.news(quiet.mark).await.unwrap();
+    assert_eq!(news.changed[0].1.completed, 5);
+    assert_eq!(news.orders, quiet.orders + 1);
+}
+
+#[tokio::test]
+async fn what_was_stored_stays_when_the_database_is_killed_and_more_is_stored_once_it_is_back() {
+    let Some(mut postgres) = Postgres::start() else {
+        return;
+    };
+    let own = Own::new(&postgres);
+    let store = own.try_open().unwrap();
+    store.insert_job(sharded_job(1)).await.unwrap();
+    for seq in 1..=5 {
+        let stored = persist(&store, delta(job_id(1), seq, seq..=seq)).await;
+        assert_eq!(stored, Ok(()));
+    }
+    postgres.kill().unwrap();
+    let next = delta(job_id(1), 6, 6..=6);
+    assert_eq!(persist(&store, next.clone()).await, Err(StoreError::Away));
+    assert_eq!(store.check_writable().await, Err(StoreError::Away));
+    postgres.start_again().unwrap();
+    while persist(&store, next.clone()).await.is_err() {
+        tokio::time::sleep(Duration::from_millis(50)).await;
+    }
+    assert_eq!(store.check_writable().await, Ok(()));
+    let completed = only_unfinished(&store).await.completed;
+    assert_eq!(completed.ranges().collect::<Vec<_>>(), [1..=6]);
+}
+
+/// Completed shards of the job that had not ended.
+const DONE: u64 = 674;
+/// What a server of commit 82766a8 wrote, the last that had the database for itself: see `docs/DURABILITY.md`.
+const RELEASED: &str = include_str!("../../../../server/tests/released/postgres/82766a8.sql");
+
+#[tokio::test]
+async fn what_a_server_alone_has_written_opens_whole() {
+    let Some(postgres) = Postgres::start() else {
+        return;
+    };
+    let own = Own::with(&postgres, RELEASED);
+    let store = own.try_open().unwrap();
+    let jobs = store.jobs(None, 10).await.unwrap();
+    let seen: Vec<_> = jobs
+        .iter()
+        .map(|job| {
+            (
+                job.progress.completed,
+                job.progress.failed_shards,
+                job.outcome.is_some(),
+            )
+        })
+        .collect();
+    assert_eq!(
+        seen,
+        [
+            (DONE, 0, false),
+            (100, 2, true),
+            (200, 0, true),
+            (1, 0, true)
+        ]
+    );
+    let rows = store
+        .rows(jobs[2].job, shared::ids::ShardIndex(0))
+        .await
+        .unwrap();
+    assert_eq!(rows.len(), 200);
+    assert_eq!(
+        jobs[3].outcome,
+        store.job(jobs[3].job).await.unwrap().unwrap().outcome
+    );
+
+    // The one that had not ended goes on with what is left, and what was folded counts.
+    let going = only_unfinished(&store).await;
+    assert_eq!(going.completed.len(), u128::from(DONE));
+    let share = going.own.unwrap().share;
+    assert_eq!(
+        (share.elsewhere.free, share.elsewhere.completed),
+        (3_000 - DONE, DONE)
+    );
+    let folded = going
+        .stored
+        .spec
+        .reducer()
+        .unwrap()
+        .aggregate(&share.elsewhere.reducer_state);
+    let sum: u64 = going.completed.iter().sum();
+    assert_eq!(folded.fields[0].nearest, Some(sum as f64));
+
+    assert_eq!(store.keys().await.unwrap()[0].name, "room-3");
+    let invites = store.invites(10).await.unwrap();
+    assert_eq!((invites.len(), invites[0].uses), (1, 1));
+}
+
+/// The server was killed with 30 of 1,000 shards completed, after a job of 20.
+#[tokio::test]
+async fn what_servers_of_the_second_version_have_written_opens_whole() {
+    let Some(postgres) = Postgres::start() else {
+        return;
+    };
+    let own = Own::with(
+        &postgres,
+        include_str!("../../../../server/tests/released/postgres/721ac2c.sql"),
+    );
+    let store = own.try_open().unwrap();
+    let going = only_unfinished(&store).await;
+    assert_eq!(going.completed, shards([0..=29]));
+    let elsewhere = going.own.unwrap().share.elsewhere;
+    let folded = going
+        .stored
+        .spec
+        .reducer()
+        .unwrap()
+        .aggregate(&elsewhere.reducer_state);
+    assert_eq!(
+        (elsewhere.open, folded.fields[0].nearest),
+        (970, Some(435.0))
+    );
+    let ended = store.jobs(None, 10).await.unwrap().remove(1);
+    let rows = store.rows(ended.job, shared::ids::ShardIndex(0)).await;
+    assert_eq!(rows.unwrap().len(), 20);
+
+    // What a later program adds is in nobody's way.
+    own.run("INSERT INTO schema_additions VALUES (1000); ALTER TABLE job_parts ADD later int");
+    let other = own.another().try_open().unwrap();
+    assert_eq!(only_unfinished(&other).await.completed, shards([0..=29]));
+}
+
+#[tokio::test]
+async fn tables_of_a_later_program_are_refused() {
+    let Some(postgres) = Postgres::start() else {
+        return;
+    };
+    let own = Own::new(&postgres);
+    drop(own.try_open().unwrap());
+    let database = Database::new(&own.url, "test").unwrap();
+    let later = std::thread::spawn(move || {
+        let mut session = database.connect().unwrap();
+        session
+            .run("UPDATE schema_version SET version = 99")
+            .unwrap();
+    });
+    later.join().unwrap();
+    let refused = own.try_open();
+    assert!(matches!(refused, Err(OpenError::Newer { found: 99, .. })));
+}
+
+#[test]
+fn an_address_that_is_none_is_refused_without_showing_it() {
+    let refused = Database::new("postgres://ann:secret@host:port/x", "test").unwrap_err();
+    let text = refused.to_string();
+    assert!(
+        text.starts_with("DATABASE_URL must be like") && !text.contains("secret"),
+        "{text}"
+    );
+}

@@ -1,0 +1,39 @@
+//! The clocks that outlive the process, as a row. Not here: when they are noted (`store::times`).
+
+use super::errors::PostgresError;
+use super::session::{Columns, Session, number};
+use crate::clock::{Clock, OwnTimes};
+use crate::times;
+use crate::times::{Noting, Times};
+
+/// Notes them, if it is time to.
+pub(super) fn note(
+    times: &mut Times,
+    noting: Noting,
+    session: &mut Session,
+) -> Result<(), PostgresError> {
+    times.note(noting, |OwnTimes { running, signing }| {
+        let sql = "INSERT INTO own_times (id, running_ms, signing_ms) VALUES (1, $1, $2) \
+                   ON CONFLICT (id) DO UPDATE SET \
+                   running_ms = greatest(own_times.running_ms, $1), \
+                   signing_ms = greatest(own_times.signing_ms, $2)";
+        session.execute(sql, &[&number(running.0), &number(signing.0)])?;
+        Ok(())
+    })
+}
+
+/// Clocks that go on from what was noted.
+pub(super) fn resume(session: &mut Session) -> Result<Clock, PostgresError> {
+    let sql = "SELECT running_ms, signing_ms FROM own_times WHERE id = 1";
+    let noted = session.first(sql, &[], |row| {
+        Ok(OwnTimes {
+            running: row.time("running_ms")?,
+            signing: row.time("signing_ms")?,
+        })
+    })?;
+    times::resume(noted, || {
+        let sql = "SELECT ended_ms FROM job_states WHERE outcome IS NOT NULL \
+                   ORDER BY ended_ms DESC LIMIT 1";
+        session.first(sql, &[], |row| row.time("ended_ms"))
+    })
+}

@@ -1,0 +1,249 @@
+//! Transactions. Not here: how what waits is gone through (`store::writer`).
+
+use std::collections::BTreeSet;
+use std::time::Duration;
+
+use tokio_util::sync::CancellationToken;
+
+use super::connect::Database;
+use super::errors::PostgresError;
+use super::handle::{Postgres, Writing};
+use super::names::Names;
+use super::session::Session;
+use super::{deltas, letters, node, parts, sweep, times};
+use crate::answer::StoreError;
+use crate::folds::{Folds, Found};
+use crate::jobs::Sharing;
+use crate::nodes::NodeId;
+use crate::outage::Health;
+use crate::queue::Write;
+use crate::sweeper::Sweeper;
+use crate::times::{Noting, Times};
+use crate::writer::{Transactor, Verdict};
+
+/// Four servers that commit as often as they can take half as many shards a second on one database. At full speed a worker
+/// has a quarter of the results waiting that it may have.
+const PACE: Duration = Duration::from_millis(40);
+/// How often a change is made again at once that met one of another server.
+const MAX_COLLISIONS: u32 = 10;
+
+/// Writes, over one connection.
+#[derive(Debug)]
+pub(super) struct Writer {
+    database: Database,
+    session: Session,
+    node: NodeId,
+    /// Transactions that it knows to be stored.
+    commits: i64,
+    lost: CancellationToken,
+    times: Times,
+    names: Names,
+    health: Health,
+    sweeper: Sweeper,
+}
+
+impl Writer {
+    pub(super) fn new(
+        (database, session): (Database, Session),
+        (node, lost): (NodeId, CancellationToken),
+        times: Times,
+        names: Names,
+        sweeper: Sweeper,
+    ) -> Self {
+        Self {
+            database,
+            session,
+            node,
+            commits: 0,
+            lost,
+            times,
+            names,
+            health: Health::default(),
+            sweeper,
+        }
+    }
+
+    /// Connects again where the connection was lost.
+    fn reconnect(&mut self) -> Result<(), PostgresError> {
+        if !self.session.is_closed() {
+            return Ok(());
+        }
+        self.session = self.database.connect()?;
+        letters::listen(&mut self.session, self.node)
+    }
+
+    /// Runs `change` in a transaction, and again where it met one of another server. After an error nothing of it is
+    /// stored, unless the connection was lost while it was committed.
+    fn transaction<T>(
+        &mut self,
+        mut change: impl FnMut(&mut Self) -> Result<T, PostgresError>,
+    ) -> Result<T, PostgresError> {
+        let mut collisions = 0;
+        loop {
+            let changed = self.try_transaction(&mut change);
+            match &changed {
+                Err(error) if error.is_collision() && collisions < MAX_COLLISIONS => {
+                    collisions += 1
+                }
+                Ok(_) | Err(_) => return changed,
+            }
+        }
+    }
+
+    fn try_transaction<T>(
+        &mut self,
+        change: impl FnOnce(&mut Self) -> Result<T, PostgresError>,
+    ) -> Result<T, PostgresError> {
+        self.reconnect()?;
+        self.session.run("BEGIN")?;
+        let fenced = node::fence(&mut self.session, self.node, self.commits);
+        let changed = fenced.and_then(|number| Ok((number, change(self)?)));
+        if let Ok((number, _)) = &changed {
+            self.session.run("COMMIT")?;
+            self.commits = *number;
+        } else {
+            // Where this fails there is no transaction any more.
+            let _ = self.session.run("ROLLBACK");
+            self.names.recount();
+            self.times = Times::new(self.times.clock);
+        }
+        if let Err(PostgresError::Taken) = &changed {
+            self.lost.cancel();
+        }
+        changed.map(|(_, made)| made)
+    }
+
+    fn apply(&mut self, writes: &mut [Write<Postgres>]) -> Result<Vec<Verdict>, PostgresError> {
+        let clock = self.times.clock;
+        let (now, running) = (clock.wall(), clock.running());
+        let mut folds = Folds::default();
+        let mut verdicts = Vec::with_capacity(writes.len());
+        // Deltas of jobs that are shared, by their places.
+        let mut shared = Vec::new();
+        let mut ended = BTreeSet::new();
+        for (place, write) in writes.iter_mut().enumerate() {
+            verdicts.push(match write {
+                Write::Delta { delta, .. } => {
+                    let (job, seq) = (delta.job, delta.seq);
+                    let verdict = folds.fold(delta, || {
+                        let found = deltas::find(&mut self.session, (job, self.node))?;
+                        if matches!(found, Found::Ended(_) | Found::Unknown) {
+                            ended.insert(job);
+                        }
+                        Ok::<_, PostgresError>(found)
+                    })?;
+                    match &delta.claim {
+                        Some(claim) => {
+                            shared.push((place, job, seq, claim.asks()));
+                            match verdict {
+                                Err(StoreError::JobNotOpen) => Ok(Sharing::default()),
+                                verdict => verdict,
+                            }
+                        }
+                        None => verdict,
+                    }
+                }
+                Write::Change(change) => {
+                    change.make(&mut Writing {
+                        session: &mut self.session,
+                        now,
+                        running,
+                        names: &mut self.names,
+                        node: self.node,
+                    })?;
+                    Ok(Sharing::default())
+                }
+            });
+        }
+        for (job, folded) in folds {
+            let written =
+                deltas::write(&mut self.session, (job, self.node), &folded, (now, running))?;
+            ended.extend(written.has_ended.then_some(job));
+            if written.has_litter {
+                self.sweeper.wake();
+            }
+        }
+        for (place, job, seq, _) in shared.iter().filter(|(.., asks)| *asks) {
+            if let Some(Ok(sharing)) = verdicts.get_mut(*place) {
+                sharing.granted = parts::granted(&mut self.session, (*job, self.node), *seq)?;
+                ended.extend(sharing.granted.is_none().then_some(*job));
+            }
+        }
+        // With the last of its deltas: whoever hears of the end takes those after it for not stored.
+        for (place, job, ..) in shared.into_iter().rev() {
+            if let Some(Ok(sharing)) = verdicts.get_mut(place)
+                && ended.remove(&job)
+            {
+                sharing.over = parts::over(&mut self.session, job)?;
+            }
+        }
+        times::note(&mut self.times, Noting::Beside, &mut self.session)?;
+        Ok(verdicts)
+    }
+
+    fn failed(&mut self, error: &PostgresError, writes: usize) -> StoreError {
+        let kind = error.kind();
+        if kind == StoreError::Refused {
+            tracing::error!(%error, writes, "a transaction failed: {kind}");
+        } else {
+            let _ = self.health.failed(&kind, error);
+        }
+        kind
+    }
+
+    /// If this fails, they are noted later, or with the next change.
+    fn note_times(&mut self, noting: Noting) {
+        let noted = self.reconnect();
+        let noted = noted.and_then(|()| times::note(&mut self.times, noting, &mut self.session));
+        if let Err(error) = noted {
+            tracing::debug!(%error, "the clocks cannot be noted");
+        }
+    }
+}
+
+impl Transactor<Postgres> for Writer {
+    const PACE: Duration = PACE;
+
+    fn sweeper(&mut self) -> &mut Sweeper {
+        &mut self.sweeper
+    }
+
+    fn sweep(&mut self) {
+        let before = self.sweeper.expired_before(self.times.clock.running());
+        let slice = self.transaction(|writer| sweep::slice(&mut writer.session, before));
+        self.sweeper.swept(slice);
+    }
+
+    fn rest(&mut self) {
+        self.note_times(Noting::Alone);
+    }
+
+    fn finish(mut self) {
+        self.note_times(Noting::Now);
+        if let Err(error) = self.transaction(|writer| node::leave(&mut writer.session, writer.node))
+        {
+            tracing::debug!(%error, "the others have to find out that this server has ended");
+        }
+    }
+
+    fn try_commit(&mut self, writes: &mut [Write<Postgres>]) -> Result<Vec<Verdict>, StoreError> {
+        let count = writes.len();
+        let attempt = self.transaction(|writer| writer.apply(writes));
+        let attempt = attempt.map_err(|error| self.failed(&error, count));
+        self.health
+            .note(attempt.as_ref().map(|_| ()).map_err(Clone::clone));
+        attempt
+    }
+
+    /// It is tried where no transaction was just now: one that notes the clocks.
+    fn probe(&mut self) -> Result<(), StoreError> {
+        if let Some(outcome) = self.health.known() {
+            return outcome;
+        }
+        let written = self
+            .transaction(|writer| times::note(&mut writer.times, Noting::Now, &mut writer.session));
+        let written = written.map_err(|error| self.failed(&error, 0));
+        self.health.note(written.clone());
+        written
+    }
+}

@@ -1,0 +1,107 @@
+//! The store in a file of `DATA_DIR`: SQLite in WAL mode with full synchronisation.
+//!
+//! One thread writes (`writer`), many changes a transaction (`batch`); readers have connections of their
+//! own (`readers`). Lives here: opening and closing. What is stored and read of each subject is in `jobs`
+//! with `deltas` and `arrivals`, `workers` and `names`, `invites`, `orders`, `reputation`, `keys`, `answers`, `storage` with `files`,
+//! `datasets` and `needs`. To write something new is a function there,
+//! given to `SqliteStore::write`. Not here: the files (`data_folder`), whether they stay (`anchor`, `marks`),
+//! and their backups (`copies`).
+
+mod alone;
+mod anchor;
+mod answers;
+mod archive;
+mod arrivals;
+mod batch;
+mod codec;
+pub mod copies;
+mod datasets;
+mod deltas;
+mod errors;
+mod files;
+mod handle;
+mod invites;
+mod jobs;
+mod keys;
+mod marks;
+mod moving;
+mod names;
+mod needs;
+mod orders;
+mod readers;
+mod reputation;
+mod schema;
+mod shard_sets;
+mod storage;
+mod sweep;
+mod times;
+mod workers;
+mod writer;
+mod writing;
+
+use std::path::Path;
+use std::time::Duration;
+
+use rusqlite::Connection;
+
+use crate::Store;
+use crate::answer::StoreFuture;
+use crate::data_dir::DataFolder;
+use crate::sweeper::Sweeper;
+use crate::times::Times;
+use crate::workers::IsHere;
+use anchor::Anchor;
+use batch::Ledger;
+pub use errors::OpenError;
+pub use handle::SqliteStore;
+pub(super) use moving::{
+    add_arrivals, add_completed, add_skipped, arrivals, arrived, completed, migrate, skipped, spec,
+};
+use names::Names;
+use readers::{Readers, connect};
+
+impl SqliteStore {
+    /// Opens the database of a data folder, making what is missing (folder 0700, files 0600) and
+    /// bringing its schema up to date. Jobs that ended are kept for `retention`, or for ever; names of
+    /// workers that are here are never forgotten.
+    ///
+    /// # Errors
+    /// [`OpenError`]; a damaged or foreign file is left as it is.
+    pub fn open(
+        data_dir: &Path,
+        retention: Option<Duration>,
+        is_here: IsHere,
+    ) -> Result<Self, OpenError> {
+        let folder = DataFolder(data_dir);
+        folder.make().map_err(|cause| folder.unusable(cause))?;
+        let held = folder.hold()?;
+        let path = folder.find_or_make(&held, |draft| {
+            schema::migrate(&mut Connection::open(draft)?)
+        })?;
+        let mut connection = connect(&path)?;
+        schema::migrate(&mut connection)?;
+        let clock = times::resume(&connection)?;
+        let anchor = Anchor::of(folder).map_err(|cause| folder.unusable(cause))?;
+        let readers = Readers::new(path, anchor.clone());
+        let ledger = Ledger::new(Times::new(clock), Names::new(is_here));
+        Ok(Self {
+            writes: writer::start(connection, anchor, ledger, Sweeper::new(retention)),
+            readers,
+            clock,
+            _folder: held,
+        })
+    }
+}
+
+impl Store for SqliteStore {
+    fn check_writable(&self) -> StoreFuture<()> {
+        self.writes.probe()
+    }
+
+    fn close(&self) -> StoreFuture<()> {
+        self.writes.close()
+    }
+}
+
+#[cfg(test)]
+mod tests;

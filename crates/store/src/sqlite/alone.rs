@@ -1,0 +1,57 @@
+//! A file belongs to one server: nobody else works on its jobs.
+
+use std::future::ready;
+use std::sync::Arc;
+
+use shared::ids::JobId;
+use tokio::sync::Notify;
+use tokio_util::sync::CancellationToken;
+
+use super::handle::SqliteStore;
+use crate::answer::StoreFuture;
+use crate::jobs::UnfinishedJob;
+use crate::nodes::{
+    CommonSetting, Letter, Mark, News, Node, NodeFigures, NodeId, NodeStore, Postmark,
+};
+
+impl NodeStore for SqliteStore {
+    fn may_be_shared(&self) -> bool {
+        false
+    }
+
+    fn beat(&self, _: NodeFigures) -> StoreFuture<()> {
+        Box::pin(ready(Ok(())))
+    }
+
+    fn nodes(&self) -> StoreFuture<Vec<Node>> {
+        Box::pin(ready(Ok(Vec::new())))
+    }
+
+    fn news(&self, _: Mark) -> StoreFuture<News> {
+        Box::pin(ready(Ok(News::default())))
+    }
+
+    fn unfinished_job(&self, _: JobId) -> StoreFuture<Option<UnfinishedJob>> {
+        Box::pin(ready(Ok(None)))
+    }
+
+    fn agree(&self, _: Vec<CommonSetting>) -> StoreFuture<Option<String>> {
+        Box::pin(ready(Ok(None)))
+    }
+
+    fn send_letter(&self, _: Option<NodeId>, _: Vec<u8>) -> StoreFuture<()> {
+        Box::pin(ready(Ok(())))
+    }
+
+    fn letters(&self, since: Postmark) -> StoreFuture<(Postmark, Vec<Letter>)> {
+        Box::pin(ready(Ok((since, Vec::new()))))
+    }
+
+    fn doorbell(&self) -> Arc<Notify> {
+        Arc::default()
+    }
+
+    fn lost(&self) -> CancellationToken {
+        CancellationToken::new()
+    }
+}

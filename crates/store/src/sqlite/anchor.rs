@@ -1,0 +1,167 @@
+//! Whether what is written is there at the next start: the files that were opened are still those of
+//! the data folder, nobody wrote over them, and nothing of them was found damaged.
+//!
+//! SQLite goes on with files that were unlinked or moved and reports each commit as done, and it finds
+//! damage only where it reads. Not here: what the log and clients are told (`outage`).
+
+use std::io;
+use std::path::PathBuf;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, Mutex, PoisonError};
+
+use rusqlite::ErrorCode;
+
+use super::errors::classify;
+use super::marks::Marks;
+use crate::answer::StoreError;
+use crate::data_dir;
+use crate::data_dir::{DataFolder, Identity};
+
+/// Why nothing may be written.
+#[derive(Debug, thiserror::Error)]
+pub(super) enum Adrift {
+    /// The file is not there, or another is in its place.
+    #[error("{path} is not the file that was opened")]
+    Moved {
+        /// Which file.
+        path: PathBuf,
+        /// It is the log, and the database itself is in its place.
+        is_log: bool,
+    },
+    /// It cannot be told.
+    #[error("cannot look for {path}: {cause}")]
+    Hidden {
+        /// Which file.
+        path: PathBuf,
+        /// What went wrong.
+        cause: io::Error,
+    },
+    /// A page was read that is not what was written.
+    #[error("a damaged page was read since the start")]
+    Damaged,
+    /// It is the file that was opened, but something earlier is in it, or no database.
+    #[error("{path} was written over by another program")]
+    Overwritten {
+        /// Which file.
+        path: PathBuf,
+    },
+}
+
+impl Adrift {
+    /// What it means for who waits for the store.
+    pub(super) const fn kind(&self) -> StoreError {
+        match self {
+            Self::Moved { .. } => StoreError::Moved,
+            Self::Hidden { .. } => StoreError::Disk,
+            Self::Damaged | Self::Overwritten { .. } => StoreError::Damaged,
+        }
+    }
+}
+
+/// The files of an open database.
+#[derive(Debug, Clone)]
+pub(super) struct Anchor {
+    shared: Arc<Shared>,
+}
+
+#[derive(Debug)]
+struct Shared {
+    /// The log comes last: where only that is gone, everything else is in place.
+    files: [Watched; 3],
+    marks: Mutex<Marks>,
+    is_damaged: AtomicBool,
+}
+
+#[derive(Debug)]
+struct Watched {
+    path: PathBuf,
+    identity: Identity,
+}
+
+impl Anchor {
+    /// The files of a folder whose database is open, with a write-ahead log.
+    pub(super) fn of(folder: DataFolder<'_>) -> io::Result<Self> {
+        let database = folder.database();
+        let wal = data_dir::wal(&database);
+        let marks = Marks::of(&database)?;
+        let files = [
+            Watched::find(database)?,
+            Watched::find(folder.lock_file())?,
+            Watched::find(wal)?,
+        ];
+        Ok(Self {
+            shared: Arc::new(Shared {
+                files,
+                marks: Mutex::new(marks),
+                is_damaged: AtomicBool::new(false),
+            }),
+        })
+    }
+
+    /// Asks the file system, which costs a microsecond or two. What was overwritten or damaged stays so.
+    pub(super) fn check(&self) -> Result<(), Adrift> {
+        if self.shared.is_damaged.load(Ordering::Relaxed) {
+            return Err(Adrift::Damaged);
+        }
+        self.check_place()?;
+        let marks = self.shared.marks.lock();
+        if marks.unwrap_or_else(PoisonError::into_inner).went_back() {
+            self.shared.is_damaged.store(true, Ordering::Relaxed);
+            let [database, lock, _] = &self.shared.files;
+            data_dir::note_overwritten(&lock.path);
+            let path = database.path.clone();
+            return Err(Adrift::Overwritten { path });
+        }
+        Ok(())
+    }
+
+    /// Whether the files are those that were opened.
+    pub(super) fn check_place(&self) -> Result<(), Adrift> {
+        let [database, lock, log] = &self.shared.files;
+        database.check(false)?;
+        lock.check(false)?;
+        log.check(true)
+    }
+
+    /// What an error of SQLite means here, which it takes note of: one that says that a page is damaged holds until the
+    /// end. SQLite takes a quota that is used up, and an index that cannot grow, for faults of the disk.
+    pub(super) fn judge(&self, error: &rusqlite::Error) -> StoreError {
+        self.note(error);
+        let [database, ..] = &self.shared.files;
+        let kind = classify(error);
+        if kind == StoreError::Disk && data_dir::is_full(&database.path) {
+            return StoreError::Full;
+        }
+        kind
+    }
+
+    fn note(&self, error: &rusqlite::Error) {
+        if let Some(ErrorCode::DatabaseCorrupt | ErrorCode::NotADatabase) =
+            error.sqlite_error_code()
+        {
+            self.shared.is_damaged.store(true, Ordering::Relaxed);
+        }
+    }
+}
+
+impl Watched {
+    fn find(path: PathBuf) -> io::Result<Self> {
+        let identity = (&path.metadata()?).into();
+        Ok(Self { path, identity })
+    }
+
+    fn check(&self, is_log: bool) -> Result<(), Adrift> {
+        let path = || self.path.clone();
+        match self.path.metadata() {
+            Ok(found) if Identity::from(&found) == self.identity => Ok(()),
+            Err(cause) if cause.kind() != io::ErrorKind::NotFound => Err(Adrift::Hidden {
+                path: path(),
+                cause,
+            }),
+            Ok(_) | Err(_) => Err(Adrift::Moved {
+                path: path(),
+                is_log,
+            }),
+        }
+    }
+}

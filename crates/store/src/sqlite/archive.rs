@@ -1,0 +1,133 @@
+//! Jobs as their owners keep them. What became of each shard is known while its row or its place among the
+//! skipped ones is kept, so that failed ones can be found again.
+
+use range_set_blaze::RangeSetBlaze;
+use rusqlite::{Connection, OptionalExtension, Transaction, params};
+use shared::ids::JobId;
+
+use super::handle::SqliteStore;
+use super::jobs::{JOB_COLUMNS, job, stored_job};
+use super::shard_sets::{insert_completed, skipped};
+use super::{arrivals, needs};
+use crate::answer::StoreFuture;
+use crate::archive::{ArchiveStore, JobRemoval, Reopening};
+use crate::jobs::{StoredJob, UnfinishedJob};
+use crate::outcomes::{REDUCED, REMOVED};
+use crate::ranges;
+
+impl ArchiveStore for SqliteStore {
+    fn jobs(&self, after: Option<JobId>, limit: usize) -> StoreFuture<Vec<StoredJob>> {
+        self.read(move |connection| jobs(connection, after, limit))
+    }
+
+    fn remove_job(&self, id: JobId) -> StoreFuture<JobRemoval> {
+        self.write(move |writing| remove(writing.transaction, id))
+    }
+
+    fn reopen_job(&self, id: JobId) -> StoreFuture<Reopening> {
+        // Looked for by a reader, for there may be millions of rows; nothing changes a job that has ended.
+        let failed = self.read(move |connection| failed_shards(connection, id));
+        let (writes, clock) = (self.writes.clone(), self.clock);
+        Box::pin(async move {
+            let failed = failed.await?;
+            let now = clock.wall().0;
+            let reopened: StoreFuture<Reopening> =
+                writes.write(move |writing| reopen(writing.transaction, id, &failed, now));
+            reopened.await
+        })
+    }
+}
+
+fn jobs(
+    connection: &Connection,
+    after: Option<JobId>,
+    limit: usize,
+) -> rusqlite::Result<Vec<StoredJob>> {
+    let sql = format!(
+        "SELECT {JOB_COLUMNS} FROM jobs JOIN job_states ON job = id \
+         WHERE outcome IS NOT ?1 AND (?2 IS NULL OR jobs.rowid < (SELECT rowid FROM jobs WHERE id = ?2)) \
+         ORDER BY jobs.rowid DESC LIMIT ?3"
+    );
+    let mut statement = connection.prepare_cached(&sql)?;
+    let after = after.as_ref().map(JobId::as_bytes);
+    let limit = i64::try_from(limit).unwrap_or(i64::MAX);
+    let jobs = statement.query_map(params![REMOVED, after, limit], stored_job)?;
+    jobs.collect()
+}
+
+fn remove(transaction: &Transaction<'_>, id: JobId) -> rusqlite::Result<JobRemoval> {
+    let Some(stored) = job(transaction, id)? else {
+        return Ok(JobRemoval::Unknown);
+    };
+    if stored.outcome.is_none() {
+        return Ok(JobRemoval::Unfinished);
+    }
+    transaction
+        .prepare_cached("UPDATE job_states SET outcome = ?2, sweep = 1 WHERE job = ?1")?
+        .execute(params![id.as_bytes(), REMOVED])?;
+    Ok(JobRemoval::Removed(Box::new(stored)))
+}
+
+/// Shards whose last result is a failure, kept as a row or left out.
+fn failed_shards(connection: &Connection, job: JobId) -> rusqlite::Result<RangeSetBlaze<u64>> {
+    // The second byte, after that of the version, is the status; 0 is `ResultStatus::Returned`.
+    let sql = "SELECT shard FROM job_rows WHERE job = ?1 AND substr(result, 2, 1) <> x'00'";
+    let mut statement = connection.prepare_cached(sql)?;
+    let rows = statement.query_map((job.as_bytes(),), |row| row.get::<_, u64>(0))?;
+    let kept = rows.collect::<rusqlite::Result<RangeSetBlaze<u64>>>()?;
+    Ok(kept | skipped(connection, job)?)
+}
+
+fn reopen(
+    transaction: &Transaction<'_>,
+    id: JobId,
+    failed: &RangeSetBlaze<u64>,
+    now: u64,
+) -> rusqlite::Result<Reopening> {
+    let outcome: Option<Option<i16>> = transaction
+        .prepare_cached("SELECT outcome FROM job_states WHERE job = ?1 AND outcome IS NOT ?2")?
+        .query_row(params![id.as_bytes(), REMOVED], |row| row.get(0))
+        .optional()?;
+    match outcome {
+        None => return Ok(Reopening::Unknown),
+        Some(None) => return Ok(Reopening::Unfinished),
+        Some(Some(REDUCED)) if !failed.is_empty() => {}
+        Some(Some(_)) => return Ok(Reopening::NothingFailed),
+    }
+    let Some(stored) = job(transaction, id)? else {
+        return Ok(Reopening::Unknown);
+    };
+    if !needs::are_met(transaction, &stored.spec)? {
+        return Ok(Reopening::DataGone);
+    }
+    needs::hold(transaction, id, &stored.spec)?;
+    arrivals::start_anew(transaction, id)?;
+    let mut delete = transaction
+        .prepare_cached("DELETE FROM job_rows WHERE job = ?1 AND shard BETWEEN ?2 AND ?3")?;
+    for range in failed.ranges() {
+        delete.execute(params![id.as_bytes(), range.start(), range.end()])?;
+    }
+    transaction
+        .prepare_cached("DELETE FROM job_skipped WHERE job = ?1")?
+        .execute((id.as_bytes(),))?;
+    let sql = "UPDATE job_states SET outcome = NULL, ended_ms = NULL, updated_ms = ?2, failed_shards = 0, \
+               completed = completed - ?3 WHERE job = ?1";
+    let count = u64::try_from(failed.len()).unwrap_or(u64::MAX);
+    transaction
+        .prepare_cached(sql)?
+        .execute(params![id.as_bytes(), now, count])?;
+    let Some(stored) = job(transaction, id)? else {
+        return Ok(Reopening::Unknown);
+    };
+    let all = RangeSetBlaze::from_iter([0..=stored.spec.plan().total_shards() - 1]);
+    let completed = all - failed;
+    if !completed.is_empty() {
+        let encoded = ranges::encode(&completed);
+        insert_completed(transaction, id, stored.progress.seq, &encoded)?;
+    }
+    Ok(Reopening::Reopened(Box::new(UnfinishedJob {
+        stored,
+        completed,
+        own: None,
+    })))
+}

@@ -1,0 +1,214 @@
+//! In which order the results of a job came: a row for each commit, with the places that its shards take.
+//!
+//! A row without ranges stands for all results that no other row of the job has, in order of their shards:
+//! those of before this was written down, and those that stay when the failed ones are tried again.
+
+use range_set_blaze::RangeSetBlaze;
+use rusqlite::{Connection, OptionalExtension, Row, Transaction, params};
+use shared::ids::{JobId, ShardIndex};
+
+use super::codec::{damaged, decode_row};
+use super::jobs::{PAGE_BYTES, is_known};
+use crate::jobs::Arrival;
+use crate::ranges;
+use crate::ranges::Union;
+
+/// Notes that the results of `shards` come now.
+pub(super) fn note(
+    transaction: &Transaction<'_>,
+    job: JobId,
+    shards: &RangeSetBlaze<u64>,
+) -> rusqlite::Result<()> {
+    let sql = "INSERT INTO job_arrivals (job, first, count, ranges) VALUES (?1, ?2, ?3, ?4)";
+    transaction.prepare_cached(sql)?.execute(params![
+        job.as_bytes(),
+        next_place(transaction, job)?,
+        u64::try_from(shards.len()).unwrap_or(u64::MAX),
+        ranges::encode(shards)
+    ])?;
+    Ok(())
+}
+
+/// Some results are about to be taken away, and to come once more. The others keep their order no longer, but
+/// the places of all that came stay taken: whoever has read them goes on with what comes.
+pub(super) fn start_anew(transaction: &Transaction<'_>, job: JobId) -> rusqlite::Result<()> {
+    let count = next_place(transaction, job)? - 1;
+    transaction
+        .prepare_cached("DELETE FROM job_arrivals WHERE job = ?1")?
+        .execute((job.as_bytes(),))?;
+    if count > 0 {
+        let sql = "INSERT INTO job_arrivals (job, first, count) VALUES (?1, 1, ?2)";
+        transaction
+            .prepare_cached(sql)?
+            .execute(params![job.as_bytes(), count])?;
+    }
+    Ok(())
+}
+
+pub(super) fn next_place(connection: &Connection, job: JobId) -> rusqlite::Result<u64> {
+    let sql = "SELECT first + count FROM job_arrivals WHERE job = ?1 ORDER BY first DESC LIMIT 1";
+    let next = connection
+        .prepare_cached(sql)?
+        .query_row((job.as_bytes(),), |row| row.get(0));
+    Ok(next.optional()?.unwrap_or(1))
+}
+
+/// Results that came together.
+struct Group {
+    /// The place of the first, from 1.
+    first: u64,
+    count: u64,
+    shards: Option<RangeSetBlaze<u64>>,
+}
+
+/// Those at `place`, or else the next ones.
+fn group_at(connection: &Connection, job: JobId, place: u64) -> rusqlite::Result<Option<Group>> {
+    let sql = "SELECT first, count, ranges FROM job_arrivals WHERE job = ?1 AND first <= ?2 \
+               ORDER BY first DESC LIMIT 1";
+    let found = connection
+        .prepare_cached(sql)?
+        .query_row(params![job.as_bytes(), place], group)
+        .optional()?;
+    if let Some(group) = found.filter(|group| group.first + group.count > place) {
+        return Ok(Some(group));
+    }
+    let sql = "SELECT first, count, ranges FROM job_arrivals WHERE job = ?1 AND first > ?2 \
+               ORDER BY first LIMIT 1";
+    connection
+        .prepare_cached(sql)?
+        .query_row(params![job.as_bytes(), place], group)
+        .optional()
+}
+
+fn group(row: &Row<'_>) -> rusqlite::Result<Group> {
+    let ranges = row.get_ref("ranges")?.as_blob_or_null()?;
+    let shards = ranges.map(|bytes| {
+        let mut set = Union::default();
+        set.add(bytes)
+            .map_err(|_| damaged("ranges cannot be decoded"))?;
+        Ok::<_, rusqlite::Error>(set.into_set())
+    });
+    Ok(Group {
+        first: row.get("first")?,
+        count: row.get("count")?,
+        shards: shards.transpose()?,
+    })
+}
+
+/// A page of what a job has collected, from the result after `after` on; at least one, if there is one. `None`
+/// for a job that is not known after that.
+pub(super) fn page(
+    connection: &Connection,
+    job: JobId,
+    after: u64,
+) -> rusqlite::Result<Option<Vec<Arrival>>> {
+    let mut page = Page {
+        connection,
+        job,
+        arrivals: Vec::new(),
+        bytes: 0,
+    };
+    let mut next = after.saturating_add(1);
+    while !page.is_full()
+        && let Some(group) = group_at(connection, job, next)?
+    {
+        let skipped = next.saturating_sub(group.first);
+        match &group.shards {
+            Some(shards) => page.add_ranges(shards, group.first, skipped)?,
+            None => page.add_others(group.first, skipped)?,
+        }
+        next = group.first + group.count;
+    }
+    Ok(is_known(connection, job)?.then_some(page.arrivals))
+}
+
+struct Page<'c> {
+    connection: &'c Connection,
+    job: JobId,
+    arrivals: Vec<Arrival>,
+    bytes: usize,
+}
+
+impl Page<'_> {
+    const fn is_full(&self) -> bool {
+        self.bytes >= PAGE_BYTES
+    }
+
+    /// Adds the results of `shards` but for the first `skipped`.
+    fn add_ranges(
+        &mut self,
+        shards: &RangeSetBlaze<u64>,
+        first: u64,
+        mut skipped: u64,
+    ) -> rusqlite::Result<()> {
+        let mut place = first;
+        for range in shards.ranges() {
+            let length = range.end() - range.start() + 1;
+            let passed = skipped.min(length);
+            skipped -= passed;
+            if passed < length && !self.is_full() {
+                self.add(
+                    range.start() + passed,
+                    *range.end(),
+                    place + passed,
+                    0,
+                    |_| true,
+                )?;
+            }
+            place += length;
+        }
+        Ok(())
+    }
+
+    /// Adds the results that no other group has but for the first `skipped`.
+    fn add_others(&mut self, first: u64, skipped: u64) -> rusqlite::Result<()> {
+        let sql = "SELECT ranges FROM job_arrivals WHERE job = ?1 AND ranges IS NOT NULL";
+        let mut statement = self.connection.prepare_cached(sql)?;
+        let mut rows = statement.query((self.job.as_bytes(),))?;
+        let mut others = Union::default();
+        while let Some(row) = rows.next()? {
+            let added = others.add(row.get_ref(0)?.as_blob()?);
+            added.map_err(|_| damaged("ranges cannot be decoded"))?;
+        }
+        let others = others.into_set();
+        let last = i64::MAX as u64;
+        self.add(0, last, first, skipped, |shard| !others.contains(shard))
+    }
+
+    /// Adds the results of the shards from `start` to `end` that are `wanted`, but for the first `skipped`. The
+    /// first of them that is wanted has `place`.
+    fn add(
+        &mut self,
+        start: u64,
+        end: u64,
+        mut place: u64,
+        mut skipped: u64,
+        wanted: impl Fn(u64) -> bool,
+    ) -> rusqlite::Result<()> {
+        let sql = "SELECT shard, result FROM job_rows WHERE job = ?1 AND shard BETWEEN ?2 AND ?3 \
+                   ORDER BY shard";
+        let mut statement = self.connection.prepare_cached(sql)?;
+        let mut rows = statement.query(params![self.job.as_bytes(), start, end])?;
+        while !self.is_full()
+            && let Some(row) = rows.next()?
+        {
+            let shard = row.get(0)?;
+            if !wanted(shard) {
+                continue;
+            }
+            if skipped > 0 {
+                skipped -= 1;
+            } else {
+                let encoded = row.get_ref(1)?.as_blob()?;
+                self.bytes += encoded.len();
+                self.arrivals.push(Arrival {
+                    place,
+                    shard: ShardIndex(shard),
+                    result: decode_row(encoded)?,
+                });
+            }
+            place += 1;
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,83 @@
+//! What an error of SQLite means: for who waits for the store, and for who opens it.
+
+use rusqlite::ErrorCode;
+
+use crate::answer::StoreError;
+use crate::data_dir::{DATABASE, FolderError};
+
+/// Why the database cannot be used. The texts say what to do.
+#[derive(Debug, thiserror::Error)]
+pub enum OpenError {
+    /// The folder cannot be used, or the database is not what it was.
+    #[error(transparent)]
+    Folder(#[from] FolderError),
+    /// The file belongs to another program.
+    #[error(
+        "{DATABASE} in the data folder is not a database of this program; set DATA_DIR to another folder"
+    )]
+    Foreign,
+    /// Written by a later version of this program.
+    #[error(
+        "the database has schema {found}, this program knows up to {known}; use the newer program"
+    )]
+    Newer {
+        /// In the file.
+        found: usize,
+        /// Known here.
+        known: usize,
+    },
+    /// The file is not what was written.
+    #[error(
+        "the database {DATABASE} in the data folder is damaged; put a backup in its place (`cluster-server restore FILE`), or set DATA_DIR to another folder"
+    )]
+    Damaged,
+    /// Anything else that SQLite says.
+    #[error("cannot open the database {DATABASE} in the data folder: {0}")]
+    Sqlite(rusqlite::Error),
+}
+
+impl From<rusqlite::Error> for OpenError {
+    fn from(error: rusqlite::Error) -> Self {
+        if classify(&error) == StoreError::Damaged {
+            Self::Damaged
+        } else {
+            Self::Sqlite(error)
+        }
+    }
+}
+
+/// What an error of SQLite means for who waits for the store.
+pub(super) fn classify(error: &rusqlite::Error) -> StoreError {
+    match error.sqlite_error_code() {
+        Some(ErrorCode::DiskFull) => StoreError::Full,
+        Some(ErrorCode::DatabaseBusy | ErrorCode::DatabaseLocked) => StoreError::Locked,
+        Some(ErrorCode::DatabaseCorrupt | ErrorCode::NotADatabase) => StoreError::Damaged,
+        Some(
+            ErrorCode::SystemIoFailure
+            | ErrorCode::ReadOnly
+            | ErrorCode::CannotOpen
+            | ErrorCode::PermissionDenied,
+        ) => StoreError::Disk,
+        Some(ErrorCode::ConstraintViolation | ErrorCode::TooBig | ErrorCode::TypeMismatch) => {
+            StoreError::Refused
+        }
+        None if is_unreadable(error) => StoreError::Damaged,
+        None if is_unwritable(error) => StoreError::Refused,
+        _ => StoreError::Failed,
+    }
+}
+
+/// A column does not hold what was written there.
+const fn is_unreadable(error: &rusqlite::Error) -> bool {
+    matches!(
+        error,
+        rusqlite::Error::FromSqlConversionFailure(..)
+            | rusqlite::Error::InvalidColumnType(..)
+            | rusqlite::Error::IntegralValueOutOfRange(..)
+    )
+}
+
+/// A value is none that a column can hold.
+const fn is_unwritable(error: &rusqlite::Error) -> bool {
+    matches!(error, rusqlite::Error::ToSqlConversionFailure(_))
+}

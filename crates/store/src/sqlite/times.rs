@@ -1,0 +1,42 @@
+//! The clocks that outlive the process, as a row. Not here: when they are noted (`store::times`).
+
+use rusqlite::{Connection, OptionalExtension, params};
+use shared::time::UnixMillis;
+
+use crate::clock::{Clock, OwnTimes};
+use crate::times;
+use crate::times::{Noting, Times};
+
+/// Notes them, if it is time to.
+pub(super) fn note(
+    times: &mut Times,
+    noting: Noting,
+    connection: &Connection,
+) -> rusqlite::Result<()> {
+    times.note(noting, |OwnTimes { running, signing }| {
+        let sql = "INSERT INTO own_times (id, running_ms, signing_ms) VALUES (1, ?1, ?2) \
+                   ON CONFLICT (id) DO UPDATE SET running_ms = ?1, signing_ms = ?2";
+        connection
+            .prepare_cached(sql)?
+            .execute(params![running.0, signing.0])?;
+        Ok(())
+    })
+}
+
+/// Clocks that go on from what was noted.
+pub(super) fn resume(connection: &Connection) -> rusqlite::Result<Clock> {
+    let sql = "SELECT running_ms, signing_ms FROM own_times WHERE id = 1";
+    let noted = connection
+        .query_row(sql, (), |row| {
+            Ok(OwnTimes {
+                running: UnixMillis(row.get(0)?),
+                signing: UnixMillis(row.get(1)?),
+            })
+        })
+        .optional()?;
+    times::resume(noted, || {
+        let sql = "SELECT max(ended_ms) FROM job_states WHERE outcome IS NOT NULL";
+        let last_end: Option<u64> = connection.query_row(sql, (), |row| row.get(0))?;
+        Ok(last_end.map(UnixMillis))
+    })
+}

@@ -1,0 +1,37 @@
+//! Handlers that serve the API reference, which `openapi` renders.
+
+use axum::Extension;
+use axum::extract::State;
+use axum::http::{HeaderMap, header};
+use axum::response::{IntoResponse, Response};
+
+use super::answer_room::InMemory;
+use crate::app::App;
+use crate::net::proxy::Caller;
+
+/// Stands where the server's address goes, which each reader knows by another name.
+pub(super) const HOST_MARK: &str = "__HOST__";
+
+/// `GET /api/openapi.json`
+pub(crate) async fn document(State(app): State<App>) -> impl IntoResponse {
+    let json = app.api_docs.json.clone();
+    (
+        [(header::CONTENT_TYPE, "application/json")],
+        Extension(InMemory),
+        json,
+    )
+}
+
+/// `GET /api/docs`
+pub(crate) async fn page(State(app): State<App>, caller: Caller, headers: HeaderMap) -> Response {
+    let host = escaped(&app.url_for(&headers, caller));
+    let content = app.api_docs.html.replace(HOST_MARK, &host);
+    app.pages
+        .with_content(caller, &headers, "api.html", &content)
+}
+
+pub(super) fn escaped(text: &str) -> String {
+    text.replace('&', "&amp;")
+        .replace('<', "&lt;")
+        .replace('"', "&quot;")
+}

@@ -1,0 +1,194 @@
+//! Extractors that prove who calls.
+
+use std::ops::Deref;
+use std::sync::Arc;
+use std::time::Duration;
+
+use axum::extract::FromRequestParts;
+use axum::http::request::Parts;
+use axum::http::{HeaderMap, header};
+use quota::Lack;
+use shared::api::KeyRole;
+use shared::ids::{SessionId, WorkerId};
+use shared::mnemonic;
+use store::blobs::{Account, StorageError};
+use tokio::sync::OwnedSemaphorePermit;
+
+use crate::api::answer_room::Asker;
+use crate::api::stream_room::StreamRoom;
+use crate::app::App;
+use crate::auth::client_keys::Holder;
+use crate::dispatch::Overloaded;
+use crate::http::problem::ApiError;
+use crate::limits::Turn;
+use crate::net::proxy::Caller;
+
+/// A client that has a key, and may see everything.
+#[derive(Debug, Clone)]
+pub(crate) struct ApiClient {
+    holder: Holder,
+    /// Among the requests of its key.
+    _turn: Option<Arc<Turn>>,
+}
+
+impl FromRequestParts<App> for ApiClient {
+    type Rejection = ApiError;
+
+    async fn from_request_parts(parts: &mut Parts, app: &App) -> Result<Self, ApiError> {
+        let given =
+            bearer(&parts.headers).or_else(|| header_text(&parts.headers, "x-client-token"));
+        let key = given.ok_or(ApiError::UnauthorizedClient)?;
+        let attempt = app
+            .limits
+            .attempt_key(Caller::noted(&parts.extensions).address)?;
+        let Some(holder) = app.client_keys.holder(key, app.clock.wall()) else {
+            // `cluster-server deploy` has fail2ban look for these words.
+            let address = Caller::noted(&parts.extensions).address;
+            tracing::warn!("wrong client key from {address}");
+            let slip = mnemonic::slip(key);
+            return Err(slip.map_or(ApiError::UnauthorizedClient, ApiError::MistypedKey));
+        };
+        attempt.forgive();
+        let claim = app.client_keys.claim_to_read(holder.name.clone());
+        Asker::Key(claim.clone()).note(parts);
+        let turn = app.client_keys.turns.take(claim).await;
+        Ok(Self {
+            holder,
+            _turn: turn.map(Arc::new),
+        })
+    }
+}
+
+impl ApiClient {
+    /// Whose files, data sets and jobs the client's are: the name of the key, empty for `CLIENT_API_KEY`. Those who
+    /// share a key share them.
+    pub(crate) fn owner(&self) -> String {
+        self.holder.name.clone()
+    }
+
+    pub(crate) const fn role(&self) -> KeyRole {
+        self.holder.role
+    }
+
+    /// Room for one more stream of its key, until that is dropped.
+    pub(crate) fn stream(&self, app: &App) -> Result<StreamRoom, Overloaded> {
+        let claim = app.client_keys.claim_to_read(self.owner());
+        let permit = app.streams.open(&claim).map_err(|lack| match lack {
+            Lack::All => Overloaded::Streams,
+            Lack::Share => Overloaded::OwnStreams,
+        })?;
+        Ok(StreamRoom {
+            _permit: permit,
+            removal: app.client_keys.removal_of(&self.holder.name),
+            ends_in: self
+                .holder
+                .until
+                .map(|until| Duration::from_millis(until.since(app.clock.wall()))),
+        })
+    }
+
+    /// Room for a list of the cluster that nobody follows yet.
+    pub(crate) fn list(&self, app: &App) -> Result<OwnedSemaphorePermit, Overloaded> {
+        let claim = app.client_keys.claim_to_read(self.owner());
+        app.streams.open_list(&claim).map_err(|_| Overloaded::Lists)
+    }
+
+    /// What its files and data sets count for.
+    pub(crate) async fn account(&self, app: &App) -> Result<Account, StorageError> {
+        let claim = app.client_keys.claim_to_make(self.owner());
+        app.storage.account(claim).await
+    }
+}
+
+/// A client that may make something, and do what it likes with that.
+#[derive(Debug, Clone)]
+pub(crate) struct Submitter(ApiClient);
+
+impl FromRequestParts<App> for Submitter {
+    type Rejection = ApiError;
+
+    async fn from_request_parts(parts: &mut Parts, app: &App) -> Result<Self, ApiError> {
+        let client = ApiClient::from_request_parts(parts, app).await?;
+        match client.role() {
+            KeyRole::Submit | KeyRole::Admin => Ok(Self(client)),
+            KeyRole::Read => Err(ApiError::Forbidden(
+                "This key may look at everything and change nothing; ask for one with the role 'submit'.",
+            )),
+        }
+    }
+}
+
+impl Submitter {
+    /// Whether all that others have made is its own as well.
+    pub(crate) fn is_admin(&self) -> bool {
+        self.role() == KeyRole::Admin
+    }
+}
+
+impl Deref for Submitter {
+    type Target = ApiClient;
+
+    fn deref(&self) -> &ApiClient {
+        &self.0
+    }
+}
+
+/// A client that may do everything.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct Admin(());
+
+impl FromRequestParts<App> for Admin {
+    type Rejection = ApiError;
+
+    async fn from_request_parts(parts: &mut Parts, app: &App) -> Result<Self, ApiError> {
+        let client = ApiClient::from_request_parts(parts, app).await?;
+        match client.role() {
+            KeyRole::Admin => Ok(Self(())),
+            KeyRole::Read | KeyRole::Submit => Err(ApiError::Forbidden(
+                "Invites, workers and keys are for keys with the role 'admin'.",
+            )),
+        }
+    }
+}
+
+/// A worker that has a session, or had one within a day.
+#[derive(Debug, Clone)]
+pub(crate) struct SessionWorker {
+    /// Which one.
+    pub worker: WorkerId,
+    pub session: SessionId,
+}
+
+impl FromRequestParts<App> for SessionWorker {
+    type Rejection = ApiError;
+
+    async fn from_request_parts(parts: &mut Parts, app: &App) -> Result<Self, ApiError> {
+        worker_token(&parts.headers)
+            .and_then(|token| app.tokens.check(token, app.clock.running()))
+            .filter(|claims| app.orders.allow(claims))
+            .inspect(|_| Asker::Worker.note(parts))
+            .map(|claims| Self {
+                worker: claims.worker,
+                session: claims.session,
+            })
+            .ok_or(ApiError::UnauthorizedWorker)
+    }
+}
+
+/// The invite or session token that a worker shows. Our page has a header for it, as a proxy in front may want
+/// `Authorization` for itself.
+pub(crate) fn worker_token(headers: &HeaderMap) -> Option<&str> {
+    header_text(headers, "x-worker-token").or_else(|| bearer(headers))
+}
+
+/// What a request shows as `Authorization: Bearer`.
+pub(crate) fn bearer(headers: &HeaderMap) -> Option<&str> {
+    let value = header_text(headers, header::AUTHORIZATION.as_str())?;
+    let (scheme, token) = value.trim().split_once(' ')?;
+    let token = token.trim();
+    (scheme.eq_ignore_ascii_case("bearer") && !token.is_empty()).then_some(token)
+}
+
+fn header_text<'h>(headers: &'h HeaderMap, name: &str) -> Option<&'h str> {
+    headers.get(name)?.to_str().ok()
+}

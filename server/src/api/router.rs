@@ -1,0 +1,89 @@
+//! What is served where: the API (`api::routes`), pages, links, and what workers ask for.
+
+use std::sync::Arc;
+
+use axum::Router;
+use axum::extract::DefaultBodyLimit;
+use axum::http::{StatusCode, header};
+use axum::middleware::{from_fn, from_fn_with_state};
+use axum::response::{IntoResponse, Response};
+use axum::routing::{get, post};
+use tower_http::catch_panic::CatchPanicLayer;
+
+use crate::api::{
+    self, answer_room, contents, entry, health, links, metrics, prometheus, throttle,
+};
+use crate::app::App;
+use crate::gateway;
+use crate::http::{middleware, pages, problem};
+
+/// End of the routes whose last part lets workers in.
+const INVITE_LINK_PARAMETER: &str = "/{invite}";
+
+/// Every route, with the layers around it. Paths must be normalised before ([`middleware::normalise`]).
+pub(crate) fn router(app: App) -> Router {
+    let base = app.base_path.to_ascii_lowercase();
+    let at = |path: &str| format!("{base}{path}");
+    let secret = |path: &str| at(path) + INVITE_LINK_PARAMETER;
+    let client = format!("{}/client", app.base_path);
+    let root = app.base_path.clone();
+
+    let mut routes = Router::new()
+        .route(&at(&app.metrics_path), get(prometheus::read))
+        .route(&at("/client"), get(pages::client))
+        .route(&at("/worker"), get(pages::worker))
+        .route(&at("/metrics"), get(pages::metrics))
+        .route(&at("/metrics.html"), get(pages::metrics))
+        .route(&at("/raytrace-viewer"), get(pages::raytrace_viewer))
+        .route(&at("/raytrace-viewer.html"), get(pages::raytrace_viewer))
+        .route(&at("/parallel-guide"), get(pages::parallel_guide))
+        .route(&at("/parallel-guide.html"), get(pages::parallel_guide))
+        .route(&at("/licences"), get(pages::licences))
+        .route(&at("/sandbox"), get(pages::sandbox))
+        .route(&at("/assets/{*name}"), get(pages::asset))
+        .route(&secret("/j"), get(links::open))
+        .route(&secret("/p"), get(links::open))
+        .route(&at("/ws/worker"), get(gateway::open))
+        .route(&at("/frames"), post(gateway::frames::open))
+        .route(&at("/frames/{name}"), post(gateway::frames::receive))
+        // Always at the root.
+        .route("/client.html", get(pages::client))
+        .route("/worker.html", get(pages::worker));
+    let mut calls = Router::new()
+        .route(&at("/api/worker/metrics"), get(metrics::worker))
+        .route(&at("/api/worker/entry"), get(entry::show))
+        .route(&at("/api/content/{hash}"), get(contents::show));
+    for route in api::routes() {
+        calls = calls.route(&at(route.path), route.handlers);
+    }
+    let counted = from_fn_with_state(Arc::default(), answer_room::count);
+    routes = routes.merge(calls.route_layer(counted));
+    routes = if base.is_empty() {
+        routes.route("/", get(move || async move { found(&client) }))
+    } else {
+        routes
+            .route("/", get(move || async move { found(&root) }))
+            .route(&base, get(move || async move { found(&client) }))
+            .route("/health", get(health::health))
+            .route("/healthz", get(health::health))
+            .route("/readyz", get(health::ready))
+    };
+    routes
+        .fallback(api::not_found)
+        .method_not_allowed_fallback(api::method_not_allowed)
+        .layer(DefaultBodyLimit::disable())
+        .layer(from_fn_with_state(app.clone(), throttle::throttle))
+        .layer(CatchPanicLayer::custom(api::panicked))
+        .layer(from_fn(middleware::ask_for_host))
+        .layer(from_fn(problem::choose_media_type))
+        .layer(from_fn_with_state(app.clone(), super::secure::secure))
+        .layer(from_fn_with_state(
+            Arc::clone(&app.instruments),
+            middleware::log,
+        ))
+        .with_state(app)
+}
+
+fn found(location: &str) -> Response {
+    (StatusCode::FOUND, [(header::LOCATION, location)]).into_response()
+}

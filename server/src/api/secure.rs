@@ -1,0 +1,39 @@
+//! Middleware that adds the security headers to every response.
+
+use axum::extract::{Request, State};
+use axum::http::{HeaderMap, StatusCode, header};
+use axum::middleware::Next;
+use axum::response::Response;
+
+use crate::app::App;
+use crate::http::headers::{OPENER_POLICY, ORIGIN_AGENT_CLUSTER, add};
+use crate::net::hsts::strict_transport;
+use crate::net::proxy::{self, Authority, Caller};
+use crate::net::reach;
+
+/// Adds what an answer does not say itself.
+pub(crate) async fn secure(
+    State(app): State<App>,
+    caller: Caller,
+    request: Request,
+    next: Next,
+) -> Response {
+    let is_https = proxy::scheme(request.headers(), caller) == "https";
+    let known_as = Authority::of(request.headers(), caller);
+    let mut response = next.run(request).await;
+    let hsts = strict_transport(&app.hsts, is_https, &app.base_path);
+    let is_navigation = is_navigation(response.status(), response.headers());
+    add(response.headers_mut(), hsts);
+    if is_navigation && !is_https && !reach::is_this_computer(&known_as) {
+        // Browsers follow these only where they trust the origin, and complain of them elsewhere.
+        response.headers_mut().remove(OPENER_POLICY);
+        response.headers_mut().remove(ORIGIN_AGENT_CLUSTER);
+    }
+    response
+}
+
+/// Whether a browser goes where this answer leads: a page, or the way to one.
+fn is_navigation(status: StatusCode, headers: &HeaderMap) -> bool {
+    let kind = headers.get(header::CONTENT_TYPE);
+    status.is_redirection() || kind.is_some_and(|kind| kind.as_bytes().starts_with(b"text/html"))
+}

@@ -1,0 +1,199 @@
+//! Who looks at what is followed, and tells those who follow it.
+
+use std::collections::HashMap;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+
+use quota::Lines;
+use shared::ids::JobId;
+use tokio::sync::watch;
+
+use crate::app::updates::{News, Seen};
+use crate::http::problem::ApiError;
+
+type Sender = watch::Sender<Arc<News>>;
+type Receiver = watch::Receiver<Arc<News>>;
+
+/// The subjects that somebody looks at.
+#[derive(Debug, Clone, Default)]
+pub(crate) struct Followed {
+    senders: Arc<Mutex<HashMap<Subject, Sender>>>,
+    /// For who must not begin to look while another does.
+    pub(crate) opening: Arc<Lines<Subject, 1>>,
+}
+
+impl Followed {
+    /// The news of a subject that others follow already.
+    pub(crate) fn join(&self, subject: Subject) -> Option<Receiver> {
+        self.lock().get(&subject).map(Sender::subscribe)
+    }
+
+    /// Has `source` looked at from here on, after it was `seen` once. Where somebody else was quicker, theirs counts.
+    pub(crate) fn begin<S: Source>(&self, subject: Subject, source: S, seen: Seen) -> Receiver {
+        let is_final = seen.is_final;
+        let (sender, news) = watch::channel(Arc::new(News::first(seen)));
+        if is_final {
+            return news;
+        }
+        let mut all = self.lock();
+        if let Some(theirs) = all.get(&subject) {
+            return theirs.subscribe();
+        }
+        all.insert(subject, sender.clone());
+        let look = Look {
+            all: self.clone(),
+            subject,
+            sender,
+        };
+        tokio::spawn(look.run(source));
+        news
+    }
+
+    fn lock(&self) -> MutexGuard<'_, HashMap<Subject, Sender>> {
+        // Nothing is done with it that could leave it half changed.
+        self.senders.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+/// Looks at one subject for all who follow it.
+struct Look {
+    all: Followed,
+    subject: Subject,
+    sender: Sender,
+}
+
+impl Look {
+    async fn run(self, mut source: impl Source) {
+        loop {
+            tokio::select! {
+                () = self.sender.closed() => {
+                    if self.is_left() {
+                        return;
+                    }
+                    continue;
+                }
+                is_worth_it = source.wait() => if !is_worth_it {
+                    return;
+                },
+            }
+            let Ok(seen) = source.look().await else {
+                return;
+            };
+            let is_final = seen.is_final;
+            let next = self.sender.borrow().next(seen);
+            if let Some(next) = next {
+                self.sender.send_replace(Arc::new(next));
+            }
+            if is_final {
+                return;
+            }
+        }
+    }
+
+    /// Whether nobody follows it. Nobody can join any more then.
+    fn is_left(&self) -> bool {
+        let mut all = self.all.lock();
+        let is_left = self.sender.receiver_count() == 0;
+        if is_left {
+            all.remove(&self.subject);
+        }
+        is_left
+    }
+}
+
+impl Drop for Look {
+    fn drop(&mut self) {
+        let mut all = self.all.lock();
+        let listed = all.get(&self.subject);
+        // Somebody may have begun anew.
+        if listed.is_some_and(|listed| listed.same_channel(&self.sender)) {
+            all.remove(&self.subject);
+        }
+    }
+}
+
+/// What can be followed.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
+pub(crate) enum Subject {
+    /// The cluster, with so many rows in its lists.
+    Cluster(usize),
+    /// How a job stands.
+    Job(JobId),
+    /// Where its shards are.
+    Shards(JobId),
+}
+
+/// Who can look at a subject.
+pub(crate) trait Source: Send + 'static {
+    fn look(&mut self) -> impl Future<Output = Result<Seen, ApiError>> + Send;
+
+    /// Waits until it is worth another look; false where there will be nothing new. It may be dropped and called again.
+    fn wait(&mut self) -> impl Future<Output = bool> + Send;
+}
+
+#[cfg(test)]
+mod tests {
+    use std::sync::atomic::{AtomicU64, Ordering};
+    use std::time::Duration;
+
+    use shared::ids::JobId;
+
+    use super::*;
+    use crate::http::problem::ApiError;
+
+    /// A source that counts looks, of which there are `most`.
+    struct Counted {
+        looks: Arc<AtomicU64>,
+        most: u64,
+    }
+
+    impl Source for Counted {
+        async fn look(&mut self) -> Result<Seen, ApiError> {
+            let look = self.looks.fetch_add(1, Ordering::Relaxed) + 1;
+            Ok(Seen::whole(&look, look == self.most))
+        }
+
+        async fn wait(&mut self) -> bool {
+            tokio::time::sleep(Duration::from_millis(100)).await;
+            true
+        }
+    }
+
+    async fn begin(followed: &Followed, looks: &Arc<AtomicU64>, most: u64) -> Receiver {
+        let looks = Arc::clone(looks);
+        let mut source = Counted { looks, most };
+        let seen = source.look().await.unwrap();
+        followed.begin(subject(), source, seen)
+    }
+
+    fn subject() -> Subject {
+        Subject::Job(JobId::from_random([1; 16]))
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn however_many_follow_one_looks_until_all_have_left() {
+        let (followed, looks) = (Followed::default(), Arc::default());
+        let first = begin(&followed, &looks, u64::MAX).await;
+        let others: Vec<_> = (0..50).map(|_| followed.join(subject()).unwrap()).collect();
+        drop(first);
+        tokio::time::sleep(Duration::from_millis(1_050)).await;
+        assert_eq!(looks.load(Ordering::Relaxed), 11);
+        drop(others);
+        tokio::time::sleep(Duration::from_secs(9)).await;
+        assert_eq!(looks.load(Ordering::Relaxed), 11);
+        assert!(followed.join(subject()).is_none());
+        let again = begin(&followed, &looks, u64::MAX).await;
+        assert!(followed.join(subject()).is_some());
+        drop(again);
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn the_last_news_are_told_and_then_nobody_looks() {
+        let (followed, looks) = (Followed::default(), Arc::default());
+        let mut news = begin(&followed, &looks, 2).await;
+        news.changed().await.unwrap();
+        let last = news.borrow_and_update().since(None);
+        assert_eq!(last.unwrap(), "event: snapshot\ndata: 2\n\n");
+        assert!(news.changed().await.is_err());
+        assert!(followed.join(subject()).is_none());
+    }
+}

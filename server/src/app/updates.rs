@@ -1,0 +1,158 @@
+//! What followers are told: all of it to who has just come, and to the others what they do not know yet.
+
+use axum::body::Bytes;
+use serde::Serialize;
+use shared::api::{CHANGE_EVENT, Members, SNAPSHOT_EVENT};
+
+/// What a look has shown.
+#[derive(Debug)]
+pub(crate) struct Seen {
+    body: Told,
+    /// It does not change any more.
+    pub(crate) is_final: bool,
+}
+
+#[derive(Debug)]
+enum Told {
+    /// Whole each time.
+    Whole(String),
+    /// Whole once, and then only the members that differ.
+    Members(Members),
+}
+
+impl Seen {
+    /// What is told whole each time.
+    pub(crate) fn whole(body: &impl Serialize, is_final: bool) -> Self {
+        let text = serde_json::to_string(body).expect("a body of the API can be written");
+        Self {
+            body: Told::Whole(text),
+            is_final,
+        }
+    }
+
+    /// An object of which later only the members are told that have changed.
+    pub(crate) fn by_member(body: &impl Serialize, is_final: bool) -> Self {
+        Self {
+            body: Told::Members(Members::of(body)),
+            is_final,
+        }
+    }
+
+    /// About how long it is as text.
+    pub(crate) const fn bytes(&self) -> usize {
+        match &self.body {
+            Told::Whole(text) => text.len(),
+            Told::Members(_) => 0,
+        }
+    }
+}
+
+/// The news of one moment, written once for all who are told.
+#[derive(Debug)]
+pub(crate) struct News {
+    /// Counts those of a subject.
+    number: u64,
+    snapshot: Bytes,
+    /// For who knows the news before; `None` where that is told the whole.
+    change: Option<Bytes>,
+    members: Option<Members>,
+}
+
+impl News {
+    pub(crate) fn first(seen: Seen) -> Self {
+        Self::new(0, None, seen)
+    }
+
+    /// `None` where there is nothing new in what was seen.
+    pub(crate) fn next(&self, seen: Seen) -> Option<Self> {
+        let change = match (&self.members, &seen.body) {
+            (Some(before), Told::Members(members)) => {
+                Some(event(CHANGE_EVENT, &written(&members.since(before)?)))
+            }
+            (None, _) | (_, Told::Whole(_)) => None,
+        };
+        Some(Self::new(self.number + 1, change, seen))
+    }
+
+    fn new(number: u64, change: Option<Bytes>, seen: Seen) -> Self {
+        let (text, members) = match seen.body {
+            Told::Whole(text) => (text, None),
+            Told::Members(members) => (written(&members), Some(members)),
+        };
+        Self {
+            number,
+            snapshot: event(SNAPSHOT_EVENT, &text),
+            change,
+            members,
+        }
+    }
+
+    /// The event for who was told `before`; `None` where that is all there is to know.
+    pub(crate) fn since(&self, before: Option<&Self>) -> Option<Bytes> {
+        let known = before.and_then(|before| Some((before, before.members.as_ref()?)));
+        let (Some((before, known)), Some(members)) = (known, &self.members) else {
+            return Some(self.snapshot.clone());
+        };
+        match &self.change {
+            Some(change) if before.number + 1 == self.number => Some(change.clone()),
+            // It was too slow to be told of each.
+            _ => Some(event(CHANGE_EVENT, &written(&members.since(known)?))),
+        }
+    }
+}
+
+fn written(members: &Members) -> String {
+    serde_json::to_string(members).expect("members are JSON")
+}
+
+/// Between the tokens of JSON a line break means nothing, and within them is none.
+fn event(name: &str, json: &str) -> Bytes {
+    let json = json.replace(['\n', '\r'], " ");
+    format!("event: {name}\ndata: {json}\n\n").into()
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::{Value, json};
+
+    use super::*;
+
+    fn seen(body: Value) -> Seen {
+        Seen::by_member(&body, false)
+    }
+
+    fn text(event: Option<Bytes>) -> String {
+        String::from_utf8(event.unwrap().to_vec()).unwrap()
+    }
+
+    #[test]
+    fn who_missed_news_is_told_what_has_changed_since() {
+        let first = News::first(seen(json!({"a": 1, "b": 1})));
+        let second = first.next(seen(json!({"a": 2, "b": 1}))).unwrap();
+        let third = second.next(seen(json!({"a": 2, "b": 3}))).unwrap();
+        let whole = "event: snapshot\ndata: {\"a\":2,\"b\":3}\n\n";
+        assert_eq!(text(third.since(None)), whole);
+        let change = "event: change\ndata: {\"b\":3}\n\n";
+        assert_eq!(text(third.since(Some(&second))), change);
+        let changes = "event: change\ndata: {\"a\":2,\"b\":3}\n\n";
+        assert_eq!(text(third.since(Some(&first))), changes);
+    }
+
+    #[test]
+    fn what_is_as_before_is_no_news() {
+        let first = News::first(seen(json!({"a": 1})));
+        assert!(first.next(seen(json!({"a": 1}))).is_none());
+        let second = first.next(seen(json!({"a": 2}))).unwrap();
+        let third = second.next(seen(json!({"a": 1}))).unwrap();
+        assert!(third.since(Some(&first)).is_none(), "it has changed back");
+    }
+
+    #[test]
+    fn what_is_told_whole_is_whole_each_time_and_in_one_line() {
+        let first = News::first(Seen::whole(&json!([1]), false));
+        let second = first.next(Seen::whole(&json!([1]), false)).unwrap();
+        let told = "event: snapshot\ndata: [1]\n\n";
+        assert_eq!(text(second.since(Some(&first))), told);
+        assert_eq!(event("x", "{\r\n}"), "event: x\ndata: {  }\n\n");
+    }
+}

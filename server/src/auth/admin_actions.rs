@@ -1,0 +1,336 @@
+//! What operators have ordered about invites and workers: held in memory, as the store has it, so that
+//! every hello and every request of a worker is held to it.
+//!
+//! An order is stored before it is in force. It is remembered longer than any token can hold that it
+//! concerns: the clock alone ends none, as it may be set back and make such a token hold again, so only
+//! of very many those go whose time is up. Bans are remembered for ever. Not here: ending the sessions that are up (`dispatch`).
+
+use std::collections::{HashMap, HashSet};
+use std::hash::Hash;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+
+use shared::ids::{Digest32, SessionId, WorkerId};
+use shared::limits::SESSION_TOKEN_TTL_SEC;
+use shared::time::UnixMillis;
+use store::clock::Clock;
+use store::{MAX_ORDERS, Profile, SessionOrder, Store, StoreError, StoredOrders};
+
+use crate::auth::session_token::SessionClaims;
+
+/// For so long an order has to hold: no session token is made any more that it concerns, and none of
+/// those that were holds longer. An hour more, to be on the safe side.
+const KEPT_MS: u64 = (SESSION_TOKEN_TTL_SEC + 3600) * 1000;
+
+/// Standing orders.
+#[derive(Debug)]
+pub(crate) struct Orders {
+    clock: Clock,
+    store: Arc<dyn Store>,
+    known: Mutex<Known>,
+}
+
+/// Orders that were not known here.
+#[derive(Debug)]
+pub(crate) struct OrderNews {
+    /// Whose sessions are over.
+    pub(crate) dismissed: Vec<Dismissed>,
+    /// Those that get nothing more.
+    pub(crate) draining: Vec<SessionId>,
+}
+
+#[derive(Debug, Default)]
+struct Known {
+    revoked: HashMap<String, UnixMillis>,
+    sessions: HashMap<SessionId, (SessionOrder, UnixMillis)>,
+    banned_workers: HashSet<WorkerId>,
+    banned_secrets: HashSet<Digest32>,
+    /// The last change of each since the start: answers of the store may come in another order than they
+    /// were stored in.
+    bans: HashMap<Digest32, u64>,
+}
+
+impl Orders {
+    /// Reads what was ordered.
+    ///
+    /// # Errors
+    /// [`StoreError`] where it cannot be read.
+    pub(crate) async fn load(store: Arc<dyn Store>, clock: Clock) -> Result<Self, StoreError> {
+        let known = store.orders().await?.into();
+        Ok(Self {
+            clock,
+            store,
+            known: Mutex::new(known),
+        })
+    }
+
+    /// Reads again what was ordered, perhaps at another server; what is new of it.
+    ///
+    /// # Errors
+    /// [`StoreError`] where it cannot be read.
+    pub(crate) async fn reload(&self) -> Result<OrderNews, StoreError> {
+        let stored: Known = self.store.orders().await?.into();
+        let mut known = self.known();
+        let secrets = stored.banned_secrets.difference(&known.banned_secrets);
+        let invites = stored
+            .revoked
+            .keys()
+            .filter(|it| !known.revoked.contains_key(*it));
+        let mut news = OrderNews {
+            dismissed: secrets
+                .map(|secret| Dismissed::Profile(*secret))
+                .chain(invites.map(|invite| Dismissed::Invite(invite.clone())))
+                .collect(),
+            draining: Vec::new(),
+        };
+        for (session, (order, _)) in &stored.sessions {
+            if known
+                .sessions
+                .get(session)
+                .is_some_and(|(known, _)| known >= order)
+            {
+                continue;
+            }
+            match order {
+                SessionOrder::End => news.dismissed.push(Dismissed::Session(*session)),
+                SessionOrder::Drain => news.draining.push(*session),
+            }
+        }
+        *known = stored;
+        Ok(news)
+    }
+
+    /// Whether an invite lets nobody in any more.
+    pub(crate) fn is_revoked(&self, jti: &str) -> bool {
+        self.known().revoked.contains_key(jti)
+    }
+
+    /// Whether workers of this secret are banned.
+    pub(crate) fn is_banned(&self, secret: Digest32) -> bool {
+        self.known().banned_secrets.contains(&secret)
+    }
+
+    /// Whether anybody is banned.
+    pub(crate) fn has_bans(&self) -> bool {
+        !self.known().banned_secrets.is_empty()
+    }
+
+    /// What is wanted of a session.
+    pub(crate) fn about(&self, session: SessionId) -> Option<SessionOrder> {
+        self.known().sessions.get(&session).map(|(order, _)| *order)
+    }
+
+    /// Whether a session token with these claims holds.
+    pub(crate) fn allow(&self, claims: &SessionClaims) -> bool {
+        let known = self.known();
+        let has_ended = known
+            .sessions
+            .get(&claims.session)
+            .is_some_and(|(order, _)| *order == SessionOrder::End);
+        let is_revoked = known.revoked.contains_key(&claims.invite);
+        !has_ended && !is_revoked && !known.banned_workers.contains(&claims.worker)
+    }
+
+    /// From here on an invite lets nobody in, nor do the session tokens of those who came by it.
+    /// False for one that is not known where there are too many of these.
+    ///
+    /// # Errors
+    /// [`StoreError`] where it cannot be stored; it may hold after the next start.
+    pub(crate) async fn revoke(&self, jti: &str) -> Result<bool, StoreError> {
+        let until = self.end();
+        let is_revoked = self.store.revoke_invite(jti.to_owned(), until).await?;
+        if is_revoked {
+            self.known().revoke(jti, until);
+        }
+        Ok(is_revoked)
+    }
+
+    /// Orders something of a session.
+    ///
+    /// # Errors
+    /// As [`Self::revoke`].
+    pub(crate) async fn order(
+        &self,
+        session: SessionId,
+        order: SessionOrder,
+    ) -> Result<(), StoreError> {
+        let until = self.end();
+        self.store.order_session(session, order, until).await?;
+        self.known().note(session, order, until);
+        Ok(())
+    }
+
+    /// A session is over that was to be drained. Where this is not stored, it is drained once more
+    /// when it comes back.
+    pub(crate) fn drained(&self, session: SessionId) {
+        let until = self.end();
+        self.known().note(session, SessionOrder::End, until);
+        let stored = self.store.order_session(session, SessionOrder::End, until);
+        tokio::spawn(async move {
+            if let Err(error) = stored.await {
+                tracing::debug!("the end of a session is not stored: {error}");
+            }
+        });
+    }
+
+    /// Bans a worker, and all others of its secret; `None` for one that is not known.
+    ///
+    /// # Errors
+    /// As [`Self::revoke`].
+    pub(crate) async fn ban(&self, worker: WorkerId) -> Result<Option<Profile>, StoreError> {
+        let banned = self.store.ban_worker(worker).await?;
+        if let Some(profile) = &banned {
+            self.known().ban(profile);
+        }
+        Ok(banned)
+    }
+
+    /// The opposite.
+    ///
+    /// # Errors
+    /// As [`Self::revoke`].
+    pub(crate) async fn unban(&self, worker: WorkerId) -> Result<Option<Profile>, StoreError> {
+        let allowed = self.store.unban_worker(worker).await?;
+        if let Some(profile) = &allowed {
+            self.known().unban(profile);
+        }
+        Ok(allowed)
+    }
+
+    fn end(&self) -> UnixMillis {
+        self.clock.running().plus(KEPT_MS)
+    }
+
+    fn known(&self) -> MutexGuard<'_, Known> {
+        self.known.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+/// After one more: of too many orders the one that ends first goes, as in the store.
+fn forget_excess<K: Clone + Eq + Hash, V>(orders: &mut HashMap<K, V>, end: fn(&V) -> UnixMillis) {
+    if orders.len() <= MAX_ORDERS {
+        return;
+    }
+    let first = orders.iter().min_by_key(|(_, order)| end(order));
+    if let Some(first) = first.map(|(key, _)| key.clone()) {
+        orders.remove(&first);
+    }
+}
+
+impl Known {
+    fn revoke(&mut self, jti: &str, until: UnixMillis) {
+        self.revoked.insert(jti.to_owned(), until);
+        forget_excess(&mut self.revoked, |until| *until);
+    }
+
+    fn ban(&mut self, profile: &Profile) {
+        if self.is_last_ban(profile) {
+            self.banned_secrets.insert(profile.secret);
+            self.banned_workers.extend(profile.workers.iter().cloned());
+        }
+    }
+
+    fn unban(&mut self, profile: &Profile) {
+        if self.is_last_ban(profile) {
+            self.banned_secrets.remove(&profile.secret);
+            for worker in &profile.workers {
+                self.banned_workers.remove(worker);
+            }
+        }
+    }
+
+    fn is_last_ban(&mut self, profile: &Profile) -> bool {
+        let last = self.bans.entry(profile.secret).or_default();
+        let is_last = profile.serial > *last;
+        *last = profile.serial.max(*last);
+        is_last
+    }
+
+    fn note(&mut self, session: SessionId, order: SessionOrder, until: UnixMillis) {
+        let known = self.sessions.entry(session).or_insert((order, until));
+        *known = (known.0.max(order), known.1.max(until));
+        forget_excess(&mut self.sessions, |(_, until)| *until);
+    }
+}
+
+impl From<StoredOrders> for Known {
+    fn from(stored: StoredOrders) -> Self {
+        let sessions = stored.sessions.into_iter();
+        Self {
+            revoked: stored.revoked.into_iter().collect(),
+            sessions: sessions
+                .map(|(session, order, until)| (session, (order, until)))
+                .collect(),
+            banned_secrets: stored.banned.iter().map(|(_, secret)| *secret).collect(),
+            banned_workers: stored
+                .banned
+                .into_iter()
+                .map(|(worker, _)| worker)
+                .collect(),
+            bans: HashMap::new(),
+        }
+    }
+}
+
+/// Whose sessions an operator has ended.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(crate) enum Dismissed {
+    /// This one.
+    Session(SessionId),
+    /// Those that came by an invite.
+    Invite(String),
+    /// Those of a browser profile, by the digest of its secret.
+    Profile(Digest32),
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn session(number: usize) -> SessionId {
+        let mut bytes = [0; 16];
+        bytes[..8].copy_from_slice(&(number as u64).to_le_bytes());
+        SessionId::from_bytes(bytes)
+    }
+
+    #[test]
+    fn of_a_ban_and_its_end_the_one_holds_that_was_stored_last() {
+        let worker: WorkerId = "worker-a".parse().unwrap();
+        let profile = |serial| Profile {
+            serial,
+            secret: Digest32::of(b"own"),
+            workers: vec![worker.clone()],
+        };
+        let mut known = Known::default();
+        known.ban(&profile(1));
+        known.unban(&profile(3));
+        known.ban(&profile(2));
+        assert!(known.banned_secrets.is_empty() && known.banned_workers.is_empty());
+        known.ban(&profile(4));
+        assert_eq!(known.banned_workers, HashSet::from([worker]));
+    }
+
+    #[test]
+    fn of_too_many_orders_the_one_goes_that_ends_first_and_none_before() {
+        let mut known = Known::default();
+        let end = |number: usize| UnixMillis(number as u64);
+        for number in 0..MAX_ORDERS {
+            known.revoke(&format!("invite-{number}"), end(number));
+            known.note(session(number), SessionOrder::End, end(number));
+        }
+        // What is said again is no further order.
+        known.revoke("invite-1", end(MAX_ORDERS));
+        known.note(session(1), SessionOrder::End, end(MAX_ORDERS));
+        assert_eq!(known.revoked.len(), MAX_ORDERS);
+        assert_eq!(known.sessions.len(), MAX_ORDERS);
+
+        known.note(session(MAX_ORDERS), SessionOrder::End, end(MAX_ORDERS));
+        assert_eq!(known.revoked.len(), MAX_ORDERS, "orders of another kind");
+        let is_known = [0, 1, 2, MAX_ORDERS].map(|it| known.sessions.contains_key(&session(it)));
+        assert_eq!(is_known, [false, true, true, true]);
+
+        known.revoke("another", end(MAX_ORDERS));
+        let is_known = ["invite-0", "invite-1", "invite-2", "another"]
+            .map(|jti| known.revoked.contains_key(jti));
+        assert_eq!(is_known, [false, true, true, true]);
+    }
+}

@@ -1,0 +1,190 @@
+//! The keys of clients: `CLIENT_API_KEY`, those of before that are still good for a while, and named ones.
+
+use std::sync::{PoisonError, RwLock};
+
+use quota::Claim;
+use shared::api::KeyRole;
+use shared::mnemonic::{ClientKey, ShownKey};
+use shared::time::UnixMillis;
+use store::StoredKey;
+use tokio::sync::Mutex;
+use tokio_util::sync::{CancellationToken, DropGuard};
+
+use crate::limits::Turns;
+use crate::secrets::previous_key::PreviousKey;
+
+/// All keys that clients may show.
+#[derive(Debug)]
+pub(crate) struct ClientKeys {
+    current: ClientKey,
+    previous: Vec<PreviousKey>,
+    named: RwLock<Vec<Named>>,
+    /// Held by who changes the stored ones and puts that in force.
+    pub(crate) changes: Mutex<()>,
+    /// What their requests wait for.
+    pub(crate) turns: Turns,
+}
+
+/// A key that operators have made.
+#[derive(Debug)]
+struct Named {
+    stored: StoredKey,
+    /// Cancels its token when the key goes.
+    removal: DropGuard,
+}
+
+impl From<StoredKey> for Named {
+    fn from(stored: StoredKey) -> Self {
+        let removal = CancellationToken::new().drop_guard();
+        Self { stored, removal }
+    }
+}
+
+/// Who has shown a key.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(crate) struct Holder {
+    /// Of the key; empty for `CLIENT_API_KEY`.
+    pub(crate) name: String,
+    pub(crate) role: KeyRole,
+    /// The end of one that was replaced.
+    pub(crate) until: Option<UnixMillis>,
+}
+
+impl ClientKeys {
+    pub(crate) fn new(current: &str, previous: Vec<PreviousKey>, named: Vec<StoredKey>) -> Self {
+        Self {
+            current: ClientKey::new(current),
+            previous,
+            named: RwLock::new(named.into_iter().map(Named::from).collect()),
+            changes: Mutex::default(),
+            turns: Turns::default(),
+        }
+    }
+
+    /// Puts these in force in place of the named ones.
+    pub(crate) fn replace(&self, named: Vec<StoredKey>) {
+        let mut known = self.named.write().unwrap_or_else(PoisonError::into_inner);
+        let mut before = std::mem::take(&mut *known);
+        for stored in named {
+            let is_same = |it: &Named| {
+                (&it.stored.name, it.stored.created_at) == (&stored.name, stored.created_at)
+            };
+            let kept = before.iter().position(is_same);
+            known.push(kept.map_or_else(|| stored.into(), |place| before.remove(place)));
+        }
+    }
+
+    /// Is cancelled once there is no key of this name. That without one stays.
+    pub(crate) fn removal_of(&self, name: &str) -> CancellationToken {
+        let named = self.named.read().unwrap_or_else(PoisonError::into_inner);
+        if let Some(key) = named.iter().find(|it| it.stored.name == name) {
+            return key.removal.token().clone();
+        }
+        let token = CancellationToken::new();
+        if !name.is_empty() {
+            token.cancel();
+        }
+        token
+    }
+
+    /// That of a key to what every key may take.
+    pub(crate) fn claim_to_read(&self, key: String) -> Claim {
+        self.claim(key, |_| true)
+    }
+
+    /// That of a key to what only those take that may make something.
+    pub(crate) fn claim_to_make(&self, key: String) -> Claim {
+        self.claim(key, |named| named.role != KeyRole::Read)
+    }
+
+    /// `CLIENT_API_KEY` is always there, so one named key makes two.
+    fn claim(&self, key: String, is_rival: impl Fn(&StoredKey) -> bool) -> Claim {
+        let named = self.named.read().unwrap_or_else(PoisonError::into_inner);
+        let has_rivals = named.iter().any(|it| is_rival(&it.stored));
+        Claim { key, has_rivals }
+    }
+
+    /// Whose key `given` is. Each is compared, so that the time it takes tells nothing.
+    pub(crate) fn holder(&self, given: &str, now: UnixMillis) -> Option<Holder> {
+        let shown = ShownKey::new(given);
+        let previous = self.previous.iter();
+        let previous = previous.filter(|it| it.key.is(&shown) & (now < it.until));
+        let (until, is_current) = (previous.map(|it| it.until).max(), self.current.is(&shown));
+        let mut holder = (is_current | until.is_some()).then(|| Holder {
+            name: String::new(),
+            role: KeyRole::Admin,
+            until: until.filter(|_| !is_current),
+        });
+        let named = self.named.read().unwrap_or_else(PoisonError::into_inner);
+        for key in named.iter().map(|it| &it.stored) {
+            if key.key.is(&shown) && holder.is_none() {
+                holder = Some(Holder {
+                    name: key.name.clone(),
+                    role: key.role,
+                    until: None,
+                });
+            }
+        }
+        holder
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_previous_key_is_good_until_its_end() {
+        let list = ["the key of before", "the key before that"]
+            .map(|key| ClientKey::new(key).to_digests())
+            .join("@2026-01-01T00:00:00.000Z, ")
+            + "@2025-01-01T00:00:00.000Z";
+        let end = UnixMillis(1_767_225_600_000);
+        let previous = PreviousKey::parse_list(&list).unwrap();
+        let keys = ClientKeys::new("the key of today", previous, Vec::new());
+        for (key, now, is_good) in [
+            ("the key of today", end, true),
+            ("the key of before", UnixMillis(end.0 - 1), true),
+            ("the key of before", end, false),
+            ("the key before that", UnixMillis(end.0 - 1), false),
+            ("", end, false),
+        ] {
+            assert_eq!(keys.holder(key, now).is_some(), is_good, "{key}");
+        }
+    }
+
+    #[test]
+    fn a_named_key_is_good_for_what_its_role_says_until_it_is_removed() {
+        let now = UnixMillis(0);
+        let named = StoredKey {
+            name: "room-3".into(),
+            role: KeyRole::Read,
+            key: ClientKey::new("the key of room 3"),
+            created_at: now,
+        };
+        let keys = ClientKeys::new("the first key", Vec::new(), vec![named]);
+        let role = |key| {
+            keys.holder(key, now)
+                .map(|holder| (holder.name, holder.role))
+        };
+        let read = Some(("room-3".to_owned(), KeyRole::Read));
+        assert_eq!(role("the key of room 3"), read);
+        assert_eq!(role("the first key"), Some((String::new(), KeyRole::Admin)));
+        keys.replace(Vec::new());
+        assert_eq!(role("the key of room 3"), None);
+    }
+
+    #[test]
+    fn what_is_no_list_of_previous_keys_is_refused() {
+        assert_eq!(PreviousKey::parse_list(""), Some(Vec::new()));
+        let digests = ClientKey::new("the key of before").to_digests();
+        for text in [
+            "a key",
+            "a key@2026-01-01T00:00:00.000Z",
+            &digests,
+            &format!("{digests}@soon"),
+        ] {
+            assert_eq!(PreviousKey::parse_list(text), None, "{text}");
+        }
+    }
+}

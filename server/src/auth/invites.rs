@@ -1,0 +1,326 @@
+//! Worker invites: making and checking them, which one is the newest, and where links lead.
+//!
+//! Not here: what they look like (`token`, `urls`, `links`), whether one lets somebody in (`admittance`),
+//! answers (`api/invites`), session tokens, which outlive an invite, and what operators order later
+//! (`orders`).
+
+pub(crate) mod links;
+pub(crate) mod settings;
+mod token;
+mod urls;
+
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+
+use scheduler::Network;
+use shared::api::InviteState;
+use shared::ids::Digest32;
+use shared::time::UnixMillis;
+use store::invite_state::{Closed, Places, Rank, Standing, is_over};
+use store::{
+    InviteLink, InviteRecord, InviteToken, ListedInvite, NewInvite, Store, StoreError, random,
+};
+
+use crate::auth::admin_actions::Orders;
+use crate::net::address::is_public;
+pub(crate) use token::{InviteClaims, InviteKey, InviteRefusal, is_invite};
+pub(crate) use urls::{Issued, WORKER_PAGE};
+
+/// Invites that are listed.
+const MAX_LISTED: usize = 1_000;
+
+/// What an invite is made for.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub(crate) struct InviteTerms {
+    /// Seconds that it holds.
+    pub ttl_sec: u64,
+    /// What its maker calls it.
+    pub label: Option<String>,
+    /// How many workers it lets in; `None` for any number.
+    pub max_uses: Option<u32>,
+}
+
+/// What an operator decides about invites.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct InviteRules {
+    /// Only the newest lets workers in.
+    pub require_latest: bool,
+    /// Characters of a short code.
+    pub code_length: usize,
+    /// Words of a phrase.
+    pub phrase_words: usize,
+    /// Invites whose links are kept.
+    pub max_kept: u64,
+}
+
+/// Where a link leads.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(crate) enum Destination {
+    /// To this invite.
+    Invite(InviteToken),
+    /// To one that has expired.
+    Expired,
+    /// Nowhere that is known.
+    Unknown,
+}
+
+/// Makes and checks invites.
+pub(crate) struct Invites {
+    key: InviteKey,
+    /// Id of our signing key, as invites name it.
+    kid: String,
+    rules: InviteRules,
+    newest: Mutex<Option<(u64, InviteRecord)>>,
+    /// Held while one is made, so that of two who find none only one makes the first.
+    making: tokio::sync::Mutex<()>,
+    /// A worker has come over the internet since the start.
+    has_public_workers: AtomicBool,
+    orders: Arc<Orders>,
+    store: Arc<dyn Store>,
+}
+
+impl std::fmt::Debug for Invites {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.write_str("Invites([redacted])")
+    }
+}
+
+impl Invites {
+    /// Reads which invite is the newest.
+    ///
+    /// # Errors
+    /// [`StoreError`] where it cannot be read.
+    pub(crate) async fn load(
+        store: Arc<dyn Store>,
+        orders: Arc<Orders>,
+        key: InviteKey,
+        kid: Digest32,
+        rules: InviteRules,
+    ) -> Result<Self, StoreError> {
+        Ok(Self {
+            key,
+            kid: kid.to_string(),
+            rules,
+            newest: Mutex::new(store.newest_invite().await?),
+            making: tokio::sync::Mutex::default(),
+            has_public_workers: AtomicBool::new(false),
+            orders,
+            store,
+        })
+    }
+
+    /// Reads again which invite is the newest: another server may have made it.
+    ///
+    /// # Errors
+    /// [`StoreError`] where it cannot be read.
+    pub(crate) async fn reload(&self) -> Result<(), StoreError> {
+        let _making = self.making.lock().await;
+        let newest = self.store.newest_invite().await?;
+        *self.newest() = newest;
+        Ok(())
+    }
+
+    /// Makes an invite, which becomes the newest when it is stored.
+    ///
+    /// # Errors
+    /// [`StoreError`] where it cannot be stored; it does not hold then.
+    pub(crate) async fn issue(
+        &self,
+        now: UnixMillis,
+        terms: InviteTerms,
+    ) -> Result<Issued, StoreError> {
+        let _making = self.making.lock().await;
+        self.make(now, terms).await
+    }
+
+    /// As [`Self::issue`], unless workers can come in by one that there is: the new one might take its place.
+    ///
+    /// # Errors
+    /// [`StoreError`]
+    pub(crate) async fn issue_if_none(
+        &self,
+        now: UnixMillis,
+        terms: InviteTerms,
+    ) -> Result<Option<Issued>, StoreError> {
+        let _making = self.making.lock().await;
+        let known = self.list().await?;
+        let is_open = |it| self.state(it, now) == InviteState::Open;
+        if known.iter().any(is_open) {
+            return Ok(None);
+        }
+        self.make(now, terms).await.map(Some)
+    }
+
+    async fn make(&self, now: UnixMillis, terms: InviteTerms) -> Result<Issued, StoreError> {
+        let issued_at_sec = now.0 / 1000;
+        let record = InviteRecord {
+            jti: uuid::Builder::from_random_bytes(random::bytes())
+                .into_uuid()
+                .to_string(),
+            issued_at_sec,
+            expires_at_sec: issued_at_sec + terms.ttl_sec,
+            label: terms.label,
+            max_uses: terms.max_uses,
+        };
+        let token = self.key.token(&record, &self.kid);
+        let expires_at = UnixMillis(record.expires_at_sec * 1000);
+        let recorded = self
+            .store
+            .record_invite(NewInvite {
+                record: record.clone(),
+                token: token.clone(),
+                codes: links::codes(self.rules.code_length),
+                phrases: links::phrases(self.rules.phrase_words),
+                max_kept: self.rules.max_kept,
+            })
+            .await?;
+        let mut newest = self.newest();
+        if newest
+            .as_ref()
+            .is_none_or(|(known, _)| *known < recorded.serial)
+        {
+            *newest = Some((recorded.serial, record));
+        }
+        Ok(Issued {
+            token,
+            code: recorded.code,
+            phrase: recorded.phrase,
+            expires_at,
+        })
+    }
+
+    /// Whether any invite is known, even one that has expired.
+    pub(crate) fn were_made(&self) -> bool {
+        self.newest().is_some()
+    }
+
+    /// A worker was let in.
+    pub(crate) fn note_arrival(&self, from: Network) {
+        if is_public(from) {
+            self.has_public_workers.store(true, Ordering::Relaxed);
+        }
+    }
+
+    /// Whether workers may be anybody's: the newest invite is for any number of them.
+    pub(crate) fn are_for_anybody(&self) -> bool {
+        let newest = self.newest();
+        newest.as_ref().is_some_and(|(_, it)| it.max_uses.is_none())
+    }
+
+    /// The same, and some have come over the internet.
+    pub(crate) fn let_in_strangers(&self) -> bool {
+        self.has_public_workers.load(Ordering::Relaxed) && self.are_for_anybody()
+    }
+
+    /// The newest invites, these in front.
+    ///
+    /// # Errors
+    /// [`StoreError`] where they cannot be read.
+    pub(crate) async fn list(&self) -> Result<Vec<ListedInvite>, StoreError> {
+        self.store.invites(MAX_LISTED).await
+    }
+
+    /// Whether an invite that is listed lets newcomers in at `now`.
+    pub(crate) fn state(&self, invite: &ListedInvite, now: UnixMillis) -> InviteState {
+        // What was withdrawn is shown as that, also when its time is over.
+        if invite.is_revoked {
+            return InviteState::Revoked;
+        }
+        let record = &invite.record;
+        let taken = invite.uses;
+        let limited = |most| Places::Limited { taken, most };
+        let standing = Standing {
+            has_expired: is_over(record.expires_at_sec, now),
+            is_revoked: invite.is_revoked,
+            rank: self.rank(&record.jti, record.issued_at_sec),
+            places: record.max_uses.map_or(Places::Free, limited),
+        };
+        match standing.objection() {
+            None => InviteState::Open,
+            Some(Closed::Expired) => InviteState::Expired,
+            Some(Closed::Revoked) => InviteState::Revoked,
+            Some(Closed::NoActive | Closed::Stale) => InviteState::Replaced,
+            Some(Closed::UsedUp) => InviteState::UsedUp,
+        }
+    }
+
+    /// Where a link leads. An invite that a newer one has replaced is still found: whether it lets
+    /// anybody in is decided when a worker shows it.
+    ///
+    /// # Errors
+    /// [`StoreError`] where it cannot be looked up.
+    pub(crate) async fn follow(
+        &self,
+        link: InviteLink,
+        now: UnixMillis,
+    ) -> Result<Destination, StoreError> {
+        Ok(match self.store.linked_invite(link).await? {
+            None => Destination::Unknown,
+            Some(invite) if is_over(invite.expires_at_sec, now) => Destination::Expired,
+            Some(invite) => Destination::Invite(invite.token),
+        })
+    }
+
+    /// The claims of an invite that holds. Whether it has let in as many as it may is found out when a name
+    /// is taken.
+    ///
+    /// # Errors
+    /// [`InviteRefusal`]: the first check that fails.
+    pub(crate) fn check(
+        &self,
+        token: &str,
+        now: UnixMillis,
+    ) -> Result<InviteClaims, InviteRefusal> {
+        let claims = self.key.read(token)?;
+        let standing = Standing {
+            has_expired: claims.exp.is_none_or(|exp| is_over(exp, now)),
+            is_revoked: self.orders.is_revoked(&claims.jti),
+            rank: self.rank(&claims.jti, claims.iat),
+            places: Places::Free,
+        };
+        match standing.objection() {
+            None => Ok(claims),
+            Some(why) => Err(InviteRefusal::Closed(why)),
+        }
+    }
+
+    /// As [`Self::check`], but an invite that another server has made a moment ago holds, too.
+    ///
+    /// # Errors
+    /// As [`Self::check`].
+    pub(crate) async fn check_anywhere(
+        &self,
+        token: &str,
+        now: UnixMillis,
+    ) -> Result<InviteClaims, InviteRefusal> {
+        let checked = self.check(token, now);
+        let may_be_new = matches!(
+            checked,
+            Err(InviteRefusal::Closed(Closed::NoActive | Closed::Stale))
+        );
+        if may_be_new && self.store.may_be_shared() && self.reload().await.is_ok() {
+            return self.check(token, now);
+        }
+        checked
+    }
+
+    fn rank(&self, jti: &str, issued_at_sec: u64) -> Rank {
+        if !self.rules.require_latest {
+            return Rank::Counts;
+        }
+        match &*self.newest() {
+            None => Rank::NoneMade,
+            Some((_, newest)) if newest.jti != jti || newest.issued_at_sec > issued_at_sec => {
+                Rank::Replaced
+            }
+            Some(_) => Rank::Counts,
+        }
+    }
+
+    fn newest(&self) -> MutexGuard<'_, Option<(u64, InviteRecord)>> {
+        self.newest.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,147 @@
+//! The text of an invite: `v1.<claims>.<signature>`, HMAC-SHA256 under `WORKER_INVITE_SECRET`.
+
+use base64::Engine;
+use base64::engine::general_purpose::URL_SAFE_NO_PAD as BASE64URL;
+use hmac::{Hmac, KeyInit, Mac};
+use serde::{Deserialize, Serialize};
+use sha2::Sha256;
+use store::invite_state::Closed;
+use store::{InviteRecord, InviteToken};
+
+use crate::limits::input::INVITE_TOKEN_CHARS;
+
+pub(super) const TYPE: &str = "worker_invite";
+
+/// What an invite says.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct InviteClaims {
+    typ: String,
+    /// Its id.
+    pub jti: String,
+    /// When it was made, in Unix seconds.
+    #[serde(default)]
+    pub iat: u64,
+    /// Until when it holds, in Unix seconds; `None` for anything that is no such number.
+    #[serde(default, deserialize_with = "lenient")]
+    pub exp: Option<u64>,
+    /// What its maker called it, 64 characters at most.
+    #[serde(default)]
+    pub label: Option<String>,
+    /// The key that assignments will be signed with, so that a worker notices another one.
+    #[serde(default)]
+    pub kid: Option<String>,
+    /// How many workers it lets in; `None` for any number.
+    #[serde(default, rename = "maxUses", skip_serializing_if = "Option::is_none")]
+    pub max_uses: Option<u32>,
+}
+
+fn lenient<'de, D: serde::Deserializer<'de>>(deserializer: D) -> Result<Option<u64>, D::Error> {
+    serde_json::Value::deserialize(deserializer).map(|value| value.as_u64())
+}
+
+/// Why somebody is not let in with an invite.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum InviteRefusal {
+    /// Not a token.
+    Format,
+    /// Not signed with our secret.
+    Signature,
+    /// Signed, but no invite.
+    Payload,
+    /// It is an invite, and lets no newcomer in.
+    Closed(Closed),
+}
+
+impl InviteRefusal {
+    /// The word that clients see.
+    pub(crate) const fn reason(self) -> &'static str {
+        match self {
+            Self::Format => "invalid_token_format",
+            Self::Signature => "invalid_signature",
+            Self::Payload => "invalid_payload",
+            Self::Closed(why) => why.reason(),
+        }
+    }
+}
+
+/// Whether a token is of the kind that invites are, and no session's.
+pub(crate) fn is_invite(token: &str) -> bool {
+    token.starts_with("v1.")
+}
+
+/// Signs invites, and knows its own signature.
+pub(crate) struct InviteKey {
+    current: Hmac<Sha256>,
+    /// What it signed with before, which still holds.
+    previous: Option<Hmac<Sha256>>,
+}
+
+impl InviteKey {
+    pub(crate) fn new(secret: &str, previous: Option<&str>) -> Self {
+        let mac = |secret: &str| {
+            Hmac::new_from_slice(secret.as_bytes()).expect("HMAC takes keys of any length")
+        };
+        Self {
+            current: mac(secret),
+            previous: previous.map(mac),
+        }
+    }
+
+    /// The token of an invite. `kid` is the id of our signing key.
+    pub(super) fn token(&self, record: &InviteRecord, kid: &str) -> InviteToken {
+        let claims = InviteClaims {
+            typ: TYPE.into(),
+            jti: record.jti.clone(),
+            iat: record.issued_at_sec,
+            exp: Some(record.expires_at_sec),
+            label: record.label.clone(),
+            kid: Some(kid.into()),
+            max_uses: record.max_uses,
+        };
+        let json = serde_json::to_vec(&claims).expect("claims have no unserialisable part");
+        InviteToken(self.sign(&json))
+    }
+
+    pub(crate) fn sign(&self, claims: &[u8]) -> String {
+        let payload = BASE64URL.encode(claims);
+        let signature = mac_of(&self.current, &payload).finalize().into_bytes();
+        format!("v1.{payload}.{}", BASE64URL.encode(signature))
+    }
+
+    /// What a token says that was signed with this key or the one before.
+    ///
+    /// # Errors
+    /// [`InviteRefusal`]: the first check that fails.
+    pub(crate) fn read(&self, token: &str) -> Result<InviteClaims, InviteRefusal> {
+        let (payload, signature) = parts(token).ok_or(InviteRefusal::Format)?;
+        let signature = BASE64URL
+            .decode(signature)
+            .map_err(|_| InviteRefusal::Signature)?;
+        let is_of = |mac| mac_of(mac, payload).verify_slice(&signature).is_ok();
+        if !is_of(&self.current) && !self.previous.as_ref().is_some_and(is_of) {
+            return Err(InviteRefusal::Signature);
+        }
+        BASE64URL
+            .decode(payload)
+            .ok()
+            .and_then(|json| serde_json::from_slice::<InviteClaims>(&json).ok())
+            .filter(|claims| claims.typ == TYPE)
+            .ok_or(InviteRefusal::Payload)
+    }
+}
+
+fn mac_of(mac: &Hmac<Sha256>, payload: &str) -> Hmac<Sha256> {
+    mac.clone().chain_update(payload)
+}
+
+/// Payload and signature of something that looks like a token.
+pub(super) fn parts(token: &str) -> Option<(&str, &str)> {
+    if !INVITE_TOKEN_CHARS.contains(&token.len()) {
+        return None;
+    }
+    let mut parts = token.split('.');
+    match (parts.next(), parts.next(), parts.next(), parts.next()) {
+        (Some("v1"), Some(payload), Some(signature), None) => Some((payload, signature)),
+        _ => None,
+    }
+}

@@ -1,0 +1,86 @@
+//! Keeps what is known of devices for the next start of the server, and for other servers: who has proved itself, and who was refuted.
+//!
+//! What speaks for them is written once a minute: what is lost of it has to be proved anew. What speaks against one is
+//! written at once, and with its last strike it is banned. Not here: who deserves what (`scheduler`), and what a ban does
+//! (`orders`).
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use scheduler::{Reputation, Strikes};
+use shared::ids::WorkerId;
+use store::Store;
+use tokio::sync::Notify;
+use tokio_util::sync::CancellationToken;
+
+use crate::auth::admin_actions::{Dismissed, Orders};
+use crate::cluster::rpc::Peers;
+use crate::dispatch::Dispatch;
+
+const INTERVAL: Duration = Duration::from_secs(60);
+/// Entries that are written at once: commits of jobs never wait for more than a few milliseconds.
+const MAX_ENTRIES: usize = 1_000;
+
+/// Whoever keeps it.
+#[derive(Debug)]
+pub(crate) struct ReputationKeeper {
+    pub store: Arc<dyn Store>,
+    pub orders: Arc<Orders>,
+    pub dispatch: Dispatch,
+    pub peers: Arc<Peers>,
+    /// Others have refuted a device.
+    pub struck: Arc<Notify>,
+}
+
+impl ReputationKeeper {
+    /// Goes on until `stop`, and writes once more then.
+    pub(crate) async fn run(self, stop: CancellationToken) {
+        let mut unstored = Reputation::default();
+        loop {
+            let is_over = tokio::select! {
+                () = stop.cancelled() => true,
+                () = self.struck.notified() => false,
+                () = tokio::time::sleep(INTERVAL) => false,
+            };
+            if let Ok(changes) = self.dispatch.take_reputation().await {
+                let out = changes.strikes.values().filter_map(Strikes::is_out);
+                let out: Vec<WorkerId> = out.cloned().collect();
+                unstored.update(changes);
+                self.write(&mut unstored).await;
+                for worker in out {
+                    self.ban(worker).await;
+                }
+            }
+            if is_over {
+                return;
+            }
+        }
+    }
+
+    /// What cannot be stored is kept for the next time.
+    async fn write(&self, unstored: &mut Reputation) {
+        while !unstored.is_empty() {
+            let part = unstored.split_off(MAX_ENTRIES);
+            if let Err(error) = self.store.note_reputation(part.clone()).await {
+                tracing::debug!(%error, "what is known of devices cannot be stored");
+                unstored.update(part);
+                return;
+            }
+            self.peers.tell(part.into()).await;
+        }
+    }
+
+    async fn ban(&self, worker: WorkerId) {
+        match self.orders.ban(worker.clone()).await {
+            Ok(Some(profile)) => {
+                tracing::warn!(worker.id = %worker, "a worker is banned: others have refuted it again and again");
+                let _ = self
+                    .dispatch
+                    .dismiss(Dismissed::Profile(profile.secret))
+                    .await;
+            }
+            Ok(None) => {}
+            Err(error) => tracing::warn!(worker.id = %worker, %error, "a worker cannot be banned"),
+        }
+    }
+}

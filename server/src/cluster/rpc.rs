@@ -1,0 +1,231 @@
+//! Asking the other servers that share the store what only they know: who is connected there, and what those do.
+//!
+//! Questions and answers are letters in the store, so that no server needs a way to another. Whoever is silent is left out
+//! of the answer. Not here: what is answered (`peers/answers`), adding it up (`peers/sums`), and what all servers have to
+//! know for certain (`nodes`).
+
+use std::collections::HashMap;
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
+
+use serde::de::DeserializeOwned;
+use serde::{Deserialize, Serialize};
+use serde_json::value::{RawValue, to_raw_value};
+use shared::ids::{Digest32, JobId, SessionId, WorkerId};
+use shared::job::Capacity;
+use store::Store;
+use store::nodes::{Node, NodeId};
+use tokio::sync::{Notify, Semaphore, mpsc};
+
+use crate::cluster::learnt::Learnt;
+use crate::limits::Failed;
+
+/// For an answer: enough for a look at either end.
+const PATIENCE: Duration = Duration::from_millis(1_500);
+
+/// A server that has been silent for so long is not waited for, in milliseconds: it has missed a beat.
+const MAX_SILENT_MS: u64 = 2_000;
+
+/// Questions that are open at a time; others wait for their turn.
+const MAX_OPEN: usize = 256;
+
+/// What may be asked, with what is answered. A server that does not know a question answers nothing.
+#[derive(Debug, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub(crate) enum Question {
+    /// `Vec<WorkerRow>`.
+    Workers,
+    /// `ClusterMetrics`, with so many workers and no jobs.
+    Cluster(usize),
+    /// `JobShards`.
+    Shards(JobId),
+    /// `Whereabouts`.
+    Session(WorkerId),
+    /// `bool`: whether a tab works under this name.
+    IsTaken(WorkerId),
+    /// `Content`, where this session may have it.
+    Content(SessionId, Digest32),
+}
+
+#[derive(Debug, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub(crate) enum Message {
+    Question(u64, Box<RawValue>),
+    Answer(u64, Box<RawValue>),
+    Learnt(Learnt),
+    /// A session goes on at the sender.
+    Arrived(SessionId),
+    /// Wrong keys and dead links that the sender was given.
+    Failed(Vec<Failed>),
+    /// Files or data sets were added or removed through the sender.
+    Stored,
+}
+
+/// The other servers.
+#[derive(Debug)]
+pub(crate) struct Peers {
+    store: Arc<dyn Store>,
+    known: Mutex<Vec<Node>>,
+    open: Mutex<HashMap<u64, mpsc::UnboundedSender<Box<RawValue>>>>,
+    numbers: AtomicU64,
+    turns: Semaphore,
+    stored: Notify,
+}
+
+/// A question whose answers are wanted as long as this lives.
+struct Open<'p> {
+    peers: &'p Peers,
+    number: u64,
+}
+
+impl Drop for Open<'_> {
+    fn drop(&mut self) {
+        lock(&self.peers.open).remove(&self.number);
+    }
+}
+
+impl Peers {
+    /// None is known yet.
+    pub(crate) fn new(store: Arc<dyn Store>) -> Self {
+        Self {
+            store,
+            known: Mutex::default(),
+            open: Mutex::default(),
+            numbers: AtomicU64::new(0),
+            turns: Semaphore::new(MAX_OPEN),
+            stored: Notify::new(),
+        }
+    }
+
+    /// These are there.
+    pub(crate) fn note(&self, others: Vec<Node>) {
+        *lock(&self.known) = others;
+    }
+
+    /// Those that were there a moment ago.
+    pub(crate) fn known(&self) -> Vec<Node> {
+        lock(&self.known).clone()
+    }
+
+    /// What this server's workers can run, with theirs.
+    pub(crate) fn with_capacity(&self, own: Capacity) -> Capacity {
+        lock(&self.known).iter().fold(own, |sum, node| Capacity {
+            workers: sum.workers + node.figures.workers,
+            slots: sum.slots + node.figures.slots,
+        })
+    }
+
+    /// What those answer that have something to say. At once where there are none.
+    pub(crate) async fn ask<T: DeserializeOwned>(&self, question: &Question) -> Vec<T> {
+        let answers = self.collect(question).await;
+        let read = |answer: &RawValue| {
+            serde_json::from_str::<Option<T>>(answer.get())
+                .ok()
+                .flatten()
+        };
+        answers.iter().filter_map(|answer| read(answer)).collect()
+    }
+
+    /// Tells all what was learnt of devices here.
+    pub(crate) async fn tell(&self, learnt: Learnt) {
+        self.tell_all(&Message::Learnt(learnt)).await;
+    }
+
+    /// Tells all of attempts that have failed here.
+    pub(crate) async fn tell_failed(&self, failed: Vec<Failed>) {
+        if !failed.is_empty() {
+            self.tell_all(&Message::Failed(failed)).await;
+        }
+    }
+
+    /// Tells all that files or data sets were added or removed.
+    pub(crate) async fn tell_stored(&self) {
+        self.tell_all(&Message::Stored).await;
+    }
+
+    /// Returns once another has told so, since it last returned.
+    pub(crate) async fn have_stored(&self) {
+        self.stored.notified().await;
+    }
+
+    /// Wakes [`Self::have_stored`].
+    pub(crate) fn note_stored(&self) {
+        self.stored.notify_one();
+    }
+
+    /// Responds to another node's request; `None` if this node has nothing to report.
+    pub(crate) async fn respond(&self, to: NodeId, number: u64, response: Option<Box<RawValue>>) {
+        let message = Message::Answer(number, response.unwrap_or_else(|| written(&())));
+        self.send(Some(to), &message).await;
+    }
+
+    /// Hands a response to the request that waits for it, if any still does.
+    pub(crate) fn deliver(&self, number: u64, response: Box<RawValue>) {
+        if let Some(caller) = lock(&self.open).get(&number) {
+            let _ = caller.send(response);
+        }
+    }
+
+    async fn tell_all(&self, message: &Message) {
+        if self.listeners() > 0 {
+            self.send(None, message).await;
+        }
+    }
+
+    /// Tells all that a session goes on here, so that none waits for it.
+    pub(crate) fn tell_arrival(self: &Arc<Self>, session: SessionId) {
+        if self.listeners() > 0 {
+            let peers = Arc::clone(self);
+            tokio::spawn(async move { peers.send(None, &Message::Arrived(session)).await });
+        }
+    }
+
+    async fn collect(&self, question: &Question) -> Vec<Box<RawValue>> {
+        let (expected, mut answers) = (self.listeners(), Vec::new());
+        if expected == 0 {
+            return answers;
+        }
+        let asked = async {
+            let _turn = self.turns.acquire().await;
+            let number = self.numbers.fetch_add(1, Ordering::Relaxed);
+            let (sender, mut receiver) = mpsc::unbounded_channel();
+            lock(&self.open).insert(number, sender);
+            let _open = Open {
+                peers: self,
+                number,
+            };
+            self.send(None, &Message::Question(number, written(question)))
+                .await;
+            while answers.len() < expected
+                && let Some(answer) = receiver.recv().await
+            {
+                answers.push(answer);
+            }
+        };
+        let _ = tokio::time::timeout(PATIENCE, asked).await;
+        answers
+    }
+
+    /// How many will answer.
+    fn listeners(&self) -> usize {
+        let listens = |node: &&Node| node.figures.answers && node.silent_ms < MAX_SILENT_MS;
+        lock(&self.known).iter().filter(listens).count()
+    }
+
+    /// A letter that cannot be stored is one that is not answered.
+    async fn send(&self, to: Option<NodeId>, message: &Message) {
+        let body = written(message).get().as_bytes().to_vec();
+        if let Err(error) = self.store.send_letter(to, body).await {
+            tracing::debug!(%error, "a letter to other servers is not sent");
+        }
+    }
+}
+
+pub(crate) fn written(value: &impl Serialize) -> Box<RawValue> {
+    to_raw_value(value).expect("letters have no unserialisable part")
+}
+
+fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
+    mutex.lock().unwrap_or_else(PoisonError::into_inner)
+}

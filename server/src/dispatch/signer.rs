@@ -1,0 +1,242 @@
+//! The signing thread: all leaves that wait go into one tree under one signature.
+//!
+//! While one signature is computed the next tree fills, so batches grow with the load by themselves.
+//! Large assignments also wait a moment for others ([`Company`]).
+//! Lives here: batching, and putting signed leaves into frames. Not here: what is assigned
+//! (`scheduler`), the raw signature (`keys`).
+//!
+//! Whatever must not overtake a leaf on its way to the same worker goes through here too.
+
+use std::collections::{BTreeSet, VecDeque};
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use shared::envelope::{Leaf, Task};
+use shared::ids::{Digest32, SessionId};
+use shared::limits::MAX_LEAVES_PER_TREE;
+use shared::wire::{Assign, ByeReason, SignedLeaf, ToWorker};
+use store::blobs::slices::{Slice, Slices};
+use tokio::sync::mpsc;
+
+use crate::dispatch::outbox::Outbox;
+use crate::secrets::signing_key::SigningKey;
+
+/// Leaves that may wait. Who sends more waits itself, which holds up the scheduler rather than fill
+/// memory; a leaf is 24 KiB at most.
+const QUEUE: usize = 256;
+
+const _: () = assert!(QUEUE <= MAX_LEAVES_PER_TREE);
+
+/// Bytes of items that ride along in an assignment at most; more are fetched, so that a slow line is free
+/// for other frames in between.
+const INLINE_ITEMS_BYTES: usize = 256 * 1024;
+
+/// Shards of an assignment that keeps its worker busy for long, which mostly has another such to do before.
+const LARGE_SHARDS: usize = 512;
+/// So many of these share a signature, if they come within the time. One costs as much as the results of a thousand shards.
+const COMPANY: usize = 4;
+const PATIENCE: Duration = Duration::from_millis(20);
+const PAUSE: Duration = Duration::from_millis(1);
+
+/// What to send to a worker, in order.
+#[derive(Debug)]
+enum Item {
+    Time(Leaf),
+    Assign(Assignment),
+    Plain(Vec<u8>),
+}
+
+/// Work that is to be signed, with what rides along.
+#[derive(Debug)]
+pub(crate) struct Assignment {
+    pub(crate) leaf: Leaf,
+    /// Code and args.
+    pub(crate) contents: Vec<String>,
+    /// The items of those jobs of the leaf that have some, by the job's place in it.
+    pub(crate) items: Vec<(usize, Slice)>,
+}
+
+impl Item {
+    /// For whom it is, if it is a large assignment.
+    fn of_large(&self) -> Option<SessionId> {
+        let Self::Assign(Assignment {
+            leaf: Leaf::Assign(leaf),
+            ..
+        }) = self
+        else {
+            return None;
+        };
+        let shards: usize = leaf.jobs.iter().map(|job| job.shards.len()).sum();
+        (shards >= LARGE_SHARDS).then_some(leaf.session)
+    }
+}
+
+/// Tells whether more large assignments are worth waiting for: one or two workers would only wait for themselves.
+#[derive(Debug, Default)]
+struct Company {
+    /// Who got the last ones.
+    recent: VecDeque<SessionId>,
+}
+
+impl Company {
+    /// Adds to a batch of large assignments what comes soon.
+    fn wait_for(
+        &mut self,
+        batch: &mut Vec<(Outbox, Item)>,
+        waiting: &mut mpsc::Receiver<(Outbox, Item)>,
+    ) {
+        let until = Instant::now() + PATIENCE;
+        // One for each worker at most, so that they have the other to do.
+        let wanted = match self.recent.iter().collect::<BTreeSet<_>>().len() {
+            ..=2 => 0,
+            workers => workers.min(COMPANY),
+        };
+        let is_large = |(_, item): &(Outbox, Item)| item.of_large().is_some();
+        while batch.len() < wanted && batch.iter().all(is_large) && Instant::now() < until {
+            std::thread::sleep(PAUSE);
+            let room = QUEUE - batch.len();
+            batch.extend(std::iter::from_fn(|| waiting.try_recv().ok()).take(room));
+        }
+        self.recent
+            .extend(batch.iter().filter_map(|(_, item)| item.of_large()));
+        self.recent
+            .drain(..self.recent.len().saturating_sub(2 * COMPANY));
+    }
+}
+
+/// A handle to the signing thread, which ends when the last handle is gone.
+#[derive(Debug, Clone)]
+pub(crate) struct Signer {
+    queue: mpsc::Sender<(Outbox, Item)>,
+}
+
+impl Signer {
+    /// Starts the thread, which leaves what workers have to fetch with `slices`.
+    pub(crate) fn start(key: Arc<SigningKey>, slices: Arc<Slices>) -> Self {
+        let (queue, mut waiting) = mpsc::channel(QUEUE);
+        std::thread::Builder::new()
+            .name("signer".into())
+            .spawn(move || {
+                let mut batch = Vec::with_capacity(QUEUE);
+                let mut company = Company::default();
+                while waiting.blocking_recv_many(&mut batch, QUEUE) > 0 {
+                    company.wait_for(&mut batch, &mut waiting);
+                    let batch = std::mem::take(&mut batch).into_iter();
+                    let stocked =
+                        batch.filter_map(|(to, item)| Some((to, stocked(item, &slices)?)));
+                    send_signed(&key, stocked.collect());
+                }
+            })
+            .expect("a thread can be started");
+        Self { queue }
+    }
+
+    /// Signs and sends a time leaf.
+    pub(crate) async fn time(&self, outbox: Outbox, leaf: Leaf) {
+        self.enqueue(outbox, Item::Time(leaf)).await;
+    }
+
+    /// Signs and sends an assignment with what rides along.
+    pub(crate) async fn assign(&self, outbox: Outbox, assignment: Assignment) {
+        self.enqueue(outbox, Item::Assign(assignment)).await;
+    }
+
+    /// Sends a frame after every leaf before it.
+    pub(crate) async fn after_leaves(&self, outbox: Outbox, frame: Vec<u8>) {
+        self.enqueue(outbox, Item::Plain(frame)).await;
+    }
+
+    async fn enqueue(&self, outbox: Outbox, item: Item) {
+        let sent = self.queue.send((outbox, item)).await;
+        sent.expect("the signing thread lives as long as its handles");
+    }
+}
+
+/// Puts the items of an assignment into it. `None` where they cannot be read: the worker never hears of
+/// these shards, and others get them when its lease on them ends.
+fn stocked(item: Item, slices: &Slices) -> Option<Item> {
+    let Item::Assign(mut assignment) = item else {
+        return Some(item);
+    };
+    for (place, slice) in std::mem::take(&mut assignment.items) {
+        let text = match slice.read() {
+            Ok(text) => text,
+            Err(error) => {
+                tracing::error!(%error, "the items of an assignment cannot be read");
+                return None;
+            }
+        };
+        let hash = Digest32::of(text.as_bytes());
+        if let Leaf::Assign(leaf) = &mut assignment.leaf
+            && let Some(Task::Program(task)) = leaf.jobs.get_mut(place).map(|job| &mut job.task)
+        {
+            task.items = Some(hash);
+        }
+        if text.len() <= INLINE_ITEMS_BYTES {
+            assignment.contents.push(text);
+        } else {
+            slices.keep(hash, slice);
+        }
+    }
+    Some(Item::Assign(assignment))
+}
+
+fn send_signed(key: &SigningKey, batch: Vec<(Outbox, Item)>) {
+    let leaves: Vec<Leaf> = batch
+        .iter()
+        .filter_map(|(_, item)| match item {
+            Item::Time(leaf) | Item::Assign(Assignment { leaf, .. }) => Some(leaf.clone()),
+            Item::Plain(_) => None,
+        })
+        .collect();
+    let signed = if leaves.is_empty() {
+        Ok(Vec::new())
+    } else {
+        key.seal(&leaves)
+    };
+    match signed {
+        Ok(signed) => deliver(batch, signed.into_iter()),
+        Err(error) => {
+            tracing::error!(leaves = leaves.len(), "{error}");
+            for (outbox, _) in batch {
+                outbox.dismiss(ByeReason::ShuttingDown);
+            }
+        }
+    }
+}
+
+fn deliver(batch: Vec<(Outbox, Item)>, mut signed: impl Iterator<Item = SignedLeaf>) {
+    let mut next = || Box::new(signed.next().expect("a signed leaf for each leaf"));
+    for (outbox, item) in batch {
+        match item {
+            Item::Time(_) => outbox.send(&ToWorker::Time(next())),
+            Item::Assign(assignment) => outbox.send(&ToWorker::Assign(Box::new(Assign {
+                signed: *next(),
+                contents: assignment.contents,
+            }))),
+            Item::Plain(frame) => outbox.send_encoded(frame),
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use futures_util::FutureExt;
+
+    use super::*;
+    use crate::dispatch::outbox::outbox;
+
+    #[tokio::test]
+    async fn who_sends_more_than_can_wait_waits_itself() {
+        let (queue, mut waiting) = mpsc::channel(QUEUE);
+        let signer = Signer { queue };
+        let (outbox, _outgoing) = outbox();
+        let send = || signer.after_leaves(outbox.clone(), Vec::new());
+        for _ in 0..QUEUE {
+            send().await;
+        }
+        assert_eq!(send().now_or_never(), None);
+        waiting.recv().await;
+        send().await;
+    }
+}

@@ -1,0 +1,93 @@
+//! What strangers send, read as a running server reads it: `dev/fuzz/` makes it up.
+//!
+//! Lives here: a function for each kind of bytes. Not here: what `shared` and `datasets` read, which can be called as
+//! it is; nor any rule, for these are where the server itself finds them.
+
+use std::net::{IpAddr, Ipv4Addr};
+use std::sync::LazyLock;
+
+use axum::http::{HeaderMap, HeaderName, HeaderValue};
+use axum::response::IntoResponse;
+use serde_json::Value;
+use shared::time::UnixMillis;
+use shared::wire::ToServer;
+
+use crate::api::extract;
+use crate::auth::invites::{InviteKey, links};
+use crate::auth::session_token::SessionTokens;
+use crate::gateway;
+use crate::net::proxy;
+use crate::net::proxy::{Authority, Caller, ProxyTrust};
+
+pub use crate::api::fuzzed::{LIMITS, jobs, orders};
+
+/// Longest frame that is read, and longest result in it: the defaults of the settings.
+pub const MAX_FRAME_BYTES: usize = 1_114_112;
+const MAX_RESULT_BYTES: usize = 1024 * 1024;
+
+const SECRET: &str = "a secret that no stranger knows";
+static SESSIONS: LazyLock<SessionTokens> = LazyLock::new(|| SessionTokens::new(SECRET, None));
+static INVITES: LazyLock<InviteKey> = LazyLock::new(|| InviteKey::new(SECRET, None));
+static TRUSTS: LazyLock<Vec<ProxyTrust>> = LazyLock::new(|| {
+    let networks = ProxyTrust::parse("127.0.0.0/8 10.0.0.0/8");
+    let trusts = [ProxyTrust::Nobody, ProxyTrust::OneHop];
+    trusts.into_iter().chain(networks).collect()
+});
+
+/// A frame of a worker, as the scheduler gets it; `None` for one that ends its socket.
+pub fn frame(frame: &[u8]) -> Option<ToServer> {
+    gateway::read_frame(frame, MAX_FRAME_BYTES, MAX_RESULT_BYTES)
+}
+
+/// Whether a text opens a session or lets a worker in. Only what was signed here may.
+pub fn is_let_in(token: &str) -> bool {
+    SESSIONS.check(token, UnixMillis(0)).is_some() || INVITES.read(token).is_ok()
+}
+
+/// Reads an invite that says `claims`, as if they had been signed: other versions sign other ones.
+pub fn read_signed_invite(claims: &[u8]) {
+    let _ = INVITES.read(&INVITES.sign(claims));
+}
+
+/// Reads what somebody typed as the code or phrase of an invite.
+pub fn read_typed(text: &str) {
+    let _ = links::typed(text);
+}
+
+/// A request: who sent it from where, and the JSON value of its body. `lines` are its headers, `name: value` each.
+pub fn request(lines: &str, body: &[u8]) -> Option<Value> {
+    let headers = headers(lines);
+    let peer = IpAddr::V4(Ipv4Addr::LOCALHOST);
+    for trust in TRUSTS.iter() {
+        let caller = Caller::of(peer, &headers, trust);
+        let authority = Authority::of(&headers, caller);
+        let url = format!(
+            "{}://{}",
+            proxy::scheme(&headers, caller),
+            authority.as_str()
+        );
+        assert!(HeaderValue::from_str(&url).is_ok(), "{url:?}");
+    }
+    let _ = proxy::said_by_proxies(&headers);
+    let _ = extract::worker_token(&headers);
+    match crate::api::fuzzed::body(&headers, body) {
+        Ok(value) => Some(value),
+        Err(refusal) => {
+            let _ = refusal.into_response();
+            None
+        }
+    }
+}
+
+fn headers(lines: &str) -> HeaderMap {
+    let pairs = lines.lines().filter_map(|line| {
+        let (name, value) = line.split_once(": ")?;
+        let name = HeaderName::from_bytes(name.as_bytes()).ok()?;
+        Some((name, HeaderValue::from_bytes(value.as_bytes()).ok()?))
+    });
+    let mut headers = HeaderMap::new();
+    for (name, value) in pairs {
+        headers.append(name, value);
+    }
+    headers
+}

@@ -1,0 +1,128 @@
+//! Open streams of the HTTP fallback transport. Its handlers and its format are in `frames`.
+
+use std::collections::HashMap;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+
+use axum::body::{Body, Bytes};
+use axum::extract::ws::Message;
+use futures_util::{StreamExt, stream};
+use store::random;
+use tokio::sync::{Semaphore, mpsc};
+
+/// In front of a frame.
+pub(super) const LENGTH_BYTES: usize = 4;
+/// Frames of a worker that wait to be read, and those that wait to be sent to it.
+const WAITING: usize = 2;
+/// Workers that may come this way at the same time. It is meant for the few behind filters.
+pub(super) const MAX_OPEN: usize = 1024;
+
+/// Those that are open, by name.
+#[derive(Debug, Clone, Default)]
+pub(super) struct Streams(Arc<Mutex<HashMap<String, Peer>>>);
+
+/// Where the frames of a worker go.
+#[derive(Debug, Clone)]
+pub(super) struct Peer {
+    pub(super) frames: mpsc::Sender<Message>,
+    pub(super) is_welcome: Arc<AtomicBool>,
+    /// Had by the one request that brings some.
+    pub(super) turn: Arc<Semaphore>,
+}
+
+/// Keeps a stream open for as long as its answer is.
+struct Name {
+    text: String,
+    streams: Streams,
+}
+
+impl Drop for Name {
+    fn drop(&mut self) {
+        self.streams.lock().remove(&self.text);
+    }
+}
+
+/// The server's end of one.
+#[derive(Debug)]
+pub(super) struct FrameStream {
+    incoming: mpsc::Receiver<Message>,
+    /// `None` once it was closed.
+    outgoing: Option<mpsc::Sender<Bytes>>,
+    is_welcome: Arc<AtomicBool>,
+}
+
+impl Streams {
+    fn lock(&self) -> MutexGuard<'_, HashMap<String, Peer>> {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// A new one, and the body of its answer; `None` where there are too many.
+    pub(super) fn open(&self) -> Option<(FrameStream, Body)> {
+        let (frames, incoming) = mpsc::channel(WAITING);
+        let (outgoing, sent) = mpsc::channel(WAITING);
+        // In small letters, as paths are read.
+        let text = format!("{:032x}", u128::from_le_bytes(random::bytes()));
+        let is_welcome = Arc::new(AtomicBool::new(false));
+        let peer = Peer {
+            frames,
+            is_welcome: Arc::clone(&is_welcome),
+            turn: Arc::new(Semaphore::new(1)),
+        };
+        let mut open = self.lock();
+        if open.len() >= MAX_OPEN {
+            return None;
+        }
+        open.insert(text.clone(), peer);
+        drop(open);
+        let first = framed(text.as_bytes());
+        let streams = self.clone();
+        let rest = stream::unfold((sent, Name { text, streams }), async |(mut sent, name)| {
+            let frame = sent.recv().await?;
+            Some((frame, (sent, name)))
+        });
+        let frames = stream::once(async { first }).chain(rest);
+        let stream = FrameStream {
+            incoming,
+            outgoing: Some(outgoing),
+            is_welcome,
+        };
+        Some((stream, Body::from_stream(frames.map(Ok::<_, axum::Error>))))
+    }
+
+    pub(super) fn find(&self, name: &str) -> Option<Peer> {
+        self.lock().get(name).cloned()
+    }
+}
+
+impl FrameStream {
+    /// The next frame; `None` once the worker is gone.
+    pub(super) async fn recv(&mut self) -> Option<Message> {
+        self.incoming.recv().await
+    }
+
+    /// Fails once the worker is gone.
+    pub(super) async fn send(&mut self, message: Message) -> Result<(), axum::Error> {
+        let frame = match message {
+            Message::Binary(frame) | Message::Ping(frame) => framed(&frame),
+            Message::Text(_) | Message::Pong(_) => return Ok(()),
+            Message::Close(_) => {
+                self.outgoing = None;
+                self.incoming.close();
+                return Ok(());
+            }
+        };
+        let gone = || axum::Error::new("the worker is gone");
+        let outgoing = self.outgoing.as_ref().ok_or_else(gone)?;
+        outgoing.send(frame).await.map_err(|_| gone())
+    }
+
+    /// The worker was let in, and may send as much as others.
+    pub(super) fn welcome(&self) {
+        self.is_welcome.store(true, Ordering::Relaxed);
+    }
+}
+
+pub(super) fn framed(frame: &[u8]) -> Bytes {
+    let length = u32::try_from(frame.len()).expect("frames are bounded");
+    [&length.to_le_bytes(), frame].concat().into()
+}

@@ -1,0 +1,72 @@
+//! Headers that every answer carries (`docs/API.md`).
+
+use axum::http::{HeaderMap, HeaderName, HeaderValue, header};
+
+use crate::net::hsts::{Hsts, strict_transport};
+
+pub(crate) const ORIGIN_AGENT_CLUSTER: HeaderName = HeaderName::from_static("origin-agent-cluster");
+pub(crate) const OPENER_POLICY: HeaderName = HeaderName::from_static("cross-origin-opener-policy");
+
+const ALWAYS: [(HeaderName, &str); 10] = [
+    (header::X_CONTENT_TYPE_OPTIONS, "nosniff"),
+    (header::X_FRAME_OPTIONS, "SAMEORIGIN"),
+    (header::REFERRER_POLICY, "no-referrer"),
+    (OPENER_POLICY, "same-origin"),
+    (
+        HeaderName::from_static("cross-origin-resource-policy"),
+        "same-origin",
+    ),
+    (ORIGIN_AGENT_CLUSTER, "?1"),
+    (header::X_DNS_PREFETCH_CONTROL, "off"),
+    (HeaderName::from_static("x-download-options"), "noopen"),
+    (
+        HeaderName::from_static("x-permitted-cross-domain-policies"),
+        "none",
+    ),
+    (header::X_XSS_PROTECTION, "0"),
+];
+
+/// Policy of everything that is not a page.
+const DATA_CSP: HeaderValue =
+    HeaderValue::from_static("default-src 'none'; base-uri 'none'; frame-ancestors 'none'");
+
+/// Most answers are for the bearer of a key; a cache that is shared may not know `x-client-token`.
+const NOT_STORED: HeaderValue = HeaderValue::from_static("no-store");
+
+/// A proxy that packed events would collect them first.
+const EVENTS: HeaderValue = HeaderValue::from_static("no-store, no-transform");
+
+/// The headers of an answer to something that could not be read, so that nobody knows how it came.
+pub(crate) fn of_unreadable(hsts: &Hsts, base_path: &str) -> HeaderMap {
+    let mut headers = HeaderMap::new();
+    add(&mut headers, strict_transport(hsts, false, base_path));
+    headers
+}
+
+/// Adds the headers that the response does not set itself.
+pub(crate) fn add(headers: &mut HeaderMap, hsts: Option<HeaderValue>) {
+    for (name, value) in ALWAYS {
+        headers.insert(name, HeaderValue::from_static(value));
+    }
+    headers
+        .entry(header::CONTENT_SECURITY_POLICY)
+        .or_insert(DATA_CSP);
+    let kind = headers.get(header::CONTENT_TYPE);
+    if kind.is_some_and(|kind| kind.as_bytes().starts_with(b"text/event-stream")) {
+        headers.insert(header::CACHE_CONTROL, EVENTS);
+    }
+    headers.entry(header::CACHE_CONTROL).or_insert(NOT_STORED);
+    if is_of_opaque_origin(headers) {
+        // It has an agent cluster of its own anyway; asked to make one, browsers warn.
+        headers.remove(ORIGIN_AGENT_CLUSTER);
+    }
+    if let Some(value) = hsts {
+        headers.insert(header::STRICT_TRANSPORT_SECURITY, value);
+    }
+}
+
+/// Whether the answer's own policy takes the server's origin away from it, as the sandbox's does.
+fn is_of_opaque_origin(headers: &HeaderMap) -> bool {
+    let policy = headers.get(header::CONTENT_SECURITY_POLICY);
+    policy.is_some_and(|policy| policy.as_bytes().starts_with(b"sandbox "))
+}

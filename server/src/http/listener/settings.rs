@@ -1,0 +1,69 @@
+//! How the server is reached.
+
+use std::time::Duration;
+
+use crate::net::hsts::Hsts;
+use crate::net::proxy::ProxyTrust;
+use crate::settings::{int, int_as, normal_path, settings, text};
+
+settings! {
+    /// Where the server listens, and how it is reached.
+    #[derive(Debug, Clone)]
+    pub struct EdgeSettings: "Address";
+
+    /// Address to listen on. What conda sets there for compilers does not count.
+    HOST = "0.0.0.0", text("an address or a host name", host) => host: String;
+    /// Port to listen on; 0 takes a free one.
+    PORT = "8080", int(0, 65_535) => port: u16;
+    /// Put in front of every path, such as /cluster.
+    BASE_PATH = "", text("a path of letters, digits and . _ ~ - between single slashes, other than /health, /healthz, /readyz, /client.html and /worker.html", base_path) => base_path: String;
+    /// Whose X-Forwarded-For, -Proto and -Host are believed: 1 those of the one proxy through which all requests come, a list those of the proxies in these networks.
+    TRUST_PROXY = "0", text("0, 1, or a list of addresses and networks such as 10.0.0.0/8", ProxyTrust::parse) => trust_proxy: ProxyTrust;
+    /// Strict-Transport-Security: auto sends it on https, off never, anything else is its value.
+    HSTS = "auto", text("auto, off, or the value of the header", Hsts::parse) => hsts: Hsts;
+    /// Time for open requests to end at a stop, in seconds.
+    SHUTDOWN_GRACE_SEC = "10", int_as(0, 300, |sec| Some(Duration::from_secs(sec))) => shutdown_grace: Duration;
+}
+
+/// An IPv6 address may stand in brackets, as in a URL.
+fn host(text: &str) -> Option<String> {
+    Some(text.trim_matches(['[', ']']).into())
+}
+
+/// Whether a text is the target of a compiler, such as `x86_64-conda-linux-gnu`: conda sets `HOST` to it.
+pub(crate) fn is_compilers_target(text: &str) -> bool {
+    const PROCESSORS: [&str; 8] = [
+        "x86_64",
+        "i686",
+        "aarch64",
+        "arm64",
+        "armv7l",
+        "ppc64le",
+        "powerpc64le",
+        "s390x",
+    ];
+    let mut parts = text.split('-');
+    let is_system = |part: &str| part == "linux" || part.starts_with("darwin");
+    parts
+        .next()
+        .is_some_and(|first| PROCESSORS.contains(&first))
+        && parts.any(is_system)
+}
+
+/// Paths that are at the root whatever is in front of all others.
+const AT_THE_ROOT: [&str; 5] = [
+    "/health",
+    "/healthz",
+    "/readyz",
+    "/client.html",
+    "/worker.html",
+];
+
+fn base_path(text: &str) -> Option<String> {
+    let is_free = |path: &str| {
+        !AT_THE_ROOT
+            .iter()
+            .any(|taken| taken.eq_ignore_ascii_case(path))
+    };
+    normal_path(text).filter(|path| is_free(path))
+}

@@ -1,0 +1,154 @@
+//! What happens to every request, whatever its route: its path is made normal, and it is counted and
+//! logged.
+
+use std::sync::Arc;
+use std::time::Instant;
+
+use axum::extract::{MatchedPath, Request, State};
+use axum::http::{Method, Version, header};
+use axum::middleware::Next;
+use axum::response::{IntoResponse, Response};
+use shared::ids::JobId;
+
+use crate::http::problem::ApiError;
+use crate::net::proxy::set_path;
+use crate::telemetry::metrics::Instruments;
+
+/// Routes know lower case and no trailing slash; file names under `/assets` and names of workers and keys
+/// stay as they are.
+pub(crate) fn normalise(mut request: Request, base_path: &str) -> Request {
+    let path = request.uri().path();
+    let normal = normal_path(path, &base_path.to_ascii_lowercase());
+    if normal != path {
+        set_path(&mut request, normal);
+    }
+    request
+}
+
+fn normal_path(path: &str, base_path: &str) -> String {
+    let lower = path.to_ascii_lowercase();
+    let assets = format!("{base_path}/assets/");
+    if lower.starts_with(&assets) {
+        return format!("{assets}{}", &path[assets.len()..]);
+    }
+    let normal = match lower.strip_suffix('/') {
+        Some(cut) if !cut.is_empty() => cut.to_owned(),
+        Some(_) | None => lower,
+    };
+    let named = ["workers", "keys"].map(|kind| format!("{base_path}/api/{kind}/"));
+    let named = named.iter().find(|prefix| normal.starts_with(*prefix));
+    match named {
+        Some(prefix) => {
+            let rest = &normal[prefix.len()..];
+            let (name, order) = rest.split_at(rest.find('/').unwrap_or(rest.len()));
+            let name = &path[prefix.len()..][..name.len()];
+            format!("{prefix}{name}{order}")
+        }
+        None => normal,
+    }
+}
+
+/// Refuses a request that does not say in exactly one line whom it is for (RFC 9112, 3.2): of two, a proxy in front may
+/// have gone by the other one.
+pub(crate) async fn ask_for_host(request: Request, next: Next) -> Response {
+    let hosts = request.headers().get_all(header::HOST).iter().count();
+    let is_old = request.version() < Version::HTTP_11;
+    if hosts == 1 || hosts == 0 && is_old {
+        return next.run(request).await;
+    }
+    let found = if hosts == 0 { "none" } else { "more than one" };
+    let text = format!("A request has exactly one Host header; this one has {found}.");
+    ApiError::BadRequest(text).into_response()
+}
+
+/// Counts each request, and logs one line of it: method, path, status, time.
+pub(crate) async fn log(
+    State(instruments): State<Arc<Instruments>>,
+    request: Request,
+    next: Next,
+) -> Response {
+    let began = Instant::now();
+    let route = request.extensions().get::<MatchedPath>().cloned();
+    let route = route.as_ref().map(MatchedPath::as_str);
+    let method = shown_method(request.method());
+    let path = shown_path(route, request.uri().path());
+    let response = next.run(request).await;
+    let status = response.status().as_u16();
+    instruments.request(route, status);
+    tracing::debug!(
+        method,
+        path,
+        status,
+        took_us = began.elapsed().as_micros() as u64,
+        "answered"
+    );
+    response
+}
+
+/// Of a path only what the route says, and which job it names: all else is whatever the caller put
+/// there, an invite or a key where none belongs.
+fn shown_path(route: Option<&str>, path: &str) -> String {
+    let Some(route) = route else {
+        return "no route".into();
+    };
+    let parts = route.split('/').zip(path.split('/'));
+    let shown = parts.map(|(form, given)| match given.parse::<JobId>() {
+        Ok(_) => given,
+        Err(_) => form,
+    });
+    shown.collect::<Vec<_>>().join("/")
+}
+
+/// A method that HTTP knows.
+fn shown_method(method: &Method) -> &'static str {
+    const KNOWN: [&str; 9] = [
+        "GET", "HEAD", "POST", "PUT", "PATCH", "DELETE", "OPTIONS", "TRACE", "CONNECT",
+    ];
+    let known = KNOWN.into_iter().find(|known| method == known);
+    known.unwrap_or("no method")
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn case_and_one_trailing_slash_do_not_matter_but_in_names() {
+        for (path, base, normal) in [
+            ("/", "", "/"),
+            ("/API/Jobs/", "", "/api/jobs"),
+            ("/api/jobs//", "", "/api/jobs/"),
+            ("/assets/Worker-1A.js", "", "/assets/Worker-1A.js"),
+            ("/X/Assets/Worker-1A.js", "/x", "/x/assets/Worker-1A.js"),
+            ("/X/", "/x", "/x"),
+            ("/API/Workers/", "", "/api/workers"),
+            ("/X/API/Workers/Ab.C/BAN/", "/x", "/x/api/workers/Ab.C/ban"),
+            ("/api/workers/AbC", "", "/api/workers/AbC"),
+            ("/API/Keys/Ada/", "", "/api/keys/Ada"),
+        ] {
+            assert_eq!(normal_path(path, base), normal, "{path}");
+        }
+    }
+
+    #[test]
+    fn of_a_path_the_route_is_logged_and_the_job() {
+        let job = "0b1e6c2a-3f60-4d0c-9a53-8f6f2f1f0a11";
+        let events = format!("/grid/api/jobs/{job}/events");
+        for (route, path, shown) in [
+            (Some("/health"), "/health", "/health"),
+            (Some("/j/{invite}"), "/j/k7m2xqa", "/j/{invite}"),
+            (Some("/grid/api/jobs/{job}/events"), &events, &events),
+            (
+                Some("/api/jobs/{job}"),
+                "/api/jobs/hunter2",
+                "/api/jobs/{job}",
+            ),
+            (Some("/assets/{*name}"), "/assets/a/b", "/assets/{*name}"),
+            (None, "/k7m2xqa", "no route"),
+        ] {
+            assert_eq!(shown_path(route, path), shown);
+        }
+        assert_eq!(shown_method(&Method::HEAD), "HEAD");
+        assert_eq!(shown_method(&"HUNTER2".parse().unwrap()), "no method");
+    }
+}

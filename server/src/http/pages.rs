@@ -1,0 +1,312 @@
+//! The pages and what they load: built into the program, or served from a folder.
+//!
+//! Lives here: compression, caching, the base path. Not here: finding files (`pages/files`), which headers hold a
+//! page down (`pages/csp`), and how the files are made and come into the program (`build.rs`). Names under
+//! `/assets` contain a hash of the content, so they are cached for ever; pages are asked for anew each time. Nobody on
+//! the way may change them (`no-transform`): scripts that a CDN has improved do not start.
+
+mod csp;
+mod files;
+mod packs;
+pub(crate) mod settings;
+
+use std::sync::Arc;
+
+use axum::body::{Body, Bytes};
+use axum::extract::rejection::PathRejection;
+use axum::extract::{Path, State};
+use axum::http::{HeaderMap, HeaderValue, StatusCode, header};
+use axum::response::{IntoResponse, Response};
+use shared::job::Runtimes;
+
+use crate::http::problem::ApiError;
+use crate::net::proxy::{Authority, Caller};
+use files::{File, Files};
+use settings::PageSettings;
+
+/// Where a page expects the base path.
+const BASE_MARK: &str = "/__BASE__/";
+/// Where the worker page expects who asks, in front of the address.
+const ASKER_MARK: &str = "__ASKER__";
+/// Where the worker page expects why the link that was followed leads nowhere.
+const REFUSAL_MARK: &str = "data-refusal=\"\"";
+/// Where a page expects what the server writes.
+const CONTENT_MARK: &str = "__CONTENT__";
+const HTML: HeaderValue = HeaderValue::from_static("text/html; charset=utf-8");
+const NOT_BUILT: &str =
+    "The pages are not built. Run `cargo xtask build` and start the server again.\n";
+
+/// The pages of one server.
+#[derive(Debug)]
+pub(crate) struct Pages {
+    files: Files,
+    runtimes: Runtimes,
+    /// In front of every path; empty or `/…`.
+    base_path: String,
+    /// What its operator calls the server.
+    server_name: String,
+}
+
+/// `/client`
+pub(crate) async fn client(
+    State(pages): State<Arc<Pages>>,
+    caller: Caller,
+    headers: HeaderMap,
+) -> Response {
+    pages.page(caller, &headers, "client.html")
+}
+
+/// `/worker`
+pub(crate) async fn worker(
+    State(pages): State<Arc<Pages>>,
+    caller: Caller,
+    headers: HeaderMap,
+) -> Response {
+    pages.page(caller, &headers, "worker.html")
+}
+
+/// `/metrics`
+pub(crate) async fn metrics(
+    State(pages): State<Arc<Pages>>,
+    caller: Caller,
+    headers: HeaderMap,
+) -> Response {
+    pages.page(caller, &headers, "metrics.html")
+}
+
+/// `/raytrace-viewer`
+pub(crate) async fn raytrace_viewer(
+    State(pages): State<Arc<Pages>>,
+    caller: Caller,
+    headers: HeaderMap,
+) -> Response {
+    pages.page(caller, &headers, "raytrace-viewer.html")
+}
+
+/// `/parallel-guide`
+pub(crate) async fn parallel_guide(
+    State(pages): State<Arc<Pages>>,
+    caller: Caller,
+    headers: HeaderMap,
+) -> Response {
+    pages.page(caller, &headers, "parallel-guide.html")
+}
+
+/// `/licences`
+pub(crate) async fn licences(
+    State(pages): State<Arc<Pages>>,
+    caller: Caller,
+    headers: HeaderMap,
+) -> Response {
+    pages.page(caller, &headers, "licences.html")
+}
+
+/// `/sandbox`: the frame in which job code runs, of an opaque origin.
+pub(crate) async fn sandbox(
+    State(pages): State<Arc<Pages>>,
+    caller: Caller,
+    headers: HeaderMap,
+) -> Response {
+    pages.page(caller, &headers, "sandbox.html")
+}
+
+/// `/assets/<name>`
+pub(crate) async fn asset(
+    State(pages): State<Arc<Pages>>,
+    caller: Caller,
+    name: Result<Path<String>, PathRejection>,
+    headers: HeaderMap,
+) -> Result<Response, ApiError> {
+    let Path(name) = name.map_err(|_| ApiError::NotFound)?;
+    let extension = name.rsplit_once('.').map_or("", |(_, extension)| extension);
+    if matches!(extension, "html" | "br") {
+        return Err(ApiError::NotFound);
+    }
+    let compressed = accepts_brotli(&headers).then(|| pages.files.get(&format!("{name}.br")));
+    let compressed = compressed.flatten();
+    let is_compressed = compressed.is_some();
+    let file = compressed.or_else(|| pages.files.get(&name));
+    let mut response = cacheable(&headers, file.ok_or(ApiError::NotFound)?);
+    let answer = response.headers_mut();
+    answer.insert(header::CONTENT_TYPE, media_type(extension));
+    answer.insert(
+        header::CACHE_CONTROL,
+        HeaderValue::from_static(match extension {
+            // Clients try programs with what workers run them with, which they ask for by its plain name.
+            packs::EXTENSION => "no-cache, no-transform",
+            _ => "public, max-age=31536000, immutable, no-transform",
+        }),
+    );
+    answer.insert(header::VARY, HeaderValue::from_static("Accept-Encoding"));
+    if is_compressed {
+        answer.insert(header::CONTENT_ENCODING, HeaderValue::from_static("br"));
+    }
+    if extension == "js" {
+        // The worker's runtime is such a script, and takes its policy from its own answer.
+        let policy = csp::of_pages(&Authority::of(&headers, caller));
+        answer.insert(header::CONTENT_SECURITY_POLICY, policy);
+    }
+    Ok(response)
+}
+
+impl Pages {
+    /// Those of a server below `base_path`. The log tells if there are none.
+    pub(crate) fn new(settings: PageSettings, base_path: String) -> Self {
+        let files = Files::new(settings.assets_dir);
+        if let Some(fault) = files.fault() {
+            tracing::warn!("{fault}");
+        }
+        Self {
+            runtimes: packs::runtimes(&files),
+            files,
+            base_path,
+            server_name: settings.server_name,
+        }
+    }
+
+    /// The worker page in the place of `answer`, to a link that leads nowhere for the reason `why`. It takes
+    /// another invitation.
+    pub(crate) fn of_dead_link(
+        &self,
+        caller: Caller,
+        headers: &HeaderMap,
+        answer: Response,
+        why: &str,
+    ) -> Response {
+        let Some(page) = self.html("worker.html") else {
+            return answer;
+        };
+        let html = String::from_utf8_lossy(&page.bytes);
+        let (mut head, _) = answer.into_parts();
+        head.headers.insert(header::CONTENT_TYPE, HTML);
+        let policy = csp::of_pages(&Authority::of(headers, caller));
+        head.headers.insert(header::CONTENT_SECURITY_POLICY, policy);
+        let refusal = format!("data-refusal=\"{why}\"");
+        Response::from_parts(head, html.replace(REFUSAL_MARK, &refusal).into())
+    }
+
+    /// A page with the base path and the server's name in their places.
+    fn html(&self, name: &str) -> Option<File> {
+        self.files.adapted(name, |bytes| {
+            let base = format!("{}/", self.base_path);
+            let html = String::from_utf8_lossy(&bytes).replace(BASE_MARK, &base);
+            html.replace(ASKER_MARK, &asker(&self.server_name)).into()
+        })
+    }
+
+    fn page(&self, caller: Caller, headers: &HeaderMap, name: &str) -> Response {
+        self.with_content(caller, headers, name, "")
+    }
+
+    /// A page with HTML of ours in its place.
+    pub(crate) fn with_content(
+        &self,
+        caller: Caller,
+        headers: &HeaderMap,
+        name: &str,
+        content: &str,
+    ) -> Response {
+        let Some(mut page) = self.html(name) else {
+            return (StatusCode::SERVICE_UNAVAILABLE, NOT_BUILT).into_response();
+        };
+        let authority = Authority::of(headers, caller);
+        let policy = match name {
+            "sandbox.html" => csp::of_sandbox(&String::from_utf8_lossy(&page.bytes)),
+            "client.html" | "worker.html" => csp::of_pages(&authority),
+            _ => csp::of_plain_pages(&authority),
+        };
+        if !content.is_empty() {
+            let html = String::from_utf8_lossy(&page.bytes).replace(CONTENT_MARK, content);
+            page = Bytes::from(html).into();
+        }
+        let mut response = cacheable(headers, page);
+        let answer = response.headers_mut();
+        answer.insert(header::CONTENT_TYPE, HTML);
+        answer.insert(
+            header::CACHE_CONTROL,
+            HeaderValue::from_static("no-cache, no-transform"),
+        );
+        answer.insert(header::CONTENT_SECURITY_POLICY, policy);
+        response
+    }
+}
+
+/// Text, whatever the name is made of.
+fn asker(name: &str) -> String {
+    if name.is_empty() {
+        return String::new();
+    }
+    format!("{} at ", name.replace('&', "&amp;").replace('<', "&lt;"))
+}
+
+/// The bytes with their ETag, or 304 where the client has them.
+fn cacheable(headers: &HeaderMap, file: File) -> Response {
+    let etag = format!("\"{}\"", &file.hash.to_string()[..24]);
+    let is_known = headers
+        .get(header::IF_NONE_MATCH)
+        .and_then(|known| known.to_str().ok())
+        .is_some_and(|known| {
+            known
+                .split(',')
+                .any(|tag| matches!(tag.trim().trim_start_matches("W/"), tag if tag == etag))
+        });
+    let mut response = if is_known {
+        StatusCode::NOT_MODIFIED.into_response()
+    } else {
+        Response::new(Body::from(file.bytes))
+    };
+    let etag = HeaderValue::from_str(&etag).expect("quoted hex is a header value");
+    response.headers_mut().insert(header::ETAG, etag);
+    response
+}
+
+fn accepts_brotli(headers: &HeaderMap) -> bool {
+    let accepted = headers.get(header::ACCEPT_ENCODING);
+    accepted
+        .and_then(|list| list.to_str().ok())
+        .is_some_and(|list| {
+            list.split(',').any(|entry| {
+                let mut parts = entry.split(';').map(str::trim);
+                parts.next() == Some("br") && !parts.any(|part| matches!(part, "q=0" | "q=0.0"))
+            })
+        })
+}
+
+fn media_type(extension: &str) -> HeaderValue {
+    HeaderValue::from_static(match extension {
+        "js" => "text/javascript; charset=utf-8",
+        "wasm" => "application/wasm",
+        "css" => "text/css; charset=utf-8",
+        "svg" => "image/svg+xml",
+        "png" => "image/png",
+        "webp" => "image/webp",
+        "ico" => "image/x-icon",
+        "json" => "application/json",
+        "webmanifest" => "application/manifest+json",
+        "txt" => "text/plain; charset=utf-8",
+        _ => "application/octet-stream",
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn brotli_is_sent_to_who_takes_it() {
+        for (list, accepted) in [
+            ("br", true),
+            ("gzip, deflate, br;q=0.9", true),
+            ("gzip", false),
+            ("br;q=0", false),
+            ("brotli", false),
+        ] {
+            let headers = [(header::ACCEPT_ENCODING, HeaderValue::from_static(list))];
+            assert_eq!(
+                accepts_brotli(&headers.into_iter().collect()),
+                accepted,
+                "{list}"
+            );
+        }
+    }
+}

@@ -1,0 +1,540 @@
+//! Refusals: status, kind and text of each are decided in one place.
+//!
+//! Clients print `error`; the members of a problem document (RFC 9457) stand beside it. Where the
+//! contract fixes a text it is word for word here or in the error that is shown.
+
+use std::time::Duration;
+
+use axum::Json;
+use axum::extract::Request;
+use axum::http::{HeaderValue, StatusCode, header};
+use axum::middleware::Next;
+use axum::response::{IntoResponse, Response};
+use serde::Serialize;
+use shared::api::{MissingFiles, Problem};
+use shared::ids::{Digest32, WorkerId};
+use shared::job::{JobRequestError, ProgramRefused};
+use shared::mnemonic::MnemonicError;
+use store::StoreError;
+use store::blobs::{Exhausted, StorageError};
+use store::data_dir::has_no_room;
+
+use crate::auth::invites::InviteRefusal;
+use crate::dispatch::Overloaded;
+use crate::limits::Exceeded;
+
+/// Every refusal of the API.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(crate) enum ApiError {
+    /// The body is no JSON.
+    MalformedJson(String),
+    /// The body is JSON of the wrong kind.
+    BadRequest(String),
+    /// A job breaks a rule.
+    Job(JobRequestError),
+    /// A program breaks a rule.
+    Program(ProgramRefused),
+    /// It cannot be done as things stand; the text says what to do.
+    Conflict(&'static str),
+    /// It was there once; the text says what to take instead.
+    Gone(&'static str),
+    /// A job cannot be told so; the text is a word of the contract.
+    Control(&'static str),
+    /// Not a worker's handshake.
+    NotAWorkerSocket,
+    /// No or a wrong client key.
+    UnauthorizedClient,
+    /// A wrong client key that is nearly one in words.
+    MistypedKey(MnemonicError),
+    /// No invite, or one that does not hold.
+    UnauthorizedInvite(InviteRefusal),
+    /// No or a wrong token of the instruments.
+    UnauthorizedMonitor,
+    /// No or a wrong session token.
+    UnauthorizedWorker,
+    /// The key does not allow it; the text says what it takes.
+    Forbidden(&'static str),
+    /// A page of another origin.
+    ForeignOrigin,
+    /// No such route.
+    NotFound,
+    /// No such job.
+    UnknownJob,
+    /// No running job has this content.
+    UnknownContent,
+    /// The caller has no such file.
+    UnknownFile,
+    /// The caller has no such data set.
+    UnknownDataset,
+    /// A file or data set cannot go yet; the text says why.
+    Needed(String),
+    /// A request names files that are not there.
+    MissingFiles(Vec<Digest32>),
+    /// No room for more files and data sets.
+    Exhausted(Exhausted),
+    /// A request with the same `Idempotency-Key` is being answered.
+    UnderWay,
+    /// Another request had the same `Idempotency-Key`.
+    OtherRequest,
+    /// No such named key.
+    UnknownKey,
+    /// No such invite.
+    UnknownInvite,
+    /// A worker that is known and that is neither connected nor was just now.
+    WorkerAway(WorkerId),
+    /// No such worker.
+    UnknownWorker,
+    /// The route has other methods.
+    MethodNotAllowed,
+    /// The body is larger than allowed.
+    BodyTooLarge {
+        /// Bytes allowed.
+        max: usize,
+    },
+    /// Something in the body is larger than allowed; the text says what.
+    TooLarge(String),
+    /// The body is encoded in a way that is not understood.
+    UnknownEncoding,
+    /// The body does not come in time.
+    BodyTooSlow,
+    /// The caller asks too often.
+    TooManyRequests {
+        /// When to come again.
+        retry_after: Duration,
+    },
+    /// The caller has too many sockets that have not said hello.
+    TooManySockets,
+    /// Too much waits already.
+    Overloaded(Overloaded),
+    /// The store cannot be written or read.
+    Store(StoreError),
+    /// The head of a request is none.
+    UnreadableHead,
+    /// The head of a request is larger than allowed.
+    HeadTooLarge,
+    /// The path of a request is longer than allowed.
+    PathTooLong,
+    /// Our fault.
+    Internal,
+}
+
+/// A problem as it is sent.
+#[derive(Debug, Serialize)]
+struct Refusal {
+    #[serde(flatten)]
+    problem: Problem,
+    #[serde(flatten)]
+    missing: Option<MissingFiles>,
+    /// What a person can do about it, where that is known.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    hint: Option<String>,
+}
+
+/// Marks an answer whose media type may be that of problem documents.
+#[derive(Debug, Clone, Copy)]
+struct IsProblem;
+
+impl ApiError {
+    /// Status and texts.
+    pub(crate) fn problem(self) -> Problem {
+        let (status, kind, title, text) = match self {
+            Self::MalformedJson(cause) => (
+                StatusCode::BAD_REQUEST,
+                "urn:cluster:problem:malformed-json",
+                "Malformed JSON",
+                format!("Body must be valid JSON: {cause}."),
+            ),
+            Self::BadRequest(text) => (
+                StatusCode::BAD_REQUEST,
+                "urn:cluster:problem:bad-request",
+                "Bad request",
+                text,
+            ),
+            Self::Job(error) => (
+                StatusCode::BAD_REQUEST,
+                "urn:cluster:problem:invalid-job",
+                "Invalid job",
+                error.to_string(),
+            ),
+            Self::Program(error) => (
+                StatusCode::BAD_REQUEST,
+                "urn:cluster:problem:invalid-job",
+                "Invalid job",
+                error.to_string(),
+            ),
+            Self::Conflict(why) => (
+                StatusCode::CONFLICT,
+                "urn:cluster:problem:conflict",
+                "Conflict",
+                why.into(),
+            ),
+            Self::Gone(why) => (
+                StatusCode::GONE,
+                "urn:cluster:problem:gone",
+                "Gone",
+                why.into(),
+            ),
+            Self::Control(why) => (
+                StatusCode::BAD_REQUEST,
+                "urn:cluster:problem:job-control",
+                "The job cannot be told so",
+                why.into(),
+            ),
+            Self::NotAWorkerSocket => (
+                StatusCode::BAD_REQUEST,
+                "urn:cluster:problem:not-a-worker-socket",
+                "Not a worker socket",
+                format!(
+                    "This is a WebSocket of the subprotocol {}.",
+                    shared::wire::SUBPROTOCOL
+                ),
+            ),
+            Self::UnauthorizedClient | Self::MistypedKey(_) => (
+                StatusCode::UNAUTHORIZED,
+                "urn:cluster:problem:unauthorized-client",
+                "Unauthorized client",
+                "Unauthorized client token.".into(),
+            ),
+            Self::UnauthorizedMonitor => (
+                StatusCode::UNAUTHORIZED,
+                "urn:cluster:problem:unauthorized-monitor",
+                "Unauthorized monitor",
+                "Unauthorized metrics token; the operator sets it as METRICS_TOKEN.".into(),
+            ),
+            Self::UnauthorizedInvite(refusal) => (
+                StatusCode::UNAUTHORIZED,
+                "urn:cluster:problem:unauthorized-invite",
+                "Unauthorized invite",
+                format!("Unauthorized worker invite: {}", refusal.reason()),
+            ),
+            Self::UnauthorizedWorker => (
+                StatusCode::UNAUTHORIZED,
+                "urn:cluster:problem:unauthorized-worker",
+                "Unauthorized worker",
+                "Unauthorized worker session.".into(),
+            ),
+            Self::Forbidden(why) => (
+                StatusCode::FORBIDDEN,
+                "urn:cluster:problem:forbidden",
+                "Not allowed by this key",
+                why.into(),
+            ),
+            Self::ForeignOrigin => (
+                StatusCode::FORBIDDEN,
+                "urn:cluster:problem:foreign-origin",
+                "Foreign origin",
+                "This origin is not allowed; the operator can add it to ALLOWED_ORIGINS.".into(),
+            ),
+            Self::NotFound => (
+                StatusCode::NOT_FOUND,
+                "urn:cluster:problem:not-found",
+                "Not found",
+                "Not found.".into(),
+            ),
+            Self::UnknownJob => (
+                StatusCode::NOT_FOUND,
+                "urn:cluster:problem:unknown-job",
+                "Unknown job",
+                "Job not found.".into(),
+            ),
+            Self::UnknownContent => (
+                StatusCode::NOT_FOUND,
+                "urn:cluster:problem:unknown-content",
+                "Unknown content",
+                "No running job has this content.".into(),
+            ),
+            Self::UnknownFile => (
+                StatusCode::NOT_FOUND,
+                "urn:cluster:problem:unknown-file",
+                "Unknown file",
+                "File not found.".into(),
+            ),
+            Self::UnknownDataset => (
+                StatusCode::NOT_FOUND,
+                "urn:cluster:problem:unknown-dataset",
+                "Unknown data set",
+                "Data set not found.".into(),
+            ),
+            Self::Needed(text) => (
+                StatusCode::CONFLICT,
+                "urn:cluster:problem:needed",
+                "Still needed",
+                text,
+            ),
+            Self::MissingFiles(missing) => (
+                StatusCode::CONFLICT,
+                "urn:cluster:problem:missing-files",
+                "Missing files",
+                format!(
+                    "{} of the files that this names are not stored: send them, then ask again.",
+                    missing.len()
+                ),
+            ),
+            Self::Exhausted(why) => (
+                StatusCode::INSUFFICIENT_STORAGE,
+                "urn:cluster:problem:insufficient-storage",
+                "Insufficient storage",
+                why.to_string(),
+            ),
+            Self::UnderWay => (
+                StatusCode::CONFLICT,
+                "urn:cluster:problem:under-way",
+                "Under way",
+                "A request with this Idempotency-Key is being answered; ask again in a moment.".into(),
+            ),
+            Self::OtherRequest => (
+                StatusCode::UNPROCESSABLE_ENTITY,
+                "urn:cluster:problem:other-request",
+                "Another request",
+                "Another request had this Idempotency-Key; take a new one for each thing that you want."
+                    .into(),
+            ),
+            Self::UnknownKey => (
+                StatusCode::NOT_FOUND,
+                "urn:cluster:problem:unknown-key",
+                "Unknown key",
+                "There is no key of this name.".into(),
+            ),
+            Self::UnknownInvite => (
+                StatusCode::NOT_FOUND,
+                "urn:cluster:problem:unknown-invite",
+                "Unknown invite",
+                "Invite not found.".into(),
+            ),
+            Self::WorkerAway(worker) => (
+                StatusCode::NOT_FOUND,
+                "urn:cluster:problem:worker-away",
+                "Worker not connected",
+                format!(
+                    "Worker {worker} is not connected, so there is nothing to end. Ban it to keep it away."
+                ),
+            ),
+            Self::UnknownWorker => (
+                StatusCode::NOT_FOUND,
+                "urn:cluster:problem:unknown-worker",
+                "Unknown worker",
+                "Worker not found.".into(),
+            ),
+            Self::MethodNotAllowed => (
+                StatusCode::METHOD_NOT_ALLOWED,
+                "urn:cluster:problem:method-not-allowed",
+                "Method not allowed",
+                "Method not allowed.".into(),
+            ),
+            Self::BodyTooLarge { max } => (
+                StatusCode::PAYLOAD_TOO_LARGE,
+                "urn:cluster:problem:body-too-large",
+                "Body too large",
+                format!("Body exceeds max size ({max} bytes)."),
+            ),
+            Self::TooLarge(text) => (
+                StatusCode::PAYLOAD_TOO_LARGE,
+                "urn:cluster:problem:too-large",
+                "Too large",
+                text,
+            ),
+            Self::UnknownEncoding => (
+                StatusCode::UNSUPPORTED_MEDIA_TYPE,
+                "urn:cluster:problem:unknown-encoding",
+                "Unknown encoding",
+                "Content-Encoding must be gzip or identity.".into(),
+            ),
+            Self::BodyTooSlow => (
+                StatusCode::REQUEST_TIMEOUT,
+                "urn:cluster:problem:body-too-slow",
+                "Body too slow",
+                "Body came too slowly.".into(),
+            ),
+            Self::TooManyRequests { .. } => (
+                StatusCode::TOO_MANY_REQUESTS,
+                "urn:cluster:problem:too-many-requests",
+                "Too many requests",
+                "Too many requests. Slow down.".into(),
+            ),
+            Self::TooManySockets => (
+                StatusCode::TOO_MANY_REQUESTS,
+                "urn:cluster:problem:too-many-sockets",
+                "Too many sockets",
+                "Too many active connections from this IP.".into(),
+            ),
+            Self::Overloaded(why) => (
+                StatusCode::SERVICE_UNAVAILABLE,
+                "urn:cluster:problem:overloaded",
+                "Overloaded",
+                format!("Try again later: {why}."),
+            ),
+            Self::Store(error) => (
+                StatusCode::SERVICE_UNAVAILABLE,
+                "urn:cluster:problem:store-unavailable",
+                "Store unavailable",
+                format!("The server cannot use its store: {error}."),
+            ),
+            Self::UnreadableHead => (
+                StatusCode::BAD_REQUEST,
+                "urn:cluster:problem:unreadable-head",
+                "Unreadable head",
+                "This is no HTTP/1.1 request.".into(),
+            ),
+            Self::HeadTooLarge => (
+                StatusCode::REQUEST_HEADER_FIELDS_TOO_LARGE,
+                "urn:cluster:problem:head-too-large",
+                "Head too large",
+                "The head of the request has too many or too large headers.".into(),
+            ),
+            Self::PathTooLong => (
+                StatusCode::URI_TOO_LONG,
+                "urn:cluster:problem:path-too-long",
+                "Path too long",
+                "The path of the request is too long.".into(),
+            ),
+            Self::Internal => (
+                StatusCode::INTERNAL_SERVER_ERROR,
+                "urn:cluster:problem:internal",
+                "Internal error",
+                "The server made a mistake; its log says more.".into(),
+            ),
+        };
+        Problem {
+            detail: text.clone(),
+            error: text,
+            kind: kind.into(),
+            title: title.into(),
+            status: status.as_u16(),
+        }
+    }
+}
+
+/// After it, most of what keeps a request from being answered is over.
+const SHORT_PAUSE: Duration = Duration::from_secs(1);
+
+impl ApiError {
+    /// When to ask again, where that may help.
+    fn pause(&self) -> Option<Duration> {
+        if let Self::TooManyRequests { retry_after } = self {
+            return Some(*retry_after);
+        }
+        let is_passing = matches!(
+            self,
+            Self::UnderWay | Self::TooManySockets | Self::Overloaded(_) | Self::Store(_)
+        );
+        is_passing.then_some(SHORT_PAUSE)
+    }
+}
+
+impl IntoResponse for ApiError {
+    fn into_response(self) -> Response {
+        let pause = self.pause();
+        let missing = if let Self::MissingFiles(missing) = &self {
+            let missing = missing.iter().map(Digest32::to_string).collect();
+            Some(MissingFiles { missing })
+        } else {
+            None
+        };
+        let hint = if let Self::MistypedKey(slip) = &self {
+            Some(format!("Not the key: {slip}"))
+        } else {
+            None
+        };
+        let problem = self.problem();
+        let status = StatusCode::from_u16(problem.status).expect("it was made of a status");
+        let mut response = (
+            status,
+            Json(Refusal {
+                problem,
+                missing,
+                hint,
+            }),
+        )
+            .into_response();
+        response.extensions_mut().insert(IsProblem);
+        let headers = response.headers_mut();
+        if let Some(pause) = pause {
+            headers.insert(header::RETRY_AFTER, whole_seconds(pause).into());
+        }
+        if status == StatusCode::UNAUTHORIZED {
+            // Browsers ask nobody for a login of this kind.
+            headers.insert(header::WWW_AUTHENTICATE, HeaderValue::from_static("Bearer"));
+        }
+        response
+    }
+}
+
+/// Seconds, rounded up, so that who waits them does not come too early.
+pub(crate) fn whole_seconds(duration: Duration) -> u64 {
+    duration.as_secs() + u64::from(duration.subsec_nanos() > 0)
+}
+
+/// Names the media type of problem documents to those who ask for it.
+pub(crate) async fn choose_media_type(request: Request, next: Next) -> Response {
+    let wants_problem = request
+        .headers()
+        .get(header::ACCEPT)
+        .and_then(|accept| accept.to_str().ok())
+        .is_some_and(|accept| accept.contains("application/problem+json"));
+    let mut response = next.run(request).await;
+    if wants_problem && response.extensions().get::<IsProblem>().is_some() {
+        let media_type = HeaderValue::from_static("application/problem+json");
+        response
+            .headers_mut()
+            .insert(header::CONTENT_TYPE, media_type);
+    }
+    response
+}
+
+impl From<JobRequestError> for ApiError {
+    fn from(error: JobRequestError) -> Self {
+        Self::Job(error)
+    }
+}
+
+impl From<ProgramRefused> for ApiError {
+    fn from(error: ProgramRefused) -> Self {
+        Self::Program(error)
+    }
+}
+
+impl From<StoreError> for ApiError {
+    fn from(error: StoreError) -> Self {
+        Self::Store(error)
+    }
+}
+
+impl From<StorageError> for ApiError {
+    fn from(error: StorageError) -> Self {
+        match error {
+            StorageError::TooLarge { max } => Self::BodyTooLarge {
+                max: usize::try_from(max).unwrap_or(usize::MAX),
+            },
+            StorageError::Exhausted(why) => Self::Exhausted(why),
+            StorageError::Missing(missing) => Self::MissingFiles(missing),
+            StorageError::TooManyFiles { max } => Self::BadRequest(format!(
+                "The items name more than {max} files; make several data sets of them."
+            )),
+            StorageError::Item { number, cause } => Self::BadRequest(format!(
+                "Item {number} has \"$file\" and cannot be searched for files: {cause}. Write huge numbers as text, and nest less deeply."
+            )),
+            StorageError::Dataset(error) if error.is_too_large() => {
+                Self::TooLarge(error.to_string())
+            }
+            StorageError::Dataset(error) => Self::BadRequest(error.to_string()),
+            StorageError::Store(error) => Self::Store(error),
+            StorageError::Io(error) if has_no_room(&error) => Self::Exhausted(Exhausted::Disk),
+            StorageError::Io(error) => {
+                tracing::error!(%error, "files and data sets cannot be read or written");
+                Self::Store(StoreError::Disk)
+            }
+        }
+    }
+}
+
+impl From<Exceeded> for ApiError {
+    fn from(Exceeded { retry_after }: Exceeded) -> Self {
+        Self::TooManyRequests { retry_after }
+    }
+}
+
+impl From<Overloaded> for ApiError {
+    fn from(why: Overloaded) -> Self {
+        Self::Overloaded(why)
+    }
+}

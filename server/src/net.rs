@@ -1,0 +1,6 @@
+//! Network identity: client addresses, trusted proxies, and the URLs under which the server is reachable.
+
+pub(crate) mod address;
+pub(crate) mod hsts;
+pub(crate) mod proxy;
+pub(crate) mod reach;

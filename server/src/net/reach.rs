@@ -1,0 +1,154 @@
+//! Under which addresses the server can be reached, and from where.
+//!
+//! Not here: which addresses this computer has (`interfaces`), what a proxy says of the address that it is
+//! reached under (`proxy`).
+
+mod interfaces;
+
+use std::net::{IpAddr, Ipv4Addr, SocketAddr};
+
+use crate::net::proxy::{Authority, Caller};
+
+/// The address under which a browser on this machine reaches a listener.
+pub(crate) fn local(listener: SocketAddr) -> SocketAddr {
+    if listener.ip().is_unspecified() {
+        return SocketAddr::new(Ipv4Addr::LOCALHOST.into(), listener.port());
+    }
+    listener
+}
+
+/// The addresses under which other devices of the network probably reach a listener, the likeliest
+/// first.
+pub(crate) fn in_network(listener: SocketAddr) -> Vec<SocketAddr> {
+    let addresses = if listener.ip().is_unspecified() {
+        interfaces::reachable()
+    } else {
+        vec![listener.ip()]
+    };
+    let addresses = addresses.into_iter().filter(|it| !it.is_loopback());
+    addresses
+        .map(|ip| SocketAddr::new(ip, listener.port()))
+        .collect()
+}
+
+/// Where other devices reach a listener whose caller is at this computer and knows it under a name that
+/// does not lead others here. Empty where the caller's name for it will do, and where nothing better is
+/// known.
+pub(crate) fn beyond_this_computer(
+    listener: SocketAddr,
+    known_as: &Authority,
+    caller: Caller,
+) -> Vec<SocketAddr> {
+    let address = host_of(known_as).parse();
+    let is_for_others = !is_this_computer(known_as) && !address.is_ok_and(interfaces::is_virtual);
+    if is_for_others || caller.is_proxied || !interfaces::is_own(caller.address) {
+        return Vec::new();
+    }
+    in_network(listener)
+}
+
+/// Whether a host means the computer of whoever says it. Browsers trust such an origin as they
+/// trust HTTPS.
+pub(crate) fn is_this_computer(authority: &Authority) -> bool {
+    let host = host_of(authority);
+    host.parse().map_or_else(
+        |_| host == "localhost" || host.ends_with(".localhost"),
+        |address: IpAddr| address.is_loopback(),
+    )
+}
+
+/// The host without its port, and an address without its brackets.
+fn host_of(authority: &Authority) -> &str {
+    let text = authority.as_str();
+    let host = match text.rsplit_once(':') {
+        Some((host, port)) if port.bytes().all(|byte| byte.is_ascii_digit()) => host,
+        Some(_) | None => text,
+    };
+    host.trim_start_matches('[').trim_end_matches(']')
+}
+
+#[cfg(test)]
+mod tests {
+    use axum::http::HeaderMap;
+    use axum::http::header::HOST;
+
+    use super::*;
+    use crate::net::proxy::ProxyTrust;
+
+    fn address(text: &str) -> SocketAddr {
+        text.parse().unwrap()
+    }
+
+    /// Of a request for `host` from `peer`.
+    fn asked(host: &str, peer: &str, trust: &ProxyTrust) -> (Authority, Caller) {
+        let headers = HeaderMap::from_iter([(HOST, host.parse().unwrap())]);
+        let caller = Caller::of(peer.parse().unwrap(), &headers, trust);
+        (Authority::of(&headers, caller), caller)
+    }
+
+    fn beyond(listener: &str, host: &str, peer: &str) -> Vec<SocketAddr> {
+        let (known_as, caller) = asked(host, peer, &ProxyTrust::Nobody);
+        beyond_this_computer(address(listener), &known_as, caller)
+    }
+
+    #[test]
+    fn hosts_that_mean_the_computer_itself_are_known() {
+        for (host, is_here) in [
+            ("localhost", true),
+            ("LocalHost:8080", true),
+            ("grid.localhost:80", true),
+            ("127.0.0.1:8080", true),
+            ("127.9.9.9", true),
+            ("[::1]:8080", true),
+            ("[::1]", true),
+            ("", false),
+            ("192.168.1.5:8080", false),
+            ("[fd00::1]:8080", false),
+            ("localhost.example", false),
+            ("127.0.0.1.example:80", false),
+        ] {
+            let (authority, _) = asked(host, "127.0.0.1", &ProxyTrust::Nobody);
+            assert_eq!(is_this_computer(&authority), is_here, "{host}");
+        }
+    }
+
+    #[test]
+    fn who_asks_from_this_computer_learns_where_others_reach_it() {
+        let network = in_network(address("0.0.0.0:80"));
+        for host in ["127.0.0.1:80", "localhost"] {
+            assert_eq!(beyond("0.0.0.0:80", host, "127.0.0.1"), network);
+            assert_eq!(beyond("[::]:80", host, "::1"), network);
+        }
+        let chosen = address("10.1.2.3:80");
+        assert_eq!(beyond("10.1.2.3:80", "localhost", "127.0.0.1"), [chosen]);
+    }
+
+    #[test]
+    fn a_name_that_others_can_use_is_left_alone() {
+        assert_eq!(beyond("10.1.2.3:80", "10.1.2.3:80", "127.0.0.1"), []);
+        assert_eq!(beyond("10.1.2.3:80", "grid.example", "127.0.0.1"), []);
+    }
+
+    #[test]
+    fn nothing_is_known_of_a_listener_or_a_forwarder_on_loopback() {
+        assert_eq!(beyond("127.0.0.1:80", "localhost", "127.0.0.1"), []);
+        // A container's host forwards what it was asked at its own loopback address.
+        assert_eq!(beyond("10.1.2.3:80", "localhost:80", "10.1.2.1"), []);
+        let (known_as, caller) = asked("localhost", "127.0.0.1", &ProxyTrust::OneHop);
+        let listener = address("10.1.2.3:80");
+        assert_eq!(beyond_this_computer(listener, &known_as, caller), []);
+    }
+
+    #[test]
+    fn an_address_that_was_chosen_is_kept_and_any_other_is_made_one_that_can_be_reached() {
+        let chosen: SocketAddr = "10.1.2.3:80".parse().unwrap();
+        assert_eq!((local(chosen), in_network(chosen)), (chosen, vec![chosen]));
+        for any in ["0.0.0.0:80", "[::]:80"] {
+            let any: SocketAddr = any.parse().unwrap();
+            assert_eq!(local(any), "127.0.0.1:80".parse().unwrap());
+            let reachable = in_network(any);
+            assert!(reachable.iter().all(|it| !it.ip().is_unspecified()));
+            assert!(reachable.iter().all(|it| it.port() == 80));
+        }
+    }
+}

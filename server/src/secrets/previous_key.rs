@@ -1,0 +1,44 @@
+//! Rotated API keys that stay valid until a deadline.
+
+use shared::api::IsoTime;
+use shared::ids::Digest32;
+use shared::mnemonic::ClientKey;
+use shared::time::UnixMillis;
+
+use crate::settings::MIN_SECRET_BYTES;
+
+/// A key that has an end.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct PreviousKey {
+    pub(crate) key: ClientKey,
+    pub(crate) until: UnixMillis,
+}
+
+impl PreviousKey {
+    /// Reads `CLIENT_API_KEY_PREVIOUS`: what `cluster-server deploy` writes when it makes a new key, or
+    /// people with the key itself.
+    pub(crate) fn parse_list(text: &str) -> Option<Vec<Self>> {
+        let entries = text
+            .split(',')
+            .map(str::trim)
+            .filter(|entry| !entry.is_empty());
+        entries
+            .map(|entry| {
+                let (digests, until) = entry.rsplit_once('@')?;
+                let IsoTime(until) = until.parse().ok()?;
+                let key = match digests.strip_prefix("key:") {
+                    Some(key) => Some(key)
+                        .filter(|it| it.len() >= MIN_SECRET_BYTES)
+                        .map(ClientKey::new)?,
+                    None => ClientKey::from_digests(digests)?,
+                };
+                Some(Self { key, until })
+            })
+            .collect()
+    }
+
+    /// Of its text.
+    pub(crate) const fn digest(&self) -> Digest32 {
+        Digest32::from_bytes(self.key.digest())
+    }
+}

@@ -1,0 +1,41 @@
+//! `cluster-server health`: whether a server lives on this machine. The image of a container has no other program that
+//! could ask.
+
+use std::io::{Read, Write};
+use std::net::{TcpStream, ToSocketAddrs};
+use std::time::Duration;
+
+use anyhow::{Context, Result, ensure};
+
+use crate::net::reach;
+
+const LIMIT: Duration = Duration::from_secs(5);
+const QUESTION: &[u8] = b"GET /healthz HTTP/1.1\r\nhost: localhost\r\nconnection: close\r\n\r\n";
+const WELL: &[u8] = b"HTTP/1.1 200";
+
+/// Asks the server that listens there.
+///
+/// # Errors
+/// None answers, or it is not well.
+pub fn check(host: &str, port: u16) -> Result<()> {
+    let failed =
+        || format!("no server answers at {host}:{port}, where HOST and PORT say that one is");
+    let answer = ask(host, port).with_context(failed)?;
+    ensure!(
+        answer == WELL,
+        "what answers at {host}:{port} is no cluster-server that is well"
+    );
+    Ok(())
+}
+
+/// As much of the answer as tells the status.
+fn ask(host: &str, port: u16) -> Result<[u8; WELL.len()]> {
+    let mut addresses = (host, port).to_socket_addrs()?;
+    let address = reach::local(addresses.next().context("the name has no address")?);
+    let mut socket = TcpStream::connect_timeout(&address, LIMIT)?;
+    socket.set_read_timeout(Some(LIMIT))?;
+    socket.write_all(QUESTION)?;
+    let mut answer = [0; WELL.len()];
+    socket.read_exact(&mut answer)?;
+    Ok(answer)
+}

@@ -1,0 +1,245 @@
+//! Hearing of the other servers that share the store, and being heard of.
+//!
+//! Each server looks for what has changed, several times a second, and brings its own memory up to date: jobs, orders,
+//! keys, invites, and files. So whatever was asked of one holds everywhere soon. Not here: what there is to hear (`store/nodes`),
+//! and whose the shards of a job are (`scheduler`).
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use scheduler::Ending;
+use shared::ids::{Digest32, JobId};
+use shared::secrets::{CLIENT_KEY, INVITE_SECRET, PUBLIC_KEY, Secrets};
+use store::nodes::{CommonSetting, Mark, NodeFigures, Over};
+use store::{Outcome, Store, StoreError, StoredJob};
+use tokio::time::Instant;
+use tokio_util::sync::CancellationToken;
+
+use crate::app::App;
+use crate::config::Config;
+use crate::dispatch::Unsettled;
+use crate::secrets::previous_key::PreviousKey;
+
+/// Between two looks: what was asked of another server holds here after twice that at most.
+const LOOK_INTERVAL: Duration = Duration::from_millis(250);
+/// Between two signs of life of a server that writes nothing.
+const BEAT_INTERVAL: Duration = Duration::from_secs(1);
+/// Between two looks at files and data sets where no letter has come, as one may be lost.
+const STOCK_INTERVAL: Duration = Duration::from_secs(60);
+/// After such a look, the next waits so many times as long as it took.
+const STOCK_RESTS: u32 = 10;
+
+/// What servers that share a store have to be told alike, without telling it.
+pub(crate) fn common_settings(secrets: &Secrets, config: &Config) -> Vec<CommonSetting> {
+    let digest = |text: &str| Digest32::of(text.as_bytes());
+    let setting = |name: &str, used, accepted, is_mutual| CommonSetting {
+        name: name.into(),
+        used: digest(used),
+        accepted,
+        is_mutual,
+    };
+    let before = &config.secrets;
+    let keys = before.previous_public_key_b64.iter().map(|key| digest(key));
+    let invites = before
+        .previous_invite_secret
+        .iter()
+        .map(|it| digest(it.reveal()));
+    let clients = before.previous_client_keys.iter().map(PreviousKey::digest);
+    vec![
+        setting(PUBLIC_KEY, &secrets.public_key_b64, keys.collect(), true),
+        setting(
+            INVITE_SECRET,
+            &secrets.worker_invite_secret,
+            invites.collect(),
+            true,
+        ),
+        setting(
+            CLIENT_KEY,
+            &secrets.client_api_key,
+            clients.collect(),
+            false,
+        ),
+        setting("BASE_PATH", &config.edge.base_path, Vec::new(), true),
+    ]
+}
+
+/// Has others hear of a server that is still starting, or stopping: what it has is its own.
+pub(crate) async fn stay_known(store: Arc<dyn Store>) {
+    loop {
+        let _ = store.beat(NodeFigures::default()).await;
+        tokio::time::sleep(BEAT_INTERVAL).await;
+    }
+}
+
+/// Has devices go to other servers, each with what it runs; whoever comes is sent on. Ends when all have gone.
+pub(crate) async fn leave(app: &App) {
+    tracing::info!("draining: devices finish what they run, and go to the other servers");
+    app.gateway.leave();
+    app.dispatch.leave().await;
+    while app.dispatch.capacity().await.is_ok_and(|it| it.workers > 0) {
+        tokio::time::sleep(LOOK_INTERVAL).await;
+    }
+}
+
+/// Goes on as long as it is not dropped. `leave` is cancelled once this server is to leave its work to the others.
+pub(crate) async fn follow(app: App, url: String, leave: CancellationToken) {
+    let mut follower = Follower {
+        app: app.clone(),
+        url,
+        leave,
+        mark: Mark::default(),
+        numbers: None,
+        gone: Vec::new(),
+        beaten: None,
+    };
+    let looks = async {
+        loop {
+            if let Err(error) = follower.look().await {
+                tracing::debug!(%error, "nothing is heard of other servers");
+            }
+            tokio::time::sleep(LOOK_INTERVAL).await;
+        }
+    };
+    // Letters are looked for first, as the first look has others expect answers.
+    tokio::join!(
+        super::rpc_handler::attend(app.clone()),
+        looks,
+        follow_stock(&app)
+    );
+}
+
+/// Keeps up with the files and data sets of all.
+async fn follow_stock(app: &App) {
+    loop {
+        let began = Instant::now();
+        if let Err(error) = app.storage.take_stock().await {
+            tracing::debug!(%error, "what other servers have received is not counted");
+        }
+        tokio::time::sleep(
+            LOOK_INTERVAL
+                .max(STOCK_RESTS * began.elapsed())
+                .min(STOCK_INTERVAL),
+        )
+        .await;
+        tokio::select! {
+            () = app.storage.changed() => app.peers.tell_stored().await,
+            () = app.peers.have_stored() => {}
+            () = tokio::time::sleep(STOCK_INTERVAL) => {}
+        }
+    }
+}
+
+struct Follower {
+    app: App,
+    url: String,
+    leave: CancellationToken,
+    mark: Mark,
+    /// Of the orders, keys and invites that are known here.
+    numbers: Option<[u64; 3]>,
+    /// Jobs that had ended at the last look, although their end had not been heard of here.
+    gone: Vec<JobId>,
+    beaten: Option<Instant>,
+}
+
+impl Follower {
+    async fn look(&mut self) -> Result<(), StoreError> {
+        if self.beaten.is_none_or(|at| at.elapsed() >= BEAT_INTERVAL) {
+            self.beaten = Some(Instant::now());
+            self.beat().await?;
+        }
+        let seen = self.app.clock.mono();
+        let news = self.app.store.news(self.mark).await?;
+        self.app.peers.note(news.others.clone());
+        let failed = self.app.limits.take_failed();
+        self.app.peers.tell_failed(failed).await;
+        if news.is_draining {
+            self.leave.cancel();
+        }
+        let (mark, numbers) = (news.mark, [news.orders, news.keys, news.invites]);
+        self.bring_up_to_date(numbers).await?;
+        let Ok(unsettled) = self.app.dispatch.hear(news, seen).await else {
+            return Ok(());
+        };
+        self.settle(unsettled).await?;
+        self.mark = mark;
+        Ok(())
+    }
+
+    async fn beat(&self) -> Result<(), StoreError> {
+        let Ok(capacity) = self.app.dispatch.capacity().await else {
+            return Ok(());
+        };
+        let figures = NodeFigures {
+            url: self.url.clone(),
+            version: env!("CARGO_PKG_VERSION").into(),
+            workers: capacity.workers,
+            slots: capacity.slots,
+            answers: true,
+        };
+        self.app.store.beat(figures).await
+    }
+
+    /// Reads again what others have changed.
+    async fn bring_up_to_date(&mut self, numbers: [u64; 3]) -> Result<(), StoreError> {
+        let app = &self.app;
+        // What was read at the start may be older than this.
+        let known = self.numbers.map_or([None; 3], |known| known.map(Some));
+        let [orders, keys, invites] =
+            [0, 1, 2].map(|subject| known[subject] != Some(numbers[subject]));
+        if orders {
+            let news = app.orders.reload().await?;
+            for whom in news.dismissed {
+                let _ = app.dispatch.dismiss(whom).await;
+            }
+            for session in news.draining {
+                let _ = app.dispatch.drain(session).await;
+            }
+        }
+        if keys {
+            let _alone = app.client_keys.changes.lock().await;
+            app.client_keys.replace(app.store.keys().await?);
+        }
+        if invites {
+            app.invites.reload().await?;
+        }
+        self.numbers = Some(numbers);
+        Ok(())
+    }
+
+    /// Takes jobs in that others were given, and learns how those ended that are gone.
+    async fn settle(&mut self, unsettled: Unsettled) -> Result<(), StoreError> {
+        let app = &self.app;
+        for job in unsettled.unknown {
+            if let Some(job) = app.store.unfinished_job(job).await? {
+                app.storage.bring_items(&job.stored.spec).await;
+                let _ = app.dispatch.adopt(job).await;
+            }
+        }
+        // This server may have ended it itself a moment ago, and hears of that by the way.
+        let before = std::mem::replace(&mut self.gone, unsettled.gone);
+        for job in self.gone.iter().filter(|job| before.contains(job)) {
+            let stored = app.store.job(*job).await?;
+            if let Some(over) = over(stored.as_ref()) {
+                let _ = app.dispatch.end(*job, over).await;
+            }
+        }
+        Ok(())
+    }
+}
+
+/// How a job ended; `None` where it has not after all.
+fn over(stored: Option<&StoredJob>) -> Option<Over> {
+    let removed = Over {
+        ending: Ending::Cancelled,
+        completed: 0,
+        failed: 0,
+    };
+    let Some(stored) = stored else {
+        return Some(removed);
+    };
+    Some(Over {
+        ending: stored.outcome.as_ref().map(Outcome::ending)?,
+        completed: stored.progress.completed,
+        failed: stored.progress.failed_shards,
+    })
+}

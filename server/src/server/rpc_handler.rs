@@ -1,0 +1,76 @@
+//! Receiving side of the RPC between nodes: polls for messages and answers from local state.
+
+use std::time::Duration;
+
+use serde_json::value::RawValue;
+use store::nodes::{NodeId, Postmark};
+
+use crate::api::{contents, jobs, metrics, workers};
+use crate::app::App;
+use crate::cluster::rpc::{Message, Question, written};
+use crate::http::problem::ApiError;
+
+/// Between two looks for letters where the doorbell does not ring.
+const LOOK_INTERVAL: Duration = Duration::from_millis(500);
+
+/// After a worker has arrived elsewhere, that server has asked for what it holds within so long.
+const HANDOVER: Duration = Duration::from_secs(1);
+
+/// Reads letters and does what they say, as long as it is not dropped.
+pub(crate) async fn attend(app: App) {
+    let doorbell = app.store.doorbell();
+    let mut answering = tokio::task::JoinSet::new();
+    let mut mark = Postmark::default();
+    loop {
+        if let Ok((next, letters)) = app.store.letters(mark.clone()).await {
+            mark = next;
+            for letter in letters {
+                // Later programs may write what this one cannot read.
+                if let Ok(message) = serde_json::from_slice(&letter.body) {
+                    answering.spawn(read(app.clone(), letter.from, message));
+                }
+            }
+        }
+        while answering.try_join_next().is_some() {}
+        let _ = tokio::time::timeout(LOOK_INTERVAL, doorbell.notified()).await;
+    }
+}
+
+async fn read(app: App, from: NodeId, message: Message) {
+    match message {
+        Message::Question(number, question) => {
+            let answer = match serde_json::from_str(question.get()) {
+                Ok(question) => answer(&app, question).await.ok(),
+                Err(_) => None,
+            };
+            app.peers.respond(from, number, answer).await;
+        }
+        Message::Answer(number, answer) => app.peers.deliver(number, answer),
+        Message::Learnt(learnt) => app.dispatch.learn(learnt.into()).await,
+        Message::Failed(failed) => app.limits.count_failed(&failed),
+        Message::Stored => app.peers.note_stored(),
+        // Once for a socket whose end was not noticed, and once for the session.
+        Message::Arrived(session) => {
+            for _ in 0..2 {
+                tokio::time::sleep(HANDOVER).await;
+                app.dispatch.let_go(session, HANDOVER).await;
+            }
+        }
+    }
+}
+
+async fn answer(app: &App, question: Question) -> Result<Box<RawValue>, ApiError> {
+    Ok(match question {
+        Question::Workers => written(&workers::here(app).await?),
+        Question::Cluster(limit) => {
+            let look = app.dispatch.look().await?;
+            let mut cluster = metrics::beginning(&look.cluster, limit);
+            cluster.runtime.jobs.clear();
+            written(&cluster)
+        }
+        Question::Shards(job) => written(&jobs::shards::here(app, job).await?),
+        Question::Session(worker) => written(&workers::whereabouts(app, &worker).await?),
+        Question::IsTaken(worker) => written(&app.gateway.presence.is_taken(&worker).await),
+        Question::Content(session, hash) => written(&contents::here(app, session, hash).await?),
+    })
+}

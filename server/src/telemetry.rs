@@ -1,0 +1,4 @@
+//! Logging and Prometheus metrics.
+
+pub mod logging;
+pub(crate) mod metrics;
