@@ -8,7 +8,7 @@ use std::env;
 use std::io;
 use std::path::{Path, PathBuf};
 
-use build_pages::Fault;
+use build_pages::BuildError;
 
 /// What pages are made of, below the repository.
 const SOURCES: [&str; 9] = [
@@ -30,7 +30,7 @@ fn main() -> Result<(), Box<dyn std::error::Error>> {
     let root = server.parent().ok_or("the server lies in a repository")?;
     let pages = if variable("PROFILE")? == "release" {
         match build(root, Path::new(&variable("OUT_DIR")?)) {
-            Err(fault @ Fault::NoTarget) => {
+            Err(fault @ BuildError::NoTarget) => {
                 // In one line, where a failure would come with all that was printed.
                 println!("cargo::error={fault}");
                 return Ok(());
@@ -44,7 +44,7 @@ fn main() -> Result<(), Box<dyn std::error::Error>> {
     Ok(())
 }
 
-fn build(root: &Path, out: &Path) -> Result<PathBuf, Fault> {
+fn build(root: &Path, out: &Path) -> Result<PathBuf, BuildError> {
     for source in SOURCES {
         println!("cargo::rerun-if-changed={}", root.join(source).display());
     }

@@ -1,6 +1,5 @@
 //! The HTTP API: one file a resource. Here: what all of them share.
 
-pub(crate) mod answer_room;
 mod body;
 pub(crate) mod connection;
 pub(crate) mod contents;
@@ -22,11 +21,12 @@ mod nodes;
 pub(crate) mod openapi;
 pub(crate) mod packages;
 pub(crate) mod prometheus;
+pub(crate) mod response_budget;
 mod route;
 pub(crate) mod router;
 mod routes;
 mod secure;
-pub(crate) mod stream_room;
+pub(crate) mod stream_permit;
 pub(crate) mod throttle;
 mod upload;
 pub(crate) mod workers;

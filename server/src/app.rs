@@ -16,14 +16,14 @@ use axum::http::HeaderMap;
 use scheduler::SchedulerConfig;
 use shared::ids::Digest32;
 use shared::mnemonic::ClientKey;
-use store::blobs::Storage;
+use store::blobs::BlobStore;
 use store::blobs::slices::Slices;
 use store::clock::Clock;
-use store::{AnswerName, Store};
+use store::{IdempotencyKey, Store};
 
-use crate::app::feeds::Followed;
+use crate::app::feeds::Feeds;
 use crate::app::settings::JobSettings;
-use crate::auth::admin_actions::Orders;
+use crate::auth::admin_actions::AdminActions;
 use crate::auth::client_keys::ClientKeys;
 use crate::auth::invites::Invites;
 use crate::auth::session_token::SessionTokens;
@@ -35,7 +35,7 @@ use crate::limits::{Limits, Streams};
 use crate::net::hsts::Hsts;
 use crate::net::proxy;
 use crate::net::proxy::{Authority, Caller, ProxyTrust};
-use crate::telemetry::metrics::Instruments;
+use crate::telemetry::metrics::Metrics;
 
 /// Handles and settings that requests need; cheap to clone.
 #[derive(Debug, Clone)]
@@ -68,18 +68,18 @@ pub(crate) struct AppParts {
     /// What clients prove themselves with.
     pub client_keys: ClientKeys,
     /// Idempotency keys of the requests in progress.
-    pub under_way: Mutex<HashSet<AnswerName>>,
+    pub under_way: Mutex<HashSet<IdempotencyKey>>,
     /// Where we listen.
     pub listener: SocketAddr,
     pub invites: Arc<Invites>,
     /// What operators have ordered.
-    pub orders: Arc<Orders>,
+    pub admin_actions: Arc<AdminActions>,
     /// Session tokens.
     pub tokens: Arc<SessionTokens>,
     /// Durable jobs.
     pub store: Arc<dyn Store>,
     /// Files and data sets.
-    pub storage: Arc<Storage>,
+    pub storage: Arc<BlobStore>,
     /// Items that workers have to fetch.
     pub slices: Arc<Slices>,
     /// Running jobs.
@@ -87,12 +87,12 @@ pub(crate) struct AppParts {
     /// Clients that follow something.
     pub streams: Streams,
     /// What they follow.
-    pub followed: Followed,
+    pub feeds: Feeds,
     /// The other servers.
     pub peers: Arc<Peers>,
     /// Workers' sockets.
     pub gateway: Arc<Gateway>,
-    pub instruments: Arc<Instruments>,
+    pub instruments: Arc<Metrics>,
     /// Where they are read, below the base path.
     pub metrics_path: String,
     /// Who may read them.

@@ -10,7 +10,7 @@ mod printed;
 mod sources;
 pub(crate) mod store;
 
-pub use crate::settings::{Fault, Faults, Given, Kind, Mistyped, Setting};
+pub use crate::settings::{Given, Kind, Mistyped, Setting, SettingError, SettingErrors};
 pub use parts::{Config, data_dir, database_url, listener, settings};
 pub use printed::env_example;
 pub use sources::{Command, SourceError, command, parse_args};

@@ -5,24 +5,24 @@
 //! what (`scheduler`), carrying effects out (`dispatch/shell`).
 
 mod backlog;
+mod capacity;
 mod contents;
+mod disk_usage;
 mod dispatcher;
+mod effects;
 mod event_log;
 pub(crate) mod job_status;
-mod letters;
+mod mailbox;
 mod moment;
-mod on_disk;
 pub(crate) mod outbox;
 mod ready;
-mod room;
 mod running;
 mod sessions;
 pub(crate) mod settings;
 pub(crate) mod shard_name;
-mod shell;
+mod shard_stats;
 pub(crate) mod signer;
 mod stats;
-mod tally;
 #[cfg(test)]
 mod tests;
 mod watchers;
@@ -35,49 +35,49 @@ use scheduler::{Command, JobView, Reputation, Scheduler, SchedulerConfig};
 use shared::ids::{Digest32, JobId, SessionId, WorkerId};
 use shared::job::{Capacity, JobSpec, SharedText};
 use shared::time::Millis;
-use store::nodes::{News, Over};
+use store::nodes::{ChangeFeed, SharedJobEnd};
 use store::{EndedJobs, StoredJob, UnfinishedJob, random};
 use tokio::sync::{OwnedSemaphorePermit, mpsc, oneshot, watch};
 use tokio::task::JoinHandle;
 
-use crate::limits::sockets::MAX_LETTERS;
+use crate::dispatch::capacity::{FrameBudget, JobQuota, in_time};
+use crate::dispatch::effects::EffectRunner;
+use crate::dispatch::mailbox::Message;
+use crate::limits::sockets::MAX_MAILBOX_MESSAGES;
 use backlog::Backlog;
 use dispatcher::Dispatcher;
-use letters::Letter;
-use room::{FrameRoom, JobRoom, in_time};
-use shell::Shell;
 use worker::device_of;
 
 use crate::auth::admin_actions::Dismissed;
+pub(crate) use crate::dispatch::capacity::Overloaded;
+pub(crate) use crate::dispatch::effects::DispatchParts;
+pub(crate) use crate::dispatch::mailbox::{LiveJob, Unsettled};
+pub(crate) use crate::dispatch::shard_stats::{
+    MAX_RUNNING, MAX_WORKERS as MAX_TALLIED, ShardsSnapshot, done_cells, same_reason,
+};
 pub(crate) use event_log::{
     CompletedShards, EventPage, JobEvent, LoggedEvents, first_seq_after_restart,
 };
-pub(crate) use letters::{LiveJob, Unsettled};
 pub(crate) use ready::ReadyJob;
-pub(crate) use room::Overloaded;
-pub(crate) use shell::DispatchParts;
 pub(crate) use stats::Look;
 pub(crate) use stats::jobs::MAX_LISTED;
 pub(crate) use stats::merit;
-pub(crate) use tally::{
-    MAX_RUNNING, MAX_WORKERS as MAX_TALLIED, ShardsSeen, done_cells, same_reason,
-};
 pub(crate) use watchers::Watch;
 pub(crate) use worker::{Join, LiveWorker, Report};
 
 /// A handle to the task.
 #[derive(Debug, Clone)]
 pub(crate) struct Dispatch {
-    letters: mpsc::Sender<Letter>,
-    frame_room: FrameRoom,
-    job_room: JobRoom,
+    letters: mpsc::Sender<Message>,
+    frame_budget: FrameBudget,
+    job_quota: JobQuota,
     backlog: watch::Receiver<Backlog>,
 }
 
 /// Room for a job, taken in advance.
 #[derive(Debug)]
 pub(crate) struct JobPermit {
-    letter: mpsc::OwnedPermit<Letter>,
+    message: mpsc::OwnedPermit<Message>,
     room: OwnedSemaphorePermit,
 }
 
@@ -86,7 +86,7 @@ impl JobPermit {
     pub(crate) async fn submit(self, job: ReadyJob) -> Option<JobView> {
         let (reply, answer) = oneshot::channel();
         let job = Box::new(job.with_room(self.room));
-        self.letter.send(Letter::Submit(job, reply));
+        self.message.send(Message::Submit(job, reply));
         answer.await.ok()
     }
 }
@@ -101,13 +101,13 @@ impl Dispatch {
     ) -> (Self, JoinHandle<()>) {
         let mut scheduler = Scheduler::new(random::bytes(), config);
         scheduler.remember(std::mem::take(&mut parts.reputation));
-        let (sender, letters) = mpsc::channel(MAX_LETTERS);
+        let (sender, letters) = mpsc::channel(MAX_MAILBOX_MESSAGES);
         let (commits, committed) = mpsc::unbounded_channel();
         let (sent_backlog, backlog) = watch::channel(Backlog::default());
         let clock = parts.clock;
         let dispatcher = Dispatcher {
             scheduler,
-            shell: Shell::new(parts, commits, ended),
+            shell: EffectRunner::new(parts, commits, ended),
             clock,
             backlog: sent_backlog,
         };
@@ -120,11 +120,11 @@ impl Dispatch {
         (dispatch, running)
     }
 
-    fn new(letters: mpsc::Sender<Letter>, backlog: watch::Receiver<Backlog>) -> Self {
+    fn new(letters: mpsc::Sender<Message>, backlog: watch::Receiver<Backlog>) -> Self {
         Self {
             letters,
-            frame_room: FrameRoom::default(),
-            job_room: JobRoom::default(),
+            frame_budget: FrameBudget::default(),
+            job_quota: JobQuota::default(),
             backlog,
         }
     }
@@ -135,18 +135,18 @@ impl Dispatch {
     /// # Errors
     /// [`Overloaded`].
     pub(crate) async fn reserve(&self, spec: &JobSpec) -> Result<JobPermit, Overloaded> {
-        let room = self.job_room.take(spec)?;
-        let letter = in_time(async {
+        let room = self.job_quota.take(spec)?;
+        let message = in_time(async {
             let reserved = self.letters.clone().reserve_owned().await;
             reserved.map_err(|_| Overloaded::Mailbox)
         });
-        let letter = letter.await?;
-        Ok(JobPermit { letter, room })
+        let message = message.await?;
+        Ok(JobPermit { message, room })
     }
 
     /// A job of before counts as far as there is room; it was accepted, so it runs in any case.
     fn make_room(&self, job: ReadyJob) -> ReadyJob {
-        match self.job_room.take_again(&job.spec, &job.owner) {
+        match self.job_quota.take_again(&job.spec, &job.owner) {
             Ok(room) => job.with_room(room),
             Err(_) => job,
         }
@@ -157,7 +157,7 @@ impl Dispatch {
     /// # Errors
     /// [`Overloaded`].
     pub(crate) async fn job(&self, job: JobId) -> Result<Option<LiveJob>, Overloaded> {
-        self.ask(|reply| Letter::Job(job, reply)).await
+        self.ask(|reply| Message::Job(job, reply)).await
     }
 
     /// Tells of every change of a job that has not ended; `None` for any other.
@@ -165,7 +165,7 @@ impl Dispatch {
     /// # Errors
     /// [`Overloaded`].
     pub(crate) async fn watch(&self, job: JobId) -> Result<Option<Watch>, Overloaded> {
-        self.ask(|reply| Letter::Watch(job, reply)).await
+        self.ask(|reply| Message::Watch(job, reply)).await
     }
 
     /// What is remembered of a sharded job's events after `after`, about `limit` of them; `None` where
@@ -179,7 +179,7 @@ impl Dispatch {
         after: u64,
         limit: usize,
     ) -> Result<Option<EventPage>, Overloaded> {
-        self.ask(|reply| Letter::Events(job, after, limit, reply))
+        self.ask(|reply| Message::Events(job, after, limit, reply))
             .await
     }
 
@@ -187,8 +187,8 @@ impl Dispatch {
     ///
     /// # Errors
     /// [`Overloaded`].
-    pub(crate) async fn shards(&self, job: JobId) -> Result<ShardsSeen, Overloaded> {
-        self.ask(|reply| Letter::Shards(job, reply)).await
+    pub(crate) async fn shards(&self, job: JobId) -> Result<ShardsSnapshot, Overloaded> {
+        self.ask(|reply| Message::Shards(job, reply)).await
     }
 
     /// Tells a job what its owner wants. It holds once the delta with the seq that is given back is
@@ -205,7 +205,8 @@ impl Dispatch {
         if command != Command::Cancel && self.backlog.borrow().is_too_large {
             return Err(Overloaded::Store);
         }
-        self.ask(|reply| Letter::Control(job, command, reply)).await
+        self.ask(|reply| Message::Control(job, command, reply))
+            .await
     }
 
     /// A job that has ended is not one of those any more: it was removed, or goes on.
@@ -214,12 +215,12 @@ impl Dispatch {
     /// [`Overloaded`].
     pub(crate) async fn forget(&self, ended: &StoredJob) -> Result<(), Overloaded> {
         let ended = Box::new(ended.clone());
-        self.ask(|reply| Letter::Forget(ended, reply)).await
+        self.ask(|reply| Message::Forget(ended, reply)).await
     }
 
     /// There is no room for more results of programs, or there is again.
-    pub(crate) async fn tell_results_full(&self, no_room: scheduler::NoRoom) {
-        let _ = self.letters.send(Letter::ResultsFull(no_room)).await;
+    pub(crate) async fn tell_results_full(&self, no_room: scheduler::QuotaExceeded) {
+        let _ = self.letters.send(Message::ResultsFull(no_room)).await;
     }
 
     /// Whether there is a job of which nothing can be stored, not even its end.
@@ -232,7 +233,7 @@ impl Dispatch {
     /// # Errors
     /// [`Overloaded`].
     pub(crate) async fn cancel_all(&self, owner: Option<String>) -> Result<Vec<JobId>, Overloaded> {
-        self.ask(|reply| Letter::CancelAll(owner, reply)).await
+        self.ask(|reply| Message::CancelAll(owner, reply)).await
     }
 
     /// What the workers, those within grace included, can run.
@@ -240,7 +241,7 @@ impl Dispatch {
     /// # Errors
     /// [`Overloaded`].
     pub(crate) async fn capacity(&self) -> Result<Capacity, Overloaded> {
-        self.ask(Letter::Capacity).await
+        self.ask(Message::Capacity).await
     }
 
     /// The connected workers, in order of their names.
@@ -248,7 +249,7 @@ impl Dispatch {
     /// # Errors
     /// [`Overloaded`].
     pub(crate) async fn workers(&self) -> Result<Vec<LiveWorker>, Overloaded> {
-        self.ask(Letter::Workers).await
+        self.ask(Message::Workers).await
     }
 
     /// The session of a worker that is connected or within grace.
@@ -259,7 +260,7 @@ impl Dispatch {
         &self,
         worker: WorkerId,
     ) -> Result<Option<SessionId>, Overloaded> {
-        self.ask(|reply| Letter::SessionOf(worker, reply)).await
+        self.ask(|reply| Message::SessionOf(worker, reply)).await
     }
 
     /// Ends sessions at once, which must be in the orders already: who joins meanwhile is held to
@@ -268,7 +269,7 @@ impl Dispatch {
     /// # Errors
     /// [`Overloaded`].
     pub(crate) async fn dismiss(&self, whom: Dismissed) -> Result<u64, Overloaded> {
-        self.ask(|reply| Letter::Dismiss(whom, reply)).await
+        self.ask(|reply| Message::Dismiss(whom, reply)).await
     }
 
     /// Hands out nothing more to a session, and ends it when it holds nothing. It must be in the orders
@@ -277,7 +278,7 @@ impl Dispatch {
     /// # Errors
     /// [`Overloaded`].
     pub(crate) async fn drain(&self, session: SessionId) -> Result<(), Overloaded> {
-        self.ask(|reply| Letter::Drain(session, reply)).await
+        self.ask(|reply| Message::Drain(session, reply)).await
     }
 
     /// What was learnt of devices since this was last asked; whoever asks has to store it.
@@ -285,18 +286,18 @@ impl Dispatch {
     /// # Errors
     /// [`Overloaded`].
     pub(crate) async fn take_reputation(&self) -> Result<Reputation, Overloaded> {
-        self.ask(Letter::Reputation).await
+        self.ask(Message::Reputation).await
     }
 
     /// A session went on at another server so long ago. It ends here if it has no socket; one that has been silent since is
     /// closed.
     pub(crate) async fn let_go(&self, session: SessionId, since: Duration) {
-        let _ = self.letters.send(Letter::LetGo(session, since)).await;
+        let _ = self.letters.send(Message::LetGo(session, since)).await;
     }
 
     /// Takes in what another server has learnt of devices.
     pub(crate) async fn learn(&self, learnt: Reputation) {
-        let _ = self.letters.send(Letter::Learn(Box::new(learnt))).await;
+        let _ = self.letters.send(Message::Learn(Box::new(learnt))).await;
     }
 
     /// Forgets what others have refuted of the device of a secret, by its digest.
@@ -304,7 +305,7 @@ impl Dispatch {
     /// # Errors
     /// [`Overloaded`].
     pub(crate) async fn pardon(&self, secret: Digest32) -> Result<(), Overloaded> {
-        self.ask(|reply| Letter::Pardon(device_of(secret), reply))
+        self.ask(|reply| Message::Pardon(device_of(secret), reply))
             .await
     }
 
@@ -313,7 +314,7 @@ impl Dispatch {
     /// # Errors
     /// [`Overloaded`].
     pub(crate) async fn look(&self) -> Result<Arc<Look>, Overloaded> {
-        self.ask(Letter::Look).await
+        self.ask(Message::Look).await
     }
 
     /// Code or args of a job that has not ended and that the session was given shards of.
@@ -325,7 +326,7 @@ impl Dispatch {
         hash: Digest32,
         session: SessionId,
     ) -> Result<Option<SharedText>, Overloaded> {
-        self.ask(|reply| Letter::Content(hash, session, reply))
+        self.ask(|reply| Message::Content(hash, session, reply))
             .await
     }
 
@@ -338,16 +339,16 @@ impl Dispatch {
         session: SessionId,
         jobs: Vec<JobId>,
     ) -> Result<bool, Overloaded> {
-        self.ask(|reply| Letter::WorksOn(session, jobs, reply))
+        self.ask(|reply| Message::WorksOn(session, jobs, reply))
             .await
     }
 
     async fn ask<T>(
         &self,
-        letter: impl FnOnce(oneshot::Sender<T>) -> Letter,
+        message: impl FnOnce(oneshot::Sender<T>) -> Message,
     ) -> Result<T, Overloaded> {
         let (reply, answer) = oneshot::channel();
-        in_time(self.send(letter(reply))).await?;
+        in_time(self.send(message(reply))).await?;
         answer.await.map_err(|_| Overloaded::Mailbox)
     }
 
@@ -355,8 +356,12 @@ impl Dispatch {
     ///
     /// # Errors
     /// [`Overloaded`].
-    pub(crate) async fn hear(&self, news: News, seen: Millis) -> Result<Unsettled, Overloaded> {
-        self.ask(|reply| Letter::Hear(Box::new(news), seen, reply))
+    pub(crate) async fn hear(
+        &self,
+        news: ChangeFeed,
+        seen: Millis,
+    ) -> Result<Unsettled, Overloaded> {
+        self.ask(|reply| Message::Hear(Box::new(news), seen, reply))
             .await
     }
 
@@ -366,15 +371,15 @@ impl Dispatch {
     /// [`Overloaded`].
     pub(crate) async fn adopt(&self, job: UnfinishedJob) -> Result<(), Overloaded> {
         let job = Box::new(self.make_room(ReadyJob::adopted(job)));
-        self.send(Letter::Adopt(job)).await
+        self.send(Message::Adopt(job)).await
     }
 
     /// A job has ended, by what another server stored.
     ///
     /// # Errors
     /// [`Overloaded`].
-    pub(crate) async fn end(&self, job: JobId, over: Over) -> Result<(), Overloaded> {
-        self.send(Letter::End(job, over)).await
+    pub(crate) async fn end(&self, job: JobId, over: SharedJobEnd) -> Result<(), Overloaded> {
+        self.send(Message::End(job, over)).await
     }
 
     /// A worker was let in, whose hello came in a frame of `bytes`. Waits for room.
@@ -383,30 +388,30 @@ impl Dispatch {
     /// [`Overloaded`] after 10 s without room.
     pub(crate) async fn join(&self, join: Join, bytes: usize) -> Result<(), Overloaded> {
         let joined = async {
-            let room = self.frame_room.take(bytes).await?;
-            self.send(Letter::Join(Box::new(join), room)).await
+            let room = self.frame_budget.take(bytes).await?;
+            self.send(Message::Join(Box::new(join), room)).await
         };
         in_time(joined).await
     }
 
     /// A worker's socket is gone, perhaps because its device had stopped answering.
     pub(crate) async fn closed(&self, session: SessionId, connection: u64, is_silent: bool) {
-        let letter = Letter::Closed {
+        let message = Message::Closed {
             session,
             connection,
             is_silent,
         };
-        let _ = self.letters.send(letter).await;
+        let _ = self.letters.send(message).await;
     }
 
     /// A worker has answered a ping after so many milliseconds. Where the task is busy, the next answer will do.
     pub(crate) fn note_round_trip(&self, session: SessionId, connection: u64, ms: u32) {
-        let letter = Letter::RoundTrip {
+        let message = Message::RoundTrip {
             session,
             connection,
             ms,
         };
-        let _ = self.letters.try_send(letter);
+        let _ = self.letters.try_send(message);
     }
 
     /// Passes a report on, which came in a frame of `bytes`. Waits for room; results wait for the
@@ -427,30 +432,30 @@ impl Dispatch {
                 let relieved = backlog.wait_for(|backlog| !backlog.is_too_large).await;
                 relieved.map_err(|_| Overloaded::Mailbox)?;
             }
-            let room = self.frame_room.take(bytes).await?;
-            let letter = Letter::Report {
+            let room = self.frame_budget.take(bytes).await?;
+            let message = Message::Report {
                 session,
                 connection,
                 report,
                 _room: room,
             };
-            self.send(letter).await
+            self.send(message).await
         };
         in_time(passed).await
     }
 
-    async fn send(&self, letter: Letter) -> Result<(), Overloaded> {
-        let sent = self.letters.send(letter).await;
+    async fn send(&self, message: Message) -> Result<(), Overloaded> {
+        let sent = self.letters.send(message).await;
         sent.map_err(|_| Overloaded::Mailbox)
     }
 
     /// Has each worker go to another server when it holds nothing any more, and hands out nothing until then.
     pub(crate) async fn leave(&self) {
-        let _ = self.letters.send(Letter::Leave).await;
+        let _ = self.letters.send(Message::Leave).await;
     }
 
     /// Closes every socket, and every one that comes later.
     pub(crate) async fn dismiss_all(&self) {
-        let _ = self.letters.send(Letter::DismissAll).await;
+        let _ = self.letters.send(Message::DismissAll).await;
     }
 }

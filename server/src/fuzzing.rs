@@ -19,7 +19,7 @@ use crate::gateway;
 use crate::net::proxy;
 use crate::net::proxy::{Authority, Caller, ProxyTrust};
 
-pub use crate::api::fuzzed::{LIMITS, jobs, orders};
+pub use crate::api::fuzzed::{LIMITS, admin_actions, jobs};
 
 /// Longest frame that is read, and longest result in it: the defaults of the settings.
 pub const MAX_FRAME_BYTES: usize = 1_114_112;

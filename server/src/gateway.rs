@@ -12,13 +12,13 @@ mod device;
 mod frame_stream;
 pub(crate) mod frames;
 mod heartbeat;
-mod lacks;
-mod line;
+mod missing_features;
 mod presence;
 mod results;
 pub(crate) mod settings;
 mod sockets;
 mod tickets;
+mod transport;
 mod well_formed;
 
 use std::sync::Arc;
@@ -31,12 +31,12 @@ use axum::response::Response;
 use shared::wire::{self, SUBPROTOCOL, ToServer};
 
 use crate::dispatch::Overloaded;
+use crate::gateway::transport::Transport;
 use crate::http::problem::ApiError;
 use crate::limits::sockets::READ_BYTES;
-use crate::limits::{Greeting, Intake};
+use crate::limits::{Greeting, ReadBudget};
 use crate::net::address::AddressBlock;
 use crate::net::proxy::{Authority, Caller};
-use line::Line;
 pub(crate) use presence::Presence;
 pub(crate) use sockets::{Gateway, GatewayParts, GatewaySettings};
 
@@ -44,7 +44,7 @@ pub(crate) use sockets::{Gateway, GatewayParts, GatewaySettings};
 pub(crate) async fn open(
     State(gateway): State<Arc<Gateway>>,
     caller: Caller,
-    intake: Option<Extension<Intake>>,
+    intake: Option<Extension<ReadBudget>>,
     headers: HeaderMap,
     upgrade: Result<WebSocketUpgrade, WebSocketUpgradeRejection>,
 ) -> Result<Response, ApiError> {
@@ -61,21 +61,28 @@ pub(crate) async fn open(
         return Err(ApiError::NotAWorkerSocket);
     }
     let Extension(intake) = intake.unwrap_or_default();
-    let seat = seat_for(&gateway, caller, intake).await?;
+    let socket_permit = socket_permit_for(&gateway, caller, intake).await?;
     let network = AddressBlock::of(caller.address).network();
     Ok(upgrade.on_upgrade(move |socket| {
         let tasks = gateway.tasks.clone();
-        let line = Line::Socket(socket);
-        tasks.track_future(connection::serve(gateway, line, network, seat))
+        let line = Transport::Socket(socket);
+        tasks.track_future(connection::serve(gateway, line, network, socket_permit))
     }))
 }
 
-async fn seat_for(gateway: &Gateway, caller: Caller, intake: Intake) -> Result<Greeting, ApiError> {
+async fn socket_permit_for(
+    gateway: &Gateway,
+    caller: Caller,
+    intake: ReadBudget,
+) -> Result<Greeting, ApiError> {
     if gateway.is_leaving() {
         return Err(Overloaded::Leaving.into());
     }
-    let seat = gateway.seats.enter_soon(caller.address, intake).await;
-    seat.ok_or(ApiError::TooManySockets)
+    let socket_permit = gateway
+        .socket_limits
+        .enter_soon(caller.address, intake)
+        .await;
+    socket_permit.ok_or(ApiError::TooManySockets)
 }
 
 /// A frame as the scheduler gets it from a worker that has joined, or its hello; `None` for one that ends its socket.

@@ -21,7 +21,7 @@ mod settings;
 mod telemetry;
 
 pub use http::listener::raise_file_limit;
-pub use server::banner::Introduction;
+pub use server::banner::Banner;
 pub use server::core_dumps::forbid_core_dumps;
 pub use server::{Ended, Server, StartError, health_check, run};
 pub use telemetry::logging;

@@ -11,11 +11,11 @@ use server::config::{
     parse_args,
 };
 use server::secrets::{self, ServerSecrets};
-use server::{Ended, Introduction, Server, health_check, logging};
+use server::{Banner, Ended, Server, health_check, logging};
 use shared::secrets::Secrets;
 use store::migration;
 use store::postgres::drain;
-use store::sqlite::copies;
+use store::sqlite::backup;
 use tokio::net::TcpListener;
 use tokio::signal::unix::{SignalKind, signal};
 use tokio_util::sync::CancellationToken;
@@ -76,10 +76,10 @@ fn run(command: Command) -> anyhow::Result<()> {
             Ok(())
         }
         Command::Backup { given, file, force } => {
-            print(&copies::backup(&own_data_dir(&given)?, &file, force)?.to_string())
+            print(&backup::backup(&own_data_dir(&given)?, &file, force)?.to_string())
         }
         Command::Restore { given, file } => {
-            print(&copies::restore(&own_data_dir(&given)?, &file)?.to_string())
+            print(&backup::restore(&own_data_dir(&given)?, &file)?.to_string())
         }
         Command::Drain(given) => {
             print(&drain(&data_dir(&given), &needed_url(&given)?)?.to_string())
@@ -189,7 +189,7 @@ fn stop_at_signal(
 }
 
 async fn introduce(server: &Server, secrets: &ServerSecrets) -> anyhow::Result<()> {
-    let introduction = Introduction {
+    let introduction = Banner {
         local_url: server.local_url(),
         network_url: server.network_url(),
         secrets: &secrets.secrets,

@@ -9,7 +9,7 @@ use std::path::{Path, PathBuf};
 
 use shared::env_file;
 use shared::secrets::{CLIENT_KEY, INVITE_SECRET, PRIVATE_KEY, PUBLIC_KEY, Secrets};
-use store::data_dir::{DataFolder, FolderError};
+use store::data_dir::{DataDir, DataDirError};
 use store::random;
 
 use crate::secrets::signing_key::{SigningKey, SigningKeyError};
@@ -59,7 +59,7 @@ pub enum SecretsError {
     },
     /// Another server may be about to make them.
     #[error(transparent)]
-    Folder(#[from] FolderError),
+    Folder(#[from] DataDirError),
 }
 
 impl ServerSecrets {
@@ -119,7 +119,7 @@ fn checked_key_pair(kept: &Secrets, path: &Path) -> Result<(String, String), Sec
 }
 
 fn kept_or_made(data_dir: &Path) -> Result<(PathBuf, Secrets), SecretsError> {
-    let folder = DataFolder(data_dir);
+    let folder = DataDir(data_dir);
     let path = folder.secrets();
     let secrets = match kept(&path)? {
         Some(secrets) => secrets,
@@ -144,7 +144,7 @@ fn kept(path: &Path) -> Result<Option<Secrets>, SecretsError> {
 }
 
 /// Makes the secrets, unless another server was quicker: nobody else may use the folder meanwhile.
-fn made(folder: DataFolder<'_>, path: &Path) -> Result<Secrets, SecretsError> {
+fn made(folder: DataDir<'_>, path: &Path) -> Result<Secrets, SecretsError> {
     let failed = |cause| SecretsError::File {
         path: path.into(),
         cause,
@@ -241,7 +241,7 @@ mod tests {
     #[test]
     fn a_file_without_a_secret_is_refused() {
         let dir = tempfile::tempdir().unwrap();
-        let file = DataFolder(dir.path()).secrets();
+        let file = DataDir(dir.path()).secrets();
         for (text, missing) in [
             ("", CLIENT_KEY),
             ("CLIENT_API_KEY=abcdefghijklmnop\n", INVITE_SECRET),
@@ -261,7 +261,7 @@ mod tests {
     #[test]
     fn a_file_that_cannot_be_read_is_refused_and_left_alone() {
         let dir = tempfile::tempdir().unwrap();
-        let file = DataFolder(dir.path()).secrets();
+        let file = DataDir(dir.path()).secrets();
         std::fs::create_dir(&file).unwrap();
         assert!(refusal(dir.path()).contains("check its permissions"));
         std::fs::remove_dir(&file).unwrap();
@@ -278,7 +278,7 @@ mod tests {
     #[test]
     fn a_key_in_the_file_that_is_none_is_refused_with_the_files_name() {
         let dir = tempfile::tempdir().unwrap();
-        let file = DataFolder(dir.path()).secrets();
+        let file = DataDir(dir.path()).secrets();
         let good = complete(dir.path());
         let cut = &good.private_key_b64[..400];
         let lines = good.to_lines().replace(&good.private_key_b64, cut);
@@ -305,7 +305,7 @@ mod tests {
             std::thread::spawn(move || ServerSecrets::complete(&given(&[]), &data_dir))
         };
         let both = [start(), start()].map(|thread| thread.join().unwrap());
-        let kept = std::fs::read_to_string(DataFolder(dir.path()).secrets()).unwrap();
+        let kept = std::fs::read_to_string(DataDir(dir.path()).secrets()).unwrap();
         let mut makers = 0;
         for secrets in both {
             match secrets {
@@ -313,7 +313,7 @@ mod tests {
                     makers += 1;
                     assert_eq!(secrets.secrets.to_lines(), kept);
                 }
-                Err(SecretsError::Folder(FolderError::InUse(_))) => {}
+                Err(SecretsError::Folder(DataDirError::InUse(_))) => {}
                 Err(error) => panic!("{error}"),
             }
         }

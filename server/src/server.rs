@@ -17,7 +17,7 @@ use shared::envelope::KeyRing;
 use shared::mnemonic::ClientKey;
 use shared::secrets::Secrets;
 use shared::wire::WorkerLimits;
-use store::blobs::Storage;
+use store::blobs::BlobStore;
 use store::blobs::slices::Slices;
 use store::clock::Clock;
 use store::postgres::PostgresStore;
@@ -31,7 +31,7 @@ use tokio_util::sync::CancellationToken;
 use crate::api::openapi;
 use crate::api::router::router;
 use crate::app::{App, AppParts, PublicKey};
-use crate::auth::admin_actions::Orders;
+use crate::auth::admin_actions::AdminActions;
 use crate::auth::client_keys::ClientKeys;
 use crate::auth::invites::{InviteKey, InviteRules, InviteTerms, Invites};
 use crate::auth::session_token::SessionTokens;
@@ -49,7 +49,7 @@ use crate::net::reach;
 use crate::secrets::settings::SecretSettings;
 use crate::secrets::signing_key::{SigningKey, SigningKeyError};
 use crate::settings::Secret;
-use crate::telemetry::metrics::Instruments;
+use crate::telemetry::metrics::Metrics;
 
 /// Time for sockets to hear that we stop, beyond the grace for requests.
 const SOCKETS_GRACE: Duration = Duration::from_secs(3);
@@ -173,7 +173,7 @@ impl Server {
         }
         let unfinished = store.unfinished_jobs().await?;
         let ended = store.ended_jobs(MAX_LISTED).await?;
-        let storage = Storage::open(
+        let storage = BlobStore::open(
             &config.store.data_dir,
             config.storage.into(),
             Arc::clone(&store),
@@ -195,10 +195,10 @@ impl Server {
             reclaim_ms: config.dispatch.reclaim_ms,
             ..SchedulerConfig::default()
         };
-        let instruments = Arc::new(Instruments::default());
+        let instruments = Arc::new(Metrics::default());
         let slices = Arc::<Slices>::default();
         let signer = Signer::start(Arc::clone(&key), Arc::clone(&slices));
-        let orders = Arc::new(Orders::load(Arc::clone(&store), clock).await?);
+        let admin_actions = Arc::new(AdminActions::load(Arc::clone(&store), clock).await?);
         let struck = Arc::<Notify>::default();
         let pages = Pages::new(config.pages.clone(), config.edge.base_path.clone());
         let (dispatch, dispatch_task) = Dispatch::start(
@@ -209,7 +209,7 @@ impl Server {
                 store: Arc::clone(&store),
                 storage: Arc::clone(&storage),
                 signer: signer.clone(),
-                orders: Arc::clone(&orders),
+                admin_actions: Arc::clone(&admin_actions),
                 events: config.events,
                 retention: config.store.retention,
                 instruments: Arc::clone(&instruments),
@@ -222,7 +222,7 @@ impl Server {
         let peers = Arc::new(Peers::new(Arc::clone(&store)));
         let reputation = ReputationKeeper {
             store: Arc::clone(&store),
-            orders: Arc::clone(&orders),
+            admin_actions: Arc::clone(&admin_actions),
             dispatch: dispatch.clone(),
             peers: Arc::clone(&peers),
             struck,
@@ -231,7 +231,7 @@ impl Server {
         let previous_secret = previous_secret.map(Secret::reveal);
         let invites = Invites::load(
             Arc::clone(&store),
-            Arc::clone(&orders),
+            Arc::clone(&admin_actions),
             InviteKey::new(&secrets.worker_invite_secret, previous_secret),
             key.kid(),
             invite_rules(&config),
@@ -245,7 +245,7 @@ impl Server {
             clock,
             store: Arc::clone(&store),
             invites: Arc::clone(&invites),
-            orders: Arc::clone(&orders),
+            admin_actions: Arc::clone(&admin_actions),
             tokens: Arc::clone(&tokens),
             dispatch: dispatch.clone(),
             signer,
@@ -291,14 +291,14 @@ impl Server {
             under_way: Default::default(),
             invites,
             listener: address,
-            orders,
+            admin_actions,
             tokens,
             store,
             storage,
             slices,
             dispatch,
             streams: Default::default(),
-            followed: Default::default(),
+            feeds: Default::default(),
             peers,
             gateway: Arc::new(gateway),
             instruments,

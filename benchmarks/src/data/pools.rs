@@ -8,7 +8,7 @@ use std::process::Command;
 use std::time::Instant;
 
 use anyhow::{Result, ensure};
-use sdk::{Client, Patience};
+use sdk::{Client, PollOptions};
 use serde_json::json;
 use shared::api::{Args, ResultsEnd, RunRequest};
 
@@ -111,7 +111,7 @@ fn pool(program: &str, arguments: &[&str], count: u64, steps: u64) -> Result<Map
 
 /// From before the items are sent until their results are here.
 fn ours(client: &Client, count: u64, steps: u64) -> Result<Mapped> {
-    let patience = Patience {
+    let patience = PollOptions {
         limit: JOB_LIMIT,
         pause: std::time::Duration::from_millis(50),
         listens: true,

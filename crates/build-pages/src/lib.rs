@@ -24,7 +24,7 @@ const BUILDER: &str = "page-builder";
 
 /// What is asked of the pages.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Demand {
+pub enum Mode {
     /// To be there soon, of whatever size.
     Quick,
     /// To be small.
@@ -33,7 +33,7 @@ pub enum Demand {
     WithinBudget,
 }
 
-impl Demand {
+impl Mode {
     const ALL: [(&'static str, Self); 3] = [
         ("quick", Self::Quick),
         ("small", Self::Small),
@@ -55,7 +55,7 @@ impl Demand {
 
 /// Which pages are built, and where.
 #[derive(Debug)]
-pub struct Order<'a> {
+pub struct BuildRequest<'a> {
     /// The repository.
     pub root: &'a Path,
     /// A folder of its own for what is compiled on the way: a cargo that waits for the pages has locked its own.
@@ -63,12 +63,12 @@ pub struct Order<'a> {
     /// The folder that comes to hold the pages and nothing else.
     pub dist: &'a Path,
     /// What is asked of them.
-    pub demand: Demand,
+    pub demand: Mode,
 }
 
 /// Why there are no pages.
 #[derive(Debug)]
-pub enum Fault {
+pub enum BuildError {
     /// The compiler cannot make programs for browsers.
     NoTarget,
     /// A program cannot be started.
@@ -79,7 +79,7 @@ pub enum Fault {
     Step(&'static str, ExitStatus),
 }
 
-impl fmt::Display for Fault {
+impl fmt::Display for BuildError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::NoTarget => write!(
@@ -93,21 +93,21 @@ impl fmt::Display for Fault {
     }
 }
 
-impl std::error::Error for Fault {}
+impl std::error::Error for BuildError {}
 
 /// Builds the pages that a release has inside, and returns their folder. `target` is what the release is built into.
 /// Whoever asks first builds them, and others wait for that.
 ///
 /// # Errors
-/// See [`Fault`].
-pub fn for_release(root: &Path, target: &Path) -> Result<PathBuf, Fault> {
+/// See [`BuildError`].
+pub fn for_release(root: &Path, target: &Path) -> Result<PathBuf, BuildError> {
     let target = target.join(TARGET);
     let dist = target.join("pages");
-    build(&Order {
+    build(&BuildRequest {
         root,
         target: &target,
         dist: &dist,
-        demand: Demand::Small,
+        demand: Mode::Small,
     })?;
     Ok(dist)
 }
@@ -115,12 +115,12 @@ pub fn for_release(root: &Path, target: &Path) -> Result<PathBuf, Fault> {
 /// Builds the pages, unless they are already what would come out. What the steps say goes to stderr.
 ///
 /// # Errors
-/// See [`Fault`].
-pub fn build(order: &Order<'_>) -> Result<(), Fault> {
+/// See [`BuildError`].
+pub fn build(order: &BuildRequest<'_>) -> Result<(), BuildError> {
     if !has_wasm_target()? {
-        return Err(Fault::NoTarget);
+        return Err(BuildError::NoTarget);
     }
-    let _one_at_a_time = lock(order.target).map_err(Fault::Folder)?;
+    let _one_at_a_time = lock(order.target).map_err(BuildError::Folder)?;
     let host = host()?;
     // The machine that builds may not be the one that the server is built for.
     let mut compile = inner_cargo();
@@ -157,7 +157,7 @@ fn lock(target: &Path) -> io::Result<File> {
 ///
 /// # Errors
 /// There is no compiler.
-pub fn has_wasm_target() -> Result<bool, Fault> {
+pub fn has_wasm_target() -> Result<bool, BuildError> {
     let libraries = rustc(&["--print", "target-libdir", "--target", WASM_TARGET])?;
     Ok(Path::new(libraries.trim()).is_dir())
 }
@@ -166,28 +166,28 @@ pub fn has_wasm_target() -> Result<bool, Fault> {
 ///
 /// # Errors
 /// There is no compiler.
-pub fn host() -> Result<String, Fault> {
+pub fn host() -> Result<String, BuildError> {
     Ok(rustc(&["--print", "host-tuple"])?.trim().to_owned())
 }
 
-fn rustc(arguments: &[&str]) -> Result<String, Fault> {
+fn rustc(arguments: &[&str]) -> Result<String, BuildError> {
     const NAME: &str = "rustc";
     let program = std::env::var_os("RUSTC").map_or_else(|| NAME.into(), PathBuf::from);
     let output = Command::new(program).args(arguments).output();
-    let output = output.map_err(|error| Fault::Start(NAME, error))?;
+    let output = output.map_err(|error| BuildError::Start(NAME, error))?;
     if !output.status.success() {
-        return Err(Fault::Step(NAME, output.status));
+        return Err(BuildError::Step(NAME, output.status));
     }
     Ok(String::from_utf8_lossy(&output.stdout).into_owned())
 }
 
-fn run(step: &'static str, root: &Path, command: &mut Command) -> Result<(), Fault> {
+fn run(step: &'static str, root: &Path, command: &mut Command) -> Result<(), BuildError> {
     let status = command.current_dir(root).stdout(io::stderr()).status();
-    let status = status.map_err(|error| Fault::Start(step, error))?;
+    let status = status.map_err(|error| BuildError::Start(step, error))?;
     if status.success() {
         Ok(())
     } else {
-        Err(Fault::Step(step, status))
+        Err(BuildError::Step(step, status))
     }
 }
 
@@ -197,11 +197,11 @@ mod tests {
 
     #[test]
     fn a_demand_is_known_by_its_name() {
-        for (name, demand) in Demand::ALL {
+        for (name, demand) in Mode::ALL {
             assert_eq!(demand.name(), name);
-            assert_eq!(Demand::of_name(name), Some(demand));
+            assert_eq!(Mode::of_name(name), Some(demand));
         }
-        assert_eq!(Demand::of_name("large"), None);
+        assert_eq!(Mode::of_name("large"), None);
     }
 
     #[test]

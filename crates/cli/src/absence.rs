@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use sdk::{CallError, Client, Patience};
+use sdk::{CallError, Client, PollOptions};
 
 use crate::failure::Failure;
 use crate::output;
@@ -12,7 +12,7 @@ use crate::progress::Progress;
 pub(crate) const FOREVER: Duration = Duration::from_secs(365 * 24 * 3600);
 
 /// How a server is waited for that was there.
-pub(crate) const PATIENCE: Patience = Patience {
+pub(crate) const PATIENCE: PollOptions = PollOptions {
     limit: FOREVER,
     pause: Duration::from_secs(3),
     listens: true,

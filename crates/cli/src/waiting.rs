@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use clap::Command;
-use sdk::{CallError, Client, Patience};
+use sdk::{CallError, Client, PollOptions};
 use serde_json::Value;
 
 use crate::absence::{Absence, FOREVER};
@@ -22,7 +22,7 @@ const PAUSE: Duration = Duration::from_millis(700);
 /// How a job is waited for, and what is printed of it.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Wait {
-    patience: Patience,
+    patience: PollOptions,
     /// Nobody chose the limit: while a job cannot begin it does not count for people.
     is_usual: bool,
     /// Nothing but the job's last state, for programs.
@@ -60,7 +60,7 @@ impl Wait {
             },
         };
         Ok(Self {
-            patience: Patience {
+            patience: PollOptions {
                 limit,
                 pause: PAUSE,
                 listens: false,
@@ -74,7 +74,7 @@ impl Wait {
     /// However long it takes.
     pub(crate) fn to_the_end(args: &Typed) -> Self {
         Self {
-            patience: Patience {
+            patience: PollOptions {
                 limit: FOREVER,
                 pause: PAUSE,
                 listens: true,
@@ -186,7 +186,7 @@ fn watch(
 pub(crate) fn until_ended(
     client: &Client,
     job: &str,
-    patience: Patience,
+    patience: PollOptions,
     progress: &Progress,
     mut look: impl FnMut(&Value),
 ) -> Result<Option<Value>, Failure> {

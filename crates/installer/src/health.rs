@@ -10,7 +10,7 @@ use std::thread;
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, bail, ensure};
-use sdk::Answer;
+use sdk::Reply;
 use serde_json::Value;
 use shared::secrets::PUBLIC_KEY;
 
@@ -146,7 +146,7 @@ fn check_address(site: &Site, bearer: &str) -> Result<()> {
 }
 
 /// The JSON of a 200.
-fn json_of(answer: &Answer, otherwise: &str) -> Result<Value> {
+fn json_of(answer: &Reply, otherwise: &str) -> Result<Value> {
     match answer.json::<Value>() {
         Some(json) if answer.status == 200 => Ok(json),
         Some(json) if json["error"].is_string() => bail!(
@@ -159,7 +159,7 @@ fn json_of(answer: &Answer, otherwise: &str) -> Result<Value> {
 }
 
 /// Status, program and the beginning of the text.
-fn shown(answer: &Answer) -> String {
+fn shown(answer: &Reply) -> String {
     let text = answer.text();
     let words = text.split_whitespace().collect::<Vec<_>>().join(" ");
     let start: String = words

@@ -14,7 +14,7 @@ use crate::changes::Changes;
 use crate::data::Data;
 use crate::env_file::{EnvFile, GRACE_MS, KeyChange};
 use crate::health::{self, Site};
-use crate::options::{Options, Order, REMEMBERED};
+use crate::options::{Action, Options, REMEMBERED};
 use crate::proxy::{self, Found, Installed, Wanted};
 use crate::release::{self, Release};
 use crate::report::Report;
@@ -23,7 +23,7 @@ use crate::source::Source;
 use crate::{TAKEN_BACK, fail2ban, firewall, interrupt, packages};
 
 /// The step that failed, and why.
-type Fault = (&'static str, anyhow::Error);
+type StepError = (&'static str, anyhow::Error);
 
 /// One run.
 #[derive(Debug)]
@@ -31,7 +31,7 @@ pub(crate) struct Installation<'r> {
     pub options: &'r Options,
     /// What held until now, if this is an update.
     pub earlier: Option<&'r Options>,
-    pub order: &'r Order,
+    pub order: &'r Action,
     pub changes: Changes,
     pub report: &'r mut Report,
     /// The service was started anew, so it must be again if the update is taken back.
@@ -42,7 +42,7 @@ impl<'r> Installation<'r> {
     pub(crate) fn new(
         options: &'r Options,
         earlier: Option<&'r Options>,
-        order: &'r Order,
+        order: &'r Action,
         report: &'r mut Report,
     ) -> Self {
         Self {
@@ -102,7 +102,7 @@ impl<'r> Installation<'r> {
         self.report.close(&[], left);
     }
 
-    fn steps(&mut self) -> Result<(EnvFile, KeyChange), Fault> {
+    fn steps(&mut self) -> Result<(EnvFile, KeyChange), StepError> {
         let source = step("machine", self.check_machine())?;
         let found = step("web server", self.find_proxy())?;
         if !matches!(source, Source::Given(_)) {
@@ -375,7 +375,7 @@ fn is_empty(folder: &Path) -> bool {
 }
 
 /// Names the step that an error comes from. Who wants all this to end makes the step fail that was at work.
-fn step<T>(name: &'static str, done: Result<T>) -> Result<T, Fault> {
+fn step<T>(name: &'static str, done: Result<T>) -> Result<T, StepError> {
     done.and_then(|made| interrupt::check().map(|()| made))
         .map_err(|error| (name, error))
 }

@@ -33,7 +33,7 @@ use changes::Changes;
 use command::Run;
 use env_file::{EnvFile, KeyChange};
 use install::Installation;
-use options::{Options, Order};
+use options::{Action, Options};
 use report::Report;
 
 pub use options::Typed;
@@ -101,11 +101,11 @@ fn carry_out(
 ) -> (Report, Option<(EnvFile, KeyChange)>) {
     let order = &typed.order;
     let name = match order {
-        Order {
+        Action {
             uninstall: true, ..
         } => "uninstall",
-        Order { rollback: true, .. } => "rollback",
-        Order { .. } => "install",
+        Action { rollback: true, .. } => "rollback",
+        Action { .. } => "install",
     };
     let mut report = Report::new(name, order.dry_run, is_live);
     for ignored in typed.ignored() {
@@ -139,7 +139,7 @@ fn carry_out(
 }
 
 /// What a run changes is written down there.
-fn journal(options: &Options, order: &Order) -> Changes {
+fn journal(options: &Options, order: &Action) -> Changes {
     match order.dry_run {
         true => Changes::dry(),
         false => Changes::new().keeping_originals_in(options.app_dir.join(ORIGINALS)),

@@ -31,7 +31,7 @@ pub struct Typed {
     #[command(flatten)]
     wishes: Wishes,
     #[command(flatten)]
-    pub(crate) order: Order,
+    pub(crate) order: Action,
 }
 
 /// What holds until it is typed otherwise. Each is optional, to tell what was typed.
@@ -95,7 +95,7 @@ struct Wishes {
 
 /// What to do this time.
 #[derive(Debug, Clone, clap::Args)]
-pub(crate) struct Order {
+pub(crate) struct Action {
     /// Where everything is kept
     #[arg(long, value_name = "FOLDER", default_value = APP_DIR)]
     pub app_dir: PathBuf,

@@ -7,11 +7,11 @@ mod caddy;
 mod container;
 mod content;
 mod host;
+mod location;
 mod marks;
 mod nginx;
 mod owners;
 mod pattern;
-mod place;
 mod search;
 
 use std::collections::BTreeMap;
@@ -23,10 +23,10 @@ use serde::{Deserialize, Serialize};
 
 use self::marks::Mark;
 use self::owners::Owner;
-use self::place::Place;
 use crate::changes::Changes;
 use crate::command::Run;
 use crate::health::Site;
+use crate::proxy::location::ProxyLocation;
 
 /// `--proxy-mode`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, clap::ValueEnum, Serialize, Deserialize)]
@@ -134,7 +134,7 @@ struct Plan {
 /// A proxy that can be configured.
 trait Proxy {
     /// Where it runs.
-    fn place(&self) -> &Place;
+    fn place(&self) -> &ProxyLocation;
     /// What it is called where it runs on this machine.
     fn host_mode(&self) -> Mode;
     /// Its name for people, such as `nginx 1.22.1`.
@@ -172,8 +172,8 @@ pub fn find(wanted: &Wanted) -> Result<Option<Found>> {
     change(&*proxy, &plan.edits, &mut Changes::dry())?;
     Ok(Some(Found {
         mode: match proxy.place() {
-            Place::Host(_) => proxy.host_mode(),
-            Place::Container(_) => Mode::DockerProxy,
+            ProxyLocation::Host(_) => proxy.host_mode(),
+            ProxyLocation::Container(_) => Mode::DockerProxy,
         },
         name: format!("{}, {}", proxy.version()?, plan.file.display()),
         upstream,

@@ -13,7 +13,7 @@ use anyhow::{Context, Result, bail, ensure};
 use crate::account;
 use crate::changes::Changes;
 use crate::command::Run;
-use crate::options::{Options, Order, SourceMode};
+use crate::options::{Action, Options, SourceMode};
 use crate::programs::{Programs, SERVER};
 use crate::report::Report;
 
@@ -42,7 +42,7 @@ impl Source {
     ///
     /// # Errors
     /// What was typed is not there.
-    pub(crate) fn choose(options: &Options, order: &Order) -> Result<Self> {
+    pub(crate) fn choose(options: &Options, order: &Action) -> Result<Self> {
         if let Some(binary) = &order.binary {
             ensure!(binary.is_file(), "--binary {} is no file", binary.display());
             return Ok(Self::Given(std::path::absolute(binary)?));
@@ -95,7 +95,7 @@ impl Source {
     pub(crate) fn programs(
         &self,
         options: &Options,
-        order: &Order,
+        order: &Action,
         changes: &mut Changes,
         report: &mut Report,
     ) -> Result<Programs> {

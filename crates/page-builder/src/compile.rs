@@ -3,7 +3,7 @@
 use std::path::{Path, PathBuf};
 
 use anyhow::{Context, Result, ensure};
-use build_pages::{Demand, WASM_TARGET, inner_cargo};
+use build_pages::{Mode, WASM_TARGET, inner_cargo};
 
 /// The programs by the name that their assets have.
 const PROGRAMS: [(&str, &str); 3] = [
@@ -16,11 +16,11 @@ const PROGRAMS: [(&str, &str); 3] = [
 pub(crate) fn programs(
     root: &Path,
     target: &Path,
-    demand: Demand,
+    demand: Mode,
 ) -> Result<Vec<(&'static str, PathBuf)>> {
     let (profile, folder) = match demand {
-        Demand::Quick => ("dev", "debug"),
-        Demand::Small | Demand::WithinBudget => ("wasm", "wasm"),
+        Mode::Quick => ("dev", "debug"),
+        Mode::Small | Mode::WithinBudget => ("wasm", "wasm"),
     };
     let compile = |packages: &[&str]| compile(root, target, profile, packages);
     compile(&[
@@ -28,7 +28,7 @@ pub(crate) fn programs(
         "--package=client-wasm",
         "--package=unpacker",
     ])?;
-    if demand == Demand::WithinBudget {
+    if demand == Mode::WithinBudget {
         // For a test. By itself, as what it wants of `shared` would come into the pages.
         compile(&["--package=wasm-check"])?;
     }

@@ -7,7 +7,7 @@ use std::io::Write;
 use std::path::{Path, PathBuf};
 
 use anyhow::{Context, Result, ensure};
-use build_pages::Demand;
+use build_pages::Mode;
 use sha2::{Digest, Sha256};
 
 use crate::assets::{Assets, Page};
@@ -62,19 +62,19 @@ pub(crate) fn write(
 }
 
 /// Prints what each page weighs and, where that is demanded, refuses one that weighs too much.
-pub(crate) fn check_budgets(pages: &[(String, Page)], sizes: &Sizes, demand: Demand) -> Result<()> {
+pub(crate) fn check_budgets(pages: &[(String, Page)], sizes: &Sizes, demand: Mode) -> Result<()> {
     for (what, files, budget) in BUDGETS {
         let bytes = weight(pages, sizes, files)?;
         println!("{what}: {bytes} of {budget} bytes (brotli)");
         ensure!(
-            demand != Demand::WithinBudget || bytes <= budget,
+            demand != Mode::WithinBudget || bytes <= budget,
             "the {what} weighs {bytes} bytes, at most {budget} are allowed"
         );
     }
     let editor = sizes.get(EDITOR).copied().unwrap_or_default();
     println!("editor of the client page: {editor} of {EDITOR_BUDGET} bytes (brotli)");
     ensure!(
-        demand != Demand::WithinBudget || editor <= EDITOR_BUDGET,
+        demand != Mode::WithinBudget || editor <= EDITOR_BUDGET,
         "the editor weighs {editor} bytes, at most {EDITOR_BUDGET} are allowed"
     );
     Ok(())
@@ -130,7 +130,7 @@ impl Stamp {
         licences: &str,
         root: &Path,
         dist: &Path,
-        demand: Demand,
+        demand: Mode,
     ) -> Result<Self> {
         let (_, first) = programs.first().context("there are programs to stamp")?;
         let mut hash = Sha256::new();
@@ -230,11 +230,11 @@ mod tests {
                 ("client.wasm".into(), client),
             ])
         };
-        let strict = Demand::WithinBudget;
+        let strict = Mode::WithinBudget;
         check_budgets(&pages, &sizes(100_000, 100_000), strict).unwrap();
         check_budgets(&pages, &sizes(150_000, 100_000), strict).unwrap_err();
         check_budgets(&pages, &sizes(100_000, 200_000), strict).unwrap_err();
-        check_budgets(&pages, &sizes(900_000, 900_000), Demand::Small).unwrap();
+        check_budgets(&pages, &sizes(900_000, 900_000), Mode::Small).unwrap();
     }
 
     #[test]

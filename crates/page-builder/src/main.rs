@@ -25,7 +25,7 @@ mod sources;
 use std::path::Path;
 
 use anyhow::{Context, Result, bail};
-use build_pages::Demand;
+use build_pages::Mode;
 
 /// Builds the pages, unless they are already what would come out.
 fn main() -> Result<()> {
@@ -33,7 +33,7 @@ fn main() -> Result<()> {
     let [target, dist, demand] = &words[..] else {
         bail!("run `cargo xtask wasm`, which says what to build and where");
     };
-    let demand = demand.to_str().and_then(Demand::of_name);
+    let demand = demand.to_str().and_then(Mode::of_name);
     let demand = demand.context("no such demand is known")?;
     build(
         &std::env::current_dir()?,
@@ -43,7 +43,7 @@ fn main() -> Result<()> {
     )
 }
 
-fn build(root: &Path, target: &Path, dist: &Path, demand: Demand) -> Result<()> {
+fn build(root: &Path, target: &Path, dist: &Path, demand: Mode) -> Result<()> {
     let programs = compile::programs(root, target, demand)?;
     let packs = packs::make(root, target, demand)?;
     let licences = licences::render(root)?;

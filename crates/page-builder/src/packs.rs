@@ -9,7 +9,7 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 
 use anyhow::{Context, Result, ensure};
-use build_pages::Demand;
+use build_pages::Mode;
 use sha2::{Digest, Sha256};
 
 use crate::digest::hex_sha256;
@@ -31,7 +31,7 @@ const WASM: [&str; 3] = ["memory.js", "wasi.js", "run.js"];
 pub(crate) type Pack = (&'static str, Vec<u8>);
 
 /// Makes the packs, or takes those that `target` has.
-pub(crate) fn make(root: &Path, target: &Path, demand: Demand) -> Result<Vec<Pack>> {
+pub(crate) fn make(root: &Path, target: &Path, demand: Mode) -> Result<Vec<Pack>> {
     let languages = root.join(LANGUAGES);
     let mut packs = vec![("wasm.pack", wasm(&languages.join("wasm"))?)];
     if has_node() {
@@ -59,7 +59,7 @@ fn has_node() -> bool {
 }
 
 /// `folder` is for what it is made of, and for what came out.
-fn python(sources: &Path, folder: &Path, demand: Demand) -> Result<Vec<u8>> {
+fn python(sources: &Path, folder: &Path, demand: Mode) -> Result<Vec<u8>> {
     let mut hash = Sha256::new();
     for name in PYTHON {
         hash.update(Sha256::digest(read(&sources.join(name))?));
@@ -68,11 +68,7 @@ fn python(sources: &Path, folder: &Path, demand: Demand) -> Result<Vec<u8>> {
     let kept = |quality| folder.join(format!("{key}-{quality}.pack"));
     // The best takes seven minutes, and gives a tenth less.
     let (quick, small) = (5, 9);
-    let quality = if demand == Demand::Quick {
-        quick
-    } else {
-        small
-    };
+    let quality = if demand == Mode::Quick { quick } else { small };
     for quality in [small, quality] {
         if let Ok(pack) = fs::read(kept(quality)) {
             return Ok(pack);

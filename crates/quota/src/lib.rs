@@ -3,5 +3,5 @@
 mod semaphore;
 mod shares;
 
-pub use semaphore::Lines;
-pub use shares::{Claim, Lack, Shares};
+pub use semaphore::KeyedSemaphore;
+pub use shares::{Claim, FairQuota, QuotaError};

@@ -8,15 +8,15 @@ use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
 /// Who waits here has a connection, and those are bounded.
 #[derive(Debug)]
-pub struct Lines<S, const AT_ONCE: usize>(Mutex<HashMap<S, Arc<Semaphore>>>);
+pub struct KeyedSemaphore<S, const AT_ONCE: usize>(Mutex<HashMap<S, Arc<Semaphore>>>);
 
-impl<S, const AT_ONCE: usize> Default for Lines<S, AT_ONCE> {
+impl<S, const AT_ONCE: usize> Default for KeyedSemaphore<S, AT_ONCE> {
     fn default() -> Self {
         Self(Mutex::default())
     }
 }
 
-impl<S: Eq + Hash, const AT_ONCE: usize> Lines<S, AT_ONCE> {
+impl<S: Eq + Hash, const AT_ONCE: usize> KeyedSemaphore<S, AT_ONCE> {
     /// Waits for a place, which is had until it is dropped.
     pub async fn enter(&self, subject: S) -> OwnedSemaphorePermit {
         let place = self.line(subject).acquire_owned().await;
@@ -41,7 +41,7 @@ mod tests {
 
     #[tokio::test]
     async fn so_many_are_at_one_subject_and_those_of_another_pass_who_waits() {
-        let lines = Lines::<&str, 2>::default();
+        let lines = KeyedSemaphore::<&str, 2>::default();
         let (first, _second) = (lines.enter("ada").await, lines.enter("ada").await);
         assert!(lines.enter("ada").now_or_never().is_none());
         assert!(lines.enter("ben").now_or_never().is_some());

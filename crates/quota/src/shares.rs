@@ -32,7 +32,7 @@ impl Claim {
 
 /// Why a key gets no more.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Lack {
+pub enum QuotaError {
     /// There is no more.
     All,
     /// The rest is for others.
@@ -41,13 +41,13 @@ pub enum Lack {
 
 /// So many of something, for all keys together.
 #[derive(Debug)]
-pub struct Shares {
+pub struct FairQuota {
     max: usize,
     /// Keys that have some. Each semaphore began with `max`, and lacks what its key has.
     keys: Mutex<HashMap<String, Arc<Semaphore>>>,
 }
 
-impl Shares {
+impl FairQuota {
     pub fn new(max: usize) -> Self {
         Self {
             max,
@@ -58,8 +58,8 @@ impl Shares {
     /// Takes so many, until they are dropped.
     ///
     /// # Errors
-    /// [`Lack`].
-    pub fn take(&self, claim: &Claim, count: u32) -> Result<OwnedSemaphorePermit, Lack> {
+    /// [`QuotaError`].
+    pub fn take(&self, claim: &Claim, count: u32) -> Result<OwnedSemaphorePermit, QuotaError> {
         let mut keys = self.keys.lock().unwrap_or_else(PoisonError::into_inner);
         let (mut own, mut left) = (0, self.max as u64);
         keys.retain(|key, permits| {
@@ -72,15 +72,15 @@ impl Shares {
         });
         let wanted = own + u64::from(count);
         if wanted > left {
-            return Err(Lack::All);
+            return Err(QuotaError::All);
         }
         if wanted > claim.most_of(left) {
-            return Err(Lack::Share);
+            return Err(QuotaError::Share);
         }
         let permits = keys.entry(claim.key.clone());
         let permits = permits.or_insert_with(|| Arc::new(Semaphore::new(self.max)));
         let taken = Arc::clone(permits).try_acquire_many_owned(count);
-        taken.map_err(|_| Lack::All)
+        taken.map_err(|_| QuotaError::All)
     }
 }
 
@@ -97,15 +97,18 @@ mod tests {
 
     #[test]
     fn each_key_leaves_an_eighth_of_what_the_others_leave() {
-        let shares = Shares::new(1024);
+        let shares = FairQuota::new(1024);
         let all_of = |key| {
             let taken = std::iter::from_fn(|| shares.take(&rival(key), 1).ok());
             taken.collect::<Vec<_>>()
         };
         let [ada, ben, eve] = ["ada", "ben", "eve"].map(all_of);
         assert_eq!([ada.len(), ben.len(), eve.len()], [896, 112, 14]);
-        assert_eq!(shares.take(&rival("ada"), 1).unwrap_err(), Lack::Share);
-        assert_eq!(shares.take(&rival("new"), 3).unwrap_err(), Lack::All);
+        assert_eq!(
+            shares.take(&rival("ada"), 1).unwrap_err(),
+            QuotaError::Share
+        );
+        assert_eq!(shares.take(&rival("new"), 3).unwrap_err(), QuotaError::All);
         drop((ada, eve));
         assert_eq!(all_of("ben").len(), 896 - 112);
         assert_eq!(
@@ -117,8 +120,11 @@ mod tests {
 
     #[test]
     fn the_only_key_may_have_everything() {
-        let shares = Shares::new(1024);
+        let shares = FairQuota::new(1024);
         let _all = shares.take(&Claim::default(), 1024).unwrap();
-        assert_eq!(shares.take(&Claim::default(), 1).unwrap_err(), Lack::All);
+        assert_eq!(
+            shares.take(&Claim::default(), 1).unwrap_err(),
+            QuotaError::All
+        );
     }
 }

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use shared::ids::WorkerId;
 use shared::limits::MAX_SHARD_ATTEMPTS;
 
-use crate::event::{Network, Voter};
+use crate::event::{Network, VoterId};
 
 /// Devices of which one will answer, whatever becomes of the others.
 pub(crate) const PLENTY: usize = 5;
@@ -13,13 +13,13 @@ pub(crate) const PLENTY: usize = 5;
 /// The workers that may be given work.
 #[derive(Debug, Default)]
 pub(crate) struct Active {
-    workers: BTreeMap<WorkerId, Voter>,
+    workers: BTreeMap<WorkerId, VoterId>,
     /// How many there are in each network.
     networks: BTreeMap<Network, usize>,
 }
 
 impl Active {
-    pub(crate) fn insert(&mut self, worker: WorkerId, voter: Voter) {
+    pub(crate) fn insert(&mut self, worker: WorkerId, voter: VoterId) {
         if let Some(old) = self.workers.insert(worker, voter) {
             self.leave(old.network);
         }
@@ -54,7 +54,7 @@ impl Active {
     }
 }
 
-impl Voter {
+impl VoterId {
     /// Whether `others` are other devices.
     pub(crate) fn is_new_to(self, others: &[Self]) -> bool {
         others.iter().all(|other| other.profile != self.profile)
@@ -95,9 +95,9 @@ impl<'a> Candidates<'a> {
     /// device than these, and in another network where there is one, as those of one network may all be one person's.
     pub(crate) fn may_get(
         self,
-        (worker, voter): (&WorkerId, Voter),
+        (worker, voter): (&WorkerId, VoterId),
         tried: &[WorkerId],
-        others: &[Voter],
+        others: &[VoterId],
     ) -> bool {
         if others.is_empty() {
             return self.may_run(worker, tried);
@@ -111,22 +111,22 @@ impl<'a> Candidates<'a> {
     /// and `is_wanted`.
     pub(crate) fn is_too_near(
         self,
-        voter: Voter,
-        (tried, others): (&[WorkerId], &[Voter]),
-        is_wanted: impl Fn(Voter) -> bool,
+        voter: VoterId,
+        (tried, others): (&[WorkerId], &[VoterId]),
+        is_wanted: impl Fn(VoterId) -> bool,
     ) -> bool {
-        let near = |of: Voter| others.iter().filter(|it| it.network == of.network).count();
+        let near = |of: VoterId| others.iter().filter(|it| it.network == of.network).count();
         let own = near(voter);
-        let is_better = |it: Voter| near(it) < own && it.is_new_to(others) && is_wanted(it);
+        let is_better = |it: VoterId| near(it) < own && it.is_new_to(others) && is_wanted(it);
         self.active.networks.len() > 1 && own > 0 && self.untried(tried).any(is_better)
     }
 
     /// Whether a failure is believed that `witnesses` have told of: one stranger with many names could not be all of
     /// them, or there is nobody else to ask. `voters` have answered already.
-    pub(crate) fn believe(self, witnesses: &[Voter], voters: &[Voter]) -> bool {
+    pub(crate) fn believe(self, witnesses: &[VoterId], voters: &[VoterId]) -> bool {
         let networks: BTreeSet<_> = witnesses.iter().map(|it| it.network).collect();
         let devices: BTreeSet<_> = witnesses.iter().map(|it| it.profile).collect();
-        let is_worth_asking = |(_, it): (_, Voter)| {
+        let is_worth_asking = |(_, it): (_, VoterId)| {
             it.is_new_to(witnesses)
                 && it.is_new_to(voters)
                 && (devices.len() < MAX_SHARD_ATTEMPTS || it.is_apart_from(witnesses))
@@ -135,20 +135,20 @@ impl<'a> Candidates<'a> {
     }
 
     /// Whether there is one that has neither `tried` a shard nor is among its `voters`.
-    pub(crate) fn has_untried(self, tried: &[WorkerId], voters: &[Voter]) -> bool {
+    pub(crate) fn has_untried(self, tried: &[WorkerId], voters: &[VoterId]) -> bool {
         match voters.is_empty() {
             true => self.has_other(tried),
             false => self.untried(tried).any(|it| it.is_new_to(voters)),
         }
     }
 
-    pub(crate) fn untried(self, tried: &[WorkerId]) -> impl Iterator<Item = Voter> {
+    pub(crate) fn untried(self, tried: &[WorkerId]) -> impl Iterator<Item = VoterId> {
         let untried = self.willing().filter(|(it, _)| !tried.contains(it));
         untried.map(|(_, voter)| voter)
     }
 
     /// Whether there is one that may answer a shard that `others` have answered.
-    pub(crate) fn has_voter(self, others: &[Voter]) -> bool {
+    pub(crate) fn has_voter(self, others: &[VoterId]) -> bool {
         self.willing().any(|(_, voter)| voter.is_new_to(others))
     }
 
@@ -159,12 +159,12 @@ impl<'a> Candidates<'a> {
     }
 
     /// Whether so many may answer it that one more will soon.
-    pub(crate) fn has_plenty(self, others: &[Voter]) -> bool {
+    pub(crate) fn has_plenty(self, others: &[VoterId]) -> bool {
         let new = self.willing().filter(|(_, voter)| voter.is_new_to(others));
         new.take(PLENTY).count() == PLENTY
     }
 
-    fn willing(self) -> impl Iterator<Item = (&'a WorkerId, Voter)> {
+    fn willing(self) -> impl Iterator<Item = (&'a WorkerId, VoterId)> {
         let workers = self.active.workers.iter();
         let willing = workers.filter(move |(worker, _)| !self.refusers.contains(*worker));
         willing.map(|(worker, voter)| (worker, *voter))
@@ -180,8 +180,8 @@ mod tests {
         names.split(' ').map(|name| name.parse().unwrap()).collect()
     }
 
-    fn voter(profile: u128, network: u128) -> Voter {
-        Voter {
+    fn voter(profile: u128, network: u128) -> VoterId {
+        VoterId {
             profile: Profile(profile),
             network: Network(network),
             class: 0,
@@ -215,7 +215,7 @@ mod tests {
     #[test]
     fn answers_are_confirmed_by_other_devices_and_from_elsewhere_where_there_is_an_elsewhere() {
         let (mut active, refusers) = (active("a b"), BTreeSet::new());
-        let may_vote = |active: &Active, it: Voter| {
+        let may_vote = |active: &Active, it: VoterId| {
             let candidates = Candidates {
                 active,
                 refusers: &refusers,

@@ -1,7 +1,7 @@
 //! Results that count only once others have confirmed them.
 //!
 //! Lives here: who has answered which shard, and what follows from an answer more. Not here: who is asked next
-//! (`supply`), what a result does that counts (`job`), and how many wrong ones that may leave (`estimate`).
+//! (`pending_shards`), what a result does that counts (`job`), and how many wrong ones that may leave (`estimate`).
 //!
 //! *Quorum*: a shard counts once enough devices have given the same answer. *Adaptive*: so are the shards of devices
 //! that have not proved themselves; the answers of the others wait until one that comes after them is drawn by lot and
@@ -9,12 +9,12 @@
 //!
 //! Nothing of this is stored but what goes to other servers (`referral`). Workers keep what they were not answered for, and bring it back after a restart.
 
-mod ballot;
 mod dissent;
-mod line;
 mod referral;
 mod samples;
+mod unchecked;
 mod verdict;
+mod vote_set;
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -24,17 +24,17 @@ use shared::ids::{AttemptId, SessionId, WorkerId};
 use shared::job::{CheckRule, KnownResult, Redundancy};
 use shared::wire::ShardResult;
 
-use crate::estimate::Tally;
-use crate::event::{Profile, Voter};
+use crate::estimate::CheckStats;
+use crate::event::{Profile, VoterId};
 use crate::job::MAX_REFUSERS;
-use crate::supply::Holder;
-use crate::trust::{Proof, Skill, Trust};
+use crate::pending_shards::Holder;
+use crate::trust::{Proof, Trust, TrustScope};
 
-use ballot::{Vote, blamed, difference, excerpt, is_contradictory, is_exhausted, is_unanimous};
+use crate::checks::unchecked::{UncheckedQueue, Waited};
 use dissent::Dissent;
-use line::{Line, Waited};
+use vote_set::{Vote, blamed, difference, excerpt, is_contradictory, is_exhausted, is_unanimous};
 
-pub(crate) use line::Spared;
+pub(crate) use crate::checks::unchecked::UncheckedResults;
 
 /// Results that a worker keeps for unanswered questions, and bytes of each at most. It can keep far more, and is to go on.
 const MAX_KEPT: u32 = 256;
@@ -55,26 +55,26 @@ const MAX_NAMED: usize = 16;
 
 /// Who gives answers.
 #[derive(Debug, Clone, Copy)]
-pub(crate) struct Giver<'a> {
+pub(crate) struct ResultSource<'a> {
     pub(crate) session: SessionId,
     pub(crate) worker: &'a WorkerId,
-    pub(crate) voter: Voter,
+    pub(crate) voter: VoterId,
     /// The worker may be kept waiting: it is not about to end.
     pub(crate) may_wait: bool,
 }
 
 /// Whose answer was refuted, and what had spoken for it.
 #[derive(Debug)]
-struct Refuted {
+struct Outvoted {
     profile: Profile,
     worker: WorkerId,
-    lost: Vec<(Skill, Proof)>,
+    lost: Vec<(TrustScope, Proof)>,
     is_foreign: bool,
 }
 
 /// What becomes of an answer.
 #[derive(Debug)]
-pub(crate) enum Ruling {
+pub(crate) enum Decision {
     /// Others are to be asked as well.
     Ask { is_kept: bool },
     /// Its device has answered the shard before.
@@ -95,7 +95,7 @@ pub(crate) struct Confirmed {
     /// Workers that were refuted.
     pub(crate) refuted: Vec<WorkerId>,
     /// Their answers to other shards, which speak for nothing any more.
-    pub(crate) retracted: Vec<(u64, Voter)>,
+    pub(crate) retracted: Vec<(u64, VoterId)>,
     /// Workers that were called so, and should not have been.
     pub(crate) cleared: Vec<WorkerId>,
     /// Other answers to the same shard, of which the workers wait for word.
@@ -113,10 +113,10 @@ pub(crate) struct Checks {
     language: Language,
     /// What a shard of the job usually takes, in microseconds; `None` while nobody knows.
     shard_us: Option<u64>,
-    ballots: BTreeMap<u64, Vec<Vote>>,
+    shard_votes: BTreeMap<u64, Vec<Vote>>,
     /// Those of them in which devices differ that calculate alike.
     disputed: BTreeSet<u64>,
-    lines: BTreeMap<(Profile, SessionId), Line>,
+    lines: BTreeMap<(Profile, SessionId), UncheckedQueue>,
     places: u64,
     /// The answers of each device that were drawn, by their places, and whether others have confirmed them. What waits
     /// counts up to the first that they have not.
@@ -128,12 +128,12 @@ pub(crate) struct Checks {
     aliases: BTreeSet<WorkerId>,
     bytes: u64,
     kept: BTreeMap<SessionId, u32>,
-    refuted: Vec<Refuted>,
+    refuted: Vec<Outvoted>,
     /// Of these so many were looked at for strikes.
     judged: usize,
     struck: BTreeSet<Profile>,
     dissent: Dissent,
-    tally: Tally,
+    tally: CheckStats,
     shown: Checked,
 }
 
@@ -150,7 +150,7 @@ impl Checks {
                 known: known.iter().map(|it| (it.shard, *it)).collect(),
                 language,
                 shard_us: None,
-                ballots: BTreeMap::new(),
+                shard_votes: BTreeMap::new(),
                 disputed: BTreeSet::new(),
                 lines: BTreeMap::new(),
                 places: 0,
@@ -164,7 +164,7 @@ impl Checks {
                 judged: 0,
                 struck: BTreeSet::new(),
                 dissent: Dissent::default(),
-                tally: Tally::default(),
+                tally: CheckStats::default(),
                 shown: Checked::default(),
             })
         })
@@ -174,7 +174,7 @@ impl Checks {
     pub(crate) fn view(&self) -> Checked {
         let waiting: usize = self.lines.values().map(|line| line.answers.len()).sum();
         Checked {
-            waiting: (waiting + self.ballots.len()) as u64,
+            waiting: (waiting + self.shard_votes.len()) as u64,
             refuted_workers: {
                 let named = self.refuted.iter().map(|it| it.worker.clone());
                 named
@@ -201,8 +201,8 @@ impl Checks {
         }
     }
 
-    const fn skill(&self, voter: Voter) -> Skill {
-        Skill {
+    const fn skill(&self, voter: VoterId) -> TrustScope {
+        TrustScope {
             profile: voter.profile,
             class: voter.class,
             language: self.language,
@@ -219,17 +219,17 @@ impl Checks {
     pub(crate) fn hear(
         &mut self,
         shard: u64,
-        (is_plain, has_others): (bool, impl Fn(&[Voter]) -> bool),
-        (from, attempt): (Giver<'_>, AttemptId),
+        (is_plain, has_others): (bool, impl Fn(&[VoterId]) -> bool),
+        (from, attempt): (ResultSource<'_>, AttemptId),
         result: ShardResult,
         trust: &mut Trust,
-    ) -> Ruling {
+    ) -> Decision {
         if self.shown.is_unrepeatable {
             let follows = Confirmed {
                 heard: self.forget(shard),
                 ..Confirmed::default()
             };
-            return Ruling::Counts(result, Box::new(follows));
+            return Decision::Counts(result, Box::new(follows));
         }
         self.places += 1;
         let is_sample = match (self.wanted.rule, self.shard_us) {
@@ -242,22 +242,22 @@ impl Checks {
         let is_right = known.map(|it| it.is_told_by(result.value.as_deref(), self.wanted));
         let digest = self.digest(&result);
         let needed = self.needed();
-        let mut ballot = self.ballots.remove(&shard).unwrap_or_default();
+        let mut vote_set = self.shard_votes.remove(&shard).unwrap_or_default();
         let profile = from.voter.profile;
-        if ballot.iter().any(|it| it.voter.profile == profile) {
-            self.ballots.insert(shard, ballot);
-            return Ruling::Repeated;
+        if vote_set.iter().any(|it| it.voter.profile == profile) {
+            self.shard_votes.insert(shard, vote_set);
+            return Decision::Repeated;
         }
         self.disputed.remove(&shard);
-        let mut voters: Vec<Voter> = ballot.iter().map(|it| it.voter).collect();
+        let mut voters: Vec<VoterId> = vote_set.iter().map(|it| it.voter).collect();
         voters.push(from.voter);
-        let equal = ballot.iter().filter(|it| it.digest == digest).count() + 1;
+        let equal = vote_set.iter().filter(|it| it.digest == digest).count() + 1;
         let is_disputed = equal < voters.len() || is_right == Some(false);
         let wanted = match is_right {
             Some(true) => 1,
             Some(false) | None if equal < needed => needed,
             Some(false) | None if is_disputed => {
-                (needed + 1).max(blamed(&ballot, digest, from.voter.class) + LEAD)
+                (needed + 1).max(blamed(&vote_set, digest, from.voter.class) + LEAD)
             }
             Some(false) | None => needed + usize::from(self.has_doubtful(&voters)),
         };
@@ -281,30 +281,30 @@ impl Checks {
         if is_sample {
             self.expect(profile, vote.place);
         }
-        let is_odd = equal == 1 && is_contradictory(&ballot) && self.agree_on_nothing();
-        if is_clear || is_exhausted(&ballot, &vote, needed, || has_others(&voters)) || is_odd {
-            ballot.push(vote);
+        let is_odd = equal == 1 && is_contradictory(&vote_set) && self.agree_on_nothing();
+        if is_clear || is_exhausted(&vote_set, &vote, needed, || has_others(&voters)) || is_odd {
+            vote_set.push(vote);
             let agreed = (is_clear || equal >= needed).then_some(digest);
-            return self.decide(ballot, (agreed, is_clear), result, trust);
+            return self.decide(vote_set, (agreed, is_clear), result, trust);
         }
         let session = from.session;
         let kept = self.kept.entry(session).or_default();
         let line = self.lines.get(&(profile, session));
         let is_kept = from.may_wait
-            && line.is_none_or(Line::is_worth_keeping)
+            && line.is_none_or(UncheckedQueue::is_worth_keeping)
             && may_keep(kept, result.row_bytes());
         vote.keeper = is_kept.then_some(Holder { session, attempt });
-        ballot.push(vote);
-        if let Some(difference) = difference(&ballot) {
+        vote_set.push(vote);
+        if let Some(difference) = difference(&vote_set) {
             self.disputed.insert(shard);
             self.shown.difference.get_or_insert(difference);
         }
-        self.ballots.insert(shard, ballot);
-        Ruling::Ask { is_kept }
+        self.shard_votes.insert(shard, vote_set);
+        Decision::Ask { is_kept }
     }
 
     /// Whether a device was refuted in this job, under whatever name: nothing more of it is heard.
-    pub(crate) fn turns_away(&mut self, from: Giver<'_>) -> bool {
+    pub(crate) fn turns_away(&mut self, from: ResultSource<'_>) -> bool {
         let is_expelled = self.expelled.contains(&from.voter.profile);
         if is_expelled && self.aliases.len() < MAX_REFUSERS {
             self.aliases.insert(from.worker.clone());
@@ -313,17 +313,18 @@ impl Checks {
     }
 
     /// Whether one of them has an answer in dispute: until that is decided, it may be a liar with friends.
-    fn has_doubtful(&self, voters: &[Voter]) -> bool {
+    fn has_doubtful(&self, voters: &[VoterId]) -> bool {
         let is_one = |vote: &Vote| voters.iter().any(|it| it.profile == vote.voter.profile);
         let disputed = self.disputed.iter();
-        let mut ballots = disputed.filter_map(|shard| self.ballots.get(shard));
-        self.disputed.len() <= MAX_DISPUTED && ballots.any(|ballot| ballot.iter().any(is_one))
+        let mut shard_votes = disputed.filter_map(|shard| self.shard_votes.get(shard));
+        self.disputed.len() <= MAX_DISPUTED
+            && shard_votes.any(|vote_set| vote_set.iter().any(is_one))
     }
 
     /// Whether no shard has an answer that two devices gave, after so many others that the program is to blame: few devices
     /// would wait for more of them for ever.
     fn agree_on_nothing(&self) -> bool {
-        let contradictory = self.ballots.values().filter(|it| is_contradictory(it));
+        let contradictory = self.shard_votes.values().filter(|it| is_contradictory(it));
         let is_adaptive = matches!(self.wanted.rule, CheckRule::Adaptive(_));
         is_adaptive && self.shown.checked == 0 && contradictory.count() as u64 >= MAX_DIFFERING
     }
@@ -356,13 +357,13 @@ impl Checks {
 
     /// The shard has failed for good, whatever was answered. Gives who waits for word.
     pub(crate) fn forget(&mut self, shard: u64) -> Vec<Holder> {
-        let ballot = self.ballots.remove(&shard).unwrap_or_default();
+        let vote_set = self.shard_votes.remove(&shard).unwrap_or_default();
         self.disputed.remove(&shard);
-        let is_disputed = !is_unanimous(&ballot);
-        for vote in &ballot {
+        let is_disputed = !is_unanimous(&vote_set);
+        for vote in &vote_set {
             self.leave_open(vote, is_disputed);
         }
-        let heard = ballot.iter().filter_map(|vote| self.release(vote));
+        let heard = vote_set.iter().filter_map(|vote| self.release(vote));
         heard.collect()
     }
 
@@ -370,7 +371,7 @@ impl Checks {
     pub(crate) fn let_go(&mut self, session: Option<SessionId>) -> Vec<Holder> {
         let is_meant = |it: SessionId| session.is_none_or(|session| it == session);
         let mut holders = Vec::new();
-        for vote in self.ballots.values_mut().flatten() {
+        for vote in self.shard_votes.values_mut().flatten() {
             holders.extend(vote.keeper.take_if(|it| is_meant(it.session)));
         }
         for ((_, session), line) in &mut self.lines {

@@ -18,19 +18,19 @@ const ONE_SIDED_95: f64 = 1.645;
 
 /// What the checks of a job have shown so far.
 #[derive(Debug, Default)]
-pub(crate) struct Tally {
+pub(crate) struct CheckStats {
     /// Answers of trusted devices that were drawn by lot, and those of them that were refuted.
     samples: u64,
-    refuted_samples: u64,
+    outvoted_samples: u64,
     /// Answers that count although nobody has compared them.
     unchecked: u64,
     /// All answers that were refuted.
     refuted: u64,
     devices: BTreeSet<Profile>,
-    refuted_devices: BTreeSet<Profile>,
+    outvoted_devices: BTreeSet<Profile>,
 }
 
-impl Tally {
+impl CheckStats {
     pub(crate) fn confirmed(&mut self, device: Profile, is_sample: bool) {
         self.samples += u64::from(is_sample);
         self.devices.insert(device);
@@ -38,9 +38,9 @@ impl Tally {
 
     pub(crate) fn refuted(&mut self, device: Profile, is_sample: bool) {
         self.confirmed(device, is_sample);
-        self.refuted_samples += u64::from(is_sample);
+        self.outvoted_samples += u64::from(is_sample);
         self.refuted += 1;
-        self.refuted_devices.insert(device);
+        self.outvoted_devices.insert(device);
     }
 
     /// So many answers more count that nobody has compared.
@@ -56,11 +56,11 @@ impl Tally {
             let unseen = match self.samples {
                 0 => self.unchecked as f64,
                 samples => {
-                    let share = likely(self.refuted_samples as f64) / samples as f64;
+                    let share = likely(self.outvoted_samples as f64) / samples as f64;
                     share.min(1.0) * self.unchecked as f64
                 }
             };
-            let liars = (likely(self.refuted_devices.len() as f64) / devices).min(1.0);
+            let liars = (likely(self.outvoted_devices.len() as f64) / devices).min(1.0);
             unseen + likely(self.refuted as f64) * liars.powi(others)
         };
         WrongResults::about(wrong(|found| found), wrong(at_most))
@@ -90,7 +90,7 @@ mod tests {
 
     #[test]
     fn what_a_sample_shows_holds_for_what_nobody_has_compared() {
-        let mut tally = Tally::default();
+        let mut tally = CheckStats::default();
         for device in 0..100 {
             tally.confirmed(Profile(device), true);
         }
@@ -107,7 +107,7 @@ mod tests {
 
     #[test]
     fn a_larger_quorum_leaves_fewer_wrong_results() {
-        let mut tally = Tally::default();
+        let mut tally = CheckStats::default();
         for device in 0..100 {
             tally.confirmed(Profile(device), false);
         }

@@ -21,7 +21,7 @@ pub enum Event {
     WorkerJoined {
         session: SessionId,
         worker: WorkerId,
-        voter: Voter,
+        voter: VoterId,
         /// Shards at the same time, at least 1.
         slots: u16,
         /// Attempts that it is willing to hold.
@@ -36,19 +36,19 @@ pub enum Event {
     WorkerResumed {
         session: SessionId,
         worker: WorkerId,
-        voter: Voter,
+        voter: VoterId,
         slots: u16,
         credit: u32,
         held: Vec<Held>,
     },
     /// Whether the worker may vanish at any moment without a shard's doing: nobody looks at its page, which
     /// systems then put to sleep or end, or its device does not answer. Not so until it is told.
-    WorkerDozes {
+    WorkerSuspended {
         session: SessionId,
         is_dozing: bool,
     },
-    /// Of which class it is ([`Voter::class`]), where it has told.
-    WorkerCalculates {
+    /// Of which class it is ([`VoterId::class`]), where it has told.
+    NumericClassReported {
         session: SessionId,
         class: u64,
     },
@@ -118,7 +118,7 @@ pub enum Event {
     },
     /// How a job that is shared stood at the other servers, at the time `seen`. Comes again and again while there are
     /// others.
-    NewsOfJob {
+    JobChange {
         job: JobId,
         elsewhere: Box<Elsewhere>,
         seen: Millis,
@@ -142,7 +142,7 @@ pub enum Event {
         command: Command,
     },
     /// There is no room for more results of programs, or there is again.
-    ResultsFull(NoRoom),
+    ResultsFull(QuotaExceeded),
     /// A deadline of `next_deadline` has come.
     Tick,
 }
@@ -157,7 +157,7 @@ pub struct Profile(pub u128);
 
 /// What tells whether two workers are independent of each other.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord)]
-pub struct Voter {
+pub struct VoterId {
     pub profile: Profile,
     pub network: Network,
     /// Workers of one class calculate alike to the last bit.
@@ -182,14 +182,14 @@ impl Owner {
 
 /// For whose results there is no room.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub enum NoRoom {
+pub enum QuotaExceeded {
     /// These have had their share.
     For(Vec<Owner>),
     /// It is all taken.
     AtAll,
 }
 
-impl NoRoom {
+impl QuotaExceeded {
     /// There is room for all.
     pub const NOBODY: Self = Self::For(Vec::new());
 }
@@ -388,7 +388,7 @@ pub struct Delta {
 }
 
 /// Shards, each with the answers that it has, which only a scheduler reads.
-pub type Ballots = Vec<(u64, Vec<u8>)>;
+pub type ShardVotes = Vec<(u64, Vec<u8>)>;
 
 /// What came of a [`Claim`].
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
@@ -400,7 +400,7 @@ pub struct Granted {
     /// Those of [`Claim::held`] that other servers still have.
     pub pending: RangeSetBlaze<u64>,
     /// What was answered elsewhere to some of `shards`.
-    pub ballots: Ballots,
+    pub shard_votes: ShardVotes,
 }
 
 /// What a server asks for of a job that others work on as well. Answered by `Granted`.
@@ -413,7 +413,7 @@ pub struct Claim {
     /// Shards that it gives back, such as those that workers have taken elsewhere.
     pub gives: RangeSetBlaze<u64>,
     /// Those of them that it gives back for devices of others to confirm.
-    pub ballots: Ballots,
+    pub shard_votes: ShardVotes,
     /// All that it has not completed is for others.
     pub leaves: bool,
     /// `is_paused` of this delta is its owner's wish, and not only what this server knows.
@@ -505,12 +505,12 @@ pub struct JobProgress {
     /// The job runs, or ran, at least one shard.
     pub started: bool,
     /// Why it cannot go on, or none of the connected workers is given any of it, where that is so.
-    pub obstacle: Option<Obstacle>,
+    pub obstacle: Option<BlockedReason>,
 }
 
 /// What keeps a job from going on.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Obstacle {
+pub enum BlockedReason {
     /// No worker takes work: if there are any, they pause or are about to leave.
     Absence,
     /// Each of the connected workers refuses it.

@@ -26,16 +26,17 @@ use shared::wire::Disposition;
 use crate::candidates::{Active, Candidates};
 use crate::checks::Checks;
 use crate::event::{
-    Command, JobEnd, JobKind, JobOutline, JobProgress, JobView, NoRoom, Obstacle, Owner, Voter,
+    BlockedReason, Command, JobEnd, JobKind, JobOutline, JobProgress, JobView, Owner,
+    QuotaExceeded, VoterId,
 };
-use crate::guests::Guests;
+use crate::fair_queue::QueuePosition;
 use crate::ledger::{Ledger, Pending, Uncommitted, Verdict};
+use crate::migrated::MigratedAttempts;
+use crate::pending_shards::{Holder, Issued, Lost, PendingShards};
 use crate::rounds::Round;
 use crate::run_times::RunTimes;
 use crate::speed::Speed;
-use crate::supply::{Holder, Issued, Lost, Supply};
 use crate::trust::Trust;
-use crate::turns::Turn;
 
 use delta::Batch;
 use results::given_up;
@@ -58,9 +59,9 @@ const STRAGGLER_FACTOR: u64 = 2;
 pub(crate) struct Job {
     pub(crate) id: JobId,
     pub(crate) kind: JobKind,
-    pub(crate) supply: Supply,
+    pub(crate) pending_shards: PendingShards,
     pub(crate) ledger: Ledger,
-    pub(crate) guests: Guests,
+    pub(crate) migrated: MigratedAttempts,
     /// What a shard takes on average on any worker.
     pub(crate) speed: Speed,
     /// What completed shards took.
@@ -69,7 +70,7 @@ pub(crate) struct Job {
     pub(crate) members: BTreeSet<SessionId>,
     pub(crate) owner: Owner,
     /// Among the jobs of its owner that have work.
-    pub(crate) turn: Turn,
+    pub(crate) turn: QueuePosition,
     /// Where workers were last looked for that are free for a suspect shard, or idle for a straggler.
     pub(crate) free_round: Round<(u64, SessionId)>,
     pub(crate) idle_round: Round<(u64, SessionId)>,
@@ -80,7 +81,7 @@ pub(crate) struct Job {
     /// How often it killed an executor of each worker.
     deaths: BTreeMap<WorkerId, u32>,
     /// The first devices that could not compile it, and one of each further network.
-    uncompiled: Vec<Voter>,
+    uncompiled: Vec<VoterId>,
     /// What the first of them has said.
     compile_error: Option<String>,
     /// Some device has returned a value, whether or not that counts.
@@ -128,13 +129,13 @@ impl Job {
     pub(crate) fn new(outline: JobOutline) -> Self {
         let total = outline.plan.total_shards();
         let high_water = outline.high_water.min(total);
-        let (supply, shared, completed_count, granted) = match &outline.share {
+        let (pending_shards, shared, completed_count, granted) = match &outline.share {
             Some(share) => {
                 let open = u64::try_from(share.open.len()).unwrap_or(u64::MAX);
                 let shared = Box::new(Shared::new(&outline, share));
-                let supply = share::supply(&outline, share);
+                let pending_shards = share::pending_shards(&outline, share);
                 (
-                    supply,
+                    pending_shards,
                     Some(shared),
                     share.completed,
                     share.completed + open,
@@ -143,21 +144,22 @@ impl Job {
             None => {
                 let completed = u64::try_from(outline.completed.len()).unwrap_or(u64::MAX);
                 let is_resumed = outline.reclaim || completed > 0;
-                let supply = own_supply(total, high_water, is_resumed, &outline.completed);
-                (supply, None, completed, high_water)
+                let pending_shards =
+                    own_pending_shards(total, high_water, is_resumed, &outline.completed);
+                (pending_shards, None, completed, high_water)
             }
         };
         Self {
             id: outline.job,
             kind: outline.kind,
-            supply,
+            pending_shards,
             ledger: Ledger::new(outline.seq),
-            guests: Guests::default(),
+            migrated: MigratedAttempts::default(),
             speed: Speed::default(),
             run_times: RunTimes::default(),
             members: BTreeSet::new(),
             owner: outline.owner,
-            turn: Turn::default(),
+            turn: QueuePosition::default(),
             free_round: Round::default(),
             idle_round: Round::default(),
             refusers: BTreeSet::new(),
@@ -234,39 +236,41 @@ impl Job {
             total: self.plan.total_shards(),
             completed: self.shown.completed + completed,
             failed: self.shown.failed + failed,
-            in_flight: self.supply.in_flight() + open,
-            waiting: self.supply.remaining() + self.supply.answered(),
-            withheld: self.supply.withheld(),
+            in_flight: self.pending_shards.in_flight() + open,
+            waiting: self.pending_shards.remaining() + self.pending_shards.answered(),
+            withheld: self.pending_shards.withheld(),
             is_paused: self.shown.is_paused,
             started: self.was_started || completed + open > 0,
             obstacle: self.obstacle(active),
         }
     }
 
-    fn obstacle(&self, active: &Active) -> Option<Obstacle> {
+    fn obstacle(&self, active: &Active) -> Option<BlockedReason> {
         if self.ledger.is_stuck() {
-            return Some(Obstacle::Store);
+            return Some(BlockedReason::Store);
         }
         if self.lacks_room && !self.is_ending {
-            return Some(Obstacle::Room);
+            return Some(BlockedReason::Room);
         }
-        let is_held_up = self.is_open() && self.supply.in_flight() == 0;
+        let is_held_up = self.is_open() && self.pending_shards.in_flight() == 0;
         if !is_held_up {
             return None;
         }
         let candidates = self.candidates(active);
         if active.is_empty() {
-            let voters = self.missing_voters(candidates, false).map(Obstacle::Voters);
+            let voters = self
+                .missing_voters(candidates, false)
+                .map(BlockedReason::Voters);
             // Of the workers of other servers only the number is known.
-            voters.or((!self.is_shared()).then_some(Obstacle::Absence))
+            voters.or((!self.is_shared()).then_some(BlockedReason::Absence))
         } else if !candidates.has_other(&[]) {
-            Some(Obstacle::Refusals)
-        } else if self.supply.is_lost_on_all(candidates) {
-            Some(Obstacle::Losses)
+            Some(BlockedReason::Refusals)
+        } else if self.pending_shards.is_lost_on_all(candidates) {
+            Some(BlockedReason::Losses)
         } else {
-            let is_stuck = self.supply.lacks_voters(candidates);
+            let is_stuck = self.pending_shards.lacks_voters(candidates);
             self.missing_voters(candidates, is_stuck)
-                .map(Obstacle::Voters)
+                .map(BlockedReason::Voters)
         }
     }
 
@@ -284,12 +288,12 @@ impl Job {
     }
 
     pub(crate) fn has_work(&self) -> bool {
-        self.is_open() && self.supply.has_work()
+        self.is_open() && self.pending_shards.has_work()
     }
 
     /// Has shards that may only be handed out alone.
     pub(crate) fn has_suspects(&self) -> bool {
-        self.is_open() && self.supply.has_suspects()
+        self.is_open() && self.pending_shards.has_suspects()
     }
 
     /// The worker is not given the job again, not in another session either.
@@ -301,10 +305,10 @@ impl Job {
 
     /// Has the last answers of each device confirmed, once nothing else is left to hand out.
     pub(crate) fn close_checks(&mut self) {
-        let is_due = !self.is_ending && self.supply.is_exhausted();
+        let is_due = !self.is_ending && self.pending_shards.is_exhausted();
         if let Some(checks) = self.checks.as_mut().filter(|_| is_due) {
             for (shard, voter) in checks.close() {
-                self.supply.ask_after_all(shard, voter);
+                self.pending_shards.ask_after_all(shard, voter);
             }
         }
     }
@@ -336,30 +340,32 @@ impl Job {
         }
     }
 
-    /// See [`Supply::issue`].
+    /// See [`PendingShards::issue`].
     pub(crate) fn issue(
         &mut self,
         places: Range<u32>,
-        worker: (&WorkerId, Voter),
+        worker: (&WorkerId, VoterId),
         active: &Active,
         holder: impl Fn(u32) -> Holder,
     ) -> Vec<Issued> {
         let refusers = &self.refusers;
         let candidates = Candidates { active, refusers };
-        self.supply.issue(places, worker, candidates, holder)
+        self.pending_shards
+            .issue(places, worker, candidates, holder)
     }
 
-    /// See [`Supply::issue_suspect`].
+    /// See [`PendingShards::issue_suspect`].
     pub(crate) fn issue_suspect(
         &mut self,
-        worker: (&WorkerId, Voter),
+        worker: (&WorkerId, VoterId),
         active: &Active,
         now: Millis,
         holder: Holder,
     ) -> Option<Issued> {
         let refusers = &self.refusers;
         let candidates = Candidates { active, refusers };
-        self.supply.issue_suspect(worker, candidates, now, holder)
+        self.pending_shards
+            .issue_suspect(worker, candidates, now, holder)
     }
 
     pub(crate) fn is_refused_by(&self, worker: &WorkerId) -> bool {
@@ -373,10 +379,10 @@ impl Job {
 
     /// Whether it has to wait for room. What scripts collect has a bound of its own, so they wait only for the sake of
     /// other keys.
-    pub(crate) fn is_held_back_by(&self, no_room: &NoRoom) -> bool {
+    pub(crate) fn is_held_back_by(&self, no_room: &QuotaExceeded) -> bool {
         let has_none = match no_room {
-            NoRoom::For(owners) => owners.contains(&self.owner),
-            NoRoom::AtAll => self.kind == JobKind::Program,
+            QuotaExceeded::For(owners) => owners.contains(&self.owner),
+            QuotaExceeded::AtAll => self.kind == JobKind::Program,
         };
         has_none && self.reducer.as_ref().is_some_and(Reducer::keeps_rows)
     }
@@ -388,7 +394,9 @@ impl Job {
     /// How long a shard has to run to be called a straggler, in milliseconds; `None` while something
     /// is left to start, or too little is known.
     pub(crate) fn straggler_ms(&self) -> Option<u64> {
-        let is_tail = self.is_open() && self.supply.in_flight() > 0 && self.supply.remaining() == 0;
+        let is_tail = self.is_open()
+            && self.pending_shards.in_flight() > 0
+            && self.pending_shards.remaining() == 0;
         if !is_tail || !self.policy.speculation {
             return None;
         }
@@ -448,9 +456,9 @@ impl Job {
             refusers: &self.refusers,
         };
         let is_deadly = match self.kind {
-            JobKind::Add => return self.supply.take_back(shard, by),
+            JobKind::Add => return self.pending_shards.take_back(shard, by),
             JobKind::RunJs | JobKind::Program => {
-                self.supply.lose(shard, by, (lost, candidates), now)
+                self.pending_shards.lose(shard, by, (lost, candidates), now)
             }
         };
         if !is_deadly || self.is_ending {
@@ -522,7 +530,7 @@ impl Job {
         }
         let mark = delta.high_water.min(self.plan.total_shards());
         if !is_shared && mark > self.granted {
-            self.supply.grant(self.granted..mark);
+            self.pending_shards.grant(self.granted..mark);
             self.granted = mark;
         }
         is_switched
@@ -531,13 +539,18 @@ impl Job {
 
 /// The shards of a job that nobody else works on. Those below `mark` may be handed out; where the job `is_resumed`, they
 /// were by a process before this one.
-fn own_supply(total: u64, mark: u64, is_resumed: bool, completed: &RangeSetBlaze<u64>) -> Supply {
+fn own_pending_shards(
+    total: u64,
+    mark: u64,
+    is_resumed: bool,
+    completed: &RangeSetBlaze<u64>,
+) -> PendingShards {
     if is_resumed {
-        return Supply::resumed(total - mark, mark, below(mark) - completed);
+        return PendingShards::resumed(total - mark, mark, below(mark) - completed);
     }
-    let mut supply = Supply::new(total);
-    supply.grant(0..mark);
-    supply
+    let mut pending_shards = PendingShards::new(total);
+    pending_shards.grant(0..mark);
+    pending_shards
 }
 
 fn below(end: u64) -> RangeSetBlaze<u64> {
@@ -552,7 +565,7 @@ impl Job {
     /// Panics where the shards of the job do not add up; `held` are the attempts with workers.
     pub(crate) fn check(
         &self,
-        held: &std::collections::BTreeMap<u64, Vec<(Holder, crate::leaf::Slot)>>,
+        held: &std::collections::BTreeMap<u64, Vec<(Holder, crate::assignment_batch::Slot)>>,
     ) {
         let completed = u128::from(self.completed_count);
         assert!(self.completed.len() == completed || self.is_shared());
@@ -561,7 +574,7 @@ impl Job {
             .iter()
             .filter(|(shard, _)| is_open(**shard))
             .map(|(shard, holders)| (*shard, holders.as_slice()));
-        self.supply
+        self.pending_shards
             .check((self.granted, self.completed_count), open);
     }
 }

@@ -12,7 +12,7 @@ use shared::time::Millis;
 use shared::wire::{AttemptRange, Disposition};
 
 use crate::event::{Contribution, Delta, ShardResults};
-use crate::supply::Holder;
+use crate::pending_shards::Holder;
 
 /// First and longest wait before deltas are persisted again, in milliseconds.
 const RETRY_MS: (u64, u64) = (100, 5_000);
@@ -63,7 +63,7 @@ pub(crate) struct Pending {
 
 /// What the refusal of a delta says.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Refusal {
+pub(crate) enum Rejection {
     /// One before it may be missing.
     Early,
     /// It was persisted again meanwhile, and the answer to that will tell.
@@ -196,16 +196,16 @@ impl Ledger {
     }
 
     /// Takes note of a delta that is refused.
-    pub(crate) fn refused(&mut self, seq: u64) -> Refusal {
+    pub(crate) fn refused(&mut self, seq: u64) -> Rejection {
         let front = self.pending.front_mut();
         let Some(front) = front.filter(|front| front.delta.seq == seq) else {
-            return Refusal::Early;
+            return Rejection::Early;
         };
         if front.under_way > 1 {
             front.note_answer();
-            return Refusal::AskedAgain;
+            return Rejection::AskedAgain;
         }
-        Refusal::Final
+        Rejection::Final
     }
 
     /// Gives up all that is pending. The next delta has the seq of the first of them.

@@ -8,36 +8,36 @@
 //! is told before the store has it. *First result wins*: whoever was given an attempt may answer it,
 //! however late, until some result of its shard counts.
 
+mod assignment_batch;
 mod candidates;
 mod checks;
 mod config;
 mod estimate;
 mod event;
-mod guests;
+mod fair_queue;
 mod job;
-mod leaf;
 mod ledger;
+mod migrated;
 #[cfg(test)]
 mod model;
 mod nonces;
 mod outbox;
+mod pending_shards;
 mod retries;
 mod rounds;
 mod run_times;
 mod scheduler;
 mod session;
 mod speed;
-mod supply;
 mod timers;
 mod trust;
-mod turns;
 mod watched;
 
 pub use config::SchedulerConfig;
 pub use event::{
-    Ballots, Claim, Command, Contribution, Delta, Effect, Elsewhere, Ending, Event, Granted,
-    HeldShard, JobAssignment, JobEnd, JobKind, JobOutline, JobProgress, JobView, Network, NoRoom,
-    Obstacle, Owner, Profile, RunningShard, ShardResults, Share, Voter, WorkerView,
+    BlockedReason, Claim, Command, Contribution, Delta, Effect, Elsewhere, Ending, Event, Granted,
+    HeldShard, JobAssignment, JobEnd, JobKind, JobOutline, JobProgress, JobView, Network, Owner,
+    Profile, QuotaExceeded, RunningShard, ShardResults, ShardVotes, Share, VoterId, WorkerView,
 };
 pub use scheduler::Scheduler;
-pub use trust::{Proof, Reputation, Skill, Strikes};
+pub use trust::{Proof, Reputation, Strikes, TrustScope};

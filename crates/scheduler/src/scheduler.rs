@@ -28,12 +28,12 @@ use shared::job::Capacity;
 use shared::limits::{BEAT_INTERVAL_MS, LEASE_MS};
 use shared::time::Millis;
 
+use crate::assignment_batch::AssignmentBatch;
 use crate::config::SchedulerConfig;
 use crate::event::{
-    Command, Effect, Event, HeldShard, JobOutline, JobProgress, JobView, NoRoom, WorkerView,
+    Command, Effect, Event, HeldShard, JobOutline, JobProgress, JobView, QuotaExceeded, WorkerView,
 };
 use crate::job::Job;
-use crate::leaf::Leaf;
 use crate::ledger::Uncommitted;
 use crate::nonces::Nonces;
 use crate::outbox::Outbox;
@@ -69,7 +69,7 @@ pub struct Scheduler {
     timers: Timers,
     uncommitted: Uncommitted,
     /// Programs whose results are kept wait for room.
-    no_room: NoRoom,
+    no_room: QuotaExceeded,
     queues: Queues,
     /// Where jobs with suspect shards, workers to clear and workers to relieve were last looked for.
     suspected_round: Round<JobId>,
@@ -102,7 +102,7 @@ impl Scheduler {
             workers: BTreeMap::new(),
             timers: Timers::default(),
             uncommitted: Uncommitted::default(),
-            no_room: NoRoom::NOBODY,
+            no_room: QuotaExceeded::NOBODY,
             queues: Queues::default(),
             suspected_round: Round::default(),
             clearing_round: Round::default(),
@@ -237,7 +237,7 @@ impl Scheduler {
         let Some(session) = self.sessions.get(&session) else {
             return Vec::new();
         };
-        let mut leaves: Vec<&Leaf> = session.leaves.values().collect();
+        let mut leaves: Vec<&AssignmentBatch> = session.leaves.values().collect();
         leaves.retain(|leaf| leaf.held() > 0);
         leaves.sort_unstable_by_key(|leaf| leaf.serial);
         let held = leaves.into_iter().flat_map(|leaf| {
@@ -245,7 +245,7 @@ impl Scheduler {
             held.filter_map(|(index, slot)| Some((leaf.segment(index)?.0, slot.shard)))
         });
         held.filter_map(|(job, shard)| {
-            let attempt = self.jobs.get(&job)?.supply.attempt_number(shard);
+            let attempt = self.jobs.get(&job)?.pending_shards.attempt_number(shard);
             Some(HeldShard {
                 job,
                 shard: ShardIndex(shard),
@@ -287,12 +287,12 @@ impl Scheduler {
                 credit,
                 held,
             } => self.on_resumed(session, worker, voter, slots, credit, &held),
-            Event::WorkerDozes { session, is_dozing } => {
+            Event::WorkerSuspended { session, is_dozing } => {
                 if let Some(session) = self.sessions.change(session) {
                     session.is_dozing = is_dozing;
                 }
             }
-            Event::WorkerCalculates { session, class } => {
+            Event::NumericClassReported { session, class } => {
                 if let Some(session) = self.sessions.unnoted(session) {
                     session.voter.class = class;
                 }
@@ -313,7 +313,7 @@ impl Scheduler {
             Event::CommitFailed { job, seq } => self.on_commit_failed(job, seq),
             Event::CommitRefused { job, seq, why } => self.on_commit_refused(job, seq, &why),
             Event::Granted { job, seq, granted } => self.on_granted(job, seq, &granted),
-            Event::NewsOfJob {
+            Event::JobChange {
                 job,
                 elsewhere,
                 seen,
@@ -331,7 +331,7 @@ impl Scheduler {
         }
     }
 
-    fn on_results_full(&mut self, no_room: NoRoom) {
+    fn on_results_full(&mut self, no_room: QuotaExceeded) {
         self.no_room = no_room;
         let jobs: Vec<JobId> = self.jobs.keys().copied().collect();
         for id in jobs {
@@ -356,12 +356,12 @@ impl Scheduler {
             Timer::Retry(job) => self.persist_again(job),
             Timer::Reclaim(job) => {
                 if let Some(it) = self.jobs.change(job) {
-                    it.supply.stop_withholding();
+                    it.pending_shards.stop_withholding();
                 }
             }
             Timer::Rest(job) => {
                 if let Some(it) = self.jobs.change(job) {
-                    it.supply.end_rests(self.now);
+                    it.pending_shards.end_rests(self.now);
                 }
             }
             Timer::Doubt(job) => {
@@ -391,8 +391,8 @@ impl Scheduler {
         job.lacks_room = job.is_held_back_by(&self.no_room);
         job.end_if_complete();
         if !is_reclaimed || self.config.reclaim_ms == 0 {
-            job.supply.stop_withholding();
-        } else if job.supply.is_withholding() {
+            job.pending_shards.stop_withholding();
+        } else if job.pending_shards.is_withholding() {
             let at = self.now.plus(self.config.reclaim_ms);
             self.timers.set(Timer::Reclaim(id), at);
         }

@@ -9,12 +9,12 @@ use shared::limits::{MAX_SLOTS, MAX_UNDISPOSED_RESULTS};
 use shared::time::Millis;
 use shared::wire::{Disposition, Held};
 
-use crate::event::{Owner, Voter};
-use crate::leaf::{Leaf, Slot, SlotState, attempt};
+use crate::assignment_batch::{AssignmentBatch, Slot, SlotState, attempt};
+use crate::event::{Owner, VoterId};
+use crate::fair_queue::JobsRound;
+use crate::pending_shards::Lost;
 use crate::rounds::Round;
 use crate::speed::{Latency, Speed};
-use crate::supply::Lost;
-use crate::turns::JobsRound;
 
 /// Attempts taken away whose results may still count; beyond them the oldest are forgotten. A
 /// worker keeps no more results than that.
@@ -95,7 +95,7 @@ pub(crate) struct Unproved {
 
 /// Places in the scheduler's queues of workers.
 #[derive(Debug, Default)]
-pub(crate) struct Places {
+pub(crate) struct QueuePositions {
     pub(crate) idle: Option<u64>,
     pub(crate) wanting: Option<u64>,
     pub(crate) backlog: Option<u64>,
@@ -111,7 +111,7 @@ pub(crate) struct Places {
 #[derive(Debug)]
 pub(crate) struct Session {
     pub(crate) worker: WorkerId,
-    pub(crate) voter: Voter,
+    pub(crate) voter: VoterId,
     pub(crate) slots: u32,
     /// Attempts that the worker is willing to hold.
     pub(crate) limit: u32,
@@ -126,14 +126,14 @@ pub(crate) struct Session {
     pub(crate) is_draining: bool,
     /// What it was given last is to run alone.
     pub(crate) is_alone: bool,
-    pub(crate) leaves: BTreeMap<Nonce, Leaf>,
+    pub(crate) leaves: BTreeMap<Nonce, AssignmentBatch>,
     pub(crate) shares: BTreeMap<JobId, Share>,
     pub(crate) unproved: Unproved,
     pub(crate) latency: Latency,
     /// Since when it has worked at what it holds: the last result, or the first assignment after
     /// it held nothing.
     pub(crate) busy_since: Millis,
-    pub(crate) places: Places,
+    pub(crate) places: QueuePositions,
     /// Where jobs were last looked for that it may run, and idle workers that may run what it holds.
     pub(crate) jobs_round: JobsRound,
     pub(crate) takers_round: Round<(u64, SessionId)>,
@@ -144,7 +144,13 @@ pub(crate) struct Session {
 }
 
 impl Session {
-    pub(crate) fn new(worker: WorkerId, voter: Voter, slots: u16, limit: u32, now: Millis) -> Self {
+    pub(crate) fn new(
+        worker: WorkerId,
+        voter: VoterId,
+        slots: u16,
+        limit: u32,
+        now: Millis,
+    ) -> Self {
         Self {
             worker,
             voter,
@@ -161,7 +167,7 @@ impl Session {
             unproved: Unproved::default(),
             latency: Latency::default(),
             busy_since: now,
-            places: Places::default(),
+            places: QueuePositions::default(),
             jobs_round: JobsRound::default(),
             takers_round: Round::default(),
             held: 0,
@@ -184,7 +190,7 @@ impl Session {
     }
 
     /// Its name, and what tells it from others.
-    pub(crate) const fn identity(&self) -> (&WorkerId, Voter) {
+    pub(crate) const fn identity(&self) -> (&WorkerId, VoterId) {
         (&self.worker, self.voter)
     }
 
@@ -293,7 +299,7 @@ impl Session {
 
     /// How long an attempt that runs has done so at least, in milliseconds: it has begun before its
     /// worker said so, and if nothing says when, then before the last result and after the assignment.
-    fn run_ms(&self, leaf: &Leaf, slot: Slot, now: Millis) -> u64 {
+    fn run_ms(&self, leaf: &AssignmentBatch, slot: Slot, now: Millis) -> u64 {
         let at_latest = leaf.sent.max(self.busy_since);
         let said = slot.running_since().unwrap_or(at_latest);
         now.since(at_latest.min(said))
@@ -327,7 +333,7 @@ impl Session {
     }
 
     /// Adds a leaf whose attempts are with the worker.
-    pub(crate) fn add_leaf(&mut self, nonce: Nonce, leaf: Leaf, now: Millis) {
+    pub(crate) fn add_leaf(&mut self, nonce: Nonce, leaf: AssignmentBatch, now: Millis) {
         if self.held == 0 {
             self.busy_since = now;
         }
@@ -344,7 +350,7 @@ impl Session {
     }
 
     /// Takes a leaf out, to change several of its attempts; [`Session::put_leaf`] follows.
-    pub(crate) fn take_leaf(&mut self, nonce: Nonce) -> Option<Leaf> {
+    pub(crate) fn take_leaf(&mut self, nonce: Nonce) -> Option<AssignmentBatch> {
         let leaf = self.leaves.remove(&nonce)?;
         self.held -= leaf.held();
         self.taken -= leaf.taken();
@@ -352,7 +358,7 @@ impl Session {
     }
 
     /// Puts a leaf back, or forgets it if it is over. The caller has kept `Share::held` right.
-    pub(crate) fn put_leaf(&mut self, nonce: Nonce, leaf: Leaf) {
+    pub(crate) fn put_leaf(&mut self, nonce: Nonce, leaf: AssignmentBatch) {
         if leaf.is_over() {
             self.close(nonce, &leaf);
             return;
@@ -395,7 +401,7 @@ impl Session {
         self.closed.iter().find(|it| it.nonce == nonce).copied()
     }
 
-    fn close(&mut self, nonce: Nonce, leaf: &Leaf) {
+    fn close(&mut self, nonce: Nonce, leaf: &AssignmentBatch) {
         if self.closed.len() == MAX_CLOSED {
             self.closed.pop_front();
         }

@@ -34,10 +34,10 @@ pub(crate) const ALL: u32 = 10_000;
 
 /// Answers of one kind: trust in some says nothing of others.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub struct Skill {
+pub struct TrustScope {
     /// Whose they are.
     pub profile: Profile,
-    /// How it calculated ([`crate::Voter::class`]).
+    /// How it calculated ([`crate::VoterId::class`]).
     pub class: u64,
     /// What the program was written in.
     pub language: Language,
@@ -74,7 +74,7 @@ impl Strikes {
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Reputation {
     /// For them.
-    pub proofs: BTreeMap<Skill, Proof>,
+    pub proofs: BTreeMap<TrustScope, Proof>,
     /// Against them.
     pub strikes: BTreeMap<Profile, Strikes>,
 }
@@ -110,7 +110,7 @@ impl Reputation {
 pub(crate) struct Trust {
     known: Reputation,
     /// What has changed since it was last told.
-    changed_proofs: BTreeSet<Skill>,
+    changed_proofs: BTreeSet<TrustScope>,
     changed_strikes: BTreeSet<Profile>,
     seed: [u8; 32],
     drawn: u64,
@@ -142,7 +142,7 @@ impl Trust {
         let proofs = std::mem::take(&mut self.changed_proofs).into_iter();
         let strikes = std::mem::take(&mut self.changed_strikes).into_iter();
         let known = &self.known;
-        let proof = |skill: &Skill| known.proofs.get(skill).copied().unwrap_or_default();
+        let proof = |skill: &TrustScope| known.proofs.get(skill).copied().unwrap_or_default();
         let against = |profile: &Profile| known.strikes.get(profile).cloned().unwrap_or_default();
         Reputation {
             proofs: proofs.map(|skill| (skill, proof(&skill))).collect(),
@@ -154,7 +154,7 @@ impl Trust {
     /// trusted, and shards of the job take `shard_us`; `None` for a stranger, of which each is checked.
     ///
     /// Whoever has taken in fewer may ask anew, as lots know nothing of each other.
-    pub(crate) fn spared(&mut self, skill: Skill, shard_us: u64, share: u16) -> Option<u64> {
+    pub(crate) fn spared(&mut self, skill: TrustScope, shard_us: u64, share: u16) -> Option<u64> {
         let confirmed = self.answers_for(skill, shard_us);
         if confirmed < ENOUGH {
             return None;
@@ -166,12 +166,12 @@ impl Trust {
     }
 
     /// Whether a device has proved itself for shards that take so long.
-    pub(crate) fn trusts(&self, skill: Skill, shard_us: u64) -> bool {
+    pub(crate) fn trusts(&self, skill: TrustScope, shard_us: u64) -> bool {
         self.answers_for(skill, shard_us) >= ENOUGH
     }
 
     /// Answers that speak for others that take `shard_us`.
-    fn answers_for(&self, skill: Skill, shard_us: u64) -> u32 {
+    fn answers_for(&self, skill: TrustScope, shard_us: u64) -> u32 {
         let Some(proof) = self.known.proofs.get(&skill) else {
             return 0;
         };
@@ -181,7 +181,7 @@ impl Trust {
     }
 
     /// Others have given the same answer to a shard of a job whose shards take `shard_us`.
-    pub(crate) fn confirm(&mut self, skill: Skill, shard_us: u64) {
+    pub(crate) fn confirm(&mut self, skill: TrustScope, shard_us: u64) {
         let proof = self.known.proofs.entry(skill).or_default();
         proof.answers = proof.answers.saturating_add(1);
         proof.work_us = proof.work_us.saturating_add(shard_us.max(1));
@@ -199,7 +199,7 @@ impl Trust {
     }
 
     /// Others that calculate like it have agreed on another answer. Gives all that spoke for the device.
-    pub(crate) fn refute(&mut self, profile: Profile) -> Vec<(Skill, Proof)> {
+    pub(crate) fn refute(&mut self, profile: Profile) -> Vec<(TrustScope, Proof)> {
         let lost: Vec<_> = self.proofs_of(profile).collect();
         for (skill, _) in &lost {
             self.doubt(*skill);
@@ -208,14 +208,14 @@ impl Trust {
     }
 
     /// Nothing speaks for such answers any more.
-    pub(crate) fn doubt(&mut self, skill: Skill) {
+    pub(crate) fn doubt(&mut self, skill: TrustScope) {
         if self.known.proofs.remove(&skill).is_some() {
             self.changed_proofs.insert(skill);
         }
     }
 
     /// It was not the device's fault.
-    pub(crate) fn restore(&mut self, lost: Vec<(Skill, Proof)>) {
+    pub(crate) fn restore(&mut self, lost: Vec<(TrustScope, Proof)>) {
         for (skill, lost) in lost {
             let proof = self.known.proofs.entry(skill).or_default();
             proof.answers = proof.answers.saturating_add(lost.answers);
@@ -270,8 +270,8 @@ impl Trust {
         own.fold(0, |sum, (_, proof)| sum.saturating_add(proof.answers))
     }
 
-    fn proofs_of(&self, profile: Profile) -> impl Iterator<Item = (Skill, Proof)> {
-        let first = Skill {
+    fn proofs_of(&self, profile: Profile) -> impl Iterator<Item = (TrustScope, Proof)> {
+        let first = TrustScope {
             profile,
             class: 0,
             language: Language::Javascript,
@@ -330,8 +330,8 @@ mod tests {
 
     const SHARD_US: u64 = 1_000_000;
 
-    fn skill(class: u64) -> Skill {
-        Skill {
+    fn skill(class: u64) -> TrustScope {
+        TrustScope {
             profile: Profile(1),
             class,
             language: Language::Javascript,
@@ -339,7 +339,7 @@ mod tests {
     }
 
     /// Checks of ten thousand answers, which come in messages of a hundred.
-    fn rate(trust: &mut Trust, skill: Skill, shard_us: u64) -> u64 {
+    fn rate(trust: &mut Trust, skill: TrustScope, shard_us: u64) -> u64 {
         let mut checks = 0;
         for _ in 0..100 {
             let mut left = 100_u64;
@@ -440,7 +440,7 @@ mod tests {
             trust.strike(Profile(1), &worker);
         }
         for number in 2..=MAX_KNOWN as u128 + 1 {
-            let other = Skill {
+            let other = TrustScope {
                 profile: Profile(number),
                 ..skill(1)
             };

@@ -12,13 +12,13 @@ use shared::job::Operands;
 use ureq::http::header::RETRY_AFTER;
 use ureq::http::{Method, StatusCode};
 
-use crate::answer::{Answer, error_text};
 use crate::changes::Changes;
 use crate::error::{CallError, Unreachable};
 use crate::host::Host;
-use crate::http::{Http, Manner};
-use crate::patience::Patience;
+use crate::http::{Http, HttpOptions};
+use crate::poll::PollOptions;
 use crate::query::{query, quoted};
+use crate::reply::{Reply, error_text};
 
 /// A stream that is silent for longer is as good as broken: the server sends comments meanwhile.
 pub(crate) const LONGEST_SILENCE: Duration = Duration::from_secs(45);
@@ -72,7 +72,7 @@ pub enum Submission<T> {
 
 /// What the owner of a job may tell it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum JobOrder {
+pub enum JobAction {
     /// Hand out no more shards.
     Pause,
     /// Hand them out again.
@@ -85,7 +85,7 @@ pub enum JobOrder {
 
 /// What an operator may tell a worker.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum WorkerOrder {
+pub enum WorkerAction {
     /// Leave after what it runs.
     Drain,
     /// Leave at once.
@@ -97,7 +97,7 @@ pub enum WorkerOrder {
 }
 
 /// As the API names it.
-impl fmt::Display for JobOrder {
+impl fmt::Display for JobAction {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(match self {
             Self::Pause => "pause",
@@ -109,7 +109,7 @@ impl fmt::Display for JobOrder {
 }
 
 /// As the API names it.
-impl fmt::Display for WorkerOrder {
+impl fmt::Display for WorkerAction {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(match self {
             Self::Drain => "drain",
@@ -131,7 +131,7 @@ impl fmt::Debug for Client {
 impl Client {
     /// A client for everyday calls. `key` is the client key, or an invite or session token for who has only that.
     pub fn new(host: Host, key: &str) -> Self {
-        Self::with(Http::new(host, &Manner::default()), key)
+        Self::with(Http::new(host, &HttpOptions::default()), key)
     }
 
     /// A client that asks in a manner of its own.
@@ -231,10 +231,10 @@ impl Client {
     ///
     /// # Errors
     /// [`CallError`]
-    pub fn order_job<T: DeserializeOwned>(
+    pub fn control_job<T: DeserializeOwned>(
         &self,
         job: &str,
-        order: JobOrder,
+        order: JobAction,
     ) -> Result<T, CallError> {
         self.post(&format!("/api/jobs/{job}/{order}"), &json!({}))
     }
@@ -327,10 +327,10 @@ impl Client {
     ///
     /// # Errors
     /// [`CallError`]
-    pub fn order_worker<T: DeserializeOwned>(
+    pub fn control_worker<T: DeserializeOwned>(
         &self,
         worker: &str,
-        order: WorkerOrder,
+        order: WorkerAction,
     ) -> Result<T, CallError> {
         self.post(&format!("/api/workers/{worker}/{order}"), &json!({}))
     }
@@ -355,7 +355,7 @@ impl Client {
     pub fn watch<T: DeserializeOwned, E: From<CallError>>(
         &self,
         job: &str,
-        patience: Patience,
+        patience: PollOptions,
         mut look: impl FnMut(Result<&T, &CallError>) -> Result<bool, E>,
     ) -> Result<Option<T>, E> {
         let path = format!("/api/jobs/{job}");
@@ -439,7 +439,7 @@ impl Client {
         method: Method,
         path: &str,
         json: Option<Vec<u8>>,
-    ) -> Result<Answer, Unreachable> {
+    ) -> Result<Reply, Unreachable> {
         self.http.send(method, path, &[self.authorization()], json)
     }
 
@@ -482,7 +482,7 @@ impl Client {
         }
     }
 
-    pub(crate) fn read<T: DeserializeOwned>(&self, answer: Answer) -> Result<T, CallError> {
+    pub(crate) fn read<T: DeserializeOwned>(&self, answer: Reply) -> Result<T, CallError> {
         let read = answer.json().filter(|_| answer.status.is_success());
         read.ok_or_else(|| {
             let again = answer.again();

@@ -12,11 +12,11 @@ use ureq::http::header::{AUTHORIZATION, LOCATION};
 use ureq::http::request::Builder;
 use ureq::http::{Method, Request, Response, StatusCode};
 
-use crate::answer::Answer;
+use crate::endpoint::{Endpoint, origin_of, resolved};
 use crate::error::Unreachable;
 use crate::host::Host;
-use crate::place::{Place, origin_of, resolved};
 use crate::proxy::Proxy;
+use crate::reply::Reply;
 
 /// A body that nobody takes for longer is as good as stuck.
 pub(crate) const LONGEST_STANDSTILL: Duration = Duration::from_secs(60);
@@ -27,7 +27,7 @@ const INSTALLED_AT: &str = "/cluster";
 
 /// How a server is asked.
 #[derive(Debug, Clone)]
-pub struct Manner {
+pub struct HttpOptions {
     /// Longest wait for an answer to begin, and for each next piece of it.
     pub limit: Duration,
     /// Bytes of an answer that are taken at most.
@@ -40,7 +40,7 @@ pub struct Manner {
 }
 
 /// For everyday calls: a collected result may be large.
-impl Default for Manner {
+impl Default for HttpOptions {
     fn default() -> Self {
         Self {
             limit: Duration::from_secs(60),
@@ -54,18 +54,18 @@ impl Default for Manner {
 /// A server and how it is asked. Clones share its connections.
 #[derive(Debug, Clone)]
 pub struct Http {
-    given: Place,
+    given: Endpoint,
     found: Arc<Found>,
-    manner: Manner,
+    manner: HttpOptions,
 }
 
 /// Where a server turned out to be.
 #[derive(Debug, Default)]
 struct Found {
     /// A redirect led there.
-    led: OnceLock<Place>,
+    led: OnceLock<Endpoint>,
     /// It was looked for from there, and was below another path.
-    searched: OnceLock<Place>,
+    searched: OnceLock<Endpoint>,
 }
 
 /// A body that can be sent anew.
@@ -73,22 +73,22 @@ pub(crate) trait Content: Read + Seek {}
 impl<T: Read + Seek> Content for T {}
 
 /// Sends a request to an address of a place.
-type Send<'s> = dyn FnMut(&Place, &str) -> Result<Response<ureq::Body>, ureq::Error> + 's;
+type Send<'s> = dyn FnMut(&Endpoint, &str) -> Result<Response<ureq::Body>, ureq::Error> + 's;
 
 /// What came.
 pub(crate) struct Arrived {
     pub(crate) answer: Response<ureq::Body>,
     /// From where.
-    place: Place,
+    place: Endpoint,
     /// The server that it sends us to and that was not followed.
     pub(crate) leads_to: Option<String>,
 }
 
 impl Http {
     /// Nothing is asked yet.
-    pub fn new(host: Host, manner: &Manner) -> Self {
+    pub fn new(host: Host, manner: &HttpOptions) -> Self {
         Self {
-            given: Place::new(host, manner),
+            given: Endpoint::new(host, manner),
             found: Arc::default(),
             manner: manner.clone(),
         }
@@ -104,7 +104,7 @@ impl Http {
         self.place().via.as_ref()
     }
 
-    fn place(&self) -> &Place {
+    fn place(&self) -> &Endpoint {
         let found = self.found.searched.get().or(self.found.led.get());
         found.unwrap_or(&self.given)
     }
@@ -113,7 +113,7 @@ impl Http {
     ///
     /// # Errors
     /// Nothing answers.
-    pub fn get(&self, path: &str, headers: &[(&str, &str)]) -> Result<Answer, Unreachable> {
+    pub fn get(&self, path: &str, headers: &[(&str, &str)]) -> Result<Reply, Unreachable> {
         self.send(Method::GET, path, headers, None)
     }
 
@@ -121,13 +121,13 @@ impl Http {
     ///
     /// # Errors
     /// Nothing answers.
-    pub fn get_url(&self, url: &str, headers: &[(&str, &str)]) -> Result<Answer, Unreachable> {
+    pub fn get_url(&self, url: &str, headers: &[(&str, &str)]) -> Result<Reply, Unreachable> {
         let origin = origin_of(url);
         let elsewhere = origin.parse().ok().filter(|host: &Host| {
             host.origin() != self.host().origin() && self.manner.address.is_none()
         });
         let place = match elsewhere {
-            Some(host) => Place::new(host, &self.manner),
+            Some(host) => Endpoint::new(host, &self.manner),
             None => self.place().clone(),
         };
         let here = Self {
@@ -153,7 +153,7 @@ impl Http {
         path: &str,
         headers: &[(&str, &str)],
         json: Option<Vec<u8>>,
-    ) -> Result<Answer, Unreachable> {
+    ) -> Result<Reply, Unreachable> {
         self.whole(|| {
             self.led_to(path, &mut |place, url| {
                 let request = place.request(method.clone(), url, headers);
@@ -215,7 +215,7 @@ impl Http {
         length: u64,
         content: &mut dyn Content,
         limit: Duration,
-    ) -> Result<Answer, Unreachable> {
+    ) -> Result<Reply, Unreachable> {
         self.whole(|| {
             self.led_to(path, &mut |place, url| {
                 content.rewind()?;
@@ -265,7 +265,7 @@ impl Http {
             if to.origin() == place.host.origin() {
                 place.host = to;
             } else {
-                place = Place::new(to, &self.manner);
+                place = Endpoint::new(to, &self.manner);
             }
             if !path.is_empty() && next == format!("{}{path}", place.host) {
                 // Another thread may have found it just now.
@@ -311,7 +311,7 @@ impl Http {
     fn whole(
         &self,
         send: impl FnOnce() -> Result<Arrived, Unreachable>,
-    ) -> Result<Answer, Unreachable> {
+    ) -> Result<Reply, Unreachable> {
         let (began, at) = (Instant::now(), SystemTime::now());
         let arrived = send()?;
         let took = began.elapsed();
@@ -325,7 +325,7 @@ impl Http {
         let body = body
             .read_to_vec()
             .map_err(|cause| place.unreachable(cause))?;
-        Ok(Answer {
+        Ok(Reply {
             status: head.status,
             headers: head.headers,
             body,
@@ -353,7 +353,7 @@ fn location(url: &str, answer: &Response<ureq::Body>) -> Option<String> {
     Some(resolved(url, location.to_str().ok()?))
 }
 
-impl Place {
+impl Endpoint {
     /// The server on this machine to which an address leads that was asked for `path`; `None` for any other.
     fn sent_to(&self, next: &str, path: &str) -> Option<Host> {
         // What people type is read with more goodwill than an address that is asked: in `a?@b` they would see other hosts.

@@ -1,7 +1,7 @@
 //! A cluster server as native programs call it.
 //!
 //! Lives here: where a server is ([`Host`]), the way there with its proxies and authorities ([`Proxy`], [`tls`]), asking
-//! it anything ([`Http`]), its routes as calls ([`Client`]), and waiting for it or for a job ([`Patience`]). Not here:
+//! it anything ([`Http`]), its routes as calls ([`Client`]), and waiting for it or for a job ([`PollOptions`]). Not here:
 //! what is printed, and what came instead of a server's answer in words (`cluster doctor`).
 //!
 //! A call gives its answer as the type that the caller asks for: one of `shared::api`, or a
@@ -10,30 +10,30 @@
 
 #![warn(missing_docs)]
 
-mod answer;
 mod calls;
 mod changes;
 mod datasets;
+mod endpoint;
 mod error;
 mod files;
 mod forwarding;
 mod host;
 mod http;
-mod patience;
-mod place;
+mod poll;
 mod proxy;
 mod query;
+mod reply;
 mod results;
 mod trust;
 
-pub use answer::Answer;
-pub use calls::{Client, JobOrder, Submission, WorkerOrder};
+pub use crate::poll::{Pauses, PollOptions};
+pub use crate::reply::Reply;
+pub use calls::{Client, JobAction, Submission, WorkerAction};
 pub use datasets::Reading;
 pub use error::{CallError, Unreachable};
 pub use files::{Named, PIECE_BYTES};
 pub use host::{Host, HostError};
-pub use http::{Http, Manner};
-pub use patience::{Patience, Pauses};
+pub use http::{Http, HttpOptions};
 pub use proxy::{Proxy, Tunnel};
 pub use results::Line;
 pub use trust::{tls, tls_with_anybody};

@@ -6,10 +6,10 @@ use std::time::Duration;
 use shared::api::{ResultLine, ResultsEnd};
 use ureq::http::StatusCode;
 
-use crate::answer;
 use crate::calls::{Client, Hearing, LONGEST_SILENCE};
 use crate::error::CallError;
-use crate::patience::Patience;
+use crate::poll::PollOptions;
+use crate::reply;
 
 /// Longest time for one connection. Who follows for longer connects anew.
 const READ_LIMIT: Duration = Duration::from_secs(24 * 3600);
@@ -69,7 +69,7 @@ impl Client {
         &self,
         job: &str,
         from: u64,
-        patience: Patience,
+        patience: PollOptions,
         mut hear: impl FnMut(Result<Line<'_>, &CallError>) -> Result<(), E>,
     ) -> Result<ResultsEnd, E> {
         let mut next = from;
@@ -166,7 +166,7 @@ impl Client {
             return Ok(body.into_reader());
         }
         let told = body.read_to_vec().unwrap_or_default();
-        let again = answer::again(&head.headers);
+        let again = reply::again(&head.headers);
         Err(self.refusal(head.status, &told, arrived.leads_to, again))
     }
 }

@@ -7,7 +7,7 @@ mod support;
 
 use std::time::Duration;
 
-use sdk::{CallError, Client, Host, Http, Line, Manner, Patience};
+use sdk::{CallError, Client, Host, Http, HttpOptions, Line, PollOptions};
 use serde_json::{Value, json};
 use shared::api::{Health, JobStatus};
 
@@ -17,8 +17,8 @@ fn client(server: &Server) -> Client {
     Client::new(server.host.parse().unwrap(), "key")
 }
 
-fn patience(limit_ms: u64) -> Patience {
-    Patience {
+fn patience(limit_ms: u64) -> PollOptions {
+    PollOptions {
         limit: Duration::from_millis(limit_ms),
         pause: Duration::from_millis(5),
         listens: false,
@@ -29,7 +29,7 @@ fn patience(limit_ms: u64) -> Patience {
 fn an_answer_is_read_as_what_the_caller_asks_for() {
     let health = r#"{"ok":true,"now":"2026-01-01T00:00:00.000Z"}"#;
     let server = Server::answering(&[(200, health), (200, health), (200, "[1]"), (200, "{}")]);
-    let http = Http::new(server.host.parse().unwrap(), &Manner::default());
+    let http = Http::new(server.host.parse().unwrap(), &HttpOptions::default());
     let answer = http.get("/health", &[]).unwrap();
     assert!(answer.json::<Health>().unwrap().ok);
     let answer = http.get("/health", &[]).unwrap();
@@ -92,7 +92,7 @@ fn who_listens_hears_of_changes_and_gets_the_result_in_the_end() {
         (200, told),
         (200, r#"{"status":"done","result":7}"#),
     ]);
-    let patience = Patience {
+    let patience = PollOptions {
         listens: true,
         ..patience(10_000)
     };
@@ -168,7 +168,7 @@ fn trouble_at_the_first_look_does_not_end_a_wait_either() {
 #[test]
 fn a_machine_is_asked_by_a_name_that_leads_elsewhere() {
     let server = Server::answering(&[(302, "{}")]);
-    let manner = Manner {
+    let manner = HttpOptions {
         address: Some(
             server
                 .host
@@ -178,7 +178,7 @@ fn a_machine_is_asked_by_a_name_that_leads_elsewhere() {
                 .unwrap(),
         ),
         follows_redirects: false,
-        ..Manner::default()
+        ..HttpOptions::default()
     };
     let public: Host = "http://cluster.invalid/base".parse().unwrap();
     let answer = Http::new(public, &manner).get("/readyz", &[]).unwrap();

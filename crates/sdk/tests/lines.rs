@@ -10,7 +10,7 @@ use std::net::TcpListener;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::{Duration, Instant};
 
-use sdk::{CallError, Client, Http, Line, Manner, Patience};
+use sdk::{CallError, Client, Http, HttpOptions, Line, PollOptions};
 use serde_json::Value;
 
 use routes::{Reply, Request, Routes};
@@ -19,8 +19,8 @@ fn client(host: &str) -> Client {
     Client::new(host.parse().unwrap(), "key")
 }
 
-fn patience(listens: bool) -> Patience {
-    Patience {
+fn patience(listens: bool) -> PollOptions {
+    PollOptions {
         limit: Duration::from_secs(60),
         pause: Duration::from_millis(20),
         listens,
@@ -78,9 +78,9 @@ fn an_answer_may_take_as_long_as_it_comes() {
         std::thread::sleep(Duration::from_secs(3));
         drop(stream);
     });
-    let manner = Manner {
+    let manner = HttpOptions {
         limit: Duration::from_millis(800),
-        ..Manner::default()
+        ..HttpOptions::default()
     };
     let http = Http::new(host.parse().unwrap(), &manner);
     assert_eq!(http.get("/", &[]).unwrap().body, b"11111111");

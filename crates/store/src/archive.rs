@@ -2,8 +2,8 @@
 
 use shared::ids::JobId;
 
-use super::answer::StoreFuture;
 use super::jobs::{StoredJob, UnfinishedJob};
+use crate::error::StoreFuture;
 
 /// What a store does for the archive of jobs.
 pub trait ArchiveStore {

@@ -5,29 +5,29 @@
 //! and HTTP (`api`). Bytes are in place before their row is stored, and go after it: so what a row names
 //! is whole, and what has no row is removed at the next start.
 
+mod backup;
 mod budget;
 mod common;
-mod copies;
 mod datasets;
+mod directory;
 mod draft;
 mod error;
 mod files;
-mod folder;
 mod handle;
-mod holdings;
 pub mod items;
+mod reservation;
 mod results;
-mod room;
 pub mod slices;
 mod stock;
 mod unused;
+mod usage;
 
+pub use crate::blobs::directory::BlobDir;
 pub use budget::Exhausted;
 pub use draft::{Draft, FileDraft, Receive};
-pub use error::StorageError;
-pub use folder::StoredFolder;
-pub use handle::Storage;
-pub use holdings::Account;
+pub use error::BlobError;
+pub use handle::BlobStore;
+pub use usage::Account;
 
 /// Size and retention limits of the blob store.
 #[derive(Debug, Clone, Copy)]

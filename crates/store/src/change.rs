@@ -3,7 +3,7 @@
 
 use tokio::sync::{OwnedSemaphorePermit, oneshot};
 
-use super::answer::StoreError;
+use crate::error::StoreError;
 
 /// A kind of database, by what a change of it is made with.
 pub(super) trait Medium: Send + 'static {

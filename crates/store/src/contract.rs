@@ -1,12 +1,12 @@
 //! What every store must do, a file a subject. Each implementation instantiates [`contract_tests`].
 
+pub(super) mod admin_actions;
+pub(super) mod blob_index;
 pub(super) mod invites;
 pub(super) mod jobs;
 pub(super) mod keys;
-pub(super) mod orders;
 pub(super) mod reputation;
 pub(super) mod samples;
-pub(super) mod storage;
 pub(super) mod workers;
 
 pub(super) use samples::Home;
@@ -38,7 +38,7 @@ macro_rules! with_claims {
                 codes_and_phrases_belong_to_one_invite,
                 of_too_many_invites_the_expired_and_the_oldest_go,
                 invites_are_listed_with_what_became_of_them;
-            orders:
+            admin_actions:
                 a_revoked_invite_is_remembered_as_long_as_it_could_hold,
                 a_session_that_is_to_end_stays_so,
                 a_ban_is_for_every_worker_of_a_secret;
@@ -48,7 +48,7 @@ macro_rules! with_claims {
             keys:
                 a_key_has_its_name_alone_until_it_is_removed,
                 an_answer_is_stored_with_what_it_tells_of;
-            storage:
+            blob_index:
                 what_an_unfinished_job_needs_stays_until_its_end,
                 what_nobody_needs_goes_the_longest_unused_first,
                 a_file_goes_with_the_last_of_its_owners;

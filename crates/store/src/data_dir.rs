@@ -34,7 +34,7 @@ const OVERWRITTEN: &[u8] = b"It was written over.\n";
 
 /// Why the folder cannot be used. The texts say what to do.
 #[derive(Debug, thiserror::Error)]
-pub enum FolderError {
+pub enum DataDirError {
     /// It cannot be read or written.
     #[error("cannot use the data folder {path}: {cause}; set DATA_DIR to one that may be written")]
     Unusable {
@@ -72,9 +72,9 @@ pub enum FolderError {
 
 /// A data folder, whoever uses it.
 #[derive(Debug, Clone, Copy)]
-pub struct DataFolder<'p>(pub &'p Path);
+pub struct DataDir<'p>(pub &'p Path);
 
-impl DataFolder<'_> {
+impl DataDir<'_> {
     pub fn database(self) -> PathBuf {
         self.0.join(DATABASE)
     }
@@ -128,8 +128,8 @@ impl DataFolder<'_> {
     /// Takes the folder for this process.
     ///
     /// # Errors
-    /// [`FolderError::InUse`], [`FolderError::Unusable`].
-    pub fn hold(self) -> Result<Held, FolderError> {
+    /// [`DataDirError::InUse`], [`DataDirError::Unusable`].
+    pub fn hold(self) -> Result<Held, DataDirError> {
         let file = OpenOptions::new()
             .create(true)
             .write(true)
@@ -139,21 +139,21 @@ impl DataFolder<'_> {
             .map_err(|cause| self.unusable(cause))?;
         match file.try_lock() {
             Ok(()) => Ok(Held(file)),
-            Err(TryLockError::WouldBlock) => Err(FolderError::InUse(self.0.into())),
+            Err(TryLockError::WouldBlock) => Err(DataDirError::InUse(self.0.into())),
             Err(TryLockError::Error(cause)) => Err(self.unusable(cause)),
         }
     }
 
     /// The error for a folder that cannot be used.
-    pub fn unusable(self, cause: io::Error) -> FolderError {
-        FolderError::Unusable {
+    pub fn unusable(self, cause: io::Error) -> DataDirError {
+        DataDirError::Unusable {
             path: self.0.into(),
             cause,
         }
     }
 
     /// The database; if there never was one, `make` makes it in an empty file.
-    pub fn find_or_make<E: From<FolderError>>(
+    pub fn find_or_make<E: From<DataDirError>>(
         self,
         held: &Held,
         make: impl FnOnce(&Path) -> Result<(), E>,
@@ -168,12 +168,12 @@ impl DataFolder<'_> {
     }
 
     /// Whether there is one; false where there never was.
-    fn has_database(self, held: &Held) -> Result<bool, FolderError> {
+    fn has_database(self, held: &Held) -> Result<bool, DataDirError> {
         self.check_whole()?;
         let path = self.database();
         match path.metadata() {
             Ok(found) if found.len() > 0 => return Ok(true),
-            Ok(_) => return Err(FolderError::Empty),
+            Ok(_) => return Err(DataDirError::Empty),
             Err(error) if error.kind() != io::ErrorKind::NotFound => {
                 return Err(self.unusable(error));
             }
@@ -183,7 +183,7 @@ impl DataFolder<'_> {
         let lock = held.0.metadata().map_err(|cause| self.unusable(cause))?;
         let was_made = lock.len() > 0;
         if was_made || path.is_symlink() || remains.iter().any(|remains| remains.exists()) {
-            return Err(FolderError::Missing);
+            return Err(DataDirError::Missing);
         }
         Ok(false)
     }
@@ -193,17 +193,17 @@ impl DataFolder<'_> {
     fn publish(self, draft: NamedTempFile) -> io::Result<()> {
         draft.as_file().sync_all()?;
         draft.persist_noclobber(self.database())?;
-        sync_folder(&self.database())
+        sync_dir(&self.database())
     }
 
     /// Refuses a folder where a restored database is about to take its place, or where another was written
     /// over the database.
     ///
     /// # Errors
-    /// [`FolderError`]: so it is, or the folder cannot be read.
-    pub fn check_whole(self) -> Result<(), FolderError> {
+    /// [`DataDirError`]: so it is, or the folder cannot be read.
+    pub fn check_whole(self) -> Result<(), DataDirError> {
         match self.placing() {
-            Ok(Some(_)) => return Err(FolderError::HalfRestored),
+            Ok(Some(_)) => return Err(DataDirError::HalfRestored),
             Err(error) if error.kind() != io::ErrorKind::NotFound => {
                 return Err(self.unusable(error));
             }
@@ -212,7 +212,7 @@ impl DataFolder<'_> {
         let noted = self.lock_file().metadata();
         let is_overwritten = noted.is_ok_and(|lock| lock.len() > MADE.len() as u64);
         if is_overwritten {
-            return Err(FolderError::Overwritten);
+            return Err(DataDirError::Overwritten);
         }
         Ok(())
     }
@@ -294,7 +294,7 @@ impl DataFolder<'_> {
         file.write_all(text.as_bytes())?;
         file.sync_all()?;
         std::fs::rename(&draft, &path)?;
-        sync_folder(&path)
+        sync_dir(&path)
     }
 }
 
@@ -304,7 +304,7 @@ const LEAST_ROOM: usize = 64 * 1024;
 /// Whether the folder of `path` has no room for more, on its disk or for this user.
 pub fn is_full(path: &Path) -> bool {
     let write = || {
-        let mut probe = tempfile::tempfile_in(folder_of(path))?;
+        let mut probe = tempfile::tempfile_in(dir_of(path))?;
         probe.write_all(&[0; LEAST_ROOM])?;
         probe.sync_data()
     };
@@ -388,13 +388,13 @@ fn beside(database: &Path, suffix: &str) -> PathBuf {
 }
 
 /// The folder that `path` is in.
-pub fn folder_of(path: &Path) -> &Path {
+pub fn dir_of(path: &Path) -> &Path {
     path.parent()
         .filter(|folder| !folder.as_os_str().is_empty())
         .unwrap_or(Path::new("."))
 }
 
 /// Makes names in the folder of `path` survive a power cut.
-pub fn sync_folder(path: &Path) -> io::Result<()> {
-    File::open(folder_of(path))?.sync_all()
+pub fn sync_dir(path: &Path) -> io::Result<()> {
+    File::open(dir_of(path))?.sync_all()
 }

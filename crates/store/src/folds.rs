@@ -11,9 +11,9 @@ use shared::ids::{JobId, ShardIndex};
 use shared::reduce::ReducerState;
 use shared::wire::ShardResult;
 
-use super::answer::StoreError;
 use super::jobs::Sharing;
 use super::writer::Verdict;
+use crate::error::StoreError;
 
 /// What the database has of a job.
 #[derive(Debug, Clone, Copy)]

@@ -3,7 +3,7 @@
 
 use shared::ids::Digest32;
 
-use super::answer::StoreFuture;
+use crate::error::StoreFuture;
 
 /// How long an answer is given again, by the running time, in milliseconds.
 pub const KEPT_MS: u64 = 24 * 3600 * 1000;
@@ -11,14 +11,14 @@ pub const KEPT_MS: u64 = 24 * 3600 * 1000;
 pub const MAX_KEPT: u64 = 100_000;
 
 /// What a store does for requests that come again.
-pub trait AnswerStore {
+pub trait IdempotencyStore {
     /// The answer that a request with this name was given within [`KEPT_MS`].
-    fn answer(&self, name: AnswerName) -> StoreFuture<Option<Answer>>;
+    fn answer(&self, name: IdempotencyKey) -> StoreFuture<Option<StoredResponse>>;
 }
 
 /// What an answer is found by.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
-pub struct AnswerName {
+pub struct IdempotencyKey {
     /// Who asked: the name of a key.
     pub owner: String,
     /// Method and path.
@@ -29,7 +29,7 @@ pub struct AnswerName {
 
 /// An answer, and what it answered.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Answer {
+pub struct StoredResponse {
     /// SHA-256 of what was asked.
     pub request: Digest32,
     pub status: u16,
@@ -39,7 +39,7 @@ pub struct Answer {
 
 /// An answer on its way into the store.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct NamedAnswer {
-    pub name: AnswerName,
-    pub answer: Answer,
+pub struct IdempotencyRecord {
+    pub name: IdempotencyKey,
+    pub answer: StoredResponse,
 }

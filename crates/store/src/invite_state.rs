@@ -1,19 +1,19 @@
 //! Whether an invite lets a newcomer in. That is decided here alone: who checks a token, lists invites or
 //! counts their uses says what is known of one, and asks.
 //!
-//! Not here: who comes back (`session_token`), and who is banned (`orders`).
+//! Not here: who comes back (`session_token`), and who is banned (`admin_actions`).
 
 use shared::time::UnixMillis;
 
 /// What is known of an invite. What is not known does not speak against it.
 #[derive(Debug, Clone, Copy, Default)]
-pub struct Standing {
+pub struct InviteValidity {
     /// See [`is_over`].
     pub has_expired: bool,
     /// An operator has withdrawn it.
     pub is_revoked: bool,
     pub rank: Rank,
-    pub places: Places,
+    pub places: InviteUses,
 }
 
 /// What an invite is beside the newest one.
@@ -30,7 +30,7 @@ pub enum Rank {
 
 /// How many workers an invite may still let in.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
-pub enum Places {
+pub enum InviteUses {
     /// Any number, or it is not asked yet.
     #[default]
     Free,
@@ -55,7 +55,7 @@ pub enum Closed {
     UsedUp,
 }
 
-impl Standing {
+impl InviteValidity {
     /// Why it lets no newcomer in, if so; of several reasons the first.
     pub const fn objection(self) -> Option<Closed> {
         if self.has_expired {
@@ -67,11 +67,11 @@ impl Standing {
         match (self.rank, self.places) {
             (Rank::NoneMade, _) => Some(Closed::NoActive),
             (Rank::Replaced, _) => Some(Closed::Stale),
-            (Rank::Counts, Places::Lost) => Some(Closed::UsedUp),
-            (Rank::Counts, Places::Limited { taken, most }) if taken >= most as u64 => {
+            (Rank::Counts, InviteUses::Lost) => Some(Closed::UsedUp),
+            (Rank::Counts, InviteUses::Limited { taken, most }) if taken >= most as u64 => {
                 Some(Closed::UsedUp)
             }
-            (Rank::Counts, Places::Limited { .. } | Places::Free) => None,
+            (Rank::Counts, InviteUses::Limited { .. } | InviteUses::Free) => None,
         }
     }
 }
@@ -100,26 +100,26 @@ mod tests {
 
     #[test]
     fn an_invite_lets_in_whoever_nothing_speaks_against() {
-        let open = Standing::default();
-        let ranked = |rank| Standing { rank, ..open };
-        let placed = |places| Standing { places, ..open };
-        let limited = |taken, most| placed(Places::Limited { taken, most });
+        let open = InviteValidity::default();
+        let ranked = |rank| InviteValidity { rank, ..open };
+        let placed = |places| InviteValidity { places, ..open };
+        let limited = |taken, most| placed(InviteUses::Limited { taken, most });
         for (standing, objection) in [
             (open, None),
             (limited(1, 2), None),
             (limited(2, 2), Some(Closed::UsedUp)),
-            (placed(Places::Lost), Some(Closed::UsedUp)),
+            (placed(InviteUses::Lost), Some(Closed::UsedUp)),
             (ranked(Rank::Replaced), Some(Closed::Stale)),
             (ranked(Rank::NoneMade), Some(Closed::NoActive)),
             (
-                Standing {
+                InviteValidity {
                     is_revoked: true,
                     ..ranked(Rank::Replaced)
                 },
                 Some(Closed::Revoked),
             ),
             (
-                Standing {
+                InviteValidity {
                     has_expired: true,
                     is_revoked: true,
                     ..limited(2, 2)

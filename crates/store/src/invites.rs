@@ -1,6 +1,6 @@
 //! Invites, and the links to them.
 
-use super::answer::StoreFuture;
+use crate::error::StoreFuture;
 
 /// What a store does for invites.
 pub trait InviteStore {

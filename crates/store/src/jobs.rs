@@ -10,9 +10,9 @@ use shared::reduce::ReducerState;
 use shared::time::UnixMillis;
 use shared::wire::ShardResult;
 
-use super::answer::{StoreError, StoreFuture};
-use super::idempotency::NamedAnswer;
-use super::nodes::Over;
+use super::idempotency::IdempotencyRecord;
+use super::nodes::SharedJobEnd;
+use crate::error::{StoreError, StoreFuture};
 
 /// Called once, on any thread, when the fate of a delta is known. It must not block.
 pub(crate) type Done = Box<dyn FnOnce(Result<Sharing, StoreError>) + Send>;
@@ -23,7 +23,7 @@ pub struct Sharing {
     /// What came of the delta's claim, if it has one.
     pub granted: Option<Granted>,
     /// The job has ended.
-    pub over: Option<Over>,
+    pub over: Option<SharedJobEnd>,
 }
 
 /// What a store does for jobs.
@@ -77,7 +77,7 @@ pub struct NewJob {
     /// The name of the key that submits it.
     pub owner: String,
     /// What is answered, where that may be asked for again.
-    pub answer: Option<NamedAnswer>,
+    pub answer: Option<IdempotencyRecord>,
     /// When it was accepted.
     pub created_at: UnixMillis,
     /// What it is.

@@ -4,7 +4,7 @@ use shared::api::KeyRole;
 use shared::mnemonic::ClientKey;
 use shared::time::UnixMillis;
 
-use super::answer::StoreFuture;
+use crate::error::StoreFuture;
 
 /// What a store does for keys.
 pub trait KeyStore {

@@ -5,8 +5,9 @@
 //! a delta contains (`scheduler`), and how answers are rendered (`api`). What was reported as stored
 //! survives the end of the process at any instant.
 
-mod answer;
+mod admin_actions;
 mod archive;
+mod blob_index;
 pub mod blobs;
 mod change;
 pub mod clock;
@@ -14,6 +15,7 @@ mod codec;
 #[cfg(test)]
 mod contract;
 pub mod data_dir;
+mod error;
 mod folds;
 pub mod idempotency;
 pub mod invite_state;
@@ -22,7 +24,6 @@ mod jobs;
 mod keys;
 pub mod migration;
 pub mod nodes;
-mod orders;
 mod outage;
 mod outcomes;
 pub mod postgres;
@@ -31,38 +32,37 @@ pub mod random;
 mod ranges;
 mod reputation;
 pub mod sqlite;
-mod storage;
 mod sweeper;
 mod times;
 mod workers;
 mod writer;
 
-pub use answer::StoreError;
+pub use crate::blob_index::{
+    BlobChunk, NewDataset, NewFile, OwnedBlob, Page, Removability, Removal, Stored, StoredDataset,
+};
+pub use crate::error::StoreError;
+pub use admin_actions::{MAX_ADMIN_ACTIONS, Profile, SessionAction, StoredAdminActions};
 pub use archive::{JobRemoval, Reopening};
-pub use idempotency::{Answer, AnswerName, NamedAnswer};
+pub use idempotency::{IdempotencyKey, IdempotencyRecord, StoredResponse};
 pub use invites::{InviteLink, InviteRecord, InviteToken, ListedInvite, NewInvite};
 pub use jobs::{
     Arrival, EndedJob, EndedJobs, NewJob, Outcome, OwnPart, Progress, Sharing, StoredJob,
     UnfinishedJob,
 };
 pub use keys::StoredKey;
-pub use orders::{MAX_ORDERS, Profile, SessionOrder, StoredOrders};
 pub use ranges::between as shards_between;
-pub use storage::{
-    BlobPiece, NewDataset, NewFile, Page, Possession, Removal, Standing, Stored, StoredDataset,
-};
 pub use workers::{Admission, Entry, EntryInvite, IsHere, nobody};
 
-use answer::StoreFuture;
+use crate::blob_index::BlobIndex;
+use crate::error::StoreFuture;
+use admin_actions::AdminActionStore;
 use archive::ArchiveStore;
-use idempotency::AnswerStore;
+use idempotency::IdempotencyStore;
 use invites::InviteStore;
 use jobs::JobStore;
 use keys::KeyStore;
 use nodes::NodeStore;
-use orders::OrderStore;
 use reputation::ReputationStore;
-use storage::StorageStore;
 use workers::WorkerStore;
 
 /// A durable store. Its methods queue work and return at once; what changes something fails with
@@ -72,11 +72,11 @@ pub trait Store:
     + ArchiveStore
     + WorkerStore
     + InviteStore
-    + OrderStore
+    + AdminActionStore
     + ReputationStore
-    + StorageStore
+    + BlobIndex
     + KeyStore
-    + AnswerStore
+    + IdempotencyStore
     + NodeStore
     + Send
     + Sync

@@ -15,7 +15,7 @@ use rusqlite::{Connection, OpenFlags};
 
 use super::postgres::{self, PostgresError};
 use super::sqlite;
-use crate::data_dir::{DataFolder, FolderError};
+use crate::data_dir::{DataDir, DataDirError};
 use jobs::Sums;
 
 /// Why nothing was moved. The texts say what to do.
@@ -23,7 +23,7 @@ use jobs::Sums;
 pub enum MoveError {
     /// The data folder is in use, or has no database.
     #[error(transparent)]
-    Folder(#[from] FolderError),
+    Folder(#[from] DataDirError),
     /// There is nothing to move.
     #[error(
         "there is no database in the data folder {0}; set DATA_DIR (--data-dir) to that of the server"
@@ -104,7 +104,7 @@ impl fmt::Display for Moved {
 /// # Errors
 /// [`MoveError`]; nothing is changed then.
 pub fn into_server(data_dir: &Path, url: &str) -> Result<Moved, MoveError> {
-    let folder = DataFolder(data_dir);
+    let folder = DataDir(data_dir);
     if !folder.database().exists() {
         return Err(MoveError::Nothing(data_dir.into()));
     }
@@ -141,7 +141,7 @@ pub fn into_file(url: &str, path: &Path) -> Result<Moved, MoveError> {
     }
     let mut session = postgres::connect(url)?;
     session.run("BEGIN ISOLATION LEVEL REPEATABLE READ READ ONLY")?;
-    let folder = crate::data_dir::folder_of(path);
+    let folder = crate::data_dir::dir_of(path);
     let failed = |error: std::io::Error| MoveError::Failed(error.to_string());
     let draft = tempfile::NamedTempFile::new_in(folder).map_err(failed)?;
     let mut file = Connection::open_with_flags(draft.path(), OpenFlags::SQLITE_OPEN_READ_WRITE)?;

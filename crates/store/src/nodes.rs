@@ -13,8 +13,8 @@ use shared::time::UnixMillis;
 use tokio::sync::Notify;
 use tokio_util::sync::CancellationToken;
 
-use super::answer::StoreFuture;
 use super::jobs::{EndedJob, UnfinishedJob};
+use crate::error::StoreFuture;
 
 /// What a store does for servers that share it. One that belongs to a single server does nothing.
 pub trait NodeStore {
@@ -29,7 +29,7 @@ pub trait NodeStore {
     fn nodes(&self) -> StoreFuture<Vec<Node>>;
 
     /// What has changed since a look, the last of which this is.
-    fn news(&self, since: Mark) -> StoreFuture<News>;
+    fn news(&self, since: Mark) -> StoreFuture<ChangeFeed>;
 
     /// A job as this server has it; `None` once it has ended.
     fn unfinished_job(&self, job: JobId) -> StoreFuture<Option<UnfinishedJob>>;
@@ -38,10 +38,10 @@ pub trait NodeStore {
     fn agree(&self, settings: Vec<CommonSetting>) -> StoreFuture<Option<String>>;
 
     /// Leaves a letter for another server, or for all, for some seconds.
-    fn send_letter(&self, to: Option<NodeId>, body: Vec<u8>) -> StoreFuture<()>;
+    fn send_message(&self, to: Option<NodeId>, body: Vec<u8>) -> StoreFuture<()>;
 
     /// Letters for this server that have come since a look, and the mark of this one.
-    fn letters(&self, since: Postmark) -> StoreFuture<(Postmark, Vec<Letter>)>;
+    fn messages(&self, since: MessageCursor) -> StoreFuture<(MessageCursor, Vec<NodeMessage>)>;
 
     /// Rings when some have come, as a rule.
     fn doorbell(&self) -> Arc<Notify>;
@@ -77,14 +77,14 @@ impl CommonSetting {
 
 /// What another server has written.
 #[derive(Debug)]
-pub struct Letter {
+pub struct NodeMessage {
     pub from: NodeId,
     pub body: Vec<u8>,
 }
 
 /// Up to where letters are known; the default is that of a server that has not looked yet.
 #[derive(Debug, Clone, Default)]
-pub struct Postmark(pub Option<String>);
+pub struct MessageCursor(pub Option<String>);
 
 /// How a server is, for the others.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -131,7 +131,7 @@ pub struct Mark(pub u64);
 
 /// What others may have changed. Some of it may have been told before.
 #[derive(Debug, Default)]
-pub struct News {
+pub struct ChangeFeed {
     pub mark: Mark,
     /// The other servers that are there.
     pub others: Vec<Node>,
@@ -144,14 +144,14 @@ pub struct News {
     /// How those of them stand elsewhere that have changed.
     pub changed: Vec<(JobId, Elsewhere)>,
     /// Grows with each change of what operators have ordered, and of the keys and invites.
-    pub orders: u64,
+    pub admin_actions: u64,
     pub keys: u64,
     pub invites: u64,
 }
 
 /// How a job ended that servers share.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct Over {
+pub struct SharedJobEnd {
     pub ending: Ending,
     /// Shards completed.
     pub completed: u64,

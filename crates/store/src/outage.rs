@@ -4,7 +4,7 @@
 use std::fmt::Display;
 use std::time::{Duration, Instant};
 
-use super::answer::StoreError;
+use crate::error::StoreError;
 
 /// For so long the last transaction tells how the next one would fare.
 const FRESH: Duration = Duration::from_secs(1);

@@ -5,10 +5,11 @@
 //! tables are in `schema`, who may write in `node`, and whose the shards of a job are in `parts`. Not here: what people
 //! have sent, whose bytes stay in `DATA_DIR` (`storage`).
 
+mod admin_actions;
 mod agreement;
-mod answers;
 mod archive;
-mod ballots;
+mod blob_index;
+mod change_feed;
 mod connect;
 mod datasets;
 mod deltas;
@@ -16,16 +17,15 @@ mod drain;
 mod errors;
 mod files;
 mod handle;
+mod idempotency;
 mod invites;
 mod jobs;
 mod keys;
-mod letters;
+mod messages;
 mod moving;
 mod names;
 mod needs;
-mod news;
 mod node;
-mod orders;
 mod parts;
 mod ranges;
 mod readers;
@@ -33,7 +33,7 @@ mod reputation;
 mod rows;
 mod schema;
 mod session;
-mod storage;
+mod shard_votes;
 mod sweep;
 mod times;
 mod tls;
@@ -45,8 +45,8 @@ use std::time::Duration;
 
 use tokio_util::sync::CancellationToken;
 
-use crate::answer::StoreFuture;
-use crate::data_dir::DataFolder;
+use crate::data_dir::DataDir;
+use crate::error::StoreFuture;
 use crate::nodes::NodeId;
 use crate::sweeper::Sweeper;
 use crate::times::Times;
@@ -74,18 +74,18 @@ impl PostgresStore {
         retention: Option<Duration>,
         is_here: IsHere,
     ) -> Result<Self, OpenError> {
-        let folder = DataFolder(data_dir);
+        let folder = DataDir(data_dir);
         folder.make().map_err(|cause| folder.unusable(cause))?;
         let held = folder.hold()?;
         let node = NodeId(random::bytes());
-        let of_folder = node::of_folder(data_dir)?;
+        let of_dir = node::of_dir(data_dir)?;
         let database = Database::new(url, &node::application_name(node))?;
         let mut session = database.connect()?;
         schema::check_version(&mut session)?;
         schema::migrate(&mut session)?;
         let clock = times::resume(&mut session)?;
-        node::enter(&mut session, node, of_folder, clock)?;
-        letters::listen(&mut session, node)?;
+        node::enter(&mut session, node, of_dir, clock)?;
+        messages::listen(&mut session, node)?;
         let doorbell = database.doorbell();
         let readers = Readers::new(database.clone());
         let lost = CancellationToken::new();

@@ -9,9 +9,9 @@ use std::sync::{Arc, mpsc};
 use scheduler::Delta;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, oneshot};
 
-use super::answer::{StoreError, StoreFuture};
 use super::change::{Asked, Change, Medium, Reply};
 use super::jobs::{Done, Sharing};
+use crate::error::{StoreError, StoreFuture};
 
 /// Changes other than deltas that may wait: more than all sockets that wait for their welcome and all
 /// jobs that have a place in the mailbox.

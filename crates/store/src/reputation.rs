@@ -3,7 +3,7 @@
 use scheduler::Reputation;
 use shared::api::Language;
 
-use super::answer::StoreFuture;
+use crate::error::StoreFuture;
 
 /// What a store does for the trust in devices.
 pub trait ReputationStore {

@@ -2,24 +2,26 @@
 //!
 //! One thread writes (`writer`), many changes a transaction (`batch`); readers have connections of their
 //! own (`readers`). Lives here: opening and closing. What is stored and read of each subject is in `jobs`
-//! with `deltas` and `arrivals`, `workers` and `names`, `invites`, `orders`, `reputation`, `keys`, `answers`, `storage` with `files`,
+//! with `deltas` and `arrivals`, `workers` and `names`, `invites`, `admin_actions`, `reputation`, `keys`, `answers`, `storage` with `files`,
 //! `datasets` and `needs`. To write something new is a function there,
 //! given to `SqliteStore::write`. Not here: the files (`data_folder`), whether they stay (`anchor`, `marks`),
 //! and their backups (`copies`).
 
+mod admin_actions;
 mod alone;
 mod anchor;
-mod answers;
 mod archive;
 mod arrivals;
+pub mod backup;
 mod batch;
+mod blob_index;
 mod codec;
-pub mod copies;
 mod datasets;
 mod deltas;
 mod errors;
 mod files;
 mod handle;
+mod idempotency;
 mod invites;
 mod jobs;
 mod keys;
@@ -27,12 +29,10 @@ mod marks;
 mod moving;
 mod names;
 mod needs;
-mod orders;
 mod readers;
 mod reputation;
 mod schema;
 mod shard_sets;
-mod storage;
 mod sweep;
 mod times;
 mod workers;
@@ -45,8 +45,8 @@ use std::time::Duration;
 use rusqlite::Connection;
 
 use crate::Store;
-use crate::answer::StoreFuture;
-use crate::data_dir::DataFolder;
+use crate::data_dir::DataDir;
+use crate::error::StoreFuture;
 use crate::sweeper::Sweeper;
 use crate::times::Times;
 use crate::workers::IsHere;
@@ -72,7 +72,7 @@ impl SqliteStore {
         retention: Option<Duration>,
         is_here: IsHere,
     ) -> Result<Self, OpenError> {
-        let folder = DataFolder(data_dir);
+        let folder = DataDir(data_dir);
         folder.make().map_err(|cause| folder.unusable(cause))?;
         let held = folder.hold()?;
         let path = folder.find_or_make(&held, |draft| {

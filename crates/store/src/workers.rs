@@ -5,8 +5,8 @@ use std::sync::Arc;
 use shared::ids::{Digest32, WorkerId};
 use shared::time::UnixMillis;
 
-use super::answer::StoreFuture;
-use crate::invite_state::{Places, Standing};
+use crate::error::StoreFuture;
+use crate::invite_state::{InviteUses, InviteValidity};
 
 /// Names that are kept beside those that are banned.
 pub(super) const MAX_WORKERS: u64 = 100_000;
@@ -95,15 +95,15 @@ pub(super) struct Outlook {
 
 impl Outlook {
     /// `places` are those of the invite of which the worker would take one, if it would.
-    pub(super) fn new(known: Option<KnownName>, places: Option<Places>) -> Self {
+    pub(super) fn new(known: Option<KnownName>, places: Option<InviteUses>) -> Self {
         // What else speaks against the invite is known where its token is checked.
-        let standing = Standing {
+        let standing = InviteValidity {
             places: places.unwrap_or_default(),
-            ..Standing::default()
+            ..InviteValidity::default()
         };
         let admission = if known.is_some_and(|known| !known.is_own) {
             Admission::Foreign
-        } else if places == Some(Places::Lost) && standing.objection().is_some() {
+        } else if places == Some(InviteUses::Lost) && standing.objection().is_some() {
             Admission::Unknown
         } else if standing.objection().is_some() {
             Admission::UsedUp

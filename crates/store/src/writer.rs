@@ -6,11 +6,11 @@
 use std::sync::mpsc::{self, RecvTimeoutError};
 use std::time::{Duration, Instant};
 
-use super::answer::StoreError;
 use super::change::{Medium, Reply};
 use super::jobs::Sharing;
 use super::queue::{Message, Queue, Write};
 use super::sweeper::Sweeper;
+use crate::error::StoreError;
 
 /// Changes in one transaction at most.
 const MAX_BATCH: usize = 4096;

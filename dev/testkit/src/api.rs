@@ -6,7 +6,7 @@
 use std::time::Duration;
 
 use anyhow::{Context, Result, bail, ensure};
-use sdk::{Client, Http, Manner, Patience};
+use sdk::{Client, Http, HttpOptions, PollOptions};
 use serde_json::{Value, json};
 use shared::api::RunJsRequest;
 use ureq::http::Method;
@@ -34,9 +34,9 @@ impl ApiClient {
     /// `base` is no such address.
     pub fn new(base: impl AsRef<str>, key: impl AsRef<str>) -> Self {
         let host = base.as_ref().parse().expect("the address of a server");
-        let manner = Manner {
+        let manner = HttpOptions {
             limit: CALL_LIMIT,
-            ..Manner::default()
+            ..HttpOptions::default()
         };
         Self(Client::with(Http::new(host, &manner), key.as_ref()))
     }
@@ -225,8 +225,8 @@ impl ApiClient {
     }
 }
 
-fn patience(limit: Duration) -> Patience {
-    Patience {
+fn patience(limit: Duration) -> PollOptions {
+    PollOptions {
         limit,
         pause: POLL,
         listens: false,

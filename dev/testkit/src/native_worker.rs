@@ -9,7 +9,7 @@ use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 
 use anyhow::{Context, Result};
 use futures_util::{SinkExt, StreamExt};
-use sdk::{Host, Http, Manner};
+use sdk::{Host, Http, HttpOptions};
 use shared::api::PublicConfig;
 use shared::envelope::{KeyRing, Run, RunKind, ShardRun, VerifyingKey};
 use shared::ids::{AttemptId, WorkerSecret};
@@ -354,7 +354,7 @@ async fn connect(base: &str) -> Result<Socket> {
 
 /// By a connection that is not kept: there are thousands of workers, and files for one connection each.
 fn fetch(host: Host, path: &str, token: &str) -> Option<String> {
-    let http = Http::new(host, &Manner::default());
+    let http = Http::new(host, &HttpOptions::default());
     let bearer = format!("Bearer {token}");
     let answer = http.get(path, &[("authorization", &bearer)]).ok()?;
     let body = answer.status.is_success().then_some(answer.body)?;
@@ -372,7 +372,7 @@ fn random() -> [u8; 16] {
 /// # Errors
 /// The server is not there, or answers something else.
 pub fn signing_key(base: &str) -> Result<String> {
-    let http = Http::new(base.parse()?, &Manner::default());
+    let http = Http::new(base.parse()?, &HttpOptions::default());
     let config: Option<PublicConfig> = http.get("/api/public-config", &[])?.json();
     let config = config.context("that is no public-config")?;
     Ok(config.job_signing_public_key_spki_b64)

@@ -4,7 +4,7 @@
 //! for delivery have pages of their own, see `server/build.rs`.
 
 use anyhow::Result;
-use build_pages::{Demand, Order};
+use build_pages::{BuildRequest, Mode};
 
 use crate::tools;
 
@@ -20,14 +20,14 @@ pub(crate) struct Args {
 pub(crate) fn run(args: &Args) -> Result<()> {
     tools::ensure_wasm_target()?;
     let root = tools::root();
-    build_pages::build(&Order {
+    build_pages::build(&BuildRequest {
         root: &root,
         target: &tools::target_dir()?.join(build_pages::TARGET),
         dist: &root.join("dist"),
         demand: if args.dev {
-            Demand::Quick
+            Mode::Quick
         } else {
-            Demand::WithinBudget
+            Mode::WithinBudget
         },
     })?;
     Ok(())

@@ -14,7 +14,7 @@ use tokio::time::{Instant, timeout_at};
 
 use crate::app::App;
 use crate::http::problem::ApiError;
-use crate::limits::input::{BODY_TIMEOUT, MAX_BODY_DROPPING, MAX_DROPPED_BYTES, PIECE_TIMEOUT};
+use crate::limits::input::{BODY_TIMEOUT, CHUNK_TIMEOUT, MAX_BODY_DROPPING, MAX_DROPPED_BYTES};
 
 /// A body as JSON: an object or an array. One of another content type than `application/json`
 /// counts as an empty object, and so does an empty one. But `curl --data` calls everything a form: what begins as JSON
@@ -112,8 +112,8 @@ pub(super) async fn read(request: Request, max: usize) -> Result<Vec<u8>, ApiErr
     let mut bytes = Vec::new();
     let deadline = Instant::now() + BODY_TIMEOUT;
     loop {
-        let piece_deadline = deadline.min(Instant::now() + PIECE_TIMEOUT);
-        let next = timeout_at(piece_deadline, chunks.next()).await;
+        let chunk_deadline = deadline.min(Instant::now() + CHUNK_TIMEOUT);
+        let next = timeout_at(chunk_deadline, chunks.next()).await;
         let Some(chunk) = next.map_err(|_| ApiError::BodyTooSlow)? else {
             return decoded(bytes, encoding, max);
         };

@@ -18,8 +18,8 @@ use store::blobs::slices::Slice;
 use tower::ServiceExt;
 use tower_http::services::ServeFile;
 
-use super::answer_room::InMemory;
 use crate::api::extract::SessionWorker;
+use crate::api::response_budget::InMemory;
 use crate::app::App;
 use crate::cluster::rpc::Question;
 use crate::http::problem::ApiError;

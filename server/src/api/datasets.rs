@@ -11,7 +11,7 @@ use axum::response::{IntoResponse, Response};
 use datasets::Options;
 use shared::api::{DatasetItems, DatasetList, DatasetView, FilePieces, PIECES_CONTENT_TYPE};
 use shared::ids::{DatasetId, Digest32};
-use store::blobs::{Draft, StorageError};
+use store::blobs::{BlobError, Draft};
 
 use super::files::{page, removed};
 use super::idempotency::Attempt;
@@ -40,7 +40,7 @@ pub(crate) async fn create(
         .map(|(name, value)| (name.as_str(), value.as_str()));
     let options = match Options::from_query(said, app.storage.max_item_bytes()) {
         Ok(options) => options,
-        Err(error) => return turn_down(request, StorageError::from(error).into()).await,
+        Err(error) => return turn_down(request, BlobError::from(error).into()).await,
     };
     let attempt = Attempt::begin(&app, &client, &request).await?;
     let account = client.account(&app).await?;

@@ -5,7 +5,7 @@ use axum::extract::State;
 use axum::http::{HeaderMap, header};
 use axum::response::{IntoResponse, Response};
 
-use super::answer_room::InMemory;
+use crate::api::response_budget::InMemory;
 use crate::app::App;
 use crate::net::proxy::Caller;
 

@@ -13,7 +13,7 @@ use store::{Admission, Entry, EntryInvite};
 
 use crate::api::extract::worker_token;
 use crate::app::App;
-use crate::auth::invites::{InviteClaims, InviteRefusal, is_invite};
+use crate::auth::invites::{InviteClaims, InviteError, is_invite};
 use crate::net::proxy::Caller;
 
 /// Why a session token lets nobody in.
@@ -37,21 +37,21 @@ pub(crate) async fn show(
         }
         (Some(invite), worker) => {
             let refusal = refusal_of(&app, invite, worker).await;
-            refusal.map(InviteRefusal::reason)
+            refusal.map(InviteError::reason)
         }
     };
     Json(WorkerEntry {
         refusal: refusal.map(str::to_owned),
-        is_full: !app.gateway.has_room(caller),
+        is_full: !app.gateway.has_capacity(caller),
     })
 }
 
-async fn refusal_of(app: &App, invite: &str, worker: Option<WorkerId>) -> Option<InviteRefusal> {
+async fn refusal_of(app: &App, invite: &str, worker: Option<WorkerId>) -> Option<InviteError> {
     match app.invites.check_anywhere(invite, app.clock.wall()).await {
         Err(refusal) => Some(refusal),
         Ok(claims) => {
             let is_used_up = is_used_up(app, claims, worker).await;
-            is_used_up.then_some(InviteRefusal::Closed(Closed::UsedUp))
+            is_used_up.then_some(InviteError::Closed(Closed::UsedUp))
         }
     }
 }

@@ -7,20 +7,20 @@ use std::time::Duration;
 use axum::extract::FromRequestParts;
 use axum::http::request::Parts;
 use axum::http::{HeaderMap, header};
-use quota::Lack;
+use quota::QuotaError;
 use shared::api::KeyRole;
 use shared::ids::{SessionId, WorkerId};
 use shared::mnemonic;
-use store::blobs::{Account, StorageError};
+use store::blobs::{Account, BlobError};
 use tokio::sync::OwnedSemaphorePermit;
 
-use crate::api::answer_room::Asker;
-use crate::api::stream_room::StreamRoom;
+use crate::api::response_budget::Requester;
+use crate::api::stream_permit::StreamPermit;
 use crate::app::App;
 use crate::auth::client_keys::Holder;
 use crate::dispatch::Overloaded;
 use crate::http::problem::ApiError;
-use crate::limits::Turn;
+use crate::limits::RequestPermit;
 use crate::net::proxy::Caller;
 
 /// A client that has a key, and may see everything.
@@ -28,7 +28,7 @@ use crate::net::proxy::Caller;
 pub(crate) struct ApiClient {
     holder: Holder,
     /// Among the requests of its key.
-    _turn: Option<Arc<Turn>>,
+    _turn: Option<Arc<RequestPermit>>,
 }
 
 impl FromRequestParts<App> for ApiClient {
@@ -50,7 +50,7 @@ impl FromRequestParts<App> for ApiClient {
         };
         attempt.forgive();
         let claim = app.client_keys.claim_to_read(holder.name.clone());
-        Asker::Key(claim.clone()).note(parts);
+        Requester::Key(claim.clone()).note(parts);
         let turn = app.client_keys.turns.take(claim).await;
         Ok(Self {
             holder,
@@ -71,13 +71,13 @@ impl ApiClient {
     }
 
     /// Room for one more stream of its key, until that is dropped.
-    pub(crate) fn stream(&self, app: &App) -> Result<StreamRoom, Overloaded> {
+    pub(crate) fn stream(&self, app: &App) -> Result<StreamPermit, Overloaded> {
         let claim = app.client_keys.claim_to_read(self.owner());
         let permit = app.streams.open(&claim).map_err(|lack| match lack {
-            Lack::All => Overloaded::Streams,
-            Lack::Share => Overloaded::OwnStreams,
+            QuotaError::All => Overloaded::Streams,
+            QuotaError::Share => Overloaded::OwnStreams,
         })?;
-        Ok(StreamRoom {
+        Ok(StreamPermit {
             _permit: permit,
             removal: app.client_keys.removal_of(&self.holder.name),
             ends_in: self
@@ -94,7 +94,7 @@ impl ApiClient {
     }
 
     /// What its files and data sets count for.
-    pub(crate) async fn account(&self, app: &App) -> Result<Account, StorageError> {
+    pub(crate) async fn account(&self, app: &App) -> Result<Account, BlobError> {
         let claim = app.client_keys.claim_to_make(self.owner());
         app.storage.account(claim).await
     }
@@ -165,8 +165,8 @@ impl FromRequestParts<App> for SessionWorker {
     async fn from_request_parts(parts: &mut Parts, app: &App) -> Result<Self, ApiError> {
         worker_token(&parts.headers)
             .and_then(|token| app.tokens.check(token, app.clock.running()))
-            .filter(|claims| app.orders.allow(claims))
-            .inspect(|_| Asker::Worker.note(parts))
+            .filter(|claims| app.admin_actions.allow(claims))
+            .inspect(|_| Requester::Worker.note(parts))
             .map(|claims| Self {
                 worker: claims.worker,
                 session: claims.session,

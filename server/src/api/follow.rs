@@ -3,7 +3,7 @@
 //! Whoever looks ten times a second would run into the bound on requests, and a room full of people who look once a
 //! second as well. All who follow the same [`Subject`] are told the same: one task looks, and writes the news once for
 //! all of them. It begins with the first follower and ends with the last. Not here: what there is to see (`metrics`,
-//! `jobs/shards`, `jobs/stream`), and the text of the news (`follow/news`).
+//! `jobs/shards`, `jobs/stream`), and the text of the news (`follow/update`).
 
 mod repeated;
 
@@ -20,11 +20,11 @@ use tokio::sync::watch;
 
 use crate::api::extract::ApiClient;
 use crate::app::App;
-use crate::app::updates::News;
+use crate::app::updates::Update;
 use crate::http::problem::ApiError;
 
 pub(crate) use crate::app::feeds::{Source, Subject};
-pub(crate) use crate::app::updates::Seen;
+pub(crate) use crate::app::updates::Snapshot;
 pub(crate) use repeated::Repeated;
 
 /// Time between comments, by which proxies see that a silent connection is alive.
@@ -49,15 +49,15 @@ pub(crate) async fn follow<S: Source>(
     open: impl Future<Output = Result<S, ApiError>> + Send,
 ) -> Result<Response, ApiError> {
     let room = client.stream(app)?;
-    let news = match app.followed.join(subject) {
-        Some(news) => news,
+    let update = match app.feeds.join(subject) {
+        Some(update) => update,
         None => {
             let mut source = open.await?;
             let seen = source.look().await?;
-            app.followed.begin(subject, source, seen)
+            app.feeds.begin(subject, source, seen)
         }
     };
-    let follower = Follower { news, told: None };
+    let follower = Follower { update, told: None };
     let events = room.body(stream::unfold(follower, Follower::next));
     let headers = [
         (CONTENT_TYPE.as_str(), "text/event-stream"),
@@ -69,23 +69,23 @@ pub(crate) async fn follow<S: Source>(
 
 /// One client.
 struct Follower {
-    news: watch::Receiver<Arc<News>>,
+    update: watch::Receiver<Arc<Update>>,
     /// What it knows.
-    told: Option<Arc<News>>,
+    told: Option<Arc<Update>>,
 }
 
 impl Follower {
     async fn next(mut self) -> Option<(Result<Bytes, Infallible>, Self)> {
         loop {
             if self.told.is_some() {
-                match tokio::time::timeout(KEEP_ALIVE, self.news.changed()).await {
+                match tokio::time::timeout(KEEP_ALIVE, self.update.changed()).await {
                     Ok(Ok(())) => {}
                     // Nobody looks any more.
                     Ok(Err(_)) => return None,
                     Err(_) => return Some((Ok(Bytes::from_static(COMMENT)), self)),
                 }
             }
-            let latest = Arc::clone(&self.news.borrow_and_update());
+            let latest = Arc::clone(&self.update.borrow_and_update());
             let event = latest.since(self.told.as_deref());
             self.told = Some(latest);
             if let Some(event) = event {

@@ -53,7 +53,7 @@ pub fn jobs(body: &Value) -> Vec<JobSpec> {
 }
 
 /// Reads a body as those who want an invite or a named key send it.
-pub fn orders(body: &Value) {
+pub fn admin_actions(body: &Value) {
     let _ = invites::Wish::parse(body);
     let _ = keys::wish(body);
 }

@@ -13,7 +13,7 @@ use crate::dispatch::Overloaded;
 use crate::http::problem::ApiError;
 
 /// Time in which a store answers that can be worked with.
-const STORE_PATIENCE: Duration = Duration::from_secs(3);
+const STORE_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// `GET /health`, `GET /healthz`: whether the process answers.
 pub(crate) async fn health(State(app): State<App>) -> Json<Health> {
@@ -29,7 +29,7 @@ pub(crate) async fn ready(State(app): State<App>) -> Result<Json<Health>, ApiErr
         app.store.newest_invite().await?;
         app.store.check_writable().await
     };
-    let answered = tokio::time::timeout(STORE_PATIENCE, answers).await;
+    let answered = tokio::time::timeout(STORE_TIMEOUT, answers).await;
     answered.unwrap_or(Err(StoreError::Slow))?;
     if app.gateway.is_leaving() {
         return Err(Overloaded::Leaving.into());

@@ -10,7 +10,7 @@ use axum::response::{IntoResponse, Response};
 use serde::Serialize;
 use serde_json::Value;
 use shared::ids::Digest32;
-use store::{Answer, AnswerName, NamedAnswer};
+use store::{IdempotencyKey, IdempotencyRecord, StoredResponse};
 
 use super::body;
 use crate::api::extract::Submitter;
@@ -23,13 +23,13 @@ const MAX_KEY_BYTES: usize = 255;
 const REPLAYED: (&str, &str) = ("idempotent-replayed", "true");
 
 /// Taken as long as a request is being answered.
-struct Place {
+struct InFlight {
     app: App,
-    name: AnswerName,
+    name: IdempotencyKey,
 }
 
-impl Place {
-    fn take(app: &App, name: AnswerName) -> Result<Self, ApiError> {
+impl InFlight {
+    fn take(app: &App, name: IdempotencyKey) -> Result<Self, ApiError> {
         let mut taken = app.under_way.lock();
         let taken = taken.as_mut().map_err(|_| ApiError::Internal)?;
         match taken.insert(name.clone()) {
@@ -42,7 +42,7 @@ impl Place {
     }
 }
 
-impl Drop for Place {
+impl Drop for InFlight {
     fn drop(&mut self) {
         let taken = &self.app.under_way;
         let mut taken = taken.lock().unwrap_or_else(PoisonError::into_inner);
@@ -54,9 +54,9 @@ impl Drop for Place {
 pub(super) struct Attempt(Option<Named>);
 
 struct Named {
-    place: Place,
+    in_flight: InFlight,
     query: String,
-    earlier: Option<Answer>,
+    earlier: Option<StoredResponse>,
 }
 
 impl Attempt {
@@ -73,10 +73,10 @@ impl Attempt {
             let Some(name) = name? else {
                 return Ok(Self(None));
             };
-            let place = Place::take(&app, name.clone())?;
+            let in_flight = InFlight::take(&app, name.clone())?;
             let earlier = app.store.answer(name).await?;
             Ok(Self(Some(Named {
-                place,
+                in_flight,
                 query,
                 earlier,
             })))
@@ -111,11 +111,11 @@ impl Attempt {
         request: Digest32,
         status: StatusCode,
         body: &impl Serialize,
-    ) -> Option<NamedAnswer> {
+    ) -> Option<IdempotencyRecord> {
         let named = self.0.as_ref()?;
-        Some(NamedAnswer {
-            name: named.place.name.clone(),
-            answer: Answer {
+        Some(IdempotencyRecord {
+            name: named.in_flight.name.clone(),
+            answer: StoredResponse {
                 request: named.request(request),
                 status: status.as_u16(),
                 body: serde_json::to_string(body).expect("an answer has no unserialisable part"),
@@ -125,7 +125,7 @@ impl Attempt {
 }
 
 /// `None` for a request without a key.
-fn name_of(client: &Submitter, request: &Request) -> Result<Option<AnswerName>, ApiError> {
+fn name_of(client: &Submitter, request: &Request) -> Result<Option<IdempotencyKey>, ApiError> {
     let Some(key) = request.headers().get(HEADER) else {
         return Ok(None);
     };
@@ -136,7 +136,7 @@ fn name_of(client: &Submitter, request: &Request) -> Result<Option<AnswerName>, 
             "Idempotency-Key must be a text of 1 to {MAX_KEY_BYTES} printable ASCII characters."
         ))
     })?;
-    Ok(Some(AnswerName {
+    Ok(Some(IdempotencyKey {
         owner: client.owner(),
         route: format!("{} {}", request.method(), request.uri().path()),
         key: key.to_owned(),
@@ -165,7 +165,11 @@ pub(crate) struct Origin {
 
 impl Origin {
     /// As [`Attempt::answer`].
-    pub(super) fn answer(&self, status: StatusCode, body: &impl Serialize) -> Option<NamedAnswer> {
+    pub(super) fn answer(
+        &self,
+        status: StatusCode,
+        body: &impl Serialize,
+    ) -> Option<IdempotencyRecord> {
         self.attempt.answer(self.request, status, body)
     }
 }

@@ -147,7 +147,7 @@ pub(crate) async fn revoke(
     let jti: uuid::Uuid = jti.parse().map_err(|_| ApiError::UnknownInvite)?;
     let jti = jti.to_string();
     to_its_end(async move {
-        if !app.orders.revoke(&jti).await? {
+        if !app.admin_actions.revoke(&jti).await? {
             return Err(ApiError::UnknownInvite);
         }
         let disconnected = app.dispatch.dismiss(Dismissed::Invite(jti.clone())).await?;

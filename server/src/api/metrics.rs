@@ -11,7 +11,7 @@ use shared::api::{ClusterMetrics, RuntimeMetrics, WorkerMetrics, WorkerStanding,
 use shared::ids::WorkerId;
 
 use crate::api::extract::{ApiClient, SessionWorker, worker_token};
-use crate::api::follow::{Repeated, Seen, Subject, follow, wants_events};
+use crate::api::follow::{Repeated, Snapshot, Subject, follow, wants_events};
 use crate::app::App;
 use crate::auth::invites::is_invite;
 use crate::cluster::merge;
@@ -38,12 +38,17 @@ pub(crate) async fn cluster(
         Ok(Repeated::new(&app.streams, move || {
             let (app, _room) = &kept;
             let app = app.clone();
-            async move { Ok(Seen::whole(&everywhere(&app, Some(limit)).await?, false)) }
+            async move {
+                Ok(Snapshot::whole(
+                    &everywhere(&app, Some(limit)).await?,
+                    false,
+                ))
+            }
         }))
     };
     let subject = Subject::Cluster(limit);
     // Who come together take the room of one list.
-    let _alone = app.followed.opening.enter(subject).await;
+    let _alone = app.feeds.opening.enter(subject).await;
     follow(&app, &client, subject, open).await
 }
 
@@ -90,7 +95,7 @@ pub(crate) fn beginning(all: &ClusterMetrics, limit: usize) -> ClusterMetrics {
 /// `GET /api/worker/metrics`
 pub(crate) async fn worker(
     State(app): State<App>,
-    asker: Asker,
+    asker: Requester,
 ) -> Result<Json<WorkersMetrics>, ApiError> {
     let look = app.dispatch.look().await?;
     Ok(Json(seen_by(&asker, &look.cluster.workers)))
@@ -98,14 +103,14 @@ pub(crate) async fn worker(
 
 /// Who asks as a worker.
 #[derive(Debug)]
-pub(crate) enum Asker {
+pub(crate) enum Requester {
     /// One that proved which worker it is, by the token of its session.
     Worker(WorkerId),
     /// One with an invite, which says that it is this worker.
     Invited(Option<WorkerId>),
 }
 
-impl FromRequestParts<App> for Asker {
+impl FromRequestParts<App> for Requester {
     type Rejection = ApiError;
 
     async fn from_request_parts(parts: &mut Parts, app: &App) -> Result<Self, ApiError> {
@@ -123,7 +128,7 @@ impl FromRequestParts<App> for Asker {
     }
 }
 
-impl Asker {
+impl Requester {
     /// By the token of a session, or by an invite, which then stands in no address.
     async fn of_bearer(shown: &str, parts: &mut Parts, app: &App) -> Result<Self, ApiError> {
         if !is_invite(shown) {
@@ -139,14 +144,14 @@ impl Asker {
 
 /// A worker sees its own row, and of others what they have done but not what they are. What is thought of it is not for
 /// it: who lies would know whether that was noticed.
-fn seen_by(asker: &Asker, all: &WorkersMetrics) -> WorkersMetrics {
+fn seen_by(asker: &Requester, all: &WorkersMetrics) -> WorkersMetrics {
     let row_of = |worker: &WorkerId| all.workers.iter().find(|row| row.worker_id == *worker);
     let own = match asker {
-        Asker::Worker(worker) => row_of(worker).map(|row| WorkerMetrics {
+        Requester::Worker(worker) => row_of(worker).map(|row| WorkerMetrics {
             standing: without_opinion(&row.standing),
             ..row.clone()
         }),
-        Asker::Invited(worker) => worker.as_ref().and_then(row_of).map(without_device),
+        Requester::Invited(worker) => worker.as_ref().and_then(row_of).map(without_device),
     };
     WorkersMetrics {
         now: all.now,

@@ -14,7 +14,7 @@ use sha2::{Digest, Sha256};
 use shared::api::{PackageList, PackageView};
 use shared::ids::Digest32;
 use shared::job::Package;
-use store::blobs::{FileDraft, StorageError};
+use store::blobs::{BlobError, FileDraft};
 
 use crate::api::extract::ApiClient;
 use crate::api::packages::wheels::{Sent, Wheel, normalised};
@@ -43,7 +43,7 @@ pub(crate) async fn list(
 
 async fn read(app: &App) -> Result<BTreeMap<String, Wheel>, ApiError> {
     let folder = app.wheels.clone();
-    let wheels = tokio::task::spawn_blocking(move || wheels::read_folder(&folder)).await;
+    let wheels = tokio::task::spawn_blocking(move || wheels::read_directory(&folder)).await;
     wheels.map_err(|_| ApiError::Internal)
 }
 
@@ -141,7 +141,7 @@ async fn keep(app: &App, client: &ApiClient, wheel: &Path) -> Result<Digest32, A
     let path = wheel.to_owned();
     let hash = tokio::task::spawn_blocking(move || hash_of(&path)).await;
     let hash = hash.map_err(|_| ApiError::Internal)?;
-    let hash = hash.map_err(StorageError::from)?;
+    let hash = hash.map_err(BlobError::from)?;
     if app.storage.use_file(hash, client.owner()).await?.is_some() {
         return Ok(hash);
     }
@@ -150,7 +150,7 @@ async fn keep(app: &App, client: &ApiClient, wheel: &Path) -> Result<Digest32, A
     let draft = tokio::task::spawn_blocking(move || {
         let mut draft = FileDraft::new(&storage, account)?;
         io::copy(&mut File::open(path)?, &mut draft)?;
-        Ok::<_, StorageError>(draft)
+        Ok::<_, BlobError>(draft)
     });
     let draft = draft.await.map_err(|_| ApiError::Internal)??;
     // An operator may have replaced it in between.

@@ -10,9 +10,8 @@ use axum::response::{IntoResponse, Response};
 use axum::routing::{get, post};
 use tower_http::catch_panic::CatchPanicLayer;
 
-use crate::api::{
-    self, answer_room, contents, entry, health, links, metrics, prometheus, throttle,
-};
+use crate::api;
+use crate::api::{contents, entry, health, links, metrics, prometheus, response_budget, throttle};
 use crate::app::App;
 use crate::gateway;
 use crate::http::{middleware, pages, problem};
@@ -56,7 +55,7 @@ pub(crate) fn router(app: App) -> Router {
     for route in api::routes() {
         calls = calls.route(&at(route.path), route.handlers);
     }
-    let counted = from_fn_with_state(Arc::default(), answer_room::count);
+    let counted = from_fn_with_state(Arc::default(), response_budget::count);
     routes = routes.merge(calls.route_layer(counted));
     routes = if base.is_empty() {
         routes.route("/", get(move || async move { found(&client) }))

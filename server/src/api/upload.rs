@@ -7,12 +7,12 @@ use axum::extract::Request;
 use axum::http::HeaderMap;
 use flate2::write::MultiGzDecoder;
 use futures_util::StreamExt;
-use store::blobs::{Receive, StorageError};
+use store::blobs::{BlobError, Receive};
 use tokio::time::timeout;
 
 use super::body::{Encoding, announced, asks_first, drop_rest, not_gzip};
 use crate::http::problem::ApiError;
-use crate::limits::input::UPLOAD_PIECE_TIMEOUT;
+use crate::limits::input::UPLOAD_CHUNK_TIMEOUT;
 
 /// Bytes that are written at once, where so many come.
 const BATCH_BYTES: usize = 1 << 20;
@@ -62,7 +62,7 @@ async fn write_all<R: Receive>(
 async fn next_batch(chunks: &mut BodyDataStream) -> Result<Vec<Bytes>, ApiError> {
     let (mut batch, mut short, mut bytes) = (Vec::new(), Vec::new(), 0);
     while bytes < BATCH_BYTES {
-        let next = timeout(UPLOAD_PIECE_TIMEOUT, chunks.next()).await;
+        let next = timeout(UPLOAD_CHUNK_TIMEOUT, chunks.next()).await;
         let Some(chunk) = next.map_err(|_| ApiError::BodyTooSlow)? else {
             break;
         };
@@ -132,7 +132,7 @@ impl<R: Receive> Decoder<R> {
 
 /// What is received into has errors of its own; all others are the decoder's.
 fn refusal(error: io::Error) -> ApiError {
-    match error.downcast::<StorageError>() {
+    match error.downcast::<BlobError>() {
         Ok(error) => error.into(),
         Err(error) => not_gzip(&error),
     }

@@ -6,7 +6,7 @@ use axum::extract::{Path, State};
 use serde::{Deserialize, Serialize};
 use shared::api::{BannedWorker, IsoTime, WorkerList, WorkerOrdered, WorkerRow, WorkerState};
 use shared::ids::{SessionId, WorkerId};
-use store::SessionOrder;
+use store::SessionAction;
 
 use super::to_its_end;
 use crate::api::extract::{Admin, ApiClient};
@@ -28,7 +28,7 @@ pub(crate) async fn list(
     let others: Vec<Vec<WorkerRow>> = app.peers.ask(&Question::Workers).await;
     rows.extend(others.into_iter().flatten());
     rows.sort_by(|one, other| one.worker_id.cmp(&other.worker_id));
-    let banned = match app.orders.has_bans() {
+    let banned = match app.admin_actions.has_bans() {
         true => app.store.banned_devices(MAX_BANNED).await?,
         false => Vec::new(),
     };
@@ -60,7 +60,9 @@ pub(crate) async fn drain(
     let worker = named(worker)?;
     to_its_end(async move {
         let session = session_of(&app, &worker).await?;
-        app.orders.order(session, SessionOrder::Drain).await?;
+        app.admin_actions
+            .order(session, SessionAction::Drain)
+            .await?;
         app.dispatch.drain(session).await?;
         Ok(ordered(worker, WorkerState::Draining))
     })
@@ -76,7 +78,7 @@ pub(crate) async fn disconnect(
     let worker = named(worker)?;
     to_its_end(async move {
         let session = session_of(&app, &worker).await?;
-        app.orders.order(session, SessionOrder::End).await?;
+        app.admin_actions.order(session, SessionAction::End).await?;
         app.dispatch.dismiss(Dismissed::Session(session)).await?;
         Ok(ordered(worker, WorkerState::Disconnected))
     })
@@ -91,7 +93,7 @@ pub(crate) async fn ban(
 ) -> Result<Json<WorkerOrdered>, ApiError> {
     let worker = named(worker)?;
     to_its_end(async move {
-        let banned = app.orders.ban(worker.clone()).await?;
+        let banned = app.admin_actions.ban(worker.clone()).await?;
         let profile = banned.ok_or(ApiError::UnknownWorker)?;
         app.dispatch
             .dismiss(Dismissed::Profile(profile.secret))
@@ -109,7 +111,7 @@ pub(crate) async fn unban(
 ) -> Result<Json<WorkerOrdered>, ApiError> {
     let worker = named(worker)?;
     to_its_end(async move {
-        let allowed = app.orders.unban(worker.clone()).await?;
+        let allowed = app.admin_actions.unban(worker.clone()).await?;
         let profile = allowed.ok_or(ApiError::UnknownWorker)?;
         app.dispatch.pardon(profile.secret).await?;
         Ok(ordered(worker, WorkerState::Allowed))

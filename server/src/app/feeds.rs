@@ -3,49 +3,49 @@
 use std::collections::HashMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
-use quota::Lines;
+use quota::KeyedSemaphore;
 use shared::ids::JobId;
 use tokio::sync::watch;
 
-use crate::app::updates::{News, Seen};
+use crate::app::updates::{Snapshot, Update};
 use crate::http::problem::ApiError;
 
-type Sender = watch::Sender<Arc<News>>;
-type Receiver = watch::Receiver<Arc<News>>;
+type Sender = watch::Sender<Arc<Update>>;
+type Receiver = watch::Receiver<Arc<Update>>;
 
 /// The subjects that somebody looks at.
 #[derive(Debug, Clone, Default)]
-pub(crate) struct Followed {
+pub(crate) struct Feeds {
     senders: Arc<Mutex<HashMap<Subject, Sender>>>,
     /// For who must not begin to look while another does.
-    pub(crate) opening: Arc<Lines<Subject, 1>>,
+    pub(crate) opening: Arc<KeyedSemaphore<Subject, 1>>,
 }
 
-impl Followed {
+impl Feeds {
     /// The news of a subject that others follow already.
     pub(crate) fn join(&self, subject: Subject) -> Option<Receiver> {
         self.lock().get(&subject).map(Sender::subscribe)
     }
 
     /// Has `source` looked at from here on, after it was `seen` once. Where somebody else was quicker, theirs counts.
-    pub(crate) fn begin<S: Source>(&self, subject: Subject, source: S, seen: Seen) -> Receiver {
+    pub(crate) fn begin<S: Source>(&self, subject: Subject, source: S, seen: Snapshot) -> Receiver {
         let is_final = seen.is_final;
-        let (sender, news) = watch::channel(Arc::new(News::first(seen)));
+        let (sender, update) = watch::channel(Arc::new(Update::first(seen)));
         if is_final {
-            return news;
+            return update;
         }
         let mut all = self.lock();
         if let Some(theirs) = all.get(&subject) {
             return theirs.subscribe();
         }
         all.insert(subject, sender.clone());
-        let look = Look {
+        let look = Poller {
             all: self.clone(),
             subject,
             sender,
         };
         tokio::spawn(look.run(source));
-        news
+        update
     }
 
     fn lock(&self) -> MutexGuard<'_, HashMap<Subject, Sender>> {
@@ -55,13 +55,13 @@ impl Followed {
 }
 
 /// Looks at one subject for all who follow it.
-struct Look {
-    all: Followed,
+struct Poller {
+    all: Feeds,
     subject: Subject,
     sender: Sender,
 }
 
-impl Look {
+impl Poller {
     async fn run(self, mut source: impl Source) {
         loop {
             tokio::select! {
@@ -100,7 +100,7 @@ impl Look {
     }
 }
 
-impl Drop for Look {
+impl Drop for Poller {
     fn drop(&mut self) {
         let mut all = self.all.lock();
         let listed = all.get(&self.subject);
@@ -124,7 +124,7 @@ pub(crate) enum Subject {
 
 /// Who can look at a subject.
 pub(crate) trait Source: Send + 'static {
-    fn look(&mut self) -> impl Future<Output = Result<Seen, ApiError>> + Send;
+    fn look(&mut self) -> impl Future<Output = Result<Snapshot, ApiError>> + Send;
 
     /// Waits until it is worth another look; false where there will be nothing new. It may be dropped and called again.
     fn wait(&mut self) -> impl Future<Output = bool> + Send;
@@ -147,9 +147,9 @@ mod tests {
     }
 
     impl Source for Counted {
-        async fn look(&mut self) -> Result<Seen, ApiError> {
+        async fn look(&mut self) -> Result<Snapshot, ApiError> {
             let look = self.looks.fetch_add(1, Ordering::Relaxed) + 1;
-            Ok(Seen::whole(&look, look == self.most))
+            Ok(Snapshot::whole(&look, look == self.most))
         }
 
         async fn wait(&mut self) -> bool {
@@ -158,11 +158,11 @@ mod tests {
         }
     }
 
-    async fn begin(followed: &Followed, looks: &Arc<AtomicU64>, most: u64) -> Receiver {
+    async fn begin(feeds: &Feeds, looks: &Arc<AtomicU64>, most: u64) -> Receiver {
         let looks = Arc::clone(looks);
         let mut source = Counted { looks, most };
         let seen = source.look().await.unwrap();
-        followed.begin(subject(), source, seen)
+        feeds.begin(subject(), source, seen)
     }
 
     fn subject() -> Subject {
@@ -171,29 +171,29 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn however_many_follow_one_looks_until_all_have_left() {
-        let (followed, looks) = (Followed::default(), Arc::default());
-        let first = begin(&followed, &looks, u64::MAX).await;
-        let others: Vec<_> = (0..50).map(|_| followed.join(subject()).unwrap()).collect();
+        let (feeds, looks) = (Feeds::default(), Arc::default());
+        let first = begin(&feeds, &looks, u64::MAX).await;
+        let others: Vec<_> = (0..50).map(|_| feeds.join(subject()).unwrap()).collect();
         drop(first);
         tokio::time::sleep(Duration::from_millis(1_050)).await;
         assert_eq!(looks.load(Ordering::Relaxed), 11);
         drop(others);
         tokio::time::sleep(Duration::from_secs(9)).await;
         assert_eq!(looks.load(Ordering::Relaxed), 11);
-        assert!(followed.join(subject()).is_none());
-        let again = begin(&followed, &looks, u64::MAX).await;
-        assert!(followed.join(subject()).is_some());
+        assert!(feeds.join(subject()).is_none());
+        let again = begin(&feeds, &looks, u64::MAX).await;
+        assert!(feeds.join(subject()).is_some());
         drop(again);
     }
 
     #[tokio::test(start_paused = true)]
     async fn the_last_news_are_told_and_then_nobody_looks() {
-        let (followed, looks) = (Followed::default(), Arc::default());
-        let mut news = begin(&followed, &looks, 2).await;
-        news.changed().await.unwrap();
-        let last = news.borrow_and_update().since(None);
+        let (feeds, looks) = (Feeds::default(), Arc::default());
+        let mut update = begin(&feeds, &looks, 2).await;
+        update.changed().await.unwrap();
+        let last = update.borrow_and_update().since(None);
         assert_eq!(last.unwrap(), "event: snapshot\ndata: 2\n\n");
-        assert!(news.changed().await.is_err());
-        assert!(followed.join(subject()).is_none());
+        assert!(update.changed().await.is_err());
+        assert!(feeds.join(subject()).is_none());
     }
 }

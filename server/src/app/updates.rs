@@ -6,26 +6,26 @@ use shared::api::{CHANGE_EVENT, Members, SNAPSHOT_EVENT};
 
 /// What a look has shown.
 #[derive(Debug)]
-pub(crate) struct Seen {
-    body: Told,
+pub(crate) struct Snapshot {
+    body: Payload,
     /// It does not change any more.
     pub(crate) is_final: bool,
 }
 
 #[derive(Debug)]
-enum Told {
+enum Payload {
     /// Whole each time.
     Whole(String),
     /// Whole once, and then only the members that differ.
     Members(Members),
 }
 
-impl Seen {
+impl Snapshot {
     /// What is told whole each time.
     pub(crate) fn whole(body: &impl Serialize, is_final: bool) -> Self {
         let text = serde_json::to_string(body).expect("a body of the API can be written");
         Self {
-            body: Told::Whole(text),
+            body: Payload::Whole(text),
             is_final,
         }
     }
@@ -33,7 +33,7 @@ impl Seen {
     /// An object of which later only the members are told that have changed.
     pub(crate) fn by_member(body: &impl Serialize, is_final: bool) -> Self {
         Self {
-            body: Told::Members(Members::of(body)),
+            body: Payload::Members(Members::of(body)),
             is_final,
         }
     }
@@ -41,15 +41,15 @@ impl Seen {
     /// About how long it is as text.
     pub(crate) const fn bytes(&self) -> usize {
         match &self.body {
-            Told::Whole(text) => text.len(),
-            Told::Members(_) => 0,
+            Payload::Whole(text) => text.len(),
+            Payload::Members(_) => 0,
         }
     }
 }
 
 /// The news of one moment, written once for all who are told.
 #[derive(Debug)]
-pub(crate) struct News {
+pub(crate) struct Update {
     /// Counts those of a subject.
     number: u64,
     snapshot: Bytes,
@@ -58,26 +58,26 @@ pub(crate) struct News {
     members: Option<Members>,
 }
 
-impl News {
-    pub(crate) fn first(seen: Seen) -> Self {
+impl Update {
+    pub(crate) fn first(seen: Snapshot) -> Self {
         Self::new(0, None, seen)
     }
 
     /// `None` where there is nothing new in what was seen.
-    pub(crate) fn next(&self, seen: Seen) -> Option<Self> {
+    pub(crate) fn next(&self, seen: Snapshot) -> Option<Self> {
         let change = match (&self.members, &seen.body) {
-            (Some(before), Told::Members(members)) => {
+            (Some(before), Payload::Members(members)) => {
                 Some(event(CHANGE_EVENT, &written(&members.since(before)?)))
             }
-            (None, _) | (_, Told::Whole(_)) => None,
+            (None, _) | (_, Payload::Whole(_)) => None,
         };
         Some(Self::new(self.number + 1, change, seen))
     }
 
-    fn new(number: u64, change: Option<Bytes>, seen: Seen) -> Self {
+    fn new(number: u64, change: Option<Bytes>, seen: Snapshot) -> Self {
         let (text, members) = match seen.body {
-            Told::Whole(text) => (text, None),
-            Told::Members(members) => (written(&members), Some(members)),
+            Payload::Whole(text) => (text, None),
+            Payload::Members(members) => (written(&members), Some(members)),
         };
         Self {
             number,
@@ -117,8 +117,8 @@ mod tests {
 
     use super::*;
 
-    fn seen(body: Value) -> Seen {
-        Seen::by_member(&body, false)
+    fn seen(body: Value) -> Snapshot {
+        Snapshot::by_member(&body, false)
     }
 
     fn text(event: Option<Bytes>) -> String {
@@ -127,7 +127,7 @@ mod tests {
 
     #[test]
     fn who_missed_news_is_told_what_has_changed_since() {
-        let first = News::first(seen(json!({"a": 1, "b": 1})));
+        let first = Update::first(seen(json!({"a": 1, "b": 1})));
         let second = first.next(seen(json!({"a": 2, "b": 1}))).unwrap();
         let third = second.next(seen(json!({"a": 2, "b": 3}))).unwrap();
         let whole = "event: snapshot\ndata: {\"a\":2,\"b\":3}\n\n";
@@ -140,7 +140,7 @@ mod tests {
 
     #[test]
     fn what_is_as_before_is_no_news() {
-        let first = News::first(seen(json!({"a": 1})));
+        let first = Update::first(seen(json!({"a": 1})));
         assert!(first.next(seen(json!({"a": 1}))).is_none());
         let second = first.next(seen(json!({"a": 2}))).unwrap();
         let third = second.next(seen(json!({"a": 1}))).unwrap();
@@ -149,8 +149,8 @@ mod tests {
 
     #[test]
     fn what_is_told_whole_is_whole_each_time_and_in_one_line() {
-        let first = News::first(Seen::whole(&json!([1]), false));
-        let second = first.next(Seen::whole(&json!([1]), false)).unwrap();
+        let first = Update::first(Snapshot::whole(&json!([1]), false));
+        let second = first.next(Snapshot::whole(&json!([1]), false)).unwrap();
         let told = "event: snapshot\ndata: [1]\n\n";
         assert_eq!(text(second.since(Some(&first))), told);
         assert_eq!(event("x", "{\r\n}"), "event: x\ndata: {  }\n\n");

@@ -13,7 +13,7 @@ use shared::ids::{Digest32, SessionId, WorkerId};
 use shared::limits::SESSION_TOKEN_TTL_SEC;
 use shared::time::UnixMillis;
 use store::clock::Clock;
-use store::{MAX_ORDERS, Profile, SessionOrder, Store, StoreError, StoredOrders};
+use store::{MAX_ADMIN_ACTIONS, Profile, SessionAction, Store, StoreError, StoredAdminActions};
 
 use crate::auth::session_token::SessionClaims;
 
@@ -23,7 +23,7 @@ const KEPT_MS: u64 = (SESSION_TOKEN_TTL_SEC + 3600) * 1000;
 
 /// Standing orders.
 #[derive(Debug)]
-pub(crate) struct Orders {
+pub(crate) struct AdminActions {
     clock: Clock,
     store: Arc<dyn Store>,
     known: Mutex<Known>,
@@ -31,7 +31,7 @@ pub(crate) struct Orders {
 
 /// Orders that were not known here.
 #[derive(Debug)]
-pub(crate) struct OrderNews {
+pub(crate) struct NewAdminActions {
     /// Whose sessions are over.
     pub(crate) dismissed: Vec<Dismissed>,
     /// Those that get nothing more.
@@ -41,7 +41,7 @@ pub(crate) struct OrderNews {
 #[derive(Debug, Default)]
 struct Known {
     revoked: HashMap<String, UnixMillis>,
-    sessions: HashMap<SessionId, (SessionOrder, UnixMillis)>,
+    sessions: HashMap<SessionId, (SessionAction, UnixMillis)>,
     banned_workers: HashSet<WorkerId>,
     banned_secrets: HashSet<Digest32>,
     /// The last change of each since the start: answers of the store may come in another order than they
@@ -49,13 +49,13 @@ struct Known {
     bans: HashMap<Digest32, u64>,
 }
 
-impl Orders {
+impl AdminActions {
     /// Reads what was ordered.
     ///
     /// # Errors
     /// [`StoreError`] where it cannot be read.
     pub(crate) async fn load(store: Arc<dyn Store>, clock: Clock) -> Result<Self, StoreError> {
-        let known = store.orders().await?.into();
+        let known = store.admin_actions().await?.into();
         Ok(Self {
             clock,
             store,
@@ -67,15 +67,15 @@ impl Orders {
     ///
     /// # Errors
     /// [`StoreError`] where it cannot be read.
-    pub(crate) async fn reload(&self) -> Result<OrderNews, StoreError> {
-        let stored: Known = self.store.orders().await?.into();
+    pub(crate) async fn reload(&self) -> Result<NewAdminActions, StoreError> {
+        let stored: Known = self.store.admin_actions().await?.into();
         let mut known = self.known();
         let secrets = stored.banned_secrets.difference(&known.banned_secrets);
         let invites = stored
             .revoked
             .keys()
             .filter(|it| !known.revoked.contains_key(*it));
-        let mut news = OrderNews {
+        let mut news = NewAdminActions {
             dismissed: secrets
                 .map(|secret| Dismissed::Profile(*secret))
                 .chain(invites.map(|invite| Dismissed::Invite(invite.clone())))
@@ -91,8 +91,8 @@ impl Orders {
                 continue;
             }
             match order {
-                SessionOrder::End => news.dismissed.push(Dismissed::Session(*session)),
-                SessionOrder::Drain => news.draining.push(*session),
+                SessionAction::End => news.dismissed.push(Dismissed::Session(*session)),
+                SessionAction::Drain => news.draining.push(*session),
             }
         }
         *known = stored;
@@ -115,7 +115,7 @@ impl Orders {
     }
 
     /// What is wanted of a session.
-    pub(crate) fn about(&self, session: SessionId) -> Option<SessionOrder> {
+    pub(crate) fn about(&self, session: SessionId) -> Option<SessionAction> {
         self.known().sessions.get(&session).map(|(order, _)| *order)
     }
 
@@ -125,7 +125,7 @@ impl Orders {
         let has_ended = known
             .sessions
             .get(&claims.session)
-            .is_some_and(|(order, _)| *order == SessionOrder::End);
+            .is_some_and(|(order, _)| *order == SessionAction::End);
         let is_revoked = known.revoked.contains_key(&claims.invite);
         !has_ended && !is_revoked && !known.banned_workers.contains(&claims.worker)
     }
@@ -151,10 +151,10 @@ impl Orders {
     pub(crate) async fn order(
         &self,
         session: SessionId,
-        order: SessionOrder,
+        order: SessionAction,
     ) -> Result<(), StoreError> {
         let until = self.end();
-        self.store.order_session(session, order, until).await?;
+        self.store.set_session_action(session, order, until).await?;
         self.known().note(session, order, until);
         Ok(())
     }
@@ -163,8 +163,10 @@ impl Orders {
     /// when it comes back.
     pub(crate) fn drained(&self, session: SessionId) {
         let until = self.end();
-        self.known().note(session, SessionOrder::End, until);
-        let stored = self.store.order_session(session, SessionOrder::End, until);
+        self.known().note(session, SessionAction::End, until);
+        let stored = self
+            .store
+            .set_session_action(session, SessionAction::End, until);
         tokio::spawn(async move {
             if let Err(error) = stored.await {
                 tracing::debug!("the end of a session is not stored: {error}");
@@ -206,13 +208,16 @@ impl Orders {
 }
 
 /// After one more: of too many orders the one that ends first goes, as in the store.
-fn forget_excess<K: Clone + Eq + Hash, V>(orders: &mut HashMap<K, V>, end: fn(&V) -> UnixMillis) {
-    if orders.len() <= MAX_ORDERS {
+fn forget_excess<K: Clone + Eq + Hash, V>(
+    admin_actions: &mut HashMap<K, V>,
+    end: fn(&V) -> UnixMillis,
+) {
+    if admin_actions.len() <= MAX_ADMIN_ACTIONS {
         return;
     }
-    let first = orders.iter().min_by_key(|(_, order)| end(order));
+    let first = admin_actions.iter().min_by_key(|(_, order)| end(order));
     if let Some(first) = first.map(|(key, _)| key.clone()) {
-        orders.remove(&first);
+        admin_actions.remove(&first);
     }
 }
 
@@ -245,15 +250,15 @@ impl Known {
         is_last
     }
 
-    fn note(&mut self, session: SessionId, order: SessionOrder, until: UnixMillis) {
+    fn note(&mut self, session: SessionId, order: SessionAction, until: UnixMillis) {
         let known = self.sessions.entry(session).or_insert((order, until));
         *known = (known.0.max(order), known.1.max(until));
         forget_excess(&mut self.sessions, |(_, until)| *until);
     }
 }
 
-impl From<StoredOrders> for Known {
-    fn from(stored: StoredOrders) -> Self {
+impl From<StoredAdminActions> for Known {
+    fn from(stored: StoredAdminActions) -> Self {
         let sessions = stored.sessions.into_iter();
         Self {
             revoked: stored.revoked.into_iter().collect(),
@@ -313,22 +318,31 @@ mod tests {
     fn of_too_many_orders_the_one_goes_that_ends_first_and_none_before() {
         let mut known = Known::default();
         let end = |number: usize| UnixMillis(number as u64);
-        for number in 0..MAX_ORDERS {
+        for number in 0..MAX_ADMIN_ACTIONS {
             known.revoke(&format!("invite-{number}"), end(number));
-            known.note(session(number), SessionOrder::End, end(number));
+            known.note(session(number), SessionAction::End, end(number));
         }
         // What is said again is no further order.
-        known.revoke("invite-1", end(MAX_ORDERS));
-        known.note(session(1), SessionOrder::End, end(MAX_ORDERS));
-        assert_eq!(known.revoked.len(), MAX_ORDERS);
-        assert_eq!(known.sessions.len(), MAX_ORDERS);
+        known.revoke("invite-1", end(MAX_ADMIN_ACTIONS));
+        known.note(session(1), SessionAction::End, end(MAX_ADMIN_ACTIONS));
+        assert_eq!(known.revoked.len(), MAX_ADMIN_ACTIONS);
+        assert_eq!(known.sessions.len(), MAX_ADMIN_ACTIONS);
 
-        known.note(session(MAX_ORDERS), SessionOrder::End, end(MAX_ORDERS));
-        assert_eq!(known.revoked.len(), MAX_ORDERS, "orders of another kind");
-        let is_known = [0, 1, 2, MAX_ORDERS].map(|it| known.sessions.contains_key(&session(it)));
+        known.note(
+            session(MAX_ADMIN_ACTIONS),
+            SessionAction::End,
+            end(MAX_ADMIN_ACTIONS),
+        );
+        assert_eq!(
+            known.revoked.len(),
+            MAX_ADMIN_ACTIONS,
+            "orders of another kind"
+        );
+        let is_known =
+            [0, 1, 2, MAX_ADMIN_ACTIONS].map(|it| known.sessions.contains_key(&session(it)));
         assert_eq!(is_known, [false, true, true, true]);
 
-        known.revoke("another", end(MAX_ORDERS));
+        known.revoke("another", end(MAX_ADMIN_ACTIONS));
         let is_known = ["invite-0", "invite-1", "invite-2", "another"]
             .map(|jti| known.revoked.contains_key(jti));
         assert_eq!(is_known, [false, true, true, true]);

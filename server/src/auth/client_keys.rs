@@ -10,7 +10,7 @@ use store::StoredKey;
 use tokio::sync::Mutex;
 use tokio_util::sync::{CancellationToken, DropGuard};
 
-use crate::limits::Turns;
+use crate::limits::RequestQueues;
 use crate::secrets::previous_key::PreviousKey;
 
 /// All keys that clients may show.
@@ -22,7 +22,7 @@ pub(crate) struct ClientKeys {
     /// Held by who changes the stored ones and puts that in force.
     pub(crate) changes: Mutex<()>,
     /// What their requests wait for.
-    pub(crate) turns: Turns,
+    pub(crate) turns: RequestQueues,
 }
 
 /// A key that operators have made.
@@ -57,7 +57,7 @@ impl ClientKeys {
             previous,
             named: RwLock::new(named.into_iter().map(Named::from).collect()),
             changes: Mutex::default(),
-            turns: Turns::default(),
+            turns: RequestQueues::default(),
         }
     }
 

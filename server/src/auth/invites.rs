@@ -2,7 +2,7 @@
 //!
 //! Not here: what they look like (`token`, `urls`, `links`), whether one lets somebody in (`admittance`),
 //! answers (`api/invites`), session tokens, which outlive an invite, and what operators order later
-//! (`orders`).
+//! (`admin_actions`).
 
 pub(crate) mod links;
 pub(crate) mod settings;
@@ -16,14 +16,14 @@ use scheduler::Network;
 use shared::api::InviteState;
 use shared::ids::Digest32;
 use shared::time::UnixMillis;
-use store::invite_state::{Closed, Places, Rank, Standing, is_over};
+use store::invite_state::{Closed, InviteUses, InviteValidity, Rank, is_over};
 use store::{
     InviteLink, InviteRecord, InviteToken, ListedInvite, NewInvite, Store, StoreError, random,
 };
 
-use crate::auth::admin_actions::Orders;
+use crate::auth::admin_actions::AdminActions;
 use crate::net::address::is_public;
-pub(crate) use token::{InviteClaims, InviteKey, InviteRefusal, is_invite};
+pub(crate) use token::{InviteClaims, InviteError, InviteKey, is_invite};
 pub(crate) use urls::{Issued, WORKER_PAGE};
 
 /// Invites that are listed.
@@ -75,7 +75,7 @@ pub(crate) struct Invites {
     making: tokio::sync::Mutex<()>,
     /// A worker has come over the internet since the start.
     has_public_workers: AtomicBool,
-    orders: Arc<Orders>,
+    admin_actions: Arc<AdminActions>,
     store: Arc<dyn Store>,
 }
 
@@ -92,7 +92,7 @@ impl Invites {
     /// [`StoreError`] where it cannot be read.
     pub(crate) async fn load(
         store: Arc<dyn Store>,
-        orders: Arc<Orders>,
+        admin_actions: Arc<AdminActions>,
         key: InviteKey,
         kid: Digest32,
         rules: InviteRules,
@@ -104,7 +104,7 @@ impl Invites {
             newest: Mutex::new(store.newest_invite().await?),
             making: tokio::sync::Mutex::default(),
             has_public_workers: AtomicBool::new(false),
-            orders,
+            admin_actions,
             store,
         })
     }
@@ -228,12 +228,12 @@ impl Invites {
         }
         let record = &invite.record;
         let taken = invite.uses;
-        let limited = |most| Places::Limited { taken, most };
-        let standing = Standing {
+        let limited = |most| InviteUses::Limited { taken, most };
+        let standing = InviteValidity {
             has_expired: is_over(record.expires_at_sec, now),
             is_revoked: invite.is_revoked,
             rank: self.rank(&record.jti, record.issued_at_sec),
-            places: record.max_uses.map_or(Places::Free, limited),
+            places: record.max_uses.map_or(InviteUses::Free, limited),
         };
         match standing.objection() {
             None => InviteState::Open,
@@ -265,22 +265,18 @@ impl Invites {
     /// is taken.
     ///
     /// # Errors
-    /// [`InviteRefusal`]: the first check that fails.
-    pub(crate) fn check(
-        &self,
-        token: &str,
-        now: UnixMillis,
-    ) -> Result<InviteClaims, InviteRefusal> {
+    /// [`InviteError`]: the first check that fails.
+    pub(crate) fn check(&self, token: &str, now: UnixMillis) -> Result<InviteClaims, InviteError> {
         let claims = self.key.read(token)?;
-        let standing = Standing {
+        let standing = InviteValidity {
             has_expired: claims.exp.is_none_or(|exp| is_over(exp, now)),
-            is_revoked: self.orders.is_revoked(&claims.jti),
+            is_revoked: self.admin_actions.is_revoked(&claims.jti),
             rank: self.rank(&claims.jti, claims.iat),
-            places: Places::Free,
+            places: InviteUses::Free,
         };
         match standing.objection() {
             None => Ok(claims),
-            Some(why) => Err(InviteRefusal::Closed(why)),
+            Some(why) => Err(InviteError::Closed(why)),
         }
     }
 
@@ -292,11 +288,11 @@ impl Invites {
         &self,
         token: &str,
         now: UnixMillis,
-    ) -> Result<InviteClaims, InviteRefusal> {
+    ) -> Result<InviteClaims, InviteError> {
         let checked = self.check(token, now);
         let may_be_new = matches!(
             checked,
-            Err(InviteRefusal::Closed(Closed::NoActive | Closed::Stale))
+            Err(InviteError::Closed(Closed::NoActive | Closed::Stale))
         );
         if may_be_new && self.store.may_be_shared() && self.reload().await.is_ok() {
             return self.check(token, now);

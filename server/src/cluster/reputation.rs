@@ -2,7 +2,7 @@
 //!
 //! What speaks for them is written once a minute: what is lost of it has to be proved anew. What speaks against one is
 //! written at once, and with its last strike it is banned. Not here: who deserves what (`scheduler`), and what a ban does
-//! (`orders`).
+//! (`admin_actions`).
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -13,7 +13,7 @@ use store::Store;
 use tokio::sync::Notify;
 use tokio_util::sync::CancellationToken;
 
-use crate::auth::admin_actions::{Dismissed, Orders};
+use crate::auth::admin_actions::{AdminActions, Dismissed};
 use crate::cluster::rpc::Peers;
 use crate::dispatch::Dispatch;
 
@@ -25,7 +25,7 @@ const MAX_ENTRIES: usize = 1_000;
 #[derive(Debug)]
 pub(crate) struct ReputationKeeper {
     pub store: Arc<dyn Store>,
-    pub orders: Arc<Orders>,
+    pub admin_actions: Arc<AdminActions>,
     pub dispatch: Dispatch,
     pub peers: Arc<Peers>,
     /// Others have refuted a device.
@@ -71,7 +71,7 @@ impl ReputationKeeper {
     }
 
     async fn ban(&self, worker: WorkerId) {
-        match self.orders.ban(worker.clone()).await {
+        match self.admin_actions.ban(worker.clone()).await {
             Ok(Some(profile)) => {
                 tracing::warn!(worker.id = %worker, "a worker is banned: others have refuted it again and again");
                 let _ = self

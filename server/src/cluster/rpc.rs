@@ -18,11 +18,11 @@ use store::Store;
 use store::nodes::{Node, NodeId};
 use tokio::sync::{Notify, Semaphore, mpsc};
 
-use crate::cluster::learnt::Learnt;
+use crate::cluster::reputation_update::ReputationUpdate;
 use crate::limits::Failed;
 
 /// For an answer: enough for a look at either end.
-const PATIENCE: Duration = Duration::from_millis(1_500);
+const RESPONSE_TIMEOUT: Duration = Duration::from_millis(1_500);
 
 /// A server that has been silent for so long is not waited for, in milliseconds: it has missed a beat.
 const MAX_SILENT_MS: u64 = 2_000;
@@ -53,7 +53,8 @@ pub(crate) enum Question {
 pub(crate) enum Message {
     Question(u64, Box<RawValue>),
     Answer(u64, Box<RawValue>),
-    Learnt(Learnt),
+    #[serde(rename = "learnt")]
+    ReputationUpdate(ReputationUpdate),
     /// A session goes on at the sender.
     Arrived(SessionId),
     /// Wrong keys and dead links that the sender was given.
@@ -128,8 +129,8 @@ impl Peers {
     }
 
     /// Tells all what was learnt of devices here.
-    pub(crate) async fn tell(&self, learnt: Learnt) {
-        self.tell_all(&Message::Learnt(learnt)).await;
+    pub(crate) async fn tell(&self, learnt: ReputationUpdate) {
+        self.tell_all(&Message::ReputationUpdate(learnt)).await;
     }
 
     /// Tells all of attempts that have failed here.
@@ -203,7 +204,7 @@ impl Peers {
                 answers.push(answer);
             }
         };
-        let _ = tokio::time::timeout(PATIENCE, asked).await;
+        let _ = tokio::time::timeout(RESPONSE_TIMEOUT, asked).await;
         answers
     }
 
@@ -216,7 +217,7 @@ impl Peers {
     /// A letter that cannot be stored is one that is not answered.
     async fn send(&self, to: Option<NodeId>, message: &Message) {
         let body = written(message).get().as_bytes().to_vec();
-        if let Err(error) = self.store.send_letter(to, body).await {
+        if let Err(error) = self.store.send_message(to, body).await {
             tracing::debug!(%error, "a letter to other servers is not sent");
         }
     }

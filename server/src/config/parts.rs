@@ -8,11 +8,11 @@ use crate::config::blobs::StorageSettings;
 use crate::config::store::{DATA_DIR, DATABASE_URL, StoreSettings};
 use crate::dispatch::settings::{DispatchSettings, EventSettings};
 use crate::gateway::settings::WorkerSettings;
-use crate::http::listener::settings::{EdgeSettings, HOST, PORT};
+use crate::http::listener::settings::{HOST, ListenerSettings, PORT};
 use crate::http::pages::settings::PageSettings;
 use crate::limits::settings::LimitSettings;
 use crate::secrets::settings::SecretSettings;
-use crate::settings::{Faults, Given, Group, Reader, Setting};
+use crate::settings::{Given, Group, Reader, Setting, SettingErrors};
 use crate::telemetry::logging::settings::LogSettings;
 
 /// Makes [`Config`] and the table of all settings of one list.
@@ -36,7 +36,7 @@ macro_rules! parts {
 }
 
 parts! {
-    edge: EdgeSettings,
+    edge: ListenerSettings,
     pages: PageSettings,
     store: StoreSettings,
     storage: StorageSettings,
@@ -55,8 +55,8 @@ impl Config {
     /// Checks everything that was given and fills in the defaults.
     ///
     /// # Errors
-    /// [`Faults`] with all that is wrong.
-    pub fn new(given: &Given) -> Result<Self, Faults> {
+    /// [`SettingErrors`] with all that is wrong.
+    pub fn new(given: &Given) -> Result<Self, SettingErrors> {
         let mut reader = Reader::new(given);
         let mut config = Self::read(&mut reader);
         config.jobs.check(&mut reader);
@@ -90,7 +90,7 @@ pub fn data_dir(given: &Given) -> PathBuf {
 ///
 /// # Errors
 /// The port is none.
-pub fn listener(given: &Given) -> Result<(String, u16), Faults> {
+pub fn listener(given: &Given) -> Result<(String, u16), SettingErrors> {
     let mut reader = Reader::new(given);
     let listener = (reader.read(&HOST), reader.read(&PORT));
     reader.finish(listener)

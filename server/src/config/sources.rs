@@ -9,7 +9,7 @@ use shared::env_file;
 use super::parts::{GROUPS, settings};
 use crate::config::store::{DATA_DIR, DATABASE_URL};
 use crate::http::listener::settings::{HOST, PORT, is_compilers_target};
-use crate::settings::{Fault, Faults, Given, Group, Mistyped, Setting};
+use crate::settings::{Given, Group, Mistyped, Setting, SettingError, SettingErrors};
 
 /// What the command line asks for.
 #[derive(Debug)]
@@ -64,7 +64,7 @@ pub enum SourceError {
     Arguments(#[from] clap::Error),
     /// Variables of the environment hold no text.
     #[error(transparent)]
-    Environment(Faults),
+    Environment(SettingErrors),
     /// A file of settings cannot be read.
     #[error(
         "cannot read {path}: {cause}; check that it exists, may be read and holds NAME=value lines"
@@ -185,12 +185,12 @@ fn add_environment(
     if faults.is_empty() {
         Ok(())
     } else {
-        Err(SourceError::Environment(Faults(faults)))
+        Err(SourceError::Environment(SettingErrors(faults)))
     }
 }
 
-fn not_text(setting: &Setting) -> Fault {
-    Fault {
+fn not_text(setting: &Setting) -> SettingError {
+    SettingError {
         name: setting.name,
         value: "not UTF-8".into(),
         expected: setting.expected(),
@@ -281,7 +281,7 @@ pub fn command() -> clap::Command {
         .subcommand(manpages::command())
         .subcommand(installer::Typed::augment_args(clap::Command::new(DEPLOY)))
         .subcommand(
-            of_data_folder(BACKUP, "The file to write")
+            of_data_dir(BACKUP, "The file to write")
                 .about("Copies the database to a file, also while a server runs; secrets are not in it")
                 .arg(
                     Arg::new(FORCE)
@@ -291,7 +291,7 @@ pub fn command() -> clap::Command {
                 ),
         )
         .subcommand(
-            of_data_folder(RESTORE, "A file that backup wrote")
+            of_data_dir(RESTORE, "A file that backup wrote")
                 .about("Puts a backup in the place of the database, which is kept beside it"),
         )
         .subcommand(
@@ -314,7 +314,7 @@ pub fn command() -> clap::Command {
 }
 
 /// A command on the database, with a file beside it.
-fn of_data_folder(name: &'static str, file: &'static str) -> clap::Command {
+fn of_data_dir(name: &'static str, file: &'static str) -> clap::Command {
     let file = Arg::new(FILE)
         .value_name("FILE")
         .required(true)

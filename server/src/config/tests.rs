@@ -23,8 +23,8 @@ fn config(values: &[(&str, &str)]) -> Config {
 }
 
 fn faults(values: &[(&str, &str)]) -> Vec<String> {
-    let Faults(faults) = Config::new(&given(values)).unwrap_err();
-    faults.iter().map(Fault::to_string).collect()
+    let SettingErrors(faults) = Config::new(&given(values)).unwrap_err();
+    faults.iter().map(SettingError::to_string).collect()
 }
 
 fn serve(args: &[&str], environment: &[(&str, &str)], env_file: &Path) -> Config {
@@ -75,7 +75,7 @@ fn numbers_are_taken_at_both_ends_of_their_range_and_refused_beyond() {
         };
         for value in [min, max] {
             let value = value.to_string();
-            if let Err(Faults(faults)) = Config::new(&given(&[(setting.name, &value)])) {
+            if let Err(SettingErrors(faults)) = Config::new(&given(&[(setting.name, &value)])) {
                 assert!(
                     faults.iter().all(|fault| fault.name != setting.name
                         || fault.expected.contains("CUSTOM_JOB_MAX_TIMEOUT_MS")),

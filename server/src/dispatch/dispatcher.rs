@@ -8,19 +8,19 @@ use shared::ids::{JobId, SessionId};
 use shared::time::Millis;
 use store::Sharing;
 use store::clock::Clock;
-use store::nodes::{News, Over};
+use store::nodes::{ChangeFeed, SharedJobEnd};
 use tokio::sync::{mpsc, watch};
 
 use super::backlog::Backlog;
-use super::letters::{Letter, LiveJob, Unsettled};
 use super::ready::ReadyJob;
-use super::shell::{Commit, Shell};
 use super::worker::{Join, Report};
 use crate::auth::admin_actions::Dismissed;
+use crate::dispatch::effects::{Commit, EffectRunner};
+use crate::dispatch::mailbox::{LiveJob, Message, Unsettled};
 
 pub(super) struct Dispatcher {
     pub(super) scheduler: Scheduler,
-    pub(super) shell: Shell,
+    pub(super) shell: EffectRunner,
     pub(super) clock: Clock,
     pub(super) backlog: watch::Sender<Backlog>,
 }
@@ -29,7 +29,7 @@ impl Dispatcher {
     pub(super) async fn run(
         mut self,
         resumed: Vec<ReadyJob>,
-        mut letters: mpsc::Receiver<Letter>,
+        mut letters: mpsc::Receiver<Message>,
         mut committed: mpsc::UnboundedReceiver<Commit>,
     ) {
         for job in resumed {
@@ -46,12 +46,12 @@ impl Dispatcher {
             tokio::select! {
                 biased;
                 Some(commit) = committed.recv() => {
-                    for event in fate(commit) {
+                    for event in outcome(commit) {
                         self.step(event).await;
                     }
                 }
-                letter = letters.recv() => match letter {
-                    Some(letter) => self.read(letter).await,
+                message = letters.recv() => match message {
+                    Some(message) => self.read(message).await,
                     None => break,
                 },
                 () = due => self.step(Event::Tick).await,
@@ -89,32 +89,32 @@ impl Dispatcher {
         drained
     }
 
-    async fn read(&mut self, letter: Letter) {
-        match letter {
-            Letter::Submit(job, reply) => {
+    async fn read(&mut self, message: Message) {
+        match message {
+            Message::Submit(job, reply) => {
                 let id = job.outline.job;
                 self.take_in(*job).await;
                 if let Some(view) = self.scheduler.job(id) {
                     let _ = reply.send(view);
                 }
             }
-            Letter::Job(job, reply) => {
+            Message::Job(job, reply) => {
                 let _ = reply.send(self.live_job(job));
             }
-            Letter::Watch(job, reply) => {
+            Message::Watch(job, reply) => {
                 let _ = reply.send(self.shell.watch(job));
             }
-            Letter::Events(job, after, limit, reply) => {
+            Message::Events(job, after, limit, reply) => {
                 let _ = reply.send(self.shell.events(job, after, limit));
             }
-            Letter::Shards(job, reply) => {
+            Message::Shards(job, reply) => {
                 let _ = reply.send(self.shell.shards(job, &self.scheduler));
             }
-            Letter::Control(job, command, reply) => {
+            Message::Control(job, command, reply) => {
                 self.step(Event::Control { job, command }).await;
                 let _ = reply.send(self.scheduler.last_seq(job));
             }
-            Letter::CancelAll(owner, reply) => {
+            Message::CancelAll(owner, reply) => {
                 let jobs = self.shell.jobs(owner.as_deref());
                 for job in jobs.iter().copied() {
                     let command = Command::Cancel;
@@ -122,52 +122,52 @@ impl Dispatcher {
                 }
                 let _ = reply.send(jobs);
             }
-            Letter::Forget(ended, reply) => {
+            Message::Forget(ended, reply) => {
                 self.shell.forget(&ended);
                 let _ = reply.send(());
             }
-            Letter::Capacity(reply) => {
+            Message::Capacity(reply) => {
                 let _ = reply.send(self.scheduler.capacity());
             }
-            Letter::Workers(reply) => {
+            Message::Workers(reply) => {
                 let _ = reply.send(self.shell.worker_rows(&self.scheduler.workers()));
             }
-            Letter::Look(reply) => {
+            Message::Look(reply) => {
                 let _ = reply.send(self.shell.look(&self.scheduler));
             }
-            Letter::Content(hash, session, reply) => {
+            Message::Content(hash, session, reply) => {
                 let may_see = |job| self.scheduler.was_given(session, job);
                 let _ = reply.send(self.shell.content(hash, may_see));
             }
-            Letter::WorksOn(session, jobs, reply) => {
+            Message::WorksOn(session, jobs, reply) => {
                 let was_given = |job: &JobId| self.scheduler.was_given(session, *job);
                 let _ = reply.send(jobs.iter().any(was_given));
             }
-            Letter::SessionOf(worker, reply) => {
+            Message::SessionOf(worker, reply) => {
                 let _ = reply.send(self.scheduler.session_of(&worker));
             }
-            Letter::Dismiss(whom, reply) => {
+            Message::Dismiss(whom, reply) => {
                 let _ = reply.send(self.dismiss(&whom).await);
             }
-            Letter::Drain(session, reply) => {
+            Message::Drain(session, reply) => {
                 self.step(Event::WorkerDraining { session }).await;
                 let _ = reply.send(());
             }
-            Letter::Reputation(reply) => {
+            Message::Reputation(reply) => {
                 let _ = reply.send(self.scheduler.take_reputation());
             }
-            Letter::LetGo(session, since) => {
+            Message::LetGo(session, since) => {
                 if !self.shell.keeps_socket(session, since) {
                     self.step(Event::WorkerLeft { session }).await;
                 }
             }
-            Letter::Learn(learnt) => self.scheduler.remember(*learnt),
-            Letter::Pardon(profile, reply) => {
+            Message::Learn(learnt) => self.scheduler.remember(*learnt),
+            Message::Pardon(profile, reply) => {
                 self.step(Event::DevicePardoned { profile }).await;
                 let _ = reply.send(());
             }
-            Letter::Join(join, _room) => self.join(*join).await,
-            Letter::Report {
+            Message::Join(join, _room) => self.join(*join).await,
+            Message::Report {
                 session,
                 connection,
                 report,
@@ -183,7 +183,7 @@ impl Dispatcher {
                     self.step(report.into_event(session)).await;
                 }
             }
-            Letter::Closed {
+            Message::Closed {
                 session,
                 connection,
                 is_silent,
@@ -195,32 +195,32 @@ impl Dispatcher {
                     self.step(Event::WorkerDetached { session }).await;
                 }
             }
-            Letter::Hear(news, seen, reply) => {
+            Message::Hear(news, seen, reply) => {
                 let _ = reply.send(self.hear(*news, seen).await);
             }
-            Letter::Adopt(job) => self.take_in(*job).await,
-            Letter::End(job, over) => self.step(job_over(job, over)).await,
-            Letter::RoundTrip {
+            Message::Adopt(job) => self.take_in(*job).await,
+            Message::End(job, over) => self.step(job_over(job, over)).await,
+            Message::RoundTrip {
                 session,
                 connection,
                 ms,
             } => self.shell.note_round_trip(session, connection, ms),
-            Letter::Leave => {
+            Message::Leave => {
                 for session in self.shell.leave() {
                     self.step(Event::WorkerDraining { session }).await;
                 }
             }
-            Letter::DismissAll => self.shell.dismiss_all(),
-            Letter::ResultsFull(no_room) => self.step(Event::ResultsFull(no_room)).await,
+            Message::DismissAll => self.shell.dismiss_all(),
+            Message::ResultsFull(no_room) => self.step(Event::ResultsFull(no_room)).await,
         }
     }
 
-    async fn hear(&mut self, news: News, seen: Millis) -> Unsettled {
+    async fn hear(&mut self, news: ChangeFeed, seen: Millis) -> Unsettled {
         let workers = news.others.iter().map(|node| node.figures.workers);
         self.shell.note_others(workers.sum(), news.ended);
         for (job, elsewhere) in news.changed {
             let elsewhere = Box::new(elsewhere);
-            let event = Event::NewsOfJob {
+            let event = Event::JobChange {
                 job,
                 elsewhere,
                 seen,
@@ -316,12 +316,12 @@ impl Dispatcher {
     /// What the worker runs is not to blame if it is not heard of again.
     async fn note_dozing(&mut self, session: SessionId) {
         let is_dozing = true;
-        let event = Event::WorkerDozes { session, is_dozing };
+        let event = Event::WorkerSuspended { session, is_dozing };
         self.step(event).await;
     }
 }
 
-fn fate((job, seq, stored): Commit) -> Vec<Event> {
+fn outcome((job, seq, stored): Commit) -> Vec<Event> {
     let Sharing { granted, over } = match stored {
         Ok(sharing) => sharing,
         Err(error) if error.is_refusal() => {
@@ -337,8 +337,8 @@ fn fate((job, seq, stored): Commit) -> Vec<Event> {
     events
 }
 
-const fn job_over(job: JobId, over: Over) -> Event {
-    let Over {
+const fn job_over(job: JobId, over: SharedJobEnd) -> Event {
+    let SharedJobEnd {
         ending,
         completed,
         failed,

@@ -1,6 +1,6 @@
 //! Status and control state of a job, as the API and the metrics show them.
 
-use scheduler::{Ending, JobProgress, Obstacle};
+use scheduler::{BlockedReason, Ending, JobProgress};
 use shared::api::{Checked, ControlState, JobStatus};
 use shared::plan::Plan;
 
@@ -29,7 +29,7 @@ pub(crate) fn waiting_for(
     checked: Option<&Checked>,
     has_workers: bool,
 ) -> Option<String> {
-    if let Some(Obstacle::Voters(missing)) = progress.obstacle {
+    if let Some(BlockedReason::Voters(missing)) = progress.obstacle {
         let devices = match missing {
             1 => "another device".to_owned(),
             missing => format!("{missing} other devices"),
@@ -47,10 +47,10 @@ pub(crate) fn waiting_for(
 }
 
 fn obstacle(progress: &JobProgress, has_workers: bool) -> Option<&'static str> {
-    if progress.obstacle == Some(Obstacle::Store) {
+    if progress.obstacle == Some(BlockedReason::Store) {
         return Some(STUCK);
     }
-    if progress.obstacle == Some(Obstacle::Room) {
+    if progress.obstacle == Some(BlockedReason::Room) {
         return Some(FULL);
     }
     let is_withheld = progress.withheld > 0 && progress.withheld == progress.waiting;
@@ -61,16 +61,16 @@ fn obstacle(progress: &JobProgress, has_workers: bool) -> Option<&'static str> {
         return Some("devices to bring back their work");
     }
     match progress.obstacle {
-        Some(Obstacle::Store) => Some(STUCK),
-        Some(Obstacle::Room) => Some(FULL),
-        Some(Obstacle::Absence) => {
+        Some(BlockedReason::Store) => Some(STUCK),
+        Some(BlockedReason::Room) => Some(FULL),
+        Some(BlockedReason::Absence) => {
             Some("a worker that takes work: those connected have paused, or are leaving")
         }
-        Some(Obstacle::Refusals) => Some("a worker that does not refuse the job"),
-        Some(Obstacle::Losses) => {
+        Some(BlockedReason::Refusals) => Some("a worker that does not refuse the job"),
+        Some(BlockedReason::Losses) => {
             Some("another worker: those connected were lost while running it")
         }
-        Some(Obstacle::Voters(_)) | None => None,
+        Some(BlockedReason::Voters(_)) | None => None,
     }
 }
 

@@ -63,8 +63,8 @@ impl Outbox {
     pub(crate) fn send_encoded(&self, frame: Vec<u8>) {
         let length = frame.len();
         let waiting = self.shared.bytes.fetch_add(length, Ordering::Relaxed);
-        let has_room = waiting + length <= MAX_WAITING_BYTES || waiting == 0;
-        if !has_room || self.frames.try_send(Waiting::Frame(frame)).is_err() {
+        let has_capacity = waiting + length <= MAX_WAITING_BYTES || waiting == 0;
+        if !has_capacity || self.frames.try_send(Waiting::Frame(frame)).is_err() {
             self.dismiss(ByeReason::TooSlow);
         }
     }

@@ -21,8 +21,8 @@ use tokio::sync::OwnedSemaphorePermit;
 use super::contents::Contents;
 use super::event_log::EventNumbers;
 use super::ready::ReadyJob;
-use super::tally::Tally;
 use super::watchers::{Watch, Watchers};
+use crate::dispatch::shard_stats::ShardStats;
 
 #[derive(Debug, Default)]
 pub(super) struct RunningJobs {
@@ -49,7 +49,7 @@ pub(super) struct RunningJob {
     /// Numbers its events; `None` for a job that is not sharded, which has none.
     pub(super) events: Option<EventNumbers>,
     /// What became of its shards; `None` where it has none.
-    pub(super) tally: Option<Box<Tally>>,
+    pub(super) tally: Option<Box<ShardStats>>,
     watchers: Watchers,
     _room: Option<OwnedSemaphorePermit>,
 }
@@ -69,7 +69,7 @@ impl RunningJobs {
         let keep = |text: &mut SharedText| self.contents.keep(text, id);
         let task = job.spec.task(&self.runtimes, keep);
         let completed = &job.outline.completed;
-        let tally = Tally::of(job.outline.plan, completed, job.created_at, self.jobs.len());
+        let tally = ShardStats::of(job.outline.plan, completed, job.created_at, self.jobs.len());
         let running = RunningJob {
             spec: Arc::new(job.spec),
             owner: job.owner.into(),

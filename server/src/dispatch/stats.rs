@@ -19,12 +19,12 @@ use shared::api::{ActiveShard, ClusterMetrics, IsoTime, RuntimeMetrics, ShardCon
 use shared::ids::WorkerId;
 use shared::plan::Plan;
 use shared::time::{Millis, UnixMillis};
-use store::{EndedJobs, SessionOrder};
+use store::{EndedJobs, SessionAction};
 
 use super::moment::Moment;
 use super::running::RunningJobs;
 use super::sessions::Sessions;
-use crate::auth::admin_actions::Orders;
+use crate::auth::admin_actions::AdminActions;
 use crate::dispatch::shard_name::shard_name;
 use activity::RecentActivity;
 use jobs::JobStats;
@@ -52,7 +52,7 @@ pub(super) struct Live<'a> {
     pub(super) scheduler: &'a Scheduler,
     pub(super) jobs: &'a RunningJobs,
     pub(super) sessions: &'a Sessions,
-    pub(super) orders: &'a Orders,
+    pub(super) admin_actions: &'a AdminActions,
     /// Here or at another server.
     pub(super) has_workers: bool,
 }
@@ -89,9 +89,9 @@ impl Stats {
         let views = live.scheduler.workers();
         let last_seen = |view: &WorkerView| live.sessions.last_seen(view.session);
         let standing = |view: &WorkerView| {
-            let order = live.orders.about(view.session);
+            let order = live.admin_actions.about(view.session);
             live.sessions
-                .standing(view, order == Some(SessionOrder::Drain))
+                .standing(view, order == Some(SessionAction::Drain))
         };
         let now = IsoTime(at.wall);
         let look = Arc::new(Look {

@@ -7,23 +7,23 @@ use shared::ids::{JobId, SessionId};
 use shared::job::{JobSpec, Runtimes, parse_add};
 use shared::time::UnixMillis;
 use shared::wire::ByeReason;
-use store::blobs::Storage;
+use store::blobs::BlobStore;
 use store::clock::Clock;
 use store::sqlite::SqliteStore;
-use store::{EndedJobs, Entry, InviteRecord, InviteToken, NewInvite, NewJob, SessionOrder, Store};
+use store::{EndedJobs, Entry, InviteRecord, InviteToken, NewInvite, NewJob, SessionAction, Store};
 use tempfile::TempDir;
 use tokio::sync::{mpsc, watch};
 
 use super::backlog::Backlog;
-use super::letters::Letter;
-use super::room::{JOB_KIB, MAX_JOBS_KIB};
 use super::{Dispatch, DispatchParts, Join, Overloaded, ReadyJob, Report};
-use crate::auth::admin_actions::Orders;
+use crate::auth::admin_actions::AdminActions;
 use crate::config::blobs::StorageSettings;
+use crate::dispatch::capacity::{JOB_KIB, MAX_JOBS_KIB};
+use crate::dispatch::mailbox::Message;
 use crate::dispatch::outbox::outbox;
 use crate::dispatch::settings::EventSettings;
 use crate::dispatch::signer::Signer;
-use crate::limits::sockets::{MAX_LETTER_WAIT, MAX_LETTERS_KIB};
+use crate::limits::sockets::{MAX_MAILBOX_KIB, MAX_MAILBOX_WAIT};
 use crate::secrets;
 use crate::secrets::signing_key::SigningKey;
 
@@ -62,7 +62,7 @@ async fn a_mailbox_that_stays_full_is_told_and_takes_no_job_in_vain() {
         false,
     );
     let submitted = tokio::spawn(place.submit(job));
-    assert!(matches!(mailbox.recv().await, Some(Letter::Submit(..))));
+    assert!(matches!(mailbox.recv().await, Some(Message::Submit(..))));
     assert!(submitted.await.unwrap().is_none(), "nobody answered");
 }
 
@@ -73,9 +73,9 @@ async fn a_question_waits_while_workers_keep_the_mailbox_full() {
     let report = dispatch.report(SessionId::from_bytes([1; 16]), 1, Report::Credit(1), 10);
     report.await.unwrap();
     let (workers, ()) = tokio::join!(dispatch.workers(), async {
-        tokio::time::sleep(MAX_LETTER_WAIT / 2).await;
+        tokio::time::sleep(MAX_MAILBOX_WAIT / 2).await;
         drop(mailbox.recv().await);
-        if let Some(Letter::Workers(reply)) = mailbox.recv().await {
+        if let Some(Message::Workers(reply)) = mailbox.recv().await {
             reply.send(Vec::new()).unwrap();
         }
     });
@@ -90,7 +90,7 @@ async fn who_finds_no_room_for_a_report_is_told_after_a_while() {
     let report = |bytes| dispatch.report(session, 1, Report::Credit(1), bytes);
     report(10).await.unwrap();
     assert_eq!(report(10).await, Err(Overloaded::Mailbox));
-    let whole = report(2 * MAX_LETTERS_KIB * 1024);
+    let whole = report(2 * MAX_MAILBOX_KIB * 1024);
     assert_eq!(
         whole.await,
         Err(Overloaded::Mailbox),
@@ -125,7 +125,7 @@ async fn who_joins_with_much_in_hand_waits_for_room_like_a_report() {
     let dispatch = Dispatch::new(letters, uncongested());
     let (outbox, _outgoing) = outbox();
     let join = |number| Join::of_test_worker(number, outbox.clone());
-    let whole = MAX_LETTERS_KIB * 1024;
+    let whole = MAX_MAILBOX_KIB * 1024;
     dispatch.join(join(1), whole).await.unwrap();
     assert_eq!(dispatch.join(join(2), 1).await, Err(Overloaded::Mailbox));
     drop(mailbox.recv().await);
@@ -143,10 +143,10 @@ async fn while_the_store_is_behind_a_job_can_be_cancelled_but_not_paused_and_res
     }
     assert!(mailbox.try_recv().is_err());
     let (ordered, ()) = tokio::join!(dispatch.control(job, Command::Cancel), async {
-        let letter = mailbox.recv().await;
+        let message = mailbox.recv().await;
         assert!(matches!(
-            letter,
-            Some(Letter::Control(_, Command::Cancel, _))
+            message,
+            Some(Message::Control(_, Command::Cancel, _))
         ));
     });
     assert_eq!(ordered, Err(Overloaded::Mailbox), "nobody answered");
@@ -171,7 +171,7 @@ async fn unfinished_jobs_are_bounded_and_make_room_when_they_end() {
 
 struct Fixture {
     dispatch: Dispatch,
-    orders: Arc<Orders>,
+    admin_actions: Arc<AdminActions>,
     store: Arc<dyn Store>,
     _folder: TempDir,
 }
@@ -181,7 +181,7 @@ async fn fixture() -> Fixture {
     let store: Arc<dyn Store> =
         Arc::new(SqliteStore::open(folder.path(), None, store::nobody()).unwrap());
     let clock = Clock::start();
-    let orders = Arc::new(Orders::load(Arc::clone(&store), clock).await.unwrap());
+    let admin_actions = Arc::new(AdminActions::load(Arc::clone(&store), clock).await.unwrap());
     let secrets = secrets::generate();
     let key = SigningKey::from_base64(&secrets.private_key_b64, &secrets.public_key_b64);
     let settings = StorageSettings {
@@ -190,7 +190,7 @@ async fn fixture() -> Fixture {
         retention: None,
         max_item_bytes: 0,
     };
-    let storage = Storage::open(
+    let storage = BlobStore::open(
         folder.path(),
         settings.into(),
         Arc::clone(&store),
@@ -203,7 +203,7 @@ async fn fixture() -> Fixture {
         store: Arc::clone(&store),
         storage: Arc::new(storage.unwrap()),
         signer: Signer::start(Arc::new(key.unwrap()), Arc::default()),
-        orders: Arc::clone(&orders),
+        admin_actions: Arc::clone(&admin_actions),
         events: EventSettings {
             max_count: 100,
             max_bytes: 1 << 20,
@@ -218,7 +218,7 @@ async fn fixture() -> Fixture {
     let (dispatch, _) = Dispatch::start(SchedulerConfig::default(), parts, nothing);
     Fixture {
         dispatch,
-        orders,
+        admin_actions,
         store,
         _folder: folder,
     }
@@ -244,7 +244,7 @@ fn invite(jti: &str) -> NewInvite {
 async fn who_was_let_in_a_moment_before_an_order_is_held_to_it() {
     let Fixture {
         dispatch,
-        orders,
+        admin_actions,
         store,
         _folder,
     } = fixture().await;
@@ -261,10 +261,12 @@ async fn who_was_let_in_a_moment_before_an_order_is_held_to_it() {
     };
     store.admit_worker(third.clone()).await.unwrap();
 
-    let ended = orders.order(joins[0].session, SessionOrder::End).await;
+    let ended = admin_actions
+        .order(joins[0].session, SessionAction::End)
+        .await;
     assert_eq!(ended, Ok(()));
-    assert_eq!(orders.revoke("invite-2").await, Ok(true));
-    assert!(orders.ban(third.worker).await.unwrap().is_some());
+    assert_eq!(admin_actions.revoke("invite-2").await, Ok(true));
+    assert!(admin_actions.ban(third.worker).await.unwrap().is_some());
     for join in joins {
         dispatch.join(join, 100).await.unwrap();
     }

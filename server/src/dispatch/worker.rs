@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use scheduler::{Event, JobAssignment, Network, Profile, Voter};
+use scheduler::{Event, JobAssignment, Network, Profile, VoterId};
 use shared::api::WorkerStanding;
 use shared::ids::{Digest32, Nonce, SessionId, WorkerId};
 use shared::wire::{ByeReason, DeviceFacts, Held, Refused, ResultBatch, WorkerLimits};
@@ -86,8 +86,8 @@ pub(crate) struct Join {
 
 impl Join {
     /// What tells it from others: tabs of one browser share their secret.
-    pub(super) fn voter(&self) -> Voter {
-        Voter {
+    pub(super) fn voter(&self) -> VoterId {
+        VoterId {
             profile: device_of(self.secret),
             network: self.network,
             class: 0,
@@ -137,11 +137,11 @@ impl Report {
             Self::Refused(refusals) => Event::Refused { session, refusals },
             Self::Leave => Event::WorkerLeft { session },
             Self::Slots(slots) => Event::Slots { session, slots },
-            Self::Device(device) => Event::WorkerDozes {
+            Self::Device(device) => Event::WorkerSuspended {
                 session,
                 is_dozing: device.is_hidden(),
             },
-            Self::Arithmetic(class) => Event::WorkerCalculates { session, class },
+            Self::Arithmetic(class) => Event::NumericClassReported { session, class },
         }
     }
 }

@@ -4,12 +4,12 @@
 //! of its own for each tab. A session token opens its own name. While that is in use, a further name
 //! is a further use of the invite; where none is left, the token takes its name over. So no member of
 //! a group makes more of its invite than the invite allows. Not here: how tokens are made (`invites`, `session_token`), what operators
-//! have ordered (`orders`).
+//! have ordered (`admin_actions`).
 
 use shared::ids::{Digest32, SessionId, WorkerId};
 use shared::wire::{ByeReason, Credential, Hello, ProtocolVersion};
 use store::invite_state::Closed;
-use store::{Admission, Entry, EntryInvite, SessionOrder, StoreError, random};
+use store::{Admission, Entry, EntryInvite, SessionAction, StoreError, random};
 
 use super::presence::Claim;
 use super::sockets::Gateway;
@@ -87,7 +87,7 @@ impl Gateway {
             return Err(ByeReason::UnsupportedVersion);
         }
         let secret = hello.secret.digest();
-        if self.orders.is_banned(secret) {
+        if self.admin_actions.is_banned(secret) {
             return Err(ByeReason::Banned);
         }
         let allowed = self.check_credential(hello).await?;
@@ -110,7 +110,7 @@ impl Gateway {
 
     /// A token that holds longer than the one that `me` has; none for a session that is to end.
     pub(super) fn renew(&self, me: &Admitted) -> Option<String> {
-        let is_to_end = self.orders.about(me.claims.session).is_some();
+        let is_to_end = self.admin_actions.about(me.claims.session).is_some();
         (!is_to_end).then(|| self.issue(&me.claims))
     }
 
@@ -120,10 +120,13 @@ impl Gateway {
 
     /// A session that is being drained gets a token once more: the order is to outlive that, too.
     async fn prolong_drain(&self, session: SessionId) -> Result<(), ByeReason> {
-        if self.orders.about(session) != Some(SessionOrder::Drain) {
+        if self.admin_actions.about(session) != Some(SessionAction::Drain) {
             return Ok(());
         }
-        let prolonged = self.orders.order(session, SessionOrder::Drain).await;
+        let prolonged = self
+            .admin_actions
+            .order(session, SessionAction::Drain)
+            .await;
         prolonged.map_err(|error| store_failed(&error))
     }
 
@@ -198,7 +201,7 @@ impl Gateway {
             Credential::Session { token, resume } => {
                 let claims = self
                     .session_of(token, &hello.worker)
-                    .filter(|claims| *resume || self.orders.about(claims.session).is_none())
+                    .filter(|claims| *resume || self.admin_actions.about(claims.session).is_none())
                     .ok_or(ByeReason::SessionUnknown)?;
                 // Whether its invite is limited is not known where that is not.
                 Ok(Allowed {
@@ -216,14 +219,14 @@ impl Gateway {
 
     fn session_of(&self, token: &str, worker: &WorkerId) -> Option<SessionClaims> {
         let claims = self.tokens.check(token, self.clock.running())?;
-        let is_allowed = claims.worker == *worker && self.orders.allow(&claims);
+        let is_allowed = claims.worker == *worker && self.admin_actions.allow(&claims);
         is_allowed.then_some(claims)
     }
 
     /// Whether a session token would open a new session for a page that was loaded anew.
     pub(crate) fn opens_again(&self, token: &str, worker: &WorkerId) -> bool {
         let claims = self.session_of(token, worker);
-        claims.is_some_and(|claims| self.orders.about(claims.session).is_none())
+        claims.is_some_and(|claims| self.admin_actions.about(claims.session).is_none())
     }
 
     /// Takes a name while it is not in use. It is stored only for who may come in, and only once it

@@ -6,8 +6,8 @@ use shared::limits::{
 };
 use shared::wire::{AttemptRange, Hello, ResultBatch, ToServer};
 
-use super::lacks;
 use super::results::make_harmless;
+use crate::gateway::missing_features;
 
 /// A worker said what none may say.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -31,7 +31,7 @@ pub(super) fn message(
         ToServer::Results(batches) => {
             self::batches(batches)?;
             for row in batches.iter_mut().flat_map(|batch| &mut batch.rows) {
-                lacks::explain(&mut row.result, is_secure);
+                missing_features::explain(&mut row.result, is_secure);
                 make_harmless(row, max_result_bytes);
             }
             Ok(())

@@ -20,11 +20,11 @@ use tokio::time::{Instant, timeout};
 use super::admission::Admitted;
 use super::checks::{self, Violation};
 use super::heartbeat::{Beat, Heartbeat};
-use super::line::Line;
 use super::sockets::Gateway;
 use super::{bye, device, tickets};
 use crate::dispatch::outbox::{Outbox, Outgoing, outbox};
 use crate::dispatch::{Join, Report};
+use crate::gateway::transport::Transport;
 use crate::limits::sockets::{BYE_TIMEOUT, HELLO_TIMEOUT, MAX_FRAMES_BEFORE_HELLO};
 use crate::limits::{Greeting, Joined, Pace};
 use crate::telemetry::metrics::Direction;
@@ -50,7 +50,12 @@ impl From<Violation> for End {
 }
 
 /// Serves one socket to its end.
-pub(super) async fn serve(gateway: Arc<Gateway>, socket: Line, network: Network, seat: Greeting) {
+pub(super) async fn serve(
+    gateway: Arc<Gateway>,
+    socket: Transport,
+    network: Network,
+    socket_permit: Greeting,
+) {
     let number = gateway.number();
     let (outbox, outgoing) = outbox();
     let settings = &gateway.settings;
@@ -70,8 +75,8 @@ pub(super) async fn serve(gateway: Arc<Gateway>, socket: Line, network: Network,
         pace,
     };
     // What only some moments need is apart, so that a worker that waits takes no room for it.
-    let end = match Box::pin(connection.greet(seat)).await {
-        Ok((joined, _seat)) => {
+    let end = match Box::pin(connection.greet(socket_permit)).await {
+        Ok((joined, _socket_permit)) => {
             let end = connection.attend(&joined).await;
             let is_silent = matches!(end, End::Silent | End::Bye(ByeReason::TooSlow));
             let dispatch = &connection.gateway.dispatch;
@@ -89,7 +94,7 @@ pub(super) async fn serve(gateway: Arc<Gateway>, socket: Line, network: Network,
 
 struct Connection {
     gateway: Arc<Gateway>,
-    socket: Line,
+    socket: Transport,
     number: u64,
     network: Network,
     /// The worker opened its page over HTTPS.
@@ -106,7 +111,7 @@ struct Connection {
 
 impl Connection {
     /// Waits for hello and lets the worker in. Its first seat is free for another then.
-    async fn greet(&mut self, seat: Greeting) -> Result<(Admitted, Joined), End> {
+    async fn greet(&mut self, socket_permit: Greeting) -> Result<(Admitted, Joined), End> {
         let gateway = Arc::clone(&self.gateway);
         let first = tokio::select! {
             first = timeout(HELLO_TIMEOUT, self.first_message()) => first,
@@ -129,7 +134,7 @@ impl Connection {
         checks::hello(&hello)?;
         let admitted = self.gateway.admit(&hello, self.number).await;
         let admitted = admitted.map_err(End::Bye)?;
-        let joined = self.gateway.seats.join(&seat);
+        let joined = self.gateway.socket_limits.join(&socket_permit);
         let joined = joined.ok_or(End::Bye(ByeReason::Full))?;
         self.socket.welcome();
         self.join(*hello, &admitted, bytes).await?;

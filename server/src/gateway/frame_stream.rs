@@ -52,7 +52,7 @@ pub(super) struct FrameStream {
 }
 
 impl Streams {
-    fn lock(&self) -> MutexGuard<'_, HashMap<String, Peer>> {
+    pub(super) fn lock(&self) -> MutexGuard<'_, HashMap<String, Peer>> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 

@@ -18,10 +18,10 @@ use futures_util::StreamExt;
 use shared::wire::SUBPROTOCOL;
 
 use super::frame_stream::LENGTH_BYTES;
-use super::line::Line;
-use super::{Gateway, check_origin, connection, seat_for};
+use super::{Gateway, check_origin, connection, socket_permit_for};
+use crate::gateway::transport::Transport;
 use crate::http::problem::ApiError;
-use crate::limits::Intake;
+use crate::limits::ReadBudget;
 use crate::net::address::AddressBlock;
 use crate::net::proxy::Caller;
 
@@ -41,16 +41,16 @@ pub(crate) async fn open(
     if headers.get(PROTOCOL).is_none_or(|it| it != SUBPROTOCOL) {
         return Err(ApiError::NotAWorkerSocket);
     }
-    let seat = seat_for(&gateway, caller, Intake::default()).await?;
+    let socket_permit = socket_permit_for(&gateway, caller, ReadBudget::default()).await?;
     let opened = gateway.streams.open();
     let (stream, body) = opened.ok_or(ApiError::TooManySockets)?;
     let network = AddressBlock::of(caller.address).network();
     let tasks = gateway.tasks.clone();
     tasks.spawn(connection::serve(
         gateway,
-        Line::Frames(stream),
+        Transport::Frames(stream),
         network,
-        seat,
+        socket_permit,
     ));
     let headers = [
         (header::CONTENT_TYPE.as_str(), "application/octet-stream"),

@@ -13,16 +13,16 @@ use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 
 use super::presence::Presence;
-use crate::auth::admin_actions::Orders;
+use crate::auth::admin_actions::AdminActions;
 use crate::auth::invites::Invites;
 use crate::auth::session_token::SessionTokens;
 use crate::cluster::rpc::Peers;
 use crate::dispatch::Dispatch;
 use crate::dispatch::signer::Signer;
 use crate::gateway::frame_stream::Streams;
-use crate::limits::{RateLimit, Seats};
+use crate::limits::{RateLimit, SocketLimits};
 use crate::net::proxy::Caller;
-use crate::telemetry::metrics::Instruments;
+use crate::telemetry::metrics::Metrics;
 
 /// Accuracy with which it is known since when a worker is away.
 const VISIT_INTERVAL: Duration = Duration::from_secs(3600);
@@ -34,7 +34,7 @@ const VISITS: usize = 1024;
 pub(crate) struct Gateway {
     pub(super) settings: GatewaySettings,
     parts: GatewayParts,
-    pub(super) seats: Seats,
+    pub(super) socket_limits: SocketLimits,
     pub(super) streams: Streams,
     next_connection: AtomicU64,
     pub(super) tasks: TaskTracker,
@@ -76,14 +76,14 @@ pub(crate) struct GatewayParts {
     /// Who was invited.
     pub invites: Arc<Invites>,
     /// Who shall not be here.
-    pub orders: Arc<Orders>,
+    pub admin_actions: Arc<AdminActions>,
     /// Who was here before.
     pub tokens: Arc<SessionTokens>,
     /// Who owns the scheduler.
     pub dispatch: Dispatch,
     /// Who signs times.
     pub signer: Signer,
-    pub instruments: Arc<Instruments>,
+    pub instruments: Arc<Metrics>,
     /// Our own keys, to check tickets.
     pub keys: KeyRing,
     /// Tells workers that trust the key of before which one signs.
@@ -97,11 +97,11 @@ pub(crate) struct GatewayParts {
 impl Gateway {
     /// A gateway without sockets.
     pub(crate) fn new(settings: GatewaySettings, parts: GatewayParts) -> Self {
-        let seats = Seats::new(settings.max_greeting_per_address);
+        let socket_limits = SocketLimits::new(settings.max_greeting_per_address);
         Self {
             settings,
             parts,
-            seats,
+            socket_limits,
             streams: Streams::default(),
             next_connection: AtomicU64::new(0),
             tasks: TaskTracker::new(),
@@ -144,8 +144,8 @@ impl Gateway {
     }
 
     /// Whether this caller could open a socket.
-    pub(crate) fn has_room(&self, caller: Caller) -> bool {
-        self.seats.has_room(caller.address)
+    pub(crate) fn has_capacity(&self, caller: Caller) -> bool {
+        self.socket_limits.has_capacity(caller.address)
     }
 
     /// Numbers sockets, so that a late word about one is not taken for its successor's.

@@ -6,7 +6,7 @@
 //! until somebody leaves: what is there goes on.
 
 mod file_limit;
-mod own_words;
+mod hyper_errors;
 pub(crate) mod settings;
 mod timed_io;
 mod unreadable;
@@ -32,17 +32,19 @@ use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 use tower::ServiceExt;
 
+use crate::http::listener::hyper_errors::{
+    OwnWords, PendingRequest, PendingRequests, Rephrase, ResponseBody,
+};
 use crate::http::middleware;
 use crate::limits::connections::{
     BACKLOG, HEAD_TIMEOUT, KEEP_ALIVE_IDLE, KEEP_ALIVE_INTERVAL, KEEP_ALIVE_PROBES, MAX_HEAD_BYTES,
     MAX_PER_ADDRESS,
 };
-use crate::limits::{Intake, Place, Places};
+use crate::limits::{KeyedLimit, Permit, ReadBudget};
 use crate::net::address::AddressBlock;
 use crate::net::hsts::Hsts;
 use crate::net::proxy;
 use crate::net::proxy::{Caller, ProxyTrust};
-use own_words::{Answer, OwnWords, Rephrase, Turn, Turns};
 use timed_io::TimedIo;
 
 pub use file_limit::raise_file_limit;
@@ -94,8 +96,8 @@ pub(crate) async fn serve(
     let cut = CancellationToken::new();
     let _cut_when_dropped = cut.clone().drop_guard();
     let room = Arc::new(Semaphore::new(rules.max_connections));
-    let places = Places::new(rules.max_per_address);
-    let edge = Arc::new(Edge::new(router, rules, stop.clone(), cut));
+    let places = KeyedLimit::new(rules.max_per_address);
+    let edge = Arc::new(Listener::new(router, rules, stop.clone(), cut));
     let tasks = TaskTracker::new();
     let accepting = async {
         loop {
@@ -146,7 +148,7 @@ fn is_of_one_connection(error: &Error) -> bool {
 }
 
 /// What every connection needs.
-struct Edge {
+struct Listener {
     router: Router,
     rules: Rules,
     stop: CancellationToken,
@@ -155,9 +157,9 @@ struct Edge {
 }
 
 /// A place among the connections of an address; none is needed for one that is not counted.
-type Admitted = Option<Place>;
+type Admitted = Option<Permit>;
 
-impl Edge {
+impl Listener {
     fn new(router: Router, rules: Rules, stop: CancellationToken, cut: CancellationToken) -> Self {
         let (hsts, base_path) = (rules.hsts.clone(), rules.base_path.clone());
         Self {
@@ -171,7 +173,7 @@ impl Edge {
 
     /// `None` for an address that has too many connections. A proxy has those of all its clients,
     /// and loopback may be one that nobody told us of.
-    fn admit(&self, peer: IpAddr, places: &Places) -> Option<Admitted> {
+    fn admit(&self, peer: IpAddr, places: &KeyedLimit) -> Option<Admitted> {
         let peer = peer.to_canonical();
         if peer.is_loopback() || self.rules.trust.believes(peer) {
             return Some(None);
@@ -204,7 +206,7 @@ impl Edge {
     }
 
     async fn serve(&self, socket: TcpStream, peer: SocketAddr, permit: OwnedSemaphorePermit) {
-        let (turns, intake) = (Turns::default(), Intake::default());
+        let (turns, intake) = (PendingRequests::default(), ReadBudget::default());
         let answer = |request: HttpRequest<Incoming>| {
             let turn = turns.begin();
             let request = self.noted(request.map(Body::new), peer.ip(), intake.clone());
@@ -240,7 +242,7 @@ impl Edge {
 
     /// The request with who sent it, with the intake of its connection and with the path that routes
     /// know.
-    fn noted(&self, mut request: Request, peer: IpAddr, intake: Intake) -> Request {
+    fn noted(&self, mut request: Request, peer: IpAddr, intake: ReadBudget) -> Request {
         let caller = Caller::of(peer, request.headers(), &self.rules.trust);
         request.extensions_mut().insert(caller);
         request.extensions_mut().insert(intake);
@@ -250,11 +252,11 @@ impl Edge {
 }
 
 /// An answer that ends its turn with its last byte, or never if it changes the protocol.
-fn in_turn(response: Response, turn: Turn) -> axum::http::Response<Answer> {
+fn in_turn(response: Response, turn: PendingRequest) -> axum::http::Response<ResponseBody> {
     if response.status() == StatusCode::SWITCHING_PROTOCOLS {
-        return response.map(|body| Answer::new(body, turn.handed_over()));
+        return response.map(|body| ResponseBody::new(body, turn.handed_over()));
     }
-    response.map(|body| Answer::new(body, turn))
+    response.map(|body| ResponseBody::new(body, turn))
 }
 
 /// Answers are sent at once, and a peer that is gone is noticed.
@@ -274,13 +276,13 @@ mod tests {
     #[test]
     fn an_address_has_so_many_connections_unless_it_is_a_proxys_or_loopback() {
         let trust = ProxyTrust::parse("10.0.0.0/8").expect("a network");
-        let edge = Edge::new(
+        let edge = Listener::new(
             Router::new(),
             Rules::new(trust, String::new(), Hsts::Auto),
             CancellationToken::new(),
             CancellationToken::new(),
         );
-        let places = Places::new(2);
+        let places = KeyedLimit::new(2);
         let admit = |peer: &str| edge.admit(peer.parse().unwrap(), &places);
         let held = [admit("192.0.2.1"), admit("::ffff:192.0.2.1")];
         assert!(held.iter().all(Option::is_some));

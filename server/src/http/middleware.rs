@@ -12,7 +12,7 @@ use shared::ids::JobId;
 
 use crate::http::problem::ApiError;
 use crate::net::proxy::set_path;
-use crate::telemetry::metrics::Instruments;
+use crate::telemetry::metrics::Metrics;
 
 /// Routes know lower case and no trailing slash; file names under `/assets` and names of workers and keys
 /// stay as they are.
@@ -63,7 +63,7 @@ pub(crate) async fn ask_for_host(request: Request, next: Next) -> Response {
 
 /// Counts each request, and logs one line of it: method, path, status, time.
 pub(crate) async fn log(
-    State(instruments): State<Arc<Instruments>>,
+    State(instruments): State<Arc<Metrics>>,
     request: Request,
     next: Next,
 ) -> Response {

@@ -16,10 +16,10 @@ use shared::ids::{Digest32, WorkerId};
 use shared::job::{JobRequestError, ProgramRefused};
 use shared::mnemonic::MnemonicError;
 use store::StoreError;
-use store::blobs::{Exhausted, StorageError};
+use store::blobs::{BlobError, Exhausted};
 use store::data_dir::has_no_room;
 
-use crate::auth::invites::InviteRefusal;
+use crate::auth::invites::InviteError;
 use crate::dispatch::Overloaded;
 use crate::limits::Exceeded;
 
@@ -47,7 +47,7 @@ pub(crate) enum ApiError {
     /// A wrong client key that is nearly one in words.
     MistypedKey(MnemonicError),
     /// No invite, or one that does not hold.
-    UnauthorizedInvite(InviteRefusal),
+    UnauthorizedInvite(InviteError),
     /// No or a wrong token of the instruments.
     UnauthorizedMonitor,
     /// No or a wrong session token.
@@ -120,7 +120,7 @@ pub(crate) enum ApiError {
 
 /// A problem as it is sent.
 #[derive(Debug, Serialize)]
-struct Refusal {
+struct ErrorResponse {
     #[serde(flatten)]
     problem: Problem,
     #[serde(flatten)]
@@ -439,7 +439,7 @@ impl IntoResponse for ApiError {
         let status = StatusCode::from_u16(problem.status).expect("it was made of a status");
         let mut response = (
             status,
-            Json(Refusal {
+            Json(ErrorResponse {
                 problem,
                 missing,
                 hint,
@@ -499,27 +499,25 @@ impl From<StoreError> for ApiError {
     }
 }
 
-impl From<StorageError> for ApiError {
-    fn from(error: StorageError) -> Self {
+impl From<BlobError> for ApiError {
+    fn from(error: BlobError) -> Self {
         match error {
-            StorageError::TooLarge { max } => Self::BodyTooLarge {
+            BlobError::TooLarge { max } => Self::BodyTooLarge {
                 max: usize::try_from(max).unwrap_or(usize::MAX),
             },
-            StorageError::Exhausted(why) => Self::Exhausted(why),
-            StorageError::Missing(missing) => Self::MissingFiles(missing),
-            StorageError::TooManyFiles { max } => Self::BadRequest(format!(
+            BlobError::Exhausted(why) => Self::Exhausted(why),
+            BlobError::Missing(missing) => Self::MissingFiles(missing),
+            BlobError::TooManyFiles { max } => Self::BadRequest(format!(
                 "The items name more than {max} files; make several data sets of them."
             )),
-            StorageError::Item { number, cause } => Self::BadRequest(format!(
+            BlobError::Item { number, cause } => Self::BadRequest(format!(
                 "Item {number} has \"$file\" and cannot be searched for files: {cause}. Write huge numbers as text, and nest less deeply."
             )),
-            StorageError::Dataset(error) if error.is_too_large() => {
-                Self::TooLarge(error.to_string())
-            }
-            StorageError::Dataset(error) => Self::BadRequest(error.to_string()),
-            StorageError::Store(error) => Self::Store(error),
-            StorageError::Io(error) if has_no_room(&error) => Self::Exhausted(Exhausted::Disk),
-            StorageError::Io(error) => {
+            BlobError::Dataset(error) if error.is_too_large() => Self::TooLarge(error.to_string()),
+            BlobError::Dataset(error) => Self::BadRequest(error.to_string()),
+            BlobError::Store(error) => Self::Store(error),
+            BlobError::Io(error) if has_no_room(&error) => Self::Exhausted(Exhausted::Disk),
+            BlobError::Io(error) => {
                 tracing::error!(%error, "files and data sets cannot be read or written");
                 Self::Store(StoreError::Disk)
             }

@@ -6,11 +6,11 @@ use std::time::Duration;
 /// Time for all of a body.
 pub(crate) const BODY_TIMEOUT: Duration = Duration::from_secs(60);
 /// Time for its next piece.
-pub(crate) const PIECE_TIMEOUT: Duration = Duration::from_secs(10);
+pub(crate) const CHUNK_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Time for the next piece of an upload by somebody with the key, which may take as long as it likes as a
 /// whole.
-pub(crate) const UPLOAD_PIECE_TIMEOUT: Duration = Duration::from_secs(60);
+pub(crate) const UPLOAD_CHUNK_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// Of what is too much, so many bytes are taken and dropped: most clients read no answer before they
 /// have sent all, and would only see that the connection broke.

@@ -8,7 +8,7 @@ use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 
 use super::failures::{Failed, Secret, Untold};
-use super::windows::{FixedWindows, RateLimit, Reservation, Standing};
+use super::windows::{FixedWindows, RateLimit, RateLimitState, Reservation};
 use crate::net::address::AddressBlock;
 
 /// Wrong keys of one address in a minute. Who mistypes one does not come near; who guesses would
@@ -54,7 +54,7 @@ pub(crate) struct Counted {
     /// What it is held to.
     pub limit: RateLimit,
     /// What it has left.
-    pub standing: Standing,
+    pub standing: RateLimitState,
     /// The request was one too many.
     pub is_over: bool,
 }

@@ -1,6 +1,6 @@
 //! What a worker's socket may take once it is open, from its hello to what waits for it.
 //!
-//! Not here: how many sockets there are (`seats`), how much one sends in a second (`pace`), and what a
+//! Not here: how many sockets there are (`socket_limits`), how much one sends in a second (`pace`), and what a
 //! message may hold (`shared::limits`).
 
 use std::time::Duration;
@@ -23,12 +23,12 @@ pub(crate) const MAX_WAITING_BYTES: usize = 4 * 1024 * 1024;
 pub(crate) const MAX_KNOWN_CONTENTS: usize = 1024;
 
 /// Letters of all sockets and clients that may wait for the task that owns the scheduler.
-pub(crate) const MAX_LETTERS: usize = 4096;
+pub(crate) const MAX_MAILBOX_MESSAGES: usize = 4096;
 /// Workers' frames in them, in KiB.
-pub(crate) const MAX_LETTERS_KIB: usize = 64 * 1024;
+pub(crate) const MAX_MAILBOX_KIB: usize = 64 * 1024;
 /// How long a socket waits for room among them before it is closed, and a request before it is
 /// refused.
-pub(crate) const MAX_LETTER_WAIT: Duration = Duration::from_secs(10);
+pub(crate) const MAX_MAILBOX_WAIT: Duration = Duration::from_secs(10);
 
 /// Notes that a result keeps.
 pub(crate) const MAX_NOTES: usize = 16;

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
-use quota::{Claim, Lack, Shares};
+use quota::{Claim, FairQuota, QuotaError};
 use tokio::sync::OwnedSemaphorePermit;
 
 /// Streams of events that may be open at the same time.
@@ -14,16 +14,16 @@ const MAX_LISTS: usize = 32;
 /// Room for streams.
 #[derive(Debug, Clone)]
 pub(crate) struct Streams {
-    room: Arc<Shares>,
-    lists: Arc<Shares>,
+    room: Arc<FairQuota>,
+    lists: Arc<FairQuota>,
     are_closed: Arc<AtomicBool>,
 }
 
 impl Default for Streams {
     fn default() -> Self {
         Self {
-            room: Arc::new(Shares::new(MAX_STREAMS)),
-            lists: Arc::new(Shares::new(MAX_LISTS)),
+            room: Arc::new(FairQuota::new(MAX_STREAMS)),
+            lists: Arc::new(FairQuota::new(MAX_LISTS)),
             are_closed: Arc::default(),
         }
     }
@@ -33,10 +33,10 @@ impl Streams {
     /// Room for one more, until it is dropped.
     ///
     /// # Errors
-    /// [`Lack`].
-    pub(crate) fn open(&self, claim: &Claim) -> Result<OwnedSemaphorePermit, Lack> {
+    /// [`QuotaError`].
+    pub(crate) fn open(&self, claim: &Claim) -> Result<OwnedSemaphorePermit, QuotaError> {
         if self.are_closed() {
-            return Err(Lack::All);
+            return Err(QuotaError::All);
         }
         self.room.take(claim, 1)
     }
@@ -44,8 +44,8 @@ impl Streams {
     /// Room for one more list of the cluster, until it is dropped.
     ///
     /// # Errors
-    /// [`Lack`].
-    pub(crate) fn open_list(&self, claim: &Claim) -> Result<OwnedSemaphorePermit, Lack> {
+    /// [`QuotaError`].
+    pub(crate) fn open_list(&self, claim: &Claim) -> Result<OwnedSemaphorePermit, QuotaError> {
         self.lists.take(claim, 1)
     }
 

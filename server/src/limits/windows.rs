@@ -26,7 +26,7 @@ pub(crate) struct RateLimit {
 
 /// How an address stands.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) struct Standing {
+pub(crate) struct RateLimitState {
     /// What it may do until the window ends.
     pub remaining: u64,
     /// Time until then.
@@ -79,15 +79,15 @@ impl FixedWindows {
     }
 
     /// How somebody stands who has done nothing yet.
-    pub(crate) const fn fresh(&self) -> Standing {
-        Standing {
+    pub(crate) const fn fresh(&self) -> RateLimitState {
+        RateLimitState {
             remaining: self.limit.max,
             reset: self.limit.window,
         }
     }
 
     /// Counts one; how the address stands after it, and whether it was one too many.
-    pub(crate) fn count(&self, block: AddressBlock, now: Instant) -> (Standing, bool) {
+    pub(crate) fn count(&self, block: AddressBlock, now: Instant) -> (RateLimitState, bool) {
         let mut table = self.lock();
         let window = table.window(block, now, self.limit.window);
         window.count = window.count.saturating_add(1);
@@ -125,9 +125,9 @@ impl FixedWindows {
         self.lock().give_back(reservation);
     }
 
-    fn of(&self, window: Window, now: Instant) -> Standing {
+    fn of(&self, window: Window, now: Instant) -> RateLimitState {
         let elapsed = now.saturating_duration_since(window.began);
-        Standing {
+        RateLimitState {
             remaining: self.limit.max.saturating_sub(window.count),
             reset: self.limit.window.saturating_sub(elapsed),
         }
@@ -232,7 +232,7 @@ mod tests {
     fn an_address_may_do_so_much_and_no_more_until_its_window_ends() {
         let (windows, start) = (windows(2), Instant::now());
         let at = |sec| start + Duration::from_secs(sec);
-        let standing = |remaining, sec| Standing {
+        let standing = |remaining, sec| RateLimitState {
             remaining,
             reset: Duration::from_secs(sec),
         };

@@ -8,7 +8,7 @@ use shared::secrets::Secrets;
 
 /// What the introduction tells.
 #[derive(Debug, Clone)]
-pub struct Introduction<'a> {
+pub struct Banner<'a> {
     /// The server as this machine reaches it, with the base path.
     pub local_url: String,
     /// The server as other devices of the network reach it, if that is known.
@@ -21,7 +21,7 @@ pub struct Introduction<'a> {
     pub invite_url: Option<String>,
 }
 
-impl Introduction<'_> {
+impl Banner<'_> {
     /// Lines for a terminal. They hold secrets.
     pub fn to_lines(&self) -> String {
         let mut lines = vec![format!("Client page: {}/client", self.local_url)];
@@ -57,7 +57,7 @@ mod tests {
             private_key_b64: "kept to itself".into(),
             public_key_b64: String::new(),
         };
-        let mut introduction = Introduction {
+        let mut introduction = Banner {
             local_url: "http://127.0.0.1:8080/grid".into(),
             network_url: None,
             secrets: &secrets,

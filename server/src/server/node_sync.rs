@@ -10,7 +10,7 @@ use std::time::Duration;
 use scheduler::Ending;
 use shared::ids::{Digest32, JobId};
 use shared::secrets::{CLIENT_KEY, INVITE_SECRET, PUBLIC_KEY, Secrets};
-use store::nodes::{CommonSetting, Mark, NodeFigures, Over};
+use store::nodes::{CommonSetting, Mark, NodeFigures, SharedJobEnd};
 use store::{Outcome, Store, StoreError, StoredJob};
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
@@ -155,7 +155,7 @@ impl Follower {
         if news.is_draining {
             self.leave.cancel();
         }
-        let (mark, numbers) = (news.mark, [news.orders, news.keys, news.invites]);
+        let (mark, numbers) = (news.mark, [news.admin_actions, news.keys, news.invites]);
         self.bring_up_to_date(numbers).await?;
         let Ok(unsettled) = self.app.dispatch.hear(news, seen).await else {
             return Ok(());
@@ -184,10 +184,10 @@ impl Follower {
         let app = &self.app;
         // What was read at the start may be older than this.
         let known = self.numbers.map_or([None; 3], |known| known.map(Some));
-        let [orders, keys, invites] =
+        let [admin_actions, keys, invites] =
             [0, 1, 2].map(|subject| known[subject] != Some(numbers[subject]));
-        if orders {
-            let news = app.orders.reload().await?;
+        if admin_actions {
+            let news = app.admin_actions.reload().await?;
             for whom in news.dismissed {
                 let _ = app.dispatch.dismiss(whom).await;
             }
@@ -228,8 +228,8 @@ impl Follower {
 }
 
 /// How a job ended; `None` where it has not after all.
-fn over(stored: Option<&StoredJob>) -> Option<Over> {
-    let removed = Over {
+fn over(stored: Option<&StoredJob>) -> Option<SharedJobEnd> {
+    let removed = SharedJobEnd {
         ending: Ending::Cancelled,
         completed: 0,
         failed: 0,
@@ -237,7 +237,7 @@ fn over(stored: Option<&StoredJob>) -> Option<Over> {
     let Some(stored) = stored else {
         return Some(removed);
     };
-    Some(Over {
+    Some(SharedJobEnd {
         ending: stored.outcome.as_ref().map(Outcome::ending)?,
         completed: stored.progress.completed,
         failed: stored.progress.failed_shards,

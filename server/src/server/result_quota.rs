@@ -3,7 +3,7 @@
 
 use std::time::Duration;
 
-use scheduler::NoRoom;
+use scheduler::QuotaExceeded;
 
 use crate::app::App;
 
@@ -13,13 +13,13 @@ const LOOK_INTERVAL: Duration = Duration::from_secs(2);
 /// Has jobs wait while there is no room for their results, and go on when there is.
 pub(crate) async fn watch(app: App) {
     let claim = |key: &str| app.client_keys.claim_to_make(key.to_owned());
-    let mut told = NoRoom::NOBODY;
+    let mut told = QuotaExceeded::NOBODY;
     loop {
         match app.storage.lack_of_room(&claim).await {
             Ok(lack) if lack != told => {
-                if lack == NoRoom::AtAll {
+                if lack == QuotaExceeded::AtAll {
                     tracing::warn!("there is no room for more results; jobs that have some wait");
-                } else if lack != NoRoom::NOBODY {
+                } else if lack != QuotaExceeded::NOBODY {
                     tracing::warn!(
                         "results of a key have taken its share of the room; its jobs that have some wait"
                     );

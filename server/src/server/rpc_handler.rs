@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use serde_json::value::RawValue;
-use store::nodes::{NodeId, Postmark};
+use store::nodes::{MessageCursor, NodeId};
 
 use crate::api::{contents, jobs, metrics, workers};
 use crate::app::App;
@@ -20,14 +20,14 @@ const HANDOVER: Duration = Duration::from_secs(1);
 pub(crate) async fn attend(app: App) {
     let doorbell = app.store.doorbell();
     let mut answering = tokio::task::JoinSet::new();
-    let mut mark = Postmark::default();
+    let mut mark = MessageCursor::default();
     loop {
-        if let Ok((next, letters)) = app.store.letters(mark.clone()).await {
+        if let Ok((next, messages)) = app.store.messages(mark.clone()).await {
             mark = next;
-            for letter in letters {
+            for envelope in messages {
                 // Later programs may write what this one cannot read.
-                if let Ok(message) = serde_json::from_slice(&letter.body) {
-                    answering.spawn(read(app.clone(), letter.from, message));
+                if let Ok(message) = serde_json::from_slice(&envelope.body) {
+                    answering.spawn(read(app.clone(), envelope.from, message));
                 }
             }
         }
@@ -46,7 +46,7 @@ async fn read(app: App, from: NodeId, message: Message) {
             app.peers.respond(from, number, answer).await;
         }
         Message::Answer(number, answer) => app.peers.deliver(number, answer),
-        Message::Learnt(learnt) => app.dispatch.learn(learnt.into()).await,
+        Message::ReputationUpdate(learnt) => app.dispatch.learn(learnt.into()).await,
         Message::Failed(failed) => app.limits.count_failed(&failed),
         Message::Stored => app.peers.note_stored(),
         // Once for a socket whose end was not noticed, and once for the session.

@@ -35,7 +35,7 @@ impl<T> Declared<T> {
 
 /// A setting whose value is not accepted.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Fault {
+pub struct SettingError {
     /// Name of the setting.
     pub name: &'static str,
     /// What was given, or what it is; secrets are not shown.
@@ -44,7 +44,7 @@ pub struct Fault {
     pub expected: String,
 }
 
-impl fmt::Display for Fault {
+impl fmt::Display for SettingError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(
             f,
@@ -56,22 +56,22 @@ impl fmt::Display for Fault {
 
 /// Every setting that is wrong, one a line.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Faults(pub Vec<Fault>);
+pub struct SettingErrors(pub Vec<SettingError>);
 
-impl fmt::Display for Faults {
+impl fmt::Display for SettingErrors {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let lines: Vec<String> = self.0.iter().map(Fault::to_string).collect();
+        let lines: Vec<String> = self.0.iter().map(SettingError::to_string).collect();
         f.write_str(&lines.join("\n"))
     }
 }
 
-impl std::error::Error for Faults {}
+impl std::error::Error for SettingErrors {}
 
 /// Reads typed values and remembers what was wrong with them.
 #[derive(Debug)]
 pub(crate) struct Reader<'g> {
     given: &'g Given,
-    faults: Vec<Fault>,
+    faults: Vec<SettingError>,
 }
 
 impl<'g> Reader<'g> {
@@ -86,11 +86,11 @@ impl<'g> Reader<'g> {
     ///
     /// # Errors
     /// Everything that was not.
-    pub(crate) fn finish<T>(self, read: T) -> Result<T, Faults> {
+    pub(crate) fn finish<T>(self, read: T) -> Result<T, SettingErrors> {
         if self.faults.is_empty() {
             Ok(read)
         } else {
-            Err(Faults(self.faults))
+            Err(SettingErrors(self.faults))
         }
     }
 
@@ -119,7 +119,7 @@ impl<'g> Reader<'g> {
             Some(_) if setting.is_secret() => "[redacted]".into(),
             Some(text) => format!("{text:?}"),
         };
-        self.faults.push(Fault {
+        self.faults.push(SettingError {
             name: setting.name,
             value,
             expected,

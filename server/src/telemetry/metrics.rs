@@ -19,7 +19,7 @@ use shared::api::ClusterMetrics;
 use shared::wire::{ByeReason, RefusalReason};
 use store::nodes::Node;
 
-/// Media type of what [`Instruments::read`] gives.
+/// Media type of what [`Metrics::read`] gives.
 pub(crate) const MEDIA_TYPE: &str = "application/openmetrics-text; version=1.0.0; charset=utf-8";
 
 /// Route of a request that no route takes.
@@ -29,7 +29,7 @@ type Level = Gauge<u64, AtomicU64>;
 
 /// What is counted where it happens.
 #[derive(Debug)]
-pub(crate) struct Instruments {
+pub(crate) struct Metrics {
     registry: Registry,
     frames_in: Counter,
     frames_out: Counter,
@@ -82,7 +82,7 @@ pub(crate) struct Measured<'m> {
     pub(crate) resident_bytes: Option<u64>,
 }
 
-impl Default for Instruments {
+impl Default for Metrics {
     fn default() -> Self {
         let mut registry = Registry::with_prefix("cluster");
         let frames = Family::<FrameLabels, Counter>::default();
@@ -115,7 +115,7 @@ impl Default for Instruments {
     }
 }
 
-impl Instruments {
+impl Metrics {
     /// A frame came or went.
     pub(crate) fn frame(&self, direction: Direction) {
         match direction {

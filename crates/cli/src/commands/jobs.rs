@@ -2,7 +2,7 @@
 //! what their owner may tell them.
 
 use clap::Command;
-use sdk::{CallError, JobOrder};
+use sdk::{CallError, JobAction};
 use serde_json::Value;
 
 use crate::entry::{Entry, flag, named, with_server};
@@ -60,18 +60,18 @@ pub(super) const WATCH: Entry = Entry {
 };
 
 pub(super) const PAUSE: Entry = Entry {
-    define: || order(JobOrder::Pause, "Hands out no more shards of a job"),
-    run: |args| tell(args, JobOrder::Pause),
+    define: || order(JobAction::Pause, "Hands out no more shards of a job"),
+    run: |args| tell(args, JobAction::Pause),
 };
 
 pub(super) const RESUME: Entry = Entry {
-    define: || order(JobOrder::Resume, "Hands out shards of a paused job again"),
-    run: |args| tell(args, JobOrder::Resume),
+    define: || order(JobAction::Resume, "Hands out shards of a paused job again"),
+    run: |args| tell(args, JobAction::Resume),
 };
 
 pub(super) const CANCEL: Entry = Entry {
-    define: || order(JobOrder::Cancel, "Ends a job without a result"),
-    run: |args| tell(args, JobOrder::Cancel),
+    define: || order(JobAction::Cancel, "Ends a job without a result"),
+    run: |args| tell(args, JobAction::Cancel),
 };
 
 pub(super) const STOP_ALL: Entry = Entry {
@@ -118,16 +118,16 @@ fn columns(row: &Value) -> Vec<String> {
     ]
 }
 
-fn order(order: JobOrder, about: &'static str) -> Command {
+fn order(order: JobAction, about: &'static str) -> Command {
     with_server(Command::new(order.to_string()).about(about))
         .arg(named("job", "JOB", JOB_HELP))
         .arg(flag("job-id", "The same as a flag"))
         .after_help(format!("Example: cluster {order} {SOME_JOB}"))
 }
 
-fn tell(args: &Typed, order: JobOrder) -> Result<(), Failure> {
+fn tell(args: &Typed, order: JobAction) -> Result<(), Failure> {
     let job = settings::job(args)?;
-    let answer = settings::server(args)?.order_job(job, order);
+    let answer = settings::server(args)?.control_job(job, order);
     let answer: Value = answer.map_err(|error| explained(error, job))?;
     let state = output::one_line(answer["controlState"].as_str().unwrap_or("unknown"));
     output::out(&format!("Job {job}: {state}"));

@@ -1,7 +1,7 @@
 //! `cluster retry`: tries again what failed of a job.
 
 use clap::Command;
-use sdk::{CallError, JobOrder};
+use sdk::{CallError, JobAction};
 use serde_json::Value;
 
 use crate::entry::{Entry, named, with_server};
@@ -25,7 +25,8 @@ pub(super) const RETRY: Entry = Entry {
 
 fn run(args: &Typed) -> Result<(), Failure> {
     let job = settings::job(args)?;
-    let answer: Result<Value, CallError> = settings::server(args)?.order_job(job, JobOrder::Retry);
+    let answer: Result<Value, CallError> =
+        settings::server(args)?.control_job(job, JobAction::Retry);
     answer?;
     output::err(&format!(
         "Job {job} tries what failed again; `cluster results {job}` brings its results"

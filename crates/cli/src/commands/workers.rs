@@ -1,7 +1,7 @@
 //! `cluster workers`, `drain`, `disconnect`, `ban` and `unban`: who works here, and who may.
 
 use clap::Command;
-use sdk::{CallError, WorkerOrder};
+use sdk::{CallError, WorkerAction};
 use serde_json::Value;
 use shared::ids::WorkerId;
 
@@ -36,36 +36,36 @@ pub(super) const WORKERS: Entry = Entry {
 pub(super) const DRAIN: Entry = Entry {
     define: || {
         order(
-            WorkerOrder::Drain,
+            WorkerAction::Drain,
             "Disconnects a worker after what it runs",
         )
     },
-    run: |args| tell(args, WorkerOrder::Drain),
+    run: |args| tell(args, WorkerAction::Drain),
 };
 
 pub(super) const DISCONNECT: Entry = Entry {
     define: || {
         order(
-            WorkerOrder::Disconnect,
+            WorkerAction::Disconnect,
             "Ends the session of a worker, which may join again by an invite",
         )
     },
-    run: |args| tell(args, WorkerOrder::Disconnect),
+    run: |args| tell(args, WorkerAction::Disconnect),
 };
 
 pub(super) const BAN: Entry = Entry {
     define: || {
         order(
-            WorkerOrder::Ban,
+            WorkerAction::Ban,
             "Disconnects a worker and lets its browser in no more",
         )
     },
-    run: |args| tell(args, WorkerOrder::Ban),
+    run: |args| tell(args, WorkerAction::Ban),
 };
 
 pub(super) const UNBAN: Entry = Entry {
-    define: || order(WorkerOrder::Unban, "Lets a banned worker join again"),
-    run: |args| tell(args, WorkerOrder::Unban),
+    define: || order(WorkerAction::Unban, "Lets a banned worker join again"),
+    run: |args| tell(args, WorkerAction::Unban),
 };
 
 fn columns(row: &Value) -> Vec<String> {
@@ -93,14 +93,14 @@ fn refuted(row: &Value) -> String {
     }
 }
 
-fn order(order: WorkerOrder, about: &'static str) -> Command {
+fn order(order: WorkerAction, about: &'static str) -> Command {
     let help = "Its name, as `cluster workers` lists it (required)";
     let command = Command::new(order.to_string()).about(about);
     with_server(command.arg(named("worker", "WORKER", help)))
         .after_help(format!("Example: cluster {order} worker-ab12cd"))
 }
 
-fn tell(args: &Typed, order: WorkerOrder) -> Result<(), Failure> {
+fn tell(args: &Typed, order: WorkerAction) -> Result<(), Failure> {
     let worker = args.flag("worker").ok_or_else(|| {
         Failure::message("Missing WORKER, the name of a worker; `cluster workers` lists them")
     })?;
@@ -108,7 +108,7 @@ fn tell(args: &Typed, order: WorkerOrder) -> Result<(), Failure> {
         let worker = output::one_line(worker);
         Failure::message(format!("'{worker}' is not the name of a worker"))
     })?;
-    let answer = settings::server(args)?.order_worker(worker.as_str(), order);
+    let answer = settings::server(args)?.control_worker(worker.as_str(), order);
     let answer: Value = answer.map_err(explained)?;
     let state = output::one_line(text(&answer["state"]));
     output::out(&format!("Worker {worker}: {state}"));

@@ -8,7 +8,7 @@ use std::net::SocketAddr;
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, ensure};
-use sdk::{Answer, Host, Http, Manner};
+use sdk::{Host, Http, HttpOptions, Reply};
 
 /// Longest wait for one answer.
 pub(super) const PATIENCE: Duration = Duration::from_secs(10);
@@ -41,11 +41,11 @@ impl Site {
     }
 
     fn new(origin: String, base_path: &str, address: SocketAddr, is_direct: bool) -> Self {
-        let manner = Manner {
+        let manner = HttpOptions {
             limit: PATIENCE,
             follows_redirects: false,
             address: Some(address),
-            ..Manner::default()
+            ..HttpOptions::default()
         };
         let host: Option<Host> = format!("{origin}{base_path}").parse().ok();
         Self {
@@ -79,7 +79,7 @@ impl Site {
     }
 
     /// The answer to a GET below the root.
-    pub(crate) fn get(&self, path: &str, headers: &[(&str, &str)]) -> Result<Answer> {
+    pub(crate) fn get(&self, path: &str, headers: &[(&str, &str)]) -> Result<Reply> {
         let answer = self.http()?.get(path, headers);
         answer.with_context(|| self.silent(path))
     }

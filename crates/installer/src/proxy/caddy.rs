@@ -17,16 +17,16 @@ use self::sites::answering;
 use super::container::Container;
 use super::host::reachable;
 use super::owners::Owner;
-use super::place::Place;
 use super::{Edits, Mode, Plan, Proxy, Wanted, changed};
 use crate::command::Run;
+use crate::proxy::location::ProxyLocation;
 
 pub(super) const USUAL_CONFIG: &str = "/etc/caddy/Caddyfile";
 
 /// A Caddy, running or not.
 #[derive(Debug, Clone)]
 pub(super) struct Caddy {
-    place: Place,
+    place: ProxyLocation,
     program: String,
     /// The Caddyfile.
     config: PathBuf,
@@ -34,7 +34,7 @@ pub(super) struct Caddy {
 
 impl Caddy {
     /// The one that is found by its name, with the file that its package brings.
-    pub(super) fn installed(place: Place) -> Self {
+    pub(super) fn installed(place: ProxyLocation) -> Self {
         Self {
             place,
             program: "caddy".into(),
@@ -50,7 +50,7 @@ impl Caddy {
         let program = owner.program.as_deref().unwrap_or(Path::new("caddy"));
         let config = config(&owner.words)?.unwrap_or_else(|| "Caddyfile".into());
         Ok(Self {
-            place: Place::Host(Some(Box::new(owner.clone()))),
+            place: ProxyLocation::Host(Some(Box::new(owner.clone()))),
             program: program.to_string_lossy().into(),
             config: owner.folder.join(config),
         })
@@ -64,7 +64,7 @@ impl Caddy {
         let config = config(&container.words())?;
         Ok(Self {
             config: config.unwrap_or_else(|| USUAL_CONFIG.into()),
-            ..Self::installed(Place::Container(Box::new(container)))
+            ..Self::installed(ProxyLocation::Container(Box::new(container)))
         })
     }
 
@@ -84,7 +84,7 @@ impl Caddy {
 }
 
 impl Proxy for Caddy {
-    fn place(&self) -> &Place {
+    fn place(&self) -> &ProxyLocation {
         &self.place
     }
 

@@ -92,7 +92,7 @@ impl Mark {
         let mut out = Vec::with_capacity(text.len() + places.len() * (lines.len() + 256));
         let mut from = 0;
         for place in places {
-            let place = Place::behind(text, place);
+            let place = InsertionPoint::behind(text, place);
             out.extend_from_slice(&text[from..place.at]);
             out.extend(self.marked(text, &place, lines));
             from = place.at;
@@ -101,7 +101,7 @@ impl Mark {
         out
     }
 
-    fn marked(&self, text: &[u8], place: &Place, lines: &str) -> Vec<u8> {
+    fn marked(&self, text: &[u8], place: &InsertionPoint, lines: &str) -> Vec<u8> {
         let split = if place.is_in_line { SPLIT } else { "" };
         let begin = format!(
             "{} written by `cluster-server deploy`, taken out by its --uninstall. Changes are lost.{split}",
@@ -155,14 +155,14 @@ impl Mark {
 }
 
 /// Where lines go.
-struct Place {
+struct InsertionPoint {
     at: usize,
     /// Something follows in the same line.
     is_in_line: bool,
     indent: Vec<u8>,
 }
 
-impl Place {
+impl InsertionPoint {
     /// The first place behind a `{` where lines can stand without changing what others mean.
     fn behind(text: &[u8], brace: usize) -> Self {
         let rest = &text[brace..];

@@ -18,9 +18,9 @@ use anyhow::{Context, Result, bail, ensure};
 use self::sites::{Answering, Files, answering};
 use super::host::reachable;
 use super::owners::{self, Owner};
-use super::place::Place;
 use super::{Edits, Mode, Plan, Proxy, Wanted, changed};
 use crate::command::Run;
+use crate::proxy::location::ProxyLocation;
 
 /// What a process calls itself that takes connections. One that only finishes what it has adds a few words.
 const WORKER: &str = "nginx: worker process";
@@ -37,14 +37,14 @@ const FILE_MARK: &str = "# configuration file ";
 /// An nginx, running or not.
 #[derive(Debug, Clone)]
 pub(super) struct Nginx {
-    place: Place,
+    place: ProxyLocation,
     /// The program with the arguments that say which configuration it has.
     words: Vec<String>,
 }
 
 impl Nginx {
     /// The one that is found by its name.
-    pub(super) fn installed(place: Place) -> Self {
+    pub(super) fn installed(place: ProxyLocation) -> Self {
         Self {
             place,
             words: vec!["nginx".into()],
@@ -58,7 +58,7 @@ impl Nginx {
         let mut words = vec![program.to_string_lossy().into_owned()];
         words.extend(named_files(title.split_whitespace()));
         Self {
-            place: Place::Host(Some(Box::new(owner.clone()))),
+            place: ProxyLocation::Host(Some(Box::new(owner.clone()))),
             words,
         }
     }
@@ -103,7 +103,7 @@ impl Nginx {
 }
 
 impl Proxy for Nginx {
-    fn place(&self) -> &Place {
+    fn place(&self) -> &ProxyLocation {
         &self.place
     }
 

@@ -8,8 +8,8 @@ use super::caddy::{Caddy, USUAL_CONFIG};
 use super::container::Container;
 use super::nginx::Nginx;
 use super::owners::Owner;
-use super::place::Place;
 use super::{Mode, Proxy, Wanted};
+use crate::proxy::location::ProxyLocation;
 
 /// Where browsers ask, the first one first.
 const PORTS: [u16; 2] = [443, 80];
@@ -51,12 +51,12 @@ pub(super) fn all(wanted: &Wanted) -> Result<Vec<Box<dyn Proxy>>> {
             .iter()
             .any(|it| it.name == name && it.container.is_none())
     };
-    let nginx = Nginx::installed(Place::Host(None));
+    let nginx = Nginx::installed(ProxyLocation::Host(None));
     if !runs("nginx") && nginx.version().is_ok() {
         all.push(Box::new(nginx));
     }
     if !runs("caddy") && Path::new(USUAL_CONFIG).exists() {
-        all.push(Box::new(Caddy::installed(Place::Host(None))));
+        all.push(Box::new(Caddy::installed(ProxyLocation::Host(None))));
     }
     let could_be = |container: &Container| {
         container.is_in_host_network()
@@ -132,7 +132,7 @@ fn publishing(all: Vec<Container>) -> Option<Container> {
 
 /// What a container runs is asked of it: its image may have any name.
 fn contained(container: Container) -> Result<Box<dyn Proxy>> {
-    let place = Place::Container(Box::new(container.clone()));
+    let place = ProxyLocation::Container(Box::new(container.clone()));
     if place.run(&["caddy", "version"]).succeeds() {
         return Ok(Box::new(Caddy::contained(container)?));
     }

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use super::ballot::Vote;
+use super::vote_set::Vote;
 use crate::event::{Network, Profile};
 
 /// Devices that have to differ: in as many networks, or in all of those that were compared last.
@@ -18,14 +18,14 @@ pub(super) struct Dissent {
 
 impl Dissent {
     /// The answers to a shard differed.
-    pub(super) fn note(&mut self, ballot: &[Vote], is_right: impl Fn(&Vote) -> bool) {
-        for vote in ballot.iter().filter(|vote| !is_right(vote)) {
+    pub(super) fn note(&mut self, vote_set: &[Vote], is_right: impl Fn(&Vote) -> bool) {
+        for vote in vote_set.iter().filter(|vote| !is_right(vote)) {
             note(&mut self.devices, vote.voter.profile);
             note(&mut self.networks, vote.voter.network);
         }
         let has_differed = |vote: &Vote| self.networks.contains(&vote.voter.network);
         self.is_widespread |= self.devices.len() == WIDESPREAD
-            && (self.networks.len() == WIDESPREAD || ballot.iter().all(has_differed));
+            && (self.networks.len() == WIDESPREAD || vote_set.iter().all(has_differed));
     }
 }
 

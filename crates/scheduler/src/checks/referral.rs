@@ -4,8 +4,8 @@ use shared::ids::WorkerId;
 use shared::wire;
 
 use super::{Checks, Vote, difference};
-use crate::event::{Network, Profile, Voter};
-use crate::supply::Holder;
+use crate::event::{Network, Profile, VoterId};
+use crate::pending_shards::Holder;
 
 /// A vote as it is stored: worker, profile, network, class, digest, excerpt and run time. Servers of two releases read it.
 type Stored = (WorkerId, u128, u128, u64, [u8; 16], String, u64);
@@ -13,7 +13,7 @@ type Stored = (WorkerId, u128, u128, u64, [u8; 16], String, u64);
 /// The answers to a shard that goes to other servers.
 #[derive(Debug)]
 pub(crate) struct Referred {
-    pub(crate) ballot: Vec<u8>,
+    pub(crate) vote_set: Vec<u8>,
     /// Whether one of them was given here.
     pub(crate) has_own: bool,
     /// Who waits for word.
@@ -23,9 +23,9 @@ pub(crate) struct Referred {
 impl Checks {
     /// Forgets the answers to a shard.
     pub(crate) fn refer(&mut self, shard: u64) -> Referred {
-        let votes = self.ballots.get(&shard).map_or(&[][..], Vec::as_slice);
+        let votes = self.shard_votes.get(&shard).map_or(&[][..], Vec::as_slice);
         let stored = votes.iter().map(|it| -> Stored {
-            let Voter {
+            let VoterId {
                 profile,
                 network,
                 class,
@@ -36,21 +36,21 @@ impl Checks {
             )
         });
         Referred {
-            ballot: wire::encode(&stored.collect::<Vec<_>>()),
+            vote_set: wire::encode(&stored.collect::<Vec<_>>()),
             has_own: votes.iter().any(|it| !it.is_foreign),
             waiting: self.forget(shard),
         }
     }
 
     /// Takes in what [`Checks::refer`] gave elsewhere. Gives who has answered; nobody where it is of no use.
-    pub(crate) fn take_over(&mut self, shard: u64, ballot: &[u8]) -> Vec<Voter> {
-        let stored: Vec<Stored> = wire::decode(ballot, usize::MAX).unwrap_or_default();
+    pub(crate) fn take_over(&mut self, shard: u64, vote_set: &[u8]) -> Vec<VoterId> {
+        let stored: Vec<Stored> = wire::decode(vote_set, usize::MAX).unwrap_or_default();
         if stored.is_empty() || self.shown.is_unrepeatable {
             return Vec::new();
         }
         let vote = |(worker, profile, network, class, digest, excerpt, run_us)| Vote {
             worker,
-            voter: Voter {
+            voter: VoterId {
                 profile: Profile(profile),
                 network: Network(network),
                 class,
@@ -69,7 +69,7 @@ impl Checks {
             self.shown.difference.get_or_insert(difference);
         }
         let voters = votes.iter().map(|it| it.voter).collect();
-        self.ballots.insert(shard, votes);
+        self.shard_votes.insert(shard, votes);
         voters
     }
 }

@@ -5,11 +5,11 @@ use std::ops::RangeInclusive;
 use shared::ids::{SessionId, WorkerId};
 use shared::job::CheckRule;
 
-use super::ballot::{Vote, excerpt};
-use super::line::{Line, Spared, Waited, Waiting};
-use super::{Checks, Giver};
-use crate::event::{Profile, Voter};
-use crate::supply::Holder;
+use super::vote_set::{Vote, excerpt};
+use super::{Checks, ResultSource};
+use crate::checks::unchecked::{UncheckedQueue, UncheckedResults, Waited, Waiting};
+use crate::event::{Profile, VoterId};
+use crate::pending_shards::Holder;
 use crate::trust::Trust;
 
 /// Answers of a device that wait without any after them that is being checked, beyond which the next one is.
@@ -18,7 +18,11 @@ const MAX_UNCOVERED: usize = 1_000;
 impl Checks {
     /// For answers of a session that wait for a later one of its device to be confirmed; `None` where the next one is checked
     /// in any case. [`Checks::hear`] takes in whatever does not find room there.
-    pub(crate) fn spare(&mut self, from: Giver<'_>, trust: &mut Trust) -> Option<Spared<'_>> {
+    pub(crate) fn spare(
+        &mut self,
+        from: ResultSource<'_>,
+        trust: &mut Trust,
+    ) -> Option<UncheckedResults<'_>> {
         let (CheckRule::Adaptive(share), Some(shard_us), false) =
             (self.wanted.rule, self.shard_us, self.shown.is_unrepeatable)
         else {
@@ -30,10 +34,10 @@ impl Checks {
         let skill = self.skill(from.voter);
         let spared = trust.spared(skill, shard_us, share)?;
         let line = self.lines.entry((from.voter.profile, from.session));
-        let line = line.or_insert_with(|| Line::new(from.worker.clone(), from.voter));
+        let line = line.or_insert_with(|| UncheckedQueue::new(from.worker.clone(), from.voter));
         line.voter = from.voter;
         let most = MAX_UNCOVERED.saturating_sub(line.uncovered());
-        Some(Spared {
+        Some(UncheckedResults {
             line,
             known: &self.known,
             places: &mut self.places,
@@ -124,7 +128,7 @@ impl Checks {
 
     /// Nothing new is left to hand out: of each device the last answer that waits is checked, with all before it. Gives
     /// the shards, and who has answered them.
-    pub(crate) fn close(&mut self) -> Vec<(u64, Voter)> {
+    pub(crate) fn close(&mut self) -> Vec<(u64, VoterId)> {
         let outvoted = self.outvoted.clone();
         self.ask_after_all(|line| match outvoted.contains(&line.voter.profile) {
             true => line.answers.len(),
@@ -133,7 +137,7 @@ impl Checks {
     }
 
     /// The same of all answers that wait of devices which are alone here: no check would come back to count for them.
-    pub(crate) fn close_for(&mut self, is_alone: impl Fn(Voter) -> bool) -> Vec<(u64, Voter)> {
+    pub(crate) fn close_for(&mut self, is_alone: impl Fn(VoterId) -> bool) -> Vec<(u64, VoterId)> {
         self.ask_after_all(|line| {
             if is_alone(line.voter) {
                 line.answers.len()
@@ -144,7 +148,7 @@ impl Checks {
     }
 
     /// Has the newest answers of each line checked, so many as `count` says.
-    fn ask_after_all(&mut self, count: impl Fn(&Line) -> usize) -> Vec<(u64, Voter)> {
+    fn ask_after_all(&mut self, count: impl Fn(&UncheckedQueue) -> usize) -> Vec<(u64, VoterId)> {
         let mut taken = Vec::new();
         for ((_, session), line) in &mut self.lines {
             for _ in 0..count(line) {
@@ -171,7 +175,7 @@ impl Checks {
                     is_sample: true,
                     is_foreign: false,
                 };
-                self.ballots.entry(last.shard).or_default().push(vote);
+                self.shard_votes.entry(last.shard).or_default().push(vote);
                 (last.shard, voter)
             });
         let asked = asked.collect();

@@ -6,9 +6,9 @@ use shared::ids::WorkerId;
 use shared::job::CheckRule;
 use shared::wire::{ResultStatus, ShardResult};
 
-use super::ballot::{Vote, difference};
-use super::{Checks, Confirmed, FIRST_CHECKS, MAX_DIFFERING, Refuted, Ruling};
-use crate::event::{Profile, Voter};
+use super::vote_set::{Vote, difference};
+use super::{Checks, Confirmed, Decision, FIRST_CHECKS, MAX_DIFFERING, Outvoted};
+use crate::event::{Profile, VoterId};
 use crate::trust::Trust;
 
 impl Checks {
@@ -16,31 +16,31 @@ impl Checks {
     /// `is_clear`, the others are refuted.
     pub(super) fn decide(
         &mut self,
-        mut ballot: Vec<Vote>,
+        mut vote_set: Vec<Vote>,
         (agreed, is_clear): (Option<[u8; 16]>, bool),
         result: ShardResult,
         trust: &mut Trust,
-    ) -> Ruling {
+    ) -> Decision {
         let mut follows = Confirmed::default();
         let is_right = |vote: &Vote| Some(vote.digest) == agreed;
-        let right = || ballot.iter().filter(|vote| is_right(vote));
+        let right = || vote_set.iter().filter(|vote| is_right(vote));
         let is_like_right = |class| right().any(|it| it.voter.class == class);
         let run_us = right().map(|it| it.run_us).min();
         let shard_us = self.shard_us.or(run_us).unwrap_or_default();
         self.shown.checked += 1;
-        let difference = difference(&ballot);
+        let difference = difference(&vote_set);
         if let Some(difference) = &difference {
             self.shown.differing += 1;
             self.shown
                 .difference
                 .get_or_insert_with(|| difference.clone());
-            self.dissent.note(&ballot, is_right);
+            self.dissent.note(&vote_set, is_right);
         }
-        let networks = || ballot.iter().map(|it| it.voter.network);
+        let networks = || vote_set.iter().map(|it| it.voter.network);
         let has_neighbour = |(place, own)| networks().take(place).any(|it| it == own);
         self.shown.in_one_network += u64::from(networks().enumerate().any(has_neighbour));
-        for vote in &ballot {
-            let Voter { profile, class, .. } = vote.voter;
+        for vote in &vote_set {
+            let VoterId { profile, class, .. } = vote.voter;
             let skill = self.skill(vote.voter);
             if is_right(vote) {
                 if !vote.is_foreign {
@@ -55,7 +55,7 @@ impl Checks {
                 self.tally.refuted(profile, vote.is_sample);
                 self.shown.refuted += 1;
                 follows.refuted.push(worker.clone());
-                self.refuted.push(Refuted {
+                self.refuted.push(Outvoted {
                     profile,
                     worker,
                     lost: trust.refute(profile),
@@ -74,10 +74,10 @@ impl Checks {
         }
         let accepted = follows.accepted.iter().map(|it| it.count);
         self.tally.accepted(accepted.sum());
-        let answers = ballot.len();
+        let answers = vote_set.len();
         // The last one is answered by who has asked.
-        ballot.pop();
-        let heard = ballot.iter().filter_map(|vote| self.release(vote));
+        vote_set.pop();
+        let heard = vote_set.iter().filter_map(|vote| self.release(vote));
         follows.heard = heard.collect();
         // Later on, a few devices could otherwise end the checks of a job that has proved repeatable.
         let is_early = self.shown.checked <= FIRST_CHECKS;
@@ -88,12 +88,12 @@ impl Checks {
                 let such = difference.map_or_else(String::new, |it| format!(", such as {it}"));
                 let why = format!("no quorum after {answers} results{such}");
                 let failed = ShardResult::failed(ResultStatus::Threw, result.duration_us, why);
-                return Ruling::Hung(failed, Box::new(follows));
+                return Decision::Hung(failed, Box::new(follows));
             }
             (_, CheckRule::Adaptive(_)) if is_early && is_odd => self.stop(&mut follows, trust),
             (Some(_), _) | (None, CheckRule::Adaptive(_)) => {}
         }
-        Ruling::Counts(result, Box::new(follows))
+        Decision::Counts(result, Box::new(follows))
     }
 
     /// Gives strikes to those who were refuted, one a job, as soon as it is clear that the program is not to blame.
@@ -121,11 +121,11 @@ impl Checks {
     /// Takes a device's answers out of all that is not decided.
     fn retract(&mut self, profile: Profile, follows: &mut Confirmed) {
         let mut retracted = Vec::new();
-        for (shard, ballot) in &mut self.ballots {
-            let own = ballot.extract_if(.., |vote| vote.voter.profile == profile);
+        for (shard, vote_set) in &mut self.shard_votes {
+            let own = vote_set.extract_if(.., |vote| vote.voter.profile == profile);
             retracted.extend(own.map(|vote| (*shard, vote)));
         }
-        self.ballots.retain(|_, ballot| !ballot.is_empty());
+        self.shard_votes.retain(|_, vote_set| !vote_set.is_empty());
         for (shard, vote) in retracted {
             follows.retracted.push((shard, vote.voter));
             follows.unheard.extend(self.release(&vote));
@@ -137,7 +137,7 @@ impl Checks {
         self.shown.is_unrepeatable = true;
         self.shown.refuted = 0;
         self.judged = 0;
-        for Refuted { worker, lost, .. } in std::mem::take(&mut self.refuted) {
+        for Outvoted { worker, lost, .. } in std::mem::take(&mut self.refuted) {
             trust.restore(lost);
             follows.cleared.push(worker);
         }
@@ -150,8 +150,8 @@ impl Checks {
         follows.refuted.clear();
         // Their results are not here: the next answer to each counts, whoever gives it.
         self.disputed.clear();
-        for (shard, ballot) in std::mem::take(&mut self.ballots) {
-            for vote in ballot {
+        for (shard, vote_set) in std::mem::take(&mut self.shard_votes) {
+            for vote in vote_set {
                 follows.retracted.push((shard, vote.voter));
                 follows.unheard.extend(self.release(&vote));
             }

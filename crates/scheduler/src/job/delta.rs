@@ -11,7 +11,7 @@ use shared::wire::{self, ShardResult};
 use super::Job;
 use crate::event::{Claim, Contribution, Delta, JobEnd, ShardResults};
 use crate::ledger::{Consequences, Uncommitted, Verdict};
-use crate::supply::Holder;
+use crate::pending_shards::Holder;
 
 /// Memory that a delta takes beside its parts, in bytes.
 const DELTA_BYTES: usize = 512;
@@ -141,7 +141,7 @@ impl Job {
     /// Raises the mark by a block once half of the last one is handed out.
     fn raise_reserve(&mut self, block: u64) -> bool {
         let total = self.plan.total_shards();
-        let ahead = self.supply.fresh() + self.reserved.saturating_sub(self.granted);
+        let ahead = self.pending_shards.fresh() + self.reserved.saturating_sub(self.granted);
         if self.is_ending || self.reserved >= total || ahead > block / 2 || self.is_shared() {
             return false;
         }

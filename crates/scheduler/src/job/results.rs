@@ -9,13 +9,13 @@ use shared::reduce::{ReduceError, Reducer};
 use shared::wire::{AttemptRange, Disposition, ResultStatus, ShardResult};
 
 use super::{Job, MAX_DEATHS, MAX_REFUSERS};
+use crate::assignment_batch::Slot;
 use crate::candidates::{Active, Candidates};
-use crate::checks::{Confirmed, Giver, Ruling, Spared};
-use crate::event::{Contribution, JobEnd, Voter};
-use crate::leaf::Slot;
+use crate::checks::{Confirmed, Decision, ResultSource, UncheckedResults};
+use crate::event::{Contribution, JobEnd, VoterId};
 use crate::ledger::Verdict;
 use crate::outbox::continues;
-use crate::supply::Holder;
+use crate::pending_shards::Holder;
 use crate::trust::Trust;
 
 /// Failures of a shard after which no further witness is waited for.
@@ -33,7 +33,7 @@ pub(crate) enum Answer {
 /// A result and where it comes from.
 #[derive(Debug)]
 pub(crate) struct Delivery<'a> {
-    pub(crate) from: Giver<'a>,
+    pub(crate) from: ResultSource<'a>,
     pub(crate) attempt: AttemptId,
     pub(crate) slot: Slot,
     pub(crate) result: ShardResult,
@@ -43,7 +43,11 @@ pub(crate) struct Delivery<'a> {
 
 impl Job {
     /// Where answers of a worker wait that nobody is to confirm now; `None` where each is delivered.
-    pub(crate) fn spare(&mut self, from: Giver<'_>, trust: &mut Trust) -> Option<Spared<'_>> {
+    pub(crate) fn spare(
+        &mut self,
+        from: ResultSource<'_>,
+        trust: &mut Trust,
+    ) -> Option<UncheckedResults<'_>> {
         let checks = self.checks.as_mut().filter(|_| !self.is_ending)?;
         checks.spare(from, trust)
     }
@@ -63,7 +67,7 @@ impl Job {
             result,
             held,
         } = delivery;
-        let Giver {
+        let ResultSource {
             session, worker, ..
         } = from;
         if self.is_given_up {
@@ -72,14 +76,14 @@ impl Job {
         if self.is_ending {
             return self.answer(session, attempt, Disposition::Stale);
         }
-        if slot.is_tracked && !self.supply.is_open(slot.shard) {
+        if slot.is_tracked && !self.pending_shards.is_open(slot.shard) {
             return self.answer(session, attempt, Disposition::Duplicate);
         }
         let by = Holder { session, attempt };
         if self.checks.as_mut().is_some_and(|it| it.turns_away(from)) {
             self.refused_by(worker);
-            self.supply.track(slot.shard, slot.is_tracked, by);
-            self.supply.take_back(slot.shard, by);
+            self.pending_shards.track(slot.shard, slot.is_tracked, by);
+            self.pending_shards.take_back(slot.shard, by);
             return Answer::AtOnce(Disposition::Stale);
         }
         self.has_returned |= result.has_returned();
@@ -89,7 +93,10 @@ impl Job {
             None => self.shall_retry(slot, attempt, &result, from, active),
         };
         if is_retried {
-            if self.supply.fail(slot.shard, by, (worker, from.voter)) {
+            if self
+                .pending_shards
+                .fail(slot.shard, by, (worker, from.voter))
+            {
                 self.contribution(worker).failed += 1;
                 self.note_death(worker, &result);
             }
@@ -101,7 +108,7 @@ impl Job {
             Err(answer) => return answer,
         };
         let result = self.with_attempts(slot, attempt, result, worker);
-        let pointless = self.supply.complete(slot.shard, by);
+        let pointless = self.pending_shards.complete(slot.shard, by);
         self.batch.pointless.extend(pointless);
         if let Some(error) = compile_error {
             self.contribution(worker).failed += 1;
@@ -117,7 +124,7 @@ impl Job {
     fn confirm(
         &mut self,
         (shard, is_plain): (u64, bool),
-        (from, attempt): (Giver<'_>, AttemptId),
+        (from, attempt): (ResultSource<'_>, AttemptId),
         result: ShardResult,
         (active, trust): (&Active, &mut Trust),
     ) -> Result<ShardResult, Answer> {
@@ -137,25 +144,30 @@ impl Job {
         let refusers = &self.refusers;
         let candidates = Candidates { active, refusers };
         // Whoever had the shard before it had an answer may still give one.
-        if self.supply.is_too_near(shard, from.voter, candidates) {
-            self.supply.take_back(shard, by);
+        if self
+            .pending_shards
+            .is_too_near(shard, from.voter, candidates)
+        {
+            self.pending_shards.take_back(shard, by);
             return Err(Answer::AtOnce(Disposition::Stale));
         }
-        let has_others = |voters: &[Voter]| candidates.has_plenty(voters);
+        let has_others = |voters: &[VoterId]| candidates.has_plenty(voters);
         let asked = (is_plain, has_others);
         let (result, follows) = match checks.hear(shard, asked, (from, attempt), result, trust) {
-            Ruling::Ask { is_kept } => {
-                self.supply.ask_others(shard, by, from.voter);
+            Decision::Ask { is_kept } => {
+                self.pending_shards.ask_others(shard, by, from.voter);
                 return Err(match is_kept {
                     true => Answer::Pending,
                     false => self.answer(by.session, by.attempt, Disposition::Stale),
                 });
             }
-            Ruling::Repeated => {
-                self.supply.take_back(shard, by);
+            Decision::Repeated => {
+                self.pending_shards.take_back(shard, by);
                 return Err(Answer::AtOnce(Disposition::Stale));
             }
-            Ruling::Counts(result, follows) | Ruling::Hung(result, follows) => (result, follows),
+            Decision::Counts(result, follows) | Decision::Hung(result, follows) => {
+                (result, follows)
+            }
         };
         self.follow(*follows);
         if self.is_ending {
@@ -185,7 +197,7 @@ impl Job {
             self.answer(source.session, source.attempt, Disposition::Durable);
         }
         for (shard, voter) in retracted {
-            self.supply.retract(shard, voter);
+            self.pending_shards.retract(shard, voter);
         }
         for source in unheard {
             self.answer(source.session, source.attempt, Disposition::Stale);
@@ -196,7 +208,7 @@ impl Job {
         };
         for waited in &dropped {
             checks.take(waited, |worker, session, answer| {
-                self.supply.reject(answer.shard, worker);
+                self.pending_shards.reject(answer.shard, worker);
                 if let Some(attempt) = answer.kept {
                     self.answer(session, attempt, Disposition::Stale);
                 }
@@ -207,7 +219,7 @@ impl Job {
                 let disposition = if self.is_ending {
                     Disposition::Stale
                 } else {
-                    self.supply.accept();
+                    self.pending_shards.accept();
                     self.fold(worker, answer.shard, answer.result);
                     Disposition::Durable
                 };
@@ -282,16 +294,18 @@ impl Job {
         slot: Slot,
         attempt: AttemptId,
         result: &ShardResult,
-        from: Giver<'_>,
+        from: ResultSource<'_>,
         active: &Active,
     ) -> bool {
         if result.has_returned() {
             return false;
         }
         let candidates = self.candidates(active);
-        let (failures, tried) = self.supply.failures_with(slot.shard, attempt, from.worker);
-        let voters = self.supply.voters(slot.shard);
-        let witnesses = [self.supply.witnesses(slot.shard), &[from.voter]].concat();
+        let (failures, tried) = self
+            .pending_shards
+            .failures_with(slot.shard, attempt, from.worker);
+        let voters = self.pending_shards.voters(slot.shard);
+        let witnesses = [self.pending_shards.witnesses(slot.shard), &[from.voter]].concat();
         let is_doubted = self.is_checked()
             && failures.attempts < MAX_WITNESSES
             && !candidates.believe(&witnesses, voters);
@@ -306,7 +320,7 @@ impl Job {
     fn believes_compile_error(
         &mut self,
         error: &str,
-        (Giver { worker, voter, .. }, held): (Giver<'_>, u32),
+        (ResultSource { worker, voter, .. }, held): (ResultSource<'_>, u32),
         active: &Active,
     ) -> bool {
         self.refused_by(worker);
@@ -318,8 +332,8 @@ impl Job {
             self.uncompiled.push(voter);
         }
         // A device that pauses, or has lost its socket, may be running it all the same.
-        let is_awaited =
-            self.uncompiled.len() < MAX_SHARD_ATTEMPTS && self.supply.in_flight() > u64::from(held);
+        let is_awaited = self.uncompiled.len() < MAX_SHARD_ATTEMPTS
+            && self.pending_shards.in_flight() > u64::from(held);
         !is_awaited && self.candidates(active).believe(&self.uncompiled, &[])
     }
 
@@ -329,14 +343,16 @@ impl Job {
     }
 
     fn compiles(&self) -> bool {
-        self.has_returned || self.completed_count > self.failed_shards || self.supply.answered() > 0
+        self.has_returned
+            || self.completed_count > self.failed_shards
+            || self.pending_shards.answered() > 0
     }
 
     /// Believes them after all where the devices that were waited for have left, or refuse the job.
     pub(crate) fn reconsider_compile_error(&mut self, active: &Active) {
         if self.may_not_compile()
             && !active.is_empty()
-            && self.supply.in_flight() == 0
+            && self.pending_shards.in_flight() == 0
             && self.candidates(active).believe(&self.uncompiled, &[])
             && let Some(error) = self.compile_error.take()
         {
@@ -357,7 +373,9 @@ impl Job {
             && !result.has_returned()
             && let Some(details) = &mut result.details
         {
-            let (failures, _) = self.supply.failures_with(slot.shard, attempt, worker);
+            let (failures, _) = self
+                .pending_shards
+                .failures_with(slot.shard, attempt, worker);
             details.attempts = u32::try_from(failures.attempts).unwrap_or(u32::MAX);
         }
         result

@@ -12,10 +12,10 @@ use shared::time::Millis;
 use super::Job;
 use crate::candidates::{Active, Candidates};
 use crate::checks::Checks;
-use crate::event::{Ballots, Claim, Elsewhere, Granted, JobOutline, Share, Voter};
-use crate::guests::Guest;
+use crate::event::{Claim, Elsewhere, Granted, JobOutline, ShardVotes, Share, VoterId};
 use crate::ledger::{Uncommitted, Verdict};
-use crate::supply::Supply;
+use crate::migrated::MigratedAttempt;
+use crate::pending_shards::PendingShards;
 
 /// Work that a server asks for at a time, in milliseconds: little enough for servers that come later, and much more
 /// than the store takes to answer.
@@ -33,7 +33,7 @@ pub(super) struct Shared {
     asked: Option<u64>,
     /// Shards that are not this server's any more, until a delta says so.
     giving: RangeSetBlaze<u64>,
-    ballots: Ballots,
+    shard_votes: ShardVotes,
     /// Shards that all had completed when answers of others went on from here without a further one.
     passed_on_at: Option<u64>,
     /// What the last delta said of the checks, and whether the others are to hear more.
@@ -56,7 +56,7 @@ impl Shared {
             elsewhere: share.elsewhere.clone(),
             asked: None,
             giving: RangeSetBlaze::new(),
-            ballots: Ballots::new(),
+            shard_votes: ShardVotes::new(),
             passed_on_at: None,
             told: None,
             has_more_to_tell: false,
@@ -98,17 +98,17 @@ impl Shared {
 }
 
 /// What this server has of a job at first.
-pub(super) fn supply(outline: &JobOutline, share: &Share) -> Supply {
+pub(super) fn pending_shards(outline: &JobOutline, share: &Share) -> PendingShards {
     let free = share.elsewhere.free;
     if outline.reclaim {
-        return Supply::resumed(free, outline.high_water, share.open.clone());
+        return PendingShards::resumed(free, outline.high_water, share.open.clone());
     }
-    let mut supply = Supply::new(free);
+    let mut pending_shards = PendingShards::new(free);
     for range in share.open.ranges() {
-        supply.grant(*range.start()..range.end() + 1);
+        pending_shards.grant(*range.start()..range.end() + 1);
     }
-    supply.set_ungranted(free);
-    supply
+    pending_shards.set_ungranted(free);
+    pending_shards
 }
 
 impl Job {
@@ -124,7 +124,7 @@ impl Job {
         self.is_open()
             && shared.asked.is_none()
             && shared.elsewhere.free > 0
-            && self.supply.fresh() <= self.claim(slots.max(1)) / 2
+            && self.pending_shards.fresh() <= self.claim(slots.max(1)) / 2
     }
 
     /// How many shards such workers want at a time.
@@ -151,11 +151,11 @@ impl Job {
         let Some(shared) = &mut self.shared else {
             return claim;
         };
-        let is_due = claim.asks() || self.guests.is_due() || !shared.giving.is_empty();
+        let is_due = claim.asks() || self.migrated.is_due() || !shared.giving.is_empty();
         if is_due && shared.asked.is_none() && !self.is_ending {
-            claim.held = self.guests.ask();
+            claim.held = self.migrated.ask();
             claim.gives = std::mem::take(&mut shared.giving);
-            claim.ballots = std::mem::take(&mut shared.ballots);
+            claim.shard_votes = std::mem::take(&mut shared.shard_votes);
         }
         if claim.asks() {
             shared.asked = Some(seq);
@@ -167,12 +167,12 @@ impl Job {
     }
 
     /// The store has answered the delta `seq`. Gives the attempts that wait no longer.
-    pub(crate) fn take_granted(&mut self, seq: u64, granted: &Granted) -> Vec<Guest> {
+    pub(crate) fn take_granted(&mut self, seq: u64, granted: &Granted) -> Vec<MigratedAttempt> {
         let Granted {
             shards,
             free,
             pending,
-            ballots,
+            shard_votes,
         } = granted;
         let Some(shared) = self.shared.as_mut().filter(|it| it.asked == Some(seq)) else {
             return Vec::new();
@@ -180,17 +180,17 @@ impl Job {
         shared.asked = None;
         shared.elsewhere.free = *free;
         for range in shards.ranges() {
-            self.supply.grant(*range.start()..range.end() + 1);
+            self.pending_shards.grant(*range.start()..range.end() + 1);
         }
         if let Some(checks) = &mut self.checks {
-            for (shard, ballot) in ballots {
-                self.supply
-                    .take_over(*shard, &checks.take_over(*shard, ballot));
+            for (shard, vote_set) in shard_votes {
+                self.pending_shards
+                    .take_over(*shard, &checks.take_over(*shard, vote_set));
             }
         }
         self.granted += u64::try_from(shards.len()).unwrap_or(u64::MAX);
-        self.supply.set_ungranted(*free);
-        self.guests.answered(shards, pending)
+        self.pending_shards.set_ungranted(*free);
+        self.migrated.answered(shards, pending)
     }
 
     /// Whether a shard that is not to be had here may be another server's.
@@ -203,7 +203,10 @@ impl Job {
         let Some(shared) = self.shared.as_mut().filter(|_| !self.is_ending) else {
             return;
         };
-        for shard in shards.iter().filter(|shard| self.supply.give_away(*shard)) {
+        for shard in shards
+            .iter()
+            .filter(|shard| self.pending_shards.give_away(*shard))
+        {
             shared.giving.insert(shard);
             self.granted -= 1;
         }
@@ -220,22 +223,25 @@ impl Job {
         }
         let refusers = &self.refusers;
         let candidates = Candidates { active, refusers };
-        let goes = |voters: &[Voter]| {
+        let goes = |voters: &[VoterId]| {
             !candidates.has_voter(voters)
                 && voters.len() < workers.saturating_add(candidates.devices())
         };
         for (shard, voter) in checks.close_for(|voter| goes(&[voter])) {
-            self.supply.ask_after_all(shard, voter);
+            self.pending_shards.ask_after_all(shard, voter);
         }
         let mut verdicts = Vec::new();
-        for shard in self.supply.refer(MAX_REFERRED - shared.ballots.len(), goes) {
+        for shard in self
+            .pending_shards
+            .refer(MAX_REFERRED - shared.shard_votes.len(), goes)
+        {
             let referred = checks.refer(shard);
             verdicts.extend(referred.waiting.iter().map(Verdict::stale));
             if !referred.has_own {
                 shared.passed_on_at = Some(self.completed_count + shared.elsewhere.completed);
             }
             shared.giving.insert(shard);
-            shared.ballots.push((shard, referred.ballot));
+            shared.shard_votes.push((shard, referred.vote_set));
             self.granted -= 1;
         }
         verdicts
@@ -271,7 +277,7 @@ impl Job {
         let is_told = shared.told.as_deref() == checked.as_ref();
         shared.has_more_to_tell = elsewhere.has_servers && !is_told && !self.is_ending;
         if shared.asked.is_none() {
-            self.supply.set_ungranted(elsewhere.free);
+            self.pending_shards.set_ungranted(elsewhere.free);
         }
         let is_paused = elsewhere.is_paused;
         shared.elsewhere = Elsewhere {
@@ -302,7 +308,7 @@ impl Job {
     /// for nothing now. What is known of shards that have failed goes with it.
     pub(crate) fn leave(&mut self) -> Vec<Verdict> {
         let has_open = self.granted > self.completed_count;
-        let is_idle = self.supply.in_flight() == 0 && self.batch.completed.is_empty();
+        let is_idle = self.pending_shards.in_flight() == 0 && self.batch.completed.is_empty();
         let Some(shared) = &mut self.shared else {
             return Vec::new();
         };
@@ -315,7 +321,8 @@ impl Job {
             shared.checked.merge(checks.view());
             self.checks = Checks::new(shared.redundancy, &shared.known, shared.language);
         }
-        self.supply = Supply::resumed(0, self.supply.cursor(), RangeSetBlaze::new());
+        self.pending_shards =
+            PendingShards::resumed(0, self.pending_shards.cursor(), RangeSetBlaze::new());
         self.granted = self.completed_count;
         self.is_leaving = true;
         waiting.iter().map(Verdict::stale).collect()

@@ -169,8 +169,8 @@ impl Checks {
                 }
             }
             Event::Results { .. }
-            | Event::WorkerDozes { .. }
-            | Event::WorkerCalculates { .. }
+            | Event::WorkerSuspended { .. }
+            | Event::NumericClassReported { .. }
             | Event::Beat { .. }
             | Event::Slots { .. }
             | Event::Committed { .. }
@@ -179,7 +179,7 @@ impl Checks {
             | Event::ResultsFull(_)
             | Event::DevicePardoned { .. }
             | Event::Granted { .. }
-            | Event::NewsOfJob { .. }
+            | Event::JobChange { .. }
             | Event::JobOver { .. }
             | Event::Tick => {}
         }

@@ -11,9 +11,9 @@ use shared::wire::{
 };
 
 use super::jobs::Spec;
-use crate::{Event, JobAssignment, Network, Profile, Voter};
+use crate::{Event, JobAssignment, Network, Profile, VoterId};
 
-const NOBODY: Voter = Voter {
+const NOBODY: VoterId = VoterId {
     profile: Profile(0),
     network: Network(0),
     class: 0,
@@ -42,7 +42,7 @@ enum Attempt {
 }
 
 #[derive(Debug)]
-struct Leaf {
+struct AssignmentBatch {
     ticket: Vec<JobAssignment>,
     attempts: Vec<(JobId, u64, Attempt)>,
 }
@@ -70,7 +70,7 @@ impl Work<'_> {
 #[derive(Debug)]
 pub(super) struct Device {
     pub(super) worker: WorkerId,
-    pub(super) voter: Voter,
+    pub(super) voter: VoterId,
     /// Nobody looks at its page.
     pub(super) is_hidden: bool,
     pub(super) slots: u16,
@@ -89,7 +89,7 @@ pub(super) struct Device {
     pub(super) unwanted: BTreeSet<JobId>,
     pub(super) inbox: VecDeque<Inbound>,
     pub(super) outbox: VecDeque<Event>,
-    leaves: BTreeMap<Nonce, Leaf>,
+    leaves: BTreeMap<Nonce, AssignmentBatch>,
     /// Leaves in the order in which they came.
     order: Vec<Nonce>,
 }
@@ -171,7 +171,8 @@ impl Device {
             .flat_map(|job| job.shards.iter().map(|(shard, _)| (job.job, shard.0)))
             .map(|(job, shard)| (job, shard, Attempt::Waiting))
             .collect();
-        self.leaves.insert(nonce, Leaf { ticket, attempts });
+        self.leaves
+            .insert(nonce, AssignmentBatch { ticket, attempts });
         self.order.push(nonce);
         self.refuse_unwanted();
     }

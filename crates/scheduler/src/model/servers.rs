@@ -17,7 +17,7 @@ use super::jobs::{Nature, Spec};
 use super::rng::Rng;
 use crate::{
     Claim, Command, Delta, Effect, Elsewhere, Ending, Event, Granted, JobAssignment, JobEnd,
-    JobOutline, JobProgress, Network, Profile, Scheduler, SchedulerConfig, Share, Voter,
+    JobOutline, JobProgress, Network, Profile, Scheduler, SchedulerConfig, Share, VoterId,
 };
 
 /// Between two looks of a server at what others have stored, in milliseconds.
@@ -283,7 +283,7 @@ impl Cluster {
                 let row = &self.rows[&job];
                 let event = match (&row.end, is_known) {
                     (None, false) => Event::JobReady(Box::new(row.outline(number, false))),
-                    (None, true) => Event::NewsOfJob {
+                    (None, true) => Event::JobChange {
                         job,
                         elsewhere: Box::new(Elsewhere {
                             wanted: row.open_of(number) & row.wanted_by_others(number, self.now),
@@ -465,8 +465,8 @@ impl Cluster {
     }
 }
 
-const fn voter(worker: usize) -> Voter {
-    Voter {
+const fn voter(worker: usize) -> VoterId {
+    VoterId {
         profile: Profile(worker as u128),
         network: Network(worker as u128),
         class: 0,
@@ -599,7 +599,7 @@ impl Row {
                 shards: shards.clone(),
                 pending: self.parts[&number].wanted.0.clone(),
                 free: self.free.len() as u64,
-                ballots: Vec::new(),
+                shard_votes: Vec::new(),
             });
             answers.push(Event::Granted { job, seq, granted });
         }

@@ -25,7 +25,7 @@ pub(super) struct Row {
     pub(super) end: Option<JobEnd>,
     /// Its owner has tried to end it.
     pub(super) is_cancelled: bool,
-    pub(super) refusal: Option<Refusal>,
+    pub(super) refusal: Option<Rejection>,
     is_paused: bool,
     failed_shards: u64,
     pub(super) reducer_state: ReducerState,
@@ -36,7 +36,7 @@ pub(super) struct Row {
 
 /// What of a job can never be stored.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Refusal {
+pub(super) enum Rejection {
     /// Anything but its end without a result.
     Results,
     /// Anything at all, until somebody mends it.
@@ -83,7 +83,7 @@ impl Store {
     }
 
     /// From here on some job's results are refused.
-    pub(super) fn begin_to_refuse(&mut self, job: JobId, refusal: Refusal) {
+    pub(super) fn begin_to_refuse(&mut self, job: JobId, refusal: Rejection) {
         let row = self.rows.get_mut(&job).expect("a known job");
         row.refusal = Some(refusal);
     }
@@ -95,8 +95,8 @@ impl Store {
             .values_mut()
             .filter_map(|row| row.refusal.as_mut())
         {
-            if *refusal == Refusal::Everything {
-                *refusal = Refusal::Mended;
+            if *refusal == Rejection::Everything {
+                *refusal = Rejection::Mended;
             }
         }
     }
@@ -178,12 +178,12 @@ impl Row {
         let is_next = delta.seq == self.seq + 1;
         is_next
             && match self.refusal {
-                Some(Refusal::Results) => {
+                Some(Rejection::Results) => {
                     !matches!(delta.end, Some(JobEnd::Failed(_) | JobEnd::Cancelled))
                         || !delta.completed.is_empty()
                 }
-                Some(Refusal::Everything) => true,
-                Some(Refusal::Mended) | None => false,
+                Some(Rejection::Everything) => true,
+                Some(Rejection::Mended) | None => false,
             }
     }
 

@@ -12,8 +12,10 @@ use super::checks::Checks;
 use super::device::{Device, Inbound, Work};
 use super::jobs::Spec;
 use super::rng::Rng;
-use super::store::{Refusal, Store};
-use crate::{Command, Effect, Event, JobView, Network, Profile, Scheduler, SchedulerConfig, Voter};
+use super::store::{Rejection, Store};
+use crate::{
+    Command, Effect, Event, JobView, Network, Profile, Scheduler, SchedulerConfig, VoterId,
+};
 
 /// Steps between two looks into the machine.
 const LOOK_EVERY: u64 = 16;
@@ -94,7 +96,7 @@ impl World {
         // Drawn apart, for the same reason.
         let mut whereabouts = Rng::new(seed.rotate_left(32));
         for (device, place) in devices.iter_mut().zip(0..) {
-            device.voter = Voter {
+            device.voter = VoterId {
                 profile: Profile(place),
                 network: Network(place * u128::from(whereabouts.below(2))),
                 class: 0,
@@ -348,7 +350,7 @@ impl World {
         let jobs: Vec<JobId> = self.specs.keys().copied().collect();
         if !jobs.is_empty() {
             let job = self.fate.pick(&jobs);
-            let refusal = self.fate.pick(&[Refusal::Results, Refusal::Everything]);
+            let refusal = self.fate.pick(&[Rejection::Results, Rejection::Everything]);
             self.store.begin_to_refuse(job, refusal);
         }
     }
@@ -447,7 +449,7 @@ impl World {
         };
         self.step(event);
         if is_dozing {
-            self.step(Event::WorkerDozes { session, is_dozing });
+            self.step(Event::WorkerSuspended { session, is_dozing });
         }
         if is_draining {
             self.step(Event::WorkerDraining { session });

@@ -10,9 +10,9 @@ use shared::ids::{JobId, SessionId};
 use shared::limits::BATCH_TARGET_MS;
 
 use super::Scheduler;
-use crate::leaf::attempt;
+use crate::assignment_batch::attempt;
+use crate::pending_shards::Holder;
 use crate::session::Session;
-use crate::supply::Holder;
 use crate::timers::Timer;
 
 /// Nothing is taken over that would be started within this time, in milliseconds.
@@ -123,11 +123,11 @@ impl Scheduler {
     /// Whether one of the idle workers may run a shard that another one has.
     fn may_any_take(&self, takers: &[&Session], job: JobId, shard: u64) -> bool {
         self.jobs.get(&job).is_some_and(|job| {
-            let voters = job.supply.voters(shard);
+            let voters = job.pending_shards.voters(shard);
             let candidates = job.candidates(&self.queues.active);
             takers.iter().any(|taker| {
                 !job.is_refused_by(&taker.worker)
-                    && !job.supply.was_tried_by(shard, &taker.worker)
+                    && !job.pending_shards.was_tried_by(shard, &taker.worker)
                     && candidates.may_get(taker.identity(), &[], voters)
             })
         })

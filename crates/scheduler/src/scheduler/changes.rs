@@ -33,7 +33,7 @@ impl Scheduler {
             }
             let room = (self.config.reserve_block, self.queues.slots);
             let closed = job.close_batch(room, &mut self.uncommitted, self.now);
-            match job.supply.rest_ends() {
+            match job.pending_shards.rest_ends() {
                 Some(at) => self.timers.set(Timer::Rest(id), at),
                 None => self.timers.cancel(Timer::Rest(id)),
             }

@@ -4,10 +4,10 @@ use shared::ids::{JobId, SessionId};
 use shared::wire::AttemptRange;
 
 use super::Scheduler;
+use crate::assignment_batch::{SlotState, attempt};
 use crate::event::Ending;
-use crate::leaf::{SlotState, attempt};
-use crate::ledger::{Consequences, Ledger, Pending, Refusal, Verdict};
-use crate::supply::Holder;
+use crate::ledger::{Consequences, Ledger, Pending, Rejection, Verdict};
+use crate::pending_shards::Holder;
 use crate::timers::Timer;
 
 impl Scheduler {
@@ -39,9 +39,9 @@ impl Scheduler {
             return;
         };
         match job.ledger.refused(seq) {
-            Refusal::Early => return self.on_commit_failed(id, seq),
-            Refusal::AskedAgain => return,
-            Refusal::Final => {}
+            Rejection::Early => return self.on_commit_failed(id, seq),
+            Rejection::AskedAgain => return,
+            Rejection::Final => {}
         }
         if job.is_given_up() {
             self.uncommitted
@@ -131,7 +131,7 @@ impl Scheduler {
         let Some(mut job) = self.jobs.remove(id) else {
             return;
         };
-        self.send_away(job.guests.take_all());
+        self.send_away(job.migrated.take_all());
         for timer in [
             Timer::Retry(id),
             Timer::Reclaim(id),

@@ -13,9 +13,9 @@ use shared::limits::MAX_JOBS_PER_LEAF;
 use super::Scheduler;
 use super::filling::{Filling, capacity, wanted};
 use super::queues::Queues;
-use crate::leaf::{Leaf, attempt};
-use crate::supply::Holder;
-use crate::turns::JobsRound;
+use crate::assignment_batch::{AssignmentBatch, attempt};
+use crate::fair_queue::JobsRound;
+use crate::pending_shards::Holder;
 
 /// Of the idle workers for which there was nothing, after which no more are tried in this step, one in
 /// so many of those that have enough to do.
@@ -83,7 +83,7 @@ impl Scheduler {
         if !session.is_idle() && !session.is_wanting() {
             return false;
         }
-        let leaf = Leaf::new(serial, self.now, session.held() == 0);
+        let leaf = AssignmentBatch::new(serial, self.now, session.held() == 0);
         let mut filling = Filling::new(leaf, session.fill());
         let Queues { jobs, slots, .. } = &self.queues;
         for job in jobs.look(&mut session.jobs_round, self.config.looks, *slots) {

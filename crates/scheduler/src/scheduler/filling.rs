@@ -4,12 +4,12 @@ use shared::ids::{JobId, ShardIndex};
 use shared::limits::{LEASE_MS, MAX_ATTEMPTS_PER_LEAF, MAX_JOBS_PER_LEAF};
 use shared::time::Millis;
 
+use crate::assignment_batch::{AssignmentBatch, Slot, SlotState};
 use crate::event::{JobAssignment, JobKind};
 use crate::job::Job;
-use crate::leaf::{Leaf, Slot, SlotState};
+use crate::pending_shards::Issued;
 use crate::session::{FULL, Session};
 use crate::speed;
-use crate::supply::Issued;
 use crate::trust::Trust;
 
 /// Additions that a worker holds: they take no time, so two leaves full.
@@ -17,7 +17,7 @@ const ADD_CAPACITY: u32 = 2 * MAX_JOBS_PER_LEAF as u32;
 
 /// A leaf that is being filled, and how full its worker is with it.
 pub(super) struct Filling {
-    pub(super) leaf: Leaf,
+    pub(super) leaf: AssignmentBatch,
     pub(super) jobs: Vec<JobAssignment>,
     pub(super) capacities: Vec<u32>,
     /// In millionths of the worker's capacity.
@@ -25,7 +25,7 @@ pub(super) struct Filling {
 }
 
 impl Filling {
-    pub(super) const fn new(leaf: Leaf, fill: u64) -> Self {
+    pub(super) const fn new(leaf: AssignmentBatch, fill: u64) -> Self {
         Self {
             leaf,
             jobs: Vec::new(),
@@ -91,7 +91,7 @@ pub(super) fn wanted(
     let held = share.map_or(0, |share| share.held);
     let own_us = share.and_then(|share| share.speed.shard_us());
     let guided = speed::guided(
-        job.supply.remaining(),
+        job.pending_shards.remaining(),
         (session.slots, all_slots),
         own_us,
         session.latency,

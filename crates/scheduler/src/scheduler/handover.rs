@@ -1,6 +1,6 @@
 //! Shards follow their workers from one server to another.
 //!
-//! The server to which a worker has come asks for what it holds (`guests`). The one that it has left hears of that, and
+//! The server to which a worker has come asks for what it holds (`migrated`). The one that it has left hears of that, and
 //! gives those shards back to the store, which keeps them for who asked. From there on all is as after a restart.
 
 use range_set_blaze::RangeSetBlaze;
@@ -9,10 +9,10 @@ use shared::wire::{ResultBatch, ResultRow, Stage};
 
 use super::Scheduler;
 use super::membership::Farewell;
-use crate::guests::Guest;
-use crate::leaf::SlotState;
+use crate::assignment_batch::SlotState;
 use crate::ledger::Verdict;
-use crate::supply::Holder;
+use crate::migrated::MigratedAttempt;
+use crate::pending_shards::Holder;
 
 impl Scheduler {
     /// Has an attempt wait for its shard, where another server may have that. Whether it does.
@@ -21,7 +21,7 @@ impl Scheduler {
         let Some((job, slot)) = found.filter(|(_, slot)| slot.state == SlotState::Taken) else {
             return false;
         };
-        let guest = Guest {
+        let migrated_attempt = MigratedAttempt {
             holder,
             stage,
             number,
@@ -30,28 +30,32 @@ impl Scheduler {
         };
         let job = self.jobs.change(job);
         job.is_some_and(|job| {
-            job.may_be_elsewhere(slot.shard) && job.guests.admit(slot.shard, guest)
+            job.may_be_elsewhere(slot.shard) && job.migrated.admit(slot.shard, migrated_attempt)
         })
     }
 
     /// Attempts wait no longer: their workers keep those whose shards are here, and results that have come are taken in.
-    pub(super) fn take_up(&mut self, guests: Vec<Guest>) {
+    pub(super) fn take_up(&mut self, migrated: Vec<MigratedAttempt>) {
         let mut results: Vec<(SessionId, ResultBatch)> = Vec::new();
-        for guest in guests {
-            let Holder { session, attempt } = guest.holder;
-            if guest.result.is_some()
+        for migrated_attempt in migrated {
+            let Holder { session, attempt } = migrated_attempt.holder;
+            if migrated_attempt.result.is_some()
                 && let Some(session) = self.sessions.change(session)
             {
                 session.set_state(attempt, SlotState::Taken);
             }
-            let slot = self.find(guest.holder);
+            let slot = self.find(migrated_attempt.holder);
             if slot.is_none_or(|(_, slot)| slot.state != SlotState::Taken) {
                 continue;
             }
-            if !self.take_again(guest.holder, guest.stage, guest.number) {
-                self.do_without(guest.holder, guest.stage);
+            if !self.take_again(
+                migrated_attempt.holder,
+                migrated_attempt.stage,
+                migrated_attempt.number,
+            ) {
+                self.do_without(migrated_attempt.holder, migrated_attempt.stage);
             }
-            let Some(result) = guest.result else {
+            let Some(result) = migrated_attempt.result else {
                 continue;
             };
             let (nonce, index) = (attempt.nonce, attempt.index);
@@ -75,23 +79,23 @@ impl Scheduler {
     }
 
     /// The job for whose shards they waited has ended.
-    pub(super) fn send_away(&mut self, guests: Vec<Guest>) {
-        for guest in guests {
-            match guest.result {
-                Some(_) => self.pronounce(&[Verdict::stale(&guest.holder)]),
-                None => self.refuse_return(guest.holder),
+    pub(super) fn send_away(&mut self, migrated: Vec<MigratedAttempt>) {
+        for migrated_attempt in migrated {
+            match migrated_attempt.result {
+                Some(_) => self.pronounce(&[Verdict::stale(&migrated_attempt.holder)]),
+                None => self.refuse_return(migrated_attempt.holder),
             }
         }
     }
 
     /// What waits of a session is forgotten. Where it `goes_on` it lists that anew, but for results that are here.
-    pub(super) fn forget_guests(&mut self, id: SessionId, goes_on: bool) {
+    pub(super) fn forget_migrated(&mut self, id: SessionId, goes_on: bool) {
         let Some(session) = self.sessions.get(&id) else {
             return;
         };
         for job in session.shares.keys() {
             if let Some(job) = self.jobs.unnoted(*job) {
-                job.guests.forget_session(id, goes_on);
+                job.migrated.forget_session(id, goes_on);
             }
         }
     }

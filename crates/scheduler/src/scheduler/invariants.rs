@@ -5,9 +5,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use shared::ids::{JobId, SessionId};
 
 use super::Scheduler;
-use crate::leaf::{Slot, SlotState, attempt};
+use crate::assignment_batch::{Slot, SlotState, attempt};
+use crate::pending_shards::Holder;
 use crate::session::{FULL, Session};
-use crate::supply::Holder;
 use crate::timers::Timer;
 
 impl Scheduler {

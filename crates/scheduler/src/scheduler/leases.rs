@@ -11,10 +11,10 @@ use shared::limits::{LEASE_MS, MAX_ATTEMPTS_PER_LEAF};
 use shared::wire::{AttemptRange, Held, RefusalReason, Refused, Stage};
 
 use super::Scheduler;
+use crate::assignment_batch::{Second, Slot, SlotState, attempt, has_begun};
 use crate::job::Job;
-use crate::leaf::{Second, Slot, SlotState, attempt, has_begun};
+use crate::pending_shards::{Claim, Holder};
 use crate::session::Run;
-use crate::supply::{Claim, Holder};
 use crate::timers::Timer;
 
 /// Attempts that one message may list at most; the rest of it is ignored. Far above what a worker
@@ -58,7 +58,8 @@ impl Scheduler {
             && let Some(job) = self.jobs.change(job)
             && let Some(session) = self.sessions.get(&holder.session)
         {
-            job.supply.take_from_late(shard, holder, &session.worker);
+            job.pending_shards
+                .take_from_late(shard, holder, &session.worker);
         }
         self.revoke(holder);
     }
@@ -153,7 +154,7 @@ impl Scheduler {
             if let Some((job, slot)) = self.find(holder)
                 && let Some(job) = self.jobs.unnoted(job)
             {
-                job.guests.forget(slot.shard, holder);
+                job.migrated.forget(slot.shard, holder);
             }
             return;
         }
@@ -214,7 +215,7 @@ impl Scheduler {
         if let Some((job, shard)) = self.release(holder, SlotState::Taken)
             && let Some(job) = self.jobs.change(job)
         {
-            job.supply.take_back(shard, holder);
+            job.pending_shards.take_back(shard, holder);
         }
     }
 
@@ -234,11 +235,11 @@ impl Scheduler {
 
     /// The page of a worker that seemed lost goes on where it was: nothing that it ran was to blame.
     pub(super) fn forgive(&mut self, worker: &WorkerId) {
-        let blame = |(id, job): (&JobId, &Job)| job.supply.blames(worker).then_some(*id);
+        let blame = |(id, job): (&JobId, &Job)| job.pending_shards.blames(worker).then_some(*id);
         let blaming: Vec<JobId> = self.jobs.iter().filter_map(blame).collect();
         for id in blaming {
             if let Some(job) = self.jobs.change(id) {
-                job.supply.forgive(worker);
+                job.pending_shards.forgive(worker);
             }
         }
     }
@@ -256,7 +257,8 @@ impl Scheduler {
         leaf.track(attempt.index);
         session.set_state(attempt, state);
         if let Some(job) = self.jobs.change(job) {
-            job.supply.track(slot.shard, slot.is_tracked, holder);
+            job.pending_shards
+                .track(slot.shard, slot.is_tracked, holder);
             self.outbox.job_changed(job.id);
         }
         Some((job, slot.shard))
@@ -328,9 +330,9 @@ impl Scheduler {
             let job = self.jobs.change(job)?;
             (slot.state == SlotState::Taken && !job.is_ending()).then(|| {
                 if job.is_shared() {
-                    job.supply.withhold(slot.shard);
+                    job.pending_shards.withhold(slot.shard);
                 }
-                job.supply.claim(slot.shard, number)
+                job.pending_shards.claim(slot.shard, number)
             })
         });
         found.unwrap_or(Claim::Closed)
@@ -345,7 +347,7 @@ impl Scheduler {
             return;
         };
         if let (Some(session), Some(job)) = (self.sessions.change(id), self.jobs.change(job_id)) {
-            job.supply.hold(slot.shard, holder);
+            job.pending_shards.hold(slot.shard, holder);
             job.mark_started();
             job.members.insert(id);
             let running_since = has_begun(stage).then(|| Second::after(self.now));

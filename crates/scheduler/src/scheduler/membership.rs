@@ -7,10 +7,10 @@ use shared::limits::RESUME_GRACE_MS;
 use shared::wire::Held;
 
 use super::Scheduler;
-use crate::event::Voter;
-use crate::leaf::attempt;
+use crate::assignment_batch::attempt;
+use crate::event::VoterId;
+use crate::pending_shards::Holder;
 use crate::session::Session;
-use crate::supply::Holder;
 use crate::timers::Timer;
 
 /// How a session ends.
@@ -27,7 +27,7 @@ impl Scheduler {
         &mut self,
         id: SessionId,
         worker: WorkerId,
-        voter: Voter,
+        voter: VoterId,
         slots: u16,
         credit: u32,
     ) {
@@ -40,7 +40,7 @@ impl Scheduler {
         &mut self,
         id: SessionId,
         worker: WorkerId,
-        voter: Voter,
+        voter: VoterId,
         slots: u16,
         credit: u32,
         held: &[Held],
@@ -55,7 +55,7 @@ impl Scheduler {
                 session.limit = credit;
                 session.busy_since = self.now;
                 self.timers.cancel(Timer::Grace(id));
-                self.forget_guests(id, true);
+                self.forget_migrated(id, true);
                 self.take_back_unlisted(id, held);
                 self.renew(id, held);
             }
@@ -128,7 +128,7 @@ impl Scheduler {
         &mut self,
         id: SessionId,
         worker: WorkerId,
-        voter: Voter,
+        voter: VoterId,
         slots: u16,
         credit: u32,
     ) {
@@ -146,7 +146,7 @@ impl Scheduler {
             (Farewell::Vanished, Some(session)) => session.running(),
             (Farewell::Orderly, _) | (_, None) => BTreeSet::new(),
         };
-        self.forget_guests(id, false);
+        self.forget_migrated(id, false);
         let held: Vec<Holder> = self.held_by(id);
         for holder in held {
             self.take_from_lost(holder, running.contains(&holder.attempt));

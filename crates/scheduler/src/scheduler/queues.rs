@@ -5,16 +5,16 @@ use std::collections::BTreeSet;
 use shared::ids::{JobId, SessionId};
 
 use crate::candidates::Active;
+use crate::fair_queue::{FairQueue, move_place};
 use crate::job::Job;
-use crate::session::{Places, Session};
-use crate::turns::{Turns, move_place};
+use crate::session::{QueuePositions, Session};
 
 /// Places in line. Each place is a stamp and who stands there.
 #[derive(Debug, Default)]
 pub(crate) struct Queues {
     pub(super) stamps: u64,
     /// Jobs that have something to hand out.
-    pub(super) jobs: Turns,
+    pub(super) jobs: FairQueue,
     /// Sessions with a slot without an attempt.
     pub(super) idle: BTreeSet<(u64, SessionId)>,
     /// Sessions that keep busy but should hold more.
@@ -88,7 +88,7 @@ impl Queues {
         let old = std::mem::take(&mut session.places);
         let keep = |place: Option<u64>| place.filter(|_| !was_served).unwrap_or(stamp);
         let is_backlogged = session.is_connected && session.queued() > 0;
-        let new = Places {
+        let new = QueuePositions {
             idle: session.is_idle().then(|| keep(old.idle)),
             wanting: session.is_wanting().then(|| keep(old.wanting)),
             backlog: is_backlogged.then(|| session.queue_us().unwrap_or(u64::MAX)),

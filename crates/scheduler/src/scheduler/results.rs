@@ -8,13 +8,13 @@ use shared::time::Millis;
 use shared::wire::{AttemptRange, Disposition, ResultBatch, ResultRow};
 
 use super::Scheduler;
+use crate::assignment_batch::{AssignmentBatch, Slot, SlotState, attempt};
 use crate::candidates::Active;
-use crate::checks::Giver;
+use crate::checks::ResultSource;
 use crate::job::{Answer, Delivery, Job};
-use crate::leaf::{Leaf, Slot, SlotState, attempt};
 use crate::outbox::{Outbox, continues};
+use crate::pending_shards::Holder;
 use crate::session::Session;
-use crate::supply::Holder;
 use crate::trust::Trust;
 use crate::watched::Watched;
 
@@ -30,7 +30,7 @@ impl Scheduler {
         let Some(session) = self.sessions.change(id) else {
             return;
         };
-        let mut intake = Intake {
+        let mut intake = IncomingResults {
             id,
             now: self.now,
             busy_slots: session.busy_slots(),
@@ -51,13 +51,13 @@ impl Scheduler {
 
 /// What came in of one job.
 #[derive(Debug, Default)]
-struct Tally {
+struct JobResults {
     rows: u64,
     run_us: u64,
 }
 
 /// One message of results on its way in.
-struct Intake<'a> {
+struct IncomingResults<'a> {
     id: SessionId,
     now: Millis,
     busy_slots: u32,
@@ -66,12 +66,12 @@ struct Intake<'a> {
     active: &'a Active,
     trust: &'a mut Trust,
     outbox: &'a mut Outbox,
-    tallies: BTreeMap<JobId, Tally>,
+    tallies: BTreeMap<JobId, JobResults>,
     /// It is short, and answers all that an idle worker was given.
     is_round_trip: bool,
 }
 
-impl Intake<'_> {
+impl IncomingResults<'_> {
     fn take_batch(&mut self, batch: ResultBatch) {
         let nonce = batch.nonce;
         let Some(mut leaf) = self.session.take_leaf(nonce) else {
@@ -104,14 +104,14 @@ impl Intake<'_> {
 
     fn take_rows(
         &mut self,
-        leaf: &mut Leaf,
+        leaf: &mut AssignmentBatch,
         nonce: Nonce,
         job_id: JobId,
         rows: impl Iterator<Item = ResultRow>,
     ) {
         let held_before = leaf.held();
         let of_job = self.session.shares.get(&job_id).map_or(0, |it| it.held);
-        let mut tally = Tally::default();
+        let mut tally = JobResults::default();
         let mut job = self.jobs.change(job_id);
         let mut rows = rows.peekable();
         loop {
@@ -138,9 +138,9 @@ impl Intake<'_> {
                     job.answer_again(self.id, attempt, slot)
                 }
                 (SlotState::Taken, Some(job))
-                    if job.guests.would_keep(slot.shard, holder, &row.result) =>
+                    if job.migrated.would_keep(slot.shard, holder, &row.result) =>
                 {
-                    job.guests.keep(slot.shard, row.result);
+                    job.migrated.keep(slot.shard, row.result);
                     Answer::Pending
                 }
                 (SlotState::Held { .. } | SlotState::Taken | SlotState::Late, Some(job)) => {
@@ -169,7 +169,7 @@ impl Intake<'_> {
         self.note_taken(job_id, held_before - leaf.held(), tally);
     }
 
-    fn note_taken(&mut self, job: JobId, no_longer_held: u32, tally: Tally) {
+    fn note_taken(&mut self, job: JobId, no_longer_held: u32, tally: JobResults) {
         if let Some(share) = self.session.shares.get_mut(&job) {
             share.held -= no_longer_held;
         }
@@ -185,7 +185,7 @@ impl Intake<'_> {
     }
 
     /// The first result of a leaf that an idle worker was sent tells how far away it is.
-    fn note_latency(&mut self, leaf: &mut Leaf, batch: &ResultBatch) {
+    fn note_latency(&mut self, leaf: &mut AssignmentBatch, batch: &ResultBatch) {
         let Some(row) = batch.rows.first() else {
             return;
         };
@@ -230,11 +230,11 @@ impl Intake<'_> {
 
 /// Takes in results that nobody else is to confirm now, as many as come one after another.
 fn take_spared(
-    (from, trust): (Giver<'_>, &mut Trust),
+    (from, trust): (ResultSource<'_>, &mut Trust),
     job: &mut Job,
-    (leaf, nonce): (&mut Leaf, Nonce),
+    (leaf, nonce): (&mut AssignmentBatch, Nonce),
     rows: &mut Peekable<impl Iterator<Item = ResultRow>>,
-    tally: &mut Tally,
+    tally: &mut JobResults,
 ) {
     let next = rows.peek().and_then(|row| leaf.slot(row.index));
     let spared = next
@@ -263,12 +263,12 @@ fn take_spared(
             None => over.push(range),
         }
     }
-    job.supply.wait(shards);
+    job.pending_shards.wait(shards);
     job.answer_stale(from.session, over);
 }
 
-const fn giver(id: SessionId, session: &Session) -> Giver<'_> {
-    Giver {
+const fn giver(id: SessionId, session: &Session) -> ResultSource<'_> {
+    ResultSource {
         session: id,
         worker: &session.worker,
         voter: session.voter,
@@ -276,7 +276,7 @@ const fn giver(id: SessionId, session: &Session) -> Giver<'_> {
     }
 }
 
-impl Tally {
+impl JobResults {
     const fn add(&mut self, run_us: u64) {
         self.rows += 1;
         self.run_us = self.run_us.saturating_add(run_us);

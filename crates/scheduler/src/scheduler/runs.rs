@@ -25,10 +25,10 @@ impl Scheduler {
                 let runs = session.runs(self.now).into_iter();
                 runs.filter(|run| run.job == job).map(|run| RunningShard {
                     shard: ShardIndex(run.slot.shard),
-                    attempt: known.supply.attempt_number(run.slot.shard),
+                    attempt: known.pending_shards.attempt_number(run.slot.shard),
                     worker: session.worker.clone(),
                     run_ms: run.run_ms,
-                    is_doubled: known.supply.copies_of(run.slot.shard) > 0,
+                    is_doubled: known.pending_shards.copies_of(run.slot.shard) > 0,
                 })
             })
             .collect();
@@ -39,6 +39,6 @@ impl Scheduler {
 
     /// No shard of the job at or above it was given to anybody; `None` for a job that has ended.
     pub fn handed_out(&self, job: JobId) -> Option<u64> {
-        self.jobs.get(&job).map(|job| job.supply.cursor())
+        self.jobs.get(&job).map(|job| job.pending_shards.cursor())
     }
 }

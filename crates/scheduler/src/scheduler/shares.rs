@@ -22,8 +22,8 @@ impl Scheduler {
 
     pub(super) fn on_granted(&mut self, id: JobId, seq: u64, granted: &Granted) {
         if let Some(job) = self.jobs.change(id) {
-            let guests = job.take_granted(seq, granted);
-            self.take_up(guests);
+            let migrated = job.take_granted(seq, granted);
+            self.take_up(migrated);
         }
     }
 
@@ -40,8 +40,8 @@ impl Scheduler {
             true => job.leave(),
             false => job.refer(&self.queues.active),
         };
-        job.guests.note_news();
-        let overdue = job.guests.overdue(self.now);
+        job.migrated.note_news();
+        let overdue = job.migrated.overdue(self.now);
         self.outbox.job_changed(id);
         self.pronounce(&verdicts);
         self.take_up(overdue);

@@ -12,10 +12,10 @@ use shared::time::Millis;
 
 use super::Scheduler;
 use super::filling::{Filling, capacity};
+use crate::assignment_batch::{AssignmentBatch, attempt};
 use crate::job::Job;
-use crate::leaf::{Leaf, attempt};
+use crate::pending_shards::Holder;
 use crate::session::Session;
-use crate::supply::Holder;
 use crate::timers::{Timer, Timers};
 
 /// Stragglers are looked for this often, in milliseconds.
@@ -74,7 +74,7 @@ impl Scheduler {
         };
         let overdue = job
             .straggler_ms()
-            .map(|ms| job.supply.overdue_copies(ms, self.now));
+            .map(|ms| job.pending_shards.overdue_copies(ms, self.now));
         for holder in overdue.unwrap_or_default() {
             self.take_from_late(holder);
         }
@@ -83,7 +83,7 @@ impl Scheduler {
 
     fn has_speculated_enough(&self) -> bool {
         let jobs = self.speculating.iter().filter_map(|id| self.jobs.get(id));
-        let extra: u64 = jobs.map(|job| job.supply.doubled()).sum();
+        let extra: u64 = jobs.map(|job| job.pending_shards.doubled()).sum();
         extra >= (self.queues.slots / SPECULATIVE_PART).max(1)
     }
 
@@ -101,9 +101,11 @@ impl Scheduler {
         });
         let mut found: Vec<Straggler> = members
             .flat_map(|(member, session)| self.running_of(id, member, session))
-            .filter(|it| it.run_ms > limit_ms && job.supply.may_double(it.shard, it.is_tracked))
+            .filter(|it| {
+                it.run_ms > limit_ms && job.pending_shards.may_double(it.shard, it.is_tracked)
+            })
             .collect();
-        found.sort_by_key(|it| (job.supply.copies_of(it.shard), Reverse(it.run_ms)));
+        found.sort_by_key(|it| (job.pending_shards.copies_of(it.shard), Reverse(it.run_ms)));
         found
     }
 
@@ -132,15 +134,15 @@ impl Scheduler {
     ) -> Option<SessionId> {
         let Straggler { shard, holder, .. } = straggler;
         let job = self.jobs.get(&id)?;
-        let mut tried = job.supply.tried(shard).to_vec();
+        let mut tried = job.pending_shards.tried(shard).to_vec();
         tried.push(self.sessions.get(&holder.session)?.worker.clone());
         let candidates = job.candidates(&self.queues.active);
-        let is_suspect = job.supply.is_suspect(shard);
+        let is_suspect = job.pending_shards.is_suspect(shard);
         let is_fit = |session: &Session| {
             session.is_idle()
                 && (!is_suspect || (session.is_free() && self.may_reserve()))
                 && !job.is_refused_by(&session.worker)
-                && candidates.may_get(session.identity(), &tried, job.supply.voters(shard))
+                && candidates.may_get(session.identity(), &tried, job.pending_shards.voters(shard))
         };
         let others = idle
             .iter()
@@ -170,14 +172,17 @@ impl Scheduler {
         let Some(session) = self.sessions.get(&taker) else {
             return;
         };
-        let is_suspect = job.supply.is_suspect(shard);
+        let is_suspect = job.pending_shards.is_suspect(shard);
         let issued = job
-            .supply
+            .pending_shards
             .double(shard, holder, second, &session.worker, self.now);
-        job.supply.note_late_voter(shard, &late);
+        job.pending_shards.note_late_voter(shard, &late);
         self.speculating.insert(id);
         let capacity = capacity(session, job, &self.trust);
-        let mut filling = Filling::new(Leaf::new(serial, self.now, false), session.fill());
+        let mut filling = Filling::new(
+            AssignmentBatch::new(serial, self.now, false),
+            session.fill(),
+        );
         filling.add(id, capacity, &[issued], self.now);
         self.note_handed_out(taker, id);
         self.send(taker, filling);

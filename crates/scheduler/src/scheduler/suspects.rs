@@ -8,8 +8,8 @@ use shared::ids::{JobId, SessionId};
 
 use super::Scheduler;
 use super::filling::{Filling, capacity};
-use crate::leaf::{Leaf, attempt};
-use crate::supply::Holder;
+use crate::assignment_batch::{AssignmentBatch, attempt};
+use crate::pending_shards::Holder;
 
 /// Of the usual looks, one in so many: each job is looked at with each worker.
 const LOOKS_PART: usize = 8;
@@ -83,7 +83,7 @@ impl Scheduler {
         session.held() > 0
             && !job.is_refused_by(&session.worker)
             && job
-                .supply
+                .pending_shards
                 .has_suspect_for(session.identity(), candidates, self.now)
     }
 
@@ -110,7 +110,8 @@ impl Scheduler {
         let Some(issued) = job.issue_suspect(worker, active, self.now, holder) else {
             return;
         };
-        let mut filling = Filling::new(Leaf::new(serial, self.now, true), session.fill());
+        let mut filling =
+            Filling::new(AssignmentBatch::new(serial, self.now, true), session.fill());
         filling.add(
             job_id,
             capacity(session, job, &self.trust),

@@ -13,11 +13,11 @@ use shared::wire::{
 };
 
 use super::Scheduler;
-use crate::leaf::attempt;
-use crate::supply::Holder;
+use crate::assignment_batch::attempt;
+use crate::pending_shards::Holder;
 use crate::{
-    Command, Contribution, Delta, Effect, Ending, Event, HeldShard, JobAssignment, JobEnd, JobKind,
-    JobOutline, Network, Obstacle, Profile, SchedulerConfig, Voter,
+    BlockedReason, Command, Contribution, Delta, Effect, Ending, Event, HeldShard, JobAssignment,
+    JobEnd, JobKind, JobOutline, Network, Profile, SchedulerConfig, VoterId,
 };
 
 mod checks;
@@ -402,8 +402,8 @@ fn network(name: u8) -> Network {
     Network(name.into())
 }
 
-fn voter(name: u8) -> Voter {
-    Voter {
+fn voter(name: u8) -> VoterId {
+    VoterId {
         profile: Profile(name.into()),
         network: network(name),
         class: 0,

@@ -7,10 +7,10 @@ use shared::limits::{MAX_ATTEMPTS_PER_LEAF, MAX_RANGES_PER_MESSAGE};
 use shared::wire::{Held, Stage};
 
 use super::Scheduler;
+use crate::assignment_batch::{AssignmentBatch, Slot, SlotState, attempt};
 use crate::event::JobAssignment;
-use crate::leaf::{Leaf, Slot, SlotState, attempt};
+use crate::pending_shards::Holder;
 use crate::session::Unproved;
-use crate::supply::Holder;
 
 /// Beats after which tickets are waited for no longer: they come right after the welcome, so the
 /// second beat is behind them.
@@ -64,7 +64,7 @@ impl Scheduler {
         };
         let (_, serial) = self.nonces.peek();
         self.nonces.advance();
-        let (leaf, numbers) = read_ticket(Leaf::new(serial, self.now, false), jobs);
+        let (leaf, numbers) = read_ticket(AssignmentBatch::new(serial, self.now, false), jobs);
         let stages = stages(&held, leaf.len());
         let claimed: u32 = held
             .iter()
@@ -99,7 +99,7 @@ impl Scheduler {
 }
 
 /// Fills a leaf from its ticket, nothing of it held. Gives the number of each attempt too.
-fn read_ticket(mut leaf: Leaf, jobs: &[JobAssignment]) -> (Leaf, Vec<u32>) {
+fn read_ticket(mut leaf: AssignmentBatch, jobs: &[JobAssignment]) -> (AssignmentBatch, Vec<u32>) {
     let mut numbers = Vec::new();
     let shards = jobs
         .iter()

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use scheduler::{Effect, Event, JobAssignment, Scheduler, SchedulerConfig, Voter};
+use scheduler::{Effect, Event, JobAssignment, Scheduler, SchedulerConfig, VoterId};
 use shared::envelope::{AssignLeaf, Envelope, Leaf, LeafJob, RunJsTask, Task, TimeLeaf};
 use shared::ids::{AttemptId, Digest32, JobId, SessionId, ShardIndex, WorkerId};
 use shared::plan::RandomMode;
@@ -249,11 +249,11 @@ impl Server {
             ToServer::Beat { held } => Event::Beat { session, held },
             ToServer::Refused(refusals) => Event::Refused { session, refusals },
             ToServer::Leave => Event::WorkerLeft { session },
-            ToServer::Device(device) => Event::WorkerDozes {
+            ToServer::Device(device) => Event::WorkerSuspended {
                 session,
                 is_dozing: device.is_hidden(),
             },
-            ToServer::Arithmetic(class) => Event::WorkerCalculates { session, class },
+            ToServer::Arithmetic(class) => Event::NumericClassReported { session, class },
         };
         self.step(now, store, event)
     }
@@ -307,7 +307,7 @@ impl Server {
             Event::WorkerResumed {
                 session,
                 worker,
-                voter: Voter::default(),
+                voter: VoterId::default(),
                 slots,
                 credit,
                 held,
@@ -316,7 +316,7 @@ impl Server {
             Event::WorkerJoined {
                 session,
                 worker,
-                voter: Voter::default(),
+                voter: VoterId::default(),
                 slots,
                 credit,
             }

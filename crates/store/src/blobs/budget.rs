@@ -4,7 +4,7 @@ use std::path::Path;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
-use super::holdings::{Account, Held};
+use super::usage::{Account, Held};
 use crate::Stored;
 
 /// What stays free of the disk, for the database above all.

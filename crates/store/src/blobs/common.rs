@@ -9,33 +9,33 @@ use std::sync::Arc;
 use shared::job::JobSpec;
 
 use super::draft::Draft;
-use super::error::StorageError;
-use super::folder::{disk_bytes, in_blocks};
-use super::handle::{Storage, blocking};
-use super::holdings::Account;
+use super::error::BlobError;
+use super::handle::{BlobStore, blocking};
 use super::items;
-use crate::{BlobPiece, Stored};
+use super::usage::Account;
+use crate::blobs::directory::{disk_bytes, in_blocks};
+use crate::{BlobChunk, Stored};
 
 /// Bytes that are stored and read at once.
-const PIECE_BYTES: u64 = 1 << 20;
+const CHUNK_BYTES: u64 = 1 << 20;
 
-impl Storage {
+impl BlobStore {
     /// Gives the other servers what has its place here.
-    pub(super) async fn share(&self, stored: Stored) -> Result<(), StorageError> {
+    pub(super) async fn share(&self, stored: Stored) -> Result<(), BlobError> {
         if !self.store.may_be_shared() {
             return Ok(());
         }
         for (part, path) in self.parts(stored) {
             for piece in 0.. {
                 let path = path.clone();
-                let bytes = blocking(move || read_piece(&path, piece)).await?;
-                let is_last = (bytes.len() as u64) < PIECE_BYTES;
-                let place = BlobPiece {
+                let bytes = blocking(move || read_chunk(&path, piece)).await?;
+                let is_last = (bytes.len() as u64) < CHUNK_BYTES;
+                let place = BlobChunk {
                     stored,
                     part,
                     piece,
                 };
-                self.store.put_piece(place, bytes).await?;
+                self.store.put_chunk(place, bytes).await?;
                 if is_last {
                     break;
                 }
@@ -45,7 +45,7 @@ impl Storage {
     }
 
     /// Copies what another server has received, unless it is here. What nobody has stays missing.
-    pub async fn bring(self: &Arc<Self>, stored: Stored) -> Result<(), StorageError> {
+    pub async fn bring(self: &Arc<Self>, stored: Stored) -> Result<(), BlobError> {
         let is_here = || self.folder.place_of(stored).exists();
         if !self.store.may_be_shared() || is_here() {
             return Ok(());
@@ -60,7 +60,7 @@ impl Storage {
             let storage = Arc::clone(self);
             let mut draft = blocking(move || Draft::new(&storage, Account::for_copy())).await?;
             for piece in 0.. {
-                let place = BlobPiece {
+                let place = BlobChunk {
                     stored,
                     part,
                     piece,
@@ -68,7 +68,7 @@ impl Storage {
                 let Some(bytes) = self.store.piece(place).await? else {
                     return Ok(());
                 };
-                let is_last = (bytes.len() as u64) < PIECE_BYTES;
+                let is_last = (bytes.len() as u64) < CHUNK_BYTES;
                 draft = blocking(move || {
                     draft.write_all(&bytes)?;
                     Ok(draft)
@@ -94,7 +94,7 @@ impl Storage {
                 Ok(())
             }
             Stored::Dataset(dataset) => {
-                let whole = folder.draft_folder()?;
+                let whole = folder.draft_dir()?;
                 let mut rooms = Vec::new();
                 for (draft, path) in drafts {
                     let name = path.file_name().unwrap_or_default();
@@ -142,10 +142,10 @@ impl Storage {
     }
 }
 
-fn read_piece(path: &Path, piece: u32) -> Result<Vec<u8>, StorageError> {
+fn read_chunk(path: &Path, piece: u32) -> Result<Vec<u8>, BlobError> {
     let mut file = File::open(path)?;
-    file.seek(SeekFrom::Start(u64::from(piece) * PIECE_BYTES))?;
+    file.seek(SeekFrom::Start(u64::from(piece) * CHUNK_BYTES))?;
     let mut bytes = Vec::new();
-    file.take(PIECE_BYTES).read_to_end(&mut bytes)?;
+    file.take(CHUNK_BYTES).read_to_end(&mut bytes)?;
     Ok(bytes)
 }

@@ -12,14 +12,15 @@ use shared::ids::{DatasetId, Digest32};
 use tempfile::TempDir;
 
 use super::draft::Draft;
-use super::error::StorageError;
-use super::folder::{BLOCK_BYTES, disk_bytes};
-use super::handle::{Storage, blocking};
-use super::holdings::Account;
+use super::error::BlobError;
+use super::handle::{BlobStore, blocking};
 use super::items::ItemsWriter;
-use super::room::Room;
+use super::usage::Account;
+use crate::blobs::directory::{BLOCK_BYTES, disk_bytes};
+use crate::blobs::reservation::Reservation;
 use crate::{
-    NamedAnswer, NewDataset, Page, Removal, Standing, StoreError, Stored, StoredDataset, random,
+    IdempotencyRecord, NewDataset, Page, Removability, Removal, StoreError, Stored, StoredDataset,
+    random,
 };
 
 /// The member of an item that names a file.
@@ -31,13 +32,13 @@ const LOADED_AT_ONCE: u32 = 8;
 /// A page of the list ends beyond so many bytes.
 const LISTED_BYTES: usize = 4 << 20;
 
-impl Storage {
+impl BlobStore {
     /// The bytes of stored files, in this order.
     pub async fn join_files(
         self: &Arc<Self>,
         pieces: Vec<Digest32>,
         account: Account,
-    ) -> Result<Draft, StorageError> {
+    ) -> Result<Draft, BlobError> {
         for piece in &pieces {
             self.bring(Stored::File(*piece)).await?;
         }
@@ -46,7 +47,7 @@ impl Storage {
             let is_missing = |piece: &Digest32| !storage.file_path(*piece).exists();
             let missing: Vec<_> = pieces.iter().copied().filter(is_missing).collect();
             if !missing.is_empty() {
-                return Err(StorageError::Missing(missing));
+                return Err(BlobError::Missing(missing));
             }
             let mut draft = Draft::new(&storage, account)?;
             for piece in pieces {
@@ -62,7 +63,7 @@ impl Storage {
         self: &Arc<Self>,
         text: Draft,
         options: Options,
-    ) -> Result<ReadDataset, StorageError> {
+    ) -> Result<ReadDataset, BlobError> {
         let account = text.room.account.clone();
         let storage = Arc::clone(self);
         let read = move || Reading::new(&storage, text.room.account.clone())?.read(&text, &options);
@@ -74,15 +75,15 @@ impl Storage {
         self: Arc<Self>,
         read: ReadDataset,
         owner: String,
-        answer: impl FnOnce(&DatasetView) -> Option<NamedAnswer>,
-    ) -> Result<DatasetView, StorageError> {
+        answer: impl FnOnce(&DatasetView) -> Option<IdempotencyRecord>,
+    ) -> Result<DatasetView, BlobError> {
         let dataset = DatasetId::from_bytes(random::bytes());
         let created_at = self.clock.wall();
         let view = self.view(StoredDataset {
             dataset,
             created_at,
             understood: read.understood.clone(),
-            standing: Standing {
+            standing: Removability {
                 serial: 0,
                 used_at: self.clock.running(),
                 jobs: 0,
@@ -111,8 +112,7 @@ impl Storage {
         })
         .await?;
         self.share(Stored::Dataset(dataset)).await?;
-        self.holdings
-            .add(&owner, Stored::Dataset(dataset), new.bytes);
+        self.usage.add(&owner, Stored::Dataset(dataset), new.bytes);
         let missing = self.store.add_dataset(new).await;
         drop(stays);
         self.changed.notify_one();
@@ -121,7 +121,7 @@ impl Storage {
         }
         match missing? {
             missing if missing.is_empty() => Ok(view),
-            missing => Err(StorageError::Missing(missing)),
+            missing => Err(BlobError::Missing(missing)),
         }
     }
 
@@ -170,7 +170,7 @@ impl Storage {
         dataset: DatasetId,
         from: u64,
         limit: u64,
-    ) -> Result<DatasetItems, StorageError> {
+    ) -> Result<DatasetItems, BlobError> {
         let storage = Arc::clone(self);
         blocking(move || {
             let items = storage.items(dataset)?;
@@ -212,7 +212,7 @@ impl Storage {
 struct Reading {
     folder: TempDir,
     items: ItemsWriter,
-    room: Room,
+    room: Reservation,
     bytes: u64,
     count: u64,
     finder: Finder<'static>,
@@ -223,19 +223,19 @@ struct Reading {
 #[derive(Debug)]
 pub struct ReadDataset {
     folder: TempDir,
-    room: Room,
+    room: Reservation,
     disk_bytes: u64,
     understood: Understood,
     files: BTreeSet<Digest32>,
 }
 
 impl Reading {
-    fn new(storage: &Arc<Storage>, account: Account) -> Result<Self, StorageError> {
-        let folder = storage.folder.draft_folder()?;
+    fn new(storage: &Arc<BlobStore>, account: Account) -> Result<Self, BlobError> {
+        let folder = storage.folder.draft_dir()?;
         Ok(Self {
             items: ItemsWriter::create(folder.path())?,
             folder,
-            room: Room::new(Arc::clone(storage), account),
+            room: Reservation::new(Arc::clone(storage), account),
             bytes: 0,
             count: 0,
             finder: Finder::new(FILE_MEMBER),
@@ -243,7 +243,7 @@ impl Reading {
         })
     }
 
-    fn read(mut self, text: &Draft, options: &Options) -> Result<ReadDataset, StorageError> {
+    fn read(mut self, text: &Draft, options: &Options) -> Result<ReadDataset, BlobError> {
         let understood = datasets::read(text.file.as_file(), options, &mut self)?;
         self.items.finish()?;
         let disk_bytes = disk_bytes(self.folder.path())?;
@@ -257,15 +257,15 @@ impl Reading {
         })
     }
 
-    fn add(&mut self, json: &[u8]) -> Result<(), StorageError> {
+    fn add(&mut self, json: &[u8]) -> Result<(), BlobError> {
         if self.finder.find(json).is_some() {
-            let item = serde_json::from_slice(json).map_err(|cause| StorageError::Item {
+            let item = serde_json::from_slice(json).map_err(|cause| BlobError::Item {
                 number: self.count + 1,
                 cause,
             })?;
             note_files(&item, &mut self.files);
             if self.files.len() > MAX_FILES {
-                return Err(StorageError::TooManyFiles { max: MAX_FILES });
+                return Err(BlobError::TooManyFiles { max: MAX_FILES });
             }
         }
         self.count += 1;

@@ -10,40 +10,40 @@ use shared::api::FileStored;
 use shared::ids::Digest32;
 use tempfile::NamedTempFile;
 
-use super::error::StorageError;
-use super::folder::in_blocks;
-use super::handle::Storage;
-use super::holdings::Account;
-use super::room::Room;
+use super::error::BlobError;
+use super::handle::BlobStore;
+use super::usage::Account;
+use crate::blobs::directory::in_blocks;
+use crate::blobs::reservation::Reservation;
 
-/// What bytes are received into. Its errors are [`StorageError`]s.
+/// What bytes are received into. Its errors are [`BlobError`]s.
 pub trait Receive: Write + Send + 'static {
     /// Makes room for so many bytes in all, or refuses them before they come.
-    fn expect(&mut self, bytes: u64) -> Result<(), StorageError>;
+    fn expect(&mut self, bytes: u64) -> Result<(), BlobError>;
 }
 
 /// Bytes that a data set is going to be read from.
 #[expect(missing_debug_implementations, reason = "the hash context has none")]
 pub struct Draft {
     pub(super) file: NamedTempFile,
-    pub(super) room: Room,
+    pub(super) room: Reservation,
     pub(super) bytes: u64,
     /// Only of what may come again.
     hash: Option<Context>,
 }
 
 impl Draft {
-    pub fn new(storage: &Arc<Storage>, account: Account) -> Result<Self, StorageError> {
+    pub fn new(storage: &Arc<BlobStore>, account: Account) -> Result<Self, BlobError> {
         Ok(Self {
             file: storage.folder.draft()?,
-            room: Room::new(Arc::clone(storage), account),
+            room: Reservation::new(Arc::clone(storage), account),
             bytes: 0,
             hash: None,
         })
     }
 
     /// One that also takes the hash of what comes.
-    pub fn hashed(storage: &Arc<Storage>, account: Account) -> Result<Self, StorageError> {
+    pub fn hashed(storage: &Arc<BlobStore>, account: Account) -> Result<Self, BlobError> {
         Ok(Self {
             hash: Some(Context::new(&SHA256)),
             ..Self::new(storage, account)?
@@ -56,7 +56,7 @@ impl Draft {
     }
 
     /// Adds the bytes of another file.
-    pub(super) fn append(&mut self, file: &mut File) -> Result<(), StorageError> {
+    pub(super) fn append(&mut self, file: &mut File) -> Result<(), BlobError> {
         self.expect(self.bytes + file.metadata()?.len())?;
         self.bytes += io::copy(file, self.file.as_file_mut())?;
         Ok(())
@@ -64,7 +64,7 @@ impl Draft {
 }
 
 impl Receive for Draft {
-    fn expect(&mut self, bytes: u64) -> Result<(), StorageError> {
+    fn expect(&mut self, bytes: u64) -> Result<(), BlobError> {
         self.room.reach(in_blocks(bytes))
     }
 }
@@ -76,7 +76,7 @@ impl Write for Draft {
         if let Some(hash) = &mut self.hash {
             hash.update(bytes);
         }
-        self.file.write_all(bytes).map_err(StorageError::Io)?;
+        self.file.write_all(bytes).map_err(BlobError::Io)?;
         self.bytes = sum;
         Ok(bytes.len())
     }
@@ -95,7 +95,7 @@ pub struct FileDraft {
 }
 
 impl FileDraft {
-    pub fn new(storage: &Arc<Storage>, account: Account) -> Result<Self, StorageError> {
+    pub fn new(storage: &Arc<BlobStore>, account: Account) -> Result<Self, BlobError> {
         Ok(Self {
             draft: Draft::new(storage, account)?,
             hash: Context::new(&SHA256),
@@ -118,9 +118,9 @@ fn digest(context: &Context) -> Digest32 {
 }
 
 impl Receive for FileDraft {
-    fn expect(&mut self, bytes: u64) -> Result<(), StorageError> {
+    fn expect(&mut self, bytes: u64) -> Result<(), BlobError> {
         if bytes > self.max {
-            return Err(StorageError::TooLarge { max: self.max });
+            return Err(BlobError::TooLarge { max: self.max });
         }
         self.draft.expect(bytes)
     }

@@ -9,7 +9,7 @@ use crate::StoreError;
 
 /// It travels inside of [`io::Error`] where bytes are written through others.
 #[derive(Debug, thiserror::Error)]
-pub enum StorageError {
+pub enum BlobError {
     #[error("a file may have {max} bytes")]
     TooLarge { max: u64 },
     #[error(transparent)]
@@ -34,19 +34,19 @@ pub enum StorageError {
     Io(io::Error),
 }
 
-impl From<io::Error> for StorageError {
+impl From<io::Error> for BlobError {
     fn from(error: io::Error) -> Self {
         error.downcast().unwrap_or_else(Self::Io)
     }
 }
 
-impl From<StorageError> for io::Error {
-    fn from(error: StorageError) -> Self {
+impl From<BlobError> for io::Error {
+    fn from(error: BlobError) -> Self {
         Self::other(error)
     }
 }
 
-impl From<datasets::DatasetError> for StorageError {
+impl From<datasets::DatasetError> for BlobError {
     fn from(error: datasets::DatasetError) -> Self {
         if let datasets::DatasetError::Io(error) = error {
             error.into()

@@ -6,19 +6,19 @@ use shared::api::{FileList, FileRow, FileStored, IsoTime};
 use shared::ids::Digest32;
 
 use super::draft::FileDraft;
-use super::error::StorageError;
-use super::folder::in_blocks;
-use super::handle::{Storage, blocking};
-use crate::{NamedAnswer, NewFile, Page, Removal, StoreError, Stored};
+use super::error::BlobError;
+use super::handle::{BlobStore, blocking};
+use crate::blobs::directory::in_blocks;
+use crate::{IdempotencyRecord, NewFile, Page, Removal, StoreError, Stored};
 
-impl Storage {
+impl BlobStore {
     /// Stores what was received; whether the owner did not have it.
     pub async fn add_file(
         self: Arc<Self>,
         file: FileDraft,
         owner: String,
-        answer: Option<NamedAnswer>,
-    ) -> Result<(FileStored, bool), StorageError> {
+        answer: Option<IdempotencyRecord>,
+    ) -> Result<(FileStored, bool), BlobError> {
         let FileStored { hash, bytes } = file.stored();
         // Nothing goes while its bytes are in place and its row is not there yet.
         let _stays = self.changes.read().await;
@@ -39,8 +39,7 @@ impl Storage {
             answer,
         };
         let is_new = self.store.add_file(new).await?;
-        self.holdings
-            .add(&owner, Stored::File(hash), in_blocks(bytes));
+        self.usage.add(&owner, Stored::File(hash), in_blocks(bytes));
         self.budget.forget_elsewhere(&[Stored::File(hash)]);
         self.changed.notify_one();
         Ok((FileStored { hash, bytes }, is_new))
@@ -81,7 +80,7 @@ impl Storage {
         let _alone = self.changes.write().await;
         let removal = self.store.remove_file(hash, owner.clone()).await?;
         if removal == Removal::Shared {
-            self.holdings.remove(&owner, Stored::File(hash));
+            self.usage.remove(&owner, Stored::File(hash));
             self.changed.notify_one();
         }
         if removal == Removal::Last {

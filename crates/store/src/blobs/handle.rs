@@ -7,7 +7,7 @@ use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, PoisonError};
 
-use quota::Lines;
+use quota::KeyedSemaphore;
 use shared::api::{DatasetView, IsoTime};
 use shared::ids::{DatasetId, Digest32};
 use tempfile::TempDir;
@@ -15,14 +15,14 @@ use tokio::sync::{Notify, RwLock, Semaphore};
 
 use super::BlobLimits;
 use super::budget::{self, Budget};
-use super::error::StorageError;
-use super::folder::StoredFolder;
-use super::holdings::{Account, Holdings};
+use super::error::BlobError;
 use super::items::Items;
 use super::results::Results;
+use super::usage::{Account, UsageByKey};
+use crate::blobs::directory::BlobDir;
 use crate::clock::Clock;
-use crate::data_dir::{DataFolder, FolderError};
-use crate::{Possession, Standing, Store, StoreError, Stored, StoredDataset};
+use crate::data_dir::{DataDir, DataDirError};
+use crate::{OwnedBlob, Removability, Store, StoreError, Stored, StoredDataset};
 
 /// Data sets that are kept open though nobody reads them at the moment.
 const MAX_IDLE: usize = 64;
@@ -35,13 +35,13 @@ const MAX_WORKBOOKS: usize = 2;
 
 /// What people have stored.
 #[derive(Debug)]
-pub struct Storage {
+pub struct BlobStore {
     pub(super) store: Arc<dyn Store>,
-    pub(super) folder: StoredFolder,
+    pub(super) folder: BlobDir,
     pub(super) settings: BlobLimits,
     pub(super) clock: Clock,
     pub(super) budget: Budget,
-    pub(super) holdings: Holdings,
+    pub(super) usage: UsageByKey,
     pub results: Results,
     /// Held by all who add something, and alone by who removes something: bytes and their row change
     /// together.
@@ -52,13 +52,13 @@ pub struct Storage {
     turns: Arc<Semaphore>,
     pub(super) waiting_for_room: Semaphore,
     /// What is being copied from the store that servers share.
-    pub(super) copying: Lines<Stored, 1>,
+    pub(super) copying: KeyedSemaphore<Stored, 1>,
     /// By key. No budget bounds them: results can be taken away when it is used up.
-    pub workbooks: Lines<String, MAX_WORKBOOKS>,
+    pub workbooks: KeyedSemaphore<String, MAX_WORKBOOKS>,
     open: Mutex<HashMap<DatasetId, Arc<Items>>>,
 }
 
-impl Storage {
+impl BlobStore {
     /// Opens what lies beside the database of a data folder, and removes all that is not `known` to it.
     ///
     /// # Errors
@@ -68,10 +68,10 @@ impl Storage {
         settings: BlobLimits,
         store: Arc<dyn Store>,
         clock: Clock,
-        known: Vec<Possession>,
-    ) -> Result<Self, FolderError> {
-        let data = DataFolder(data_dir);
-        let folder = StoredFolder::of(&data.database());
+        known: Vec<OwnedBlob>,
+    ) -> Result<Self, DataDirError> {
+        let data = DataDir(data_dir);
+        let folder = BlobDir::of(&data.database());
         let known = known.iter().map(|it| it.stored).collect();
         let tidied = folder.make().and_then(|()| folder.tidy(&known));
         let (count, bytes) = tidied.map_err(|cause| data.unusable(cause))?;
@@ -84,7 +84,7 @@ impl Storage {
         }
         Ok(Self {
             budget: Budget::new(settings.max_bytes, bytes, folder.path()),
-            holdings: Holdings::default(),
+            usage: UsageByKey::default(),
             results: Results::default(),
             store,
             folder,
@@ -94,8 +94,8 @@ impl Storage {
             changed: Notify::new(),
             turns: Arc::new(Semaphore::new(MAX_READING)),
             waiting_for_room: Semaphore::new(MAX_WAITING_FOR_ROOM),
-            copying: Lines::default(),
-            workbooks: Lines::default(),
+            copying: KeyedSemaphore::default(),
+            workbooks: KeyedSemaphore::default(),
             open: Mutex::default(),
         })
     }
@@ -135,15 +135,15 @@ impl Storage {
     ///
     /// # Errors
     /// The disk cannot be written.
-    pub fn scratch_folder(&self) -> Result<TempDir, StorageError> {
-        Ok(self.folder.draft_folder()?)
+    pub fn scratch_dir(&self) -> Result<TempDir, BlobError> {
+        Ok(self.folder.draft_dir()?)
     }
 
     /// For who writes into such a folder, which no budget bounds.
     ///
     /// # Errors
     /// What stays free of the disk would not with so many more bytes.
-    pub fn check_disk(&self, bytes: u64) -> Result<(), StorageError> {
+    pub fn check_disk(&self, bytes: u64) -> Result<(), BlobError> {
         Ok(budget::check_disk(bytes, self.folder.path())?)
     }
 
@@ -151,8 +151,8 @@ impl Storage {
     pub async fn in_turn<T: Send + 'static>(
         &self,
         account: &Account,
-        read: impl FnOnce() -> Result<T, StorageError> + Send + 'static,
-    ) -> Result<T, StorageError> {
+        read: impl FnOnce() -> Result<T, BlobError> + Send + 'static,
+    ) -> Result<T, BlobError> {
         let own_turn = account.turn().await;
         let turn = Arc::clone(&self.turns).acquire_owned().await;
         blocking(move || {
@@ -197,7 +197,7 @@ impl Storage {
     }
 
     /// When something is deleted if nobody uses it, by the wall clock; `None` while something needs it.
-    pub(super) fn expiry(&self, standing: Standing) -> Option<IsoTime> {
+    pub(super) fn expiry(&self, standing: Removability) -> Option<IsoTime> {
         if standing.jobs + standing.datasets > 0 {
             return None;
         }
@@ -216,8 +216,8 @@ impl Storage {
 
 /// Runs what reads and writes the disk on a thread that may block.
 pub(super) async fn blocking<T: Send + 'static>(
-    work: impl FnOnce() -> Result<T, StorageError> + Send + 'static,
-) -> Result<T, StorageError> {
+    work: impl FnOnce() -> Result<T, BlobError> + Send + 'static,
+) -> Result<T, BlobError> {
     let done = tokio::task::spawn_blocking(work).await;
-    done.unwrap_or(Err(StorageError::Store(StoreError::Failed)))
+    done.unwrap_or(Err(BlobError::Store(StoreError::Failed)))
 }

@@ -4,12 +4,12 @@
 
 use std::collections::BTreeSet;
 
-use super::error::StorageError;
-use super::handle::{Storage, blocking};
-use super::holdings::on_disk;
-use crate::{Possession, Stored};
+use super::error::BlobError;
+use super::handle::{BlobStore, blocking};
+use super::usage::on_disk;
+use crate::{OwnedBlob, Stored};
 
-impl Storage {
+impl BlobStore {
     /// Returns once something was added or removed through this server, since it last returned.
     pub async fn changed(&self) {
         self.changed.notified().await;
@@ -19,7 +19,7 @@ impl Storage {
     ///
     /// # Errors
     /// The store or the folder cannot be read.
-    pub async fn take_stock(&self) -> Result<(), StorageError> {
+    pub async fn take_stock(&self) -> Result<(), BlobError> {
         if !self.store.may_be_shared() {
             return Ok(());
         }
@@ -27,7 +27,7 @@ impl Storage {
         let places = blocking(move || Ok(folder.places()?)).await?;
         let here: BTreeSet<Stored> = places.into_iter().map(|(stored, _)| stored).collect();
         let inventory = self.store.inventory().await?;
-        self.holdings.replace(&inventory);
+        self.usage.replace(&inventory);
         let elsewhere = inventory.iter().filter(|it| !here.contains(&it.stored));
         self.budget.note_elsewhere(elsewhere.map(on_disk));
         let gone = without(here, &inventory);
@@ -43,7 +43,7 @@ impl Storage {
     }
 }
 
-fn without(mut all: BTreeSet<Stored>, inventory: &[Possession]) -> BTreeSet<Stored> {
+fn without(mut all: BTreeSet<Stored>, inventory: &[OwnedBlob]) -> BTreeSet<Stored> {
     for possession in inventory {
         all.remove(&possession.stored);
     }

@@ -4,13 +4,13 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use quota::Claim;
-use scheduler::{NoRoom, Owner};
+use scheduler::{Owner, QuotaExceeded};
 use shared::time::UnixMillis;
 
 use super::budget::Exhausted;
-use super::error::StorageError;
-use super::handle::{Storage, blocking};
-use super::holdings::Account;
+use super::error::BlobError;
+use super::handle::{BlobStore, blocking};
+use super::usage::Account;
 use crate::{StoreError, Stored};
 
 /// Whoever asked whether a file is there may count on it for so long.
@@ -20,18 +20,14 @@ const FREED_BYTES: u64 = 64 << 20;
 /// Between two looks for what has had its time.
 const LOOK_INTERVAL: Duration = Duration::from_secs(60);
 
-impl Storage {
+impl BlobStore {
     /// Takes so many bytes of the budget, if they are free.
     pub(super) fn take(&self, bytes: u64, account: &Account) -> Result<(), Exhausted> {
         self.budget.take(bytes, account, self.folder.path())
     }
 
     /// Takes so many bytes of the budget. What nobody needs goes for them, the longest unused first.
-    pub(super) async fn make_room(
-        &self,
-        bytes: u64,
-        account: &Account,
-    ) -> Result<(), StorageError> {
+    pub(super) async fn make_room(&self, bytes: u64, account: &Account) -> Result<(), BlobError> {
         if self.take(bytes, account).is_ok() {
             return Ok(());
         }
@@ -50,10 +46,13 @@ impl Storage {
     ///
     /// # Errors
     /// The store cannot be read or written.
-    pub async fn lack_of_room(&self, claim: impl Fn(&str) -> Claim) -> Result<NoRoom, StoreError> {
+    pub async fn lack_of_room(
+        &self,
+        claim: impl Fn(&str) -> Claim,
+    ) -> Result<QuotaExceeded, StoreError> {
         // Their room is that of another machine.
         if self.store.may_be_shared() {
-            return Ok(NoRoom::NOBODY);
+            return Ok(QuotaExceeded::NOBODY);
         }
         loop {
             let database = self.store.used_bytes().await?;
@@ -62,10 +61,12 @@ impl Storage {
                 .results
                 .beyond_share((stored, free.unwrap_or_default()), &claim);
             let lack = match free {
-                Some(_) => NoRoom::For(keys.iter().map(|key| Owner::named(key)).collect()),
-                None => NoRoom::AtAll,
+                Some(_) => QuotaExceeded::For(keys.iter().map(|key| Owner::named(key)).collect()),
+                None => QuotaExceeded::AtAll,
             };
-            if lack == NoRoom::NOBODY || self.remove_unused(PROMISED_MS, FREED_BYTES).await? == 0 {
+            if lack == QuotaExceeded::NOBODY
+                || self.remove_unused(PROMISED_MS, FREED_BYTES).await? == 0
+            {
                 return Ok(lack);
             }
         }
@@ -111,7 +112,7 @@ impl Storage {
         }
         self.changed.notify_one();
         self.budget.forget_elsewhere(&removed);
-        self.holdings.remove_all(&removed);
+        self.usage.remove_all(&removed);
         for stored in &removed {
             if let Stored::Dataset(dataset) = stored {
                 self.close(*dataset);

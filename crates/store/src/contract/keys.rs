@@ -4,7 +4,7 @@ use shared::mnemonic::ClientKey;
 use shared::time::UnixMillis;
 
 use super::samples::{Home, sharded_job};
-use crate::{Answer, AnswerName, NamedAnswer, NewJob, StoredKey};
+use crate::{IdempotencyKey, IdempotencyRecord, NewJob, StoredKey, StoredResponse};
 
 pub(crate) async fn a_key_has_its_name_alone_until_it_is_removed(home: &dyn Home) {
     let store = home.open();
@@ -32,19 +32,19 @@ pub(crate) async fn a_key_has_its_name_alone_until_it_is_removed(home: &dyn Home
 
 pub(crate) async fn an_answer_is_stored_with_what_it_tells_of(home: &dyn Home) {
     let store = home.open();
-    let name = |owner: &str, key: &str| AnswerName {
+    let name = |owner: &str, key: &str| IdempotencyKey {
         owner: owner.into(),
         route: "POST /api/jobs".into(),
         key: key.into(),
     };
-    let answer = |body: &str| Answer {
+    let answer = |body: &str| StoredResponse {
         request: Digest32::of(body.as_bytes()),
         status: 201,
         body: body.into(),
     };
     let job = |number, owner: &str, key: &str| NewJob {
         owner: owner.into(),
-        answer: Some(NamedAnswer {
+        answer: Some(IdempotencyRecord {
             name: name(owner, key),
             answer: answer(key),
         }),

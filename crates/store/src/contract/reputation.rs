@@ -1,14 +1,14 @@
-use scheduler::{Profile, Proof, Reputation, Skill, Strikes};
+use scheduler::{Profile, Proof, Reputation, Strikes, TrustScope};
 use shared::api::Language;
 use shared::ids::Digest32;
 
 use super::samples::{Home, entry, named};
 use crate::Admission;
-use crate::orders::BannedDevice;
+use crate::admin_actions::BannedDevice;
 
 fn proofs(answers: [(u64, Language, u32); 3]) -> Reputation {
     let proof = |(class, language, answers): (u64, Language, u32)| {
-        let skill = Skill {
+        let skill = TrustScope {
             profile: Profile(u128::MAX),
             class,
             language,

@@ -8,8 +8,8 @@ use super::handle::{PostgresStore, Writing};
 use super::jobs::{JOB_COLUMNS, JOB_TABLES, job, skipped, stored_job, unfinished_job};
 use super::session::{Columns, Session, number};
 use super::{needs, ranges};
-use crate::answer::StoreFuture;
 use crate::archive::{ArchiveStore, JobRemoval, Reopening};
+use crate::error::StoreFuture;
 use crate::jobs::StoredJob;
 use crate::outcomes::{REDUCED, REMOVED};
 

@@ -3,13 +3,13 @@
 use shared::ids::{DatasetId, Digest32};
 use tokio_postgres::Row;
 
-use super::answers;
 use super::errors::PostgresError;
 use super::files::{self, standing};
 use super::handle::Writing;
 use super::session::{Columns, Session, number};
+use crate::blob_index::{NewDataset, Page, Removal, StoredDataset};
 use crate::codec::damaged;
-use crate::storage::{NewDataset, Page, Removal, StoredDataset};
+use crate::postgres::idempotency;
 
 pub(super) fn add(
     writing: &mut Writing<'_>,
@@ -44,7 +44,7 @@ pub(super) fn add(
     let sql = "INSERT INTO dataset_files (dataset, file) SELECT $1, unnest($2::bytea[])";
     session.execute(sql, &[&id, &files])?;
     if let Some(answer) = &new.answer {
-        answers::keep(writing, answer)?;
+        idempotency::keep(writing, answer)?;
     }
     Ok(missing)
 }

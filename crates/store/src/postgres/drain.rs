@@ -10,7 +10,7 @@ use std::time::Duration;
 
 use super::connect::Database;
 use super::errors::{OpenError, PostgresError};
-use super::node::{APPLICATION, LEASE_SEC, of_folder};
+use super::node::{APPLICATION, LEASE_SEC, of_dir};
 use super::session::Session;
 
 const LOOK_INTERVAL: Duration = Duration::from_millis(250);
@@ -57,7 +57,7 @@ impl fmt::Display for Drained {
 /// # Errors
 /// [`DrainError`]; the server goes on then.
 pub fn drain(data_dir: &Path, url: &str) -> Result<Drained, DrainError> {
-    let folder = of_folder(data_dir)?;
+    let folder = of_dir(data_dir)?;
     let mut session = Database::new(url, APPLICATION)?.connect()?;
     if !is_there(&mut session, "folder = $1", &folder)? {
         return Err(DrainError::Nobody);

@@ -2,9 +2,9 @@
 
 use tokio_postgres::error::SqlState;
 
-use crate::answer::StoreError;
 use crate::codec::Damaged;
-use crate::data_dir::FolderError;
+use crate::data_dir::DataDirError;
+use crate::error::StoreError;
 
 /// Something went wrong between us and the database.
 #[derive(Debug, thiserror::Error)]
@@ -23,7 +23,7 @@ pub enum PostgresError {
 pub enum OpenError {
     /// The data folder, where files and secrets are.
     #[error(transparent)]
-    Folder(#[from] FolderError),
+    Folder(#[from] DataDirError),
     /// Not the address of a database.
     #[error("DATABASE_URL must be like postgres://USER:PASSWORD@HOST/DATABASE: {0}")]
     Address(String),

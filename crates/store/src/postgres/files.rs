@@ -3,11 +3,11 @@
 use shared::ids::Digest32;
 use tokio_postgres::Row;
 
-use super::answers;
 use super::errors::PostgresError;
 use super::handle::Writing;
 use super::session::{Columns, Session, number};
-use crate::storage::{KEEPING, NewFile, Page, Removal, Standing, StoredFile};
+use crate::blob_index::{KEEPING, NewFile, Page, Removability, Removal, StoredFile};
+use crate::postgres::idempotency;
 
 pub(super) fn add(writing: &mut Writing<'_>, file: &NewFile) -> Result<bool, PostgresError> {
     let hash = file.hash.as_bytes().as_slice();
@@ -23,7 +23,7 @@ pub(super) fn add(writing: &mut Writing<'_>, file: &NewFile) -> Result<bool, Pos
         if !is_new {
             named.answer.status = 200;
         }
-        answers::keep(writing, &named)?;
+        idempotency::keep(writing, &named)?;
     }
     Ok(is_new)
 }
@@ -80,8 +80,8 @@ pub(super) fn list(
 }
 
 /// What a row says of something that is stored, whatever it is.
-pub(super) fn standing(row: &Row) -> Result<Standing, PostgresError> {
-    Ok(Standing {
+pub(super) fn standing(row: &Row) -> Result<Removability, PostgresError> {
+    Ok(Removability {
         serial: row.count("serial")?,
         used_at: row.time("used_ms")?,
         jobs: row.count("jobs")?,

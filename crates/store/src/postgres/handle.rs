@@ -8,14 +8,14 @@ use tokio_util::sync::CancellationToken;
 
 use super::errors::PostgresError;
 use super::names::Names;
-use super::news::Reducers;
 use super::readers::Readers;
 use super::session::Session;
-use crate::answer::StoreFuture;
 use crate::change::Medium;
 use crate::clock::Clock;
 use crate::data_dir::Held;
+use crate::error::StoreFuture;
 use crate::nodes::NodeId;
+use crate::postgres::change_feed::Reducers;
 use crate::queue::Queue;
 
 /// A database on a server.

@@ -5,15 +5,15 @@ use tokio_postgres::Row;
 
 use super::errors::PostgresError;
 use super::handle::PostgresStore;
-use super::news::{INVITES, note_change};
 use super::session::{Columns, Session, number};
-use crate::answer::StoreFuture;
 use crate::codec::damaged;
-use crate::invite_state::Places;
+use crate::error::StoreFuture;
+use crate::invite_state::InviteUses;
 use crate::invites::{
     InviteLink, InviteRecord, InviteStore, InviteToken, LinkedInvite, ListedInvite, NewInvite,
     RecordedInvite,
 };
+use crate::postgres::change_feed::{INVITES, note_change};
 use crate::workers::EntryInvite;
 
 impl InviteStore for PostgresStore {
@@ -140,7 +140,7 @@ pub(super) fn places(
     session: &mut Session,
     invite: &EntryInvite,
     worker: &WorkerId,
-) -> Result<Option<Places>, PostgresError> {
+) -> Result<Option<InviteUses>, PostgresError> {
     let sql = "SELECT EXISTS (SELECT 1 FROM invite_uses u WHERE u.jti = i.jti AND u.worker = $2) AS used, \
                max_uses, CASE WHEN max_uses IS NULL THEN 0 ELSE \
                (SELECT count(*) FROM invite_uses u WHERE u.jti = i.jti) END AS taken \
@@ -151,10 +151,10 @@ pub(super) fn places(
         Ok((row.value::<bool>("used")?, most, row.count("taken")?))
     })?;
     Ok(match found {
-        None if invite.is_limited => Some(Places::Lost),
+        None if invite.is_limited => Some(InviteUses::Lost),
         None | Some((true, ..)) => None,
-        Some((false, None, _)) => Some(Places::Free),
-        Some((false, Some(most), taken)) => Some(Places::Limited { taken, most }),
+        Some((false, None, _)) => Some(InviteUses::Free),
+        Some((false, Some(most), taken)) => Some(InviteUses::Limited { taken, most }),
     })
 }
 

@@ -13,9 +13,9 @@ use super::errors::PostgresError;
 use super::handle::{PostgresStore, Writing};
 use super::parts::{self, Part};
 use super::session::{Columns, Session, number};
-use super::{answers, needs, rows};
-use crate::answer::{StoreError, StoreFuture};
+use super::{needs, rows};
 use crate::codec::{damaged, decode, decode_spec, encode_spec};
+use crate::error::{StoreError, StoreFuture};
 use crate::jobs::{
     Arrival, Done, EndedJob, EndedJobs, JobStore, NewJob, Outcome, OwnPart, Progress, StoredJob,
     UnfinishedJob,
@@ -23,6 +23,7 @@ use crate::jobs::{
 use crate::nodes::{Mark, NodeId};
 use crate::outcomes;
 use crate::outcomes::REMOVED;
+use crate::postgres::idempotency;
 use crate::ranges::between;
 
 impl JobStore for PostgresStore {
@@ -95,7 +96,7 @@ fn insert(writing: &mut Writing<'_>, job: &NewJob) -> Result<(), PostgresError> 
     session.execute(sql, &[&id, &node, &created, &mark])?;
     needs::hold(session, job.job, &job.spec)?;
     match &job.answer {
-        Some(answer) => answers::keep(writing, answer),
+        Some(answer) => idempotency::keep(writing, answer),
         None => Ok(()),
     }
 }

@@ -5,11 +5,11 @@ use tokio_postgres::Row;
 
 use super::errors::PostgresError;
 use super::handle::PostgresStore;
-use super::news::{KEYS, note_change};
 use super::session::{Columns, number};
-use crate::answer::StoreFuture;
 use crate::codec::damaged;
+use crate::error::StoreFuture;
 use crate::keys::{KeyStore, StoredKey};
+use crate::postgres::change_feed::{KEYS, note_change};
 
 impl KeyStore for PostgresStore {
     fn keys(&self) -> StoreFuture<Vec<StoredKey>> {

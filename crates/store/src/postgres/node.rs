@@ -11,7 +11,7 @@ use shared::ids::Digest32;
 use super::errors::{OpenError, PostgresError};
 use super::session::{Columns, Session, number};
 use crate::clock::Clock;
-use crate::data_dir::DataFolder;
+use crate::data_dir::DataDir;
 use crate::nodes::NodeId;
 
 /// For so long a server may be silent, in seconds. Much longer than a commit takes on a busy disk, and what the others
@@ -100,8 +100,8 @@ pub(super) fn give_back(session: &mut Session, node: NodeId) -> Result<u64, Post
 }
 
 /// What a data folder is called.
-pub(super) fn of_folder(folder: &Path) -> Result<[u8; 16], OpenError> {
-    let folder = DataFolder(folder);
+pub(super) fn of_dir(folder: &Path) -> Result<[u8; 16], OpenError> {
+    let folder = DataDir(folder);
     let (known, file) = folder.node().map_err(|cause| folder.unusable(cause))?;
     let digest = Digest32::of(&[&known[..], &file.to_le_bytes()].concat());
     let mut short = [0; 16];

@@ -15,9 +15,9 @@ use tokio_postgres::Row;
 use super::errors::PostgresError;
 use super::node::LEASE_SEC;
 use super::session::{Columns, Session, number};
-use super::{ballots, needs, ranges};
+use super::{needs, ranges, shard_votes};
 use crate::codec::{damaged, decode, decode_spec, encode};
-use crate::nodes::{NodeId, Over};
+use crate::nodes::{NodeId, SharedJobEnd};
 use crate::outcomes;
 use crate::outcomes::Written;
 
@@ -179,9 +179,9 @@ pub(super) fn claim(
             &[&key, &own, &ranges::to_text(&claim.held), &LEASE_SEC],
         )?;
     }
-    ballots::give(session, (job, node), &claim.ballots)?;
+    shard_votes::give(session, (job, node), &claim.shard_votes)?;
     let held = &free & &claim.held;
-    let free = ballots::without_own(session, (job, node), free - &held)?;
+    let free = shard_votes::without_own(session, (job, node), free - &held)?;
     let any = share(session, (job, node), free, claim.wanted)?;
     take(session, (job, node), &(held | any), seq)
 }
@@ -256,17 +256,20 @@ pub(super) fn granted(
     let Some((shards, free, pending)) = found else {
         return Ok(None);
     };
-    let free = ballots::without_own(session, (job, node), free)?;
+    let free = shard_votes::without_own(session, (job, node), free)?;
     Ok(Some(Granted {
         shards,
         free: u64::try_from(free.len()).unwrap_or(u64::MAX),
         pending,
-        ballots: ballots::granted(session, (job, node))?,
+        shard_votes: shard_votes::granted(session, (job, node))?,
     }))
 }
 
 /// How a job ended; `None` while it has not. Of one that is not known any more little is.
-pub(super) fn over(session: &mut Session, job: JobId) -> Result<Option<Over>, PostgresError> {
+pub(super) fn over(
+    session: &mut Session,
+    job: JobId,
+) -> Result<Option<SharedJobEnd>, PostgresError> {
     let sql = "SELECT outcome, completed, failed_shards FROM job_states WHERE job = $1";
     let found = session.first(sql, &[&job.as_bytes().as_slice()], |row| {
         let outcome: Option<i16> = row.value("outcome")?;
@@ -277,13 +280,13 @@ pub(super) fn over(session: &mut Session, job: JobId) -> Result<Option<Over>, Po
         ))
     })?;
     let Some((outcome, completed, failed)) = found else {
-        return Ok(Some(Over {
+        return Ok(Some(SharedJobEnd {
             ending: Ending::Cancelled,
             completed: 0,
             failed: 0,
         }));
     };
-    Ok(outcome.map(|outcome| Over {
+    Ok(outcome.map(|outcome| SharedJobEnd {
         ending: outcomes::ending(outcome).unwrap_or(Ending::Cancelled),
         completed,
         failed,
@@ -367,7 +370,7 @@ pub(super) fn end(
         ],
     )?;
     session.execute("DELETE FROM job_parts WHERE job = $1", &[&key])?;
-    ballots::forget(session, job)?;
+    shard_votes::forget(session, job)?;
     needs::release(session, job, running)
 }
 

@@ -7,7 +7,7 @@ use tokio::sync::Semaphore;
 use super::connect::Database;
 use super::errors::PostgresError;
 use super::session::Session;
-use crate::answer::{StoreError, StoreFuture};
+use crate::error::{StoreError, StoreFuture};
 
 /// Queries that run at the same time.
 const MAX_READERS: usize = 4;

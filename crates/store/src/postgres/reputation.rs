@@ -1,13 +1,13 @@
 //! What is known of devices, as rows.
 
-use scheduler::{Profile, Proof, Reputation, Skill, Strikes};
+use scheduler::{Profile, Proof, Reputation, Strikes, TrustScope};
 use tokio_postgres::Row;
 
 use super::errors::PostgresError;
 use super::handle::PostgresStore;
 use super::session::{Columns, Session, number};
-use crate::answer::StoreFuture;
 use crate::codec::damaged;
+use crate::error::StoreFuture;
 use crate::reputation::{ReputationStore, language_named, name_of};
 
 impl ReputationStore for PostgresStore {
@@ -43,10 +43,10 @@ fn small(row: &Row, column: &str) -> Result<u32, PostgresError> {
     Ok(u32::try_from(row.count(column)?).map_err(damaged)?)
 }
 
-fn proof(row: &Row) -> Result<(Skill, Proof), PostgresError> {
+fn proof(row: &Row) -> Result<(TrustScope, Proof), PostgresError> {
     let name: String = row.value("language")?;
     let language = language_named(&name);
-    let skill = Skill {
+    let skill = TrustScope {
         profile: device(row)?,
         class: row.value::<i64>("class")?.cast_unsigned(),
         language: language.ok_or_else(|| damaged("unknown language of a device"))?,
@@ -68,7 +68,11 @@ fn strikes(row: &Row) -> Result<(Profile, Strikes), PostgresError> {
     Ok((device(row)?, strikes))
 }
 
-fn note_proof(session: &mut Session, skill: &Skill, proof: Proof) -> Result<(), PostgresError> {
+fn note_proof(
+    session: &mut Session,
+    skill: &TrustScope,
+    proof: Proof,
+) -> Result<(), PostgresError> {
     let (device, class) = (skill.profile.0.to_le_bytes(), skill.class.cast_signed());
     let (device, name) = (device.as_slice(), name_of(skill.language));
     if proof.answers == 0 {

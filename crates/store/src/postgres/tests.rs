@@ -10,6 +10,7 @@ use tokio::sync::oneshot;
 
 use super::*;
 use crate::StoreError;
+use crate::admin_actions::AdminActionStore;
 use crate::archive::ArchiveStore;
 use crate::contract::samples::{
     collecting_job, delta, job_id, only_unfinished, persist, sharded_job,
@@ -18,8 +19,7 @@ use crate::contract::{Home, try_claims};
 use crate::invites::InviteStore;
 use crate::jobs::{JobStore, NewJob, Sharing};
 use crate::keys::KeyStore;
-use crate::nodes::{CommonSetting, Mark, NodeFigures, NodeStore, Over, Postmark};
-use crate::orders::OrderStore;
+use crate::nodes::{CommonSetting, Mark, MessageCursor, NodeFigures, NodeStore, SharedJobEnd};
 
 struct Own {
     url: String,
@@ -81,19 +81,19 @@ async fn what_every_store_must_do() {
 
 #[tokio::test]
 async fn the_bytes_of_a_data_set_that_is_refused_do_not_stay() {
-    use crate::storage::{BlobPiece, StorageStore, Stored};
+    use crate::blob_index::{BlobChunk, BlobIndex, Stored};
     let Some(postgres) = Postgres::start() else {
         return;
     };
     let store = Own::new(&postgres).try_open().unwrap();
     let missing = vec![shared::ids::Digest32::of(b"missing")];
-    let new = crate::contract::storage::dataset(1, missing.clone());
-    let place = BlobPiece {
+    let new = crate::contract::blob_index::dataset(1, missing.clone());
+    let place = BlobChunk {
         stored: Stored::Dataset(new.dataset),
         part: 0,
         piece: 0,
     };
-    store.put_piece(place, vec![1]).await.unwrap();
+    store.put_chunk(place, vec![1]).await.unwrap();
     assert_eq!(store.add_dataset(new).await, Ok(missing));
     assert_eq!(store.piece(place).await, Ok(None));
 }
@@ -175,7 +175,7 @@ async fn servers_share_a_job_and_the_last_commit_ends_it() {
     let granted = told(&one, rest).await.unwrap().granted.unwrap();
     assert_eq!((granted.shards, granted.free), (shards([17..=19]), 0));
     let end = told(&one, asking(3, 17..=19, 0)).await.unwrap();
-    let over = Over {
+    let over = SharedJobEnd {
         ending: Ending::Done,
         completed: 20,
         failed: 0,
@@ -291,9 +291,9 @@ async fn a_letter_is_found_once_by_whom_it_is_for_whether_or_not_the_doorbell_is
     let first = Own::new(&postgres);
     let (second, third) = (first.another(), first.another());
     let [one, two, three] = [&first, &second, &third].map(|it| it.try_open().unwrap());
-    let (mark, _) = one.letters(Postmark::default()).await.unwrap();
-    one.send_letter(None, b"all".into()).await.unwrap();
-    one.send_letter(Some(three.node), b"three".into())
+    let (mark, _) = one.messages(MessageCursor::default()).await.unwrap();
+    one.send_message(None, b"all".into()).await.unwrap();
+    one.send_message(Some(three.node), b"three".into())
         .await
         .unwrap();
     two.doorbell().notified().await;
@@ -303,16 +303,16 @@ async fn a_letter_is_found_once_by_whom_it_is_for_whether_or_not_the_doorbell_is
         (&three, &[b"all", b"three"]),
     ];
     for (store, bodies) in expected {
-        let (next, letters) = store.letters(mark.clone()).await.unwrap();
+        let (next, messages) = store.messages(mark.clone()).await.unwrap();
         assert!(
-            letters
+            messages
                 .iter()
                 .map(|it| &it.body[..])
                 .eq(bodies.iter().copied()),
-            "{letters:?}"
+            "{messages:?}"
         );
-        assert!(letters.iter().all(|it| it.from == one.node));
-        assert!(store.letters(next).await.unwrap().1.is_empty());
+        assert!(messages.iter().all(|it| it.from == one.node));
+        assert!(store.messages(next).await.unwrap().1.is_empty());
     }
 }
 
@@ -376,7 +376,7 @@ async fn changes_of_others_are_heard_of() {
         .unwrap();
     let news = one.news(quiet.mark).await.unwrap();
     assert_eq!(news.changed[0].1.completed, 5);
-    assert_eq!(news.orders, quiet.orders + 1);
+    assert_eq!(news.admin_actions, quiet.admin_actions + 1);
 }
 
 #[tokio::test]

@@ -10,8 +10,8 @@ use super::errors::PostgresError;
 use super::handle::{Postgres, Writing};
 use super::names::Names;
 use super::session::Session;
-use super::{deltas, letters, node, parts, sweep, times};
-use crate::answer::StoreError;
+use super::{deltas, messages, node, parts, sweep, times};
+use crate::error::StoreError;
 use crate::folds::{Folds, Found};
 use crate::jobs::Sharing;
 use crate::nodes::NodeId;
@@ -69,7 +69,7 @@ impl Writer {
             return Ok(());
         }
         self.session = self.database.connect()?;
-        letters::listen(&mut self.session, self.node)
+        messages::listen(&mut self.session, self.node)
     }
 
     /// Runs `change` in a transaction, and again where it met one of another server. After an error nothing of it is

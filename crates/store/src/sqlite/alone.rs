@@ -8,10 +8,11 @@ use tokio::sync::Notify;
 use tokio_util::sync::CancellationToken;
 
 use super::handle::SqliteStore;
-use crate::answer::StoreFuture;
+use crate::error::StoreFuture;
 use crate::jobs::UnfinishedJob;
 use crate::nodes::{
-    CommonSetting, Letter, Mark, News, Node, NodeFigures, NodeId, NodeStore, Postmark,
+    ChangeFeed, CommonSetting, Mark, MessageCursor, Node, NodeFigures, NodeId, NodeMessage,
+    NodeStore,
 };
 
 impl NodeStore for SqliteStore {
@@ -27,8 +28,8 @@ impl NodeStore for SqliteStore {
         Box::pin(ready(Ok(Vec::new())))
     }
 
-    fn news(&self, _: Mark) -> StoreFuture<News> {
-        Box::pin(ready(Ok(News::default())))
+    fn news(&self, _: Mark) -> StoreFuture<ChangeFeed> {
+        Box::pin(ready(Ok(ChangeFeed::default())))
     }
 
     fn unfinished_job(&self, _: JobId) -> StoreFuture<Option<UnfinishedJob>> {
@@ -39,11 +40,11 @@ impl NodeStore for SqliteStore {
         Box::pin(ready(Ok(None)))
     }
 
-    fn send_letter(&self, _: Option<NodeId>, _: Vec<u8>) -> StoreFuture<()> {
+    fn send_message(&self, _: Option<NodeId>, _: Vec<u8>) -> StoreFuture<()> {
         Box::pin(ready(Ok(())))
     }
 
-    fn letters(&self, since: Postmark) -> StoreFuture<(Postmark, Vec<Letter>)> {
+    fn messages(&self, since: MessageCursor) -> StoreFuture<(MessageCursor, Vec<NodeMessage>)> {
         Box::pin(ready(Ok((since, Vec::new()))))
     }
 

@@ -13,9 +13,9 @@ use rusqlite::ErrorCode;
 
 use super::errors::classify;
 use super::marks::Marks;
-use crate::answer::StoreError;
 use crate::data_dir;
-use crate::data_dir::{DataFolder, Identity};
+use crate::data_dir::{DataDir, Identity};
+use crate::error::StoreError;
 
 /// Why nothing may be written.
 #[derive(Debug, thiserror::Error)]
@@ -80,7 +80,7 @@ struct Watched {
 
 impl Anchor {
     /// The files of a folder whose database is open, with a write-ahead log.
-    pub(super) fn of(folder: DataFolder<'_>) -> io::Result<Self> {
+    pub(super) fn of(folder: DataDir<'_>) -> io::Result<Self> {
         let database = folder.database();
         let wal = data_dir::wal(&database);
         let marks = Marks::of(&database)?;

@@ -4,11 +4,11 @@ use rusqlite::{Connection, OptionalExtension, Row, Transaction, params};
 use shared::ids::{DatasetId, Digest32};
 use shared::time::UnixMillis;
 
-use super::answers;
 use super::codec::damaged;
 use super::files::{self, standing};
 use super::writing::Writing;
-use crate::storage::{NewDataset, Page, Removal, StoredDataset};
+use crate::blob_index::{NewDataset, Page, Removal, StoredDataset};
+use crate::sqlite::idempotency;
 
 pub(super) fn add(writing: &Writing<'_>, new: &NewDataset) -> rusqlite::Result<Vec<Digest32>> {
     let transaction = writing.transaction;
@@ -40,7 +40,7 @@ pub(super) fn add(writing: &Writing<'_>, new: &NewDataset) -> rusqlite::Result<V
         statement.execute(params![id, file.as_bytes()])?;
     }
     if let Some(answer) = &new.answer {
-        answers::keep(writing, answer)?;
+        idempotency::keep(writing, answer)?;
     }
     Ok(missing)
 }

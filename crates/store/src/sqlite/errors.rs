@@ -2,15 +2,15 @@
 
 use rusqlite::ErrorCode;
 
-use crate::answer::StoreError;
-use crate::data_dir::{DATABASE, FolderError};
+use crate::data_dir::{DATABASE, DataDirError};
+use crate::error::StoreError;
 
 /// Why the database cannot be used. The texts say what to do.
 #[derive(Debug, thiserror::Error)]
 pub enum OpenError {
     /// The folder cannot be used, or the database is not what it was.
     #[error(transparent)]
-    Folder(#[from] FolderError),
+    Folder(#[from] DataDirError),
     /// The file belongs to another program.
     #[error(
         "{DATABASE} in the data folder is not a database of this program; set DATA_DIR to another folder"

@@ -4,9 +4,9 @@ use rusqlite::{Connection, OptionalExtension, Row, Transaction, params};
 use shared::ids::Digest32;
 use shared::time::UnixMillis;
 
-use super::answers;
 use super::writing::Writing;
-use crate::storage::{KEEPING, NewFile, Page, Removal, Standing, StoredFile};
+use crate::blob_index::{KEEPING, NewFile, Page, Removability, Removal, StoredFile};
+use crate::sqlite::idempotency;
 
 pub(super) fn add(writing: &Writing<'_>, file: &NewFile) -> rusqlite::Result<bool> {
     let (transaction, hash) = (writing.transaction, file.hash.as_bytes());
@@ -26,7 +26,7 @@ pub(super) fn add(writing: &Writing<'_>, file: &NewFile) -> rusqlite::Result<boo
         if !is_new {
             named.answer.status = 200;
         }
-        answers::keep(writing, &named)?;
+        idempotency::keep(writing, &named)?;
     }
     Ok(is_new)
 }
@@ -86,8 +86,8 @@ pub(super) fn list(
 }
 
 /// What a row says of something that is stored, whatever it is.
-pub(super) fn standing(row: &Row<'_>) -> rusqlite::Result<Standing> {
-    Ok(Standing {
+pub(super) fn standing(row: &Row<'_>) -> rusqlite::Result<Removability> {
+    Ok(Removability {
         serial: row.get("serial")?,
         used_at: UnixMillis(row.get("used_ms")?),
         jobs: row.get("jobs")?,

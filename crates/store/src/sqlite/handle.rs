@@ -1,13 +1,13 @@
 //! The store as its users hold it. What it does for them stands in a file each subject: `jobs`,
-//! `workers`, `invites`, `orders`.
+//! `workers`, `invites`, `admin_actions`.
 
 use rusqlite::Connection;
 
 use super::readers::Readers;
 use super::writing::{Sqlite, Writing};
-use crate::answer::StoreFuture;
 use crate::clock::Clock;
 use crate::data_dir::Held;
+use crate::error::StoreFuture;
 use crate::queue::Queue;
 
 /// A database that is open.

@@ -4,8 +4,8 @@ use rusqlite::{Connection, OptionalExtension, Row, Transaction, params};
 use shared::ids::WorkerId;
 
 use super::handle::SqliteStore;
-use crate::answer::StoreFuture;
-use crate::invite_state::Places;
+use crate::error::StoreFuture;
+use crate::invite_state::InviteUses;
 use crate::invites::{
     InviteLink, InviteRecord, InviteStore, InviteToken, LinkedInvite, ListedInvite, NewInvite,
     RecordedInvite,
@@ -147,7 +147,7 @@ pub(super) fn places(
     connection: &Connection,
     invite: &EntryInvite,
     worker: &WorkerId,
-) -> rusqlite::Result<Option<Places>> {
+) -> rusqlite::Result<Option<InviteUses>> {
     let sql = "SELECT EXISTS (SELECT 1 FROM invite_uses u WHERE u.jti = i.jti AND u.worker = ?2), \
                max_uses, CASE WHEN max_uses IS NULL THEN 0 ELSE \
                (SELECT count(*) FROM invite_uses u WHERE u.jti = i.jti) END \
@@ -159,10 +159,10 @@ pub(super) fn places(
         })
         .optional()?;
     Ok(match found {
-        None if invite.is_limited => Some(Places::Lost),
+        None if invite.is_limited => Some(InviteUses::Lost),
         None | Some((true, ..)) => None,
-        Some((false, None, _)) => Some(Places::Free),
-        Some((false, Some(most), taken)) => Some(Places::Limited { taken, most }),
+        Some((false, None, _)) => Some(InviteUses::Free),
+        Some((false, Some(most), taken)) => Some(InviteUses::Limited { taken, most }),
     })
 }
 

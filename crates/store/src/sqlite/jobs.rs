@@ -12,14 +12,15 @@ use shared::wire::ShardResult;
 use super::codec::{damaged, decode, decode_row, decode_spec, encode_spec};
 use super::handle::SqliteStore;
 use super::writing::Writing;
-use super::{answers, arrivals, needs, shard_sets};
-use crate::answer::{StoreError, StoreFuture};
+use super::{arrivals, needs, shard_sets};
+use crate::error::{StoreError, StoreFuture};
 use crate::jobs::{
     Arrival, Done, EndedJob, EndedJobs, JobStore, NewJob, Outcome, Progress, StoredJob,
     UnfinishedJob,
 };
 use crate::outcomes;
 use crate::outcomes::REMOVED;
+use crate::sqlite::idempotency;
 
 /// Bytes of rows that are read at once.
 pub(super) const PAGE_BYTES: usize = 256 * 1024;
@@ -99,7 +100,7 @@ fn insert(writing: &Writing<'_>, job: &NewJob) -> rusqlite::Result<()> {
     needs::hold(transaction, job.job, &job.spec)?;
     job.answer
         .iter()
-        .try_for_each(|answer| answers::keep(writing, answer))
+        .try_for_each(|answer| idempotency::keep(writing, answer))
 }
 
 pub(super) const JOB_COLUMNS: &str = "id, created_ms, spec, updated_ms, seq, high_water, completed, \

@@ -6,7 +6,7 @@ use shared::time::UnixMillis;
 
 use super::codec::damaged;
 use super::handle::SqliteStore;
-use crate::answer::StoreFuture;
+use crate::error::StoreFuture;
 use crate::keys::{KeyStore, StoredKey};
 
 impl KeyStore for SqliteStore {

@@ -8,7 +8,7 @@ use rusqlite::{Connection, OpenFlags};
 use tokio::sync::Semaphore;
 
 use super::anchor::Anchor;
-use crate::answer::{StoreError, StoreFuture};
+use crate::error::{StoreError, StoreFuture};
 
 /// Queries that run at the same time.
 const MAX_READERS: usize = 4;

@@ -3,11 +3,11 @@
 use std::collections::BTreeMap;
 
 use rusqlite::{Connection, Row, Transaction, params};
-use scheduler::{Profile, Proof, Reputation, Skill, Strikes};
+use scheduler::{Profile, Proof, Reputation, Strikes, TrustScope};
 
 use super::codec::damaged;
 use super::handle::SqliteStore;
-use crate::answer::StoreFuture;
+use crate::error::StoreFuture;
 use crate::reputation::{ReputationStore, language_named, name_of};
 
 impl ReputationStore for SqliteStore {
@@ -47,10 +47,10 @@ fn device(row: &Row<'_>) -> rusqlite::Result<Profile> {
     Ok(Profile(u128::from_le_bytes(row.get("device")?)))
 }
 
-fn proof(row: &Row<'_>) -> rusqlite::Result<(Skill, Proof)> {
+fn proof(row: &Row<'_>) -> rusqlite::Result<(TrustScope, Proof)> {
     let name: String = row.get("language")?;
     let language = language_named(&name);
-    let skill = Skill {
+    let skill = TrustScope {
         profile: device(row)?,
         class: row.get::<_, i64>("class")?.cast_unsigned(),
         language: language.ok_or_else(|| damaged("unknown language of a device"))?,
@@ -72,8 +72,12 @@ fn strikes(row: &Row<'_>) -> rusqlite::Result<(Profile, Strikes)> {
     Ok((device(row)?, strikes))
 }
 
-fn note_proof(transaction: &Transaction<'_>, skill: &Skill, proof: Proof) -> rusqlite::Result<()> {
-    let Skill {
+fn note_proof(
+    transaction: &Transaction<'_>,
+    skill: &TrustScope,
+    proof: Proof,
+) -> rusqlite::Result<()> {
+    let TrustScope {
         profile,
         class,
         language,

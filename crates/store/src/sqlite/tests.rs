@@ -9,13 +9,13 @@ use shared::time::UnixMillis;
 use tempfile::TempDir;
 
 use super::*;
+use crate::admin_actions::MAX_UNKNOWN_REVOKED;
 use crate::clock::Clock;
 use crate::contract::samples::{delta, invite, job_id, only_unfinished, persist, sharded_job};
 use crate::contract::{Home, contract_tests};
-use crate::data_dir::{DATABASE, FolderError};
+use crate::data_dir::{DATABASE, DataDirError};
 use crate::jobs::JobStore;
-use crate::orders::MAX_UNKNOWN_REVOKED;
-use crate::{Outcome, SessionOrder, StoreError};
+use crate::{Outcome, SessionAction, StoreError};
 
 struct Folder(TempDir);
 
@@ -56,7 +56,7 @@ fn a_folder_in_use_is_refused() {
     let _store = folder.open();
     let again = SqliteStore::open(folder.0.path(), None, crate::nobody());
     assert!(
-        matches!(again, Err(OpenError::Folder(FolderError::InUse(_)))),
+        matches!(again, Err(OpenError::Folder(DataDirError::InUse(_)))),
         "{again:?}"
     );
 }
@@ -160,14 +160,14 @@ async fn a_full_disk_is_reported_and_what_was_stored_stays() {
         .pragma_update(None, "max_page_count", 20)
         .unwrap();
     schema::version(&connection).unwrap();
-    let anchor = Anchor::of(DataFolder(folder.0.path())).unwrap();
+    let anchor = Anchor::of(DataDir(folder.0.path())).unwrap();
     let names = Names::new(crate::nobody());
     let ledger = Ledger::new(Times::new(Clock::start()), names);
     let store = SqliteStore {
         writes: writer::start(connection, anchor.clone(), ledger, Sweeper::new(None)),
         readers: Readers::new(folder.database(), anchor),
         clock: Clock::start(),
-        _folder: DataFolder(folder.0.path()).hold().unwrap(),
+        _folder: DataDir(folder.0.path()).hold().unwrap(),
     };
     let mut stored = 0;
     let refused = loop {
@@ -189,12 +189,12 @@ async fn of_too_many_orders_those_go_that_end_first_and_no_others() {
     let sql = "WITH RECURSIVE n (i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n WHERE i < ?1) \
                INSERT INTO session_orders (session, state, until_ms) \
                SELECT randomblob(16), 2, i FROM n";
-    other.execute(sql, (crate::MAX_ORDERS,)).unwrap();
+    other.execute(sql, (crate::MAX_ADMIN_ACTIONS,)).unwrap();
     let session = SessionId::from_bytes([7; 16]);
-    let ordered = store.order_session(session, SessionOrder::End, UnixMillis(3));
+    let ordered = store.set_session_action(session, SessionAction::End, UnixMillis(3));
     ordered.await.unwrap();
-    let sessions = store.orders().await.unwrap().sessions;
-    assert_eq!(sessions.len(), crate::MAX_ORDERS);
+    let sessions = store.admin_actions().await.unwrap().sessions;
+    assert_eq!(sessions.len(), crate::MAX_ADMIN_ACTIONS);
     let is_kept = |end| {
         sessions
             .iter()
@@ -332,7 +332,7 @@ async fn made_up_invites_push_out_no_revocation() {
     assert_eq!(revoke("one-more").await, Ok(false));
     assert_eq!(revoke("made-up-2").await, Ok(true), "revoked already");
     assert_eq!(revoke("issued-later").await, Ok(true));
-    let revoked = store.orders().await.unwrap().revoked;
+    let revoked = store.admin_actions().await.unwrap().revoked;
     assert_eq!(revoked.len(), MAX_UNKNOWN_REVOKED + 1);
     let is_revoked = |jti: &str| revoked.iter().any(|(it, _)| it == jti);
     assert!(is_revoked("issued") && is_revoked("issued-later"));
@@ -376,23 +376,23 @@ async fn a_delta_that_is_refused_takes_none_of_another_job_with_it_and_the_end_t
 
 #[tokio::test]
 async fn long_answers_that_are_kept_count_for_many() {
-    use crate::{Answer, AnswerName, NamedAnswer, NewJob};
+    use crate::{IdempotencyKey, IdempotencyRecord, NewJob, StoredResponse};
     let folder = Folder::new();
     let store = folder.open();
-    let name = |number: u8| AnswerName {
+    let name = |number: u8| IdempotencyKey {
         owner: String::new(),
         route: "POST /api/datasets".into(),
         key: number.to_string(),
     };
     for number in 1..=11 {
-        let answer = Answer {
+        let answer = StoredResponse {
             request: shared::ids::Digest32::of(b""),
             status: 201,
             body: "1".repeat(10 << 20),
         };
         let name = name(number);
         let job = NewJob {
-            answer: Some(NamedAnswer { name, answer }),
+            answer: Some(IdempotencyRecord { name, answer }),
             ..sharded_job(number)
         };
         store.insert_job(job).await.unwrap();

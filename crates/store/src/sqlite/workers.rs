@@ -1,7 +1,7 @@
 //! Who is let in under which name.
 //!
 //! A name is stored with the use of the invite that lets its worker in, or not at all. Not here: which
-//! names are forgotten (`names`), and bans (`orders`).
+//! names are forgotten (`names`), and bans (`admin_actions`).
 
 use rusqlite::Connection;
 use shared::ids::WorkerId;
@@ -9,7 +9,7 @@ use shared::ids::WorkerId;
 use super::handle::SqliteStore;
 use super::writing::Writing;
 use super::{invites, names};
-use crate::answer::StoreFuture;
+use crate::error::StoreFuture;
 use crate::workers::{Admission, Entry, KnownName, Outlook, WorkerStore};
 
 impl WorkerStore for SqliteStore {

@@ -8,7 +8,7 @@ use super::anchor::{Adrift, Anchor};
 use super::batch::Ledger;
 use super::times;
 use super::writing::Sqlite;
-use crate::answer::StoreError;
+use crate::error::StoreError;
 use crate::outage::Health;
 use crate::queue::{Queue, Write};
 use crate::sweeper::Sweeper;

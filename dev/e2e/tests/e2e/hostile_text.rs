@@ -86,9 +86,9 @@ async fn shown_harmlessly(cluster: &Cluster, arguments: &[&str]) -> Result<Strin
 }
 
 /// The answer to a client, in whose headers no text has come.
-fn answered_harmlessly(cluster: &Cluster, method: &str, path: &str) -> Result<sdk::Answer> {
+fn answered_harmlessly(cluster: &Cluster, method: &str, path: &str) -> Result<sdk::Reply> {
     let host = cluster.server.base().parse().ok().context("an address")?;
-    let http = sdk::Http::new(host, &sdk::Manner::default());
+    let http = sdk::Http::new(host, &sdk::HttpOptions::default());
     let answer = sdk::Client::with(http, KEY).ask(method.parse()?, path, None)?;
     let headers = format!("{:?}", answer.headers).to_lowercase();
     for part in [MARK, "set-cookie", "owned", "hyperlink", "text/html"] {

@@ -21,7 +21,7 @@ fn run(input: &[u8]) {
     let Some(body) = fuzzing::request(&head, body) else {
         return;
     };
-    fuzzing::orders(&body);
+    fuzzing::admin_actions(&body);
     for job in fuzzing::jobs(&body) {
         assert!(job.plan().total_shards() > 0, "{job:?}");
     }

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use tokio::time::Instant;
 
-use super::{Seen, Source};
+use super::{Snapshot, Source};
 use crate::http::problem::ApiError;
 use crate::limits::Streams;
 
@@ -34,9 +34,9 @@ impl<L> Repeated<L> {
 impl<L, F> Source for Repeated<L>
 where
     L: Fn() -> F + Send + 'static,
-    F: Future<Output = Result<Seen, ApiError>> + Send,
+    F: Future<Output = Result<Snapshot, ApiError>> + Send,
 {
-    async fn look(&mut self) -> Result<Seen, ApiError> {
+    async fn look(&mut self) -> Result<Snapshot, ApiError> {
         let looked = (self.look)();
         let seen = looked.await?;
         let long = Duration::from_millis(seen.bytes() as u64 / BYTES_PER_MS);

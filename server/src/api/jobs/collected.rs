@@ -15,7 +15,7 @@ use shared::job::RunJs;
 use shared::wire::ShardResult;
 use store::{Store, StoreError};
 
-use crate::api::stream_room::StreamRoom;
+use crate::api::stream_permit::StreamPermit;
 
 /// Where the rows go. No text inside the state looks like it: quotes in texts are escaped.
 const PLACE: &str = r#""aggregate":[]"#;
@@ -28,7 +28,7 @@ pub(super) struct Rows {
 }
 
 /// The state, whose result has no rows, with the rows in their place.
-pub(super) fn respond(state: &JobState, rows: Rows, room: StreamRoom) -> Response {
+pub(super) fn respond(state: &JobState, rows: Rows, room: StreamPermit) -> Response {
     let text = serde_json::to_string(state).expect("a state has no unserialisable part");
     let Some((before, after)) = text.split_once(PLACE) else {
         return ([(header::CONTENT_TYPE, JSON)], text).into_response();

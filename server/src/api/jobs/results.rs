@@ -26,7 +26,7 @@ use tokio_util::io::ReaderStream;
 
 use super::{lookup, state};
 use crate::api::extract::ApiClient;
-use crate::api::stream_room::StreamRoom;
+use crate::api::stream_permit::StreamPermit;
 use crate::app::App;
 use crate::dispatch::Watch;
 use crate::http::problem::ApiError;
@@ -195,7 +195,7 @@ async fn table(
     app: App,
     stored: &StoredJob,
     question: Question,
-    (room, key): (StreamRoom, String),
+    (room, key): (StreamPermit, String),
 ) -> Result<Response, ApiError> {
     if stored.outcome.is_none() {
         return Err(ApiError::Conflict(
@@ -214,7 +214,7 @@ async fn table(
     let folder = match question.format {
         Format::Xlsx => Some((
             app.storage.workbooks.enter(key).await,
-            app.storage.scratch_folder()?,
+            app.storage.scratch_dir()?,
         )),
         Format::Ndjson | Format::Json | Format::Csv => None,
     };

@@ -14,11 +14,11 @@ use store::shards_between;
 
 use super::lookup;
 use crate::api::extract::ApiClient;
-use crate::api::follow::{Repeated, Seen, Subject, follow, wants_events};
+use crate::api::follow::{Repeated, Snapshot, Subject, follow, wants_events};
 use crate::app::App;
 use crate::cluster::merge;
 use crate::cluster::rpc::Question;
-use crate::dispatch::{ShardsSeen, done_cells};
+use crate::dispatch::{ShardsSnapshot, done_cells};
 use crate::http::problem::ApiError;
 
 /// `GET /api/jobs/<id>/shards`
@@ -37,7 +37,7 @@ pub(crate) async fn shards(
         let app = looked_at.clone();
         async move {
             let shards = seen(&app, job).await?;
-            Ok(Seen::whole(&shards, shards.ended_at.is_some()))
+            Ok(Snapshot::whole(&shards, shards.ended_at.is_some()))
         }
     };
     let source = Repeated::new(&app.streams, look);
@@ -67,8 +67,8 @@ async fn seen(app: &App, job: JobId) -> Result<JobShards, ApiError> {
 /// As this server has seen them.
 pub(crate) async fn here(app: &App, job: JobId) -> Result<JobShards, ApiError> {
     let tally = match app.dispatch.shards(job).await? {
-        ShardsSeen::Running(shards) => return Ok(*shards),
-        ShardsSeen::Ended(tally) => tally,
+        ShardsSnapshot::Running(shards) => return Ok(*shards),
+        ShardsSnapshot::Ended(tally) => tally,
     };
     let stored = app.store.job(job).await?.ok_or(ApiError::UnknownJob)?;
     let Plan::Sharded(sharding) = stored.spec.plan() else {

@@ -13,7 +13,7 @@ use tokio::time::{Instant, timeout_at};
 
 use super::lookup;
 use crate::api::extract::ApiClient;
-use crate::api::follow::{Seen, Source, Subject, follow};
+use crate::api::follow::{Snapshot, Source, Subject, follow};
 use crate::app::App;
 use crate::dispatch::Watch;
 use crate::http::problem::ApiError;
@@ -58,12 +58,12 @@ struct Changes {
 }
 
 impl Source for Changes {
-    async fn look(&mut self) -> Result<Seen, ApiError> {
+    async fn look(&mut self) -> Result<Snapshot, ApiError> {
         self.has_changed = false;
         self.paced = Instant::now() + PACE;
         let state = lookup::progress(&self.app, self.job).await?;
         let is_final = state.status.is_final() || self.has_ended;
-        Ok(Seen::by_member(&state, is_final))
+        Ok(Snapshot::by_member(&state, is_final))
     }
 
     async fn wait(&mut self) -> bool {

@@ -40,7 +40,7 @@ struct Metadata {
 }
 
 /// The wheels of a folder by their normalised names, as far as workers can use them.
-pub(crate) fn read_folder(folder: &Path) -> BTreeMap<String, Wheel> {
+pub(crate) fn read_directory(folder: &Path) -> BTreeMap<String, Wheel> {
     let Ok(entries) = fs::read_dir(folder) else {
         return BTreeMap::new();
     };

@@ -14,8 +14,8 @@ struct Fixture {
 
 async fn load(dir: &tempfile::TempDir, require_latest: bool) -> Invites {
     let store = Arc::new(SqliteStore::open(dir.path(), None, store::nobody()).unwrap());
-    let orders = Orders::load(Arc::<SqliteStore>::clone(&store), Clock::start()).await;
-    let orders = Arc::new(orders.unwrap());
+    let admin_actions = AdminActions::load(Arc::<SqliteStore>::clone(&store), Clock::start()).await;
+    let admin_actions = Arc::new(admin_actions.unwrap());
     let kid = Digest32::of(b"key");
     let rules = InviteRules {
         require_latest,
@@ -23,9 +23,15 @@ async fn load(dir: &tempfile::TempDir, require_latest: bool) -> Invites {
         phrase_words: 8,
         max_kept: 100,
     };
-    Invites::load(store, orders, InviteKey::new(SECRET, None), kid, rules)
-        .await
-        .unwrap()
+    Invites::load(
+        store,
+        admin_actions,
+        InviteKey::new(SECRET, None),
+        kid,
+        rules,
+    )
+    .await
+    .unwrap()
 }
 
 async fn fixture(require_latest: bool) -> Fixture {
@@ -65,7 +71,7 @@ async fn an_invite_holds_until_its_time_is_over() {
     assert!(invites.check(&token, NOW.plus(3_600_000)).is_ok());
     assert_eq!(
         invites.check(&token, NOW.plus(3_601_000)),
-        Err(InviteRefusal::Closed(Closed::Expired))
+        Err(InviteError::Closed(Closed::Expired))
     );
 }
 
@@ -76,7 +82,7 @@ async fn only_the_newest_invite_holds_if_that_is_required() {
     let second = issue(&invites).await;
     assert_eq!(
         invites.check(&first, NOW),
-        Err(InviteRefusal::Closed(Closed::Stale))
+        Err(InviteError::Closed(Closed::Stale))
     );
     assert!(invites.check(&second, NOW).is_ok());
 
@@ -92,7 +98,7 @@ async fn the_newest_invite_is_known_after_a_restart() {
     let claims = serde_json::json!({"typ": TYPE, "jti": "foreign", "iat": 1, "exp": NOW.0});
     assert_eq!(
         invites.check(&signed(&invites, &claims), NOW),
-        Err(InviteRefusal::Closed(Closed::NoActive))
+        Err(InviteError::Closed(Closed::NoActive))
     );
     let stale = issue(&invites).await;
     let newest = issue(&invites).await;
@@ -100,7 +106,7 @@ async fn the_newest_invite_is_known_after_a_restart() {
     let invites = load(&dir, true).await;
     assert_eq!(
         invites.check(&stale, NOW),
-        Err(InviteRefusal::Closed(Closed::Stale))
+        Err(InviteError::Closed(Closed::Stale))
     );
     assert!(invites.check(&newest, NOW).is_ok());
 }
@@ -137,24 +143,21 @@ async fn bad_tokens_are_refused_with_their_reason() {
     let other = serde_json::json!({"typ": "session", "jti": "x", "exp": NOW.0});
     let no_exp = serde_json::json!({"typ": TYPE, "jti": "x", "exp": "soon"});
     for (token, refusal) in [
-        (String::new(), InviteRefusal::Format),
-        ("v1.short.x".into(), InviteRefusal::Format),
-        ("x".repeat(2049), InviteRefusal::Format),
-        (format!("v2.{payload}.{signature}"), InviteRefusal::Format),
-        (format!("v1.{payload}.{signature}.x"), InviteRefusal::Format),
-        (
-            format!("v1.{payload}x.{signature}"),
-            InviteRefusal::Signature,
-        ),
-        (format!("v1.{payload}.not base64"), InviteRefusal::Signature),
-        (signed(&invites, &other), InviteRefusal::Payload),
+        (String::new(), InviteError::Format),
+        ("v1.short.x".into(), InviteError::Format),
+        ("x".repeat(2049), InviteError::Format),
+        (format!("v2.{payload}.{signature}"), InviteError::Format),
+        (format!("v1.{payload}.{signature}.x"), InviteError::Format),
+        (format!("v1.{payload}x.{signature}"), InviteError::Signature),
+        (format!("v1.{payload}.not base64"), InviteError::Signature),
+        (signed(&invites, &other), InviteError::Payload),
         (
             signed(&invites, &serde_json::json!(7)),
-            InviteRefusal::Payload,
+            InviteError::Payload,
         ),
         (
             signed(&invites, &no_exp),
-            InviteRefusal::Closed(Closed::Expired),
+            InviteError::Closed(Closed::Expired),
         ),
     ] {
         assert_eq!(invites.check(&token, NOW), Err(refusal), "{token}");

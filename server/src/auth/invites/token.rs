@@ -41,7 +41,7 @@ fn lenient<'de, D: serde::Deserializer<'de>>(deserializer: D) -> Result<Option<u
 
 /// Why somebody is not let in with an invite.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum InviteRefusal {
+pub(crate) enum InviteError {
     /// Not a token.
     Format,
     /// Not signed with our secret.
@@ -52,7 +52,7 @@ pub(crate) enum InviteRefusal {
     Closed(Closed),
 }
 
-impl InviteRefusal {
+impl InviteError {
     /// The word that clients see.
     pub(crate) const fn reason(self) -> &'static str {
         match self {
@@ -111,22 +111,22 @@ impl InviteKey {
     /// What a token says that was signed with this key or the one before.
     ///
     /// # Errors
-    /// [`InviteRefusal`]: the first check that fails.
-    pub(crate) fn read(&self, token: &str) -> Result<InviteClaims, InviteRefusal> {
-        let (payload, signature) = parts(token).ok_or(InviteRefusal::Format)?;
+    /// [`InviteError`]: the first check that fails.
+    pub(crate) fn read(&self, token: &str) -> Result<InviteClaims, InviteError> {
+        let (payload, signature) = parts(token).ok_or(InviteError::Format)?;
         let signature = BASE64URL
             .decode(signature)
-            .map_err(|_| InviteRefusal::Signature)?;
+            .map_err(|_| InviteError::Signature)?;
         let is_of = |mac| mac_of(mac, payload).verify_slice(&signature).is_ok();
         if !is_of(&self.current) && !self.previous.as_ref().is_some_and(is_of) {
-            return Err(InviteRefusal::Signature);
+            return Err(InviteError::Signature);
         }
         BASE64URL
             .decode(payload)
             .ok()
             .and_then(|json| serde_json::from_slice::<InviteClaims>(&json).ok())
             .filter(|claims| claims.typ == TYPE)
-            .ok_or(InviteRefusal::Payload)
+            .ok_or(InviteError::Payload)
     }
 }
 

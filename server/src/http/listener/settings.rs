@@ -9,7 +9,7 @@ use crate::settings::{int, int_as, normal_path, settings, text};
 settings! {
     /// Where the server listens, and how it is reached.
     #[derive(Debug, Clone)]
-    pub struct EdgeSettings: "Address";
+    pub struct ListenerSettings: "Address";
 
     /// Address to listen on. What conda sets there for compilers does not count.
     HOST = "0.0.0.0", text("an address or a host name", host) => host: String;

@@ -3,7 +3,7 @@
 use std::str::FromStr;
 use std::time::Instant;
 
-use sdk::{Client, JobOrder, Patience};
+use sdk::{Client, JobAction, PollOptions};
 use serde_json::Value;
 use shared::api::{IsoTime, ReducerView, RunJsRequest};
 use shared::plan::{Plan, Sharding};
@@ -22,7 +22,7 @@ pub(super) struct Cluster {
     devices: u64,
     slots: u64,
     is_sharded: bool,
-    patience: Patience,
+    patience: PollOptions,
 }
 
 impl Cluster {
@@ -47,7 +47,7 @@ impl Cluster {
             devices,
             slots,
             is_sharded,
-            patience: Patience {
+            patience: PollOptions {
                 limit: options.limit,
                 pause: options.poll,
                 listens: false,
@@ -162,7 +162,7 @@ impl Side for Cluster {
         let id = created["jobId"].as_str().unwrap_or_default();
         let state = self.ended(id, name, progress).inspect_err(|_| {
             // Nobody wants its result any more, and the devices have better things to do.
-            let _: Result<Value, _> = self.client.order_job(id, JobOrder::Cancel);
+            let _: Result<Value, _> = self.client.control_job(id, JobAction::Cancel);
         })?;
         let watched = started.elapsed().as_secs_f64();
         let result = &state["result"];

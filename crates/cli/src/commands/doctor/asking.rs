@@ -6,7 +6,7 @@
 use std::io::{BufRead, BufReader};
 use std::time::{Duration, Instant};
 
-use sdk::{Answer, Host, Http, Manner, Proxy, Unreachable};
+use sdk::{Host, Http, HttpOptions, Proxy, Reply, Unreachable};
 
 use super::finding::Finding;
 use super::unreached::{self, PATIENCE};
@@ -20,7 +20,7 @@ pub(super) struct Asking(Http);
 
 impl Asking {
     pub(super) fn new(host: &Host) -> Self {
-        let manner = Manner {
+        let manner = HttpOptions {
             limit: PATIENCE,
             max_bytes: MAX_ANSWER_BYTES,
             follows_redirects: false,
@@ -58,16 +58,16 @@ impl Asking {
     ///
     /// # Errors
     /// Why there is none.
-    pub(super) fn get(&self, path: &str, headers: &[(&str, &str)]) -> Result<Answer, Finding> {
+    pub(super) fn get(&self, path: &str, headers: &[(&str, &str)]) -> Result<Reply, Finding> {
         self.judged(self.0.get(path, headers))
     }
 
     /// As [`Self::get`], of any address.
-    pub(super) fn get_url(&self, url: &str, headers: &[(&str, &str)]) -> Result<Answer, Finding> {
+    pub(super) fn get_url(&self, url: &str, headers: &[(&str, &str)]) -> Result<Reply, Finding> {
         self.judged(self.0.get_url(url, headers))
     }
 
-    fn judged(&self, answer: Result<Answer, Unreachable>) -> Result<Answer, Finding> {
+    fn judged(&self, answer: Result<Reply, Unreachable>) -> Result<Reply, Finding> {
         let host = self.0.host();
         let answer = answer.map_err(|error| unreached::judge(host, &error))?;
         let refused = self

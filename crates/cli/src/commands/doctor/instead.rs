@@ -1,6 +1,6 @@
 //! What came instead of the server's answer, and what to do about it.
 
-use sdk::{Answer, Host};
+use sdk::{Host, Reply};
 use serde::de::DeserializeOwned;
 use serde_json::Value;
 
@@ -14,13 +14,13 @@ const SHOWN_CHARS: usize = 120;
 ///
 /// # Errors
 /// What came instead.
-pub(super) fn read<T: DeserializeOwned>(answer: &Answer, host: &Host) -> Result<T, Finding> {
+pub(super) fn read<T: DeserializeOwned>(answer: &Reply, host: &Host) -> Result<T, Finding> {
     let read = answer.json().filter(|_| answer.status == 200);
     read.ok_or_else(|| judge(answer, host))
 }
 
 /// What came instead of what was asked for.
-pub(super) fn judge(answer: &Answer, host: &Host) -> Finding {
+pub(super) fn judge(answer: &Reply, host: &Host) -> Finding {
     let status = answer.status.as_u16();
     if let Some(to) = answer.redirect() {
         return redirected(host, to);
@@ -40,7 +40,7 @@ pub(super) fn judge(answer: &Answer, host: &Host) -> Finding {
     not_ours(answer, status, host)
 }
 
-fn asked_too_often(answer: &Answer) -> Finding {
+fn asked_too_often(answer: &Reply) -> Finding {
     let wait = answer.header("retry-after").unwrap_or("60");
     Finding::fail(
         "this address has asked too often (status 429)",
@@ -50,7 +50,7 @@ fn asked_too_often(answer: &Answer) -> Finding {
     )
 }
 
-fn not_ours(answer: &Answer, status: u16, host: &Host) -> Finding {
+fn not_ours(answer: &Reply, status: u16, host: &Host) -> Finding {
     match status {
         502..=504 => Finding::fail(
             format!("a proxy answers, but it does not reach the server (status {status})"),
@@ -82,7 +82,7 @@ fn not_ours(answer: &Answer, status: u16, host: &Host) -> Finding {
     }
 }
 
-fn kind(answer: &Answer) -> &'static str {
+fn kind(answer: &Reply) -> &'static str {
     let is_html = answer
         .header("content-type")
         .is_some_and(|kind| kind.starts_with("text/html"));

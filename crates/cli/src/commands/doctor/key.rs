@@ -1,6 +1,6 @@
 //! Is the client key good?
 
-use sdk::{Answer, Host};
+use sdk::{Host, Reply};
 use shared::api::AuthCheck;
 use shared::mnemonic::ClientKey;
 
@@ -78,7 +78,7 @@ fn no_key(files: &Files) -> Finding {
 }
 
 /// A key that nobody throttles may still be one request too many for the whole API.
-fn held_off(answer: &Answer, host: &Host) -> Finding {
+fn held_off(answer: &Reply, host: &Host) -> Finding {
     if answer.header("ratelimit-remaining") == Some("0") {
         return instead::judge(answer, host);
     }

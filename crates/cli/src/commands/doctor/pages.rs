@@ -3,7 +3,7 @@
 //! Proxies change scripts, add policies of the site, or say how long pages may be kept. Then they do not start, or old
 //! ones meet a new server. What the server sent is known by its `ETag`, which is a hash of it.
 
-use sdk::{Answer, Host};
+use sdk::{Host, Reply};
 use sha2::{Digest, Sha256};
 
 use super::asking::Asking;
@@ -50,7 +50,7 @@ fn look(asking: &Asking, host: &Host) -> Result<Finding, Finding> {
     Ok(Finding::ok("they arrive as the server sends them"))
 }
 
-fn check_headers(page: &Answer) -> Result<(), Finding> {
+fn check_headers(page: &Reply) -> Result<(), Finding> {
     let lines = |name: &str| -> Vec<String> {
         let lines = page.headers.get_all(name).into_iter();
         lines
@@ -82,7 +82,7 @@ fn check_headers(page: &Answer) -> Result<(), Finding> {
     Ok(())
 }
 
-fn check_content(name: &str, answer: &Answer) -> Result<(), Finding> {
+fn check_content(name: &str, answer: &Reply) -> Result<(), Finding> {
     let digest = Sha256::digest(&answer.body);
     let hash: String = digest[..TAG_BYTES]
         .iter()

@@ -1,6 +1,6 @@
 //! Is there a server, below this very path, and can it work with its store?
 
-use sdk::{Answer, Host};
+use sdk::{Host, Reply};
 use shared::api::{Health, PublicConfig};
 
 use super::asking::Asking;
@@ -13,7 +13,7 @@ pub(super) struct Met {
     pub(super) health: Health,
     pub(super) config: PublicConfig,
     /// The answer that held `health`.
-    pub(super) answer: Answer,
+    pub(super) answer: Reply,
 }
 
 /// Whether the server answers. `/health` alone does not tell: it answers outside of BASE_PATH, too.
@@ -57,7 +57,7 @@ pub(super) fn check_store(asking: &Asking, host: &Host) -> Finding {
 }
 
 /// A server of ours says that there is nothing below this path.
-fn is_elsewhere(answer: &Answer) -> bool {
+fn is_elsewhere(answer: &Reply) -> bool {
     answer.status == 404 && answer.error().is_some()
 }
 

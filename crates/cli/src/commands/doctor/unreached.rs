@@ -5,7 +5,7 @@ use std::io::ErrorKind;
 use std::net::ToSocketAddrs;
 use std::time::Duration;
 
-use sdk::{Answer, Host, Proxy, Unreachable};
+use sdk::{Host, Proxy, Reply, Unreachable};
 
 use super::finding::Finding;
 
@@ -44,7 +44,7 @@ fn lost_on_the_way(host: &Host, proxy: &Proxy, error: &ureq::Error) -> Finding {
 }
 
 /// An answer that the proxy gave itself.
-pub(super) fn refused_on_the_way(host: &Host, proxy: &Proxy, answer: &Answer) -> Option<Finding> {
+pub(super) fn refused_on_the_way(host: &Host, proxy: &Proxy, answer: &Reply) -> Option<Finding> {
     let status = answer.status.as_u16();
     let is_its_own = matches!(status, 403 | 407 | 502..=504) && answer.error().is_none();
     let variable = proxy.variable;

@@ -6,7 +6,7 @@ use shared::api::Checked;
 use shared::job::{CheckRule, KnownResult};
 
 use super::*;
-use crate::{Proof, Reputation, Skill};
+use crate::{Proof, Reputation, TrustScope};
 
 const LIAR: u8 = 4;
 
@@ -121,7 +121,7 @@ fn three_devices_find_out_that_a_program_cannot_be_repeated() {
 
 /// One that others have confirmed so often that no lot meets it.
 pub(super) fn trusted(name: u8, class: u64) -> Reputation {
-    let skill = Skill {
+    let skill = TrustScope {
         profile: voter(name).profile,
         class,
         language: Language::Javascript,

@@ -77,7 +77,7 @@ fn a_job_says_so_where_all_workers_have_paused() {
     bench.step(Event::Credit { session, limit: 0 });
     let job = bench.submit(1, 10);
     let obstacle = |bench: &Bench| bench.scheduler.job(job).unwrap().progress.obstacle;
-    assert_eq!(obstacle(&bench), Some(Obstacle::Absence));
+    assert_eq!(obstacle(&bench), Some(BlockedReason::Absence));
     bench.step(Event::Credit { session, limit: 9 });
     assert_eq!(obstacle(&bench), None);
 }

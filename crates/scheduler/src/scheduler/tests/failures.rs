@@ -1,6 +1,6 @@
 use super::*;
 use crate::job::{Job, MAX_REFUSERS};
-use crate::supply::MAX_WAITING;
+use crate::pending_shards::MAX_WAITING;
 use shared::job::OnShardError;
 use shared::wire::{RefusalReason, Refused};
 
@@ -158,7 +158,7 @@ fn a_worker_of_which_a_job_killed_three_executors_is_not_given_it_again() {
     bench.refuse(alice, &rest, RefusalReason::ExpiredInQueue);
     assert_eq!(bench.held(alice), []);
     let progress = bench.scheduler.job(job).unwrap().progress;
-    assert_eq!(progress.obstacle, Some(Obstacle::Refusals));
+    assert_eq!(progress.obstacle, Some(BlockedReason::Refusals));
     let bob = bench.join(2, 1);
     assert_ne!(bench.given(bob), []);
     assert_eq!(bench.scheduler.job(job).unwrap().progress.obstacle, None);

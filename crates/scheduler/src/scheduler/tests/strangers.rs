@@ -10,7 +10,7 @@ use super::*;
 const STRANGER: u8 = 9;
 
 impl Bench {
-    fn join_as(&mut self, name: u8, voter: Voter) -> SessionId {
+    fn join_as(&mut self, name: u8, voter: VoterId) -> SessionId {
         let session = session(name);
         self.step(Event::WorkerJoined {
             session,
@@ -68,8 +68,8 @@ impl Bench {
 }
 
 /// Another device of the stranger.
-fn at_home(name: u8) -> Voter {
-    Voter {
+fn at_home(name: u8) -> VoterId {
+    VoterId {
         network: network(STRANGER),
         ..voter(name)
     }
@@ -172,7 +172,7 @@ fn a_compile_error_is_not_believed_while_a_device_runs_the_code_or_after_one_has
 #[test]
 fn a_neighbour_confirms_what_many_names_elsewhere_were_lost_with() {
     let mut bench = Bench::new();
-    let in_class = |name| Voter {
+    let in_class = |name| VoterId {
         network: network(1),
         ..voter(name)
     };
@@ -198,7 +198,7 @@ fn one_address_has_no_more_votes_than_another_that_could_have_them() {
         let network = network(name % 2);
         bench.join_as(
             name,
-            Voter {
+            VoterId {
                 network,
                 ..voter(name)
             },
@@ -228,7 +228,7 @@ fn the_last_vote_of_one_address_does_not_beat_as_many_of_two() {
         let network = network(1);
         bench.join_as(
             name,
-            Voter {
+            VoterId {
                 network,
                 ..voter(name)
             },
@@ -346,7 +346,7 @@ fn with_waiting_lies(class: u64) -> (Bench, SessionId) {
     });
     let stranger = bench.join_as(
         STRANGER,
-        Voter {
+        VoterId {
             class,
             ..voter(STRANGER)
         },

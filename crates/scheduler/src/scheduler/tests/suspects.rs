@@ -83,7 +83,7 @@ fn lose(bench: &mut Bench, name: u8, network: Network, is_dozing: bool) {
     bench.step(Event::WorkerJoined {
         session,
         worker: worker(name),
-        voter: Voter {
+        voter: VoterId {
             network,
             ..voter(name)
         },
@@ -91,7 +91,7 @@ fn lose(bench: &mut Bench, name: u8, network: Network, is_dozing: bool) {
         credit: 1,
     });
     assert_eq!(shards(&bench.given(session)), [0], "{name}");
-    bench.step(Event::WorkerDozes { session, is_dozing });
+    bench.step(Event::WorkerSuspended { session, is_dozing });
     vanish(bench, session);
 }
 
@@ -116,7 +116,7 @@ fn a_device_that_went_to_sleep_makes_no_shard_suspect() {
     bench.submit(1, 100);
     let is_dozing = true;
     let session = phone;
-    bench.step(Event::WorkerDozes { session, is_dozing });
+    bench.step(Event::WorkerSuspended { session, is_dozing });
     vanish(&mut bench, phone);
     let bob = bench.join(2, 4);
     assert_eq!(shards(&bench.given(bob))[..2], [0, 1], "with others");
@@ -196,7 +196,7 @@ fn one_device_that_is_lost_again_and_again_ends_nothing() {
             bench.wait(rest_ms - 1);
             assert_eq!(bench.given(session), []);
             let progress = bench.scheduler.progress().next().unwrap().1;
-            assert_eq!(progress.obstacle, Some(Obstacle::Losses));
+            assert_eq!(progress.obstacle, Some(BlockedReason::Losses));
             bench.wait(1);
         }
         assert_eq!(shards(&bench.given(session)), [0]);

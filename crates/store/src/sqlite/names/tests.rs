@@ -5,8 +5,8 @@ use tempfile::TempDir;
 
 use super::*;
 use crate::Store;
+use crate::admin_actions::AdminActionStore;
 use crate::data_dir::DATABASE;
-use crate::orders::OrderStore;
 use crate::sqlite::SqliteStore;
 use crate::workers::{Admission, Entry, WorkerStore};
 
@@ -126,10 +126,10 @@ async fn of_the_very_many_names_of_a_banned_secret_the_last_ones_are_kept() {
     let full = Full::new();
     let store = full.open(crate::nobody());
     let profile = store.ban_worker(name(5)).await.unwrap().unwrap();
-    let kept = usize::try_from(crate::orders::MAX_BANNED_NAMES).unwrap();
+    let kept = usize::try_from(crate::admin_actions::MAX_BANNED_NAMES).unwrap();
     assert_eq!(profile.workers.len(), kept);
     assert!(profile.workers.contains(&name(5)), "whoever was named");
     assert!(profile.workers.contains(&name(MAX_WORKERS)));
-    assert_eq!(full.count(), crate::orders::MAX_BANNED_NAMES);
-    assert_eq!(store.orders().await.unwrap().banned.len(), kept);
+    assert_eq!(full.count(), crate::admin_actions::MAX_BANNED_NAMES);
+    assert_eq!(store.admin_actions().await.unwrap().banned.len(), kept);
 }

@@ -28,7 +28,7 @@ impl Field {
 
 /// The members of an object: its own, and those of the type that it extends.
 pub(super) fn fields(document: &Value, schema: &Value) -> Vec<Field> {
-    let extended = followed(document, schema);
+    let extended = feeds(document, schema);
     let extended = (!std::ptr::eq(extended, schema)).then_some(extended);
     let fields = std::iter::once(schema).chain(extended).flat_map(|schema| {
         let needed = schema["required"].as_array();
@@ -50,7 +50,7 @@ pub(super) fn variants(schema: &Value) -> impl Iterator<Item = &Value> {
 }
 
 /// What a reference leads to.
-fn followed<'d>(document: &'d Value, schema: &'d Value) -> &'d Value {
+fn feeds<'d>(document: &'d Value, schema: &'d Value) -> &'d Value {
     let reference = schema["$ref"].as_str();
     let target = reference.and_then(|it| document.pointer(it.trim_start_matches('#')));
     target.unwrap_or(schema)
@@ -63,7 +63,7 @@ pub(super) fn kind(schema: &Value) -> String {
 
 /// The same, with the words of which a value is one.
 fn kind_in(document: &Value, schema: &Value) -> String {
-    let choices = choices(followed(document, schema));
+    let choices = choices(feeds(document, schema));
     if !choices.is_empty() {
         return escaped(&choices.join(", "));
     }

@@ -4,7 +4,7 @@ use std::fs::File;
 use std::io::{self, Seek, SeekFrom};
 
 use rust_xlsxwriter::{Workbook, XlsxError};
-use store::blobs::StorageError;
+use store::blobs::BlobError;
 use tempfile::TempDir;
 
 use super::{Cell, Page, Table};
@@ -112,13 +112,13 @@ impl Sheet {
             file.seek(SeekFrom::Start(0))?;
             Ok(file)
         });
-        written.map_err(|error| StorageError::Io(error).into())
+        written.map_err(|error| BlobError::Io(error).into())
     }
 }
 
 fn unwritten(error: XlsxError) -> ApiError {
     if let XlsxError::IoError(error) = error {
-        return StorageError::Io(error).into();
+        return BlobError::Io(error).into();
     }
     tracing::error!(%error, "a workbook cannot be written");
     ApiError::Internal

@@ -1,0 +1,147 @@
+//! Where a proxy runs: on this machine, or in a container whose configuration is mounted from it.
+//!
+//! Lives here: running a program there, and reaching a file by the name that it has there. So whoever
+//! configures a proxy need not ask where it is.
+
+use std::fs;
+use std::net::SocketAddr;
+use std::path::{Path, PathBuf};
+
+use anyhow::{Context, Result};
+
+use super::container::Container;
+use super::host::{matching, reachable};
+use super::owners::Owner;
+use crate::changes::Changes;
+use crate::command::Run;
+
+/// What another program must not have of a proxy's environment: what it says is read here, and expected in English;
+/// the sockets of an nginx that was upgraded while it ran; where systemd listens to the proxy.
+const NOT_FOR_OTHERS: [&str; 3] = ["LC_ALL", "NGINX", "NOTIFY_SOCKET"];
+
+/// Of a proxy.
+#[derive(Debug, Clone)]
+pub(super) enum ProxyLocation {
+    /// This machine, with the process if it runs.
+    Host(Option<Box<Owner>>),
+    Container(Box<Container>),
+}
+
+impl ProxyLocation {
+    /// Whether the proxy runs, and can be reloaded.
+    pub(super) fn is_running(&self) -> bool {
+        !matches!(self, Self::Host(None))
+    }
+
+    /// The id of its process.
+    pub(super) fn process(&self) -> Option<i32> {
+        match self {
+            Self::Host(owner) => owner.as_ref().map(|owner| owner.pid),
+            Self::Container(container) => Some(container.process()),
+        }
+    }
+
+    /// A program and its arguments, to be run there, in the proxy's environment.
+    pub(super) fn run<S: AsRef<str>>(&self, words: &[S]) -> Run {
+        match self {
+            Self::Host(None) => Run::from_words(words),
+            Self::Host(Some(owner)) => {
+                let is_for_all = |(name, _): &&(String, String)| !NOT_FOR_OTHERS.contains(&&**name);
+                let variables = owner.environment.iter().filter(is_for_all);
+                variables.fold(Run::from_words(words), |run, (name, value)| {
+                    run.env(name, value)
+                })
+            }
+            Self::Container(container) => container.run(words),
+        }
+    }
+
+    /// As [`Self::run`], as the proxy's user: for what leaves files that the proxy must be able to write.
+    pub(super) fn run_as_proxy<S: AsRef<str>>(&self, words: &[S]) -> Run {
+        let words = words.iter().map(|word| word.as_ref().to_owned());
+        match self {
+            Self::Host(Some(owner)) if owner.user != (0, 0) => {
+                let (user, group) = owner.user;
+                let become_user = [
+                    "setpriv".to_owned(),
+                    format!("--reuid={user}"),
+                    format!("--regid={group}"),
+                    "--init-groups".to_owned(),
+                ];
+                self.run(&become_user.into_iter().chain(words).collect::<Vec<_>>())
+            }
+            Self::Host(_) | Self::Container(_) => self.run(&words.collect::<Vec<_>>()),
+        }
+    }
+
+    /// A file under the name that the proxy has for it.
+    pub(super) fn read(&self, path: &Path) -> Result<Vec<u8>> {
+        match self {
+            Self::Host(_) => {
+                fs::read(path).with_context(|| format!("cannot read {}", path.display()))
+            }
+            Self::Container(container) => container.read(path),
+        }
+    }
+
+    /// The same for all names of a file.
+    pub(super) fn real(&self, path: &Path) -> PathBuf {
+        let real = match self {
+            Self::Host(_) => path.canonicalize().ok(),
+            Self::Container(container) => container.outside(path),
+        };
+        real.unwrap_or_else(|| path.to_owned())
+    }
+
+    /// The files that a pattern means there.
+    pub(super) fn matching(&self, pattern: &Path) -> Vec<PathBuf> {
+        match self {
+            Self::Host(_) => matching(pattern),
+            Self::Container(container) => container.matching(pattern),
+        }
+    }
+
+    /// A variable of the proxy's environment.
+    pub(super) fn variable(&self, name: &str) -> Option<&str> {
+        match self {
+            Self::Host(owner) => {
+                let mut variables = owner.iter().flat_map(|owner| &owner.environment);
+                let found = variables.find(|(known, _)| known == name);
+                found.map(|(_, value)| value.as_str())
+            }
+            Self::Container(container) => container.variable(name),
+        }
+    }
+
+    /// Changes a file under the name that the proxy has for it.
+    pub(super) fn edit(&self, changes: &mut Changes, path: &Path, text: &[u8]) -> Result<()> {
+        match self {
+            Self::Host(_) => changes.edit(path, text).map(|_| ()),
+            Self::Container(container) => container.edit(changes, path, text),
+        }
+    }
+
+    /// Where this machine reaches a socket of the proxy.
+    pub(super) fn reached_at(&self, socket: SocketAddr) -> SocketAddr {
+        match self {
+            Self::Host(_) => reachable(socket),
+            Self::Container(container) => container.reached_at(socket),
+        }
+    }
+
+    /// The address for the server's socket, so that the proxy reaches it.
+    pub(super) fn upstream(&self, wanted: SocketAddr) -> Result<SocketAddr> {
+        match self {
+            Self::Host(_) => Ok(wanted),
+            Self::Container(container) => container.upstream(wanted),
+        }
+    }
+
+    /// Whom the server must believe: `TRUST_PROXY`.
+    pub(super) fn trust(&self) -> String {
+        match self {
+            Self::Host(_) => "1".into(),
+            Self::Container(container) => container.trust(),
+        }
+    }
+}

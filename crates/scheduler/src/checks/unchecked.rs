@@ -1,0 +1,205 @@
+//! Answers that count if a later one of their device is confirmed. Nearly all answers of a trusted device wait here.
+
+use std::collections::{BTreeMap, VecDeque};
+
+use shared::ids::{AttemptId, SessionId, WorkerId};
+use shared::job::KnownResult;
+use shared::wire::{ResultStatus, ShardResult};
+
+use super::{MAX_JOB_BYTES, MAX_KEPT, may_keep};
+use crate::event::{Profile, VoterId};
+
+/// Bytes of all answers of a session that wait, beyond which each is checked. Where shards take no time, thousands come
+/// until a check is answered.
+const MAX_WAITING_BYTES: u64 = 4 << 20;
+
+/// One of them.
+#[derive(Debug)]
+pub(crate) struct Waiting {
+    pub(crate) shard: u64,
+    pub(crate) result: ShardResult,
+    /// Set while its worker keeps it until it has word.
+    pub(crate) kept: Option<AttemptId>,
+}
+
+/// The same while it waits. Where shards take no time thousands do, so that their size is felt in the processor's caches.
+#[derive(Debug)]
+pub(super) struct Packed {
+    pub(super) place: u64,
+    form: Form,
+}
+
+#[derive(Debug)]
+enum Form {
+    /// Nobody keeps it, and it is nothing but a value.
+    Plain {
+        shard: u64,
+        duration_us: u32,
+        value: Box<str>,
+    },
+    Whole(Box<Waiting>),
+}
+
+impl Packed {
+    fn new(place: u64, mut answer: Waiting) -> Self {
+        let is_plain = answer.kept.is_none() && answer.result.details.is_none();
+        let form = if let Ok(duration_us) = u32::try_from(answer.result.duration_us)
+            && let Some(value) = answer.result.value.take_if(|_| is_plain)
+        {
+            Form::Plain {
+                shard: answer.shard,
+                duration_us,
+                value: value.into(),
+            }
+        } else {
+            Form::Whole(Box::new(answer))
+        };
+        Self { place, form }
+    }
+
+    fn unpack(self) -> Waiting {
+        match self.form {
+            Form::Whole(answer) => *answer,
+            Form::Plain {
+                shard,
+                duration_us,
+                value,
+            } => Waiting {
+                shard,
+                result: ShardResult {
+                    status: ResultStatus::Returned,
+                    duration_us: duration_us.into(),
+                    value: Some(value.into()),
+                    details: None,
+                },
+                kept: None,
+            },
+        }
+    }
+
+    /// Its worker is to keep it no longer; as which attempt it did.
+    pub(super) fn let_go(&mut self) -> Option<AttemptId> {
+        match &mut self.form {
+            Form::Whole(answer) => answer.kept.take(),
+            Form::Plain { .. } => None,
+        }
+    }
+}
+
+/// The first answers of a line, which wait no longer. They stay there until they are taken: most are not worth a copy.
+#[derive(Debug)]
+pub(crate) struct Waited {
+    pub(super) line: (Profile, SessionId),
+    pub(super) count: usize,
+}
+
+/// Those of a session, the oldest in front.
+#[derive(Debug)]
+pub(super) struct UncheckedQueue {
+    pub(super) worker: WorkerId,
+    pub(super) voter: VoterId,
+    pub(super) answers: VecDeque<Packed>,
+    /// So many of them wait no longer, and are about to be taken.
+    ruled: usize,
+    pub(super) bytes: u64,
+    /// The place of the last answer of the device that is being checked.
+    pub(super) covered_to: u64,
+}
+
+impl UncheckedQueue {
+    pub(super) const fn new(worker: WorkerId, voter: VoterId) -> Self {
+        Self {
+            worker,
+            voter,
+            answers: VecDeque::new(),
+            ruled: 0,
+            bytes: 0,
+            covered_to: 0,
+        }
+    }
+
+    /// Whether its worker is to keep further answers. Of one that is far ahead of its checks a restart loses most anyway, and
+    /// each that it keeps costs a word later.
+    pub(super) fn is_worth_keeping(&self) -> bool {
+        self.answers.len() < 2 * MAX_KEPT as usize
+    }
+
+    /// How many wait that came after all that are being checked.
+    pub(super) fn uncovered(&self) -> usize {
+        let newest_first = self.answers.iter().rev();
+        newest_first
+            .take_while(|answer| answer.place > self.covered_to)
+            .count()
+    }
+
+    /// Those that came before `place` wait no longer; how many more that are.
+    pub(super) fn rule(&mut self, place: u64) -> usize {
+        let answers = self.answers.iter().skip(self.ruled);
+        let count = answers.take_while(|answer| answer.place < place).count();
+        self.ruled += count;
+        count
+    }
+
+    /// Hands over so many of those.
+    pub(super) fn take(&mut self, count: usize, mut each: impl FnMut(&WorkerId, Waiting)) {
+        for answer in self.answers.drain(..count).map(Packed::unpack) {
+            self.bytes -= answer.result.row_bytes();
+            each(&self.worker, answer);
+        }
+        self.ruled -= count;
+    }
+
+    /// Takes out the newest; with its place.
+    pub(super) fn pop(&mut self) -> Option<(u64, Waiting)> {
+        let packed = self.answers.pop_back()?;
+        let place = packed.place;
+        let answer = packed.unpack();
+        self.bytes -= answer.result.row_bytes();
+        Some((place, answer))
+    }
+}
+
+/// Takes in answers of one session that nobody looks at now, until one is drawn that others are to confirm.
+#[derive(Debug)]
+pub(crate) struct UncheckedResults<'a> {
+    pub(super) line: &'a mut UncheckedQueue,
+    pub(super) known: &'a BTreeMap<u64, KnownResult>,
+    pub(super) places: &'a mut u64,
+    /// Of the whole job.
+    pub(super) bytes: &'a mut u64,
+    /// Answers that the worker keeps.
+    pub(super) kept: &'a mut u32,
+    pub(super) may_wait: bool,
+    /// Answers until the next one is drawn.
+    pub(super) left: u64,
+}
+
+impl UncheckedResults<'_> {
+    /// Whether an answer to the shard is among them.
+    pub(crate) fn has_room_for(&self, shard: u64) -> bool {
+        self.left > 0
+            && self.line.bytes <= MAX_WAITING_BYTES
+            && *self.bytes <= MAX_JOB_BYTES
+            && !self.known.contains_key(&shard)
+    }
+
+    /// Takes in one that has returned, and for which there is room. Whether the worker keeps it until it has word.
+    pub(crate) fn take(&mut self, shard: u64, attempt: AttemptId, result: ShardResult) -> bool {
+        let bytes = result.row_bytes();
+        let is_kept = self.may_wait && self.line.is_worth_keeping() && may_keep(self.kept, bytes);
+        self.left -= 1;
+        self.line.bytes += bytes;
+        *self.bytes += bytes;
+        *self.places += 1;
+        let kept = is_kept.then_some(attempt);
+        let answer = Waiting {
+            shard,
+            result,
+            kept,
+        };
+        self.line
+            .answers
+            .push_back(Packed::new(*self.places, answer));
+        is_kept
+    }
+}

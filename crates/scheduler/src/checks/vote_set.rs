@@ -1,0 +1,107 @@
+//! The answers to one shard, and how they stand to each other.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use shared::ids::WorkerId;
+use shared::wire::ShardResult;
+
+use super::dissent::WIDESPREAD;
+use crate::candidates::PLENTY;
+use crate::event::{Network, VoterId};
+use crate::pending_shards::Holder;
+
+/// Characters that are kept of an answer, to show how two differ.
+const EXCERPT_CHARS: usize = 80;
+
+#[derive(Debug)]
+pub(super) struct Vote {
+    pub(super) worker: WorkerId,
+    pub(super) voter: VoterId,
+    /// Who keeps the result until it has word.
+    pub(super) keeper: Option<Holder>,
+    pub(super) digest: [u8; 16],
+    pub(super) excerpt: String,
+    /// Among all answers to the job.
+    pub(super) place: u64,
+    pub(super) run_us: u64,
+    /// Its device was trusted, and could not know that it would be checked: what waits of it and came before counts with it.
+    pub(super) is_sample: bool,
+    /// It was given at another server, which alone knows what speaks for its device.
+    pub(super) is_foreign: bool,
+}
+
+/// Whether enough devices that calculate alike have answered, and each in its own way.
+pub(super) fn is_contradictory(vote_set: &[Vote]) -> bool {
+    if vote_set.len() < WIDESPREAD - 1 {
+        return false;
+    }
+    let digests: BTreeSet<_> = vote_set.iter().map(|vote| vote.digest).collect();
+    let classes: BTreeSet<_> = vote_set.iter().map(|it| it.voter.class).collect();
+    digests.len() == vote_set.len() && classes.len() == 1
+}
+
+/// Of how many devices the answer would be refuted, if that with this digest was right: those that calculate like one
+/// who gave it.
+pub(super) fn blamed(vote_set: &[Vote], digest: [u8; 16], class: u64) -> usize {
+    let (right, wrong): (Vec<_>, Vec<_>) = vote_set.iter().partition(|it| it.digest == digest);
+    let classes: BTreeSet<u64> = right.iter().map(|it| it.voter.class).collect();
+    let is_alike = |vote: &&&Vote| {
+        let own = vote.voter.class;
+        own == class || classes.contains(&own)
+    };
+    wrong.iter().filter(is_alike).count()
+}
+
+/// Whether nobody else is asked, with this vote: too many gave answers of their own, or there may be nobody left.
+pub(super) fn is_exhausted(
+    vote_set: &[Vote],
+    last: &Vote,
+    needed: usize,
+    has_others: impl FnOnce() -> bool,
+) -> bool {
+    let answers = vote_set.len() + 1;
+    if answers <= 2 * needed {
+        return false;
+    }
+    let mut equal: BTreeMap<[u8; 16], (usize, BTreeSet<Network>)> = BTreeMap::new();
+    for vote in vote_set.iter().chain([last]) {
+        let (votes, networks) = equal.entry(vote.digest).or_default();
+        *votes += 1;
+        networks.insert(vote.voter.network);
+    }
+    // It is the last answer that counts then: not where as many from more networks have given another, and more
+    // can be asked.
+    let (own, from) = &equal[&last.digest];
+    let mut all = equal.values();
+    let is_outweighed =
+        all.any(|(votes, networks)| *votes >= needed.max(*own) && networks.len() > from.len());
+    let most = (needed + PLENTY) << usize::from(is_outweighed && has_others());
+    answers > most || equal.values().all(|(votes, _)| *votes < needed)
+}
+
+/// Whether all have given the same answer.
+pub(super) fn is_unanimous(vote_set: &[Vote]) -> bool {
+    vote_set
+        .windows(2)
+        .all(|pair| pair[0].digest == pair[1].digest)
+}
+
+/// Two answers of devices that calculate alike, where they differ.
+pub(super) fn difference(vote_set: &[Vote]) -> Option<String> {
+    if is_unanimous(vote_set) {
+        return None;
+    }
+    let mut classes: BTreeMap<u64, &Vote> = BTreeMap::new();
+    vote_set.iter().find_map(|vote| {
+        let first = *classes.entry(vote.voter.class).or_insert(vote);
+        (first.digest != vote.digest).then(|| format!("{} and {}", first.excerpt, vote.excerpt))
+    })
+}
+
+pub(super) fn excerpt(result: &ShardResult) -> String {
+    let value = result.value.as_deref().unwrap_or("undefined");
+    match value.char_indices().nth(EXCERPT_CHARS) {
+        Some((end, _)) => format!("{}…", &value[..end]),
+        None => value.to_owned(),
+    }
+}

@@ -1,0 +1,173 @@
+//! Whose job is served next: owners take turns, and within an owner's turns its jobs do. So nobody gets more of the
+//! workers by having more jobs.
+//!
+//! Both go by the priorities of the jobs: each turn moves who takes it forward in virtual time by the inverse of the job's
+//! weight, and who is furthest behind is next (stride scheduling, Waldspurger and Weihl, 1995).
+//!
+//! A turn may keep a slot for a millisecond or for an hour. So an owner that has its part of all slots goes behind those
+//! that have not, whosever turn it is. Nothing that runs is taken away.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use shared::ids::JobId;
+
+use crate::event::Owner;
+use crate::job::Job;
+use crate::rounds::Round;
+use crate::session::FULL;
+
+/// Virtual time that a turn of weight 1 takes.
+const STRIDE: u64 = 1 << 20;
+
+/// A place in a line.
+#[derive(Debug, Default)]
+pub(crate) struct QueuePosition {
+    /// `None` while there is nothing to hand out.
+    pub(crate) place: Option<u64>,
+    /// The earliest next one, once there was one: what was had is not given again.
+    earliest: Option<u64>,
+}
+
+#[derive(Debug)]
+struct Queue<T> {
+    /// The turn that was taken last.
+    now: u64,
+    places: BTreeSet<(u64, T)>,
+}
+
+impl<T> Default for Queue<T> {
+    fn default() -> Self {
+        Self {
+            now: 0,
+            places: BTreeSet::new(),
+        }
+    }
+}
+
+/// Why a place is looked at.
+#[derive(Debug, Clone, Copy)]
+struct Cause {
+    weight: u64,
+    was_served: bool,
+}
+
+impl<T: Copy + Ord> Queue<T> {
+    fn place(&mut self, who: T, turn: &mut QueuePosition, has_work: bool, cause: Cause) {
+        if let Some(place) = turn.place.filter(|_| cause.was_served) {
+            self.now = self.now.max(place);
+        }
+        let stride = STRIDE / cause.weight;
+        let place = match turn.place {
+            _ if !has_work => None,
+            None => {
+                // One step on, of so many in a turn: who comes first is first.
+                self.now += 1;
+                let again = turn.earliest.map(|earliest| earliest.max(self.now));
+                Some(again.unwrap_or(self.now + stride))
+            }
+            Some(place) if !cause.was_served => Some(place),
+            // Turns that nobody could take are not saved up.
+            Some(place) => Some(place.max(self.now.saturating_sub(STRIDE)) + stride),
+        };
+        move_place(&mut self.places, who, turn.place, place);
+        turn.place = place;
+        turn.earliest = place.or(turn.earliest);
+    }
+}
+
+/// The jobs that have something to hand out.
+#[derive(Debug, Default)]
+pub(crate) struct FairQueue {
+    owners: Queue<Owner>,
+    /// Of every owner that there has been; they are the keys that operators make.
+    accounts: BTreeMap<Owner, Account>,
+}
+
+#[derive(Debug, Default)]
+struct Account {
+    turn: QueuePosition,
+    jobs: Queue<JobId>,
+    /// Of its job that was served last, or of the first that had work.
+    weight: u64,
+    /// Slots that its jobs keep busy, in millionths.
+    load: u64,
+}
+
+/// Where a worker's last look at them ended that found nothing.
+#[derive(Debug, Default)]
+pub(crate) struct JobsRound {
+    owners: Round<(u64, Owner)>,
+    jobs: BTreeMap<Owner, Round<(u64, JobId)>>,
+}
+
+impl FairQueue {
+    pub(crate) fn is_empty(&self) -> bool {
+        self.owners.places.is_empty()
+    }
+
+    /// Puts a job where it belongs; further back, with its owner, if it `was_served`.
+    pub(crate) fn place(&mut self, job: &mut Job, was_served: bool) {
+        let (weight, has_work) = (job.weight(), job.has_work());
+        let cause = Cause { weight, was_served };
+        let account = self.accounts.entry(job.owner).or_default();
+        if was_served || account.jobs.places.is_empty() {
+            account.weight = weight;
+        }
+        account.jobs.place(job.id, &mut job.turn, has_work, cause);
+        let has_work = !account.jobs.places.is_empty();
+        self.owners
+            .place(job.owner, &mut account.turn, has_work, cause);
+    }
+
+    pub(crate) fn remove(&mut self, job: &Job) {
+        let Some(Account { turn, jobs, .. }) = self.accounts.get_mut(&job.owner) else {
+            return;
+        };
+        move_place(&mut jobs.places, job.id, job.turn.place, None);
+        if jobs.places.is_empty() {
+            move_place(&mut self.owners.places, job.owner, turn.place.take(), None);
+        }
+    }
+
+    /// What owners take of a worker has changed.
+    pub(crate) fn replace_loads(&mut self, old: &[(Owner, u64)], new: &[(Owner, u64)]) {
+        for (owner, load) in new {
+            self.accounts.entry(*owner).or_default().load += load;
+        }
+        for (owner, load) in old {
+            self.accounts.entry(*owner).or_default().load -= load;
+        }
+    }
+
+    /// About `most` jobs in the order of their turns, from where `round` has come to. All workers have so many `slots`.
+    pub(crate) fn look(&self, round: &mut JobsRound, most: usize, slots: u64) -> Vec<JobId> {
+        let owners = round.owners.look(&self.owners.places, most).into_iter();
+        let mut owners: Vec<_> = owners.map(|(_, it)| (it, &self.accounts[&it])).collect();
+        let weights: u64 = owners.iter().map(|(_, it)| it.weight).sum();
+        owners.sort_by_key(|(_, it)| it.load * weights >= slots * FULL * it.weight);
+        let each = most.div_ceil(owners.len().max(1));
+        let jobs = owners.into_iter().flat_map(|(owner, account)| {
+            let round = round.jobs.entry(owner).or_default();
+            round.look(&account.jobs.places, each)
+        });
+        jobs.map(|(_, job)| job).collect()
+    }
+}
+
+/// Moves somebody within a line, into it, or out of it.
+pub(crate) fn move_place<T: Copy + Ord>(
+    line: &mut BTreeSet<(u64, T)>,
+    who: T,
+    old: Option<u64>,
+    new: Option<u64>,
+) {
+    if old == new {
+        return;
+    }
+    if let Some(old) = old {
+        line.remove(&(old, who));
+    }
+    if let Some(new) = new {
+        line.insert((new, who));
+    }
+}

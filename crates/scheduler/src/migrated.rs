@@ -1,0 +1,142 @@
+//! Attempts that workers bring along from other servers.
+//!
+//! Only the server that has a shard may count its result. So the worker goes on, this server asks the store for the shard,
+//! and a result that comes before the shard does waits here. Nothing of it is stored: the worker keeps it until it has word.
+//! Not here: what becomes of an attempt then, and leaving shards to who asks for them (`scheduler/handover`).
+
+use std::collections::BTreeMap;
+
+use range_set_blaze::RangeSetBlaze;
+use shared::ids::SessionId;
+use shared::limits::LEASE_MS;
+use shared::time::Millis;
+use shared::wire::{ShardResult, Stage};
+
+use crate::pending_shards::Holder;
+
+/// Attempts of one job that wait, and bytes of their results. What is beyond them is computed again.
+const MAX_MIGRATED: usize = 1 << 16;
+const MAX_BYTES: u64 = 64 << 20;
+
+/// An attempt that waits for its shard.
+#[derive(Debug)]
+pub(crate) struct MigratedAttempt {
+    pub(crate) holder: Holder,
+    pub(crate) stage: Stage,
+    /// Of the attempt, as its ticket says.
+    pub(crate) number: u32,
+    pub(crate) since: Millis,
+    pub(crate) result: Option<ShardResult>,
+}
+
+/// Those of one job, by their shards.
+#[derive(Debug, Default)]
+pub(crate) struct MigratedAttempts {
+    waiting: BTreeMap<u64, MigratedAttempt>,
+    bytes: u64,
+    /// What the store was asked for last.
+    asked_for: RangeSetBlaze<u64>,
+    /// It is worth asking again.
+    is_due: bool,
+}
+
+impl MigratedAttempts {
+    /// Whether the attempt waits from here on. Of several for one shard the first does.
+    pub(crate) fn admit(&mut self, shard: u64, migrated_attempt: MigratedAttempt) -> bool {
+        if let Some(known) = self.waiting.get(&shard) {
+            return known.holder == migrated_attempt.holder;
+        }
+        let has_room = self.waiting.len() < MAX_MIGRATED;
+        if has_room {
+            self.waiting.insert(shard, migrated_attempt);
+            self.is_due = true;
+        }
+        has_room
+    }
+
+    /// Whether a result is of an attempt that waits, and has room.
+    pub(crate) fn would_keep(&self, shard: u64, holder: Holder, result: &ShardResult) -> bool {
+        self.has(shard, holder) && self.bytes + result.row_bytes() <= MAX_BYTES
+    }
+
+    /// Keeps one for which that holds.
+    pub(crate) fn keep(&mut self, shard: u64, result: ShardResult) {
+        if let Some(migrated_attempt) = self.waiting.get_mut(&shard) {
+            self.bytes += result.row_bytes();
+            migrated_attempt.stage = Stage::Finished;
+            migrated_attempt.result = Some(result);
+        }
+    }
+
+    /// Something may have changed at the other servers.
+    pub(crate) const fn note_news(&mut self) {
+        self.is_due = true;
+    }
+
+    pub(crate) fn is_due(&self) -> bool {
+        self.is_due && !self.waiting.is_empty()
+    }
+
+    /// The shards that the store is asked for now.
+    pub(crate) fn ask(&mut self) -> RangeSetBlaze<u64> {
+        self.is_due = false;
+        self.asked_for = self.waiting.keys().collect();
+        self.asked_for.clone()
+    }
+
+    /// The store has answered: takes out those whose shards are `granted`, and those whose shards will not come.
+    pub(crate) fn answered(
+        &mut self,
+        granted: &RangeSetBlaze<u64>,
+        pending: &RangeSetBlaze<u64>,
+    ) -> Vec<MigratedAttempt> {
+        let settled = (std::mem::take(&mut self.asked_for) - pending) | granted;
+        self.take(|shard, _| settled.contains(shard))
+    }
+
+    /// Takes out those that have waited as long as a worker may hold an attempt without a word.
+    pub(crate) fn overdue(&mut self, now: Millis) -> Vec<MigratedAttempt> {
+        self.take(|_, migrated_attempt| now.since(migrated_attempt.since) >= LEASE_MS)
+    }
+
+    pub(crate) fn take_all(&mut self) -> Vec<MigratedAttempt> {
+        self.take(|_, _| true)
+    }
+
+    /// The worker has given an attempt back.
+    pub(crate) fn forget(&mut self, shard: u64, holder: Holder) {
+        if self.has(shard, holder) {
+            self.waiting.remove(&shard);
+        }
+    }
+
+    /// Forgets those of a session; where it `goes_on`, not those whose results are here.
+    pub(crate) fn forget_session(&mut self, session: SessionId, goes_on: bool) {
+        self.take(|_, migrated_attempt| {
+            migrated_attempt.holder.session == session
+                && !(goes_on && migrated_attempt.result.is_some())
+        });
+    }
+
+    /// Whether the attempt waits, and has no result yet.
+    fn has(&self, shard: u64, holder: Holder) -> bool {
+        let migrated_attempt = self.waiting.get(&shard);
+        migrated_attempt.is_some_and(|migrated_attempt| {
+            migrated_attempt.holder == holder && migrated_attempt.result.is_none()
+        })
+    }
+
+    fn take(&mut self, is_meant: impl Fn(u64, &MigratedAttempt) -> bool) -> Vec<MigratedAttempt> {
+        let taken = self.waiting.extract_if(.., |shard, migrated_attempt| {
+            is_meant(*shard, migrated_attempt)
+        });
+        let taken: Vec<MigratedAttempt> = taken
+            .map(|(_, migrated_attempt)| migrated_attempt)
+            .collect();
+        let results = taken
+            .iter()
+            .filter_map(|migrated_attempt| migrated_attempt.result.as_ref());
+        self.bytes -= results.map(ShardResult::row_bytes).sum::<u64>();
+        taken
+    }
+}

@@ -1,0 +1,828 @@
+//! Which shards of a job are left to hand out, and who has the others.
+//!
+//! Shards are never listed. Most are handed out once, straight from the fresh ones, and complete: for
+//! such a shard nothing is kept here but its bit in the job's completed set. Only a shard that was
+//! taken away, failed, or may have been handed out before a restart gets an entry ([`Tracked`]),
+//! until it completes. So a shard that was granted and is neither fresh, completed, tracked nor withheld
+//! is with exactly one worker.
+
+mod tracked;
+
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::ops::Range;
+
+use range_set_blaze::RangeSetBlaze;
+use shared::ids::{AttemptId, SessionId, WorkerId};
+use shared::time::Millis;
+
+use crate::candidates::Candidates;
+use crate::event::VoterId;
+use crate::retries::Retries;
+
+use tracked::{Failures, Tracked};
+
+pub(crate) use tracked::Lost;
+
+/// Failed shards that wait for workers which have not tried them, beyond which those that have get no
+/// other shards of the job: one broken device shall not run through all of it.
+pub(crate) const MAX_WAITING: usize = 512;
+
+/// Shards that wait for others to confirm their answers, beyond which no new ones are begun.
+const MAX_QUESTIONS: usize = 1 << 16;
+
+/// How long a copy of a straggler is waited for, in times of what makes a straggler, and at least, in
+/// milliseconds; twice as long each time, up to so many times.
+const COPY_FACTOR: u64 = 4;
+const MIN_COPY_MS: u64 = 5_000;
+const MAX_COPY_DOUBLINGS: u32 = 6;
+
+/// An attempt and who holds it.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) struct Holder {
+    pub(crate) session: SessionId,
+    pub(crate) attempt: AttemptId,
+}
+
+/// The attempt of a shard that a second worker was given because the first takes too long.
+#[derive(Debug, Clone, Copy)]
+struct Copied {
+    holder: Holder,
+    since: Millis,
+}
+
+/// A shard handed out.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) struct Issued {
+    pub(crate) shard: u64,
+    /// Number of the attempt, from 1.
+    pub(crate) attempt: u32,
+    pub(crate) is_tracked: bool,
+}
+
+/// What a returning attempt finds.
+#[derive(Debug, PartialEq, Eq)]
+pub(crate) enum Claim {
+    /// Nobody has the shard: it belongs to the one who returned.
+    Free,
+    /// Others have it.
+    With(Vec<Holder>),
+    /// It is completed, or not a shard that this attempt can have been given.
+    Closed,
+}
+
+#[derive(Debug)]
+pub(crate) struct PendingShards {
+    /// Shards that may be handed out and never were by this process.
+    fresh: VecDeque<Range<u64>>,
+    /// How many they are.
+    fresh_count: u64,
+    /// Shards that may not be handed out here yet.
+    ungranted: u64,
+    /// No shard at or above it was handed out by this process.
+    cursor: u64,
+    /// Shards below the mark of before the restart that are not completed and have not come back.
+    withheld: RangeSetBlaze<u64>,
+    is_withholding: bool,
+    /// Shards to try again.
+    requeued: Retries,
+    /// Shards to try again alone.
+    suspects: Retries,
+    /// Shards that have an answer, for others to confirm.
+    questions: Retries<VoterId>,
+    /// How many shards have an answer that waits. Nothing else is kept of them here.
+    answered: u64,
+    /// When suspect shards have rested.
+    rests: BTreeSet<Millis>,
+    tracked: BTreeMap<u64, Tracked>,
+    /// Workers that were lost, and the shards that are blamed for it.
+    blamed: BTreeSet<(WorkerId, u64)>,
+    /// Of tracked shards that two workers have.
+    copies: BTreeMap<u64, Copied>,
+    in_flight: u64,
+}
+
+impl PendingShards {
+    /// Nothing may be handed out yet of a job with so many shards left.
+    pub(crate) fn new(ungranted: u64) -> Self {
+        Self {
+            fresh: VecDeque::new(),
+            fresh_count: 0,
+            ungranted,
+            cursor: 0,
+            withheld: RangeSetBlaze::new(),
+            is_withholding: false,
+            requeued: Retries::default(),
+            suspects: Retries::default(),
+            questions: Retries::default(),
+            answered: 0,
+            rests: BTreeSet::new(),
+            tracked: BTreeMap::new(),
+            blamed: BTreeSet::new(),
+            copies: BTreeMap::new(),
+            in_flight: 0,
+        }
+    }
+
+    /// The same after shards below `cursor` were handed out by a process before this one. Those that are `withheld`
+    /// may be with a worker: they are not to be handed out before [`PendingShards::stop_withholding`].
+    pub(crate) fn resumed(ungranted: u64, cursor: u64, withheld: RangeSetBlaze<u64>) -> Self {
+        Self {
+            cursor,
+            is_withholding: !withheld.is_empty(),
+            withheld,
+            ..Self::new(ungranted)
+        }
+    }
+
+    /// Something can be handed out together with other shards, at least to some worker.
+    pub(crate) fn has_work(&self) -> bool {
+        (self.fresh_count > 0 && self.questions.len() < MAX_QUESTIONS)
+            || !self.requeued.is_empty()
+            || !self.questions.is_empty()
+            || (!self.is_withholding && !self.withheld.is_empty())
+    }
+
+    /// Something can be handed out alone, at least to some worker.
+    pub(crate) fn has_suspects(&self) -> bool {
+        !self.suspects.is_empty()
+    }
+
+    /// Shards that nobody has, whether they can be handed out yet or not.
+    pub(crate) fn remaining(&self) -> u64 {
+        let withheld = u64::try_from(self.withheld.len()).unwrap_or(u64::MAX);
+        let queued = self.requeued.len() + self.suspects.len() + self.questions.len();
+        self.fresh_count + self.ungranted + withheld + queued as u64
+    }
+
+    /// Shards with an answer that waits and that nobody else is asked for.
+    pub(crate) const fn answered(&self) -> u64 {
+        self.answered
+    }
+
+    /// Whether all that is left to hand out are questions.
+    pub(crate) fn is_exhausted(&self) -> bool {
+        self.fresh_count + self.ungranted == 0
+            && self.withheld.is_empty()
+            && self.requeued.is_empty()
+            && self.suspects.is_empty()
+    }
+
+    /// Whether none of the candidates may answer any of the questions that are left.
+    pub(crate) fn lacks_voters(&self, candidates: Candidates<'_>) -> bool {
+        !self.questions.is_empty()
+            && self.is_exhausted_but_for_limits()
+            && !self
+                .questions
+                .has_any(|others| candidates.has_voter(others), |_| true)
+    }
+
+    fn is_exhausted_but_for_limits(&self) -> bool {
+        self.is_exhausted() || self.questions.len() >= MAX_QUESTIONS
+    }
+
+    /// Shards that are with a worker.
+    pub(crate) const fn in_flight(&self) -> u64 {
+        self.in_flight
+    }
+
+    /// No shard at or above it was handed out by this process.
+    pub(crate) const fn cursor(&self) -> u64 {
+        self.cursor
+    }
+
+    /// Shards that may be handed out and never were.
+    pub(crate) const fn fresh(&self) -> u64 {
+        self.fresh_count
+    }
+
+    pub(crate) const fn is_withholding(&self) -> bool {
+        self.is_withholding
+    }
+
+    /// Shards that nobody gets because a worker of before the restart may have them.
+    pub(crate) fn withheld(&self) -> u64 {
+        if self.is_withholding {
+            u64::try_from(self.withheld.len()).unwrap_or(u64::MAX)
+        } else {
+            0
+        }
+    }
+
+    /// These shards may be handed out from here on.
+    pub(crate) fn grant(&mut self, shards: Range<u64>) {
+        let count = shards.end.saturating_sub(shards.start);
+        if count == 0 {
+            return;
+        }
+        self.ungranted = self.ungranted.saturating_sub(count);
+        self.fresh_count += count;
+        match self
+            .fresh
+            .back_mut()
+            .filter(|last| last.end == shards.start)
+        {
+            Some(last) => last.end = shards.end,
+            None => self.fresh.push_back(shards),
+        }
+    }
+
+    /// So many may not be handed out here yet: others have taken some, or given some back.
+    pub(crate) const fn set_ungranted(&mut self, shards: u64) {
+        self.ungranted = shards;
+    }
+
+    pub(crate) fn stop_withholding(&mut self) {
+        self.is_withholding = false;
+    }
+
+    /// Hands out shards for the attempts at `places` of a leaf of `worker`, or fewer: those to be tried
+    /// again first. `holder` names the attempt at a place.
+    pub(crate) fn issue(
+        &mut self,
+        places: Range<u32>,
+        (worker, voter): (&WorkerId, VoterId),
+        candidates: Candidates<'_>,
+        holder: impl Fn(u32) -> Holder,
+    ) -> Vec<Issued> {
+        let mut issued = Vec::new();
+        let mut places = places;
+        let may_run = |tried: &[WorkerId]| candidates.may_run(worker, tried);
+        let again = self.requeued.take(places.len(), may_run, |_| true);
+        for (shard, place) in again.into_iter().zip(&mut places) {
+            self.entry(shard).note_given(worker);
+            issued.push(self.issue_tracked(shard, holder(place)));
+        }
+        let tracked = &self.tracked;
+        let asked = self.questions.take(
+            places.len(),
+            |others| voter.is_new_to(others),
+            |shard| tracked[&shard].is_for((worker, voter), candidates),
+        );
+        for (shard, place) in asked.into_iter().zip(&mut places) {
+            self.entry(shard).note_given(worker);
+            issued.push(self.issue_tracked(shard, holder(place)));
+        }
+        if self.requeued.len() < MAX_WAITING && self.questions.len() < MAX_QUESTIONS {
+            while !places.is_empty()
+                && let Some(shard) = self.pop_withheld()
+                && let Some(place) = places.next()
+            {
+                issued.push(self.issue_tracked(shard, holder(place)));
+            }
+            self.issue_fresh(places.len() as u64, &mut issued);
+        }
+        self.in_flight += issued.len() as u64;
+        issued
+    }
+
+    /// Hands out so many shards that nobody had, or fewer.
+    fn issue_fresh(&mut self, most: u64, issued: &mut Vec<Issued>) {
+        let mut left = most;
+        while left > 0
+            && let Some(first) = self.fresh.front_mut()
+        {
+            let end = first.end.min(first.start + left);
+            issued.extend((first.start..end).map(|shard| Issued {
+                shard,
+                attempt: 1,
+                is_tracked: false,
+            }));
+            left -= end - first.start;
+            self.fresh_count -= end - first.start;
+            self.cursor = self.cursor.max(end);
+            first.start = end;
+            if first.is_empty() {
+                self.fresh.pop_front();
+            }
+        }
+    }
+
+    /// Hands out a shard that is to be tried alone to `worker`; `None` where there is none for it.
+    pub(crate) fn issue_suspect(
+        &mut self,
+        (worker, voter): (&WorkerId, VoterId),
+        candidates: Candidates<'_>,
+        now: Millis,
+        holder: Holder,
+    ) -> Option<Issued> {
+        let tracked = &self.tracked;
+        let shard = self
+            .suspects
+            .take(
+                1,
+                |_| true,
+                |shard| tracked[&shard].may_be_tried_by((worker, voter), candidates, now),
+            )
+            .pop()?;
+        self.in_flight += 1;
+        self.entry(shard).note_given(worker);
+        Some(self.issue_tracked(shard, holder))
+    }
+
+    /// Whether `worker` would get a shard that is to be tried alone.
+    pub(crate) fn has_suspect_for(
+        &self,
+        worker: (&WorkerId, VoterId),
+        candidates: Candidates<'_>,
+        now: Millis,
+    ) -> bool {
+        self.suspects.has_any(
+            |_| true,
+            |shard| self.tracked[&shard].may_be_tried_by(worker, candidates, now),
+        )
+    }
+
+    /// Whether all that is left to hand out was lost with every one of the candidates.
+    pub(crate) fn is_lost_on_all(&self, candidates: Candidates<'_>) -> bool {
+        let is_for_others = |tried: &[WorkerId]| candidates.has_other(tried);
+        !self.has_work()
+            && !self.rests.is_empty()
+            && !self.suspects.has_any(is_for_others, |_| true)
+    }
+
+    /// Hands out a shard that `first` has for a second time, to `second` of `worker`.
+    pub(crate) fn double(
+        &mut self,
+        shard: u64,
+        first: Holder,
+        second: Holder,
+        worker: &WorkerId,
+        now: Millis,
+    ) -> Issued {
+        self.track_plain(shard, first);
+        let entry = self.entry(shard);
+        entry.note_given(worker);
+        entry.copies += 1;
+        let copied = Copied {
+            holder: second,
+            since: now,
+        };
+        self.copies.insert(shard, copied);
+        self.issue_tracked(shard, second)
+    }
+
+    /// Where `worker` takes too long to confirm an answer, one of a device nearer to that will do.
+    pub(crate) fn note_late_voter(&mut self, shard: u64, worker: &WorkerId) {
+        let entry = self.entry(shard);
+        if !entry.voters.is_empty() {
+            entry.note_late(worker);
+        }
+    }
+
+    /// Copies that are waited for no longer, where `straggler_ms` makes a straggler.
+    pub(crate) fn overdue_copies(&self, straggler_ms: u64, now: Millis) -> Vec<Holder> {
+        let patience_ms = (COPY_FACTOR * straggler_ms).max(MIN_COPY_MS);
+        let overdue = self.copies.iter().filter(|(shard, copied)| {
+            let doublings = self.tracked[shard].copies.saturating_sub(1);
+            let patience_ms = patience_ms << doublings.min(MAX_COPY_DOUBLINGS);
+            copied.since.plus(patience_ms) <= now
+        });
+        overdue.map(|(_, copied)| copied.holder).collect()
+    }
+
+    /// Whether a shard that a worker has may be given to a second one.
+    pub(crate) fn may_double(&self, shard: u64, is_tracked: bool) -> bool {
+        match self.tracked.get(&shard) {
+            Some(it) => it.holders.len() == 1,
+            None => !is_tracked,
+        }
+    }
+
+    /// Shards that two workers have because the first takes too long.
+    pub(crate) fn doubled(&self) -> u64 {
+        self.copies.len() as u64
+    }
+
+    /// How often the shard was given to a second worker.
+    pub(crate) fn copies_of(&self, shard: u64) -> u32 {
+        self.tracked.get(&shard).map_or(0, |entry| entry.copies)
+    }
+
+    /// Whether the shard is to be run alone.
+    pub(crate) fn is_suspect(&self, shard: u64) -> bool {
+        self.tracked.get(&shard).is_some_and(Tracked::is_suspect)
+    }
+
+    /// Takes a shard that may have been handed out before the restart.
+    fn pop_withheld(&mut self) -> Option<u64> {
+        if self.is_withholding {
+            return None;
+        }
+        let shard = self.withheld.pop_first()?;
+        self.tracked.insert(shard, Tracked::default());
+        Some(shard)
+    }
+
+    fn issue_tracked(&mut self, shard: u64, holder: Holder) -> Issued {
+        let entry = self.entry(shard);
+        entry.attempts += 1;
+        entry.holders.push(holder);
+        Issued {
+            shard,
+            attempt: entry.attempts,
+            is_tracked: true,
+        }
+    }
+
+    /// Whether `worker` has tried the shard in vain.
+    pub(crate) fn was_tried_by(&self, shard: u64, worker: &WorkerId) -> bool {
+        self.tried(shard).binary_search(worker).is_ok()
+    }
+
+    /// Workers that have tried the shard in vain.
+    pub(crate) fn tried(&self, shard: u64) -> &[WorkerId] {
+        self.tracked.get(&shard).map_or(&[], |entry| &entry.tried)
+    }
+
+    /// Whether the answer of `voter` is not wanted, as a device farther from those who have answered could give one.
+    pub(crate) fn is_too_near(
+        &self,
+        shard: u64,
+        voter: VoterId,
+        candidates: Candidates<'_>,
+    ) -> bool {
+        let entry = self.tracked.get(&shard);
+        entry.is_some_and(|entry| entry.is_too_near(voter, candidates))
+    }
+
+    /// Who has answered the shard, so that others are to.
+    pub(crate) fn voters(&self, shard: u64) -> &[VoterId] {
+        self.tracked.get(&shard).map_or(&[], |entry| &entry.voters)
+    }
+
+    /// `voter` has answered the shard, and others are to as well.
+    pub(crate) fn ask_others(&mut self, shard: u64, by: Holder, voter: VoterId) {
+        self.track_plain(shard, by);
+        self.release_noting(shard, by, |entry| entry.note_vote(voter));
+    }
+
+    /// The answer of `voter` speaks for nothing any more.
+    pub(crate) fn retract(&mut self, shard: u64, voter: VoterId) {
+        let was_queued = self.unqueue(shard);
+        self.entry(shard).voters.retain(|it| *it != voter);
+        if was_queued {
+            self.enqueue(shard);
+        }
+    }
+
+    /// The same of a shard whose answer has waited so far.
+    pub(crate) fn ask_after_all(&mut self, shard: u64, voter: VoterId) {
+        self.answered -= 1;
+        let entry = self.tracked.entry(shard).or_insert_with(Tracked::answered);
+        entry.note_vote(voter);
+        self.enqueue(shard);
+    }
+
+    /// The answers of so many shards that nobody else was given wait.
+    pub(crate) const fn wait(&mut self, shards: u64) {
+        self.in_flight -= shards;
+        self.answered += shards;
+    }
+
+    /// The answer that waited counts.
+    pub(crate) const fn accept(&mut self) {
+        self.answered -= 1;
+    }
+
+    /// The answer of `worker` that waited does not count: somebody else is to give one.
+    pub(crate) fn reject(&mut self, shard: u64, worker: &WorkerId) {
+        self.answered -= 1;
+        let entry = self.tracked.entry(shard).or_insert_with(Tracked::answered);
+        entry.note_late(worker);
+        self.enqueue(shard);
+    }
+
+    /// Whether a tracked shard still waits for a result.
+    pub(crate) fn is_open(&self, shard: u64) -> bool {
+        self.tracked.contains_key(&shard)
+    }
+
+    /// Number of the shard's last attempt.
+    pub(crate) fn attempt_number(&self, shard: u64) -> u32 {
+        self.tracked.get(&shard).map_or(1, |entry| entry.attempts)
+    }
+
+    /// How often the shard has failed, with `attempt` of `worker`, and who has tried it then.
+    pub(crate) fn failures_with(
+        &self,
+        shard: u64,
+        attempt: AttemptId,
+        worker: &WorkerId,
+    ) -> (Failures, Vec<WorkerId>) {
+        let none = Tracked::default();
+        let entry = self.tracked.get(&shard).unwrap_or(&none);
+        entry.failures_with(attempt, worker)
+    }
+
+    /// The devices on which the shard has failed.
+    pub(crate) fn witnesses(&self, shard: u64) -> &[VoterId] {
+        self.tracked
+            .get(&shard)
+            .map_or(&[], |entry| &entry.witnesses)
+    }
+
+    /// A result of the shard counts. Gives the attempts that have become pointless.
+    pub(crate) fn complete(&mut self, shard: u64, by: Holder) -> Vec<Holder> {
+        self.unqueue(shard);
+        let Some(entry) = self.tracked.remove(&shard) else {
+            self.in_flight -= 1;
+            return Vec::new();
+        };
+        self.copies.remove(&shard);
+        for worker in entry.lost_on() {
+            self.blamed.remove(&(worker.clone(), shard));
+        }
+        if !entry.holders.is_empty() {
+            self.in_flight -= 1;
+        }
+        let mut others = entry.holders;
+        others.retain(|other| *other != by);
+        others
+    }
+
+    /// A result says that the shard failed on `worker`; it will be tried again. Whether that was
+    /// news: the result of one attempt may come more than once.
+    pub(crate) fn fail(&mut self, shard: u64, by: Holder, worker: (&WorkerId, VoterId)) -> bool {
+        self.track_plain(shard, by);
+        self.release_noting(shard, by, |entry| entry.note_failure(by.attempt, worker))
+    }
+
+    /// A worker was lost while it ran the shard. Whether that has happened so often that the shard
+    /// must be what did it.
+    pub(crate) fn lose(
+        &mut self,
+        shard: u64,
+        by: Holder,
+        (lost, candidates): (Lost<'_>, Candidates<'_>),
+        now: Millis,
+    ) -> bool {
+        if !self.is_open(shard) {
+            return false;
+        }
+        if lost.blamed_in.is_some() {
+            self.blamed.insert((lost.worker.clone(), shard));
+        }
+        let (is_deadly, rests_until) = self.release_noting(shard, by, |entry| {
+            entry.note_loss(lost, now);
+            (entry.is_deadly(candidates), entry.rests_until)
+        });
+        if rests_until > now {
+            self.rests.insert(rests_until);
+        }
+        is_deadly
+    }
+
+    /// Whether a shard is blamed for the loss of `worker`.
+    pub(crate) fn blames(&self, worker: &WorkerId) -> bool {
+        !self.blamed.is_empty() && self.blamed_for(worker).next().is_some()
+    }
+
+    /// `worker` was not lost.
+    pub(crate) fn forgive(&mut self, worker: &WorkerId) {
+        let shards: Vec<u64> = self.blamed_for(worker).collect();
+        for shard in shards {
+            self.blamed.remove(&(worker.clone(), shard));
+            let was_queued = self.unqueue(shard);
+            self.entry(shard).forgive(worker);
+            if was_queued {
+                self.enqueue(shard);
+            }
+        }
+    }
+
+    fn blamed_for(&self, worker: &WorkerId) -> impl Iterator<Item = u64> {
+        let all = (worker.clone(), 0)..=(worker.clone(), u64::MAX);
+        self.blamed.range(all).map(|(_, shard)| *shard)
+    }
+
+    /// Keeps an entry for a shard that a worker has, from which it will be taken.
+    pub(crate) fn track(&mut self, shard: u64, is_tracked: bool, holder: Holder) {
+        if !is_tracked {
+            self.track_plain(shard, holder);
+        }
+    }
+
+    /// An attempt is taken away from the one who held it.
+    pub(crate) fn take_back(&mut self, shard: u64, by: Holder) {
+        if self.is_open(shard) {
+            self.release(shard, by);
+        }
+    }
+
+    /// The same because the worker took too long; others are tried next.
+    pub(crate) fn take_from_late(&mut self, shard: u64, by: Holder, worker: &WorkerId) {
+        if self.is_open(shard) {
+            self.release_noting(shard, by, |entry| entry.note_late(worker));
+        }
+    }
+
+    /// Starts to keep an entry for a shard that so far only `holder` was given.
+    fn track_plain(&mut self, shard: u64, holder: Holder) {
+        self.tracked
+            .entry(shard)
+            .or_insert_with(|| Tracked::first(holder));
+    }
+
+    /// Releases a shard and notes what came of it, also where it waits in a queue.
+    fn release_noting<T>(
+        &mut self,
+        shard: u64,
+        by: Holder,
+        note: impl FnOnce(&mut Tracked) -> T,
+    ) -> T {
+        let was_queued = self.unqueue(shard);
+        let noted = note(self.entry(shard));
+        self.release(shard, by);
+        if was_queued {
+            self.enqueue(shard);
+        }
+        noted
+    }
+
+    fn release(&mut self, shard: u64, by: Holder) {
+        let holders = &mut self.entry(shard).holders;
+        let before = holders.len();
+        holders.retain(|holder| *holder != by);
+        let left = holders.len();
+        let copy = self.copies.get(&shard);
+        if copy.is_some_and(|copy| left < 2 || copy.holder == by) {
+            self.copies.remove(&shard);
+        }
+        if before > 0 && left == 0 {
+            self.in_flight -= 1;
+            self.enqueue(shard);
+        }
+    }
+
+    fn enqueue(&mut self, shard: u64) {
+        let entry = &self.tracked[&shard];
+        if entry.is_suspect() {
+            self.suspects.insert(shard, &entry.tried);
+        } else if entry.voters.is_empty() {
+            self.requeued.insert(shard, &entry.tried);
+        } else {
+            self.questions.insert(shard, &entry.voters);
+        }
+    }
+
+    /// Whether it was in a queue. Who has tried it may change only while it is in none.
+    fn unqueue(&mut self, shard: u64) -> bool {
+        self.tracked.get(&shard).is_some_and(|entry| {
+            self.requeued.remove(shard, &entry.tried)
+                | self.suspects.remove(shard, &entry.tried)
+                | self.questions.remove(shard, &entry.voters)
+        })
+    }
+
+    /// What a worker finds that returns with an attempt, number `attempt`, of the shard.
+    pub(crate) fn claim(&mut self, shard: u64, attempt: u32) -> Claim {
+        if self.withheld.remove(shard) {
+            let entry = self.tracked.entry(shard).or_default();
+            entry.attempts = entry.attempts.max(attempt);
+            return Claim::Free;
+        }
+        match self.tracked.get(&shard) {
+            None => Claim::Closed,
+            Some(entry) if entry.holders.is_empty() => Claim::Free,
+            Some(entry) => Claim::With(entry.holders.clone()),
+        }
+    }
+
+    /// A shard that this process never handed out is with a worker, to which another one did.
+    pub(crate) fn withhold(&mut self, shard: u64) {
+        if self.take_fresh(shard) {
+            self.withheld.insert(shard);
+            self.cursor = self.cursor.max(shard + 1);
+        }
+    }
+
+    /// Forgets a shard that nobody has, has answered, or was lost with. Whether it was such a one.
+    pub(crate) fn give_away(&mut self, shard: u64) -> bool {
+        let Some(entry) = self.tracked.get(&shard) else {
+            return self.withheld.remove(shard) || self.take_fresh(shard);
+        };
+        let is_plain = entry.holders.is_empty() && entry.voters.is_empty() && !entry.is_suspect();
+        if is_plain {
+            self.unqueue(shard);
+            self.tracked.remove(&shard);
+        }
+        is_plain
+    }
+
+    /// Forgets so many questions at most, of those that `goes` names by who has answered them.
+    pub(crate) fn refer(&mut self, most: usize, goes: impl Fn(&[VoterId]) -> bool) -> Vec<u64> {
+        let shards = self.questions.take(most, goes, |_| true);
+        for shard in &shards {
+            self.tracked.remove(shard);
+        }
+        shards
+    }
+
+    /// A shard that was just granted has been answered at another server.
+    pub(crate) fn take_over(&mut self, shard: u64, voters: &[VoterId]) {
+        if voters.is_empty() || !self.take_fresh(shard) {
+            return;
+        }
+        self.cursor = self.cursor.max(shard + 1);
+        let entry = self.tracked.entry(shard).or_insert_with(Tracked::answered);
+        for voter in voters {
+            entry.note_vote(*voter);
+        }
+        self.enqueue(shard);
+    }
+
+    /// Whether it was fresh.
+    fn take_fresh(&mut self, shard: u64) -> bool {
+        let Some(place) = self.fresh.iter().position(|it| it.contains(&shard)) else {
+            return false;
+        };
+        let Range { start, end } = self.fresh.remove(place).unwrap_or_default();
+        for rest in [shard + 1..end, start..shard] {
+            if !rest.is_empty() {
+                self.fresh.insert(place, rest);
+            }
+        }
+        self.fresh_count -= 1;
+        true
+    }
+
+    /// Whoever returned has the shard, perhaps beside others.
+    pub(crate) fn hold(&mut self, shard: u64, by: Holder) {
+        self.unqueue(shard);
+        let holders = &mut self.entry(shard).holders;
+        holders.push(by);
+        if holders.len() == 1 {
+            self.in_flight += 1;
+        }
+    }
+
+    /// When the first of the suspect shards has rested.
+    pub(crate) fn rest_ends(&self) -> Option<Millis> {
+        self.rests.first().copied()
+    }
+
+    /// Forgets rests that are over.
+    pub(crate) fn end_rests(&mut self, now: Millis) {
+        self.rests = self.rests.split_off(&now.plus(1));
+    }
+
+    fn entry(&mut self, shard: u64) -> &mut Tracked {
+        self.tracked
+            .get_mut(&shard)
+            .expect("only called for tracked shards")
+    }
+}
+
+#[cfg(test)]
+impl PendingShards {
+    /// Panics where shards do not add up: `granted` were, `completed` are, and `open` are with workers.
+    pub(crate) fn check<'a>(
+        &self,
+        (granted, completed): (u64, u64),
+        open: impl Iterator<Item = (u64, &'a [(Holder, crate::assignment_batch::Slot)])>,
+    ) {
+        let mut plain = 0;
+        let mut with_workers = 0;
+        for (shard, holders) in open {
+            with_workers += 1;
+            assert!(shard < self.cursor);
+            let Some(entry) = self.tracked.get(&shard) else {
+                assert_eq!(holders.len(), 1, "shard {shard} has one holder");
+                plain += 1;
+                continue;
+            };
+            let mut expected: Vec<_> = entry.holders.iter().map(|it| it.attempt).collect();
+            let mut found: Vec<_> = holders.iter().map(|(it, _)| it.attempt).collect();
+            expected.sort_unstable();
+            found.sort_unstable();
+            assert_eq!(expected, found, "holders of shard {shard}");
+            assert!(holders.iter().all(|(_, slot)| slot.is_tracked));
+        }
+        assert_eq!(self.in_flight, with_workers);
+        for (shard, entry) in &self.tracked {
+            let is_queued = self.requeued.contains(*shard)
+                || self.suspects.contains(*shard)
+                || self.questions.contains(*shard);
+            assert_eq!(is_queued, entry.holders.is_empty(), "shard {shard}");
+            assert!(!self.suspects.contains(*shard) || entry.is_suspect());
+            let is_blamed = |worker: &WorkerId| self.blamed.contains(&(worker.clone(), *shard));
+            assert!(entry.lost_on().all(is_blamed));
+        }
+        let tracked = self.tracked.values();
+        let losses: usize = tracked.map(|entry| entry.lost_on().count()).sum();
+        assert_eq!(self.blamed.len(), losses, "blame");
+        for (shard, copied) in &self.copies {
+            let holders = &self.tracked[shard].holders;
+            assert!(holders.len() > 1 && holders.contains(&copied.holder));
+        }
+        let known = completed + self.tracked.len() as u64 + plain + self.answered();
+        let withheld = u64::try_from(self.withheld.len()).unwrap();
+        let fresh: u64 = self.fresh.iter().map(|it| it.end - it.start).sum();
+        assert_eq!(self.fresh_count, fresh);
+        assert_eq!(
+            known + withheld + fresh,
+            granted,
+            "every shard is somewhere"
+        );
+    }
+}

@@ -1,0 +1,242 @@
+//! What is remembered of a shard that was, or may have been, handed out more than once: who has it, who
+//! has tried it in vain, and how.
+//!
+//! Not here: which shards have such an entry, and where they wait.
+
+use std::collections::BTreeSet;
+
+use shared::ids::{AttemptId, WorkerId};
+use shared::limits::MAX_SHARD_ATTEMPTS;
+use shared::time::Millis;
+
+use super::Holder;
+use crate::candidates::Candidates;
+use crate::event::{Network, VoterId};
+
+/// Workers that took too long with a shard and that are remembered for it.
+const MAX_TRIED: usize = 32;
+
+/// How long a shard is kept from a device that it was lost with twice, where there is no other: first
+/// and at most, in milliseconds. Each loss doubles it.
+const REST_MS: (u64, u64) = (5_000, 600_000);
+
+/// A shard is called deadly once workers of so many networks were lost with it, or so many of fewer
+/// networks while there is no other. One person's devices can all go out at once, and one stranger can have many names.
+const DEADLY_NETWORKS: usize = MAX_SHARD_ATTEMPTS;
+const DEADLY_WORKERS: usize = 10;
+
+/// Losses that nobody is blamed for, from which on a shard is suspect all the same.
+const ODD_LOSSES: u32 = 3;
+
+/// Who was lost with a shard.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct Lost<'a> {
+    pub(crate) worker: &'a WorkerId,
+    /// Its network; `None` where it probably just went to sleep.
+    pub(crate) blamed_in: Option<Network>,
+}
+
+/// How often a shard has failed.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) struct Failures {
+    pub(crate) attempts: usize,
+    /// On how many workers.
+    pub(crate) workers: usize,
+}
+
+/// A shard that was, or may have been, handed out more than once.
+#[derive(Debug, Default)]
+pub(super) struct Tracked {
+    /// Number of the last attempt.
+    pub(super) attempts: u32,
+    /// Attempts that failed, each once: their results may come again, even after their session
+    /// was forgotten and a ticket brought them back.
+    failed: Vec<AttemptId>,
+    /// Workers on which it failed.
+    failed_on: Vec<WorkerId>,
+    /// Their devices.
+    pub(super) witnesses: Vec<VoterId>,
+    /// Workers that were lost while they ran it, and their networks. It is suspect: it may be what
+    /// killed them.
+    lost_on: Vec<(WorkerId, Network)>,
+    /// How often any was, and until when those keep off it.
+    losses: u32,
+    pub(super) rests_until: Millis,
+    /// Workers that have tried it in vain, in order.
+    ever_tried: Vec<WorkerId>,
+    /// Those of them that did since everyone had: others go first.
+    pub(super) tried: Vec<WorkerId>,
+    /// How often it was given to a second worker because the first takes too long.
+    pub(super) copies: u32,
+    /// Who has answered it, in order; others are to confirm that.
+    pub(super) voters: Vec<VoterId>,
+    /// Attempts that are with a worker; while there are any the shard is in no queue.
+    pub(super) holders: Vec<Holder>,
+}
+
+impl Tracked {
+    /// So far only `holder` was given it.
+    pub(super) fn first(holder: Holder) -> Self {
+        Self {
+            attempts: 1,
+            holders: vec![holder],
+            ..Self::default()
+        }
+    }
+
+    /// It was given to one who has answered.
+    pub(super) fn answered() -> Self {
+        Self {
+            attempts: 1,
+            ..Self::default()
+        }
+    }
+
+    pub(super) fn note_vote(&mut self, voter: VoterId) {
+        if let Err(place) = self.voters.binary_search(&voter) {
+            self.voters.insert(place, voter);
+        }
+    }
+
+    pub(super) const fn is_suspect(&self) -> bool {
+        !self.lost_on.is_empty() || self.losses >= ODD_LOSSES
+    }
+
+    /// Whether it can hardly be chance that workers were lost with it.
+    pub(super) fn is_deadly(&self, candidates: Candidates<'_>) -> bool {
+        let networks: BTreeSet<Network> = self.lost_on.iter().map(|(_, it)| *it).collect();
+        networks.len() >= DEADLY_NETWORKS
+            || (self.lost_on.len() >= DEADLY_WORKERS && !self.is_kept_for_others(candidates))
+    }
+
+    /// Whether only a device in another network is still to try it, and there is one.
+    fn is_kept_for_others(&self, candidates: Candidates<'_>) -> bool {
+        let may_try = |it: VoterId| self.is_last_resort(it);
+        self.lost_on.len() >= DEADLY_WORKERS && candidates.untried(&self.tried).any(may_try)
+    }
+
+    /// Whether very many were lost with it, none of them in the network of this device, and that has not answered it.
+    fn is_last_resort(&self, voter: VoterId) -> bool {
+        self.lost_on.len() >= DEADLY_WORKERS
+            && self.lost_on.iter().all(|(_, it)| *it != voter.network)
+            && voter.is_new_to(&self.voters)
+    }
+
+    /// Whether a device farther from those who have answered it could answer as well.
+    pub(super) fn is_too_near(&self, voter: VoterId, candidates: Candidates<'_>) -> bool {
+        let is_kept = self.is_kept_for_others(candidates);
+        let is_wanted = |it| !is_kept || self.is_last_resort(it);
+        candidates.is_too_near(voter, (&self.tried, &self.voters), is_wanted)
+    }
+
+    /// Workers whose loss it is blamed for.
+    pub(super) fn lost_on(&self) -> impl Iterator<Item = &WorkerId> {
+        self.lost_on.iter().map(|(worker, _)| worker)
+    }
+
+    /// Whether it may be given to a worker together with others.
+    pub(super) fn is_for(&self, worker: (&WorkerId, VoterId), candidates: Candidates<'_>) -> bool {
+        candidates.may_get(worker, &self.tried, &self.voters)
+    }
+
+    /// Whether it may be given to a worker alone.
+    pub(super) fn may_be_tried_by(
+        &self,
+        worker: (&WorkerId, VoterId),
+        candidates: Candidates<'_>,
+        now: Millis,
+    ) -> bool {
+        let has_rested =
+            self.rests_until <= now || self.ever_tried.binary_search(worker.0).is_err();
+        has_rested
+            && match self.is_kept_for_others(candidates) {
+                true => {
+                    self.is_last_resort(worker.1)
+                        && !self.tried.contains(worker.0)
+                        && !self.is_too_near(worker.1, candidates)
+                }
+                false => self.is_for(worker, candidates),
+            }
+    }
+
+    /// It is given to `worker`. If that has tried it, everyone has: all may once more.
+    pub(super) fn note_given(&mut self, worker: &WorkerId) {
+        if self.tried.binary_search(worker).is_ok() {
+            self.tried.clear();
+        }
+    }
+
+    /// How often it has failed, with `attempt` of `worker`, and who has tried it then.
+    pub(super) fn failures_with(
+        &self,
+        attempt: AttemptId,
+        worker: &WorkerId,
+    ) -> (Failures, Vec<WorkerId>) {
+        let failures = Failures {
+            attempts: self.failed.len() + usize::from(!self.failed.contains(&attempt)),
+            workers: self.failed_on.len() + usize::from(!self.failed_on.contains(worker)),
+        };
+        let mut tried = self.ever_tried.clone();
+        note(&mut tried, worker);
+        (failures, tried)
+    }
+
+    /// Whether that was news.
+    pub(super) fn note_failure(
+        &mut self,
+        attempt: AttemptId,
+        (worker, voter): (&WorkerId, VoterId),
+    ) -> bool {
+        let is_news = !self.failed.contains(&attempt);
+        if is_news {
+            self.failed.push(attempt);
+        }
+        note(&mut self.failed_on, worker);
+        note(&mut self.witnesses, &voter);
+        self.note_tried(worker);
+        is_news
+    }
+
+    pub(super) fn note_late(&mut self, worker: &WorkerId) {
+        if self.ever_tried.len() < MAX_TRIED {
+            self.note_tried(worker);
+        }
+    }
+
+    pub(super) fn note_loss(&mut self, lost: Lost<'_>, now: Millis) {
+        let Lost { worker, blamed_in } = lost;
+        match blamed_in {
+            Some(network) => {
+                self.lost_on.retain(|(it, _)| it != worker);
+                self.lost_on.push((worker.clone(), network));
+                self.note_tried(worker);
+            }
+            None => self.note_late(worker),
+        }
+        if let Some(doublings) = self.losses.checked_sub(1) {
+            let rest_ms = REST_MS.0 << doublings.min(16);
+            self.rests_until = now.plus(rest_ms.min(REST_MS.1));
+        }
+        self.losses = self.losses.saturating_add(1);
+    }
+
+    /// `worker` was not lost after all.
+    pub(super) fn forgive(&mut self, worker: &WorkerId) {
+        self.lost_on.retain(|(it, _)| it != worker);
+        self.losses = self.losses.saturating_sub(1);
+    }
+
+    fn note_tried(&mut self, worker: &WorkerId) {
+        for line in [&mut self.tried, &mut self.ever_tried] {
+            if let Err(place) = line.binary_search(worker) {
+                line.insert(place, worker.clone());
+            }
+        }
+    }
+}
+
+fn note<T: Clone + PartialEq>(all: &mut Vec<T>, one: &T) {
+    if !all.contains(one) {
+        all.push(one.clone());
+    }
+}

@@ -1,0 +1,107 @@
+//! Looking at something that changes, until a deadline.
+
+use std::thread;
+use std::time::{Duration, Instant};
+
+use crate::error::CallError;
+
+/// The first looks come sooner, so that what is short is not kept waiting.
+const FIRST_PAUSE: Duration = Duration::from_millis(50);
+
+/// How long to wait for something, and how often to look.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct PollOptions {
+    /// For how long.
+    pub limit: Duration,
+    /// Longest time between two looks.
+    pub pause: Duration,
+    /// Whether to hear of changes as they happen, instead of looking again, where the server tells of them.
+    pub listens: bool,
+}
+
+impl PollOptions {
+    /// The pauses between looks from here on. The last look is due when the limit is reached.
+    pub fn pauses(self) -> Pauses {
+        Pauses {
+            deadline: Instant::now() + self.limit,
+            next: FIRST_PAUSE.min(self.pause),
+            longest: self.pause,
+        }
+    }
+
+    /// The answer to `call`, which is asked for again while something passing keeps the server from giving it.
+    /// `told` hears of that each time, and ends this by failing.
+    ///
+    /// # Errors
+    /// Those of `told`, and calls that are refused or find nobody until the limit.
+    pub fn insist<T, E: From<CallError>>(
+        self,
+        mut call: impl FnMut() -> Result<T, CallError>,
+        mut told: impl FnMut(&CallError) -> Result<(), E>,
+    ) -> Result<T, E> {
+        let mut pauses = self.pauses();
+        loop {
+            let error = match call() {
+                Err(error) if error.is_passing() => error,
+                answer => return Ok(answer?),
+            };
+            told(&error)?;
+            match pauses.next() {
+                Some(pause) => {
+                    let asked = error.pause().unwrap_or_default();
+                    thread::sleep(pause.max(asked.min(pauses.left())));
+                }
+                None => return Err(error.into()),
+            }
+        }
+    }
+}
+
+/// What passes between two looks, each time.
+#[derive(Debug, Clone)]
+pub struct Pauses {
+    deadline: Instant,
+    next: Duration,
+    longest: Duration,
+}
+
+impl Pauses {
+    /// How much time there is.
+    pub(crate) fn left(&self) -> Duration {
+        self.deadline.saturating_duration_since(Instant::now())
+    }
+}
+
+impl Iterator for Pauses {
+    type Item = Duration;
+
+    /// `None` once the time is up.
+    fn next(&mut self) -> Option<Duration> {
+        let left = self.left();
+        let pause = self.next.min(left);
+        self.next = (self.next * 3 / 2).min(self.longest);
+        (!left.is_zero()).then_some(pause)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn looks_become_rarer_and_the_last_one_is_at_the_end() {
+        let patience = |limit, pause| PollOptions {
+            limit: Duration::from_millis(limit),
+            pause: Duration::from_millis(pause),
+            listens: false,
+        };
+        let first: Vec<_> = patience(60_000, 700).pauses().take(9).collect();
+        let first: Vec<_> = first.iter().map(Duration::as_millis).collect();
+        assert_eq!(first, [50, 75, 112, 168, 253, 379, 569, 700, 700]);
+        let mut often = patience(60_000, 10).pauses();
+        assert_eq!(often.next(), Some(Duration::from_millis(10)));
+        let mut brief = patience(20, 700).pauses();
+        assert!(brief.next().unwrap() <= Duration::from_millis(20));
+        assert_eq!(patience(0, 700).pauses().next(), None);
+    }
+}

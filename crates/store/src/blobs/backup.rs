@@ -1,0 +1,65 @@
+//! The folders beside copies of a database: each copy has the files and data sets that it tells of.
+//!
+//! Nothing in them ever changes, so on one disk they share their bytes.
+
+use std::collections::BTreeSet;
+use std::path::Path;
+use std::{fs, io};
+
+use crate::Stored;
+use crate::blobs::directory::BlobDir;
+
+impl BlobDir {
+    /// Adds everything that another folder has. What goes from there meanwhile is left out.
+    pub fn add_all_of(&self, other: &Self) -> io::Result<()> {
+        if !other.path().exists() {
+            return Ok(());
+        }
+        for (stored, from) in other.places()? {
+            if !self.place_of(stored).exists() {
+                self.make()?;
+                match self.add(stored, &from) {
+                    Err(error) if error.kind() == io::ErrorKind::NotFound => {}
+                    added => added?,
+                }
+            }
+        }
+        Ok(())
+    }
+
+    fn add(&self, stored: Stored, from: &Path) -> io::Result<()> {
+        match stored {
+            Stored::File(hash) => {
+                if fs::hard_link(from, self.place_of(stored)).is_err() {
+                    let mut draft = self.draft()?;
+                    io::copy(&mut fs::File::open(from)?, draft.as_file_mut())?;
+                    self.place_file(draft, hash)?;
+                }
+                Ok(())
+            }
+            Stored::Dataset(dataset) => {
+                let draft = self.draft_dir()?;
+                for part in fs::read_dir(from)? {
+                    let part = part?;
+                    let to = draft.path().join(part.file_name());
+                    if fs::hard_link(part.path(), &to).is_err() {
+                        fs::copy(part.path(), &to)?;
+                        fs::File::open(&to)?.sync_all()?;
+                    }
+                }
+                self.place_dataset(draft, dataset)
+            }
+        }
+    }
+
+    /// Leaves what `known` says and nothing else. How much of it is there.
+    pub fn keep_only(&self, known: &BTreeSet<Stored>) -> io::Result<usize> {
+        if !self.path().exists() {
+            return Ok(0);
+        }
+        self.make()?;
+        let (count, _) = self.tidy(known)?;
+        self.remove_empty();
+        Ok(count)
+    }
+}

@@ -1,0 +1,187 @@
+//! What each key has of the budget, where several keys send files: none may take the last of it (`limits/shares`).
+//!
+//! The store is asked once what a key has, when it first sends something; from then on that is noted here, and
+//! corrected by what other servers change (`stock`). A file that several keys have sent counts for each of them.
+
+use std::collections::HashMap;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+
+use quota::Claim;
+use tokio::sync::{OnceCell, OwnedMutexGuard};
+
+use super::error::BlobError;
+use super::handle::BlobStore;
+use crate::blobs::directory::in_blocks;
+use crate::{OwnedBlob, Stored};
+
+/// Of all keys that have sent something while they had rivals.
+#[derive(Debug, Default)]
+pub(super) struct UsageByKey(Mutex<HashMap<String, Arc<KeyUsage>>>);
+
+/// Of one key.
+#[derive(Debug, Default)]
+pub(super) struct KeyUsage {
+    held: Mutex<Held>,
+    listed: OnceCell<()>,
+    /// Held while one of its files is read, or waits for that.
+    turn: Arc<tokio::sync::Mutex<()>>,
+}
+
+#[derive(Debug, Default)]
+pub(super) struct Held {
+    stored: HashMap<Stored, u64>,
+    /// Of these, and of what is being received.
+    pub(super) bytes: u64,
+}
+
+/// Whom something counts for. The default is nobody, as for the only key.
+#[derive(Debug, Clone, Default)]
+pub struct Account {
+    pub(super) claim: Claim,
+    pub(super) holding: Option<Arc<KeyUsage>>,
+    /// Another server has found room for it in the budget already.
+    pub(super) is_for_copy: bool,
+}
+
+impl UsageByKey {
+    /// A key has something from here on, which takes so many bytes.
+    pub(super) fn add(&self, owner: &str, stored: Stored, bytes: u64) {
+        if let Some(holding) = lock(&self.0).get(owner) {
+            holding.held().add(stored, bytes);
+        }
+    }
+
+    /// A key has it no more.
+    pub(super) fn remove(&self, owner: &str, stored: Stored) {
+        if let Some(holding) = lock(&self.0).get(owner) {
+            holding.held().remove(&[stored]);
+        }
+    }
+
+    /// Each key has what the store says.
+    pub(super) fn replace(&self, inventory: &[OwnedBlob]) {
+        for (key, holding) in lock(&self.0).iter() {
+            holding.held().replace(owned(inventory, key));
+        }
+    }
+
+    /// Nobody has these any more.
+    pub(super) fn remove_all(&self, removed: &[Stored]) {
+        lock(&self.0).retain(|_, holding| {
+            let is_used = Arc::strong_count(holding) > 1;
+            let mut held = holding.held();
+            held.remove(removed);
+            is_used || held.bytes > 0
+        });
+    }
+}
+
+impl KeyUsage {
+    pub(super) fn held(&self) -> MutexGuard<'_, Held> {
+        lock(&self.held)
+    }
+}
+
+impl Held {
+    fn add(&mut self, stored: Stored, bytes: u64) {
+        self.bytes += bytes;
+        self.bytes -= self.stored.insert(stored, bytes).unwrap_or_default();
+    }
+
+    pub(super) fn replace(&mut self, all: impl IntoIterator<Item = (Stored, u64)>) {
+        self.bytes -= self.stored.drain().map(|(_, bytes)| bytes).sum::<u64>();
+        for (stored, bytes) in all {
+            self.add(stored, bytes);
+        }
+    }
+
+    pub(super) fn remove(&mut self, removed: &[Stored]) {
+        for stored in removed {
+            self.bytes -= self.stored.remove(stored).unwrap_or_default();
+        }
+    }
+}
+
+impl Account {
+    /// For the copy of what another server has received.
+    pub(super) fn for_copy() -> Self {
+        Self {
+            is_for_copy: true,
+            ..Self::default()
+        }
+    }
+
+    /// Waits until no other file of the key is read, so that it has one in the line of all keys at most.
+    pub(super) async fn turn(&self) -> Option<OwnedMutexGuard<()>> {
+        Some(Arc::clone(&self.holding.as_ref()?.turn).lock_owned().await)
+    }
+}
+
+impl BlobStore {
+    /// The account of a key that is going to send something.
+    ///
+    /// # Errors
+    /// The store cannot be read.
+    pub async fn account(&self, claim: Claim) -> Result<Account, BlobError> {
+        if !claim.has_rivals {
+            return Ok(Account::default());
+        }
+        let holding = Arc::clone(lock(&self.usage.0).entry(claim.key.clone()).or_default());
+        let list = async || {
+            // Nothing goes between being listed and being noted.
+            let _stays = self.changes.read().await;
+            let inventory = self.store.inventory().await?;
+            let mut held = holding.held();
+            for (stored, bytes) in owned(&inventory, &claim.key) {
+                held.add(stored, bytes);
+            }
+            Ok::<_, BlobError>(())
+        };
+        holding.listed.get_or_try_init(list).await?;
+        Ok(Account {
+            claim,
+            holding: Some(holding),
+            is_for_copy: false,
+        })
+    }
+}
+
+fn owned(inventory: &[OwnedBlob], key: &str) -> impl Iterator<Item = (Stored, u64)> {
+    let own = inventory
+        .iter()
+        .filter(move |it| it.owner.as_deref() == Some(key));
+    own.map(on_disk)
+}
+
+/// With what it takes of a disk.
+pub(super) const fn on_disk(possession: &OwnedBlob) -> (Stored, u64) {
+    let bytes = match possession.stored {
+        Stored::File(_) => in_blocks(possession.bytes),
+        Stored::Dataset(_) => possession.bytes,
+    };
+    (possession.stored, bytes)
+}
+
+fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
+    mutex.lock().unwrap_or_else(PoisonError::into_inner)
+}
+
+#[cfg(test)]
+mod tests {
+    use futures_util::FutureExt;
+
+    use super::*;
+
+    #[tokio::test]
+    async fn a_key_has_one_file_in_the_line_of_those_that_are_read() {
+        let [ada, ben] = [(); 2].map(|()| Account {
+            holding: Some(Arc::default()),
+            ..Account::default()
+        });
+        let first = ada.turn().await;
+        assert!(ada.turn().now_or_never().is_none());
+        assert!(ben.turn().now_or_never().is_some());
+        drop(first);
+        assert!(ada.turn().now_or_never().is_some());
+    }
+}

@@ -1,0 +1,99 @@
+use shared::ids::{Digest32, SessionId};
+use shared::time::UnixMillis;
+
+use super::samples::{Home, entry, invite, named};
+use crate::{Admission, Entry, Profile, SessionAction, StoreError, StoredAdminActions};
+
+pub(crate) async fn a_revoked_invite_is_remembered_as_long_as_it_could_hold(home: &dyn Home) {
+    const FAR_SEC: u64 = 1 << 40;
+    let after = |ms: u64| UnixMillis(FAR_SEC * 1000 + ms);
+    {
+        let store = home.open();
+        let revoke = async |jti: &str, until| store.revoke_invite(jti.into(), until).await;
+        assert_eq!(revoke("third", after(9)).await, Ok(true), "not kept");
+        let mut second = invite("second", &[], &[]);
+        second.record.expires_at_sec = FAR_SEC;
+        for invite in [invite("first", &[], &[]), second] {
+            store.record_invite(invite).await.unwrap();
+        }
+        for until in [after(5), after(7), after(6)] {
+            assert_eq!(revoke("first", until).await, Ok(true));
+        }
+        assert_eq!(revoke("second", UnixMillis(1)).await, Ok(true));
+        store.close().await.unwrap();
+    }
+    let store = home.open();
+    let first = ("first".to_owned(), after(7));
+    let second = ("second".to_owned(), after(1000));
+    let third = ("third".to_owned(), after(9));
+    assert_eq!(
+        store.admin_actions().await.unwrap().revoked,
+        [first, second, third]
+    );
+}
+
+pub(crate) async fn a_session_that_is_to_end_stays_so(home: &dyn Home) {
+    let far = UnixMillis(u64::MAX >> 1);
+    let session = |number| SessionId::from_bytes([number; 16]);
+    {
+        let store = home.open();
+        for (number, order, until) in [
+            (1, SessionAction::Drain, far),
+            (2, SessionAction::Drain, far),
+            (3, SessionAction::End, UnixMillis(5)),
+            (1, SessionAction::End, far),
+            (1, SessionAction::Drain, far),
+        ] {
+            let ordered = store
+                .set_session_action(session(number), order, until)
+                .await;
+            assert_eq!(ordered, Ok(()));
+        }
+        store.close().await.unwrap();
+    }
+    let admin_actions = home.open().admin_actions().await.unwrap().sessions;
+    let expected = [
+        (session(1), SessionAction::End, far),
+        (session(2), SessionAction::Drain, far),
+        (session(3), SessionAction::End, UnixMillis(5)),
+    ];
+    assert_eq!(admin_actions, expected);
+}
+
+pub(crate) async fn a_ban_is_for_every_worker_of_a_secret(home: &dyn Home) {
+    let (own, other) = (Digest32::of(b"own"), Digest32::of(b"other"));
+    let told = |answer: Result<Option<Profile>, StoreError>| {
+        let profile = answer.unwrap().unwrap();
+        assert_eq!(profile.secret, own);
+        assert_eq!(profile.workers, [named(1), named(2)]);
+        profile.serial
+    };
+    {
+        let store = home.open();
+        for (number, secret) in [(1, own), (2, own), (3, other)] {
+            let entry = Entry {
+                secret,
+                ..entry(named(number), b"", None)
+            };
+            assert_eq!(store.admit_worker(entry).await, Ok(Admission::Noted));
+        }
+        assert_eq!(store.knows_worker(named(9)).await, Ok(false));
+        assert_eq!(store.knows_worker(named(3)).await, Ok(true));
+        assert_eq!(store.ban_worker(named(9)).await, Ok(None));
+        assert_eq!(store.unban_worker(named(9)).await, Ok(None));
+        let serials = [
+            told(store.ban_worker(named(2)).await),
+            told(store.unban_worker(named(1)).await),
+            told(store.ban_worker(named(2)).await),
+        ];
+        assert!(serials.is_sorted_by(|a, b| a < b), "{serials:?}");
+        store.close().await.unwrap();
+    }
+    let store = home.open();
+    let banned = [1, 2].map(|number| (named(number), own)).to_vec();
+    let admin_actions = store.admin_actions().await.unwrap();
+    assert_eq!(admin_actions.banned, banned);
+    told(store.unban_worker(named(1)).await);
+    let admin_actions = store.admin_actions().await.unwrap();
+    assert_eq!(admin_actions, StoredAdminActions::default());
+}

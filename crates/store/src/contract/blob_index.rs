@@ -1,0 +1,171 @@
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use scheduler::{Delta, JobEnd};
+use shared::api::{DataFormat, Language, Understood};
+use shared::ids::{DatasetId, Digest32};
+use shared::job::{CheckRule, Data, JobFile, JobSpec, KnownResult, Program, Redundancy};
+use shared::time::UnixMillis;
+
+use super::samples::{Home, delta, persist, sharded_job};
+use crate::{NewDataset, NewFile, NewJob, Removal, Store, StoreError, Stored};
+
+/// Later than anything was used.
+const LATER: UnixMillis = UnixMillis(i64::MAX as u64);
+
+async fn add_file(store: &dyn Store, text: &str, owner: &str) -> Digest32 {
+    let hash = Digest32::of(text.as_bytes());
+    let file = NewFile {
+        hash,
+        bytes: 10,
+        owner: owner.into(),
+        answer: None,
+    };
+    assert!(store.add_file(file).await.unwrap());
+    hash
+}
+
+pub(crate) fn dataset(number: u8, files: Vec<Digest32>) -> NewDataset {
+    NewDataset {
+        dataset: DatasetId::from_bytes([number; 16]),
+        owner: String::new(),
+        created_at: UnixMillis(1),
+        bytes: 100,
+        understood: Understood {
+            items: 1,
+            bytes: 2,
+            format: DataFormat::Lines,
+            encoding: None,
+            delimiter: None,
+            sheet: None,
+            columns: Vec::new(),
+            sample: Vec::new(),
+            notes: Vec::new(),
+        },
+        files,
+        answer: None,
+    }
+}
+
+fn job_with(dataset: DatasetId, file: Digest32) -> NewJob {
+    let job = sharded_job(1);
+    let JobSpec::RunJs(run) = job.spec else {
+        panic!("a script")
+    };
+    let file = JobFile {
+        hash: file,
+        bytes: 10,
+    };
+    let program = Program {
+        run: *run,
+        language: Language::Javascript,
+        data: Some(Data {
+            dataset,
+            items: 1,
+            bytes: 2,
+        }),
+        files: BTreeMap::from([("one".into(), file), ("again".into(), file)]),
+        name: "score.js".into(),
+        redundancy: Redundancy {
+            rule: CheckRule::Quorum(3),
+            digits: 9,
+        },
+        known: vec![KnownResult {
+            shard: 0,
+            digest: [7; 16],
+        }],
+    };
+    NewJob {
+        spec: JobSpec::Program(program.into()),
+        ..job
+    }
+}
+
+pub(crate) async fn what_an_unfinished_job_needs_stays_until_its_end(home: &dyn Home) {
+    let store = home.open();
+    let model = add_file(&*store, "model", "").await;
+    let picture = add_file(&*store, "picture", "").await;
+    let pictures = dataset(1, vec![picture]);
+    let id = pictures.dataset;
+    assert_eq!(store.add_dataset(pictures).await, Ok(vec![]));
+    let job = job_with(id, model);
+    store.insert_job(job.clone()).await.unwrap();
+    drop(store);
+
+    let store = home.open();
+    let needed = |jobs, datasets| Ok(Removal::Needed { jobs, datasets });
+    let remove = |file| store.remove_file(file, String::new());
+    assert_eq!(remove(model).await, needed(1, 0));
+    assert_eq!(remove(picture).await, needed(1, 1));
+    assert_eq!(store.remove_dataset(id, String::new()).await, needed(1, 0));
+    assert_eq!(store.remove_unused(LATER, u64::MAX).await, Ok(vec![]));
+    let end = Delta {
+        end: Some(JobEnd::Cancelled),
+        ..delta(job.job, 1, 0..=0)
+    };
+    persist(&*store, end).await.unwrap();
+    assert_eq!(remove(model).await, Ok(Removal::Last));
+    assert_eq!(remove(picture).await, needed(0, 1));
+    let unused = store.remove_unused(LATER, u64::MAX).await;
+    assert_eq!(unused, Ok(vec![Stored::Dataset(id)]));
+    assert_eq!(remove(picture).await, Ok(Removal::Last));
+
+    let late = NewJob {
+        job: super::samples::job_id(2),
+        ..job
+    };
+    assert_eq!(store.insert_job(late).await, Err(StoreError::Refused));
+}
+
+pub(crate) async fn what_nobody_needs_goes_the_longest_unused_first(home: &dyn Home) {
+    let store = home.open();
+    let pause = || tokio::time::sleep(Duration::from_millis(3));
+    let first = add_file(&*store, "1", "").await;
+    pause().await;
+    let second = add_file(&*store, "2", "").await;
+    pause().await;
+    let missing = Digest32::of(b"missing");
+    let of_missing = store.add_dataset(dataset(1, vec![second, missing])).await;
+    assert_eq!(of_missing, Ok(vec![missing]));
+    let third = dataset(2, Vec::new());
+    let third_id = third.dataset;
+    store.add_dataset(third).await.unwrap();
+    pause().await;
+    assert_eq!(store.use_file(first, String::new()).await, Ok(Some(10)));
+
+    assert_eq!(store.remove_unused(UnixMillis(0), 1).await, Ok(vec![]));
+    let removed = store.remove_unused(LATER, 10).await;
+    assert_eq!(removed, Ok(vec![Stored::File(second)]));
+    let removed = store.remove_unused(LATER, 101).await;
+    let rest = vec![Stored::Dataset(third_id), Stored::File(first)];
+    assert_eq!(removed, Ok(rest));
+    assert_eq!(store.inventory().await, Ok(vec![]));
+}
+
+pub(crate) async fn a_file_goes_with_the_last_of_its_owners(home: &dyn Home) {
+    let store = home.open();
+    let file = add_file(&*store, "1", "ann").await;
+    assert_eq!(add_file(&*store, "1", "ben").await, file);
+    assert_eq!(store.use_file(file, "eve".into()).await, Ok(None));
+    let remove = |owner: &str| store.remove_file(file, owner.into());
+    let of_ben = NewDataset {
+        owner: "ben".into(),
+        ..dataset(1, vec![file])
+    };
+    let id = of_ben.dataset;
+    assert_eq!(store.add_dataset(of_ben).await, Ok(vec![]));
+    let (jobs, datasets) = (0, 1);
+    assert_eq!(remove("ben").await, Ok(Removal::Needed { jobs, datasets }));
+    assert_eq!(remove("ann").await, Ok(Removal::Shared));
+    store.remove_dataset(id, "ben".into()).await.unwrap();
+    assert_eq!(remove("ann").await, Ok(Removal::Unknown));
+    let all = || store.inventory();
+    let left = crate::OwnedBlob {
+        stored: Stored::File(file),
+        bytes: 10,
+        owner: Some("ben".into()),
+    };
+    assert_eq!(all().await, Ok(vec![left]));
+    assert_eq!(remove("ben").await, Ok(Removal::Last));
+    assert_eq!(all().await, Ok(vec![]));
+}

@@ -1,0 +1,267 @@
+//! What the servers that share the database hear of each other.
+//!
+//! Nothing is sent: each looks again and again. Rows carry the transaction that changed them last. A look begins where
+//! the oldest transaction was that had not ended at the one before: so nothing is missed, and some is seen twice.
+
+use std::collections::{BTreeMap, HashMap};
+use std::sync::{Arc, Mutex, PoisonError};
+
+use range_set_blaze::RangeSetBlaze;
+use scheduler::Elsewhere;
+use shared::ids::JobId;
+use shared::reduce::Reducer;
+use tokio::sync::Notify;
+use tokio_util::sync::CancellationToken;
+
+use super::errors::PostgresError;
+use super::handle::PostgresStore;
+use super::jobs::{ended_since, unfinished_job};
+use super::node::{LEASE_SEC, application_name, give_back};
+use super::session::{Columns, Session};
+use super::{agreement, messages, parts};
+use crate::codec::{damaged, decode_spec};
+use crate::error::StoreFuture;
+use crate::jobs::UnfinishedJob;
+use crate::nodes::{
+    ChangeFeed, CommonSetting, Mark, MessageCursor, Node, NodeFigures, NodeId, NodeMessage,
+    NodeStore,
+};
+
+/// What servers keep in memory, by its name in `changes`.
+pub(super) const ORDERS: &str = "orders";
+pub(super) const KEYS: &str = "keys";
+pub(super) const INVITES: &str = "invites";
+
+impl NodeStore for PostgresStore {
+    fn may_be_shared(&self) -> bool {
+        true
+    }
+
+    fn beat(&self, figures: NodeFigures) -> StoreFuture<()> {
+        self.write(move |writing| {
+            let figures = serde_json::to_vec(&figures).map_err(damaged)?;
+            let sql = "UPDATE nodes SET figures = $2 WHERE node = $1";
+            let node = writing.node.0.as_slice();
+            writing.session.execute(sql, &[&node, &figures])?;
+            retire_silent(writing.session, writing.node)
+        })
+    }
+
+    fn nodes(&self) -> StoreFuture<Vec<Node>> {
+        let own = self.node;
+        self.read(move |session| nodes(session, own))
+    }
+
+    fn news(&self, since: Mark) -> StoreFuture<ChangeFeed> {
+        let (own, reducers) = (self.node, Arc::clone(&self.reducers));
+        self.read(move |session| news(session, own, since, &reducers))
+    }
+
+    fn unfinished_job(&self, job: JobId) -> StoreFuture<Option<UnfinishedJob>> {
+        let own = self.node;
+        self.read(move |session| unfinished_job(session, own, job))
+    }
+
+    fn agree(&self, settings: Vec<CommonSetting>) -> StoreFuture<Option<String>> {
+        self.write(move |writing| agreement::agree(writing.session, writing.node, &settings))
+    }
+
+    fn send_message(&self, to: Option<NodeId>, body: Vec<u8>) -> StoreFuture<()> {
+        self.write(move |writing| messages::send(writing.session, (writing.node, to), &body))
+    }
+
+    fn messages(&self, since: MessageCursor) -> StoreFuture<(MessageCursor, Vec<NodeMessage>)> {
+        let own = self.node;
+        self.read(move |session| messages::fetch(session, own, &since))
+    }
+
+    fn doorbell(&self) -> Arc<Notify> {
+        Arc::clone(&self.doorbell)
+    }
+
+    fn lost(&self) -> CancellationToken {
+        self.lost.clone()
+    }
+}
+
+/// Something was changed that the other servers keep in memory.
+pub(super) fn note_change(session: &mut Session, subject: &str) -> Result<(), PostgresError> {
+    let sql = "UPDATE changes SET number = number + 1 WHERE subject = $1";
+    session.execute(sql, &[&subject])?;
+    Ok(())
+}
+
+/// Gives back what servers have that were not heard of for too long. They never write again.
+fn retire_silent(session: &mut Session, own: NodeId) -> Result<(), PostgresError> {
+    // After an outage of the database everybody has been silent: only who has been there for a while since may judge.
+    let sql = "SELECT node FROM nodes WHERE NOT retired AND node <> $1 \
+               AND seen < clock_timestamp() - make_interval(secs => $2) \
+               AND EXISTS (SELECT 1 FROM nodes me WHERE me.node = $1 \
+                           AND me.since < clock_timestamp() - make_interval(secs => $2))";
+    let silent = session.all(sql, &[&own.0.as_slice(), &LEASE_SEC], |row| {
+        row.id("node").map(NodeId)
+    })?;
+    for node in silent {
+        retire(session, node)?;
+    }
+    Ok(())
+}
+
+/// Three statements, as each has to see what was committed while the one before it waited.
+fn retire(session: &mut Session, node: NodeId) -> Result<(), PostgresError> {
+    // One that was stopped in the middle of a transaction still holds its locks.
+    let sql =
+        "SELECT pg_terminate_backend(pid, 1000) FROM pg_stat_activity WHERE application_name = $1";
+    session.has(sql, &[&application_name(node)])?;
+    let key = node.0.as_slice();
+    let sql = "UPDATE nodes SET retired = true WHERE node = $1 AND NOT retired \
+               AND seen < clock_timestamp() - make_interval(secs => $2)";
+    if session.execute(sql, &[&key, &LEASE_SEC])? == 0 {
+        return Ok(());
+    }
+    let jobs = give_back(session, node)?;
+    tracing::warn!(node = %node, jobs, "a server that shares the database is gone; the others go on with its work");
+    Ok(())
+}
+
+fn nodes(session: &mut Session, own: NodeId) -> Result<Vec<Node>, PostgresError> {
+    let sql = "SELECT node, name, started_ms, figures, draining, \
+               (extract(epoch FROM clock_timestamp() - seen) * 1000)::bigint AS silent_ms FROM nodes \
+               WHERE NOT retired ORDER BY node <> $1, started_ms, node";
+    session.all(sql, &[&own.0.as_slice()], |row| {
+        let figures: Option<&[u8]> = row.try_get("figures")?;
+        let figures = figures.map(serde_json::from_slice::<NodeFigures>);
+        let silent_ms: i64 = row.value("silent_ms")?;
+        Ok(Node {
+            id: NodeId(row.id("node")?),
+            name: row.value("name")?,
+            figures: figures.transpose().map_err(damaged)?.unwrap_or_default(),
+            since: row.time("started_ms")?,
+            silent_ms: u64::try_from(silent_ms).unwrap_or_default(),
+            is_draining: row.value("draining")?,
+        })
+    })
+}
+
+/// Reducers of unfinished jobs, which never change: what is folded elsewhere is added up with them at each look.
+#[derive(Debug, Default)]
+pub(super) struct Reducers(Mutex<HashMap<JobId, Option<Reducer>>>);
+
+impl Reducers {
+    fn of(&self, session: &mut Session, job: JobId) -> Result<Option<Reducer>, PostgresError> {
+        let mut known = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        if let Some(reducer) = known.get(&job) {
+            return Ok(reducer.clone());
+        }
+        let sql = "SELECT spec FROM jobs WHERE id = $1";
+        let spec = session.first(sql, &[&job.as_bytes().as_slice()], |row| {
+            Ok(decode_spec(row.try_get("spec")?)?)
+        })?;
+        let reducer = spec.and_then(|spec| spec.reducer().cloned());
+        known.insert(job, reducer.clone());
+        Ok(reducer)
+    }
+
+    fn keep(&self, unfinished: &[(JobId, bool)]) {
+        let mut known = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        if known.len() > 2 * unfinished.len() {
+            known.retain(|job, _| unfinished.iter().any(|(it, _)| it == job));
+        }
+    }
+}
+
+fn news(
+    session: &mut Session,
+    own: NodeId,
+    since: Mark,
+    reducers: &Reducers,
+) -> Result<ChangeFeed, PostgresError> {
+    let key = own.0.as_slice();
+    let sql = "SELECT pg_snapshot_xmin(pg_current_snapshot())::text AS mark";
+    let mark = session.first(sql, &[], |row| {
+        let mark: String = row.value("mark")?;
+        Ok(Mark(mark.parse().map_err(damaged)?))
+    })?;
+    let mut all = nodes(session, own)?;
+    let others = all.split_off(1);
+    let numbers = session.all("SELECT subject, number FROM changes", &[], |row| {
+        Ok((row.value::<String>("subject")?, row.count("number")?))
+    })?;
+    let numbers: BTreeMap<String, u64> = numbers.into_iter().collect();
+    let number = |subject: &str| numbers.get(subject).copied().unwrap_or_default();
+    // Of jobs that it has shards of, a server hears always: it may have to leave them to others. So it
+    // does where it waits for some of theirs, and of jobs that are checked: what those wait for depends on the devices of all.
+    let sql = "SELECT s.job, own.node IS NOT NULL AS is_own, \
+               s.changed >= $1::text::xid8 OR ($3 AND NOT isempty(own.open)) OR NOT isempty(own.wanted) \
+               OR EXISTS (SELECT 1 FROM job_parts p WHERE p.job = s.job AND p.node <> $2 \
+                          AND (p.changed >= $1::text::xid8 OR p.checks IS NOT NULL)) \
+               OR EXISTS (SELECT 1 FROM job_ballots b WHERE b.job = s.job) \
+               AS is_new FROM job_states s LEFT JOIN job_parts own ON own.job = s.job AND own.node = $2 \
+               WHERE outcome IS NULL";
+    let jobs = session.all(
+        sql,
+        &[&since.0.to_string(), &key, &!others.is_empty()],
+        |row| {
+            let is_new: Option<bool> = row.value("is_new")?;
+            let job = JobId::from_bytes(row.id("job")?);
+            Ok((job, row.value("is_own")?, is_new.unwrap_or(false)))
+        },
+    )?;
+    let mut changed = Vec::new();
+    for (job, ..) in jobs.iter().filter(|(.., is_new)| *is_new) {
+        let reducer = reducers.of(session, *job)?;
+        if let Some(mut elsewhere) = elsewhere(session, own, *job, reducer.as_ref())? {
+            elsewhere.has_servers = !others.is_empty();
+            elsewhere.workers = others.iter().map(|node| node.figures.workers).sum();
+            changed.push((*job, elsewhere));
+        }
+    }
+    let unfinished: Vec<(JobId, bool)> = jobs
+        .iter()
+        .map(|(job, is_own, _)| (*job, *is_own))
+        .collect();
+    reducers.keep(&unfinished);
+    Ok(ChangeFeed {
+        mark: mark.unwrap_or_default(),
+        is_draining: all.iter().any(|node| node.is_draining),
+        others,
+        unfinished,
+        ended: ended_since(session, since)?,
+        changed,
+        admin_actions: number(ORDERS),
+        keys: number(KEYS),
+        invites: number(INVITES),
+    })
+}
+
+/// How a job stands at the other servers; `None` once it has ended.
+fn elsewhere(
+    session: &mut Session,
+    own: NodeId,
+    job: JobId,
+    reducer: Option<&Reducer>,
+) -> Result<Option<Elsewhere>, PostgresError> {
+    let sql = "SELECT free::text AS free, paused, seq, completed, failed_shards, reducer_state, checks \
+               FROM job_states WHERE job = $1 AND outcome IS NULL";
+    let found = session.first(sql, &[&job.as_bytes().as_slice()], |row| {
+        Ok((
+            parts::done(row)?,
+            row.set("free")?.len(),
+            row.value("paused")?,
+        ))
+    })?;
+    let Some((before, free, is_paused)) = found else {
+        return Ok(None);
+    };
+    let parts = parts::of_job(session, job)?.into_iter();
+    let (own, mut others): (Vec<_>, Vec<_>) = parts.partition(|part| part.node == Some(own));
+    let held: RangeSetBlaze<u64> = others.iter().flat_map(|it| it.wanted.ranges()).collect();
+    let wanted = own.first().map(|own| held & &own.open).unwrap_or_default();
+    others.push(before);
+    let free = u64::try_from(free).unwrap_or(u64::MAX);
+    Ok(Some(Elsewhere {
+        wanted,
+        is_paused,
+        ..parts::elsewhere(&others, reducer, free)
+    }))
+}

@@ -1,0 +1,71 @@
+//! What servers ask and tell each other, as rows.
+//!
+//! Each look gives the letters that were not there at the one before, by the snapshot of that one: none is missed, and none
+//! comes twice. A notification only says that it is worth looking.
+
+use super::errors::PostgresError;
+use super::session::{Columns, Session};
+use crate::nodes::{MessageCursor, NodeId, NodeMessage};
+
+/// For so long a letter is kept, in seconds.
+const KEPT_SEC: f64 = 10.0;
+
+/// Where a server is told of its letters, or all are.
+fn channel(node: Option<NodeId>) -> String {
+    node.map_or_else(|| "cluster".into(), |node| format!("cluster_{node}"))
+}
+
+/// Has the connection told of letters for a server.
+pub(super) fn listen(session: &mut Session, node: NodeId) -> Result<(), PostgresError> {
+    session.run(&format!(
+        "LISTEN {}; LISTEN {}",
+        channel(None),
+        channel(Some(node))
+    ))
+}
+
+pub(super) fn send(
+    session: &mut Session,
+    (from, to): (NodeId, Option<NodeId>),
+    body: &[u8],
+) -> Result<(), PostgresError> {
+    let sql = "WITH old AS (DELETE FROM node_letters WHERE ctid = ANY (ARRAY(SELECT ctid FROM node_letters \
+               WHERE sent < now() - make_interval(secs => $4) FOR UPDATE SKIP LOCKED))), \
+               new AS (INSERT INTO node_letters (sender, receiver, body) VALUES ($1, $2, $3)) \
+               SELECT pg_notify($5, '')";
+    let receiver = to.as_ref().map(|node| node.0.as_slice());
+    session.has(
+        sql,
+        &[
+            &from.0.as_slice(),
+            &receiver,
+            &body,
+            &KEPT_SEC,
+            &channel(to),
+        ],
+    )?;
+    Ok(())
+}
+
+/// The first look finds none.
+pub(super) fn fetch(
+    session: &mut Session,
+    own: NodeId,
+    since: &MessageCursor,
+) -> Result<(MessageCursor, Vec<NodeMessage>), PostgresError> {
+    let sql = "SELECT pg_current_snapshot()::text AS mark, sender, body FROM (SELECT $2::text::pg_snapshot AS last) look \
+               LEFT JOIN node_letters ON changed >= pg_snapshot_xmin(last) AND NOT pg_visible_in_snapshot(changed, last) \
+               AND sender <> $1 AND coalesce(receiver, $1) = $1 ORDER BY sent";
+    let rows = session.all(sql, &[&own.0.as_slice(), &since.0], |row| {
+        let message = match row.value("body")? {
+            Some(body) => Some(NodeMessage {
+                from: NodeId(row.id("sender")?),
+                body,
+            }),
+            None => None,
+        };
+        Ok((row.value::<String>("mark")?, message))
+    })?;
+    let mark = MessageCursor(rows.first().map(|(mark, _)| mark.clone()));
+    Ok((mark, rows.into_iter().filter_map(|(_, it)| it).collect()))
+}

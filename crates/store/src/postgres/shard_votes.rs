@@ -1,0 +1,77 @@
+//! Answers on their way from a server that has no device to confirm them to one that has.
+
+use range_set_blaze::RangeSetBlaze;
+use scheduler::ShardVotes;
+use shared::ids::JobId;
+
+use super::errors::PostgresError;
+use super::session::{Columns, Session, number};
+use crate::nodes::NodeId;
+
+/// For so many seconds a server does not take such shards again. After that it may have further devices.
+const SHUN_SEC: f64 = 5.0;
+/// Shards of a server that wait so, beyond which it takes no others.
+const MAX_WAITING: u128 = 1 << 16;
+
+/// Stores what a server gives away, in place of what it was given last: it has that, or it would not ask again.
+pub(super) fn give(
+    session: &mut Session,
+    (job, node): (JobId, NodeId),
+    shard_votes: &ShardVotes,
+) -> Result<(), PostgresError> {
+    let (job, node) = (job.as_bytes().as_slice(), node.0.as_slice());
+    let sql = "DELETE FROM job_ballots b USING job_parts p \
+               WHERE b.job = $1 AND p.job = $1 AND p.node = $2 AND p.claimed @> b.shard";
+    session.execute(sql, &[&job, &node])?;
+    if shard_votes.is_empty() {
+        return Ok(());
+    }
+    let each = shard_votes
+        .iter()
+        .map(|(shard, vote_set)| (number(*shard), vote_set.as_slice()));
+    let (shards, shard_votes): (Vec<i64>, Vec<&[u8]>) = each.unzip();
+    let sql = "INSERT INTO job_ballots (job, node, shard, ballot) \
+               SELECT $1::bytea, $2::bytea, * FROM unnest($3::bigint[], $4::bytea[]) ON CONFLICT (job, shard) \
+               DO UPDATE SET node = excluded.node, ballot = excluded.ballot, given = excluded.given";
+    session.execute(sql, &[&job, &node, &shards, &shard_votes])?;
+    Ok(())
+}
+
+/// Those of the `free` shards that a server may take.
+pub(super) fn without_own(
+    session: &mut Session,
+    (job, node): (JobId, NodeId),
+    free: RangeSetBlaze<u64>,
+) -> Result<RangeSetBlaze<u64>, PostgresError> {
+    let sql = "SELECT coalesce(range_agg(int8range(shard, shard + 1)), '{}')::text AS own FROM job_ballots \
+               WHERE job = $1 AND node = $2 AND given > clock_timestamp() - make_interval(secs => $3)";
+    let (job, node) = (job.as_bytes().as_slice(), node.0.as_slice());
+    let own = session.first(sql, &[&job, &node, &SHUN_SEC], |row| row.set("own"))?;
+    let own = own.unwrap_or_default() & &free;
+    Ok(match own.len() < MAX_WAITING {
+        true => free - own,
+        false => RangeSetBlaze::new(),
+    })
+}
+
+/// Those of the shards that a server was given last.
+pub(super) fn granted(
+    session: &mut Session,
+    (job, node): (JobId, NodeId),
+) -> Result<ShardVotes, PostgresError> {
+    let sql = "SELECT shard, ballot FROM job_ballots b JOIN job_parts p USING (job) \
+               WHERE job = $1 AND p.node = $2 AND p.claimed @> b.shard ORDER BY shard";
+    let (job, node) = (job.as_bytes().as_slice(), node.0.as_slice());
+    session.all(sql, &[&job, &node], |row| {
+        Ok((row.count("shard")?, row.value("ballot")?))
+    })
+}
+
+/// Of a job that has ended.
+pub(super) fn forget(session: &mut Session, job: JobId) -> Result<(), PostgresError> {
+    session.execute(
+        "DELETE FROM job_ballots WHERE job = $1",
+        &[&job.as_bytes().as_slice()],
+    )?;
+    Ok(())
+}

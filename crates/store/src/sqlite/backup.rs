@@ -1,0 +1,421 @@
+//! Backups: a copy of the database that is made while a server writes, and put back.
+//!
+//! A copy counts only once it was read again as a whole. Files and data sets lie in a folder beside it that
+//! is named by it, as they do beside the database. Not here: where one may be written (`target`), how one
+//! takes the place of the database (`placing`), and secrets, which are no part of the database.
+
+mod placing;
+mod target;
+
+use std::collections::BTreeSet;
+use std::path::{Path, PathBuf};
+use std::{fmt, io};
+
+use rusqlite::{Connection, OpenFlags, params};
+use tempfile::{NamedTempFile, PersistError};
+
+use super::errors::{OpenError, classify};
+use super::readers::BUSY_TIMEOUT;
+use super::schema;
+use crate::blob_index::Stored;
+use crate::blobs::BlobDir;
+use crate::data_dir;
+use crate::data_dir::{DataDir, DataDirError};
+use crate::error::StoreError;
+use crate::sqlite::blob_index;
+use target::Target;
+
+/// Why there is no copy. The texts say what to do.
+#[derive(Debug, thiserror::Error)]
+pub enum BackupError {
+    /// Nothing to copy.
+    #[error(
+        "there is no database in the data folder {0}; set DATA_DIR (--data-dir) to that of the server"
+    )]
+    NoDatabase(PathBuf),
+    /// Nothing to restore.
+    #[error("there is no file {0}")]
+    NoFile(PathBuf),
+    /// The place is taken.
+    #[error("{0} exists; choose another name, or replace it with --force")]
+    Exists(PathBuf),
+    /// It would take the place of what a server works with.
+    #[error("{0} is in the data folder, or belongs to what is in it; choose a name elsewhere")]
+    InDataDir(PathBuf),
+    /// Not even `--force` replaces it.
+    #[error("{0} exists and is not a file; choose another name")]
+    NotAFile(PathBuf),
+    /// SQLite would take what is beside the copy for a part of it.
+    #[error("{0} would be taken for a part of the backup; remove it, or choose another name")]
+    Beside(PathBuf),
+    /// Restoring begins with writing over it.
+    #[error("{0} is what a restoration left that was cut short; restore the backup itself")]
+    Draft(PathBuf),
+    /// The file belongs to another program, or to none.
+    #[error("{0} is not a database of this program")]
+    Foreign(PathBuf),
+    /// Written by a later version of this program.
+    #[error("{path} has schema {found}, this program knows up to {known}; use the newer program")]
+    Newer {
+        /// Which file.
+        path: PathBuf,
+        /// In the file.
+        found: usize,
+        /// Known here.
+        known: usize,
+    },
+    /// The file is not what was written.
+    #[error("{path} is damaged: {what}; nothing was changed")]
+    Damaged {
+        /// Which file.
+        path: PathBuf,
+        /// What SQLite says.
+        what: String,
+    },
+    /// A name that SQLite cannot be told.
+    #[error("the name {0} is not UTF-8; choose another")]
+    Name(PathBuf),
+    /// A file cannot be read or written.
+    #[error("cannot write {path}: {cause}")]
+    Write {
+        /// Which file.
+        path: PathBuf,
+        /// What went wrong.
+        cause: io::Error,
+    },
+    /// Anything else that SQLite says.
+    #[error("cannot copy {from} to {to}: {cause}")]
+    Copy {
+        /// Where from.
+        from: PathBuf,
+        /// Where to.
+        to: PathBuf,
+        /// What went wrong.
+        cause: rusqlite::Error,
+    },
+    /// The data folder cannot be used.
+    #[error(transparent)]
+    Folder(#[from] DataDirError),
+}
+
+/// What a copy holds.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+struct Content {
+    schema: usize,
+    jobs: u64,
+    unfinished: u64,
+}
+
+impl fmt::Display for Content {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let Self {
+            schema,
+            jobs,
+            unfinished,
+        } = self;
+        write!(
+            f,
+            "schema {schema}, jobs {jobs}, of which {unfinished} go on"
+        )
+    }
+}
+
+/// The files and data sets that a copy tells of.
+#[derive(Debug)]
+struct Beside {
+    folder: PathBuf,
+    /// As the copy says.
+    known: usize,
+    /// Those that are in the folder.
+    there: usize,
+}
+
+impl fmt::Display for Beside {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let (folder, there) = (self.folder.display(), self.there);
+        let missing = self.known.saturating_sub(there);
+        if there > 0 {
+            writeln!(f, "Files and data sets are in {folder}: {there}.")?;
+        }
+        if missing > 0 {
+            writeln!(
+                f,
+                "Files and data sets are missing in {folder}: {missing}. Who needs them has to send them again."
+            )?;
+        }
+        Ok(())
+    }
+}
+
+/// A backup that was made. Its text tells the operator so.
+#[derive(Debug)]
+pub struct Backup {
+    file: PathBuf,
+    content: Content,
+    beside: Beside,
+}
+
+impl fmt::Display for Backup {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let (file, content) = (self.file.display(), &self.content);
+        writeln!(f, "Wrote {file}: {content}.")?;
+        self.beside.fmt(f)?;
+        if self.beside.there > 0 {
+            writeln!(
+                f,
+                "That folder is a part of the backup: keep both together."
+            )?;
+        }
+        writeln!(
+            f,
+            "Secrets are not in it: keep those of the server as well."
+        )
+    }
+}
+
+/// A backup that is in place. Its text tells the operator so.
+#[derive(Debug)]
+pub struct Restored {
+    file: PathBuf,
+    content: Content,
+    beside: Beside,
+    replaced: Option<PathBuf>,
+}
+
+impl fmt::Display for Restored {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let (file, content) = (self.file.display(), &self.content);
+        writeln!(f, "Restored {file}: {content}.")?;
+        self.beside.fmt(f)?;
+        writeln!(
+            f,
+            "Bans, revocations and uses of invites since it was made are not in it: order again what matters."
+        )?;
+        match &self.replaced {
+            Some(replaced) => writeln!(f, "What was there is kept as {}.", replaced.display()),
+            None => writeln!(
+                f,
+                "Secrets are not in it: put those of the server into the folder as well."
+            ),
+        }
+    }
+}
+
+/// Copies the database of a data folder, as it is at one moment, to a file for its owner alone. A
+/// server may use the folder meanwhile; it does not wait.
+///
+/// # Errors
+/// [`BackupError`]; `file` is then as it was.
+pub fn backup(data_dir: &Path, file: &Path, force: bool) -> Result<Backup, BackupError> {
+    let folder = DataDir(data_dir);
+    let database = folder.database();
+    folder.check_whole()?;
+    if !database.exists() {
+        return Err(BackupError::NoDatabase(data_dir.into()));
+    }
+    let target = Target::new(folder, file, force)?;
+    let written = writing(file);
+    let draft = target.draft().map_err(&written)?;
+    let (ours, beside) = (BlobDir::of(&database), BlobDir::of(file));
+    // Before the copy, as they may go after it; and after it, as some may have come before.
+    beside.add_all_of(&ours).map_err(&written)?;
+    let (content, known) = copy(&database, &draft, file)?;
+    beside.add_all_of(&ours).map_err(&written)?;
+    draft.as_file().sync_all().map_err(&written)?;
+    if force {
+        draft.persist(file).map_err(|error| written(error.error))?;
+    } else {
+        draft
+            .persist_noclobber(file)
+            .map_err(|PersistError { error, .. }| {
+                if error.kind() == io::ErrorKind::AlreadyExists {
+                    BackupError::Exists(file.into())
+                } else {
+                    written(error)
+                }
+            })?;
+    }
+    data_dir::sync_dir(file).map_err(&written)?;
+    Ok(Backup {
+        file: file.into(),
+        content,
+        beside: settle(&beside, &known).map_err(written)?,
+    })
+}
+
+/// Puts the copy in `file` in the place of the database of a data folder. What is there is kept beside
+/// it, with the time in its name.
+///
+/// # Errors
+/// [`BackupError`]; a server uses the folder, or the file is not fit. The database is then as it was.
+/// Where the database cannot be put in place, the same can be done again.
+pub fn restore(data_dir: &Path, file: &Path) -> Result<Restored, BackupError> {
+    if !file.exists() {
+        return Err(BackupError::NoFile(file.into()));
+    }
+    if !file.is_file() {
+        return Err(BackupError::NotAFile(file.into()));
+    }
+    let folder = DataDir(data_dir);
+    let unusable = |cause| folder.unusable(cause);
+    folder.make().map_err(unusable)?;
+    let held = folder.hold()?;
+    if folder.is_restoring(file) {
+        return Err(BackupError::Draft(file.into()));
+    }
+    let draft = folder.restoring().map_err(unusable)?;
+    let (content, known) = copy(file, &draft, &folder.database())?;
+    let (backed_up, ours) = (BlobDir::of(file), BlobDir::of(&folder.database()));
+    let replaced = placing::put_in_place(folder, draft, &backed_up).map_err(unusable)?;
+    held.note_restored().map_err(unusable)?;
+    Ok(Restored {
+        file: file.into(),
+        content,
+        beside: settle(&ours, &known).map_err(unusable)?,
+        replaced,
+    })
+}
+
+/// Removes what a copy does not tell of from the folder beside it.
+fn settle(folder: &BlobDir, known: &BTreeSet<Stored>) -> io::Result<Beside> {
+    Ok(Beside {
+        folder: folder.path().into(),
+        known: known.len(),
+        there: folder.keep_only(known)?,
+    })
+}
+
+fn writing(path: &Path) -> impl Fn(io::Error) -> BackupError {
+    move |cause| BackupError::Write {
+        path: path.into(),
+        cause,
+    }
+}
+
+/// Copies a database as it is at one moment and reads the copy again. `to` is for the texts.
+fn copy(
+    from: &Path,
+    draft: &NamedTempFile,
+    to: &Path,
+) -> Result<(Content, BTreeSet<Stored>), BackupError> {
+    let failed = |cause: rusqlite::Error| {
+        if classify(&cause) == StoreError::Damaged {
+            return damaged(from, cause);
+        }
+        BackupError::Copy {
+            from: from.into(),
+            to: to.into(),
+            cause,
+        }
+    };
+    let path = draft.path();
+    let name = path
+        .to_str()
+        .ok_or_else(|| BackupError::Name(path.into()))?;
+    let source = open(from).map_err(failed)?;
+    known_schema(&source, from)?;
+    let written = source.execute("VACUUM INTO ?1", params![name]);
+    drop(source);
+    // It is there if the disk is full.
+    let _ = std::fs::remove_file(data_dir::journal(path));
+    written.map_err(failed)?;
+    let copy = open(path).map_err(failed)?;
+    check(&copy, from)
+}
+
+fn open(path: &Path) -> rusqlite::Result<Connection> {
+    let flags = OpenFlags::SQLITE_OPEN_READ_ONLY | OpenFlags::SQLITE_OPEN_NO_MUTEX;
+    let connection = Connection::open_with_flags(path, flags)?;
+    connection.busy_timeout(BUSY_TIMEOUT)?;
+    Ok(connection)
+}
+
+/// Reads a copy of `original` as a whole.
+fn check(copy: &Connection, original: &Path) -> Result<(Content, BTreeSet<Stored>), BackupError> {
+    let schema = known_schema(copy, original)?;
+    let found = || -> rusqlite::Result<_> {
+        let verdict: String = copy.query_row("PRAGMA integrity_check(1)", (), |row| row.get(0))?;
+        let sql =
+            "SELECT count(*), count(*) - count(outcome) FROM job_states WHERE outcome IS NOT 5";
+        let (jobs, unfinished) = copy.query_row(sql, (), |row| Ok((row.get(0)?, row.get(1)?)))?;
+        let content = Content {
+            schema,
+            jobs,
+            unfinished,
+        };
+        let known = if schema >= schema::WITH_FILES {
+            blob_index::all(copy)?
+        } else {
+            Vec::new()
+        };
+        Ok((verdict, content, known.into_iter().collect()))
+    };
+    let (verdict, content, known) = found().map_err(|cause| damaged(original, cause))?;
+    if verdict == "ok" {
+        Ok((content, known))
+    } else {
+        Err(damaged(original, verdict))
+    }
+}
+
+/// The schema of one of our databases.
+fn known_schema(connection: &Connection, path: &Path) -> Result<usize, BackupError> {
+    match schema::version(connection) {
+        Ok(0) | Err(OpenError::Foreign) => Err(BackupError::Foreign(path.into())),
+        Ok(version) => Ok(version),
+        Err(OpenError::Newer { found, known }) => Err(BackupError::Newer {
+            path: path.into(),
+            found,
+            known,
+        }),
+        Err(OpenError::Damaged) => Err(damaged(path, "it is cut short, or no database")),
+        Err(error) => Err(damaged(path, error)),
+    }
+}
+
+fn damaged(path: &Path, what: impl fmt::Display) -> BackupError {
+    BackupError::Damaged {
+        path: path.into(),
+        what: what.to_string(),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::Store;
+    use crate::data_dir::DATABASE;
+    use crate::sqlite::SqliteStore;
+
+    /// What a server makes of a data folder that starts and stops.
+    pub(super) fn open_and_close(data_dir: &Path) -> Result<(), OpenError> {
+        let store = SqliteStore::open(data_dir, None, crate::nobody())?;
+        let runtime = tokio::runtime::Builder::new_current_thread()
+            .build()
+            .unwrap();
+        runtime.block_on(store.close()).unwrap();
+        Ok(())
+    }
+
+    #[test]
+    fn what_cannot_be_restored_is_told_of_the_file_and_not_of_the_data_folder() {
+        let folder = tempfile::tempdir().unwrap();
+        let (data, backup_file) = (folder.path().join("data"), folder.path().join("b.db"));
+        open_and_close(&data).unwrap();
+        backup(&data, &backup_file, false).unwrap();
+        let whole = std::fs::read(&backup_file).unwrap();
+        let before = std::fs::read(data.join(DATABASE)).unwrap();
+        for kept in [30_000, 5] {
+            std::fs::write(&backup_file, &whole[..kept]).unwrap();
+            let told = restore(&data, &backup_file).unwrap_err().to_string();
+            assert!(
+                told.contains("b.db") && told.contains("cut short"),
+                "{told}"
+            );
+            assert!(!told.contains("data folder"), "{told}");
+        }
+        let told = restore(&data, folder.path()).unwrap_err().to_string();
+        assert!(told.contains("is not a file"), "{told}");
+        assert_eq!(std::fs::read(data.join(DATABASE)).unwrap(), before);
+    }
+}

@@ -1,0 +1,89 @@
+//! How a restored database takes the place of another: a list of steps, each of which may be the last
+//! that is done. Whoever begins anew finishes what was begun.
+//!
+//! From the first step to the last the copy has a name that says so and since when. As long as it
+//! does, no server opens what is there, and what is set aside gets the same time in its names: so the
+//! parts of a database never part, however often this is cut short. Not here: making the copy.
+
+use std::io;
+use std::path::PathBuf;
+
+use shared::api::IsoTime;
+use tempfile::NamedTempFile;
+
+use crate::blobs::BlobDir;
+use crate::clock::Clock;
+use crate::data_dir::{DataDir, sync_dir, wal, wal_index};
+
+/// A file gets another name, if it is there.
+#[derive(Debug, PartialEq, Eq)]
+struct Step {
+    from: PathBuf,
+    to: PathBuf,
+}
+
+impl Step {
+    fn take(&self) -> io::Result<()> {
+        match std::fs::rename(&self.from, &self.to) {
+            Err(error) if error.kind() != io::ErrorKind::NotFound => Err(error),
+            Err(_) => Ok(()),
+            Ok(()) => sync_dir(&self.to),
+        }
+    }
+}
+
+/// Gives the draft the name of the database of a folder that is locked, and adds its `files` there; the
+/// one that it replaces.
+pub(super) fn put_in_place(
+    folder: DataDir<'_>,
+    draft: NamedTempFile,
+    files: &BlobDir,
+) -> io::Result<Option<PathBuf>> {
+    draft.as_file().sync_all()?;
+    let began = folder.placing()?;
+    let time = time(folder, began.as_deref());
+    let (_, draft) = draft.keep().map_err(|error| error.error)?;
+    let steps = steps(folder, draft, began.as_deref().unwrap_or(&time), &time);
+    let replaced = folder.replaced_at(&time);
+    let (begin, replace) = steps.split_at(2);
+    begin.iter().try_for_each(Step::take)?;
+    let ours = BlobDir::of(&folder.database());
+    if folder.database().exists() || replaced.exists() {
+        BlobDir::of(&replaced).add_all_of(&ours)?;
+    }
+    ours.add_all_of(files)?;
+    replace.iter().try_for_each(Step::take)?;
+    Ok(replaced.symlink_metadata().is_ok().then_some(replaced))
+}
+
+/// The time in the names: since when a copy is about to take its place, else from here on. What was
+/// set aside as a whole keeps its names for itself.
+fn time(folder: DataDir<'_>, began: Option<&str>) -> String {
+    let is_there = |path: PathBuf| path.symlink_metadata().is_ok();
+    let is_taken =
+        |began: &&str| is_there(folder.replaced_at(began)) && is_there(folder.database());
+    let now = || IsoTime(Clock::start().wall()).to_string().replace(':', "");
+    began
+        .filter(|began| !is_taken(began))
+        .map_or_else(now, Into::into)
+}
+
+/// What is committed but not yet in the database goes before it: where the database has gone, no part
+/// of it is left.
+fn steps(folder: DataDir<'_>, draft: PathBuf, began: &str, time: &str) -> [Step; 6] {
+    let database = folder.database();
+    let placing = folder.placing_since(time);
+    let replaced = folder.replaced_at(time);
+    let step = |from: PathBuf, to: PathBuf| Step { from, to };
+    [
+        step(folder.placing_since(began), placing.clone()),
+        step(draft, placing.clone()),
+        step(wal(&database), wal(&replaced)),
+        step(wal_index(&database), wal_index(&replaced)),
+        step(database.clone(), replaced),
+        step(placing, database),
+    ]
+}
+
+#[cfg(test)]
+mod tests;

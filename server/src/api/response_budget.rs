@@ -1,0 +1,119 @@
+//! Large answers stay in memory until they are taken, however slowly: keys share the room for those of clients, and
+//! addresses that for those of workers, and a little for everybody else.
+//!
+//! Not here: answers that are read piece by piece (`stream_room`).
+
+use std::sync::{Arc, OnceLock};
+
+use axum::body::{Body, Bytes, HttpBody};
+use axum::extract::{Request, State};
+use axum::http::request::Parts;
+use axum::middleware::Next;
+use axum::response::{IntoResponse, Response};
+use quota::{Claim, FairQuota};
+use tokio::sync::OwnedSemaphorePermit;
+
+use crate::dispatch::Overloaded;
+use crate::http::problem::ApiError;
+use crate::net::address::AddressBlock;
+use crate::net::proxy::Caller;
+
+/// Shorter ones are not counted: the kernel takes them at once.
+const LARGE_BYTES: u64 = 64 * 1024;
+/// For clients, and as much for workers, in KiB.
+const ROOM_KIB: u32 = 256 * 1024;
+const UNAUTHENTICATED_KIB: usize = 32 * 1024;
+
+/// See the module.
+#[derive(Debug)]
+pub(crate) struct ResponseBudget {
+    keys: FairQuota,
+    workers: FairQuota,
+    strangers: FairQuota,
+}
+
+impl Default for ResponseBudget {
+    fn default() -> Self {
+        Self {
+            keys: FairQuota::new(ROOM_KIB as usize),
+            workers: FairQuota::new(ROOM_KIB as usize),
+            strangers: FairQuota::new(UNAUTHENTICATED_KIB),
+        }
+    }
+}
+
+/// Who has proved to ask.
+#[derive(Debug)]
+pub(crate) enum Requester {
+    Key(Claim),
+    Worker,
+}
+
+type Noted = Arc<OnceLock<Requester>>;
+
+impl Requester {
+    /// Has the answer to a request count for it.
+    pub(crate) fn note(self, request: &Parts) {
+        if let Some(noted) = request.extensions.get::<Noted>() {
+            noted.get_or_init(|| self);
+        }
+    }
+}
+
+/// In an answer: its bytes are in memory anyway.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct InMemory;
+
+/// The connection keeps the bytes after it has dropped their body, so the room goes with them.
+struct Counted {
+    bytes: Bytes,
+    _room: OwnedSemaphorePermit,
+}
+
+impl AsRef<[u8]> for Counted {
+    fn as_ref(&self) -> &[u8] {
+        &self.bytes
+    }
+}
+
+/// Refuses a large answer for which there is no room.
+pub(crate) async fn count(
+    State(room): State<Arc<ResponseBudget>>,
+    mut request: Request,
+    next: Next,
+) -> Response {
+    let (asker, caller) = (Noted::default(), Caller::noted(request.extensions()));
+    let is_question = request.method().is_safe();
+    request.extensions_mut().insert(Arc::clone(&asker));
+    let (head, body) = next.run(request).await.into_parts();
+    let is_own = head.extensions.get::<InMemory>().is_none();
+    let length = body.size_hint().exact();
+    let Some(length) = length.filter(|it| is_own && *it >= LARGE_BYTES) else {
+        return Response::from_parts(head, body);
+    };
+    // The largest fits where little else is under way.
+    let kib = (length / 1024).min(u64::from(ROOM_KIB / 2)) as u32;
+    let of_address = Claim {
+        key: format!("{:?}", AddressBlock::of(caller.address)),
+        has_rivals: true,
+    };
+    let taken = match asker.get() {
+        Some(Requester::Key(claim)) => room.keys.take(claim, kib),
+        Some(Requester::Worker) => room.workers.take(&of_address, kib),
+        None => room.strangers.take(&of_address, kib),
+    };
+    let Ok(_room) = taken else {
+        let why = match is_question || !head.status.is_success() {
+            true => Overloaded::Answers,
+            false => Overloaded::AnswersOfChange,
+        };
+        return ApiError::from(why).into_response();
+    };
+    match axum::body::to_bytes(body, usize::MAX).await {
+        Ok(bytes) => Response::from_parts(
+            head,
+            Body::from(Bytes::from_owner(Counted { bytes, _room })),
+        ),
+        Err(_) => ApiError::Internal.into_response(),
+    }
+}

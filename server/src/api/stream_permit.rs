@@ -1,0 +1,51 @@
+//! Answers that go on for long: each takes room of its key, and ends with that key.
+
+use std::task::Poll;
+use std::time::Duration;
+
+use axum::BoxError;
+use axum::body::{Body, Bytes};
+use futures_util::{Stream, TryStreamExt, stream};
+use tokio::sync::OwnedSemaphorePermit;
+use tokio_util::sync::CancellationToken;
+
+/// Room for one, until it is dropped.
+#[derive(Debug)]
+pub(crate) struct StreamPermit {
+    pub(crate) _permit: OwnedSemaphorePermit,
+    /// Cancelled once the key is removed.
+    pub(crate) removal: CancellationToken,
+    /// How long a key that was replaced is still good.
+    pub(crate) ends_in: Option<Duration>,
+}
+
+impl StreamPermit {
+    /// The answer. Without its key it breaks off: half of it must not look whole.
+    pub(crate) fn body<E: Into<BoxError> + 'static>(
+        self,
+        pieces: impl Stream<Item = Result<Bytes, E>> + Send + 'static,
+    ) -> Body {
+        let mut ended = Box::pin(self.end());
+        let mut pieces = Box::pin(pieces.map_err(Into::into));
+        let mut is_over = false;
+        Body::from_stream(stream::poll_fn(move |context| {
+            if is_over {
+                return Poll::Ready(None);
+            }
+            is_over = ended.as_mut().poll(context).is_ready();
+            match is_over {
+                true => Poll::Ready(Some(Err(BoxError::from("the key is good no more")))),
+                false => pieces.as_mut().poll_next(context),
+            }
+        }))
+    }
+
+    /// Keeps the room until the key is good no more.
+    async fn end(self) {
+        let removed = self.removal.cancelled();
+        match self.ends_in {
+            Some(time) => drop(tokio::time::timeout(time, removed).await),
+            None => removed.await,
+        }
+    }
+}

@@ -1,0 +1,75 @@
+//! Wire format of the reputation changes that nodes send each other.
+
+use scheduler::{Profile, Proof, Reputation, Strikes, TrustScope};
+use serde::{Deserialize, Serialize};
+use shared::api::Language;
+use shared::ids::WorkerId;
+
+/// What has changed of it, as other servers are told. Devices go by their 16 bytes.
+#[derive(Debug, Serialize, Deserialize)]
+pub(crate) struct ReputationUpdate {
+    /// Device, class, language; answers, and their work.
+    proofs: Vec<([u8; 16], u64, Language, u32, u64)>,
+    /// Device; strikes, answers confirmed since, and as which it was refuted.
+    strikes: Vec<([u8; 16], u32, u32, Option<WorkerId>)>,
+}
+
+impl From<Reputation> for ReputationUpdate {
+    fn from(known: Reputation) -> Self {
+        let proofs = known.proofs.into_iter().map(|(skill, proof)| {
+            let device = skill.profile.0.to_le_bytes();
+            (
+                device,
+                skill.class,
+                skill.language,
+                proof.answers,
+                proof.work_us,
+            )
+        });
+        let strikes = known.strikes.into_iter();
+        let strikes =
+            strikes.map(|(device, it)| (device.0.to_le_bytes(), it.count, it.confirmed, it.worker));
+        Self {
+            proofs: proofs.collect(),
+            strikes: strikes.collect(),
+        }
+    }
+}
+
+impl From<ReputationUpdate> for Reputation {
+    fn from(learnt: ReputationUpdate) -> Self {
+        let profile = |device| Profile(u128::from_le_bytes(device));
+        let proofs =
+            learnt
+                .proofs
+                .into_iter()
+                .map(|(device, class, language, answers, work_us)| {
+                    let profile = profile(device);
+                    (
+                        TrustScope {
+                            profile,
+                            class,
+                            language,
+                        },
+                        Proof { answers, work_us },
+                    )
+                });
+        let strikes = learnt
+            .strikes
+            .into_iter()
+            .map(|(device, count, confirmed, worker)| {
+                (
+                    profile(device),
+                    Strikes {
+                        count,
+                        confirmed,
+                        worker,
+                    },
+                )
+            });
+        Self {
+            proofs: proofs.collect(),
+            strikes: strikes.collect(),
+        }
+    }
+}

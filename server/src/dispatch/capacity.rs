@@ -1,0 +1,170 @@
+//! How much may wait for the dispatching task, and how much may run. Who finds no room is told so.
+
+use std::sync::Arc;
+
+use quota::{Claim, FairQuota, QuotaError};
+use shared::job::JobSpec;
+use shared::reduce::Reducer;
+use tokio::sync::{OwnedSemaphorePermit, Semaphore};
+
+use super::Dispatch;
+use crate::limits::sockets::{MAX_MAILBOX_KIB, MAX_MAILBOX_WAIT};
+
+/// Memory for unfinished jobs, in KiB.
+pub(super) const MAX_JOBS_KIB: usize = 1024 * 1024;
+/// What an unfinished job takes beside its code, its args and what its reducer may take, in KiB.
+pub(super) const JOB_KIB: usize = 16;
+
+/// There is no room for more.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
+pub(crate) enum Overloaded {
+    /// Too much waits to be looked at.
+    #[error("the server is overloaded")]
+    Mailbox,
+    /// Too many jobs have not ended.
+    #[error("too many jobs have not ended yet")]
+    Jobs,
+    /// The rest of their room is for other keys.
+    #[error("too many jobs of this key have not ended yet")]
+    OwnJobs,
+    /// Too many clients follow a job.
+    #[error("too many streams are open")]
+    Streams,
+    /// The rest of them is for other keys.
+    #[error("too many streams of this key are open")]
+    OwnStreams,
+    /// Each `limit` is a list of its own.
+    #[error("the cluster is followed with too many different limits")]
+    Lists,
+    /// They wait to be taken.
+    #[error("too many large answers are under way")]
+    Answers,
+    /// The same, of a request that has changed something.
+    #[error("too many large answers are under way; what was sent may have been accepted")]
+    AnswersOfChange,
+    /// Too much waits to be stored.
+    #[error("the store is behind")]
+    Store,
+    /// Other servers take the devices of this one.
+    #[error("this server leaves its devices to the others")]
+    Leaving,
+}
+
+/// Room for workers' frames that wait.
+#[derive(Debug, Clone)]
+pub(super) struct FrameBudget(Arc<Semaphore>);
+
+/// Room for jobs that have not ended, as one key sees it.
+#[derive(Debug, Clone)]
+pub(super) struct JobQuota {
+    shares: Arc<FairQuota>,
+    claim: Claim,
+}
+
+impl Default for FrameBudget {
+    fn default() -> Self {
+        Self(Arc::new(Semaphore::new(MAX_MAILBOX_KIB)))
+    }
+}
+
+impl FrameBudget {
+    /// Waits for room; the largest frame that can be does not wait in vain.
+    pub(super) async fn take(&self, bytes: usize) -> Result<OwnedSemaphorePermit, Overloaded> {
+        let kib = bytes.div_ceil(1024).clamp(1, MAX_MAILBOX_KIB) as u32;
+        let room = Arc::clone(&self.0).acquire_many_owned(kib);
+        room.await.map_err(|_| Overloaded::Mailbox)
+    }
+}
+
+impl Default for JobQuota {
+    fn default() -> Self {
+        Self {
+            shares: Arc::new(FairQuota::new(MAX_JOBS_KIB)),
+            claim: Claim::default(),
+        }
+    }
+}
+
+impl JobQuota {
+    pub(super) fn take(&self, spec: &JobSpec) -> Result<OwnedSemaphorePermit, Overloaded> {
+        let room = self.shares.take(&self.claim, kib_of(spec));
+        room.map_err(|lack| match lack {
+            QuotaError::All => Overloaded::Jobs,
+            QuotaError::Share => Overloaded::OwnJobs,
+        })
+    }
+
+    /// For a job of before: it counts for its key, also beyond the share of that.
+    pub(super) fn take_again(
+        &self,
+        spec: &JobSpec,
+        owner: &str,
+    ) -> Result<OwnedSemaphorePermit, QuotaError> {
+        let claim = Claim {
+            key: owner.to_owned(),
+            has_rivals: false,
+        };
+        self.shares.take(&claim, kib_of(spec))
+    }
+}
+
+impl Dispatch {
+    /// The same handle, whose jobs count for this key.
+    pub(crate) fn for_key(&self, claim: Claim) -> Self {
+        let mut dispatch = self.clone();
+        dispatch.job_quota.claim = claim;
+        dispatch
+    }
+}
+
+/// What waits for room does so for a while only.
+pub(super) async fn in_time<T>(
+    waiting: impl Future<Output = Result<T, Overloaded>>,
+) -> Result<T, Overloaded> {
+    let done = tokio::time::timeout(MAX_MAILBOX_WAIT, waiting).await;
+    done.unwrap_or(Err(Overloaded::Mailbox))
+}
+
+/// Memory that an unfinished job may take, in KiB.
+fn kib_of(spec: &JobSpec) -> u32 {
+    let script = spec.script();
+    let texts = script.map_or(0, |run| run.code.len() + run.args.len());
+    let reducer = spec.reducer().map_or(0, Reducer::max_bytes);
+    let kib = JOB_KIB + (texts + reducer).div_ceil(1024);
+    u32::try_from(kib).unwrap_or(u32::MAX)
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+    use shared::job::{JobLimits, parse_run_js};
+
+    use super::*;
+
+    const LIMITS: JobLimits = JobLimits {
+        max_code_bytes: 1024,
+        max_args_bytes: 1024,
+        default_timeout_ms: 0,
+        max_collect_bytes: 1 << 20,
+    };
+
+    #[test]
+    fn a_job_takes_room_for_all_that_its_reducer_may_add_up() {
+        let names: Vec<String> = (0..1000)
+            .map(|number| format!("field-{number:08}"))
+            .collect();
+        for (fields, kib) in [
+            (json!(["hits", "samples"]), 17..=18),
+            (json!(["*"]), 272..=273),
+            (json!(names), 272..=300),
+        ] {
+            let body = json!({
+                "code": "return 1", "executionModel": "sharded",
+                "shardConfig": {"totalUnits": 2, "unitsPerShard": 1},
+                "reducer": {"type": "sum", "fields": fields},
+            });
+            let spec = parse_run_js(&body, &LIMITS, 7).unwrap();
+            assert!(kib.contains(&kib_of(&spec)), "{}", kib_of(&spec));
+        }
+    }
+}

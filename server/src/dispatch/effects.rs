@@ -1,0 +1,559 @@
+//! Carrying the scheduler's effects out: leaves to the signer, frames to sockets, deltas to the
+//! store.
+
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use scheduler::{
+    Contribution, Delta, Effect, Ending, JobAssignment, JobOutline, Reputation, Scheduler,
+    ShardResults, WorkerView,
+};
+use shared::envelope::{AssignLeaf, Leaf, LeafJob, TimeLeaf};
+use shared::ids::{Digest32, JobId, Nonce, SessionId, WorkerId};
+use shared::job::{JobSpec, Runtimes, SharedText};
+use shared::limits::INLINE_CONTENT_BYTES;
+use shared::wire::{self, ByeReason, DeviceFacts, ProtocolVersion, ToWorker};
+use store::blobs::BlobStore;
+use store::blobs::items::Items;
+use store::clock::Clock;
+use store::{EndedJob, EndedJobs, SessionAction, Sharing, Store, StoreError, StoredJob};
+use tokio::sync::{Notify, mpsc};
+
+use super::event_log::{EventLog, EventNumbers, EventPage};
+use super::moment::Moment;
+use super::ready::ReadyJob;
+use super::running::RunningJobs;
+use super::sessions::Sessions;
+use super::stats::{Live, Look, Stats};
+use super::watchers::Watch;
+use super::worker::{Join, LiveWorker, session_ended};
+use crate::auth::admin_actions::{AdminActions, Dismissed};
+use crate::dispatch::disk_usage;
+use crate::dispatch::running::Brief;
+use crate::dispatch::settings::EventSettings;
+use crate::dispatch::shard_stats::{EndedTallies, Sample, ShardsSnapshot};
+use crate::dispatch::signer::{Assignment, Signer};
+use crate::telemetry::metrics::Metrics;
+
+/// What the task works with.
+#[derive(Debug)]
+pub(crate) struct DispatchParts {
+    /// Lifetime of an assignment, in milliseconds.
+    pub signed_ttl_ms: u64,
+    pub clock: Clock,
+    /// Durable jobs.
+    pub store: Arc<dyn Store>,
+    /// Data sets.
+    pub storage: Arc<BlobStore>,
+    /// Who signs.
+    pub signer: Signer,
+    /// What operators have ordered.
+    pub admin_actions: Arc<AdminActions>,
+    /// Events that are kept.
+    pub events: EventSettings,
+    /// For how long ended jobs are kept; `None` for ever.
+    pub retention: Option<Duration>,
+    pub instruments: Arc<Metrics>,
+    /// What is known of devices.
+    pub reputation: Reputation,
+    /// Told when others have refuted one.
+    pub struck: Arc<Notify>,
+    /// What runs programs in other languages.
+    pub runtimes: Runtimes,
+}
+
+/// Fate of a delta: job, seq, whether it is stored.
+pub(super) type Commit = (JobId, u64, Result<Sharing, StoreError>);
+
+pub(super) struct EffectRunner {
+    parts: DispatchParts,
+    commits: mpsc::UnboundedSender<Commit>,
+    jobs: RunningJobs,
+    sessions: Sessions,
+    stats: Stats,
+    event_log: EventLog,
+    tallies: EndedTallies,
+    /// Workers of other servers that share the jobs.
+    workers_elsewhere: u64,
+}
+
+impl EffectRunner {
+    pub(super) fn new(
+        parts: DispatchParts,
+        commits: mpsc::UnboundedSender<Commit>,
+        ended: EndedJobs,
+    ) -> Self {
+        Self {
+            commits,
+            jobs: RunningJobs::with(parts.runtimes),
+            sessions: Sessions::default(),
+            stats: Stats::open(ended, parts.retention),
+            event_log: EventLog::new(parts.events),
+            tallies: EndedTallies::default(),
+            workers_elsewhere: 0,
+            parts,
+        }
+    }
+
+    pub(super) fn add_job(&mut self, job: ReadyJob) -> JobOutline {
+        let items = self.open_items(&job.spec);
+        let bytes = disk_usage::of_job(&job.spec);
+        let outline = self.jobs.add(job, items);
+        self.count_on_disk(outline.job, bytes);
+        let running = self.jobs.get_mut(outline.job);
+        if let Some(events) = running.and_then(|job| job.events.as_mut())
+            && !outline.reclaim
+        {
+            self.event_log.started(events, self.parts.clock.wall());
+        }
+        outline
+    }
+
+    pub(super) fn forget(&mut self, ended: &StoredJob) {
+        self.tallies.forget(ended.job);
+        if let Some(outcome) = &ended.outcome {
+            let plan = ended.spec.plan();
+            let completed = ended.progress.completed;
+            self.stats
+                .jobs
+                .forget(ended.job, outcome.ending(), plan, completed);
+        }
+    }
+
+    fn open_items(&self, spec: &JobSpec) -> Option<Arc<Items>> {
+        let dataset = spec.program()?.data?.dataset;
+        let opened = self.parts.storage.items(dataset);
+        opened
+            .inspect_err(|error| tracing::error!(%dataset, %error, "a data set cannot be read"))
+            .ok()
+    }
+
+    pub(super) fn events(&self, job: JobId, after: u64, limit: usize) -> Option<EventPage> {
+        let running = self.jobs.get(job).and_then(|job| job.events.as_ref());
+        let next_seq = running.map(EventNumbers::next_seq);
+        self.event_log.page(job, next_seq, after, limit)
+    }
+
+    /// Where the shards of a job are, and what became of them.
+    pub(super) fn shards(&self, job: JobId, scheduler: &Scheduler) -> ShardsSnapshot {
+        let running = self.jobs.get(job);
+        let tally = running.and_then(|running| running.tally.as_ref());
+        match tally.and_then(|tally| tally.running(job, scheduler, self.parts.clock.wall())) {
+            Some(shards) => ShardsSnapshot::Running(Box::new(shards)),
+            None => ShardsSnapshot::Ended(self.tallies.view(job).map(Box::new)),
+        }
+    }
+
+    /// How many workers have contributed to a sharded job that runs.
+    pub(super) fn contributors(&self, job: JobId) -> Option<u64> {
+        Some(self.jobs.get(job)?.tally.as_ref()?.worker_count())
+    }
+
+    /// Results of a job were stored.
+    pub(super) fn note_progress(&mut self, job: JobId, scheduler: &Scheduler) {
+        let now = self.parts.clock.wall();
+        let Some(running) = self.jobs.get_mut(job) else {
+            return;
+        };
+        let tally = running.tally.as_mut().filter(|it| it.wants_sample(now));
+        if let Some((tally, view)) = tally.zip(scheduler.job(job)) {
+            let completed = view.progress.completed;
+            let sample = Sample::of(running.spec.reducer(), &view.reducer_state, completed);
+            tally.note(now, sample);
+        }
+    }
+
+    /// What a job amounts to in the end is told by its last delta alone.
+    fn note_end(&mut self, delta: &Delta) {
+        let running = self.jobs.get_mut(delta.job);
+        let running = running.filter(|_| delta.end.is_some());
+        if let Some(running) = running
+            && let Some(tally) = &mut running.tally
+            && let Some(state) = &delta.reducer_state
+        {
+            tally.note_end(running.spec.reducer(), state);
+        }
+    }
+
+    /// What a job is, and the name of the key that submitted it.
+    pub(super) fn submitted(&self, job: JobId) -> Option<(Arc<JobSpec>, Arc<str>)> {
+        let running = self.jobs.get(job)?;
+        Some((Arc::clone(&running.spec), Arc::clone(&running.owner)))
+    }
+
+    /// Code or args of a job, if it is one for which `may_see` holds.
+    pub(super) fn content(
+        &self,
+        hash: Digest32,
+        may_see: impl FnMut(JobId) -> bool,
+    ) -> Option<SharedText> {
+        let is_seen = self.jobs.with_content(hash).any(may_see);
+        self.jobs.content(hash).filter(|_| is_seen).cloned()
+    }
+
+    pub(super) fn jobs(&self, owner: Option<&str>) -> Vec<JobId> {
+        self.jobs.ids(owner)
+    }
+
+    pub(super) fn watch(&mut self, job: JobId) -> Option<Watch> {
+        self.jobs.watch(job)
+    }
+
+    pub(super) fn worker_rows(&self, views: &[WorkerView]) -> Vec<LiveWorker> {
+        let is_draining = |session| self.is_draining(session);
+        self.sessions
+            .rows(views, self.parts.clock.mono(), is_draining)
+    }
+
+    pub(super) fn look(&mut self, scheduler: &Scheduler) -> Arc<Look> {
+        let now = self.now();
+        let live = Live {
+            scheduler,
+            jobs: &self.jobs,
+            sessions: &self.sessions,
+            admin_actions: &self.parts.admin_actions,
+            has_workers: self.has_workers(),
+        };
+        self.stats.look(live, now)
+    }
+
+    fn now(&self) -> Moment {
+        Moment::now(&self.parts.clock)
+    }
+
+    pub(super) fn has_workers(&self) -> bool {
+        self.sessions.has_sockets() || self.workers_elsewhere > 0
+    }
+
+    /// How many workers the other servers have, and which jobs have ended of late, at any of them.
+    pub(super) fn note_others(&mut self, workers: u64, ended: Vec<EndedJob>) {
+        if (self.workers_elsewhere > 0) != (workers > 0) {
+            self.jobs.all_changed();
+        }
+        self.workers_elsewhere = workers;
+        for job in ended {
+            if self.jobs.get(job.job).is_none() && !self.stats.jobs.lists(job.job) {
+                self.stats.jobs.ended(job, None);
+            }
+        }
+    }
+
+    pub(super) fn attach(&mut self, join: Join) {
+        let was_deserted = !self.has_workers();
+        let now = self.now();
+        let (worker, slots, device) = (join.worker.clone(), join.slots, Arc::clone(&join.device));
+        let has_replaced = self.sessions.attach(join, now.mono);
+        let workers = &mut self.stats.workers;
+        workers.connected(&worker, slots, device, now);
+        if has_replaced {
+            workers.disconnected(&worker, now);
+        }
+        if was_deserted {
+            self.jobs.all_changed();
+        }
+    }
+
+    /// Why a worker that was let in is not wanted any more: something was ordered in between.
+    pub(super) fn objection(&self, join: &Join) -> Option<ByeReason> {
+        if self.sessions.is_leaving() {
+            return Some(ByeReason::ShuttingDown);
+        }
+        let whom = if self.parts.admin_actions.is_banned(join.secret) {
+            Dismissed::Profile(join.secret)
+        } else if self.parts.admin_actions.is_revoked(&join.invite) {
+            Dismissed::Invite(join.invite.clone())
+        } else if self.parts.admin_actions.about(join.session) == Some(SessionAction::End) {
+            Dismissed::Session(join.session)
+        } else {
+            return None;
+        };
+        Some(whom.reason())
+    }
+
+    pub(super) fn is_draining(&self, session: SessionId) -> bool {
+        self.parts.admin_actions.about(session) == Some(SessionAction::Drain)
+    }
+
+    pub(super) fn dismiss(&self, whom: &Dismissed) -> Vec<(SessionId, bool)> {
+        self.sessions.dismiss(whom)
+    }
+
+    pub(super) fn hear(&mut self, session: SessionId, connection: u64) -> bool {
+        self.sessions
+            .hear(session, connection, self.parts.clock.mono())
+    }
+
+    /// Whether a session has a socket. One that has been silent for so long is told to come again.
+    pub(super) fn keeps_socket(&self, session: SessionId, silence: Duration) -> bool {
+        let Some(outbox) = self.sessions.outbox(session) else {
+            return false;
+        };
+        let heard = self.sessions.last_seen(session).unwrap_or_default();
+        if Duration::from_millis(self.parts.clock.mono().since(heard)) >= silence {
+            outbox.dismiss(ByeReason::ShuttingDown);
+        }
+        true
+    }
+
+    pub(super) fn note_round_trip(&mut self, session: SessionId, connection: u64, ms: u32) {
+        self.sessions.note_round_trip(session, connection, ms);
+    }
+
+    pub(super) fn note_device(&mut self, session: SessionId, device: &Arc<DeviceFacts>) {
+        let now = self.now();
+        if let Some(worker) = self.sessions.note_device(session, device) {
+            self.stats.workers.note_device(worker, device, now);
+        }
+    }
+
+    pub(super) fn note_slots(&mut self, session: SessionId, slots: u16) {
+        if let Some(worker) = self.sessions.worker(session) {
+            self.stats.workers.note_slots(worker, slots);
+        }
+    }
+
+    pub(super) fn detach(&mut self, session: SessionId, connection: u64) -> bool {
+        let now = self.now();
+        let is_own = self.sessions.detach(session, connection, now.mono);
+        if is_own && let Some(worker) = self.sessions.worker(session) {
+            self.stats.workers.disconnected(worker, now);
+        }
+        if is_own && !self.has_workers() {
+            self.jobs.all_changed();
+        }
+        is_own
+    }
+
+    /// The sessions that have to go elsewhere.
+    pub(super) fn leave(&mut self) -> Vec<SessionId> {
+        self.sessions.leave()
+    }
+
+    pub(super) fn dismiss_all(&mut self) {
+        self.sessions.dismiss_all();
+        self.jobs.close_watches();
+    }
+
+    pub(super) async fn perform(&mut self, effect: Effect) {
+        match effect {
+            Effect::Welcome { session, unknown } => self.welcome(session, unknown).await,
+            Effect::Assign {
+                session,
+                nonce,
+                jobs,
+            } => self.assign(session, nonce, jobs).await,
+            Effect::Persist(delta) => {
+                self.note_end(&delta);
+                self.persist(delta);
+            }
+            Effect::Dispose { session, disposed } => {
+                if let Some(outbox) = self.sessions.outbox(session) {
+                    outbox.send(&ToWorker::Disposed(disposed));
+                }
+            }
+            Effect::Revoke { session, ranges } => {
+                if let Some(outbox) = self.sessions.outbox(session) {
+                    let frame = wire::encode(&ToWorker::Revoke(ranges));
+                    self.parts.signer.after_leaves(outbox.clone(), frame).await;
+                }
+            }
+            Effect::Contributed {
+                job,
+                contributions,
+                results,
+            } => self.contributed(job, &contributions, results),
+            Effect::JobSwitched { job, is_paused } => {
+                let running = self.jobs.get_mut(job);
+                if let Some(events) = running.and_then(|job| job.events.as_mut()) {
+                    self.event_log
+                        .switched(events, self.parts.clock.wall(), is_paused);
+                }
+            }
+            Effect::JobChanged { job } => {
+                if let Some(running) = self.jobs.get_mut(job) {
+                    running.changed(self.parts.clock.wall());
+                }
+            }
+            Effect::JobEnded {
+                job,
+                completed,
+                failed,
+                ending,
+            } => self.ended(job, completed, failed, ending),
+            Effect::SessionEnded { session } => {
+                if let Some(worker) = self.sessions.end(session) {
+                    self.stats.workers.disconnected(&worker, self.now());
+                    if !self.has_workers() {
+                        self.jobs.all_changed();
+                    }
+                }
+            }
+            Effect::Struck { worker, strikes } => {
+                tracing::warn!(worker.id = %worker, strikes, "others have refuted a worker");
+                self.parts.struck.notify_one();
+            }
+            Effect::Drained { session } => {
+                let reason = match self.sessions.is_leaving() {
+                    // Another server goes on with the session.
+                    true => ByeReason::ShuttingDown,
+                    false => {
+                        self.parts.admin_actions.drained(session);
+                        session_ended()
+                    }
+                };
+                if let Some(outbox) = self.sessions.outbox(session) {
+                    outbox.finish(reason);
+                }
+            }
+        }
+    }
+
+    fn contributed(&mut self, id: JobId, contributions: &[Contribution], results: ShardResults) {
+        let now = self.now();
+        let Some(job) = self.jobs.get_mut(id) else {
+            return;
+        };
+        let (task, plan) = ((&*job.spec).into(), job.spec.plan());
+        for contribution in contributions {
+            self.stats
+                .workers
+                .contributed(task, plan, contribution, now);
+            self.stats.activity.add(contribution.completed, now.mono);
+            job.contributed(&contribution.worker);
+        }
+        if let Some(tally) = &mut job.tally {
+            let slots = |worker: &WorkerId| self.stats.workers.slots(worker);
+            tally.add(contributions, &results, now.mono, slots);
+        }
+        if let Some(events) = &mut job.events {
+            self.event_log
+                .contributed(events, now.wall, contributions, results);
+        }
+    }
+
+    fn ended(&mut self, id: JobId, completed: u64, failed_shards: u64, ending: Ending) {
+        let now = self.now();
+        let Some(mut job) = self.jobs.remove(id) else {
+            return;
+        };
+        if let Some(events) = &mut job.events {
+            self.event_log.ended(events, now.wall, ending);
+        }
+        if let Some(tally) = job.tally.take() {
+            let noted = self.parts.store.note_workers(id, tally.worker_count());
+            tokio::spawn(async move {
+                if let Err(error) = noted.await {
+                    tracing::debug!(job.id = %id, "who computed a job is not stored: {error}");
+                }
+            });
+            self.tallies.add(id, tally, completed, now.wall);
+        }
+        let Brief {
+            name,
+            task,
+            plan,
+            created_at,
+            ..
+        } = job.brief();
+        let ended = EndedJob {
+            job: id,
+            created_at,
+            ended_at: now.wall,
+            kept_from: now.running,
+            name,
+            task,
+            plan,
+            completed,
+            failed_shards,
+            ending,
+        };
+        self.stats.jobs.ended(ended, job.last_worker);
+    }
+
+    async fn welcome(&mut self, session: SessionId, unknown: Vec<Nonce>) {
+        let Some((welcome, challenge)) = self.sessions.welcome(session, unknown) else {
+            return;
+        };
+        let Some(outbox) = self.sessions.outbox(session) else {
+            return;
+        };
+        outbox.send(&ToWorker::Welcome(Box::new(welcome)));
+        let time = Leaf::Time(TimeLeaf {
+            challenge,
+            now: self.parts.clock.signing(),
+        });
+        self.parts.signer.time(outbox.clone(), time).await;
+    }
+
+    async fn assign(&mut self, session: SessionId, nonce: Nonce, jobs: Vec<JobAssignment>) {
+        let (Some(outbox), Some(worker)) = (
+            self.sessions.outbox(session).cloned(),
+            self.sessions.worker(session).cloned(),
+        ) else {
+            return;
+        };
+        let Some(jobs) = self.jobs.leaf_jobs(jobs) else {
+            tracing::error!("an assignment names a job that is not known");
+            return;
+        };
+        let contents = self.inline_contents(session, &jobs);
+        let items = self.jobs.slices(&jobs);
+        let issued_at = self.parts.clock.signing();
+        let leaf = Leaf::Assign(AssignLeaf {
+            version: ProtocolVersion::V1,
+            worker,
+            session,
+            nonce,
+            issued_at,
+            expires_at: issued_at.plus(self.parts.signed_ttl_ms),
+            jobs,
+        });
+        let assignment = Assignment {
+            leaf,
+            contents,
+            items,
+        };
+        self.parts.signer.assign(outbox, assignment).await;
+    }
+
+    /// Short contents that the worker was not sent over this socket yet.
+    fn inline_contents(&mut self, session: SessionId, jobs: &[LeafJob]) -> Vec<String> {
+        let mut texts = Vec::new();
+        for hash in jobs.iter().flat_map(|job| job.task.texts()) {
+            let text = self.jobs.content(hash);
+            let short = text.filter(|text| text.len() <= INLINE_CONTENT_BYTES);
+            if let Some(text) = short
+                && self.sessions.needs_content(session, hash)
+            {
+                texts.push(text.as_str().to_owned());
+            }
+        }
+        texts
+    }
+
+    /// Has so many more bytes of the store count for the key of a job. One that servers share has no bound.
+    fn count_on_disk(&self, job: JobId, bytes: u64) {
+        let is_counted = bytes > 0 && !self.parts.store.may_be_shared();
+        if let Some(running) = self.jobs.get(job).filter(|_| is_counted) {
+            let (results, kept) = (&self.parts.storage.results, self.parts.retention);
+            results.add(job, &running.owner, bytes, kept);
+        }
+    }
+
+    fn persist(&self, delta: Box<Delta>) {
+        let (job, seq) = (delta.job, delta.seq);
+        let commits = self.commits.clone();
+        self.count_on_disk(job, disk_usage::of_delta(&delta));
+        let (instruments, began) = (Arc::clone(&self.parts.instruments), Instant::now());
+        let done = Box::new(move |stored: Result<Sharing, _>| {
+            match &stored {
+                Ok(_) => instruments.commit(began.elapsed()),
+                Err(error) => {
+                    tracing::debug!(job.id = %job, seq, "a delta is not stored: {error}");
+                }
+            }
+            let _ = commits.send((job, seq, stored));
+        });
+        self.parts.store.persist(delta, done);
+    }
+}

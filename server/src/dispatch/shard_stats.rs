@@ -1,0 +1,356 @@
+//! What became of the shards of a job: where the completed ones lie, who computed them, how long they took
+//! and why some failed.
+//!
+//! Lives here: a few additions for each shard whose result was stored, and one [`ShardStats`] a job. Neighbours
+//! share a cell where there are many, so that it takes the same room however large the job is. Not here: how
+//! far a job is (`scheduler`), and its results (`store`).
+
+mod cells;
+mod errors;
+mod history;
+mod presence;
+
+use std::collections::{BTreeMap, VecDeque};
+
+use range_set_blaze::RangeSetBlaze;
+use scheduler::{Contribution, RunningShard, Scheduler, ShardResults};
+use shared::api::{IsoTime, JobShards, ShardCounts, ShardRun, ShardTally, ShardWorker};
+use shared::ids::{JobId, WorkerId};
+use shared::plan::Plan;
+use shared::reduce::{Reducer, ReducerState};
+use shared::time::{Millis, UnixMillis};
+
+use cells::Cells;
+use errors::Errors;
+use history::History;
+use presence::{Brought, Presence};
+
+pub(crate) use errors::same_reason;
+pub(super) use history::Sample;
+
+/// Workers that are listed.
+pub(crate) const MAX_WORKERS: usize = 1_000;
+/// Run times are counted up to so many doublings of a millisecond: two years.
+const RUN_TIMES: usize = 36;
+/// Running shards that are listed.
+pub(crate) const MAX_RUNNING: usize = 100;
+/// Jobs that run and jobs that have ended of which this is remembered: a third of a megabyte each at most.
+const MAX_GOING: usize = 500;
+const MAX_ENDED: usize = 200;
+
+/// What is known of the shards of a job.
+#[derive(Debug)]
+pub(crate) enum ShardsSnapshot {
+    /// It has not ended.
+    Running(Box<JobShards>),
+    /// It has, or never had any; `None` where nothing is remembered.
+    Ended(Option<Box<ShardTally>>),
+}
+
+/// Of a sharded job.
+#[derive(Debug)]
+pub(super) struct ShardStats {
+    cells: Cells,
+    workers: Vec<ShardWorker>,
+    /// In the same order.
+    presences: Vec<Presence>,
+    places: BTreeMap<WorkerId, u16>,
+    errors: Errors,
+    run_times: Vec<u64>,
+    history: History,
+    /// What the shards amount to in the end, once that is under way.
+    end: Option<Sample>,
+    created_at: UnixMillis,
+}
+
+impl ShardStats {
+    /// Of a job of which `completed` was computed before; `None` for one without shards, and where too many
+    /// `others` run.
+    pub(super) fn of(
+        plan: Plan,
+        completed: &RangeSetBlaze<u64>,
+        created_at: UnixMillis,
+        others: usize,
+    ) -> Option<Self> {
+        let total = match plan {
+            Plan::Sharded(sharding) if others < MAX_GOING => sharding.total_shards(),
+            Plan::Single | Plan::Sharded(_) => return None,
+        };
+        Some(Self {
+            cells: Cells::new(total, completed),
+            workers: Vec::new(),
+            presences: Vec::new(),
+            places: BTreeMap::new(),
+            errors: Errors::default(),
+            run_times: Vec::new(),
+            history: History::since(created_at),
+            end: None,
+            created_at,
+        })
+    }
+
+    /// Results were stored, in the order of who contributed them. `slots` tells how many a worker has.
+    pub(super) fn add(
+        &mut self,
+        contributions: &[Contribution],
+        results: &ShardResults,
+        now: Millis,
+        slots: impl Fn(&WorkerId) -> u16,
+    ) {
+        let mut results = results.iter();
+        for own in contributions {
+            let place = self.place_of(own);
+            let completed = usize::try_from(own.completed).unwrap_or(usize::MAX);
+            let mut longest_ms = 0;
+            for (shard, result) in results.by_ref().take(completed) {
+                let run_ms = result.duration_us / 1_000;
+                longest_ms = run_ms.max(longest_ms);
+                let has_failed = !result.has_returned();
+                self.cells.add(shard.0, run_ms, has_failed, place);
+                let doublings = (u64::BITS - run_ms.leading_zeros()) as usize;
+                let doublings = doublings.min(RUN_TIMES - 1);
+                if self.run_times.len() <= doublings {
+                    self.run_times.resize(doublings + 1, 0);
+                }
+                self.run_times[doublings] += 1;
+                if has_failed {
+                    self.errors.add(shard.0, result, &own.worker);
+                }
+            }
+            let at = usize::from(place).wrapping_sub(1);
+            if let Some((row, presence)) = self.workers.get_mut(at).zip(self.presences.get_mut(at))
+                && completed > 0
+            {
+                let brought = Brought {
+                    slots: slots(&own.worker).into(),
+                    run_ms: own.run_us / 1_000,
+                    longest_ms,
+                };
+                row.slot_ms = row.slot_ms.saturating_add(presence.add(now, brought));
+            }
+        }
+    }
+
+    /// Workers that have contributed, as far as they are counted.
+    pub(super) fn worker_count(&self) -> u64 {
+        self.workers.len() as u64
+    }
+
+    /// The place of a worker in the list, from 1, with what it did added there; 0 where there is none.
+    fn place_of(&mut self, own: &Contribution) -> u16 {
+        let place = match self.places.get(&own.worker) {
+            Some(place) => *place,
+            None if self.workers.len() < MAX_WORKERS => {
+                self.workers.push(ShardWorker {
+                    worker_id: own.worker.clone(),
+                    completed: 0,
+                    failed: 0,
+                    units: 0,
+                    run_ms: 0,
+                    slot_ms: 0,
+                });
+                self.presences.push(Presence::default());
+                let place = u16::try_from(self.workers.len()).unwrap_or_default();
+                self.places.insert(own.worker.clone(), place);
+                place
+            }
+            None => return 0,
+        };
+        if let Some(row) = self.workers.get_mut(usize::from(place) - 1) {
+            row.completed += own.completed;
+            row.failed += own.failed;
+            row.units = row.units.saturating_add(own.units);
+            row.run_ms = row.run_ms.saturating_add(own.run_us / 1_000);
+        }
+        place
+    }
+
+    /// Whether it is time to note how far the job is.
+    pub(super) fn wants_sample(&self, now: UnixMillis) -> bool {
+        self.history.wants(now)
+    }
+
+    pub(super) fn note(&mut self, now: UnixMillis, sample: Sample) {
+        self.history.note(now, sample);
+    }
+
+    /// The last delta of the job is on its way to the store, with this state.
+    pub(super) fn note_end(&mut self, reducer: Option<&Reducer>, state: &ReducerState) {
+        // How many there are is known once it is stored.
+        self.end = Some(Sample::of(reducer, state, 0));
+    }
+
+    /// The shards of a job that `scheduler` has; `None` for any other.
+    pub(super) fn running(
+        &self,
+        job: JobId,
+        scheduler: &Scheduler,
+        now: UnixMillis,
+    ) -> Option<JobShards> {
+        let progress = scheduler.job(job)?.progress;
+        let running = scheduler.running(job, MAX_RUNNING).into_iter();
+        Some(JobShards {
+            now: IsoTime(now),
+            created_at: IsoTime(self.created_at),
+            ended_at: None,
+            shards: ShardCounts {
+                total: progress.total,
+                completed: progress.completed,
+                failed: progress.failed,
+            },
+            handed_out: scheduler.handed_out(job)?,
+            in_flight: progress.in_flight,
+            running: running.map(run).collect(),
+            tally: Some(self.view()),
+        })
+    }
+
+    /// As clients see it.
+    pub(super) fn view(&self) -> ShardTally {
+        let (errors, other_errors) = self.errors.view();
+        ShardTally {
+            map: self.cells.view(),
+            workers: self.workers.clone(),
+            errors,
+            other_errors,
+            run_times: self.run_times.clone(),
+            history: self.history.view(),
+        }
+    }
+}
+
+/// How many shards of each cell are completed, in a job of `total`.
+pub(crate) fn done_cells(total: u64, completed: &RangeSetBlaze<u64>) -> Vec<u32> {
+    Cells::new(total, completed).view().done
+}
+
+fn run(running: RunningShard) -> ShardRun {
+    ShardRun {
+        shard: running.shard.0,
+        attempt: running.attempt,
+        worker_id: running.worker,
+        run_ms: running.run_ms,
+        doubled: running.is_doubled,
+    }
+}
+
+/// Those of the jobs that ended last, so that their owners can see what failed.
+#[derive(Debug, Default)]
+pub(super) struct EndedTallies(VecDeque<(JobId, Box<ShardStats>)>);
+
+impl EndedTallies {
+    /// A job has ended with so many shards completed.
+    pub(super) fn add(
+        &mut self,
+        job: JobId,
+        mut tally: Box<ShardStats>,
+        completed: u64,
+        now: UnixMillis,
+    ) {
+        if let Some(end) = tally.end.take() {
+            tally.note(now, end.with(completed));
+        }
+        self.forget(job);
+        self.0.push_back((job, tally));
+        if self.0.len() > MAX_ENDED {
+            self.0.pop_front();
+        }
+    }
+
+    pub(super) fn forget(&mut self, job: JobId) {
+        self.0.retain(|(id, _)| *id != job);
+    }
+
+    pub(super) fn view(&self, job: JobId) -> Option<ShardTally> {
+        let found = self.0.iter().find(|(id, _)| *id == job);
+        found.map(|(_, tally)| tally.view())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use shared::ids::ShardIndex;
+    use shared::plan::Sharding;
+    use shared::wire::{ResultStatus, ShardResult};
+
+    use super::*;
+
+    fn tally(shards: u64) -> ShardStats {
+        let plan = Plan::Sharded(Sharding::new(shards, 1).unwrap());
+        ShardStats::of(plan, &RangeSetBlaze::new(), UnixMillis(0), 0).unwrap()
+    }
+
+    fn returned(ms: u64) -> ShardResult {
+        ShardResult {
+            status: ResultStatus::Returned,
+            duration_us: ms * 1_000,
+            value: Some("1".into()),
+            details: None,
+        }
+    }
+
+    fn add<const N: usize>(
+        tally: &mut ShardStats,
+        contributions: &[Contribution],
+        results: [(ShardIndex, ShardResult); N],
+    ) {
+        tally.add(contributions, &results.into(), Millis(9_000), |_| 1);
+    }
+
+    fn by(worker: &str, completed: u64) -> Contribution {
+        Contribution {
+            worker: worker.parse().unwrap(),
+            completed,
+            failed: 0,
+            units: completed,
+            run_us: completed * 3_000,
+        }
+    }
+
+    #[test]
+    fn results_belong_to_those_who_brought_them() {
+        let mut tally = tally(10);
+        let results = [0, 1, 5].map(|shard| (ShardIndex(shard), returned(3)));
+        add(&mut tally, &[by("a", 2), by("b", 1)], results);
+        let view = tally.view();
+        assert_eq!(view.map.done, [1, 1, 0, 0, 0, 1]);
+        assert_eq!(view.map.worker, [1, 1, 0, 0, 0, 2]);
+        let rows = view.workers.iter();
+        let rows: Vec<_> = rows
+            .map(|it| (it.worker_id.as_str(), it.completed))
+            .collect();
+        assert_eq!(rows, [("a", 2), ("b", 1)]);
+        let times: Vec<_> = view
+            .workers
+            .iter()
+            .map(|it| (it.run_ms, it.slot_ms))
+            .collect();
+        assert_eq!(times, [(6, 6), (3, 3)], "they had one slot, which was busy");
+        assert_eq!(view.run_times, [0, 0, 3], "from 2 to 4 ms");
+    }
+
+    #[test]
+    fn of_too_many_jobs_nothing_is_remembered_and_of_ended_ones_the_last() {
+        let plan = Plan::Sharded(Sharding::new(9, 1).unwrap());
+        let of = |others| ShardStats::of(plan, &RangeSetBlaze::new(), UnixMillis(0), others);
+        assert!(of(MAX_GOING - 1).is_some() && of(MAX_GOING).is_none());
+        let job = |number: usize| JobId::from_random([number as u8; 16]);
+        let mut ended = EndedTallies::default();
+        for number in 0..=MAX_ENDED {
+            ended.add(job(number), Box::new(tally(9)), 9, UnixMillis(1));
+        }
+        assert!(ended.view(job(0)).is_none() && ended.view(job(1)).is_some());
+        ended.forget(job(1));
+        assert!(ended.view(job(1)).is_none());
+    }
+
+    #[test]
+    fn a_thousand_million_shards_take_no_more_room_than_a_few_thousand() {
+        let mut tally = tally(1_000_000_000);
+        let last = [(ShardIndex(999_999_999), returned(0))];
+        add(&mut tally, &[by("a", 1)], last);
+        let map = tally.view().map;
+        assert!(map.done.len() <= 4_096 && map.worker.is_empty());
+        assert_eq!(map.done.last(), Some(&1));
+    }
+}

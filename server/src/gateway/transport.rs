@@ -1,0 +1,43 @@
+//! What carries frames between a worker and its task, whichever way it came.
+
+use axum::extract::ws::{Message, WebSocket};
+
+use crate::gateway::frame_stream::FrameStream;
+
+/// A connection.
+#[expect(
+    clippy::large_enum_variant,
+    reason = "nearly all are of the large one, which a box would only make larger"
+)]
+#[derive(Debug)]
+pub(super) enum Transport {
+    /// As usual.
+    Socket(WebSocket),
+    /// Where no WebSocket passes.
+    Frames(FrameStream),
+}
+
+impl Transport {
+    /// The next message; `None` once the worker is gone.
+    pub(super) async fn recv(&mut self) -> Option<Result<Message, axum::Error>> {
+        match self {
+            Self::Socket(socket) => socket.recv().await,
+            Self::Frames(stream) => stream.recv().await.map(Ok),
+        }
+    }
+
+    pub(super) async fn send(&mut self, message: Message) -> Result<(), axum::Error> {
+        match self {
+            Self::Socket(socket) => socket.send(message).await,
+            Self::Frames(stream) => stream.send(message).await,
+        }
+    }
+
+    /// The worker was let in.
+    pub(super) fn welcome(&self) {
+        match self {
+            Self::Socket(_) => {}
+            Self::Frames(stream) => stream.welcome(),
+        }
+    }
+}

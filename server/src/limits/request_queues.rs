@@ -1,0 +1,69 @@
+//! How many requests of one key are worked on at the same time, where there are other keys.
+//!
+//! Its further ones wait in a line of their own. So the request of another key finds few before it at the store, the
+//! scheduler and the processors, however many one key sends.
+
+use std::time::Duration;
+
+use quota::{Claim, KeyedSemaphore};
+use tokio::sync::oneshot;
+
+/// Requests of a key that have their turn.
+const AT_ONCE: usize = 32;
+/// A request that takes longer goes on without its turn: it waits for something, such as its body or a job's end.
+const LONGEST_TURN: Duration = Duration::from_millis(100);
+
+/// The lines of all keys.
+#[derive(Debug, Default)]
+pub(crate) struct RequestQueues(KeyedSemaphore<String, AT_ONCE>);
+
+/// Ends when it is dropped, or after [`LONGEST_TURN`].
+#[derive(Debug)]
+pub(crate) struct RequestPermit {
+    _end: oneshot::Sender<()>,
+}
+
+impl RequestQueues {
+    /// Waits for a turn; a key without rivals needs none.
+    pub(crate) async fn take(&self, claim: Claim) -> Option<RequestPermit> {
+        if !claim.has_rivals {
+            return None;
+        }
+        let permit = self.0.enter(claim.key).await;
+        let (end, ended) = oneshot::channel();
+        tokio::spawn(async move {
+            let _ = tokio::time::timeout(LONGEST_TURN, ended).await;
+            drop(permit);
+        });
+        Some(RequestPermit { _end: end })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use tokio::time::Instant;
+
+    use super::*;
+
+    #[tokio::test(start_paused = true)]
+    async fn requests_of_a_key_wait_for_its_own_and_not_for_slow_ones() {
+        let (turns, began) = (RequestQueues::default(), Instant::now());
+        let take = |key: &str| {
+            turns.take(Claim {
+                key: key.into(),
+                has_rivals: true,
+            })
+        };
+        let mut held = Vec::new();
+        for _ in 0..AT_ONCE {
+            held.push(take("ada").await);
+        }
+        assert!(take("ben").await.is_some());
+        held.pop();
+        held.push(take("ada").await);
+        assert_eq!(began.elapsed(), Duration::ZERO);
+        take("ada").await;
+        assert_eq!(began.elapsed(), LONGEST_TURN);
+        assert!(turns.take(Claim::default()).await.is_none());
+    }
+}

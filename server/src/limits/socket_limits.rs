@@ -1,0 +1,213 @@
+//! How many sockets an address may have: few that have not said a valid hello, many that have.
+//!
+//! Who has not said it may make us keep little: [`MAX_GREETING`] times [`OWN_BYTES`] and a buffer of
+//! 4 KiB, and [`SHARED_BYTES`], are 64 MiB.
+
+use std::net::IpAddr;
+use std::sync::Arc;
+use std::time::Duration;
+
+use tokio::sync::{OwnedSemaphorePermit, Semaphore};
+use tokio::time::{Instant, sleep};
+
+use crate::limits::keyed_limit::{KeyedLimit, Permit};
+use crate::limits::read_budget::{ReadBudget, SharedReadBudget};
+use crate::net::address::{AddressBlock, Neighbourhood};
+
+/// Joined sockets of one address: a school, or all customers behind a provider's shared address.
+const MAX_JOINED_PER_ADDRESS: usize = 1_000;
+/// Sockets of all addresses that have not said a valid hello. Each ends within seconds.
+const MAX_GREETING: usize = 4_096;
+/// Those of neighbours among them, unless one address may have more.
+const MAX_GREETING_NEARBY: usize = MAX_GREETING / 8;
+/// Bytes that each of them may send: any hello but one with many ranges of attempts.
+const OWN_BYTES: u32 = 8 * 1024;
+/// Bytes that all of them together may send beyond that, for those who come back with much in hand.
+const SHARED_BYTES: usize = 16 * 1024 * 1024;
+
+/// How long a socket waits for a seat before it is refused. A class that opens its pages together has all joined by
+/// then: a greeting takes some tenths of a second.
+const LONGEST_WAIT: Duration = Duration::from_secs(3);
+/// Between two looks for one.
+const LOOK_INTERVAL: Duration = Duration::from_millis(50);
+
+/// Seats for sockets.
+#[derive(Debug)]
+pub(crate) struct SocketLimits {
+    greeting: KeyedLimit,
+    greeting_nearby: KeyedLimit<Neighbourhood>,
+    all_greeting: Arc<Semaphore>,
+    shared_intake: SharedReadBudget,
+    joined: KeyedLimit,
+}
+
+/// The seat of a socket that has not said a valid hello.
+#[derive(Debug)]
+pub(crate) struct Greeting {
+    address: IpAddr,
+    intake: ReadBudget,
+    _place: Permit,
+    _place_nearby: Permit<Neighbourhood>,
+    _permit: OwnedSemaphorePermit,
+}
+
+/// The seat of a socket whose worker has joined. Loopback has as many as it likes: it may be a proxy
+/// that nobody told us of.
+#[derive(Debug)]
+pub(crate) struct Joined {
+    _place: Option<Permit>,
+}
+
+impl SocketLimits {
+    pub(crate) fn new(max_greeting_per_address: usize) -> Self {
+        Self {
+            greeting: KeyedLimit::new(max_greeting_per_address),
+            greeting_nearby: KeyedLimit::new(max_greeting_per_address.max(MAX_GREETING_NEARBY)),
+            all_greeting: Arc::new(Semaphore::new(MAX_GREETING)),
+            shared_intake: SharedReadBudget::new(SHARED_BYTES),
+            joined: KeyedLimit::new(MAX_JOINED_PER_ADDRESS),
+        }
+    }
+
+    /// A seat for a socket that was just opened; `None` if there is none. What may be read from it
+    /// is metered until it joins.
+    pub(crate) fn enter(&self, address: IpAddr, intake: ReadBudget) -> Option<Greeting> {
+        let permit = Arc::clone(&self.all_greeting).try_acquire_owned().ok()?;
+        let block = AddressBlock::of(address);
+        let place = self.greeting.take(block)?;
+        let place_nearby = self.greeting_nearby.take(block.neighbourhood())?;
+        intake.meter(OWN_BYTES, &self.shared_intake);
+        Some(Greeting {
+            address,
+            intake,
+            _place: place,
+            _place_nearby: place_nearby,
+            _permit: permit,
+        })
+    }
+
+    /// As [`SocketLimits::enter`], once there is one; `None` if there is none for a while.
+    pub(crate) async fn enter_soon(&self, address: IpAddr, intake: ReadBudget) -> Option<Greeting> {
+        let deadline = Instant::now() + LONGEST_WAIT;
+        loop {
+            let socket_permit = self.enter(address, intake.clone());
+            if socket_permit.is_some() || Instant::now() >= deadline {
+                return socket_permit;
+            }
+            sleep(LOOK_INTERVAL).await;
+        }
+    }
+
+    /// Whether [`SocketLimits::enter`] would give a seat.
+    pub(crate) fn has_capacity(&self, address: IpAddr) -> bool {
+        let block = AddressBlock::of(address);
+        self.all_greeting.available_permits() > 0
+            && self.greeting.has_capacity(block)
+            && self.greeting_nearby.has_capacity(block.neighbourhood())
+    }
+
+    /// A seat among the joined, for one that has said a valid hello; `None` if there is none.
+    pub(crate) fn join(&self, greeting: &Greeting) -> Option<Joined> {
+        let address = greeting.address;
+        let place = if address.is_loopback() {
+            None
+        } else {
+            Some(self.joined.take(AddressBlock::of(address))?)
+        };
+        greeting.intake.release();
+        Some(Joined { _place: place })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn caller(address: &str) -> IpAddr {
+        address.parse().unwrap()
+    }
+
+    fn enter(socket_limits: &SocketLimits, caller: IpAddr) -> Option<Greeting> {
+        socket_limits.enter(caller, ReadBudget::default())
+    }
+
+    #[test]
+    fn few_sockets_of_an_address_wait_and_many_may_have_joined() {
+        let socket_limits = SocketLimits::new(2);
+        let one = caller("2001:db8::1");
+        let waiting = [
+            enter(&socket_limits, one).unwrap(),
+            enter(&socket_limits, one).unwrap(),
+        ];
+        assert!(
+            enter(&socket_limits, caller("2001:db8::2")).is_none(),
+            "of one network"
+        );
+        assert!(enter(&socket_limits, caller("192.0.2.1")).is_some());
+        let [first, second] = waiting;
+        let mut joined = vec![socket_limits.join(&first).unwrap()];
+        drop(first);
+        let third = enter(&socket_limits, one).unwrap();
+        joined.extend((1..MAX_JOINED_PER_ADDRESS).map(|_| socket_limits.join(&second).unwrap()));
+        assert!(socket_limits.join(&third).is_none());
+        joined.pop();
+        assert!(socket_limits.join(&third).is_some());
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn who_finds_no_seat_gets_the_next_one() {
+        let socket_limits = SocketLimits::new(1);
+        let one = caller("192.0.2.1");
+        let first = enter(&socket_limits, one).unwrap();
+        let next = socket_limits.enter_soon(one, ReadBudget::default());
+        let leaving = async {
+            sleep(LONGEST_WAIT / 2).await;
+            drop(first);
+        };
+        let (next, ()) = tokio::join!(next, leaving);
+        assert!(next.is_some());
+        assert!(
+            socket_limits
+                .enter_soon(one, ReadBudget::default())
+                .await
+                .is_none()
+        );
+    }
+
+    #[test]
+    fn loopback_may_join_without_end_but_waits_like_all() {
+        let socket_limits = SocketLimits::new(1);
+        let local = enter(&socket_limits, caller("127.0.0.1")).unwrap();
+        assert!(!socket_limits.has_capacity(caller("127.0.0.1")));
+        assert!(enter(&socket_limits, caller("127.0.0.1")).is_none());
+        let joined = (0..=MAX_JOINED_PER_ADDRESS).map(|_| socket_limits.join(&local));
+        assert!(joined.collect::<Vec<_>>().iter().all(Option::is_some));
+    }
+
+    #[test]
+    fn all_who_wait_are_bounded() {
+        let socket_limits = SocketLimits::new(usize::MAX);
+        let held: Vec<_> = (0..MAX_GREETING)
+            .map(|_| enter(&socket_limits, caller("192.0.2.1")).unwrap())
+            .collect();
+        assert!(!socket_limits.has_capacity(caller("192.0.2.2")));
+        assert!(enter(&socket_limits, caller("192.0.2.2")).is_none());
+        drop(held);
+        assert!(socket_limits.has_capacity(caller("192.0.2.2")));
+        assert!(enter(&socket_limits, caller("192.0.2.2")).is_some());
+    }
+
+    #[test]
+    fn neighbours_leave_most_places_to_others() {
+        let socket_limits = SocketLimits::new(1);
+        let near = |number: usize| caller(&format!("2001:db8:1:{number:x}::1"));
+        let held: Vec<_> = (0..MAX_GREETING_NEARBY)
+            .map(|number| enter(&socket_limits, near(number)).unwrap())
+            .collect();
+        assert!(!socket_limits.has_capacity(near(held.len())));
+        assert!(enter(&socket_limits, near(held.len())).is_none());
+        assert!(enter(&socket_limits, caller("2001:db8:2::1")).is_some());
+        drop(held);
+        assert!(enter(&socket_limits, near(0)).is_some());
+    }
+}
