@@ -126,7 +126,9 @@ impl ShardStats {
                     run_ms: own.run_us / 1_000,
                     longest_ms,
                 };
-                row.slot_ms = row.slot_ms.saturating_add(presence.add(now, brought));
+                // Results can arrive closer together than they were computed, and a slot is there while it runs.
+                let slot_ms = row.slot_ms.saturating_add(presence.add(now, brought));
+                row.slot_ms = slot_ms.max(row.run_ms);
             }
         }
     }

@@ -35,7 +35,11 @@ async fn a_list_tells_how_many_workers_computed_a_job_also_after_a_restart() {
     let tally = server.client.get(&shards).await.json()["tally"].take();
     let known = tally["workers"].as_array().unwrap();
     for worker in known {
-        assert!(worker["slotMs"].as_u64() > Some(0), "{worker}");
+        assert!(worker["runMs"].as_u64() > Some(0), "{worker}");
+        assert!(
+            worker["slotMs"].as_u64() >= worker["runMs"].as_u64(),
+            "{worker}"
+        );
     }
     // It is stored behind the end of the job.
     while listed(&server.client).await["workers"].is_null() {
