@@ -60,7 +60,8 @@ build() {
 if [ -n "$given" ]; then
     server=$(readlink -f "$given") && [ -f "$server" ] || fail "--binary $given is no file."
     chmod +x "$server"
-elif [ -x "$built" ]; then
+elif [ -x "$built" ] && { [ -z "$needs_build" ] || [ ! "$root/crates/installer/Cargo.toml" -nt "$built" ]; }; then
+    # A binary from before the installer moved to crates/ would not recognise this clone, and would install itself.
     server=$built
 elif [ -z "$needs_build" ] && [ -x "$app_dir/current/cluster-server" ]; then
     server=$app_dir/current/cluster-server

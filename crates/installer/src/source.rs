@@ -117,8 +117,9 @@ impl Source {
     }
 }
 
+/// Checks for two files that every release has had in the same place.
 fn is_clone(folder: &Path) -> bool {
-    ["dev/xtask/Cargo.toml", "crates/installer/Cargo.toml"]
+    ["server/Cargo.toml", "deploy/setup_vps.sh"]
         .iter()
         .all(|file| folder.join(file).is_file())
 }

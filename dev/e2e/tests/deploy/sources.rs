@@ -19,7 +19,7 @@ chmod 755 /usr/local/bin/cargo
 mkdir -p /root/.cargo/bin; rm -f /root/.cargo/bin/cargo; cp /usr/local/bin/cargo /root/.cargo/bin/
 git config --system user.name a; git config --system user.email a@example.org
 git init -q -b main /srv/origin; cd /srv/origin
-mkdir -p dev/xtask crates/installer; touch dev/xtask/Cargo.toml crates/installer/Cargo.toml
+mkdir server deploy; touch server/Cargo.toml deploy/setup_vps.sh
 git add .; git commit -qm first
 git clone -q /srv/origin /srv/clone; chown -R daemon /srv/clone; chown -R daemon /srv/origin
 "#;
@@ -70,10 +70,9 @@ fn told(report: &Value, step: &str) -> String {
 }
 
 #[test]
+#[ignore = "slow; `cargo xtask deploy-matrix` runs it"]
 fn a_clone_is_brought_up_to_date_and_built_by_its_owner() -> Result<()> {
-    let Some(vps) = Vps::in_matrix()? else {
-        return Ok(());
-    };
+    let vps = Vps::with_nginx()?;
     vps.machine.shell(&format!(
         "cp {} /usr/local/lib/real\n{REPOSITORY}",
         vps.binary()
@@ -119,10 +118,9 @@ fn a_clone_is_brought_up_to_date_and_built_by_its_owner() -> Result<()> {
 }
 
 #[test]
+#[ignore = "slow; `cargo xtask deploy-matrix` runs it"]
 fn a_token_in_the_address_of_a_repository_is_seen_nowhere() -> Result<()> {
-    let Some(vps) = Vps::in_matrix()? else {
-        return Ok(());
-    };
+    let vps = Vps::with_nginx()?;
     vps.machine.shell(&format!(
         "cp {} /usr/local/lib/real\n{REPOSITORY}\n{GIT_SERVER}
          echo 'me@home:{{PLAIN}}{TOKEN}' > /etc/nginx/git-users",
@@ -162,10 +160,9 @@ fn a_token_in_the_address_of_a_repository_is_seen_nowhere() -> Result<()> {
 }
 
 #[test]
+#[ignore = "slow; `cargo xtask deploy-matrix` runs it"]
 fn the_client_key_is_shown_at_a_terminal_and_written_nowhere() -> Result<()> {
-    let Some(vps) = Vps::in_matrix()? else {
-        return Ok(());
-    };
+    let vps = Vps::with_nginx()?;
     let server = vps.binary();
     let shown = vps.machine.shell(&format!(
         "script --return --command '{server} deploy --yes --domain localhost --binary {server}' /dev/null"
