@@ -21,8 +21,9 @@ const START_LIMIT: Duration = Duration::from_secs(60);
 const LOOK_INTERVAL: Duration = Duration::from_millis(20);
 const SEARCH_PATH: &str = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin";
 
-/// Runs in namespaces of its own; `$1` is an empty folder, `$2` one that must be seen as well, `$3` has
-/// packages, `$4` is the root that it begins with. Of the services only the journal is started: the others belong to this machine's hardware and users.
+/// Runs in namespaces of its own; `$1` is an empty directory, `$2` the target directory, `$3` has packages, `$4` is
+/// the initial root and `$5` the built pages. `$2` and `$5` may lie under `/tmp` or on another file system, which the
+/// overlay does not show. Only the journal is started: other services belong to the host's hardware and users.
 const BOOT: &str = r#"
 set -e
 mount -t tmpfs tmpfs "$1"
@@ -43,6 +44,8 @@ mount -t tmpfs tmpfs "$root/run"
 mount -t tmpfs tmpfs "$root/tmp"
 mkdir -p "$root/run/lock" "$root$2"
 mount --bind "$2" "$root$2"
+mkdir -p "$root$5"
+mount --bind "$5" "$root$5"
 echo "Dir::Cache::archives \"$3\";" > "$root/etc/apt/apt.conf.d/99-packages-at-hand"
 ip link set lo up
 units=$root/lib/systemd/system
@@ -110,6 +113,7 @@ impl BootedMachine {
             .arg(&built)
             .arg(artifacts::packages_folder(&built))
             .arg(root)
+            .arg(artifacts::root().canonicalize()?.join("dist"))
             .stdout(Stdio::null())
             .stderr(Stdio::piped());
         let process = OwnedProcess::spawn(&mut command).context("cannot run unshare")?;

@@ -37,40 +37,23 @@ ip link set lo up
 exec chroot "$root" "$@"
 "#;
 
-/// Whether there is time for every case (`cargo xtask deploy-matrix`), not only for those of every test run.
-pub fn is_matrix() -> bool {
-    std::env::var_os("DEPLOY_MATRIX").is_some()
-}
-
-/// Whether these packages of Debian's have been fetched for machines. If not, says that a test is left out.
+/// Checks that these Debian packages have been downloaded for test machines.
 ///
 /// # Panics
-/// In the matrix, which leaves nothing out.
-pub fn has_packages(packages: &[&str]) -> bool {
+/// If one is missing.
+pub fn require_packages(packages: &[&str]) {
     let target = artifacts::target_dir().expect("a test is built by cargo");
-    let is_missing = |package: &&&str| archive(&target, package).is_none();
-    let Some(missing) = packages.iter().find(is_missing) else {
-        return true;
-    };
-    let folder = artifacts::packages_folder(&target);
-    let said = format!("no package {missing} in {}", folder.display());
-    assert!(!is_matrix(), "{said}; run `cargo xtask deploy-matrix`");
-    eprintln!("LEFT OUT: {said}; `cargo xtask test` fetches it as root");
-    false
-}
-
-/// As [`run_on_machine`], in the matrix alone.
-///
-/// # Panics
-/// As [`run_on_machine`].
-pub fn run_in_matrix<F: FnOnce()>(packages: &[&str], body: F) {
-    if is_matrix() {
-        run_on_machine(packages, body);
+    for package in packages {
+        assert!(
+            archive(&target, package).is_some(),
+            "package {package} is not in {}: run `cargo xtask test` or `cargo xtask deploy-matrix` as root",
+            artifacts::packages_folder(&target).display()
+        );
     }
 }
 
-/// Runs the body of a test on a machine that has these packages of Debian's, unpacked and not started; nothing where
-/// they have not been fetched. To be the only thing in a test: it starts the test anew, in a process of that machine.
+/// Runs the body of a test on a machine with these Debian packages unpacked but not started. This must be the only
+/// statement of the test, because it starts the test again in a process on that machine.
 ///
 /// # Panics
 /// If the body does, or there can be no machine.
@@ -78,9 +61,7 @@ pub fn run_on_machine<F: FnOnce()>(packages: &[&str], body: F) {
     if std::env::var_os(MARK).is_some() {
         return body();
     }
-    if !has_packages(packages) {
-        return;
-    }
+    require_packages(packages);
     let files = tempfile::tempdir().expect("a folder for its files");
     let target = artifacts::target_dir().expect("a test is built by cargo");
     let test = std::env::current_exe().expect("this program");
@@ -103,7 +84,12 @@ pub fn run_on_machine<F: FnOnce()>(packages: &[&str], body: F) {
         .args(packages.iter().filter_map(|name| archive(&target, name)))
         .args([Path::new("--"), &artifacts::root(), &target])
         .args([Path::new("--"), &test])
-        .args([name_of(&body), "--exact", "--nocapture"])
+        .args([
+            name_of(&body),
+            "--exact",
+            "--include-ignored",
+            "--nocapture",
+        ])
         .env(MARK, "1")
         .stdin(Stdio::null());
     let ended = machine.status().expect("`unshare` is installed");

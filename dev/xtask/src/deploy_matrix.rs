@@ -18,12 +18,23 @@ const PACKAGES: [&str; 8] = [
 /// What those of every test run do.
 const USUAL_PACKAGES: [&str; 3] = ["nginx", "caddy", "squid"];
 
-/// Fetches what the tests of the deployment need that are in every run. Without root they are left out.
+/// The tests of a normal run that need those packages, and so root. Other users get them reported as skipped.
+pub(crate) const NEED_ROOT: [&str; 8] = [
+    "a_location_that_nobody_can_use_is_taken_back",
+    "an_operator_installs_",
+    "doctor::fronts::",
+    "nodes::upgrade::",
+    "_passes_the_path_on_and_its_site_notices_nothing",
+    "the_path_of_another_installation_is_not_taken_from_it",
+    "what_compose_starts_",
+    "what_nginx_does_not_accept_is_taken_back",
+];
+
+/// Downloads the packages for the deployment tests of a normal run, if we are root.
 pub(crate) fn prepare_usual() -> Result<()> {
     if devenv::is_root() {
         return tools::ensure_packages(&USUAL_PACKAGES);
     }
-    println!("LEFT OUT: the tests of the deployment that make machines, as only root can make one");
     Ok(())
 }
 
@@ -45,6 +56,6 @@ pub(crate) fn run() -> Result<()> {
     ];
     let mut command = tools::cargo(tests)?;
     // Each has thousands of sockets or a systemd: one at a time.
-    command.args(["--", "--nocapture", "--test-threads=1"]);
-    tools::run(command.env("DEPLOY_MATRIX", "1"))
+    command.args(["--", "--include-ignored", "--nocapture", "--test-threads=1"]);
+    tools::run(&mut command)
 }

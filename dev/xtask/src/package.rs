@@ -123,7 +123,7 @@ fn try_out(shelf: &Path) -> Result<()> {
         .context("the trial needs Chromium for a volunteer")?;
     let test = ["test", "--locked", "--package=e2e", "--test=package"];
     let mut command = tools::cargo(test)?;
-    command.args(["--", "--nocapture", "--test-threads=1"]);
+    command.args(["--", "--ignored", "--nocapture", "--test-threads=1"]);
     tools::run(command.env("PACKAGES", shelf))
 }
 

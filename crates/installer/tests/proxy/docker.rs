@@ -8,7 +8,7 @@ use std::{fs, thread};
 
 use installer::changes::Changes;
 use installer::proxy::{self, Mode};
-use testkit::machine::run_in_matrix;
+use testkit::machine::run_on_machine;
 
 use crate::files::{below, write};
 use crate::site::{CERTIFICATE, DOMAIN, KEY, PAGE, Site};
@@ -78,8 +78,9 @@ fn check(site: &Site, file: &str, can_cut: bool) {
 }
 
 #[test]
+#[ignore = "slow; `cargo xtask deploy-matrix` runs it"]
 fn nginx_in_a_container_passes_the_path_on() {
-    run_in_matrix(&nginx::PACKAGES, || {
+    run_on_machine(&nginx::PACKAGES, || {
         let site = site();
         let shop = format!(
             "server {{\r\n  listen 443 ssl;\r\n  server_name {DOMAIN};\r\n  ssl_certificate {CERTIFICATE};\r\n  \
@@ -104,8 +105,9 @@ pub(crate) fn start_caddy() {
 }
 
 #[test]
+#[ignore = "slow; `cargo xtask deploy-matrix` runs it"]
 fn caddy_in_a_container_passes_the_path_on() {
-    run_in_matrix(&["caddy"], || {
+    run_on_machine(&["caddy"], || {
         let site = site();
         start_caddy();
         check(&site, ", /etc/caddy/Caddyfile", true);

@@ -7,7 +7,7 @@ use std::process::Command;
 
 use installer::changes::Changes;
 use installer::proxy::{self, Mode};
-use testkit::machine::{run_in_matrix, run_on_machine};
+use testkit::machine::run_on_machine;
 
 use crate::files::{below, write};
 use crate::site::Site;
@@ -55,8 +55,9 @@ fn what_nginx_does_not_accept_is_taken_back() {
 }
 
 #[test]
+#[ignore = "slow; `cargo xtask deploy-matrix` runs it"]
 fn what_caddy_does_not_load_is_taken_back() {
-    run_in_matrix(&["caddy"], || {
+    run_on_machine(&["caddy"], || {
         let site = Site::with_tls();
         let _caddy = caddy::start(&caddy::shop());
         site.wait_for("/", |answer| answer.status == 200);
@@ -85,8 +86,9 @@ fn a_location_that_nobody_can_use_is_taken_back() {
 }
 
 #[test]
+#[ignore = "slow; `cargo xtask deploy-matrix` runs it"]
 fn a_container_that_sees_an_older_file_is_told() {
-    run_in_matrix(&["caddy"], || {
+    run_on_machine(&["caddy"], || {
         let site = docker::site();
         docker::start_caddy();
         site.wait_for("/", |answer| answer.status == 200);

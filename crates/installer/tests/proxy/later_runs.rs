@@ -7,7 +7,7 @@ use std::time::{Duration, Instant};
 
 use installer::changes::Changes;
 use installer::proxy::{self, Mode, Wanted};
-use testkit::machine::{run_in_matrix, run_on_machine};
+use testkit::machine::run_on_machine;
 
 use crate::files::below;
 use crate::{find, nginx, wanted};
@@ -15,8 +15,9 @@ use crate::{find, nginx, wanted};
 const SITE: &str = "server {\n    listen 80;\n    server_name grid.example;\n}\n";
 
 #[test]
+#[ignore = "slow; `cargo xtask deploy-matrix` runs it"]
 fn domain_and_path_can_be_changed_within_a_site() {
-    run_in_matrix(&nginx::PACKAGES, || {
+    run_on_machine(&nginx::PACKAGES, || {
         nginx::start("server {\n    server_name grid.example shop.example;\n}\n");
         let before = below(Path::new("/etc/nginx"));
         let mut wanted = wanted(Mode::Auto);
@@ -62,8 +63,9 @@ fn the_path_of_another_installation_is_not_taken_from_it() {
 }
 
 #[test]
+#[ignore = "slow; `cargo xtask deploy-matrix` runs it"]
 fn a_file_with_two_names_is_changed_once() {
-    run_in_matrix(&nginx::PACKAGES, || {
+    run_on_machine(&nginx::PACKAGES, || {
         fs::create_dir_all("/etc/nginx/sites-enabled").unwrap();
         symlink("../sites-available/shop", "/etc/nginx/sites-enabled/again").unwrap();
         nginx::start(SITE);
@@ -79,8 +81,9 @@ fn a_file_with_two_names_is_changed_once() {
 }
 
 #[test]
+#[ignore = "slow; `cargo xtask deploy-matrix` runs it"]
 fn who_only_looks_waits_for_nobody() {
-    run_in_matrix(&nginx::PACKAGES, || {
+    run_on_machine(&nginx::PACKAGES, || {
         nginx::start(SITE);
         let wanted = wanted(Mode::Auto);
         let found = find(&wanted);

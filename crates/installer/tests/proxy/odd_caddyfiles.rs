@@ -7,7 +7,7 @@ use std::process::{Command, Stdio};
 use installer::changes::Changes;
 use installer::proxy::{self, Mode};
 use testkit::artifacts;
-use testkit::machine::run_in_matrix;
+use testkit::machine::run_on_machine;
 use testkit::process::OwnedProcess;
 
 use crate::files::{below, write};
@@ -62,8 +62,9 @@ fn site() -> Site {
 }
 
 #[test]
+#[ignore = "slow; `cargo xtask deploy-matrix` runs it"]
 fn odd_caddyfiles_are_understood_or_refused() {
-    run_in_matrix(&["caddy"], || {
+    run_on_machine(&["caddy"], || {
         let _upstream = Upstream::start(UPSTREAM);
         write("/etc/caddy/app.conf", "respond /cluster/* mine\n");
         check_all();
@@ -99,8 +100,9 @@ fn check(caddyfile: &str, refusal: Option<&str>) {
 }
 
 #[test]
+#[ignore = "slow; `cargo xtask deploy-matrix` runs it"]
 fn other_names_of_a_caddy_site_keep_the_path() {
-    run_in_matrix(&["caddy"], || {
+    run_on_machine(&["caddy"], || {
         let _upstream = Upstream::start(UPSTREAM);
         let _caddy = start(
             "http://*.example {\n\t@shop host shop.example\n\thandle @shop {\n\t\trespond shop\n\t}\n}\n",

@@ -7,7 +7,7 @@ use std::process::Command;
 
 use installer::changes::Changes;
 use installer::proxy::{self, Mode, Wanted};
-use testkit::machine::run_in_matrix;
+use testkit::machine::run_on_machine;
 
 use crate::files::{below, write};
 use crate::site::Site;
@@ -125,8 +125,9 @@ const ODD: [Odd; 19] = [
 ];
 
 #[test]
+#[ignore = "slow; `cargo xtask deploy-matrix` runs it"]
 fn odd_sites_of_nginx_are_understood_or_refused() {
-    run_in_matrix(&nginx::PACKAGES, || {
+    run_on_machine(&nginx::PACKAGES, || {
         let _upstream = Upstream::start(UPSTREAM);
         for odd in &ODD {
             for (name, text) in odd.files {
@@ -178,8 +179,9 @@ fn check(odd: &Odd) {
 }
 
 #[test]
+#[ignore = "slow; `cargo xtask deploy-matrix` runs it"]
 fn other_names_that_get_the_path_are_told() {
-    run_in_matrix(&nginx::PACKAGES, || {
+    run_on_machine(&nginx::PACKAGES, || {
         let names = "*.shop.example Grid.example blog.example";
         nginx::start(&format!("server {{ server_name {names}; }}"));
         let wanted = wanted(Mode::Auto);
@@ -195,8 +197,9 @@ fn other_names_that_get_the_path_are_told() {
 }
 
 #[test]
+#[ignore = "slow; `cargo xtask deploy-matrix` runs it"]
 fn of_two_at_a_port_the_one_that_can_be_configured_is_meant() {
-    run_in_matrix(&nginx::PACKAGES, || {
+    run_on_machine(&nginx::PACKAGES, || {
         fs::write("/proc/self/comm", "tailscaled").unwrap();
         let _listener = TcpListener::bind("127.0.0.2:443").unwrap();
         nginx::start("server { listen 127.0.0.1:443; server_name grid.example; }");
@@ -206,8 +209,9 @@ fn of_two_at_a_port_the_one_that_can_be_configured_is_meant() {
 }
 
 #[test]
+#[ignore = "slow; `cargo xtask deploy-matrix` runs it"]
 fn who_owns_the_ports_is_named_if_it_cannot_be_configured() {
-    run_in_matrix(&nginx::PACKAGES, || {
+    run_on_machine(&nginx::PACKAGES, || {
         let refused = |wanted: &Wanted| format!("{:#}", proxy::find(wanted).unwrap_err());
         assert!(refused(&wanted(Mode::Auto)).contains("start the web server"));
         assert!(refused(&wanted(Mode::HostNginx)).contains("no nginx listens"));

@@ -10,7 +10,7 @@ use installer::changes::Changes;
 use installer::proxy::{self, Mode};
 use serde_json::json;
 use testkit::artifacts::{self, program};
-use testkit::machine::run_in_matrix;
+use testkit::machine::run_on_machine;
 use testkit::native_worker::{
     WorkerCounters, WorkerOptions, run_worker, signing_key, trivial_kernel,
 };
@@ -28,13 +28,15 @@ const SHARDS: u64 = 400_000;
 const LIMIT: Duration = Duration::from_secs(500);
 
 #[test]
+#[ignore = "slow; `cargo xtask deploy-matrix` runs it"]
 fn workers_come_back_when_an_old_caddy_cuts_them_off() {
-    run_in_matrix(&["caddy"], || reload_with_workers(true));
+    run_on_machine(&["caddy"], || reload_with_workers(true));
 }
 
 #[test]
+#[ignore = "slow; `cargo xtask deploy-matrix` runs it"]
 fn workers_stay_when_a_newer_caddy_is_reloaded() {
-    run_in_matrix(&["caddy"], || {
+    run_on_machine(&["caddy"], || {
         let newer = artifacts::newer_caddy().unwrap();
         fs::copy(newer, "/usr/bin/caddy").unwrap();
         reload_with_workers(false);

@@ -7,7 +7,6 @@ use std::process::Command;
 
 use anyhow::{Context, Result, ensure};
 use serde_json::json;
-use testkit::machine::is_matrix;
 use testkit::{BootedMachine, artifacts};
 
 use crate::vps::{APP_DIR, SERVICE, Vps};
@@ -15,10 +14,8 @@ use crate::vps::{APP_DIR, SERVICE, Vps};
 const HOME: &str = "/home/builder";
 
 #[test]
+#[ignore = "slow; `cargo xtask deploy-matrix` runs it"]
 fn a_clean_debian_builds_from_a_clone() -> Result<()> {
-    if !is_matrix() {
-        return Ok(());
-    }
     let vps = Vps::serving(BootedMachine::boot_from(&artifacts::clean_debian()?)?)?;
     vps.machine.shell("useradd --create-home builder")?;
     bring_toolchain(&vps)?;

@@ -93,10 +93,9 @@ const FAULTS: [Fault; 10] = [
 ];
 
 #[test]
+#[ignore = "slow; `cargo xtask deploy-matrix` runs it"]
 fn a_step_that_fails_leaves_the_machine_as_it_was() -> Result<()> {
-    let Some(vps) = Vps::in_matrix()? else {
-        return Ok(());
-    };
+    let vps = Vps::with_nginx()?;
     let before = vps.traces()?;
     for fault in &FAULTS {
         vps.machine.shell(fault.cause)?;

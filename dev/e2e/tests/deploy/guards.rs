@@ -13,10 +13,9 @@ const GUESSES: u32 = 21;
 const PATIENCE: Duration = Duration::from_secs(60);
 
 #[test]
+#[ignore = "slow; `cargo xtask deploy-matrix` runs it"]
 fn who_tries_client_keys_is_shut_out() -> Result<()> {
-    let Some(vps) = Vps::in_matrix()? else {
-        return Ok(());
-    };
+    let vps = Vps::with_nginx()?;
     vps.install(&["--install-fail2ban", "1"])?;
     for _ in 0..GUESSES {
         // As nginx would pass it on.
@@ -43,10 +42,9 @@ fn who_tries_client_keys_is_shut_out() -> Result<()> {
 }
 
 #[test]
+#[ignore = "slow; `cargo xtask deploy-matrix` runs it"]
 fn ufw_keeps_ssh_and_the_rules_that_are_there() -> Result<()> {
-    let Some(vps) = Vps::in_matrix()? else {
-        return Ok(());
-    };
+    let vps = Vps::with_nginx()?;
     let rules = || vps.machine.shell("ufw status verbose");
     // Nobody listens for SSH: who is in by other means must not be shut out.
     let report = vps.install(&["--enable-ufw", "1"])?;

@@ -9,10 +9,9 @@ use crate::vps::{APP_DIR, SERVICE, URL, Vps};
 const KEEP_KEY: [&str; 2] = ["--rotate-client-key", "0"];
 
 #[test]
+#[ignore = "slow; `cargo xtask deploy-matrix` runs it"]
 fn a_backup_is_made_and_put_back_and_the_doctor_agrees() -> Result<()> {
-    let Some(vps) = Vps::installed()? else {
-        return Ok(());
-    };
+    let vps = Vps::installed()?;
     let api = vps.api()?;
     let early = api.add(1, 2)?;
     let server = format!("cd {APP_DIR}; runuser -u cluster -- current/cluster-server");
@@ -35,10 +34,9 @@ fn a_backup_is_made_and_put_back_and_the_doctor_agrees() -> Result<()> {
 }
 
 #[test]
+#[ignore = "slow; `cargo xtask deploy-matrix` runs it"]
 fn every_secret_can_be_replaced() -> Result<()> {
-    let Some(vps) = Vps::installed()? else {
-        return Ok(());
-    };
+    let vps = Vps::installed()?;
     let env = format!("{APP_DIR}/.env");
     let without = |name: &str| vps.machine.shell(&format!("sed -i /^{name}/d {env}"));
     let restart = || vps.machine.shell(&format!("systemctl restart {SERVICE}"));
@@ -97,10 +95,9 @@ fn every_secret_can_be_replaced() -> Result<()> {
 }
 
 #[test]
+#[ignore = "slow; `cargo xtask deploy-matrix` runs it"]
 fn nginx_is_given_room_for_thousands_of_workers() -> Result<()> {
-    let Some(vps) = Vps::installed()? else {
-        return Ok(());
-    };
+    let vps = Vps::installed()?;
     vps.machine.shell(
         "cd /etc/nginx; sed -i 's/worker_connections .*/worker_connections 20000;/' nginx.conf
          sed -i '1i worker_rlimit_nofile 65536;' nginx.conf; nginx -t; systemctl restart nginx",

@@ -46,10 +46,9 @@ fn check_taken_back(report: &Value) {
 }
 
 #[test]
+#[ignore = "slow; `cargo xtask deploy-matrix` runs it"]
 fn ctrl_c_takes_an_uninstallation_back_until_nothing_can_be() -> Result<()> {
-    let Some(vps) = Vps::in_matrix()? else {
-        return Ok(());
-    };
+    let vps = Vps::with_nginx()?;
     let clean = vps.traces()?;
     vps.install(&[])?;
     let (installed, job) = (vps.lasting_traces()?, vps.api()?.add(2, 3)?);
@@ -67,10 +66,9 @@ fn ctrl_c_takes_an_uninstallation_back_until_nothing_can_be() -> Result<()> {
 }
 
 #[test]
+#[ignore = "slow; `cargo xtask deploy-matrix` runs it"]
 fn ctrl_c_takes_a_rollback_back() -> Result<()> {
-    let Some(vps) = Vps::installed()? else {
-        return Ok(());
-    };
+    let vps = Vps::installed()?;
     let newer = "/root/cluster-server";
     other_version(&vps, newer)?;
     let updated = vps.deploy(&["--binary", newer, "--rotate-client-key", "0"])?;
@@ -90,10 +88,9 @@ fn ctrl_c_takes_a_rollback_back() -> Result<()> {
 }
 
 #[test]
+#[ignore = "slow; `cargo xtask deploy-matrix` runs it"]
 fn who_gives_no_answer_has_agreed_to_nothing() -> Result<()> {
-    let Some(vps) = Vps::in_matrix()? else {
-        return Ok(());
-    };
+    let vps = Vps::with_nginx()?;
     let clean = vps.traces()?;
     let server = vps.binary();
     let ctrl_d = format!(
@@ -106,10 +103,9 @@ fn who_gives_no_answer_has_agreed_to_nothing() -> Result<()> {
 }
 
 #[test]
+#[ignore = "slow; `cargo xtask deploy-matrix` runs it"]
 fn who_loses_the_line_finds_the_work_done() -> Result<()> {
-    let Some(vps) = Vps::in_matrix()? else {
-        return Ok(());
-    };
+    let vps = Vps::with_nginx()?;
     let server = vps.binary();
     vps.machine.shell(&format!(
         "apt-get install -y -q --no-install-recommends sudo; cp {server} /usr/local/lib/real\n{CLONE}"

@@ -8,9 +8,7 @@ use crate::vps::{APP_DIR, JOB_LIMIT, SERVICE, URL, Vps, other_version};
 
 #[tokio::test]
 async fn an_operator_installs_works_rotates_updates_rolls_back_and_uninstalls() -> Result<()> {
-    let Some(vps) = Vps::with_nginx()? else {
-        return Ok(());
-    };
+    let vps = Vps::with_nginx()?;
     let before = vps.traces()?;
 
     // One command.

@@ -9,10 +9,9 @@ const SCRIPT: &str = include_str!("../../../../deploy/setup_vps.sh");
 const PLACE: &str = "/srv/clone/deploy/setup_vps.sh";
 
 #[test]
+#[ignore = "slow; `cargo xtask deploy-matrix` runs it"]
 fn the_script_says_what_is_missing_or_takes_a_binary() -> Result<()> {
-    let Some(vps) = Vps::in_matrix()? else {
-        return Ok(());
-    };
+    let vps = Vps::with_nginx()?;
     vps.machine.shell("mkdir -p /srv/clone/deploy")?;
     std::fs::write(vps.machine.file(PLACE), SCRIPT)?;
     vps.machine

@@ -21,12 +21,10 @@ ls data/cluster-replaced-* && exec /usr/local/lib/real --base-path /elsewhere "$
 "#;
 
 /// A machine with an installation, and the real server at a place that its service can see.
-fn installed() -> Result<Option<Vps>> {
+fn installed() -> Result<Vps> {
     let vps = Vps::installed()?;
-    if let Some(vps) = &vps {
-        let copy = format!("cp {} /usr/local/lib/real", vps.binary());
-        vps.machine.shell(&copy)?;
-    }
+    let copy = format!("cp {} /usr/local/lib/real", vps.binary());
+    vps.machine.shell(&copy)?;
     Ok(vps)
 }
 
@@ -36,10 +34,9 @@ fn write_program(vps: &Vps, path: &str, text: &str) -> Result<()> {
 }
 
 #[test]
+#[ignore = "slow; `cargo xtask deploy-matrix` runs it"]
 fn an_update_that_is_not_well_is_taken_back_by_itself() -> Result<()> {
-    let Some(vps) = installed()? else {
-        return Ok(());
-    };
+    let vps = installed()?;
     let api = vps.api()?;
     let job = api.add(2, 3)?;
     let before = vps.lasting_traces()?;
@@ -64,10 +61,9 @@ fn an_update_that_is_not_well_is_taken_back_by_itself() -> Result<()> {
 }
 
 #[test]
+#[ignore = "slow; `cargo xtask deploy-matrix` runs it"]
 fn a_version_that_cannot_read_the_jobs_gets_those_of_before_the_update() -> Result<()> {
-    let Some(vps) = installed()? else {
-        return Ok(());
-    };
+    let vps = installed()?;
     let api = vps.api()?;
     let early = api.add(1, 2)?;
     let newer = "/usr/local/lib/cluster-server";
@@ -97,10 +93,9 @@ fn a_version_that_cannot_read_the_jobs_gets_those_of_before_the_update() -> Resu
 }
 
 #[test]
+#[ignore = "slow; `cargo xtask deploy-matrix` runs it"]
 fn a_rollback_that_fails_brings_the_newer_jobs_back() -> Result<()> {
-    let Some(vps) = installed()? else {
-        return Ok(());
-    };
+    let vps = installed()?;
     vps.machine.shell(&format!(
         "cd {APP_DIR}; mkdir releases/old; ln -s releases/old previous; install -d -o cluster -m 700 backups
          runuser -u cluster -- current/cluster-server backup --data-dir data backups/before-update.db"

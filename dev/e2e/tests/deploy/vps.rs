@@ -5,7 +5,7 @@ use std::time::Duration;
 use anyhow::{Context, Result, ensure};
 use devenv::is_root;
 use serde_json::Value;
-use testkit::machine::{has_packages, is_matrix};
+use testkit::machine::require_packages;
 use testkit::{ApiClient, BootedMachine, artifacts};
 
 /// What the site answers at `/`.
@@ -34,34 +34,21 @@ pub(crate) struct Vps {
 }
 
 impl Vps {
-    /// As [`Self::with_nginx`], in the matrix alone.
-    pub(crate) fn in_matrix() -> Result<Option<Self>> {
-        if is_matrix() {
-            Self::with_nginx()
-        } else {
-            Ok(None)
-        }
-    }
-
-    /// As [`Self::in_matrix`], with an installation.
-    pub(crate) fn installed() -> Result<Option<Self>> {
-        let vps = Self::in_matrix()?;
-        if let Some(vps) = &vps {
-            vps.install(&[])?;
-        }
+    /// As [`Self::with_nginx`], with the server installed.
+    pub(crate) fn installed() -> Result<Self> {
+        let vps = Self::with_nginx()?;
+        vps.install(&[])?;
         Ok(vps)
     }
 
-    /// With nginx in front. `None` where there can be no machine, which is said.
-    pub(crate) fn with_nginx() -> Result<Option<Self>> {
-        if !is_root() {
-            eprintln!("LEFT OUT: only root can make a machine with a systemd of its own");
-            return Ok(None);
-        }
-        if !has_packages(&["nginx"]) {
-            return Ok(None);
-        }
-        Self::serving(BootedMachine::boot()?).map(Some)
+    /// Boots a machine with nginx in front.
+    pub(crate) fn with_nginx() -> Result<Self> {
+        ensure!(
+            is_root(),
+            "only root can boot a machine with its own systemd"
+        );
+        require_packages(&["nginx"]);
+        Self::serving(BootedMachine::boot()?)
     }
 
     /// With nginx in front and its site.

@@ -5,16 +5,14 @@ use std::process::Command;
 use anyhow::{Result, ensure};
 use testkit::{ServerSetup, artifacts};
 
-use crate::{packages, pi};
+use crate::pi;
 
 /// 32 bytes as base64url.
 const KEY: &str = "AAECAwQFBgcICQoLDA0ODxAREhMUFRYXGBkaGxwdHh8";
 
 #[tokio::test]
+#[ignore = "needs built packages; `cargo xtask package --try` runs it"]
 async fn cargo_installs_both_programs_with_their_pages() -> Result<()> {
-    if packages().is_none() {
-        return Ok(());
-    }
     let folder = tempfile::tempdir()?;
     let mut cargo = Command::new("cargo");
     devenv::forget_package(&mut cargo);

@@ -12,10 +12,9 @@ const CONTEXT: &str = "/context";
 const START_LIMIT: Duration = Duration::from_secs(30);
 
 #[tokio::test]
+#[ignore = "needs built packages; `cargo xtask package --try` runs it"]
 async fn the_image_runs_as_its_dockerfile_says() -> Result<()> {
-    let Some((machine, context)) = machine_for("cluster-server-image", ".tar.gz")? else {
-        return Ok(());
-    };
+    let (machine, context) = machine_for("cluster-server-image", ".tar.gz")?;
     machine.shell(&format!(
         "mkdir {CONTEXT}; tar --extract --file {context} --directory {CONTEXT}"
     ))?;

@@ -14,16 +14,10 @@ use std::path::PathBuf;
 use anyhow::{Context, Result};
 use testkit::{BootedMachine, artifacts};
 
-/// The folder with the packages, if they are to be tried.
-fn packages() -> Option<PathBuf> {
-    std::env::var_os("PACKAGES").map(PathBuf::from)
-}
-
 /// A clean Debian, in whose network we are from now on, and the package there whose name begins and ends so.
-fn machine_for(begin: &str, end: &str) -> Result<Option<(BootedMachine, String)>> {
-    let Some(folder) = packages() else {
-        return Ok(None);
-    };
+fn machine_for(begin: &str, end: &str) -> Result<(BootedMachine, String)> {
+    let folder = std::env::var_os("PACKAGES").map(PathBuf::from);
+    let folder = folder.context("PACKAGES is not set: run `cargo xtask package --try`")?;
     let files = std::fs::read_dir(&folder)?.flatten();
     let mut names = files.map(|file| file.file_name().to_string_lossy().into_owned());
     let name = names.find(|name| name.starts_with(begin) && name.ends_with(end));
@@ -31,5 +25,5 @@ fn machine_for(begin: &str, end: &str) -> Result<Option<(BootedMachine, String)>
     let machine = BootedMachine::boot_from(&artifacts::clean_debian()?)?;
     machine.enter_network()?;
     // A machine sees the folder that is built into.
-    Ok(Some((machine, folder.join(name).display().to_string())))
+    Ok((machine, folder.join(name).display().to_string()))
 }

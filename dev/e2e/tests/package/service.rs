@@ -9,10 +9,9 @@ const URL: &str = "http://127.0.0.1:8080";
 const DATA: &str = "/var/lib/cluster-server";
 
 #[tokio::test]
+#[ignore = "needs built packages; `cargo xtask package --try` runs it"]
 async fn the_debian_package_starts_a_service_and_leaves_nothing() -> Result<()> {
-    let Some((machine, package)) = machine_for("cluster-server_", ".deb")? else {
-        return Ok(());
-    };
+    let (machine, package) = machine_for("cluster-server_", ".deb")?;
     machine.shell(&format!("dpkg --install {package}"))?;
     check(&machine).await?;
     // An update keeps what the operator has set.
@@ -29,10 +28,9 @@ async fn the_debian_package_starts_a_service_and_leaves_nothing() -> Result<()> 
 }
 
 #[tokio::test]
+#[ignore = "needs built packages; `cargo xtask package --try` runs it"]
 async fn the_archive_is_unpacked_and_started() -> Result<()> {
-    let Some((machine, archive)) = machine_for("cluster-0", ".tar.gz")? else {
-        return Ok(());
-    };
+    let (machine, archive) = machine_for("cluster-0", ".tar.gz")?;
     machine.shell(&format!(
         "tar --extract --file {archive} --strip-components=1 --directory /usr/local
          systemctl daemon-reload; systemctl enable --now cluster-server"

@@ -58,11 +58,7 @@ impl Range {
     /// Opens a tab with the pages of `server`, sets the traps, and presses Start.
     pub(crate) async fn open(browser: &Browser, server: HostileServer) -> Result<Self> {
         let invite = server.invite_url();
-        let worker = match WorkerTab::open(browser, &invite).await {
-            Ok(worker) => worker,
-            // The self-test gives up on a browser that takes too long, as a busy machine makes it do.
-            Err(_) => WorkerTab::open(browser, &invite).await?,
-        };
+        let worker = WorkerTab::open(browser, &invite).await?;
         worker.page().evaluate(TRAPS).await?;
         let address = worker.page().evaluate("location.href").await?;
         worker.page().click("#start").await?;
