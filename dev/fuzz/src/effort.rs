@@ -1,56 +1,39 @@
-//! What it takes to read an input: processor time of this thread, and memory at its highest.
+//! Resource bounds for parsing one input: peak memory, and CPU time under libFuzzer.
 
 use peak_alloc::PeakAlloc;
-use rustix::time::{ClockId, clock_gettime};
 
 #[global_allocator]
 static MEMORY: PeakAlloc = PeakAlloc;
 
-/// What any input may take, in microseconds and bytes: some are a few bytes that stand for a lot of work, such as a
-/// misspelt word that is compared with a list.
-const ANY: Effort = Effort {
-    micros: 50_000,
-    bytes: 16 << 20,
-};
-/// What it may take for each of its bytes beside that. The tests are not optimised throughout.
-const A_BYTE: Effort = Effort {
-    micros: 20,
-    bytes: 400,
-};
-
-/// Time and memory.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct Effort {
-    /// Microseconds of the processor.
-    pub micros: u64,
-    /// Bytes that were allocated at the same time.
-    pub bytes: usize,
-}
-
-/// Measures `work`. Other threads must not allocate meanwhile.
-pub fn of(work: impl FnOnce()) -> Effort {
+/// Peak bytes allocated during `work`. Other threads must not allocate meanwhile.
+pub fn peak_bytes(work: impl FnOnce()) -> usize {
     MEMORY.reset_peak_usage();
-    let (before, since) = (MEMORY.current_usage(), micros());
+    let before = MEMORY.current_usage();
     work();
-    Effort {
-        micros: micros() - since,
-        bytes: MEMORY.peak_usage().saturating_sub(before),
-    }
+    MEMORY.peak_usage().saturating_sub(before)
 }
 
-fn micros() -> u64 {
-    let time = clock_gettime(ClockId::ThreadCPUTime);
-    time.tv_sec.unsigned_abs() * 1_000_000 + time.tv_nsec.unsigned_abs() / 1000
+/// The memory that an input of `length` bytes may take. The constant part covers short inputs that stand for a lot of
+/// work, such as a misspelt word that is compared with a word list.
+pub const fn max_bytes(length: usize) -> usize {
+    (16 << 20) + 400 * length
 }
 
-impl Effort {
-    /// What was too much for an input of `length` bytes.
-    pub fn fault(self, length: usize) -> Option<String> {
-        let most = Self {
-            micros: ANY.micros + A_BYTE.micros * length as u64,
-            bytes: ANY.bytes + A_BYTE.bytes * length,
-        };
-        let is_too_much = self.micros > most.micros || self.bytes > most.bytes;
-        is_too_much.then(|| format!("{length} bytes took {self:?}, more than {most:?}"))
-    }
+/// The CPU time that it may take, in microseconds. Only the fuzzer checks this; tests count instructions instead.
+#[cfg(feature = "engine")]
+pub const fn max_micros(length: usize) -> u64 {
+    50_000 + 20 * length as u64
+}
+
+/// CPU time that this thread spends in `work`, in microseconds.
+#[cfg(feature = "engine")]
+pub fn micros(work: impl FnOnce()) -> u64 {
+    use rustix::time::{ClockId, clock_gettime};
+    let now = || {
+        let time = clock_gettime(ClockId::ThreadCPUTime);
+        time.tv_sec.unsigned_abs() * 1_000_000 + time.tv_nsec.unsigned_abs() / 1000
+    };
+    let start = now();
+    work();
+    now() - start
 }

@@ -36,16 +36,17 @@ impl Target {
         TARGETS.iter().find(|target| target.name == name)
     }
 
-    /// Reads an input, which may take no more than it explains.
+    /// Parses an input and returns the peak memory that this took, in bytes.
     ///
     /// # Panics
-    /// If a rule does not hold.
-    pub fn check(&self, input: &[u8]) {
-        let effort = effort::of(|| (self.run)(input));
-        if let Some(fault) = effort.fault(input.len()) {
-            // Somebody else may have had the processor's caches.
-            let again = effort::of(|| (self.run)(input));
-            assert!(again.fault(input.len()).is_none(), "{}: {fault}", self.name);
-        }
+    /// If the target panics, or takes more memory than the input's length explains.
+    pub fn check(&self, input: &[u8]) -> usize {
+        let (name, length) = (self.name, input.len());
+        let bytes = effort::peak_bytes(|| (self.run)(input));
+        assert!(
+            bytes <= effort::max_bytes(length),
+            "{name}: {length} bytes took {bytes} of memory"
+        );
+        bytes
     }
 }

@@ -3,7 +3,7 @@
 
 use std::sync::OnceLock;
 
-use fuzz::{Target, corpus};
+use fuzz::{Target, corpus, effort};
 
 static TARGET: OnceLock<&'static Target> = OnceLock::new();
 
@@ -23,5 +23,8 @@ fn begin() {
 }
 
 libfuzzer_sys::fuzz_target!(init: begin(), |input: &[u8]| {
-    TARGET.get().expect("it has begun").check(input);
+    let target = TARGET.get().expect("it has begun");
+    let is_slow = || effort::micros(|| _ = target.check(input)) > effort::max_micros(input.len());
+    // Measured twice, because another process may have evicted the CPU caches.
+    assert!(!(is_slow() && is_slow()), "{}: too slow for {} bytes", target.name, input.len());
 });
