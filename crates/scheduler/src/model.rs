@@ -2,9 +2,8 @@
 //!
 //! A schedule is a random life of a cluster in virtual time: devices join, lose their connection,
 //! return, freeze, reload, refuse, lie and leave; the store is slow, fails, refuses, and does not know; the
-//! server restarts. After each step the promises of the design are checked: each shard is folded
-//! exactly once (I1), what was disposed as durable is stored (I2), the aggregate is that of a naive
-//! sum (I3), memory is bounded (I7). Then losses stop and every job has to end (I5).
+//! server restarts. After each step, invariants I1, I2, I3 and I7 of `ARCHITECTURE.md` are checked.
+//! Then the failures stop and every job has to end (I5).
 //!
 //! Everything follows from the schedule's seed. One that failed is written on a line of its own into
 //! `tests/seeds.txt`, which is always run. `MODEL_FIRST_SEED` and `MODEL_SCHEDULES` choose others,
@@ -64,7 +63,7 @@ fn random_schedules_hold() {
 
 #[test]
 fn the_same_seed_gives_the_same_trace() {
-    for seed in (1..SCHEDULES).step_by(REPEAT_EVERY as usize) {
+    for seed in (1..setting("MODEL_SCHEDULES", SCHEDULES)).step_by(REPEAT_EVERY as usize) {
         assert_eq!(run(seed), run(seed), "schedule {seed}");
     }
 }

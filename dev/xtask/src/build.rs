@@ -42,7 +42,7 @@ pub(crate) fn for_tests() -> Result<()> {
 
 /// Tests drive the programs as they find them beside themselves. They are built as tests are, and with the whole
 /// workspace: otherwise crates would have other features, and most of it be compiled twice.
-pub(crate) fn programs_for_tests() -> Result<()> {
+fn programs_for_tests() -> Result<()> {
     tools::run(&mut tools::cargo([
         "test",
         "--locked",

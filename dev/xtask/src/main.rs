@@ -21,6 +21,7 @@ mod newer_caddy;
 mod package;
 mod reproduce;
 mod soak;
+mod source;
 mod test;
 mod tidy;
 mod tools;
@@ -50,6 +51,8 @@ enum Command {
     Package(package::Args),
     /// Show the system at work: a server, two browser workers, and pi.
     Demo(demo::Args),
+    /// The five-minute tier: formatting, lints, unit and server tests, short model runs, Chromium smoke tests.
+    Check,
     /// Formatting, lints and every test. Installs what they need.
     Test(test::Args),
     /// Measure the server against baselines of the same run, in release.
@@ -88,6 +91,7 @@ fn main() -> Result<()> {
         Command::Build => build::run(),
         Command::Package(args) => package::run(&args),
         Command::Demo(_) => demo::run(),
+        Command::Check => test::check(),
         Command::Test(args) => test::run(&args),
         Command::Bench(args) => bench::run(&args),
         Command::BenchBrowser => bench::run(&bench::Args::browser()),

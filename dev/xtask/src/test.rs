@@ -1,85 +1,125 @@
-//! `cargo xtask test`: formatting, lints, pages, and every test, in the order in which a fault is
-//! cheapest to find. The test runner comes last, so that its closing lines close the run.
+//! `cargo xtask test` and `cargo xtask check`: formatting, lints and tests, cheapest first.
+//!
+//! The test runner comes last, so that its summary ends the output.
 
-use anyhow::{Context, Result, ensure};
-use devenv::BrowserKind;
+mod prerequisites;
+mod selection;
 
-use crate::{axe, build, clients, deny, deploy_matrix, editor, package, tidy, tools, wasm};
+use std::process::Command;
 
-/// What `cargo xtask test` takes.
+use anyhow::{Result, ensure};
+
+use crate::{build, clients, deny, deploy_matrix, editor, tidy, tools, wasm};
+use selection::Target;
+
+/// Arguments of `cargo xtask test`.
 #[derive(Debug, clap::Args)]
 pub(crate) struct Args {
-    /// Only the tests whose names hold this text; formatting and lints are left out then.
+    /// Build and run only the tests whose names contain this text, without formatting and lints.
     filter: Option<String>,
 }
 
-/// Crates that are compiled for browsers as well.
+/// Crates that are also compiled for browsers.
 const PAGE_CRATES: [&str; 2] = ["--package=worker-wasm", "--package=client-wasm"];
 
-/// Runs everything; the first fault ends it.
+/// The integration tests of `check`. Its profile in `.config/nextest.toml` picks among their tests.
+const QUICK_TARGETS: [&str; 3] = ["--test=server", "--test=joined", "--test=e2e"];
+
+/// Short runs of the randomised tests. The joined model needs this many to see every kind of failure.
+const QUICK_SIZES: [(&str, &str); 2] = [("MODEL_SCHEDULES", "100"), ("JOINED_SCHEDULES", "200")];
+
+/// Runs `cargo xtask test`.
 pub(crate) fn run(args: &Args) -> Result<()> {
-    tools::ensure_wasm_target()?;
-    for kind in BrowserKind::USUAL {
-        tools::ensure_browser(kind)?
-            .with_context(|| format!("the browser tests need it: {}", kind.how_to_get()))?;
-    }
+    args.filter.as_deref().map_or_else(everything, matching)
+}
+
+/// Runs `cargo xtask check`.
+pub(crate) fn check() -> Result<()> {
     ensure!(
-        tools::ensure_node()?,
-        "the test of a client in JavaScript needs Node 20 or newer: install it"
+        has_nextest(),
+        "`check` needs cargo-nextest: cargo install --locked cargo-nextest"
     );
-    ensure!(
-        tools::ensure_faketime()?,
-        "the tests of the server need libfaketime to set its clock: install `faketime`"
-    );
-    ensure!(
-        tools::ensure_postgres()?,
-        "the tests of the store need PostgreSQL's programs: install `postgresql`"
-    );
-    ensure!(
-        tools::ensure_systemd_analyze()?,
-        "the tests of the deployment need systemd-analyze: install `systemd`"
-    );
-    tools::step("accessibility checker", axe::ensure)?;
-    tools::step("tools of the clients", clients::ensure)?;
-    tools::step("judge of the bill of materials", || {
-        package::ensure_judge().map(drop)
-    })?;
-    tools::step("packages for test machines", deploy_matrix::prepare_usual)?;
-    if args.filter.is_none() {
-        tools::step("formatting", formatting)?;
-        tools::step("tidy", tidy::run)?;
-        tools::step("dependencies", deny::check_with_kept)?;
-        tools::step("lints of the clients", clients::lint)?;
-        tools::step("editor of the client page", editor::check)?;
-    }
-    tools::step("pages", || wasm::run(&wasm::Args::default()))?;
-    if args.filter.is_none() {
-        tools::step("lints", lints)?;
-    }
-    tools::step("programs", build::programs_for_tests)?;
+    tools::step("prerequisites", prerequisites::for_check)?;
+    tools::step("formatting", formatting)?;
+    tools::step("tidy", tidy::run)?;
+    tools::step("lints", native_lints)?;
+    tools::step("pages", wasm::quick)?;
+    let mut command = tools::cargo(["nextest", "run", "--profile=check", "--locked"])?;
+    command
+        .args(["--workspace", "--lib", "--bins"])
+        .args(QUICK_TARGETS);
+    tools::run(command.envs(QUICK_SIZES))
+}
+
+fn everything() -> Result<()> {
+    tools::step("prerequisites", prerequisites::for_everything)?;
+    tools::step("formatting", formatting)?;
+    tools::step("tidy", tidy::run)?;
+    tools::step("dependencies", deny::check_with_kept)?;
+    tools::step("lints of the clients", clients::lint)?;
+    tools::step("dashboard editor", editor::check)?;
+    tools::step("lints", native_lints)?;
+    tools::step("lints for wasm32", wasm_lints)?;
+    build::for_tests()?;
     println!("== tests");
-    tests(args.filter.as_deref())
+    tools::run(&mut runner(&["--workspace".into()], None)?)
+}
+
+fn matching(filter: &str) -> Result<()> {
+    let targets = selection::containing(filter)?;
+    ensure!(!targets.is_empty(), "no test has {filter:?} in its name");
+    let is_in = |packages: &[&str]| targets.iter().any(|it| packages.contains(&&*it.package));
+    if is_in(&["e2e", "benchmarks", "installer", "xtask"]) {
+        prerequisites::for_everything()?;
+    } else if is_in(&["cluster-server", "store", "fuzz"]) {
+        prerequisites::for_server()?;
+    }
+    if is_in(&["e2e", "benchmarks", "cluster-server"]) {
+        wasm::run(&wasm::Args::default())?;
+    }
+    let arguments = selection::cargo_arguments(&targets);
+    if targets.iter().any(Target::drives_binaries) {
+        let mut build = tools::cargo(["build", "--locked", "--bins"])?;
+        tools::run(build.args(&arguments))?;
+    }
+    tools::run(&mut runner(&arguments, Some(filter))?)
 }
 
 fn formatting() -> Result<()> {
     tools::run(&mut tools::cargo(["fmt", "--all", "--check"])?)
 }
 
-fn lints() -> Result<()> {
-    let deny = ["--", "--deny=warnings"];
-    let native = ["clippy", "--locked", "--workspace", "--all-targets"];
-    tools::run(tools::cargo(native)?.args(deny))?;
-    let mut pages = tools::cargo(["clippy", "--locked", "--target", tools::WASM_TARGET])?;
-    tools::run(pages.args(PAGE_CRATES).args(deny))
+fn native_lints() -> Result<()> {
+    clippy(&["--workspace", "--all-targets"])
 }
 
-fn tests(filter: Option<&str>) -> Result<()> {
-    let has_nextest = tools::is_installed("cargo-nextest");
-    let runner: &[&str] = if has_nextest {
-        &["nextest", "run", "--no-fail-fast"]
+fn wasm_lints() -> Result<()> {
+    clippy(&[["--target", tools::WASM_TARGET], PAGE_CRATES].concat())
+}
+
+fn clippy(selection: &[&str]) -> Result<()> {
+    let mut command = tools::cargo(["clippy", "--locked"])?;
+    tools::run(command.args(selection).args(["--", "--deny=warnings"]))
+}
+
+fn has_nextest() -> bool {
+    tools::is_installed("cargo-nextest")
+}
+
+/// The command that runs the tests of the selected cargo targets.
+fn runner(selection: &[String], filter: Option<&str>) -> Result<Command> {
+    let runner: &[&str] = if has_nextest() {
+        &["nextest", "run"]
     } else {
-        &["test", "--no-fail-fast"]
+        &["test"]
     };
     let mut command = tools::cargo(runner)?;
-    tools::run(command.args(["--locked", "--workspace"]).args(filter))
+    command.args(["--no-fail-fast", "--locked"]);
+    command.args(selection).args(filter);
+    if !devenv::is_root() {
+        println!("skipping the deployment tests, which need root");
+        let skipped = deploy_matrix::NEED_ROOT.map(|name| ["--skip", name]);
+        command.arg("--").args(skipped.concat());
+    }
+    Ok(command)
 }

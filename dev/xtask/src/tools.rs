@@ -132,6 +132,11 @@ pub(crate) fn ensure_faketime() -> Result<bool> {
     Ok(is_installed("faketime") || (install("faketime")? && is_installed("faketime")))
 }
 
+/// Installs Valgrind if it is missing and we can. Returns whether it is there.
+pub(crate) fn ensure_valgrind() -> Result<bool> {
+    Ok(is_installed("valgrind") || (install("valgrind")? && is_installed("valgrind")))
+}
+
 /// Sees to it that PostgreSQL's programs are there, of which tests start servers of their own; likewise. Whether
 /// they are. The package would make and start one for the whole machine, unless it is told not to.
 pub(crate) fn ensure_postgres() -> Result<bool> {
