@@ -30,6 +30,7 @@ mod text;
 mod time;
 mod workers;
 
+pub use crate::spec::language::Language;
 pub use checked::{Checked, WrongResults};
 pub use choice::UnknownChoice;
 pub use datasets::{
@@ -60,7 +61,7 @@ pub use reduced::{
     AggregateObject, AggregateValue, AggregateView, DerivedRatios, ReducedResult, ReducerView,
 };
 pub use results::{ItemError, ItemsResult, RESULT_FORMATS, ResultLine, ResultsEnd};
-pub use run::{KnownRow, Language, PackageList, PackageView, RedundancyName, RunRequest};
+pub use run::{KnownRow, PackageList, PackageView, RedundancyName, RunRequest};
 pub use service::{
     AuthCheck, Connection, CustomJobLimits, Health, ProxiesTrusted, PublicConfig, WorkerEntry,
 };

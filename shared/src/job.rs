@@ -5,31 +5,25 @@
 //! (`reduce`), and what becomes of a job (scheduler).
 //! A [`JobSpec`] is proof of its rules: nothing behind the API checks them again.
 
-mod adjust;
 mod error;
 mod number;
-pub(crate) mod policy;
-pub(crate) mod program;
 mod program_request;
-pub(crate) mod redundancy;
 mod request;
-pub(crate) mod spec;
 #[cfg(test)]
 mod tests;
-pub(crate) mod text;
 
-pub use adjust::{Capacity, FanOut, RAN_AS_A_WHOLE, advice, downgrade};
-pub use error::JobRequestError;
-pub use number::typed_integer;
-pub use policy::{OnShardError, Policy, Priority};
-pub use program::{
+pub use crate::spec::adjust::{Capacity, FanOut, RAN_AS_A_WHOLE, advice, downgrade};
+pub use crate::spec::kinds::{Operands, RunJs};
+pub use crate::spec::policy::{OnShardError, Policy, Priority};
+pub use crate::spec::program::{
     Data, JobFile, PROGRAM_FILE, Program, RUNTIME_FILE, Runtimes, WHEELS, files_of_items,
     names_files, read_file_list,
 };
+pub use crate::spec::redundancy::{CheckRule, KnownResult, Redundancy};
+pub use crate::spec::text::SharedText;
+pub use error::JobRequestError;
+pub use number::typed_integer;
 pub use program_request::{Found, Package, ProgramRefused, ProgramRequest, Source};
-pub use redundancy::{CheckRule, KnownResult, Redundancy};
 pub use request::{JobLimits, parse_add, parse_run_js};
-pub use spec::{Operands, RunJs};
-pub use text::SharedText;
 
 pub use crate::task::JobSpec;

@@ -23,6 +23,7 @@ pub mod rng;
 pub mod secrets;
 pub mod session;
 mod sorted_map;
+mod spec;
 pub mod sse;
 pub mod task;
 pub mod time;

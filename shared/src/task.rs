@@ -14,16 +14,16 @@ use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
 
-use crate::api::Language;
 use crate::ids::Digest32;
-use crate::job::policy::Policy;
-use crate::job::program::{Program, Runtimes};
-use crate::job::redundancy::{KnownResult, Redundancy};
-use crate::job::spec::{Operands, RunJs};
-use crate::job::text::SharedText;
 use crate::limits::{MAX_ADD_OPERAND, MAX_SAFE_INTEGER};
 use crate::plan::{Plan, RandomMode};
 use crate::reduce::Reducer;
+use crate::spec::kinds::{Operands, RunJs};
+use crate::spec::language::Language;
+use crate::spec::policy::Policy;
+use crate::spec::program::{Program, Runtimes};
+use crate::spec::redundancy::{KnownResult, Redundancy};
+use crate::spec::text::SharedText;
 use crate::wire::{ResultStatus, ShardResult};
 
 /// A job as it was accepted. Its postcard encoding is stored: a variant is added at the end, and

@@ -24,13 +24,12 @@ use shared::ids::{AttemptId, SessionId, WorkerId};
 use shared::job::{CheckRule, KnownResult, Redundancy};
 use shared::wire::ShardResult;
 
+use crate::checks::unchecked::{UncheckedQueue, Waited};
+use crate::config::MAX_REFUSERS;
 use crate::estimate::CheckStats;
 use crate::event::{Profile, VoterId};
-use crate::job::MAX_REFUSERS;
 use crate::pending_shards::Holder;
 use crate::trust::{Proof, Trust, TrustScope};
-
-use crate::checks::unchecked::{UncheckedQueue, Waited};
 use dissent::Dissent;
 use vote_set::{Vote, blamed, difference, excerpt, is_contradictory, is_exhausted, is_unanimous};
 

@@ -44,3 +44,6 @@ impl SchedulerConfig {
         total_shards.min(self.reserve_block)
     }
 }
+
+/// Workers that are remembered for not wanting a job; others are asked again.
+pub(crate) const MAX_REFUSERS: usize = 4096;

@@ -13,20 +13,12 @@ use shared::ids::JobId;
 
 use crate::event::Owner;
 use crate::job::Job;
-use crate::rounds::Round;
+use crate::queue_position::QueuePosition;
+use crate::rounds::JobsRound;
 use crate::session::FULL;
 
 /// Virtual time that a turn of weight 1 takes.
 const STRIDE: u64 = 1 << 20;
-
-/// A place in a line.
-#[derive(Debug, Default)]
-pub(crate) struct QueuePosition {
-    /// `None` while there is nothing to hand out.
-    pub(crate) place: Option<u64>,
-    /// The earliest next one, once there was one: what was had is not given again.
-    earliest: Option<u64>,
-}
 
 #[derive(Debug)]
 struct Queue<T> {
@@ -91,13 +83,6 @@ struct Account {
     weight: u64,
     /// Slots that its jobs keep busy, in millionths.
     load: u64,
-}
-
-/// Where a worker's last look at them ended that found nothing.
-#[derive(Debug, Default)]
-pub(crate) struct JobsRound {
-    owners: Round<(u64, Owner)>,
-    jobs: BTreeMap<Owner, Round<(u64, JobId)>>,
 }
 
 impl FairQueue {

@@ -25,27 +25,25 @@ use shared::wire::Disposition;
 
 use crate::candidates::{Active, Candidates};
 use crate::checks::Checks;
+use crate::config::MAX_REFUSERS;
 use crate::event::{
     BlockedReason, Command, JobEnd, JobKind, JobOutline, JobProgress, JobView, Owner,
     QuotaExceeded, VoterId,
 };
-use crate::fair_queue::QueuePosition;
 use crate::ledger::{Ledger, Pending, Uncommitted, Verdict};
 use crate::migrated::MigratedAttempts;
 use crate::pending_shards::{Holder, Issued, Lost, PendingShards};
+use crate::queue_position::QueuePosition;
 use crate::rounds::Round;
 use crate::run_times::RunTimes;
 use crate::speed::Speed;
 use crate::trust::Trust;
-
 use delta::Batch;
 use results::given_up;
 use share::Shared;
 
 pub(crate) use results::{Answer, Delivery};
 
-/// Workers that are remembered for not wanting a job; others are asked again.
-pub(crate) const MAX_REFUSERS: usize = 4096;
 /// A worker of which a job has killed so many executors is not given it again.
 const MAX_DEATHS: u32 = 3;
 /// A worker ends a run at its time limit. One that lasts this many times the limit, and longer than it

@@ -23,6 +23,7 @@ mod model;
 mod nonces;
 mod outbox;
 mod pending_shards;
+mod queue_position;
 mod retries;
 mod rounds;
 mod run_times;

@@ -3,8 +3,12 @@
 //! A step may look at a few only of those who wait. Were that always the front of the line, whoever
 //! stands behind some for whom there is nothing would never be seen.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Bound;
+
+use shared::ids::JobId;
+
+use crate::event::Owner;
 
 /// Where the last look at a line ended.
 #[derive(Debug)]
@@ -47,6 +51,13 @@ impl<T: Copy + Ord> Round<T> {
         self.last = found.last().copied();
         found
     }
+}
+
+/// Where a worker's last look at them ended that found nothing.
+#[derive(Debug, Default)]
+pub(crate) struct JobsRound {
+    pub(crate) owners: Round<(u64, Owner)>,
+    pub(crate) jobs: BTreeMap<Owner, Round<(u64, JobId)>>,
 }
 
 #[cfg(test)]

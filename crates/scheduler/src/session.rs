@@ -11,9 +11,8 @@ use shared::wire::{Disposition, Held};
 
 use crate::assignment_batch::{AssignmentBatch, Slot, SlotState, attempt};
 use crate::event::{Owner, VoterId};
-use crate::fair_queue::JobsRound;
 use crate::pending_shards::Lost;
-use crate::rounds::Round;
+use crate::rounds::{JobsRound, Round};
 use crate::speed::{Latency, Speed};
 
 /// Attempts taken away whose results may still count; beyond them the oldest are forgotten. A

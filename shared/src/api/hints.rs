@@ -2,8 +2,10 @@
 //!
 //! Nothing here changes a result. Whoever adds a hint must be sure that it does not appear where all is well.
 
-use super::{Language, RunEnvelope};
-use crate::job::{JobSpec, RAN_AS_A_WHOLE};
+use super::RunEnvelope;
+use crate::spec::adjust::RAN_AS_A_WHOLE;
+use crate::spec::language::Language;
+use crate::task::JobSpec;
 
 /// Sentences for the notes of a single run.
 pub fn hints(spec: &JobSpec, run: &RunEnvelope) -> Vec<String> {

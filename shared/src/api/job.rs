@@ -8,10 +8,13 @@ use serde::{Deserialize, Deserializer, Serialize};
 use serde_json::value::{RawValue, to_raw_value};
 
 use super::submit::ExecutionModel;
-use super::{Checked, IsoTime, Language, ReducedResult, ReducerView, RunEnvelope};
+use super::{Checked, IsoTime, ReducedResult, ReducerView, RunEnvelope};
 use crate::ids::JobId;
-use crate::job::{JobSpec, OnShardError, Policy, RunJs};
 use crate::plan::{Plan, RandomMode, Sharding};
+use crate::spec::kinds::RunJs;
+use crate::spec::language::Language;
+use crate::spec::policy::{OnShardError, Policy};
+use crate::task::JobSpec;
 
 /// How far a job is.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, Serialize, Deserialize)]

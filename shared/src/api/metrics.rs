@@ -6,8 +6,8 @@ use serde::{Deserialize, Serialize};
 
 use super::{ControlState, ExecutionModel, IsoTime, JobStatus, JsNumber, WorkerStanding};
 use crate::ids::{JobId, ShardIndex, WorkerId};
-use crate::job::JobSpec;
 use crate::plan::{ShardUnits, Sharding};
+use crate::task::JobSpec;
 use crate::wire::DeviceFacts;
 
 /// `GET /api/metrics/cluster`.

@@ -6,24 +6,9 @@ use serde::{Deserialize, Serialize};
 
 use super::ReducerView;
 use super::submit::Args;
-use crate::job::{OnShardError, Priority};
 use crate::plan::RandomMode;
-
-/// What a program is written in.
-#[derive(
-    Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize,
-)]
-#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
-#[serde(rename_all = "lowercase")]
-pub enum Language {
-    /// The body of an async function, or a module with a default export.
-    #[default]
-    Javascript,
-    /// A module with a function, or a script.
-    Python,
-    /// A compiled command for WASI preview 1.
-    Wasm,
-}
+use crate::spec::language::Language;
+use crate::spec::policy::{OnShardError, Priority};
 
 /// How much of what devices return is confirmed by others.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
@@ -37,18 +22,6 @@ pub enum RedundancyName {
     Quorum,
     /// All of devices that have not proved themselves, and a sample of the others'.
     Adaptive,
-}
-
-impl Language {
-    /// Whether an executor has to load something before it can run it.
-    pub fn needs_runtime(self) -> bool {
-        self != Self::Javascript
-    }
-
-    /// Whether what it loads takes more memory than a hundred other executors.
-    pub fn needs_interpreter(self) -> bool {
-        self == Self::Python
-    }
 }
 
 /// A result as `GET /api/jobs/{id}/results` has it in a row.

@@ -6,8 +6,8 @@ use schemars::{JsonSchema, Schema, SchemaGenerator, json_schema};
 
 use super::{AggregateObject, AggregateValue, IsoTime, JsNumber, ReducerView};
 use crate::ids::{DatasetId, Digest32, JobId, WorkerId};
-use crate::job::{OnShardError, Priority};
 use crate::plan::{RandomMode, Sharding};
+use crate::spec::policy::{OnShardError, Priority};
 
 /// A schema that says all by itself, and stands where it is used.
 macro_rules! plain {

@@ -1,5 +1,5 @@
 //! What a client sends to have a script run: one type for all who send it, and for the server that
-//! reads it. An addition is sent as its [`Operands`](crate::job::Operands).
+//! reads it. An addition is sent as its [`Operands`](crate::spec::kinds::Operands).
 //!
 //! What may be left out is an `Option`, and left out where it is `None`. Lives here: names and
 //! shapes. Not here: the rules that a request must keep, and what holds for what was left out
@@ -12,8 +12,8 @@ use serde_json::Value;
 use serde_json::value::{RawValue, to_raw_value};
 
 use super::ReducerView;
-use crate::job::policy::{OnShardError, Priority};
 use crate::plan::{Plan, RandomMode, Sharding};
+use crate::spec::policy::{OnShardError, Priority};
 
 /// The body of `POST /api/jobs/run-js`. `R` is the reducer: as a client asks for it, or what the
 /// server has understood.

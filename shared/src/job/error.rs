@@ -1,8 +1,8 @@
 //! What is wrong with a request.
 
-use super::policy::Priority;
 use crate::limits::MAX_ADD_OPERAND;
 use crate::reduce::ReducerRefused;
+use crate::spec::policy::Priority;
 
 /// Why a request is refused, in the words that clients see.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]

@@ -8,16 +8,17 @@ use std::collections::{BTreeMap, BTreeSet};
 use serde_json::Value;
 
 use super::error::JobRequestError;
-use super::policy::OnShardError;
-use super::program::{Data, JobFile, PROGRAM_FILE, Program, WHEELS};
-use super::redundancy::{CheckRule, KnownResult, Redundancy};
 use super::request::{self, Fields, JobLimits, given};
+use crate::api::RedundancyName;
 use crate::api::submit::RunJsRequest;
-use crate::api::{Language, RedundancyName};
 use crate::ids::{DatasetId, Digest32};
 use crate::limits::MAX_SAFE_INTEGER;
 use crate::plan::{Plan, RandomMode, Sharding};
 use crate::reduce::Reducer;
+use crate::spec::language::Language;
+use crate::spec::policy::OnShardError;
+use crate::spec::program::{Data, JobFile, PROGRAM_FILE, Program, WHEELS};
+use crate::spec::redundancy::{CheckRule, KnownResult, Redundancy};
 
 /// Every field that a request may have.
 const FIELDS: [&str; 26] = [

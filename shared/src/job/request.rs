@@ -10,12 +10,12 @@ use serde_json::{Map, Value};
 
 use super::error::JobRequestError;
 use super::number;
-use super::policy::{Policy, Priority};
-use super::spec::{Operands, RunJs};
 use crate::api::submit::{Args, ExecutionModel, RunJsRequest};
 use crate::limits::MAX_ADD_OPERAND;
 use crate::plan::{Plan, RandomMode, Sharding};
 use crate::reduce::Reducer;
+use crate::spec::kinds::{Operands, RunJs};
+use crate::spec::policy::{Policy, Priority};
 use crate::task::JobSpec;
 
 /// The members of an object.

@@ -2,11 +2,8 @@
 
 use std::collections::BTreeSet;
 
-use super::vote_set::Vote;
+use super::vote_set::{Vote, WIDESPREAD};
 use crate::event::{Network, Profile};
-
-/// Devices that have to differ: in as many networks, or in all of those that were compared last.
-pub(super) const WIDESPREAD: usize = 3;
 
 #[derive(Debug, Default)]
 pub(super) struct Dissent {

@@ -5,7 +5,6 @@ use std::collections::{BTreeMap, BTreeSet};
 use shared::ids::WorkerId;
 use shared::wire::ShardResult;
 
-use super::dissent::WIDESPREAD;
 use crate::candidates::PLENTY;
 use crate::event::{Network, VoterId};
 use crate::pending_shards::Holder;
@@ -105,3 +104,6 @@ pub(super) fn excerpt(result: &ShardResult) -> String {
         None => value.to_owned(),
     }
 }
+
+/// Devices that have to differ: in as many networks, or in all of those that were compared last.
+pub(super) const WIDESPREAD: usize = 3;

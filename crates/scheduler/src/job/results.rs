@@ -8,10 +8,11 @@ use shared::plan::Plan;
 use shared::reduce::{ReduceError, Reducer};
 use shared::wire::{AttemptRange, Disposition, ResultStatus, ShardResult};
 
-use super::{Job, MAX_DEATHS, MAX_REFUSERS};
+use super::{Job, MAX_DEATHS};
 use crate::assignment_batch::Slot;
 use crate::candidates::{Active, Candidates};
 use crate::checks::{Confirmed, Decision, ResultSource, UncheckedResults};
+use crate::config::MAX_REFUSERS;
 use crate::event::{Contribution, JobEnd, VoterId};
 use crate::ledger::Verdict;
 use crate::outbox::continues;

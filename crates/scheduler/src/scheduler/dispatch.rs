@@ -14,8 +14,8 @@ use super::Scheduler;
 use super::filling::{Filling, capacity, wanted};
 use super::queues::Queues;
 use crate::assignment_batch::{AssignmentBatch, attempt};
-use crate::fair_queue::JobsRound;
 use crate::pending_shards::Holder;
+use crate::rounds::JobsRound;
 
 /// Of the idle workers for which there was nothing, after which no more are tried in this step, one in
 /// so many of those that have enough to do.

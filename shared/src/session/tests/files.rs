@@ -1,7 +1,7 @@
 //! Shards start when the stored files that they read are there.
 
 use super::*;
-use crate::api::Language;
+use crate::spec::language::Language;
 use crate::task::ProgramTask;
 
 /// The hash of a file, where only its name matters.

@@ -1,8 +1,10 @@
-use super::*;
-use crate::job::{Job, MAX_REFUSERS};
-use crate::pending_shards::MAX_WAITING;
 use shared::job::OnShardError;
 use shared::wire::{RefusalReason, Refused};
+
+use super::*;
+use crate::config::MAX_REFUSERS;
+use crate::job::Job;
+use crate::pending_shards::MAX_WAITING;
 
 #[test]
 fn a_failed_shard_is_tried_on_three_workers_and_then_folded_as_failed() {

@@ -2,8 +2,8 @@
 
 use serde_json::{Map, Value};
 
-use super::spec::RunJs;
 use crate::plan::{Plan, Sharding};
+use crate::spec::kinds::RunJs;
 
 /// Slots below which sharding is pointless.
 const MIN_SLOTS_FOR_SHARDS: u64 = 2;

@@ -5,10 +5,10 @@ use std::collections::BTreeMap;
 use serde::{Deserialize, Serialize};
 
 use super::redundancy::{KnownResult, Redundancy};
-use super::spec::RunJs;
 use super::text::SharedText;
-use crate::api::Language;
 use crate::ids::{DatasetId, Digest32};
+use crate::spec::kinds::RunJs;
+use crate::spec::language::Language;
 
 /// A program and everything that its run depends on.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]

@@ -1,0 +1,9 @@
+//! The position of a job or an owner in the fair queue, in virtual time.
+
+#[derive(Debug, Default)]
+pub(crate) struct QueuePosition {
+    /// `None` while there is nothing to hand out.
+    pub(crate) place: Option<u64>,
+    /// The earliest next one, once there was one: what was had is not given again.
+    pub(crate) earliest: Option<u64>,
+}

@@ -1,0 +1,9 @@
+//! The parts of an accepted job. `task` and `api` build on them, and `job` validates requests into them and exports them.
+
+pub(crate) mod adjust;
+pub(crate) mod kinds;
+pub(crate) mod language;
+pub(crate) mod policy;
+pub(crate) mod program;
+pub(crate) mod redundancy;
+pub(crate) mod text;
