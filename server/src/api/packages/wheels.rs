@@ -1,7 +1,7 @@
 //! Packages for Python programs: the wheels that an operator has put into `wheels/` of the data folder, and what each
 //! of them says of itself.
 //!
-//! Not here: how a job gets them (`api::jobs::packages`). Versions are not compared: who puts a wheel there has
+//! Not here: how a job gets them (`api::packages`). Versions are not compared: who puts a wheel there has
 //! chosen it.
 
 use std::collections::BTreeMap;
@@ -107,9 +107,10 @@ pub(crate) fn normalised(name: &str) -> String {
 
 fn read(file: File) -> io::Result<Metadata> {
     let mut archive = ZipArchive::new(file)?;
+    // Only the top-level directory is the wheel's own: vendored packages bring theirs along.
     let mut text = |end: &str| {
         let mut names = archive.file_names().filter_map(Result::ok);
-        let name = names.find(|name| name.ends_with(end));
+        let name = names.find(|name| name.ends_with(end) && name.matches('/').count() == 1);
         let name = name.ok_or(io::ErrorKind::InvalidData)?.into_owned();
         drop(names);
         let mut text = String::new();
@@ -128,8 +129,10 @@ fn read(file: File) -> io::Result<Metadata> {
 /// Both files are headers like those of a mail; a body may follow.
 fn understood(metadata: &str, wheel: &str) -> Metadata {
     let values = |text: &str, name: &str| -> Vec<String> {
-        let head = text.lines().take_while(|line| !line.trim().is_empty());
-        let fields = head.filter_map(|line| line.split_once(": "));
+        let head = text.lines().take_while(|line| !line.is_empty());
+        // An indented line continues the field above it, such as a licence text.
+        let fields = head.filter(|line| !line.starts_with([' ', '\t']));
+        let fields = fields.filter_map(|line| line.split_once(':'));
         let own = fields.filter(|(field, _)| field.eq_ignore_ascii_case(name));
         own.map(|(_, value)| value.trim().to_owned()).collect()
     };
@@ -164,20 +167,25 @@ impl Metadata {
     }
 
     fn fits(&self) -> bool {
-        self.tags.iter().any(|tag| {
-            let mut parts = tag.split('-');
-            let (python, abi) = (parts.next().unwrap_or_default(), parts.next());
-            let version = python.strip_prefix("cp3").and_then(|it| it.parse().ok());
-            let is_this = version == Some(MINOR_VERSION);
-            let is_stable =
-                version.is_some_and(|it: u32| it <= MINOR_VERSION) && abi == Some("abi3");
-            match parts.next() {
-                Some("any") => python == "py3" || version.is_some_and(|it| it <= MINOR_VERSION),
-                Some(PLATFORM) => is_this || is_stable || python == "py3",
-                Some(_) | None => false,
-            }
-        })
+        self.tags.iter().any(|tag| is_compatible(tag))
     }
+}
+
+/// Whether workers can install a wheel with this PEP 425 tag. Each part may be a set, as in `py2.py3`.
+fn is_compatible(tag: &str) -> bool {
+    let [pythons, abis, platforms] = tag.split('-').collect::<Vec<_>>()[..] else {
+        return false;
+    };
+    let has = |set: &str, wanted: &str| set.split('.').any(|it| it == wanted);
+    pythons.split('.').any(|python| {
+        let minor = |prefix| python.strip_prefix(prefix)?.parse::<u32>().ok();
+        let is_at_most_ours = |prefix| minor(prefix).is_some_and(|it| it <= MINOR_VERSION);
+        let is_generic = python == "py3" || is_at_most_ours("py3");
+        let fits_abi =
+            minor("cp3") == Some(MINOR_VERSION) || (is_at_most_ours("cp3") && has(abis, "abi3"));
+        (has(platforms, "any") && (is_generic || is_at_most_ours("cp3")))
+            || (has(platforms, PLATFORM) && (is_generic || fits_abi))
+    })
 }
 
 #[cfg(test)]
@@ -192,6 +200,8 @@ mod tests {
     fn wheels_for_any_platform_and_for_that_of_workers_fit() {
         for tag in [
             "py3-none-any",
+            "py310-none-any",
+            "py2.py3-none-any",
             "cp314-cp314-pyemscripten_2026_0_wasm32",
             "cp311-abi3-pyemscripten_2026_0_wasm32",
         ] {
@@ -199,6 +209,7 @@ mod tests {
         }
         for tag in [
             "py2-none-any",
+            "py315-none-any",
             "cp314-cp314-manylinux_2_28_x86_64",
             "cp313-cp313-pyemscripten_2026_0_wasm32",
         ] {
@@ -225,6 +236,32 @@ mod tests {
         for refused in [read(129, 1), read(1, 257)] {
             assert!(refused.unwrap_err().starts_with("names more than 256"));
         }
+    }
+
+    #[test]
+    fn a_licence_with_blank_lines_does_not_end_the_header() {
+        // The shape of the header of pandas 3.0.
+        let metadata = "Name: pandas\r\nLicense: BSD 3-Clause License\r\n        \r\n         Name: a quoted one\r\n\
+                        Requires-Dist: numpy>=1.26.0\r\nRequires-Dist:python-dateutil\r\n\r\nRequires-Dist: body\r\n";
+        let needs = [("numpy".into(), false), ("python-dateutil".into(), false)];
+        assert_eq!(understood(metadata, "").needs, needs);
+    }
+
+    #[test]
+    fn the_metadata_of_a_vendored_package_is_not_the_wheels() {
+        use std::io::Write;
+        let mut zip = zip::ZipWriter::new(tempfile::tempfile().unwrap());
+        for (path, text) in [
+            ("outer/_vendor/inner-1.dist-info/METADATA", "Name: inner"),
+            ("outer/_vendor/inner-1.dist-info/WHEEL", "Tag: py2-none-any"),
+            ("outer-2.dist-info/METADATA", "Name: outer"),
+            ("outer-2.dist-info/WHEEL", "Tag: py3-none-any"),
+        ] {
+            zip.start_file(path, zip::write::SimpleFileOptions::default())
+                .unwrap();
+            zip.write_all(text.as_bytes()).unwrap();
+        }
+        assert_eq!(sent(zip.finish().unwrap()).unwrap().name, "outer");
     }
 
     #[test]
