@@ -130,6 +130,12 @@ fn name_of(client: &Submitter, request: &Request) -> Result<Option<IdempotencyKe
         return Ok(None);
     };
     let key = key.to_str().ok().map(str::trim);
+    // The IETF draft sends the key as a quoted string; most clients send it bare.
+    let key = key.map(|key| {
+        key.strip_prefix('"')
+            .and_then(|it| it.strip_suffix('"'))
+            .unwrap_or(key)
+    });
     let key = key.filter(|key| (1..=MAX_KEY_BYTES).contains(&key.len()));
     let key = key.ok_or_else(|| {
         ApiError::BadRequest(format!(

@@ -19,6 +19,16 @@ async fn count(client: &Client) -> usize {
 }
 
 #[tokio::test]
+async fn a_quoted_key_is_the_same_as_a_bare_one() {
+    let server = TestServer::start().await;
+    let add = br#"{"a": 2, "b": 40}"#;
+    let first = post(&server.client, "/api/jobs", "abc", add).await;
+    let again = post(&server.client, "/api/jobs", "\"abc\"", add).await;
+    assert_eq!((again.status, &again.text), (201, &first.text));
+    assert_eq!(count(&server.client).await, 1);
+}
+
+#[tokio::test]
 async fn a_submission_that_comes_again_makes_no_second_job() {
     let server = TestServer::start().await;
     let add = json!({"a": 2, "b": 40}).to_string();
