@@ -9,7 +9,6 @@
 pub(crate) mod connections;
 mod failures;
 pub(crate) mod input;
-mod keyed_limit;
 mod pace;
 mod read_budget;
 mod request_queues;
@@ -20,7 +19,6 @@ pub(crate) mod sockets;
 mod streams;
 mod windows;
 
-pub(crate) use crate::limits::keyed_limit::{KeyedLimit, Permit};
 pub(crate) use crate::limits::read_budget::ReadBudget;
 pub(crate) use crate::limits::request_queues::{RequestPermit, RequestQueues};
 pub(crate) use failures::Failed;

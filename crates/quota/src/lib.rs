@@ -3,5 +3,5 @@
 mod semaphore;
 mod shares;
 
-pub use semaphore::KeyedSemaphore;
+pub use semaphore::{KeyedSemaphore, Permit};
 pub use shares::{Claim, FairQuota, QuotaError};

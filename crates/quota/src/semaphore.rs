@@ -1,36 +1,105 @@
-//! Something that few may do at the same time for the same subject, while others wait in a line of that subject.
+//! A semaphore per key, such as an address or an API key.
 
 use std::collections::HashMap;
 use std::hash::Hash;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
-/// Who waits here has a connection, and those are bounded.
-#[derive(Debug)]
-pub struct KeyedSemaphore<S, const AT_ONCE: usize>(Mutex<HashMap<S, Arc<Semaphore>>>);
+type Semaphores<K> = Mutex<HashMap<K, Arc<Semaphore>>>;
 
-impl<S, const AT_ONCE: usize> Default for KeyedSemaphore<S, AT_ONCE> {
+/// Limits concurrency for each key separately. A key takes memory only while somebody holds or awaits a permit for it.
+#[derive(Debug)]
+pub struct KeyedSemaphore<K> {
+    permits: usize,
+    semaphores: Arc<Semaphores<K>>,
+}
+
+/// One permit of a [`KeyedSemaphore`], returned on drop.
+#[derive(Debug)]
+pub struct Permit<K: Eq + Hash> {
+    // Dropped in this order: the entry goes only once no permit refers to its semaphore.
+    _permit: OwnedSemaphorePermit,
+    _cleanup: Cleanup<K>,
+}
+
+/// Removes a key's entry on drop, unless others still use it.
+#[derive(Debug)]
+struct Cleanup<K: Eq + Hash> {
+    semaphores: Arc<Semaphores<K>>,
+    key: K,
+}
+
+/// One permit per key: a keyed mutex.
+impl<K: Clone + Eq + Hash> Default for KeyedSemaphore<K> {
     fn default() -> Self {
-        Self(Mutex::default())
+        Self::new(1)
     }
 }
 
-impl<S: Eq + Hash, const AT_ONCE: usize> KeyedSemaphore<S, AT_ONCE> {
-    /// Waits for a place, which is had until it is dropped.
-    pub async fn enter(&self, subject: S) -> OwnedSemaphorePermit {
-        let place = self.line(subject).acquire_owned().await;
-        place.expect("the semaphore is never closed")
+impl<K: Clone + Eq + Hash> KeyedSemaphore<K> {
+    /// With this many permits for each key.
+    pub fn new(permits: usize) -> Self {
+        Self {
+            permits,
+            semaphores: Arc::default(),
+        }
     }
 
-    fn line(&self, subject: S) -> Arc<Semaphore> {
-        let mut lines = self.0.lock().unwrap_or_else(PoisonError::into_inner);
-        if !lines.contains_key(&subject) {
-            lines.retain(|_, line| Arc::strong_count(line) > 1);
+    /// Waits for a permit, first come first served. Callers bound the queue: each waiter has a connection.
+    pub async fn acquire(&self, key: K) -> Permit<K> {
+        let (cleanup, semaphore) = self.entry(key);
+        let permit = semaphore.acquire_owned().await;
+        Permit {
+            _permit: permit.expect("the semaphore is never closed"),
+            _cleanup: cleanup,
         }
-        let line = lines.entry(subject);
-        Arc::clone(line.or_insert_with(|| Arc::new(Semaphore::new(AT_ONCE))))
     }
+
+    /// Takes a permit if the key has one left.
+    pub fn try_acquire(&self, key: K) -> Option<Permit<K>> {
+        let (cleanup, semaphore) = self.entry(key);
+        Some(Permit {
+            _permit: semaphore.try_acquire_owned().ok()?,
+            _cleanup: cleanup,
+        })
+    }
+
+    /// Whether the key has a permit left.
+    pub fn has_capacity(&self, key: K) -> bool {
+        let semaphores = lock(&self.semaphores);
+        semaphores
+            .get(&key)
+            .map_or(self.permits, |it| it.available_permits())
+            > 0
+    }
+
+    fn entry(&self, key: K) -> (Cleanup<K>, Arc<Semaphore>) {
+        let create = || Arc::new(Semaphore::new(self.permits));
+        let semaphore = Arc::clone(
+            lock(&self.semaphores)
+                .entry(key.clone())
+                .or_insert_with(create),
+        );
+        let semaphores = Arc::clone(&self.semaphores);
+        (Cleanup { semaphores, key }, semaphore)
+    }
+}
+
+impl<K: Eq + Hash> Drop for Cleanup<K> {
+    fn drop(&mut self) {
+        let mut semaphores = lock(&self.semaphores);
+        if semaphores
+            .get(&self.key)
+            .is_some_and(|it| Arc::strong_count(it) == 1)
+        {
+            semaphores.remove(&self.key);
+        }
+    }
+}
+
+fn lock<K>(semaphores: &Semaphores<K>) -> MutexGuard<'_, HashMap<K, Arc<Semaphore>>> {
+    semaphores.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
 #[cfg(test)]
@@ -40,12 +109,26 @@ mod tests {
     use super::*;
 
     #[tokio::test]
-    async fn so_many_are_at_one_subject_and_those_of_another_pass_who_waits() {
-        let lines = KeyedSemaphore::<&str, 2>::default();
-        let (first, _second) = (lines.enter("ada").await, lines.enter("ada").await);
-        assert!(lines.enter("ada").now_or_never().is_none());
-        assert!(lines.enter("ben").now_or_never().is_some());
+    async fn a_full_key_does_not_delay_another() {
+        let limit = KeyedSemaphore::new(2);
+        let (first, _second) = (limit.acquire("ada").await, limit.acquire("ada").await);
+        assert!(!limit.has_capacity("ada") && limit.has_capacity("ben"));
+        assert!(limit.acquire("ada").now_or_never().is_none());
+        assert!(limit.try_acquire("ada").is_none());
+        assert!(limit.acquire("ben").now_or_never().is_some());
         drop(first);
-        assert!(lines.enter("ada").now_or_never().is_some());
+        assert!(limit.try_acquire("ada").is_some());
+    }
+
+    #[test]
+    fn a_key_is_forgotten_with_its_last_permit_or_waiter() {
+        let limit = KeyedSemaphore::default();
+        let held = limit.try_acquire("ada").unwrap();
+        let mut waiter = Box::pin(limit.acquire("ada"));
+        assert!((&mut waiter).now_or_never().is_none());
+        drop(held);
+        assert!(limit.try_acquire("ada").is_none(), "the waiter is next");
+        drop(waiter);
+        assert!(lock(&limit.semaphores).is_empty());
     }
 }

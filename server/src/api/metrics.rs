@@ -48,7 +48,7 @@ pub(crate) async fn cluster(
     };
     let subject = Subject::Cluster(limit);
     // Who come together take the room of one list.
-    let _alone = app.feeds.opening.enter(subject).await;
+    let _alone = app.feeds.opening.acquire(subject).await;
     follow(&app, &client, subject, open).await
 }
 

@@ -18,7 +18,7 @@ type Receiver = watch::Receiver<Arc<Update>>;
 pub(crate) struct Feeds {
     senders: Arc<Mutex<HashMap<Subject, Sender>>>,
     /// For who must not begin to look while another does.
-    pub(crate) opening: Arc<KeyedSemaphore<Subject, 1>>,
+    pub(crate) opening: Arc<KeyedSemaphore<Subject>>,
 }
 
 impl Feeds {

@@ -25,6 +25,7 @@ use hyper::body::Incoming;
 use hyper::server::conn::http1;
 use hyper::service::service_fn;
 use hyper_util::rt::{TokioIo, TokioTimer};
+use quota::{KeyedSemaphore, Permit};
 use rustix::net::sockopt;
 use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
@@ -36,11 +37,11 @@ use crate::http::listener::hyper_errors::{
     OwnWords, PendingRequest, PendingRequests, Rephrase, ResponseBody,
 };
 use crate::http::middleware;
+use crate::limits::ReadBudget;
 use crate::limits::connections::{
     BACKLOG, HEAD_TIMEOUT, KEEP_ALIVE_IDLE, KEEP_ALIVE_INTERVAL, KEEP_ALIVE_PROBES, MAX_HEAD_BYTES,
     MAX_PER_ADDRESS,
 };
-use crate::limits::{KeyedLimit, Permit, ReadBudget};
 use crate::net::address::AddressBlock;
 use crate::net::hsts::Hsts;
 use crate::net::proxy;
@@ -96,7 +97,7 @@ pub(crate) async fn serve(
     let cut = CancellationToken::new();
     let _cut_when_dropped = cut.clone().drop_guard();
     let room = Arc::new(Semaphore::new(rules.max_connections));
-    let places = KeyedLimit::new(rules.max_per_address);
+    let per_address = KeyedSemaphore::new(rules.max_per_address);
     let edge = Arc::new(Listener::new(router, rules, stop.clone(), cut));
     let tasks = TaskTracker::new();
     let accepting = async {
@@ -104,7 +105,7 @@ pub(crate) async fn serve(
             let permit = Arc::clone(&room).acquire_owned().await;
             let permit = permit.expect("the semaphore is never closed");
             let (socket, peer) = accept(&listener).await;
-            match edge.admit(peer.ip(), &places) {
+            match edge.admit(peer.ip(), &per_address) {
                 Some(place) => {
                     tasks.spawn(Arc::clone(&edge).attend(socket, peer, place, permit));
                 }
@@ -157,7 +158,7 @@ struct Listener {
 }
 
 /// A place among the connections of an address; none is needed for one that is not counted.
-type Admitted = Option<Permit>;
+type Admitted = Option<Permit<AddressBlock>>;
 
 impl Listener {
     fn new(router: Router, rules: Rules, stop: CancellationToken, cut: CancellationToken) -> Self {
@@ -173,12 +174,12 @@ impl Listener {
 
     /// `None` for an address that has too many connections. A proxy has those of all its clients,
     /// and loopback may be one that nobody told us of.
-    fn admit(&self, peer: IpAddr, places: &KeyedLimit) -> Option<Admitted> {
+    fn admit(&self, peer: IpAddr, per_address: &KeyedSemaphore<AddressBlock>) -> Option<Admitted> {
         let peer = peer.to_canonical();
         if peer.is_loopback() || self.rules.trust.believes(peer) {
             return Some(None);
         }
-        places.take(AddressBlock::of(peer)).map(Some)
+        per_address.try_acquire(AddressBlock::of(peer)).map(Some)
     }
 
     /// Serves one connection. The permit goes with the socket, also into its upgrade; the place is
@@ -187,7 +188,7 @@ impl Listener {
         self: Arc<Self>,
         socket: TcpStream,
         peer: SocketAddr,
-        _place: Admitted,
+        _permit: Admitted,
         permit: OwnedSemaphorePermit,
     ) {
         if let Err(error) = prepare(&socket) {
@@ -282,8 +283,8 @@ mod tests {
             CancellationToken::new(),
             CancellationToken::new(),
         );
-        let places = KeyedLimit::new(2);
-        let admit = |peer: &str| edge.admit(peer.parse().unwrap(), &places);
+        let per_address = KeyedSemaphore::new(2);
+        let admit = |peer: &str| edge.admit(peer.parse().unwrap(), &per_address);
         let held = [admit("192.0.2.1"), admit("::ffff:192.0.2.1")];
         assert!(held.iter().all(Option::is_some));
         assert!(admit("192.0.2.1").is_none());

@@ -14,8 +14,14 @@ const AT_ONCE: usize = 32;
 const LONGEST_TURN: Duration = Duration::from_millis(100);
 
 /// The lines of all keys.
-#[derive(Debug, Default)]
-pub(crate) struct RequestQueues(KeyedSemaphore<String, AT_ONCE>);
+#[derive(Debug)]
+pub(crate) struct RequestQueues(KeyedSemaphore<String>);
+
+impl Default for RequestQueues {
+    fn default() -> Self {
+        Self(KeyedSemaphore::new(AT_ONCE))
+    }
+}
 
 /// Ends when it is dropped, or after [`LONGEST_TURN`].
 #[derive(Debug)]
@@ -29,7 +35,7 @@ impl RequestQueues {
         if !claim.has_rivals {
             return None;
         }
-        let permit = self.0.enter(claim.key).await;
+        let permit = self.0.acquire(claim.key).await;
         let (end, ended) = oneshot::channel();
         tokio::spawn(async move {
             let _ = tokio::time::timeout(LONGEST_TURN, ended).await;

@@ -7,10 +7,10 @@ use std::net::IpAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
+use quota::{KeyedSemaphore, Permit};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tokio::time::{Instant, sleep};
 
-use crate::limits::keyed_limit::{KeyedLimit, Permit};
 use crate::limits::read_budget::{ReadBudget, SharedReadBudget};
 use crate::net::address::{AddressBlock, Neighbourhood};
 
@@ -34,11 +34,11 @@ const LOOK_INTERVAL: Duration = Duration::from_millis(50);
 /// Seats for sockets.
 #[derive(Debug)]
 pub(crate) struct SocketLimits {
-    greeting: KeyedLimit,
-    greeting_nearby: KeyedLimit<Neighbourhood>,
+    greeting: KeyedSemaphore<AddressBlock>,
+    greeting_nearby: KeyedSemaphore<Neighbourhood>,
     all_greeting: Arc<Semaphore>,
     shared_intake: SharedReadBudget,
-    joined: KeyedLimit,
+    joined: KeyedSemaphore<AddressBlock>,
 }
 
 /// The seat of a socket that has not said a valid hello.
@@ -46,8 +46,8 @@ pub(crate) struct SocketLimits {
 pub(crate) struct Greeting {
     address: IpAddr,
     intake: ReadBudget,
-    _place: Permit,
-    _place_nearby: Permit<Neighbourhood>,
+    _permit: Permit<AddressBlock>,
+    _nearby_permit: Permit<Neighbourhood>,
     _permit: OwnedSemaphorePermit,
 }
 
@@ -55,17 +55,17 @@ pub(crate) struct Greeting {
 /// that nobody told us of.
 #[derive(Debug)]
 pub(crate) struct Joined {
-    _place: Option<Permit>,
+    _permit: Option<Permit<AddressBlock>>,
 }
 
 impl SocketLimits {
     pub(crate) fn new(max_greeting_per_address: usize) -> Self {
         Self {
-            greeting: KeyedLimit::new(max_greeting_per_address),
-            greeting_nearby: KeyedLimit::new(max_greeting_per_address.max(MAX_GREETING_NEARBY)),
+            greeting: KeyedSemaphore::new(max_greeting_per_address),
+            greeting_nearby: KeyedSemaphore::new(max_greeting_per_address.max(MAX_GREETING_NEARBY)),
             all_greeting: Arc::new(Semaphore::new(MAX_GREETING)),
             shared_intake: SharedReadBudget::new(SHARED_BYTES),
-            joined: KeyedLimit::new(MAX_JOINED_PER_ADDRESS),
+            joined: KeyedSemaphore::new(MAX_JOINED_PER_ADDRESS),
         }
     }
 
@@ -74,14 +74,14 @@ impl SocketLimits {
     pub(crate) fn enter(&self, address: IpAddr, intake: ReadBudget) -> Option<Greeting> {
         let permit = Arc::clone(&self.all_greeting).try_acquire_owned().ok()?;
         let block = AddressBlock::of(address);
-        let place = self.greeting.take(block)?;
-        let place_nearby = self.greeting_nearby.take(block.neighbourhood())?;
+        let place = self.greeting.try_acquire(block)?;
+        let nearby_permit = self.greeting_nearby.try_acquire(block.neighbourhood())?;
         intake.meter(OWN_BYTES, &self.shared_intake);
         Some(Greeting {
             address,
             intake,
-            _place: place,
-            _place_nearby: place_nearby,
+            _permit: place,
+            _nearby_permit: nearby_permit,
             _permit: permit,
         })
     }
@@ -112,10 +112,10 @@ impl SocketLimits {
         let place = if address.is_loopback() {
             None
         } else {
-            Some(self.joined.take(AddressBlock::of(address))?)
+            Some(self.joined.try_acquire(AddressBlock::of(address))?)
         };
         greeting.intake.release();
-        Some(Joined { _place: place })
+        Some(Joined { _permit: place })
     }
 }
 

@@ -51,7 +51,7 @@ impl BlobStore {
             return Ok(());
         }
         // All devices of a job ask at the same moment.
-        let _alone = self.copying.enter(stored).await;
+        let _alone = self.copying.acquire(stored).await;
         if is_here() {
             return Ok(());
         }

@@ -52,9 +52,9 @@ pub struct BlobStore {
     turns: Arc<Semaphore>,
     pub(super) waiting_for_room: Semaphore,
     /// What is being copied from the store that servers share.
-    pub(super) copying: KeyedSemaphore<Stored, 1>,
+    pub(super) copying: KeyedSemaphore<Stored>,
     /// By key. No budget bounds them: results can be taken away when it is used up.
-    pub workbooks: KeyedSemaphore<String, MAX_WORKBOOKS>,
+    pub workbooks: KeyedSemaphore<String>,
     open: Mutex<HashMap<DatasetId, Arc<Items>>>,
 }
 
@@ -95,7 +95,7 @@ impl BlobStore {
             turns: Arc::new(Semaphore::new(MAX_READING)),
             waiting_for_room: Semaphore::new(MAX_WAITING_FOR_ROOM),
             copying: KeyedSemaphore::default(),
-            workbooks: KeyedSemaphore::default(),
+            workbooks: KeyedSemaphore::new(MAX_WORKBOOKS),
             open: Mutex::default(),
         })
     }

@@ -213,7 +213,7 @@ async fn table(
     let range = (question.from, question.from.saturating_add(question.limit));
     let folder = match question.format {
         Format::Xlsx => Some((
-            app.storage.workbooks.enter(key).await,
+            app.storage.workbooks.acquire(key).await,
             app.storage.scratch_dir()?,
         )),
         Format::Ndjson | Format::Json | Format::Csv => None,
