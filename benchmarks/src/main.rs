@@ -26,6 +26,7 @@ mod steps;
 mod store;
 mod streams;
 mod submit;
+mod traffic;
 
 use std::path::{Path, PathBuf};
 use std::time::Instant;
@@ -105,6 +106,8 @@ enum Part {
     Workers,
     /// Shards a second, by the size of their results.
     Results,
+    /// Bytes per shard, with shards of one second.
+    Traffic,
     /// Shards a second whose results other devices confirm.
     Checks,
     /// What devices spend on checking each other beside the work itself.
@@ -140,6 +143,7 @@ impl Part {
             Self::Load => rates::by_shards(setting).await,
             Self::Workers => rates::by_workers(setting).await,
             Self::Results => rates::by_result_size(setting).await,
+            Self::Traffic => traffic::run(setting).await,
             Self::Checks => checks::run(setting).await,
             Self::Executors => executors::run(setting).await,
             Self::Nodes => nodes::run(setting).await,

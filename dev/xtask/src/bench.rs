@@ -56,7 +56,7 @@ fn measure_completed_shards() -> Result<()> {
         "test",
         "--release",
         "--locked",
-        "--package=cluster-server",
+        "--package=store",
         "--lib",
         "completed_shards_take",
         "--",
