@@ -16,8 +16,8 @@ use crate::report::Figure;
 use crate::setting::Setting;
 
 const SHARDS: u64 = 4_000_000;
-/// Of all servers together: each of four has as many as one server in the other parts.
-const WORKERS: usize = 4 * crate::rates::WORKERS;
+/// Of all servers together. The goals were set for this number.
+const WORKERS: usize = crate::rates::WORKERS;
 /// By how many servers share a database.
 const SIDES: [(&str, usize); 4] = [
     ("one server with a file", 0),
