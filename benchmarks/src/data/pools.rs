@@ -92,9 +92,21 @@ pub(super) async fn run(setting: &Setting, cluster: &Cluster) -> Result<Vec<Figu
         Figure::high("of Node's worker threads", "times", share(&node)).goal(0.9),
     ];
     let rates = [
-        Figure::baseline("items of 10 ms: Python's Pool.map", "items/s", python),
-        Figure::baseline("items of 10 ms: Node's worker threads", "items/s", node),
-        Figure::high("items of 10 ms: two tabs", "items/s", here),
+        Figure::baseline(
+            "items of 10 ms: Python's Pool.map",
+            "rescaled items/s",
+            python,
+        ),
+        Figure::baseline(
+            "items of 10 ms: Node's worker threads",
+            "rescaled items/s",
+            node,
+        ),
+        Figure::high(
+            "items of 10 ms: two one-thread tabs",
+            "rescaled items/s",
+            here,
+        ),
     ];
     Ok(rates.into_iter().chain(figures).collect())
 }
