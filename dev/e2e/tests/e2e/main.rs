@@ -20,6 +20,7 @@ mod client_page;
 mod clients;
 mod cluster;
 mod command_line;
+mod compilers;
 mod contract_client;
 mod controls;
 mod crash;
