@@ -7,7 +7,7 @@ use super::documents::outside_code;
 
 /// The described ones, and those that only pages use.
 const ROUTES: &str = "server/src/api/routes.rs";
-const ROUTER: &str = "server/src/router.rs";
+const ROUTER: &str = "server/src/api/router.rs";
 const PAGE: &str = "docs/API.md";
 /// Pages and links have routes too, but the page names those as people open them.
 const API: &str = "/api/";
