@@ -57,5 +57,6 @@ mod settings;
 mod spinning;
 mod translated;
 mod trusted_types;
+mod tutorial;
 mod views;
 mod webcrypto;
