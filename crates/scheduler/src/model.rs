@@ -69,6 +69,7 @@ fn the_same_seed_gives_the_same_trace() {
     }
 }
 
+/// Includes commits whose response is lost, so that the same delta is sent twice.
 #[test]
 fn shards_count_once_however_many_servers_share_them() {
     let first = setting("MODEL_FIRST_SEED", 1);

@@ -53,6 +53,7 @@ impl<T: Copy + Ord> Round<T> {
 mod tests {
     use super::*;
 
+    /// A scheduler step examines a bounded number of candidates, and later steps reach the rest.
     #[test]
     fn looks_go_round_even_where_the_last_one_seen_has_left() {
         let mut line: BTreeSet<u32> = (0..5).collect();

@@ -95,6 +95,7 @@ async fn a_file_that_items_name_has_to_be_there_and_stays() {
     assert_eq!(client.delete(&file).await.status, 204);
 }
 
+/// Also covers the limit `DATASET_MAX_ITEM_BYTES`.
 #[tokio::test]
 async fn what_cannot_be_read_is_told_with_its_place() {
     let server = TestServer::with(&[("DATASET_MAX_ITEM_BYTES", "1024")]).await;

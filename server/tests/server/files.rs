@@ -99,6 +99,7 @@ async fn a_listing_has_pages_the_newest_first() {
     assert_eq!(listed, hashes);
 }
 
+/// Also covers the limits `UPLOAD_MAX_BYTES` and `STORAGE_MAX_BYTES`.
 #[tokio::test]
 async fn what_is_refused_leaves_nothing_behind() {
     let limits = [("UPLOAD_MAX_BYTES", "1000"), ("STORAGE_MAX_BYTES", "20000")];

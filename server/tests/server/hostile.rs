@@ -55,6 +55,7 @@ async fn assert_works(server: &TestServer, neighbour: &mut Worker) {
     assert_eq!(server.client.job(&id).await["result"], 2);
 }
 
+/// Also covers the limits on the size and contents of a frame.
 #[tokio::test]
 async fn frames_out_of_turn_or_shape_end_their_own_socket_only() {
     let server = TestServer::start().await;
@@ -293,6 +294,7 @@ async fn an_address_has_few_sockets_that_have_not_said_hello() {
     }
 }
 
+/// Sockets beyond `WS_MAX_CONNECTIONS_PER_IP` wait for their turn instead of being rejected.
 #[tokio::test]
 async fn a_class_behind_one_address_joins_at_once() {
     let server = TestServer::start().await;

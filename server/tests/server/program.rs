@@ -167,6 +167,7 @@ fn production_without_secrets_does_not_start() {
     assert!(!folder.path().join("data").exists());
 }
 
+/// Also proves that two servers cannot share a data directory.
 #[test]
 fn what_keeps_it_from_starting_is_one_line_that_says_what_to_do() {
     let folder = tempfile::tempdir().unwrap();

@@ -37,6 +37,7 @@ async fn assert_tells(folder: &Path, text: &str, fail: impl FnOnce(&Process) -> 
 
 type Heal = Box<dyn FnOnce()>;
 
+/// The server reports a database that cannot grow (`RLIMIT_FSIZE`), and recovers by itself.
 #[tokio::test]
 async fn a_disk_that_takes_nothing_is_told_until_it_takes_something() {
     let folder = tempfile::tempdir().unwrap();

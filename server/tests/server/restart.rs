@@ -24,6 +24,7 @@ fn again(process: Process, folder: &tempfile::TempDir, reclaim_sec: &str) -> Pro
     Process::start(folder.path(), &[("RECLAIM_SEC", reclaim_sec)])
 }
 
+/// An accepted job and its acknowledged results survive `kill -9`.
 #[tokio::test]
 async fn results_of_before_a_kill_are_taken_by_their_tickets_and_counted_once() {
     let folder = tempfile::tempdir().unwrap();
