@@ -46,7 +46,7 @@ pub(crate) struct SocketLimits {
 pub(crate) struct Greeting {
     address: IpAddr,
     intake: ReadBudget,
-    _permit: Permit<AddressBlock>,
+    _address_permit: Permit<AddressBlock>,
     _nearby_permit: Permit<Neighbourhood>,
     _permit: OwnedSemaphorePermit,
 }
@@ -80,7 +80,7 @@ impl SocketLimits {
         Some(Greeting {
             address,
             intake,
-            _permit: place,
+            _address_permit: place,
             _nearby_permit: nearby_permit,
             _permit: permit,
         })
