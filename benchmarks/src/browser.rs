@@ -1,7 +1,7 @@
-//! What real Chromium tabs make of the devices that they are on.
+//! Benchmarks in real Chromium tabs.
 //!
-//! Lives here: the devices, and the order of the parts. Each part is measured in a module of its
-//! own, against what it has to be compared with in the same run.
+//! This module starts the devices and runs the parts in order. Each submodule measures one part against a
+//! baseline from the same run.
 
 mod efficiency;
 mod page;

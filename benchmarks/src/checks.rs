@@ -1,4 +1,4 @@
-//! What it costs to have other devices confirm results, beside the same job without that.
+//! Overhead of cross-checking results, against the same job unchecked.
 
 use anyhow::Result;
 use testkit::native_worker::trivial_kernel;

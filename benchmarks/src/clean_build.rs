@@ -1,4 +1,4 @@
-//! How long it takes from a clean clone to the programs that are delivered, with all crates downloaded.
+//! Release build time from a clean clone, with all crates already downloaded.
 
 use std::process::{Command, Stdio};
 use std::time::{Duration, Instant};

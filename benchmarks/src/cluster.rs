@@ -1,4 +1,4 @@
-//! A server with native workers, and what a job shows there.
+//! A server with native workers, and measurements of a job on it.
 
 use std::sync::Arc;
 use std::sync::atomic::Ordering;

@@ -1,7 +1,7 @@
-//! What has changed since an earlier run, beyond what runs differ in anyway.
+//! Comparison with an earlier run, ignoring run-to-run noise.
 //!
-//! Medians are compared, and how far samples usually lie from them: one sample far off neither looks like a
-//! change nor hides one.
+//! It compares medians and the typical deviation from them, so an outlier neither fakes a change nor hides
+//! one.
 
 use std::fmt::Write;
 use std::path::Path;

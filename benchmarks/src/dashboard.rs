@@ -1,4 +1,4 @@
-//! How smoothly the dashboard shows a job of 10⁷ shards and a list of 10,000 jobs, and what many open ones cost.
+//! Dashboard performance: a job of 10⁷ shards, a list of 10,000 jobs, and the cost of many open dashboards.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};

@@ -1,4 +1,4 @@
-//! People's data: on its way in, out to the devices, and back as results.
+//! Dataset benchmarks: import, distribution to devices, and results.
 
 mod intake;
 mod map;

@@ -1,7 +1,7 @@
-//! The physical baseline: the same bytes over the same kind of socket, and nothing else.
+//! Bare WebSocket echo baseline: the same bytes over the same kind of socket.
 //!
-//! Each client sends a frame as large as a result frame and waits for one as large as an
-//! assignment: what remains of the server when signing, scheduling and storing cost nothing.
+//! Each client sends a frame the size of a result frame and waits for one the size of an assignment. This is
+//! the server with signing, scheduling and storage at zero cost.
 
 use std::net::SocketAddr;
 use std::process::Stdio;

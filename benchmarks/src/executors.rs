@@ -1,7 +1,7 @@
-//! What it costs devices to check each other's answers in executors of their own, beside the work itself.
+//! Overhead on devices of running cross-checks in separate executors.
 //!
-//! Shards that two tabs both run are measured beside twice as many that one of them runs. What takes longer are the
-//! executors that are started for checks, and the wait for the other tab at the end.
+//! Shards that two tabs both run are compared with twice as many that each run once. The difference is the
+//! start-up of executors for checks, and the wait for the other tab at the end.
 
 use std::time::Instant;
 

@@ -1,4 +1,4 @@
-//! Programs in Python and compiled ones on one thread of a tab, each beside the same program without a cluster.
+//! Python and compiled programs on one executor, each against the same program without a cluster.
 
 mod alone;
 

@@ -1,5 +1,4 @@
-//! How long an addition takes from the request until its sum is there, beside the two commits that it
-//! cannot do without.
+//! Latency of an `add` job from request to result, against the two commits that it requires.
 
 use std::time::Instant;
 

@@ -1,4 +1,4 @@
-//! What the server's memory holds for workers that are connected, and for shards that are with them.
+//! Server memory per connected worker and per in-flight shard.
 
 use std::time::{Duration, Instant};
 

@@ -1,4 +1,4 @@
-//! The parts that every shard passes, one by one, without sockets and processes.
+//! Microbenchmarks of each stage that a shard passes through, without sockets or processes.
 
 use std::convert::Infallible;
 use std::hint::black_box;

@@ -1,5 +1,5 @@
-//! Servers that share a PostgreSQL database, beside one server with a file: the same job and as many workers, all on
-//! one machine.
+//! Several nodes on PostgreSQL against one server on SQLite, with the same job and worker count on one
+//! machine.
 
 use std::fs;
 use std::time::{Duration, Instant};

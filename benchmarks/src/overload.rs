@@ -1,7 +1,7 @@
-//! What another client feels while some ask too much, and how soon all is as before.
+//! Latency seen by a normal client during overload, and recovery time afterwards.
 //!
-//! Each load meets a server of its own on loopback. There no limit on an address's requests and connections holds, so the
-//! server gets more than one client on the internet could give it.
+//! Each load gets its own server on loopback. Per-address request and connection limits do not apply there,
+//! so the server receives more than one internet client could send.
 
 mod bystander;
 mod line;

@@ -1,4 +1,4 @@
-//! What the machine can do at best: signatures and commits, with nothing around them.
+//! Hardware baselines: raw signature and commit rates.
 
 use std::path::Path;
 use std::time::{Duration, Instant};

@@ -1,5 +1,4 @@
-//! Signed, verified, durable shard round trips a second: by the size of the job, of the cluster, and of
-//! the results.
+//! Signed, verified, durable shard round trips per second, by job size, cluster size and result size.
 
 use std::time::Duration;
 

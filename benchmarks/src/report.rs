@@ -1,4 +1,4 @@
-//! What was measured: figures with their spread, as Markdown the way `RESULTS.md` keeps it, and as JSON.
+//! The benchmark report: figures with their spread, as Markdown for `RESULTS.md` and as JSON.
 
 use std::fmt::Write;
 use std::path::Path;

@@ -1,4 +1,4 @@
-//! How soon a server is there again that was killed and has much to remember.
+//! Restart time of a killed server that has a large state to load.
 
 use std::path::Path;
 use std::time::{Duration, Instant};

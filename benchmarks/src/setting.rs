@@ -1,4 +1,4 @@
-//! How, where and with what everything is measured.
+//! Settings and environment of a benchmark run.
 
 use std::path::{Path, PathBuf};
 

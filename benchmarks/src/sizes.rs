@@ -1,4 +1,4 @@
-//! What is delivered, in bytes: pages as browsers load them, and the server's program.
+//! Release sizes in bytes: the pages as browsers download them, and the server binary.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;

@@ -1,5 +1,5 @@
-//! What a step of the scheduler costs: sixteen workers send full frames of results of one large job,
-//! beside many that are idle.
+//! Cost of a scheduler step: sixteen workers send full result frames for one large job while many others are
+//! idle.
 
 use std::collections::VecDeque;
 use std::time::{Duration, Instant};

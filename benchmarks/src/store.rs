@@ -1,4 +1,4 @@
-//! What durability costs: the rate on disk against that of the same server with its data in memory.
+//! Cost of durability: throughput on disk against the same server with its data in memory.
 
 use std::path::Path;
 

@@ -1,5 +1,4 @@
-//! How late clients learn that a job has changed: from the request that changes it until the news are
-//! with those who follow it.
+//! Event stream latency, from the request that changes a job until subscribers receive the update.
 
 use std::time::{Duration, Instant};
 

@@ -1,4 +1,4 @@
-//! Prints the golden vectors of the envelope, made anew from the keys of the tests.
+//! Generator that prints the envelope's golden vectors, signed with the test keys.
 
 #[path = "../src/envelope/test_signers.rs"]
 mod test_signers;

@@ -1,8 +1,8 @@
-//! HTTP request and response bodies: what the server writes, and dashboard and tools read.
+//! HTTP request and response bodies, shared by the server, the dashboard and the tools.
 //!
-//! Lives here: names, shapes and texts that clients rely on. Not here: routes, status codes, and
-//! the rules of submissions (`job`). JSON that a script returned is passed through as the text it
-//! came as; nothing here parses it further than to see that it is one value.
+//! Clients rely on these names, shapes and strings. Routes and status codes are in the server, and submission
+//! rules in `job`. JSON returned by a script is passed through verbatim, parsed only enough to check that it
+//! is one value.
 
 mod checked;
 mod choice;

@@ -1,7 +1,7 @@
-//! Files of `NAME=value` lines, as shells, containers and `gen-secrets` write them.
+//! Parser for env files of `NAME=value` lines, as written by shells, containers and `gen-secrets`.
 //!
-//! A value may hold spaces without quotes, as the mnemonic of `gen-secrets` does. Nothing in it is
-//! substituted. Of equal names the last one counts that says anything: people add lines at the end.
+//! A value may contain unquoted spaces, like the mnemonic from `gen-secrets`. Nothing is substituted. For a
+//! repeated name the last non-empty value wins, because people append lines.
 
 use std::borrow::Cow;
 use std::collections::BTreeMap;

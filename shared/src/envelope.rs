@@ -1,11 +1,11 @@
-//! The signed envelope: one code path makes and checks the bytes.
+//! The signed envelope, with one code path for creating and verifying it.
 //!
-//! `Unverified -> Verified -> Fresh -> Assignment -> Run`: each step consumes the one before, and
-//! nothing outside this module can make a later one. A verifier hashes the bytes that it received
-//! and only then decodes them; there is no canonical form to disagree about.
+//! `Unverified -> Verified -> Fresh -> Assignment -> Run`: each step consumes the previous type, and only
+//! this module can construct a later one. A verifier hashes the received bytes before it decodes them, so no
+//! canonical form is needed.
 //!
-//! Lives here: leaves, the signed tree, keys, freshness, authenticated time. Not here: the raw RSA
-//! signature (the server's, passed in as a function) and the sockets.
+//! It covers Merkle leaves, the signed tree, keys, freshness and authenticated time. The server passes in the
+//! RSA signing function and owns the sockets.
 
 mod assignment;
 mod clock;

@@ -1,7 +1,7 @@
-//! Identities as types of their own, so that a session can never be passed for a worker.
+//! Identifier newtypes, so that a session ID cannot be passed as a worker ID.
 //!
-//! Byte identities travel as bytes (length-prefixed in postcard) and are shown as hex, job ids as
-//! UUIDs. None of them is made here: random bytes come from the caller.
+//! Binary IDs are sent as bytes (length-prefixed in postcard) and displayed as hex, job IDs as UUIDs. The
+//! caller supplies the random bytes.
 
 use std::fmt;
 use std::str::FromStr;

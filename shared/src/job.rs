@@ -1,9 +1,8 @@
-//! What a client may submit, and its validation: the same for server, command line and dashboard.
+//! Job submission and its validation, shared by the server, the CLI and the dashboard.
 //!
-//! Lives here: the job as it is stored, the rules of a request, the downgrade and the advice. Not
-//! here: what a request looks like (`api::submit`), how shards are cut (`plan`) and folded
-//! (`reduce`), and what becomes of a job (scheduler).
-//! A [`JobSpec`] is proof of its rules: nothing behind the API checks them again.
+//! This module validates requests and re-exports the parts of an accepted job from `spec`. Request bodies are
+//! in `api::submit`, sharding in `plan`, folding in `reduce`, and execution in the scheduler. A [`JobSpec`]
+//! is valid by construction, so nothing behind the API validates it again.
 
 mod error;
 mod number;

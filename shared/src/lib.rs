@@ -1,9 +1,8 @@
-//! What server, worker and client must agree on.
+//! Types and rules shared by the server, workers and clients.
 //!
-//! Lives here: identities, protocol sizes, job rules, reducers, the signed envelope, the worker
-//! protocol and the worker's side of it as a state machine. Not here: sockets, files, clocks and
-//! random sources. Time and randomness come in as arguments, so that everything here runs the same
-//! natively and as wasm32, and can be replayed.
+//! It holds IDs, protocol limits, job validation, reducers, the signed envelope, the worker protocol and the
+//! worker's state machine. It uses no sockets, files, clocks or random sources. Time and randomness are
+//! arguments, so everything runs identically natively and as wasm32, and can be replayed.
 
 #![warn(missing_docs)]
 

@@ -1,6 +1,6 @@
-//! Every protocol size, count and duration as a named constant: unit, reason.
+//! Protocol limits: every size, count and duration as a named constant with its unit and reason.
 //!
-//! What an operator can set is not here but in the server's configuration.
+//! Operator settings are in the server's configuration.
 
 /// Largest integer that JSON numbers of a browser carry exactly: 2^53 - 1.
 pub const MAX_SAFE_INTEGER: u64 = 9_007_199_254_740_991;

@@ -1,4 +1,4 @@
-//! How a job is cut: shard arithmetic. A shard is computed from its index, never stored.
+//! Shard arithmetic for splitting a job. A shard is computed from its index and never stored.
 
 use serde::{Deserialize, Serialize};
 

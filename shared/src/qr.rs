@@ -1,7 +1,7 @@
-//! QR codes of links: as a picture, and for a terminal.
+//! QR codes of links, as an image or for a terminal.
 //!
-//! Error correction M, as `docs/API.md` asks for it. A module of the picture is a whole number of
-//! pixels, so that cameras see sharp edges; what is left of the width is added to the margin.
+//! Error correction level M, as `docs/API.md` specifies. Each module is a whole number of pixels, so that
+//! cameras see sharp edges; leftover width goes to the margin.
 
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD as BASE64;

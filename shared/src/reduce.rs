@@ -1,15 +1,14 @@
-//! Reducers: how the results of shards become one aggregate.
+//! Reducers, which fold shard results into one aggregate.
 //!
-//! Lives here: what a request may ask for, folding results, merging states, the bounds of a state,
-//! and the aggregate that is shown. Not here: the rows of `collect`, which the store keeps, so that a
-//! state only counts their bytes; which results are folded at all (scheduler); the HTTP bodies
-//! (`api`).
+//! This module covers reducer parameters, folding, merging, state size limits and the displayed aggregate.
+//! The store keeps the rows of `collect` (a state only counts their bytes), the scheduler decides which
+//! results are folded, and `api` has the HTTP bodies.
 //!
-//! Each reducer is a file that says everything about it (`rule`), a name in `list`, and a row in
-//! `docs/REDUCERS.md`, which a test asks for and computes.
+//! Each reducer is one file that implements `rule`, a name in `list`, and a row in `docs/REDUCERS.md`, which
+//! a test requires and recomputes.
 //!
-//! A state is a function of the *set* of folded results: order, batching and merging leave no trace
-//! in it. Whoever adds a reducer must keep that, or a restart and a lucky run would differ.
+//! A state depends only on the *set* of folded results, not on order, batching or merging. A new reducer must
+//! keep this property, or a restart could change the result.
 
 mod aggregate;
 mod collect;

@@ -1,8 +1,8 @@
-//! What `Math.random` is in a shard: xoshiro128** (Blackman and Vigna, 2018), seeded by job and
-//! shard, so that every attempt of a shard draws the same numbers.
+//! The PRNG behind `Math.random` in a shard: xoshiro128** (Blackman and Vigna, 2018), seeded by job and shard
+//! so that every attempt gets the same numbers.
 //!
-//! The generator is a promise: stored results can be repeated only as long as it stays what it is.
-//! Its twin in the sandbox is checked against the same vectors.
+//! It must never change, or stored results could not be reproduced. The sandbox's implementation is checked
+//! against the same vectors.
 
 use sha2::{Digest, Sha256};
 

@@ -1,7 +1,6 @@
-//! A server's secrets: making them, and the lines of an env file that hold them.
+//! Generation of a server's secrets, and their env file format.
 //!
-//! Random bytes are an argument. Not here: which of them a server was given and where the others are
-//! kept (server), signing with them.
+//! The caller supplies the random bytes. Loading, storing and signing are in the server.
 
 use std::convert::Infallible;
 use std::fmt;

@@ -1,12 +1,11 @@
-//! The worker's side of the protocol as a state machine: the same for a browser tab and for a
-//! native load generator.
+//! The worker's protocol state machine, shared by browser tabs and the native load generator.
 //!
-//! Lives here: joining, resuming, and who of the parts does what. Not here: proving what is assigned
-//! (`session/assignments`), holding it until the server disposes of it (`session/batches`), credit and
-//! beats (`session/housekeeping`); nor the socket, timers and executors. Whoever drives it passes what
-//! happened to [`Session::handle`], carries out what [`Session::next_action`] says, asks
-//! [`Session::take_run`] for work whenever a slot is free, and calls again at
-//! [`Session::next_deadline`]. Nothing but `take_run` gives out anything to run.
+//! This module handles joining and resuming. `session/assignments` verifies assignments, `session/batches`
+//! holds attempts until the server disposes of them, and `session/housekeeping` sends credit and heartbeats.
+//!
+//! The driver owns the socket, timers and executors. It passes events to [`Session::handle`], performs each
+//! [`Session::next_action`], calls [`Session::take_run`] whenever a slot is free, and calls again at
+//! [`Session::next_deadline`]. Only `take_run` yields work to run.
 
 mod assignments;
 mod batches;

@@ -1,4 +1,5 @@
-//! The parts of an accepted job. `task` and `api` build on them, and `job` validates requests into them and exports them.
+//! The parts of an accepted job. `task` and `api` build on them, and `job` validates requests into them and
+//! re-exports them.
 
 pub(crate) mod adjust;
 pub(crate) mod kinds;

@@ -1,8 +1,7 @@
-//! Server-Sent Events, read from chunks of bytes that are cut anywhere (WHATWG HTML, section 9.2.6).
+//! Incremental Server-Sent Events parser (WHATWG HTML, section 9.2.6).
 //!
-//! Lives here: from bytes to events. Not here: reconnecting, and what an event means. The `id` and
-//! `retry` fields are passed over: a stream of this server starts with a snapshot every time, and
-//! whoever reads it has delays of its own.
+//! Reconnecting and interpreting events are left to the caller. The `id` and `retry` fields are ignored: this
+//! server starts every stream with a snapshot, and clients have their own backoff.
 
 const BYTE_ORDER_MARK: &[u8] = b"\xef\xbb\xbf";
 

@@ -1,14 +1,13 @@
-//! Kinds of work: what they are when stored, signed and run, and the rules in which they differ.
+//! Kinds of work in their stored, signed and runnable forms, and the rules in which they differ.
 //!
-//! Whoever needs to know asks here; nobody else in server and worker tells `add` from `run_js`. A new
-//! kind needs
+//! No other code in the server or worker distinguishes `add` from `run_js`. A new kind needs:
 //!
-//! - a variant at the end of [`JobSpec`], which is stored, of [`Task`], which is signed and sent, and
-//!   of [`RunKind`]; the compiler then lists the answers that are missing in this file;
-//! - the reader of its request (`job::request`), its route, and how clients see it (`api::TaskView`);
-//! - what runs it: [`RunKind::computed`] if that takes no time, or else an executor of the worker.
+//! - a last variant in [`JobSpec`] (stored), [`Task`] (signed and sent) and [`RunKind`]; the compiler then
+//!   lists the missing match arms in this file;
+//! - a request parser (`job::request`), a route, and a view for clients (`api::TaskView`);
+//! - an implementation: [`RunKind::computed`] if it is instant, otherwise an executor in the worker.
 //!
-//! A worker that does not know a kind refuses the leaf that has it, and the job goes to others.
+//! A worker that does not know a kind rejects the whole batch, and the job goes to other workers.
 
 use std::sync::Arc;
 

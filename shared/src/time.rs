@@ -1,6 +1,6 @@
-//! Time as it is passed in: a wall clock and a monotonic one.
+//! Timestamp types for wall-clock and monotonic time.
 //!
-//! Nothing here reads a clock; `now()` does not exist in this crate.
+//! Callers pass the time in: this crate never reads a clock.
 
 use serde::{Deserialize, Serialize};
 

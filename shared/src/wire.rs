@@ -1,8 +1,7 @@
-//! The worker protocol: framing, size caps, and one enum for each direction.
+//! The worker protocol: framing, size limits, and one message enum per direction.
 //!
-//! Frames are binary WebSocket messages in postcard. Lives here: what a message looks like and how
-//! large it may be. Not here: who may send what when (`session` for the worker, the server's
-//! gateway for the other side). A new variant goes at the end: postcard numbers them by position.
+//! Frames are binary WebSocket messages encoded with postcard. Message order is enforced by `session` in the
+//! worker and by the gateway in the server. Add new variants at the end: postcard numbers them by position.
 
 mod to_server;
 mod to_worker;

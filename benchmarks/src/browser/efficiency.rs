@@ -1,5 +1,5 @@
-//! Shards of one second: the cluster against the same code in plain Web Workers of the same
-//! browsers, as many as the tabs have slots.
+//! Compute efficiency with one-second shards: the cluster against plain Web Workers running the same code in
+//! the same browsers, one per slot.
 
 use std::time::Instant;
 

@@ -1,5 +1,4 @@
-//! What a volunteer feels: how soon the page is there on a slow phone, and how soon a fully loaded
-//! page answers a tap.
+//! Worker page responsiveness: load time on a slow phone, and input latency under full load.
 
 use std::time::Duration;
 

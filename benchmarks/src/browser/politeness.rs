@@ -1,4 +1,4 @@
-//! What a device gives of its processors at each share of time that its volunteer allows.
+//! CPU usage of a device at each time share that its volunteer can allow.
 
 use std::time::Duration;
 

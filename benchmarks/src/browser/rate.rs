@@ -1,4 +1,4 @@
-//! Trivial shards: what everything around a shard costs.
+//! Per-shard overhead, measured with trivial shards.
 
 use std::time::Instant;
 

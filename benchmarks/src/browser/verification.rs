@@ -1,5 +1,5 @@
-//! What a tab pays to verify one frame: signature, inclusion, freshness, by the very WASM code that
-//! the worker page has, in Chromium.
+//! Cost of verifying one frame (signature, inclusion, freshness) in Chromium, with the worker page's WASM
+//! code.
 
 use anyhow::Result;
 use base64::Engine;

@@ -1,4 +1,4 @@
-//! Files on their way to items: what that costs the server's processor, and its memory.
+//! Dataset import: the server's CPU and memory cost of turning files into items.
 
 use std::fmt::Write;
 use std::fs::File;

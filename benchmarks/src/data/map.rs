@@ -1,4 +1,4 @@
-//! `cluster map` with two tabs, from a file on the disk to another.
+//! `cluster map` with two tabs, from input file to output file.
 
 use std::fs;
 use std::path::Path;

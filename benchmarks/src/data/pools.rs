@@ -1,8 +1,8 @@
-//! The same map as people have it on their own machine: Python's `multiprocessing.Pool` and Node's worker
-//! threads, on the same processors. An item takes each side 10 ms of its own time.
+//! Local baselines for `map`: Python's `multiprocessing.Pool` and Node's worker threads on the same CPU
+//! cores. On each side an item takes 10 ms of its own time.
 //!
-//! Each item times itself. The lower quartile is what one takes that nothing interrupts: the steps of an item follow from
-//! it, and so does what all items of a run were worth, as the speed of a shared machine changes from run to run.
+//! Each item times itself, and the lower quartile is taken as the uninterrupted time. That sets the steps per
+//! item and normalises each run, because a shared machine's speed varies between runs.
 
 use std::process::Command;
 use std::time::Instant;

@@ -1,4 +1,4 @@
-//! What goes to workers beside the items that they compute.
+//! Bytes sent to workers in addition to their items.
 
 use anyhow::{Result, ensure};
 use shared::api::RunRequest;

@@ -1,4 +1,4 @@
-//! Another client, which reads a job, submits one, and opens a worker's socket, each over a new connection.
+//! The normal client: it reads a job, submits one and opens a worker socket, each on a new connection.
 
 use std::net::Ipv4Addr;
 use std::time::Duration;

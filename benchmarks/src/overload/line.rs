@@ -1,4 +1,4 @@
-//! HTTP as plain bytes: a library's client would take more of the machine than the server does.
+//! A raw HTTP client, because a library client would use more of the machine than the server does.
 
 use std::net::{Ipv4Addr, SocketAddr};
 

@@ -1,4 +1,4 @@
-//! Those who ask too much. Each load has a number of connections and a time, after which all of them are gone.
+//! Load generators. Each has a fixed number of connections and closes them all after a fixed time.
 
 use std::net::Ipv4Addr;
 use std::sync::Arc;

@@ -1,5 +1,6 @@
-//! How many wrong results count, and what checking costs, for each rule and each kind of liar. Prints the table of
-//! `docs/INTEGRITY.md`, and draws its picture: `cargo run -p scheduler --example liars > docs/pictures/integrity.svg`.
+//! Simulation of accepted wrong results and checking cost, per check rule and kind of liar. Prints the table
+//! in `docs/INTEGRITY.md` and draws its chart: `cargo run -p scheduler --example liars >
+//! docs/pictures/integrity.svg`.
 
 #[path = "../tests/liars/cluster.rs"]
 mod cluster;

@@ -1,6 +1,6 @@
-//! The attempts of one assignment and what has become of each.
+//! An assignment batch: the attempts sent in one signed leaf, and the state of each.
 //!
-//! The counts follow the states: change a state through [`AssignmentBatch::set`] only.
+//! Change a state only through [`AssignmentBatch::set`], which keeps the counters consistent.
 
 use std::num::NonZeroU32;
 use std::ops::Range;

@@ -1,4 +1,4 @@
-//! Who may run shards of a job, and whether a shard should rather go to somebody else.
+//! Workers eligible for a job, and whether a shard should go to a different worker.
 
 use std::collections::{BTreeMap, BTreeSet};
 

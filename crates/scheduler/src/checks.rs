@@ -1,13 +1,15 @@
-//! Results that count only once others have confirmed them.
+//! Cross-checking: results that count only once other devices confirm them.
 //!
-//! Lives here: who has answered which shard, and what follows from an answer more. Not here: who is asked next
-//! (`pending_shards`), what a result does that counts (`job`), and how many wrong ones that may leave (`estimate`).
+//! This module records votes and decides what each new one implies. `pending_shards` picks the next voter,
+//! `job` folds accepted results, and `estimate` bounds the wrong ones.
 //!
-//! *Quorum*: a shard counts once enough devices have given the same answer. *Adaptive*: so are the shards of devices
-//! that have not proved themselves; the answers of the others wait until one that comes after them is drawn by lot and
-//! confirmed. Who is refuted loses all that waits. So nothing that counts is ever taken back, whatever the reducer.
+//! *Quorum*: a shard counts once enough devices return the same result. *Adaptive*: the same holds for
+//! untrusted devices, while a trusted device's results wait until a later, randomly sampled one is confirmed.
+//! An outvoted device loses all its waiting results. An accepted result is therefore never retracted,
+//! whatever the reducer.
 //!
-//! Nothing of this is stored but what goes to other servers (`referral`). Workers keep what they were not answered for, and bring it back after a restart.
+//! Only votes referred to other nodes (`referral`) are stored. Workers keep results that have no disposition
+//! yet, and resend them after a restart.
 
 mod dissent;
 mod referral;

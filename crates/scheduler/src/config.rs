@@ -1,4 +1,4 @@
-//! What an operator or a test can set; everything else is in `shared::limits`.
+//! Scheduler settings for operators and tests. Fixed limits are in `shared::limits`.
 
 /// Shards that are reserved ahead at once: two thirds of a second of work at 400,000 shards a
 /// second, so that a commit never holds up a hand-out, and still a small gap after a crash.

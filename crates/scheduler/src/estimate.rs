@@ -1,11 +1,11 @@
-//! How many wrong results may count of a job whose answers are compared, judged by those that were refuted.
+//! Estimate of the wrong results accepted in a cross-checked job, from the number that were outvoted.
 //!
-//! Two ways lead to one. *Nobody looked*: of trusted devices a random sample is checked, and answers between two checks
-//! are as often wrong as those in the sample. *Who looked had lied as well*: where a device was refuted, others could have
-//! been in its place that tell the same lie, and there are as many of them as were found.
+//! There are two sources. *Unchecked results*: trusted devices are checked by random sample, and results
+//! between two checks are wrong at the sample's rate. *Collusion*: where a device was outvoted, its checker
+//! could have been one that tells the same lie, and such devices are assumed to be as many as were caught.
 //!
-//! What was found in a sample is a number of rare events, so the bounds are those of a Poisson distribution. How well
-//! they hold against simulated liars is in `docs/INTEGRITY.md`.
+//! Errors in a sample are rare events, so the bounds are Poisson bounds. `docs/INTEGRITY.md` compares them
+//! with simulated liars.
 
 use std::collections::BTreeSet;
 

@@ -1,4 +1,4 @@
-//! What goes into the scheduler and what comes out.
+//! The scheduler's inputs (events), outputs (effects) and read-only views.
 
 use std::sync::Arc;
 

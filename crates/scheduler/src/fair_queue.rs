@@ -1,11 +1,11 @@
-//! Whose job is served next: owners take turns, and within an owner's turns its jobs do. So nobody gets more of the
-//! workers by having more jobs.
+//! Two-level fair queue: owners share the workers, and each owner's jobs share its part, so submitting more
+//! jobs gains nothing.
 //!
-//! Both go by the priorities of the jobs: each turn moves who takes it forward in virtual time by the inverse of the job's
-//! weight, and who is furthest behind is next (stride scheduling, Waldspurger and Weihl, 1995).
+//! Both levels use stride scheduling (Waldspurger and Weihl, 1995): being served advances an entry's virtual
+//! time by the inverse of the job's priority weight, and the entry with the lowest time is next.
 //!
-//! A turn may keep a slot for a millisecond or for an hour. So an owner that has its part of all slots goes behind those
-//! that have not, whosever turn it is. Nothing that runs is taken away.
+//! A shard may occupy a slot for a millisecond or an hour, so an owner that already has its share of all
+//! slots goes behind those that do not, whatever its position. Running shards are never preempted.
 
 use std::collections::{BTreeMap, BTreeSet};
 

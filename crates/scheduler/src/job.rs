@@ -1,10 +1,10 @@
-//! A running job: what is left to do, what is folded, and what of that is stored.
+//! A running job: its pending shards, its folded results and its committed state.
 //!
-//! Not here: what a result does to it (`job/results`), making deltas of what has changed (`job/delta`), and
-//! other servers that work on it (`job/share`).
+//! A job has two states: the working one, into which results are folded on arrival, and the committed one,
+//! which is the only one that clients see. The deltas in the `ledger` are the difference.
 //!
-//! Two states side by side: the one ahead, into which results are folded as they come, and the
-//! committed one, which alone may be shown. Between them lie the deltas of the `ledger`.
+//! See `job/results` for result handling, `job/delta` for building deltas, and `job/share` for multi-node
+//! jobs.
 
 mod delta;
 mod results;

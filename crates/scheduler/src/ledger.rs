@@ -1,8 +1,9 @@
-//! Deltas on their way to the store: commit before effect.
+//! Uncommitted deltas of a job, which implement commit before effect.
 //!
-//! A delta and what follows from it stay here until it is committed and all before it are. One that
-//! was not stored is persisted again, with all after it, until it is: its seq makes that harmless. One
-//! that the store refuses for good is abandoned with all after it, and the end of its job takes its place.
+//! A delta and its consequences stay here until it and all earlier deltas are committed. After a failed
+//! commit it is persisted again, with all later ones, until it succeeds; its sequence number makes that
+//! idempotent. A permanently rejected delta is abandoned with all later ones and replaced by the end of the
+//! job.
 
 use std::collections::{BTreeSet, VecDeque};
 

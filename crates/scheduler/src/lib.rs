@@ -1,12 +1,12 @@
-//! The scheduler: which shard runs where, and whose result counts.
+//! The scheduler, which assigns shards to workers and decides which results count.
 //!
-//! Lives here: a state machine without I/O, clock or randomness. `Scheduler::step` takes what
-//! happened and returns what shall happen. Not here: sockets, signatures and storage; the server's
-//! dispatch task owns the machine and carries the effects out.
+//! It is a state machine without I/O, clock or randomness: `Scheduler::step` takes an event and returns
+//! effects. The server's dispatch task owns it and performs the effects, with the sockets, signatures and
+//! storage that they need.
 //!
-//! Two rules carry everything. *Commit before effect*: a result is folded when it comes, but nobody
-//! is told before the store has it. *First result wins*: whoever was given an attempt may answer it,
-//! however late, until some result of its shard counts.
+//! Two rules shape the design. *Commit before effect*: a result is folded on arrival, but nobody is told
+//! until the store has committed it. *First result wins*: a worker may return an attempt's result, however
+//! late, until some result of that shard is accepted.
 
 mod assignment_batch;
 mod candidates;

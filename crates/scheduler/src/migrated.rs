@@ -1,8 +1,9 @@
-//! Attempts that workers bring along from other servers.
+//! Migrated attempts, which workers bring from other nodes.
 //!
-//! Only the server that has a shard may count its result. So the worker goes on, this server asks the store for the shard,
-//! and a result that comes before the shard does waits here. Nothing of it is stored: the worker keeps it until it has word.
-//! Not here: what becomes of an attempt then, and leaving shards to who asks for them (`scheduler/handover`).
+//! Only the node that owns a shard may accept its result. The worker keeps running while this node claims the
+//! shard from the store, and a result that arrives first waits here. None of this is stored: the worker keeps
+//! the result until it gets a disposition. See `scheduler/handover` for adopting an attempt and for releasing
+//! shards to other nodes.
 
 use std::collections::BTreeMap;
 

@@ -1,13 +1,13 @@
-//! The machine in a simulated world, against a naive reference.
+//! Model test: the scheduler in a simulated cluster, against a naive reference.
 //!
-//! A schedule is a random life of a cluster in virtual time: devices join, lose their connection,
-//! return, freeze, reload, refuse, lie and leave; the store is slow, fails, refuses, and does not know; the
-//! server restarts. After each step, invariants I1, I2, I3 and I7 of `ARCHITECTURE.md` are checked.
-//! Then the failures stop and every job has to end (I5).
+//! A schedule is a random cluster history in virtual time. Devices join, disconnect, return, freeze, reload,
+//! refuse, lie and leave; commits are slow, fail, are rejected or have an unknown outcome; the server
+//! restarts. Invariants I1, I2, I3 and I7 of `ARCHITECTURE.md` are checked after each step. Then the faults
+//! stop and every job must end (I5).
 //!
-//! Everything follows from the schedule's seed. One that failed is written on a line of its own into
-//! `tests/seeds.txt`, which is always run. `MODEL_FIRST_SEED` and `MODEL_SCHEDULES` choose others,
-//! `MODEL_LOG` prints every event and effect.
+//! A schedule is determined by its seed. Add a failing seed as a line of `tests/seeds.txt`, which is always
+//! run. `MODEL_FIRST_SEED` and `MODEL_SCHEDULES` select other seeds, and `MODEL_LOG` prints every event and
+//! effect.
 
 mod checks;
 mod device;

@@ -1,4 +1,4 @@
-//! Effects of one step, gathered by kind so that each session gets few, large messages.
+//! Effects of one step, batched by kind so that each session gets few, large messages.
 
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -1,10 +1,9 @@
-//! Which shards of a job are left to hand out, and who has the others.
+//! Pending shards of a job: those left to assign, and the holders of the others.
 //!
-//! Shards are never listed. Most are handed out once, straight from the fresh ones, and complete: for
-//! such a shard nothing is kept here but its bit in the job's completed set. Only a shard that was
-//! taken away, failed, or may have been handed out before a restart gets an entry ([`Tracked`]),
-//! until it completes. So a shard that was granted and is neither fresh, completed, tracked nor withheld
-//! is with exactly one worker.
+//! Shards are never enumerated. Most are assigned once from a fresh range and complete, leaving only their
+//! bit in the job's completed set. Only a shard that was revoked, failed, or may have been assigned before a
+//! restart gets an entry ([`Tracked`]), until it completes. So a granted shard that is not fresh, completed,
+//! tracked or withheld is held by exactly one worker.
 
 mod tracked;
 

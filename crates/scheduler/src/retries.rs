@@ -1,4 +1,4 @@
-//! Shards that wait to be tried again, by who has tried them: in vain, or with an answer that others shall confirm.
+//! Retry queue of shards, grouped by the workers that failed them or the devices that already voted on them.
 
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -1,7 +1,7 @@
-//! Bounded looks at a line that go round.
+//! Bounded round-robin scans of a queue.
 //!
-//! A step may look at a few only of those who wait. Were that always the front of the line, whoever
-//! stands behind some for whom there is nothing would never be seen.
+//! A step may examine only a few entries. If it always began at the front, entries behind unservable ones
+//! would starve.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Bound;

@@ -1,4 +1,4 @@
-//! How long the shards of a job took, as a histogram.
+//! Histogram of a job's shard run times.
 
 /// Buckets for each doubling.
 const PER_DOUBLING: u32 = 2;

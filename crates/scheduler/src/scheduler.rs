@@ -1,7 +1,7 @@
-//! The machine itself: one event in, effects out.
+//! The state machine: one event in, effects out.
 //!
-//! Lives here: the state, the order of work within a step, and what others may see. What each event
-//! does is in the submodules, by subject.
+//! This module has the state, the order of work within a step, and the read-only views. The event handlers
+//! are in the submodules.
 
 mod balance;
 mod changes;

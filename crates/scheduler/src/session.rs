@@ -1,6 +1,6 @@
-//! A worker's session: the attempts it holds and what is known of its pace.
+//! A worker's session: the attempts that it holds, and its measured speed.
 //!
-//! An attempt of a session changes state through [`Session::set_state`], so that all counts follow.
+//! Change an attempt's state through [`Session::set_state`], which keeps the counters consistent.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 

@@ -1,7 +1,7 @@
-//! How fast a worker is at a job, and how much it should hold because of that.
+//! Worker speed estimates per job, and the batch sizes derived from them.
 //!
-//! Lives here: arithmetic alone. Sizes follow guided self-scheduling (Polychronopoulos and Kuck,
-//! 1987): pieces shrink with what is left, so that all workers finish together.
+//! Arithmetic only. Sizes follow guided self-scheduling (Polychronopoulos and Kuck, 1987): batches shrink
+//! with the remaining work, so that all workers finish together.
 
 use shared::limits::{BATCH_TARGET_MS, MAX_ATTEMPTS_PER_LEAF, MAX_QUEUED_SHARD_MS};
 

@@ -1,6 +1,6 @@
-//! Deadlines: what becomes due when.
+//! Timer queue.
 //!
-//! Each timer is set at most once; setting it again moves it.
+//! Each timer has at most one deadline; setting it again moves it.
 
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -1,14 +1,14 @@
-//! Which devices have proved themselves, and by lot, which of their answers are checked.
+//! Device reputation, and random sampling of the results to check.
 //!
-//! As BOINC found it to work: only answers that others have confirmed speak for a device, and one that was refuted takes
-//! it all back (Anderson, "BOINC: A Platform for Volunteer Computing", 2019, section 6.4). They speak for answers of
-//! their own kind, and for no more work than was checked: who has proved itself with shards of a millisecond is a
-//! stranger to those of a minute.
+//! As in BOINC, only confirmed results earn trust, and one outvoted result resets it (Anderson, "BOINC: A
+//! Platform for Volunteer Computing", 2019, section 6.4). Trust applies to results of the same kind and to no
+//! more work than was checked: a device trusted for millisecond shards is untrusted for shards of a minute.
 //!
-//! *Strikes* count the jobs in which a device was refuted. They are the device's, whatever it runs, and outlast its
-//! trust: with one it gets a single shard at a time until it has proved itself anew, with the last it is let in no more.
+//! *Strikes* count the jobs in which a device was outvoted. They apply to the device whatever it runs, and
+//! outlast its trust. After one strike it gets a single shard at a time until it has earned trust again; the
+//! last strike bans it.
 //!
-//! Not here: storing them (the server does, see [`Reputation`]).
+//! The server persists all this; see [`Reputation`].
 
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -1,7 +1,7 @@
-//! Things by their ids, and which of them have changed.
+//! A map with change tracking.
 //!
-//! What is taken out to be changed is noted by that, so that whoever changes a job or a session
-//! cannot forget to have it put in line, or persisted.
+//! Mutable access marks an entry as changed, so code that changes a job or session cannot forget to have it
+//! requeued or persisted.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Deref;

@@ -1,4 +1,5 @@
-//! What `cargo xtask demo` takes. It is part of xtask too, which answers `--help` and finds mistakes before it builds.
+//! Arguments of `cargo xtask demo`. xtask includes this file too, to handle `--help` and usage errors before
+//! it builds.
 
 use std::path::PathBuf;
 

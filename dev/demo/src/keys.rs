@@ -1,4 +1,4 @@
-//! The demo's keys: made once by the server's own generator, kept in the data folder.
+//! The demo's keys, created once by the server's generator and kept in the data directory.
 
 use std::fs::{self, OpenOptions};
 use std::io::Write;

@@ -1,8 +1,7 @@
-//! `cargo xtask demo`: the whole system at work on this machine, for a person to watch.
+//! `cargo xtask demo`: the whole system running on this machine.
 //!
-//! Everything it starts is owned by a handle of this process and ends with it, whether pi was
-//! found, something failed, or Ctrl-C was pressed. Its server, keys and data are real; they stay
-//! in the data folder for the next time.
+//! Every child process is owned by a handle and ends with the demo, on success, failure or Ctrl-C. The
+//! server, keys and data are real, and the data directory is reused by the next run.
 
 #![expect(clippy::print_stdout, reason = "a tool for people at a terminal")]
 

@@ -1,4 +1,4 @@
-//! Where other devices of the network find this machine.
+//! This machine's address on the local network.
 
 use std::net::{IpAddr, Ipv4Addr, UdpSocket};
 

@@ -1,4 +1,4 @@
-//! The demo's job: pi by throwing points, watched until it is known.
+//! The demo job: a Monte Carlo estimate of pi, followed until it ends.
 
 use std::fs;
 use std::time::{Duration, Instant};

@@ -1,4 +1,4 @@
-//! What the build left: programs beside the running one, the pages, programs for wasm32.
+//! Locations of build artifacts: binaries next to the running one, the pages, and wasm32 programs.
 
 use std::path::{Path, PathBuf};
 

@@ -1,4 +1,4 @@
-//! Browsers that tests and the demo can drive, and where they may be.
+//! Discovery of the browsers that tests and the demo can drive.
 
 use std::env;
 use std::path::PathBuf;

@@ -1,7 +1,7 @@
-//! What is on this machine: what the build left, browsers, and whose rights we have.
+//! The development environment: build artifacts, browsers and user privileges.
 //!
-//! Lives here: what xtask and the tests both must know to find the same things. Not here: anything that
-//! takes long to compile, as `cargo xtask build` waits for this.
+//! Shared by xtask and the tests so that both find the same files. Keep it quick to compile: `cargo xtask
+//! build` waits for it.
 
 pub mod artifacts;
 mod browsers;

@@ -1,4 +1,5 @@
-//! Kept inputs: `corpus/NAME.txt` has one in each line, in base64. A line with `#` in front says what the next one found.
+//! The corpus: `corpus/NAME.txt` holds one base64 input per line. A `#` line describes the bug that the next
+//! input found.
 
 use std::collections::HashSet;
 use std::path::{Path, PathBuf};

@@ -1,12 +1,11 @@
-//! Everything that reads bytes of strangers, under bytes that nobody foresaw.
+//! Fuzz targets for every parser of untrusted input.
 //!
-//! Each target takes any bytes, and panics where a rule does not hold: a parser that panics itself, one that takes more
-//! time or memory than its input explains, or an answer that contradicts another one. The tests put kept inputs and a
-//! few thousand changed ones to each target; `cargo xtask fuzz` lets libFuzzer look for new ones, which learns from what
-//! an input reached (`main.rs`).
+//! A target takes arbitrary bytes and panics if the parser panics, uses time or memory out of proportion to
+//! the input, or gives contradictory results. The tests run the corpus and a few thousand mutations on each
+//! target; `cargo xtask fuzz` runs coverage-guided libFuzzer (`main.rs`).
 //!
-//! Lives here: the list of targets. A new one is a file in `targets/` and a line in the list. Not here: the sandbox,
-//! which runs in browsers (`dev/e2e/cases/`), and whole requests (`cargo xtask fuzz-api`).
+//! To add a target, add a file in `targets/` and a line in the list. The sandbox is tested in browsers
+//! (`dev/e2e/cases/`), and whole requests by `cargo xtask fuzz-api`.
 
 pub mod corpus;
 pub mod effort;

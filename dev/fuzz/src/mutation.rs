@@ -1,5 +1,5 @@
-//! Changed inputs for the tests, where nothing learns from coverage: each is one or two known inputs with a few changes
-//! of the kinds that parsers stumble over. The same number gives the same input.
+//! Deterministic mutations for the tests, without coverage feedback: one or two corpus inputs with a few
+//! edits that commonly break parsers. The same seed gives the same input.
 
 use shared::rng::{ShardRandom, shard_state};
 

@@ -1,4 +1,4 @@
-//! The list, and what several targets need.
+//! The list of fuzz targets, and their shared helpers.
 
 mod assignments;
 mod credentials;

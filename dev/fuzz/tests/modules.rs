@@ -1,4 +1,4 @@
-//! Compiled programs, which tabs take apart in JavaScript.
+//! Compiled programs, which tabs parse in JavaScript.
 
 use std::path::Path;
 use std::process::Command;

@@ -1,4 +1,4 @@
-//! How a browser that was just started is found.
+//! Discovery of a newly started browser's debugging address.
 
 /// Where a browser listens.
 #[derive(Debug)]

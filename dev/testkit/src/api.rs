@@ -1,7 +1,7 @@
-//! The HTTP API as a program would call it: plain JSON in and out, with the client key.
+//! A blocking HTTP API client: plain JSON in and out, with the client key.
 //!
-//! Untyped on purpose: a test that went through the product's own types could not see a field
-//! renamed. Calls block; tests and the demo make them from the thread that waits anyway.
+//! It is untyped on purpose: a test that used the product's own types would not notice a renamed field. Tests
+//! and the demo call it from a thread that is waiting anyway.
 
 use std::time::Duration;
 

@@ -1,7 +1,7 @@
-//! A tab of Firefox, in the terms of WebDriver BiDi.
+//! Firefox tabs over WebDriver BiDi.
 //!
-//! Lives here: how each of a tab's primitives is called there, and how what is printed anywhere
-//! inside a tab is filed under it. Not here: waiting, aiming, judging (`page`).
+//! Maps tab primitives to protocol calls, and attributes console output from anywhere inside a tab to that
+//! tab. Waiting, targeting and checks are in `page`.
 
 use std::collections::HashMap;
 use std::sync::{Arc, Mutex};

@@ -1,7 +1,8 @@
-//! A machine on this machine: with a root file system, a network and a systemd of its own.
+//! A booted test container with its own root file system, network and systemd.
 //!
-//! What is installed, written and started there is gone with it. It sees this machine's files as they are at its
-//! start, or those of a system in a folder, and no network but its loopback. Only root can make one, as it needs namespaces and mounts.
+//! Everything installed, written or started in it is discarded with it. It sees the host's files as of its
+//! start, or a system in a directory, and only its own loopback network. It needs root, for namespaces and
+//! mounts.
 
 use std::io::Read;
 use std::os::fd::AsFd;

@@ -1,7 +1,7 @@
-//! A headless browser with a profile of its own, started and ended by us.
+//! A managed headless browser with its own profile.
 //!
-//! Lives here: what is the same for every browser. Not here: where each is found (`installed`) and how it is
-//! started (`chromium`, `firefox`, `webkit`), and the protocols that they speak (`cdp`, `bidi`, `webdriver`).
+//! This module is browser-independent. Discovery is in the `devenv` crate, launching in `chromium`, `firefox`
+//! and `webkit`, and the protocols in `cdp`, `bidi` and `webdriver`.
 
 use std::io::{BufRead, BufReader, Read};
 use std::path::Path;

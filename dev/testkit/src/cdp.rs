@@ -1,7 +1,7 @@
-//! A tab of Chromium, in the terms of the DevTools protocol.
+//! Chromium tabs over the DevTools protocol.
 //!
-//! Lives here: how each of a tab's primitives is called there, and how what is printed anywhere
-//! inside a tab is filed under it. Not here: waiting, aiming, judging (`page`).
+//! Maps tab primitives to protocol calls, and attributes console output from anywhere inside a tab to that
+//! tab. Waiting, targeting and checks are in `page`.
 
 use std::collections::HashMap;
 use std::sync::{Arc, Mutex};

@@ -1,4 +1,4 @@
-//! Chromium and Chrome: how they are started for tests.
+//! Launcher for Chromium and Chrome.
 
 use std::path::Path;
 use std::process::Command;

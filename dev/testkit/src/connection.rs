@@ -1,9 +1,8 @@
-//! A browser's debugging protocol over one WebSocket: calls by number, and events.
+//! A WebSocket client for browser debugging protocols: numbered calls, and events.
 //!
-//! Serves the DevTools protocol and WebDriver BiDi alike: both number their calls, and differ in how
-//! they put a refusal. A client of our own rather than a crate with a whole protocol in types: it
-//! hears of the workers inside a tab as well, and compiles in a second. Not here: what tabs, workers
-//! and clicks are in either protocol (`cdp`, `bidi`).
+//! It serves both the DevTools protocol and WebDriver BiDi, which differ here only in their error format.
+//! Unlike a fully typed protocol crate, it also receives events from a tab's Web Workers and compiles in a
+//! second. Tabs, workers and clicks are in `cdp` and `bidi`.
 
 use std::collections::HashMap;
 use std::sync::atomic::{AtomicU64, Ordering};

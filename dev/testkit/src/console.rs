@@ -1,4 +1,4 @@
-//! What a tab has printed and thrown, in whatever protocol it was told.
+//! A tab's console output and uncaught exceptions, independent of the protocol.
 
 use std::sync::{Arc, Mutex, PoisonError};
 

@@ -1,4 +1,4 @@
-//! Firefox: how it is started for tests.
+//! Launcher for Firefox.
 
 use std::io;
 use std::path::Path;

@@ -1,4 +1,4 @@
-//! Native twins of example scripts: the same numbers, bit for bit, to check a cluster's against.
+//! Native, bit-exact equivalents of the example scripts, for checking a cluster's results.
 
 /// Hits of `units` Monte Carlo samples of the quarter circle, the first of which has the absolute
 /// index `offset`: the twin of `examples/pi-sharded.js`. A sample depends on its index alone, so the

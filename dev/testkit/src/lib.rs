@@ -1,9 +1,8 @@
-//! What black-box tests and the demo need: the real server as a process, its HTTP API, and real
-//! browser tabs.
+//! Harness for black-box tests and the demo: the real server as a process, its HTTP API, and real browser
+//! tabs.
 //!
-//! Lives here: starting, driving and ending processes from the outside. Not here: any part of the
-//! product, and any judgement about it; those are the tests'. Whatever this crate starts it ends
-//! when its handle is dropped, whole process groups at once.
+//! It starts, drives and stops processes from outside. It holds no product code and leaves assertions to the
+//! tests. Dropping a handle kills the whole process group behind it.
 
 mod address;
 pub mod api;

@@ -1,8 +1,7 @@
-//! A machine of its own for a test: files, processes and network that nobody else sees, and that are gone with it.
+//! An isolated test machine with private files, processes and network, discarded afterwards.
 //!
-//! Its files are those of this machine under a layer that takes all changes, so every program is there.
-//! Its network is the loopback interface alone. For tests that need to be root: without root they
-//! are it in a user namespace of theirs.
+//! Its file system is an overlay on the host's, so every program is available. Its only network is loopback.
+//! It is for tests that need root; without root they get it in a user namespace.
 
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};

@@ -1,7 +1,7 @@
-//! A worker without a browser: drives `shared::session` over a real socket and verifies everything a
-//! tab verifies, but runs a Rust function in place of the script.
+//! A worker without a browser. It drives `shared::session` over a real socket and verifies everything that a
+//! tab does, but runs a Rust function instead of the script.
 //!
-//! For load and fault tests. It is no sandbox, and no way to run strangers' code.
+//! For load and fault tests. It has no sandbox and must not run untrusted code.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};

@@ -1,6 +1,6 @@
-//! One tab: navigate, evaluate, wait, click, type; and everything that it printed or threw.
+//! A browser tab: navigate, evaluate, wait, click, type, and read its console.
 //!
-//! The same for every browser; what differs is in `cdp`, `bidi` and `webdriver`.
+//! Browser-specific parts are in `cdp`, `bidi` and `webdriver`.
 
 use std::time::{Duration, Instant};
 

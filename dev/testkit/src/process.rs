@@ -1,7 +1,7 @@
-//! Child processes that cannot be left behind.
+//! Child processes that are never leaked.
 //!
-//! Each child leads a process group of its own, so that a Ctrl-C meant for us does not reach it
-//! before we end it in order, and so that ending it ends whatever it has started.
+//! Each child leads its own process group, so Ctrl-C does not reach it before the orderly shutdown, and
+//! killing it also kills its descendants.
 
 use std::io;
 use std::os::unix::process::CommandExt;

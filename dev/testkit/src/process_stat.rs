@@ -1,4 +1,4 @@
-//! What the kernel counts of a process (Linux, `proc(5)`).
+//! Kernel statistics of a process (Linux, `proc(5)`).
 
 use std::collections::BTreeMap;
 use std::ffi::OsString;

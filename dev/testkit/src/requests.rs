@@ -1,4 +1,4 @@
-//! What a tab has asked of the network, with its frames and its runtime.
+//! Network requests made by a tab, including its frames and its runtime.
 
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex};

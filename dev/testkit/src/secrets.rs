@@ -1,7 +1,6 @@
-//! A server's secrets, and whether a text holds one in any form in which it could be written.
+//! Leak detection: finds a server's secrets in a string, in any encoding.
 //!
-//! Not here: which texts are looked at. Tokens and links are known by their form, so that one is
-//! found whoever made it.
+//! Callers choose the strings to scan. Tokens and links are recognised by their format, whoever issued them.
 
 use std::path::{Path, PathBuf};
 

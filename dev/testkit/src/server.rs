@@ -1,4 +1,4 @@
-//! The real server binary as a process: start, kill, start again where it was.
+//! The real server binary as a process: start, kill, and restart in place.
 
 use std::collections::VecDeque;
 use std::ffi::OsString;

@@ -1,7 +1,6 @@
-//! A tab of WebKit, in the terms of WebDriver: requests over HTTP, which one window at a time hears.
+//! WebKit tabs over classic WebDriver: HTTP requests that address one window at a time.
 //!
-//! Lives here: how each of a tab's primitives is called there. Not here: waiting, aiming, judging
-//! (`page`).
+//! Maps tab primitives to protocol calls. Waiting, targeting and checks are in `page`.
 
 use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};

@@ -1,4 +1,4 @@
-//! WebKitGTK: how it is started for tests.
+//! Launcher for WebKitGTK.
 
 use std::path::Path;
 use std::process::Command;

@@ -1,7 +1,6 @@
-//! A volunteer's tab: opened by an invite, started by a click, watched from the outside.
+//! A volunteer's tab, opened from an invite, started by a click and observed from outside.
 //!
-//! What it relies on in the page: the button `#start`, `data-state` on the page's body, the list
-//! `#refusals`.
+//! It relies on the page's `#start` button, `data-state` on the body, and the `#refusals` list.
 
 use std::time::Duration;
 

@@ -1,5 +1,5 @@
-//! The accessibility checker of the browser tests: fetched from npm once, checked, and kept in the
-//! target folder. It is a tool of ours and part of nothing that is shipped.
+//! axe-core, the accessibility checker of the browser tests: downloaded from npm once, verified, and cached
+//! in the target directory. It is never shipped.
 
 use std::fs;
 use std::path::Path;

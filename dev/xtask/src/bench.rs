@@ -1,4 +1,4 @@
-//! `cargo xtask bench`: builds server and harness in release, and measures.
+//! `cargo xtask bench`: builds the server and the harness in release mode and runs the benchmarks.
 
 use std::os::unix::process::CommandExt;
 use std::process::Command;

@@ -1,4 +1,4 @@
-//! `cargo xtask build`: the two programs that are delivered.
+//! `cargo xtask build`: builds the two release binaries.
 
 use std::thread;
 

@@ -1,5 +1,5 @@
-//! A Debian for the test that builds from a clone: with what a web server's machine has, and what
-//! `docs/OPERATIONS.md` tells to install on it.
+//! A Debian root for the build-from-source test: a typical web server plus the packages in
+//! `docs/OPERATIONS.md`.
 
 use std::fs;
 use std::process::Command;

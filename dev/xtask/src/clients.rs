@@ -1,4 +1,4 @@
-//! The clients in Python and JavaScript: what their tests need, and their linters.
+//! Test dependencies and linters of the Python and JavaScript clients.
 
 use std::path::{Path, PathBuf};
 use std::process::Command;

@@ -1,5 +1,5 @@
-//! `cargo xtask contract`: puts the table of the HTTP contract to real servers, and, with `--mutate`,
-//! proves that it would notice any field that is dropped or changed.
+//! `cargo xtask contract`: runs the HTTP contract table against real servers. `--mutate` proves that it
+//! detects any dropped or changed field.
 
 use anyhow::Result;
 

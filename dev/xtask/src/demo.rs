@@ -1,4 +1,4 @@
-//! `cargo xtask demo`: builds everything, and the program that shows it (`dev/demo`).
+//! `cargo xtask demo`: builds everything and runs `dev/demo`.
 
 use std::os::unix::process::CommandExt;
 use std::process::Command;

@@ -1,8 +1,8 @@
-//! `cargo xtask deny`: whether all that is built in may be. The rules are in `deny.toml`.
+//! `cargo xtask deny`: checks dependencies against `deny.toml`.
 //!
-//! Licences, sources and banned crates are known from the lock file. Known faults are told by a database on GitHub, which
-//! changes while nothing does here, and no commit should fail for that: `cargo xtask test` asks the part of it that is
-//! kept here (`advisories`).
+//! Licences, sources and bans depend only on the lock file. Advisories come from a database on GitHub that
+//! changes on its own, which must not fail a commit, so `cargo xtask test` uses a committed snapshot
+//! (`advisories`).
 
 mod advisories;
 

@@ -1,4 +1,4 @@
-//! `cargo xtask deploy-matrix`: the tests of the deployment on machines that they make for themselves.
+//! `cargo xtask deploy-matrix`: runs the deployment tests, each on its own disposable machine.
 
 use anyhow::Result;
 

@@ -1,7 +1,7 @@
-//! `cargo xtask editor`: the editor of the client page, bundled anew from the packages that its lock file names.
+//! `cargo xtask editor`: rebuilds the dashboard's editor bundle from its lock file.
 //!
-//! The bundle is part of the repository, and so are the licences of what is in it: whoever builds the pages needs neither
-//! Node.js nor a registry, and waits for nothing. `cargo xtask test` sees to it that both are what their sources make.
+//! The bundle and its licences are committed, so building the pages needs neither Node.js nor a registry, and
+//! stays fast. `cargo xtask test` checks that both are up to date.
 
 use std::fs;
 use std::path::{Path, PathBuf};

@@ -1,7 +1,7 @@
-//! `cargo xtask fuzz`: ten million inputs for each parser of strangers' bytes, with libFuzzer.
+//! `cargo xtask fuzz`: runs libFuzzer with ten million inputs on each parser of untrusted input.
 //!
-//! Coverage comes from the compiler that there is: `sancov` is a pass of it, and needs no nightly one. The programs are
-//! built apart from all others, as they count where they come by; `dev/fuzz/coverage.sh` says which crates do.
+//! Coverage comes from the `sancov` pass of the stable compiler. The instrumented binaries are built
+//! separately from all others; `dev/fuzz/coverage.sh` lists the instrumented crates.
 
 use std::path::Path;
 use std::process::Command;

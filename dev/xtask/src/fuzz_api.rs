@@ -1,4 +1,4 @@
-//! `cargo xtask fuzz-api`: holds what the server says of its HTTP API against the server, with Schemathesis.
+//! `cargo xtask fuzz-api`: tests the server against its OpenAPI description with Schemathesis.
 
 use anyhow::Result;
 

@@ -1,7 +1,6 @@
-//! `cargo xtask <command>`: everything that is done to this repository beside editing it.
+//! `cargo xtask <command>`: the repository's development tasks.
 //!
-//! Lives here: the list of commands. Each has a file of its own; what several of them need from the
-//! machine is in `tools`.
+//! This file lists the commands. Each has its own module, and shared helpers are in `tools`.
 
 #![expect(clippy::print_stdout, reason = "a tool for people at a terminal")]
 

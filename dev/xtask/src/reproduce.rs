@@ -1,5 +1,5 @@
-//! `cargo xtask reproduce`: whether two builds of one commit are the same, byte for byte. Who builds the programs for
-//! themselves can then tell that those of a release are made of this source and nothing else.
+//! `cargo xtask reproduce`: checks that two builds of one commit are byte-identical, so that anyone can
+//! verify a release against its source.
 
 use std::fs;
 use std::path::{Path, PathBuf};

@@ -1,4 +1,4 @@
-//! `cargo xtask soak`: many more schedules and deaths than fit into every test run.
+//! `cargo xtask soak`: many more model schedules and server crashes than a normal test run has time for.
 
 use anyhow::Result;
 

@@ -1,6 +1,6 @@
-//! `cargo xtask tidy`: rules of the repository that no compiler checks.
+//! `cargo xtask tidy`: repository rules that no compiler checks.
 //!
-//! Each rule reads files and returns the places that break it, so that one run shows them all.
+//! Each rule reads files and returns its violations, so that one run reports them all.
 
 mod cycles;
 mod documents;

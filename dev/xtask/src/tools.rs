@@ -1,4 +1,4 @@
-//! The machine: where things lie, how to run a tool, and what to install when it is missing.
+//! Shared helpers: paths, running external tools, and installation hints for missing ones.
 
 use std::ffi::OsStr;
 use std::path::{Path, PathBuf};

@@ -1,6 +1,6 @@
-//! `cargo xtask trunk`: whether the configuration for page development (`Trunk.toml`) still builds.
+//! `cargo xtask trunk`: checks that the page development configuration (`Trunk.toml`) still builds.
 //!
-//! No part of `cargo xtask test`: Trunk takes a quarter of an hour to install.
+//! It is not part of `cargo xtask test`, because Trunk takes 15 minutes to install.
 
 use std::process::Command;
 

@@ -1,4 +1,4 @@
-//! `cargo xtask vectors`: the golden vectors of the envelope, made anew.
+//! `cargo xtask vectors`: regenerates the envelope's golden vectors.
 
 use std::process::Stdio;
 

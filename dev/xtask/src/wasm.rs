@@ -1,7 +1,7 @@
-//! `cargo xtask wasm`: the pages for work on this repository, in `dist/`.
+//! `cargo xtask wasm`: builds the pages for development into `dist/`.
 //!
-//! A server that was built for development reads them from there, and any other with `--assets-dir dist`. Programs
-//! for delivery have pages of their own, see `server/build.rs`.
+//! A development build of the server reads them from there, and any other build does with `--assets-dir
+//! dist`. Release binaries embed their own; see `server/build.rs`.
 
 use anyhow::Result;
 use build_pages::{BuildRequest, Mode};

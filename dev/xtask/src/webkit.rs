@@ -1,5 +1,5 @@
-//! `cargo xtask webkit`: the tests that a browser must pass before strangers' code runs in it, in the one
-//! engine that `cargo xtask test` leaves out. Its package pulls in a whole desktop.
+//! `cargo xtask webkit`: runs the tests that a browser must pass before it may run untrusted code, in WebKit.
+//! `cargo xtask test` omits this engine because its package pulls in a whole desktop.
 
 use anyhow::{Context, Result, ensure};
 use devenv::BrowserKind;

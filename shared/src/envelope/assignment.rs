@@ -1,8 +1,8 @@
-//! Work that was proved, and the step from there to running it.
+//! A verified assignment, and the step from it to a run.
 //!
-//! An attempt leaves its assignment once, to be run or to be given back, so nothing runs twice; and
-//! only [`Assignment::start`] makes a [`Run`], after checking again that it is in time and that code
-//! and args are those that were signed.
+//! An attempt leaves its assignment once, to run or to be returned, so nothing runs twice. Only
+//! [`Assignment::start`] creates a [`Run`], after checking again that it has not expired and that code and
+//! args are the signed ones.
 
 use std::ops::Range;
 use std::sync::Arc;

@@ -1,8 +1,8 @@
-//! Authenticated time: the server's clock, carried forward by the device's monotonic one.
+//! Authenticated time: the server's clock, advanced by the device's monotonic clock.
 //!
-//! A device's wall clock may be years off, and its monotonic clock may stand still in sleep. So the
-//! wall clock is believed in nothing but this: when it and the monotonic clock disagree about how
-//! much time has passed, the time is unknown until the server has answered again.
+//! A device's wall clock may be years off, and its monotonic clock may stop during sleep. The wall clock is
+//! therefore used only as a cross-check: if the two disagree about elapsed time, the time is unknown until
+//! the server responds again.
 
 use super::{Envelope, EnvelopeError, Verified};
 use crate::ids::Nonce;

@@ -1,4 +1,4 @@
-//! Freshness: for me, in time, and not seen before.
+//! Freshness check: a leaf is addressed to this worker, has not expired, and is not a replay.
 
 use super::EnvelopeError;
 use super::leaf::AssignLeaf;

@@ -1,8 +1,7 @@
-//! Compact JWS with RS256 and nothing else (RFC 7515, RFC 7518 section 3.3).
+//! Compact JWS with RS256 only (RFC 7515, RFC 7518 section 3.3).
 //!
-//! The algorithm is fixed by this code, never chosen by what was received: a received header must
-//! be, to the letter, the one that this module would have written for one of the known keys. Only
-//! when it is not is it looked into, to tell why.
+//! The algorithm is fixed, never taken from the input: a received header must equal, byte for byte, the one
+//! that this module writes for a known key. Any other header is parsed only to report the reason.
 
 use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD as BASE64URL;

@@ -1,4 +1,4 @@
-//! Leaves: what is signed. An enum, so that a time answer can never pass for an assignment.
+//! Merkle leaves: the signed payloads. An enum, so that a time response can never pass for an assignment.
 
 use serde::{Deserialize, Serialize};
 

@@ -1,8 +1,8 @@
-//! RSA with a public key: whether a signature is one (RFC 8017, section 8.2.2).
+//! RSA signature verification (RFC 8017, section 8.2.2).
 //!
-//! A library's arithmetic is made for private keys, too, and would be a seventh of what a volunteer's browser has to
-//! load before it can verify anything. Nothing here is secret, so time may depend on the numbers. Making keys and
-//! signing is for libraries.
+//! Library arithmetic also supports private keys, and would be a seventh of what a volunteer's browser must
+//! load before it can verify anything. Nothing here is secret, so it need not be constant-time. Key
+//! generation and signing use libraries.
 
 use crate::ids::Digest32;
 

@@ -1,4 +1,4 @@
-//! Announcing a new signing key by the old one (`cluster-key+jws`).
+//! Key rotation: a new signing key, announced under the old one (`cluster-key+jws`).
 
 use super::jws::{self, JwsError};
 use super::keys::{KeyRing, VerifyingKey};

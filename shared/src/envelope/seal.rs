@@ -1,4 +1,4 @@
-//! Signing: leaves into one tree, the tree's root into one JWS, a path for each leaf.
+//! Batch signing: one Merkle tree over the leaves, one JWS over its root, and an inclusion path per leaf.
 
 use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD as BASE64URL;

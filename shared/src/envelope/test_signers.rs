@@ -1,4 +1,4 @@
-//! The keys of the tests, able to sign. Included by the tests and by the vectors' generator.
+//! Signers for the test keys, used by the tests and the vector generator.
 
 use base64::Engine;
 use rsa::pkcs1v15::SigningKey;

@@ -1,4 +1,4 @@
-//! What no verifier may get wrong: forgeries, age, replay, time.
+//! Verifier tests: forgery, expiry, replay and time.
 
 use std::convert::Infallible;
 

@@ -1,7 +1,7 @@
-//! Golden vectors of the envelope: how they are made, and the check that every verifier must pass.
+//! Golden vectors of the envelope: their generator, and the check that every verifier must pass.
 //!
-//! The vectors pin the bytes: a change here that alters `testdata/envelope.json` is a change of the
-//! protocol. The check runs natively and as wasm32; a browser's WebCrypto checks the same file.
+//! The vectors pin the bytes: any change to `testdata/envelope.json` is a protocol change. The check runs
+//! natively and as wasm32, and a browser's WebCrypto checks the same file.
 
 use serde::{Deserialize, Serialize};
 

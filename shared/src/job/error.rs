@@ -1,4 +1,4 @@
-//! What is wrong with a request.
+//! Validation errors of job requests.
 
 use crate::limits::MAX_ADD_OPERAND;
 use crate::reduce::ReducerRefused;

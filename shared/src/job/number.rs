@@ -1,4 +1,4 @@
-//! Integers as requests may write them.
+//! Parsing of integers in requests.
 
 use serde_json::{Number, Value};
 

@@ -1,7 +1,7 @@
-//! The body of `POST /api/jobs/run` in, a [`Program`] out, in two steps: the server looks up between them
-//! what the request names.
+//! Validation of a `POST /api/jobs/run` body into a [`Program`]. It has two steps, between which the server
+//! looks up the objects that the request names.
 //!
-//! Stricter than the older routes: an unknown field is refused, for it may be a misspelt one.
+//! Unlike the older routes it rejects unknown fields, which may be misspellings.
 
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -1,8 +1,7 @@
-//! Request bodies in, [`JobSpec`]s out: first what was said, then what that means here.
+//! Validation of request bodies into [`JobSpec`]s: first parsing, then interpretation for this server.
 //!
-//! A member that is `null` counts as absent, except `args`, where it is a value. Unknown members
-//! are ignored; members that stand for something which this server cannot do are not, or a client
-//! would believe that it was done.
+//! A `null` field counts as absent, except `args`, where it is a value. Unknown fields are ignored. Fields
+//! that ask for an unsupported feature are rejected, or the client would assume that it was applied.
 
 use serde::de::value::StrDeserializer;
 use serde::de::{DeserializeOwned, IntoDeserializer};

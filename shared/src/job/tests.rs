@@ -1,4 +1,4 @@
-//! Claims about requests that clients rely on.
+//! Tests of the request validation that clients rely on.
 
 use serde_json::{Value, json};
 

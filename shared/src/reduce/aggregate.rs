@@ -1,4 +1,4 @@
-//! What is shown of a reducer's state.
+//! The aggregate: a reducer's state as shown to clients.
 
 use super::number::Number;
 

@@ -1,4 +1,4 @@
-//! From the list of reducers to one type, without a virtual call for each result.
+//! Static dispatch over the list of reducers, which avoids a virtual call per result.
 
 /// Makes `Reducer` and `Folded`, the states, of a list of reducers, each with the type of its state
 /// where no earlier one has named it.

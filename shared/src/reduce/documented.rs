@@ -1,4 +1,4 @@
-//! Every reducer has a row in `docs/REDUCERS.md`, and that row is true.
+//! Test that every reducer has a correct row in `docs/REDUCERS.md`.
 
 use serde_json::Value;
 

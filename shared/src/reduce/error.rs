@@ -1,4 +1,4 @@
-//! Why a result is not taken.
+//! Errors for results that a reducer rejects.
 
 use crate::limits::{MAX_REDUCER_KEYS, MAX_REDUCER_STATE_BYTES, MAX_RESULT_DEPTH};
 

@@ -1,4 +1,4 @@
-//! What `min` and `max` have in common: one number of one field.
+//! Shared state of `min` and `max`: one number from one field.
 
 use super::aggregate::{Aggregate, AggregateField};
 use super::error::ReduceError;

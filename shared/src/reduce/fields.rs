@@ -1,4 +1,4 @@
-//! The parameter `fields`, for reducers that keep something of each of several fields.
+//! The `fields` parameter, for reducers that keep a value per field.
 
 use std::collections::BTreeSet;
 

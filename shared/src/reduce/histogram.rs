@@ -1,7 +1,7 @@
-//! `histogram`: how often the value of a field lies in each of some equal parts of a range.
+//! `histogram`: counts of a field's values in equal-width bins.
 //!
-//! The bins are those of `numpy.histogram` with `range=(from, to)`, edge for edge: each holds its
-//! lower edge and not its upper one, but the last holds both. What lies outside is counted, too.
+//! The bins match `numpy.histogram` with `range=(from, to)` exactly: each includes its lower edge only,
+//! except the last, which includes both. Values outside the range are counted too.
 
 use serde::{Deserialize, Serialize};
 

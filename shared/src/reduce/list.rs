@@ -1,4 +1,4 @@
-//! The list of reducers, and all that follows from it.
+//! The list of reducers, and the types generated from it.
 
 use serde::{Deserialize, Serialize};
 use serde_json::Value;

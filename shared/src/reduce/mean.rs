@@ -1,7 +1,7 @@
 //! `mean`: the mean of numeric fields, rounded once.
 //!
-//! It is the exact sum of a field divided by how many numbers were added to it; those differ only for
-//! `"*"`, where a result may lack a field. Most quotients have no end, so that none is shown exactly.
+//! It is a field's exact sum divided by its count of numbers. Counts differ between fields only for `"*"`,
+//! where a result may lack a field. Most quotients do not terminate, so no exact form is shown.
 
 use serde::{Deserialize, Serialize};
 

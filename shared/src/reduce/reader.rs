@@ -1,7 +1,6 @@
-//! What a reducer reads of a result, straight from its text.
+//! Streaming JSON reader that extracts a reducer's fields from a result.
 //!
-//! No tree is built, and nothing recurses: the depth of a text that a stranger sent must not become
-//! the depth of our stack.
+//! It builds no tree and does not recurse, so deeply nested untrusted input cannot overflow the stack.
 
 use std::borrow::Cow;
 use std::fmt;

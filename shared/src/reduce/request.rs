@@ -1,4 +1,4 @@
-//! A reducer as requests ask for it.
+//! A reducer as specified in a request.
 
 use serde_json::{Map, Value};
 

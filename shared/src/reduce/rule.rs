@@ -1,4 +1,4 @@
-//! What each reducer has to say of itself.
+//! The trait that each reducer implements.
 
 use super::aggregate::Aggregate;
 use super::error::ReduceError;

@@ -1,4 +1,4 @@
-//! Claims about reducers that clients and restarts rely on.
+//! Tests of the reducer properties that clients and restarts rely on.
 
 use proptest::prelude::*;
 use serde_json::json;

@@ -1,4 +1,4 @@
-//! One total a field, and the bounds of them all: the state of reducers that take `fields`.
+//! Per-field totals with their size limits: the state of reducers that take `fields`.
 
 use std::collections::BTreeMap;
 

@@ -1,7 +1,7 @@
-//! What the server assigns, and takes back: proved before anything else looks at it.
+//! Incoming assignments and revocations, verified before any other use.
 //!
-//! Lives here: the way of an assignment from its frame to the queue, and the wait of those that come
-//! before the time is known. Not here: what becomes of attempts (`batches`), and starting them.
+//! Takes an assignment from its frame to the queue, and defers those that arrive before the server's time is
+//! known. Attempt states are in `batches`.
 
 use super::Session;
 use super::types::{Entropy, Notice};

@@ -1,7 +1,7 @@
-//! The attempts that a worker holds, by the leaf they came in.
+//! The attempts that a worker holds, grouped by assignment batch.
 //!
-//! An attempt is waiting, running or finished, and leaves when the server disposes of its result or
-//! takes it away, or when it is given back. A leaf is forgotten with its last attempt.
+//! An attempt is waiting, running or finished. It is removed when the server disposes of its result or
+//! revokes it, or when the worker returns it. A batch is dropped with its last attempt.
 
 use std::borrow::Cow;
 use std::collections::VecDeque;

@@ -1,4 +1,4 @@
-//! Code and args that assignments need: which are known, and which are to be fetched.
+//! Cache of the code and args that assignments need, and the list of those still to fetch.
 
 use super::types::Action;
 use crate::envelope::Contents;

@@ -1,7 +1,8 @@
-//! When results are sent.
+//! Result batching policy.
 //!
-//! A frame costs browser and server a millisecond together, and wakes a phone's radio, whatever is in it. So results wait
-//! for company, as long as that keeps nobody from working: the server refills a worker by what it hears.
+//! Whatever its size, a frame costs browser and server a millisecond together and wakes a phone's radio.
+//! Results are therefore buffered, but only while no slot would go idle: the server refills a worker as its
+//! results arrive.
 
 use crate::time::Millis;
 

@@ -1,4 +1,4 @@
-//! What follows from time alone, and from whatever has changed: results that are due, beats, credit.
+//! Timer-driven and change-driven messages: due results, heartbeats and credit.
 
 use super::types::{Action, Entropy};
 use super::{MAX_FRAME_BYTES, Session};

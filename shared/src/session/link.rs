@@ -1,4 +1,4 @@
-//! The connection: when to open it again.
+//! Connection state and reconnect backoff.
 
 use super::types::{Action, Entropy, LinkStatus, StopReason};
 use crate::limits::RECONNECT_MS;

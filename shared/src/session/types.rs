@@ -1,4 +1,4 @@
-//! What goes into a session and what comes out.
+//! Inputs and outputs of a session.
 
 use crate::envelope::TimeError;
 use crate::ids::{AttemptId, Digest32, JobId, WorkerId, WorkerSecret};

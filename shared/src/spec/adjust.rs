@@ -1,4 +1,4 @@
-//! What the cluster's size at the moment of submission changes of a job, and what it only advises.
+//! Adjustments and advice for a job, based on the cluster's size at submission.
 
 use serde_json::{Map, Value};
 

@@ -1,4 +1,4 @@
-//! What is kept of each kind of job.
+//! The stored fields of each kind of job.
 
 use serde::{Deserialize, Serialize};
 

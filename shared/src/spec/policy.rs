@@ -1,4 +1,4 @@
-//! How the shards of a job are treated: whose turn it is, and what becomes of those that fail.
+//! A job's scheduling policy: priority, and handling of failed shards.
 
 use serde::{Deserialize, Serialize};
 

@@ -1,4 +1,4 @@
-//! How much of what devices return is confirmed by others.
+//! Redundancy settings: how many results other devices must confirm.
 
 use std::fmt::Write;
 

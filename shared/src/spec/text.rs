@@ -1,4 +1,4 @@
-//! A long text that many hold and nobody copies.
+//! A reference-counted string, for long text with many owners.
 
 use std::fmt;
 use std::ops::Deref;

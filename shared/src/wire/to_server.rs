@@ -1,4 +1,4 @@
-//! Worker -> server.
+//! Messages from worker to server.
 
 use serde::{Deserialize, Serialize};
 

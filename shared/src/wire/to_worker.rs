@@ -1,4 +1,4 @@
-//! Server -> worker.
+//! Messages from server to worker.
 
 use serde::{Deserialize, Serialize};
 

@@ -1,4 +1,4 @@
-//! Whether so many devices differ from the others that the program is to blame, and not one person.
+//! Detection of non-deterministic programs: too many devices disagree for one person to be the cause.
 
 use std::collections::BTreeSet;
 

@@ -1,4 +1,4 @@
-//! Answers that no device of this server can confirm go to other servers, with their shard.
+//! Referral of a shard and its votes to other nodes when no local device can confirm them.
 
 use shared::ids::WorkerId;
 use shared::wire;

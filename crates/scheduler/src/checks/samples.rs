@@ -1,4 +1,5 @@
-//! Adaptive checks: which answers of a trusted device are drawn, and for which of its others they speak.
+//! Adaptive checks: sampling of a trusted device's results, and the unchecked results that each sample
+//! covers.
 
 use std::ops::RangeInclusive;
 

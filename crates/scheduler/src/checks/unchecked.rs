@@ -1,4 +1,5 @@
-//! Answers that count if a later one of their device is confirmed. Nearly all answers of a trusted device wait here.
+//! Unchecked results, accepted once a later result of the same device is confirmed. Nearly all results of a
+//! trusted device wait here.
 
 use std::collections::{BTreeMap, VecDeque};
 

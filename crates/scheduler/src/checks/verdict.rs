@@ -1,4 +1,4 @@
-//! What follows once a shard is decided: who is trusted more, who was refuted, and whether the program is to blame.
+//! Consequences of a decided vote: trust gains, outvoted devices, and whether the program is at fault.
 
 use std::collections::BTreeSet;
 

@@ -1,4 +1,4 @@
-//! The answers to one shard, and how they stand to each other.
+//! The votes on one shard, and their agreement or disagreement.
 
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -1,4 +1,4 @@
-//! What one step changes of a job, made a delta.
+//! Construction of a delta from one step's changes to a job.
 
 use std::sync::Arc;
 

@@ -1,4 +1,4 @@
-//! What a result does to a job: it is folded, tried again, or ends the job; and what is answered.
+//! Result handling for a job: fold it, retry the shard or end the job, and choose the worker's disposition.
 
 use shared::api::ItemError;
 use shared::ids::{AttemptId, SessionId, ShardIndex, WorkerId};

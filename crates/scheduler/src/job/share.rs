@@ -1,7 +1,7 @@
-//! A job that other servers work on as well: what this one has of it, asks for, and leaves to them.
+//! This node's share of a multi-node job: the shards that it owns, claims and releases.
 //!
-//! Whose a shard is is decided in the store alone. A server asks for further shards with a delta, and knows which
-//! ones it got when that is answered. At most one such delta is under way, so its answer may be given again.
+//! Only the store decides which node owns a shard. A node claims shards with a delta and learns from the
+//! response which ones it got. At most one such delta is in flight, so the response can safely be repeated.
 
 use range_set_blaze::RangeSetBlaze;
 use shared::api::{Checked, Language};

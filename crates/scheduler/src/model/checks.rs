@@ -1,4 +1,4 @@
-//! What is checked of every step from outside.
+//! Black-box assertions on every step.
 
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -1,4 +1,4 @@
-//! A worker as the scheduler meets it: it keeps what it was given until told to forget it.
+//! A simulated worker, which keeps its attempts until told to drop them.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 

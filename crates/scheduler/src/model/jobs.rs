@@ -1,4 +1,4 @@
-//! Jobs whose every outcome is known beforehand.
+//! Model jobs, whose outcomes are all known in advance.
 
 use range_set_blaze::RangeSetBlaze;
 use shared::api::Language;

@@ -1,4 +1,4 @@
-//! A tiny generator (SplitMix64), so that schedules never change under us.
+//! A SplitMix64 generator, so that no dependency update changes the schedules.
 
 #[derive(Debug, Clone)]
 pub(crate) struct Rng(u64);

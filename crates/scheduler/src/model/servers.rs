@@ -1,8 +1,8 @@
-//! Several servers that share their jobs through one store, against a naive reference.
+//! Multi-node model test: nodes that share jobs through one store, against a naive reference.
 //!
-//! Servers die and are declared dead, answers of the store get lost, workers go from one server to another with what
-//! they hold or without, owners pause, resume and cancel at any of them. Each shard has to count once, each result to be
-//! answered, and every job to end.
+//! Nodes crash and are declared dead, store responses are lost, workers move between nodes with or without
+//! their attempts, and owners pause, resume and cancel at any node. Each shard must count once, each result
+//! must get a disposition, and every job must end.
 
 use std::collections::{BTreeMap, VecDeque};
 

@@ -1,5 +1,4 @@
-//! A store that is slow, fails, and sometimes does not know; and the reference that it is compared
-//! with.
+//! A simulated store with slow, failed and indeterminate commits, and the reference it is compared with.
 
 use std::collections::{BTreeMap, VecDeque};
 

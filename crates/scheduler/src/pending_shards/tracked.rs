@@ -1,7 +1,7 @@
-//! What is remembered of a shard that was, or may have been, handed out more than once: who has it, who
-//! has tried it in vain, and how.
+//! History of a shard that was, or may have been, assigned more than once: its holders and its failed
+//! attempts.
 //!
-//! Not here: which shards have such an entry, and where they wait.
+//! The parent module decides which shards are tracked and where they are queued.
 
 use std::collections::BTreeSet;
 

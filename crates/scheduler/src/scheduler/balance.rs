@@ -1,8 +1,8 @@
-//! Idle workers take over what waits elsewhere.
+//! Work stealing: idle workers take over attempts that are queued at other workers.
 //!
-//! Near the end of a job, or when a worker joins late, some workers have nothing while others hold
-//! attempts that no slot of theirs will reach soon. Those are taken back and handed out again. The
-//! first worker may have started one in the meantime: whichever result comes first counts.
+//! Near the end of a job, or when a worker joins late, some workers are idle while others hold attempts that
+//! they will not start soon. Those are revoked and reassigned. If the first worker has started one meanwhile,
+//! the first result wins.
 
 use std::cmp::Reverse;
 

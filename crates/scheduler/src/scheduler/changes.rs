@@ -1,4 +1,4 @@
-//! What is done about jobs and sessions that have changed: they are put in line, persisted, and told of.
+//! Follow-up for changed jobs and sessions: requeue, persist and notify.
 
 use super::Scheduler;
 use super::speculation::expect_stragglers;

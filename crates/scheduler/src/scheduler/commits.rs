@@ -1,4 +1,4 @@
-//! What commits allow, and what follows where the store refuses them.
+//! Commit outcomes: effects released by a commit, and handling of failed and rejected ones.
 
 use shared::ids::{JobId, SessionId};
 use shared::wire::AttemptRange;

@@ -1,8 +1,8 @@
-//! Who gets which shards: sessions in line are served with those of the jobs in line.
+//! Dispatch: matching queued sessions with the shards of queued jobs.
 //!
-//! Sessions without work for a slot are served first, oldest first; then those that could hold more.
-//! Both wait in queues of their own, so that ten thousand idle workers cost nothing while there is
-//! no work, and jobs without work cost nothing at all.
+//! Sessions with an idle slot are served first, oldest first, then those that could hold more. Each kind has
+//! its own queue, so ten thousand idle workers cost nothing while there is no work, and neither do jobs
+//! without work.
 
 use std::collections::BTreeSet;
 use std::ops::Bound;

@@ -1,4 +1,4 @@
-//! How much work one worker gets, and the leaf that is filled with it.
+//! Sizing and filling of one worker's assignment batch.
 
 use shared::ids::{JobId, ShardIndex};
 use shared::limits::{LEASE_MS, MAX_ATTEMPTS_PER_LEAF, MAX_JOBS_PER_LEAF};

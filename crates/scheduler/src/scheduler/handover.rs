@@ -1,7 +1,7 @@
-//! Shards follow their workers from one server to another.
+//! Handover of shards when their worker moves to another node.
 //!
-//! The server to which a worker has come asks for what it holds (`migrated`). The one that it has left hears of that, and
-//! gives those shards back to the store, which keeps them for who asked. From there on all is as after a restart.
+//! The new node claims the shards that the worker holds (`migrated`). The old node sees the claim and returns
+//! them to the store, which reserves them for the claimant. The rest works as after a restart.
 
 use range_set_blaze::RangeSetBlaze;
 use shared::ids::{JobId, SessionId};

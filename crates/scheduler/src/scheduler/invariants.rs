@@ -1,4 +1,4 @@
-//! What must hold of the state after every step; for tests.
+//! Invariants of the scheduler's state, which tests check after every step.
 
 use std::collections::{BTreeMap, BTreeSet};
 

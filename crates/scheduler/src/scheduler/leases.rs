@@ -1,8 +1,7 @@
-//! Leases: how long a worker may hold an attempt, and how attempts come back.
+//! Leases on attempts: renewal, expiry, and revocation with or without blame.
 //!
-//! Lives here: renewing, expiring, taking back with blame or without, and giving an attempt that was
-//! taken back to the one who turns out to have it after all. A lease never extends itself: only a list
-//! of what the worker holds does.
+//! A revoked attempt is restored if its worker turns out to still hold it. A lease never extends itself: only
+//! the worker's list of held attempts renews it.
 
 use std::collections::BTreeSet;
 

@@ -1,4 +1,4 @@
-//! Workers come, lose their connection, return, and go.
+//! Worker lifecycle: join, disconnect, resume and leave.
 
 use std::collections::BTreeSet;
 

@@ -1,4 +1,4 @@
-//! Queues of workers and of jobs: who is served next.
+//! Worker and job queues, which set the order of dispatch.
 
 use std::collections::BTreeSet;
 

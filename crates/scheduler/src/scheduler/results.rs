@@ -1,4 +1,4 @@
-//! Results: which of them count, and what each is answered.
+//! Incoming results: acceptance, and the disposition returned for each.
 
 use std::collections::BTreeMap;
 use std::iter::Peekable;

@@ -1,4 +1,4 @@
-//! What of a job is with workers at this moment, for who looks at it.
+//! Snapshot of a job's running shards, for display.
 
 use shared::ids::{JobId, ShardIndex};
 

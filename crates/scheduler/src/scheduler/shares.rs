@@ -1,4 +1,4 @@
-//! Jobs that other servers work on as well: taking further shards of them, and learning how they stand there.
+//! Multi-node jobs: claiming more shards, and applying updates from other nodes.
 
 use shared::ids::JobId;
 use shared::time::Millis;

@@ -1,8 +1,8 @@
-//! Stragglers: a shard that takes far longer than the others gets one extra attempt.
+//! Speculative execution: a straggling shard gets one extra attempt.
 //!
-//! Only near the end of a job, when nothing of it is left to start, only on workers that have nothing
-//! else to do, and on few of all slots. The first result counts (Dean and Ghemawat, "MapReduce",
-//! 2004, section 3.6: backup tasks).
+//! This happens only when the job has no shard left to start, only on otherwise idle workers, and on a small
+//! share of all slots. The first result wins (Dean and Ghemawat, "MapReduce", 2004, section 3.6: backup
+//! tasks).
 
 use std::cmp::Reverse;
 

@@ -1,8 +1,8 @@
-//! Shards that workers were lost with are tried again alone.
+//! Isolated retries of suspect shards: those that were running when a worker was lost.
 //!
-//! What a shard does to a device is only clear where nothing runs beside it. So it waits for a worker
-//! that holds nothing; while there is none, one is given nothing more until it is free. At most a
-//! quarter of all workers are kept for such shards while there is other work.
+//! A shard's effect on a device is only clear when it runs alone, so it waits for a worker that holds
+//! nothing. If there is none, one worker gets no new work until it is free. While there is other work, at
+//! most a quarter of the workers are reserved for this.
 
 use shared::ids::{JobId, SessionId};
 

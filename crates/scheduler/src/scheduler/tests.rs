@@ -1,4 +1,4 @@
-//! The machine step by step: one claim a test.
+//! Step-by-step scheduler tests, one behaviour each.
 
 use range_set_blaze::RangeSetBlaze;
 use shared::api::Language;

@@ -1,4 +1,4 @@
-//! Attempts from before a restart: asked for, proved, and taken up again.
+//! Recovery of attempts from before a restart, proved by the tickets that workers present.
 
 use std::collections::BTreeMap;
 

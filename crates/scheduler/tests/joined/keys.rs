@@ -1,4 +1,4 @@
-//! Who signs: RSA, or a mere digest for the many schedules.
+//! Signers: real RSA, or a plain digest for bulk schedules.
 
 use std::convert::Infallible;
 use std::sync::Arc;

@@ -1,4 +1,4 @@
-//! The server's shell in miniature: what gateway, dispatch and signer do, without waiting.
+//! A miniature synchronous server: gateway, dispatch and signer.
 
 use std::collections::BTreeMap;
 

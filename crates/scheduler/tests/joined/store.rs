@@ -1,4 +1,4 @@
-//! What survives a crash: jobs and the deltas that were stored.
+//! The simulated store: the jobs and committed deltas that survive a crash.
 
 use std::collections::BTreeMap;
 

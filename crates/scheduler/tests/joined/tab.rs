@@ -1,4 +1,4 @@
-//! A browser tab: the session machine, its clocks, its slots, and what its profile remembers.
+//! A simulated browser tab: session state machine, clocks, slots and persisted profile state.
 
 use std::collections::BTreeSet;
 

@@ -1,4 +1,4 @@
-//! Time, links and faults; and the invariants that hold after every event.
+//! Simulated time, links and injected faults, and the invariants checked after every event.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::hash::{DefaultHasher, Hash, Hasher};

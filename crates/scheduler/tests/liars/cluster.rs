@@ -1,4 +1,4 @@
-//! The real scheduler with simulated devices, some of which lie, and know each other.
+//! The real scheduler with simulated devices, some of which lie and collude.
 
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -1,4 +1,4 @@
-//! What liars among many devices can do to a job whose results are checked. `examples/liars.rs` measures more.
+//! Effect of lying devices on a cross-checked job. `examples/liars.rs` measures more cases.
 
 mod cluster;
 

@@ -1,8 +1,7 @@
-//! An answer as it was recorded, and what it must be.
+//! A recorded response, and its comparison with the expected one.
 //!
-//! The judgement is a function of the recorded answer and of what earlier answers held: it asks
-//! nobody, so that `mutate` can put a changed answer before it. Headers that the contract does not
-//! speak of are not recorded.
+//! The check is a pure function of the recording and of values from earlier responses, so `mutate` can run it
+//! on an altered response. Headers that the contract does not mention are not recorded.
 
 use std::collections::BTreeMap;
 

@@ -1,8 +1,8 @@
-//! The HTTP API and the command line from top to bottom, from one table, put to the real server.
+//! Table-driven contract test of the HTTP API and the CLI against the real server.
 //!
-//! `table` says what the contract says; `record` asks real servers with native workers; `answer` and
-//! `pattern` judge what was recorded; `mutate` proves that they would notice. `cargo xtask contract`
-//! runs it alone and shows the figures.
+//! `table` states the contract, `record` runs it against real servers with native workers, `answer` and
+//! `pattern` check the recordings, and `mutate` proves that they would detect a change. `cargo xtask
+//! contract` runs it alone and prints the figures.
 
 #![allow(clippy::unwrap_used, reason = "the helpers of tests, too")]
 

@@ -1,10 +1,9 @@
-//! Changes one field at a time in recorded answers, and asks whether anybody notices.
+//! Mutation testing of the contract: alters one field at a time in recorded responses and expects a check to
+//! fail.
 //!
-//! A field is whatever can be dropped or changed: the status, each header, each member and element
-//! of the body, down to the leaves. For each of them some change must be told from the answer:
-//! that it is gone, that it is null, that it is of another type, that it has another value. A value
-//! that may be any of its kind (a time, a duration, a score) is changed to one that its kind does not
-//! have; how many of these there are is counted, too.
+//! A field is the status, a header, or any member or element of the body at any depth. Each mutation must be
+//! detected: removal, null, another type, another value. A field that may hold any value of its kind (a time,
+//! a duration, a score) gets a value outside that kind, and such fields are counted.
 
 use serde_json::{Value, json};
 

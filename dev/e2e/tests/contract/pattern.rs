@@ -1,24 +1,24 @@
-//! What an answer must be, written as JSON that looks like the answer.
+//! Response patterns, written as JSON that resembles the response.
 //!
-//! A text in angle brackets stands for a kind of value, with braces for a value seen before; every
-//! other value stands for itself. Objects have exactly the members named. Lives here: reading such a
-//! pattern and comparing. Not here: HTTP (`answer`), and what the contract says (`table`).
+//! A string in angle brackets stands for a kind of value, one with braces for a value seen earlier, and any
+//! other value for itself. Objects have exactly the listed fields. This module parses and matches patterns;
+//! HTTP is in `answer` and the contract in `table`.
 //!
-//! | Text | Stands for |
+//! | Pattern | Matches |
 //! |---|---|
 //! | `<time>` | ISO 8601, UTC, milliseconds |
-//! | `<uuid>` | a UUID of version 4 |
-//! | `<int>`, `<int 1..9>` | an integer in the range, from 0 where none is named |
-//! | `<number>` | a number that is not negative |
-//! | `<text>` | a text that is not empty |
-//! | `<like REGEX>` | a text that the whole expression matches |
-//! | `<one of a b>` | one of these texts |
+//! | `<uuid>` | a version 4 UUID |
+//! | `<int>`, `<int 1..9>` | an integer in the range, by default from 0 |
+//! | `<number>` | a non-negative number |
+//! | `<text>` | a non-empty string |
+//! | `<like REGEX>` | a string that matches in full |
+//! | `<one of a b>` | one of these strings |
 //! | `<maybe KIND>` | null or that kind |
-//! | `<list KIND>` | any number of that kind |
-//! | `<NAME := KIND>` | that kind, and remembered |
-//! | `{NAME}` in a text or a name | what is remembered |
+//! | `<list KIND>` | a list of that kind |
+//! | `<NAME := KIND>` | that kind, captured as `NAME` |
+//! | `{NAME}` in a string or field name | the captured value |
 //!
-//! A member `+name` is one that our server has beyond the contract; `+name?` is there at times.
+//! A field `+name` is this server's extension of the contract; `+name?` is an optional one.
 
 use std::cell::RefCell;
 use std::collections::BTreeMap;

@@ -1,4 +1,4 @@
-//! Puts the table to real servers and keeps what they answer.
+//! Recorder that runs the table against real servers and keeps their responses.
 
 use std::collections::BTreeMap;
 use std::process::{Command, Stdio};

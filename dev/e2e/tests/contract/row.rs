@@ -1,6 +1,6 @@
-//! Rows of the table: a sentence of the contract, what is asked, and what must be answered.
+//! Table rows: a clause of the contract, a request, and the expected response.
 //!
-//! Texts of a request may name what earlier answers held (`{job}`), as patterns do.
+//! Like patterns, request strings may refer to values captured from earlier responses (`{job}`).
 
 use serde_json::Value;
 

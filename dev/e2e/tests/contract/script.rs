@@ -1,4 +1,4 @@
-//! The scripts that the table submits. What each does is in its text; the native worker knows them.
+//! The scripts that the table submits. The native worker recognises each by its text.
 
 /// Returns its args.
 pub(crate) const ECHO: &str = "return args";

@@ -1,7 +1,7 @@
-//! The table: what the contract says, in its order, as rows for real servers.
+//! The contract as a table of requests and responses, in the contract's order.
 //!
-//! One file for each chapter of the contract. Section 15 (headers) is part of every row (`answer`),
-//! sections 8 and 14 need real tabs and are walked by the browser tests.
+//! One file per chapter. Section 15 (headers) is checked for every row (`answer`). Sections 8 and 14 need
+//! real tabs and are covered by the browser tests.
 
 mod command_line;
 mod errors;

@@ -1,8 +1,8 @@
-//! A native worker that verifies what it is given and knows the scripts of the table.
+//! A native worker that verifies its assignments and recognises the table's scripts.
 //!
-//! In place of running a script it looks up what the script does: the contract is about what the
-//! server makes of results, and the browser tests are about how they come to be. Results of
-//! [`script::HELD`] and of the later shards of [`script::HALF`] are kept until they are released.
+//! It looks up a script's result instead of running it: the contract covers the server's handling of results,
+//! and the browser tests cover execution. Results of [`script::HELD`] and of the later shards of
+//! [`script::HALF`] are held until released.
 
 use std::collections::BTreeMap;
 use std::time::Duration;

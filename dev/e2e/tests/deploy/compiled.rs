@@ -1,6 +1,8 @@
-//! A clean Debian, a clone and a Rust toolchain: all else is what `docs/OPERATIONS.md` has an operator install.
+//! Build from source on a clean Debian with only a clone, a Rust toolchain and the packages in
+//! `docs/OPERATIONS.md`.
 //!
-//! The machine has no network: toolchain and crates come from this one, as `rustup` and cargo would have left them.
+//! The machine has no network: toolchain and crates are taken from the host, laid out as `rustup` and cargo
+//! would.
 
 use std::path::{Path, PathBuf};
 use std::process::Command;

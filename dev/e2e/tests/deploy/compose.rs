@@ -1,4 +1,4 @@
-//! `deploy/compose.yaml` without Docker: what it starts, with the file systems that it allows.
+//! `deploy/compose.yaml` without Docker: its command, run with the file systems that it allows.
 
 use std::net::{Ipv4Addr, TcpStream};
 use std::process::{Command, Stdio};

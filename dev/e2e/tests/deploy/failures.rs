@@ -1,4 +1,4 @@
-//! Whatever fails, the machine is left as it was, the report says what it was, and the next run works.
+//! Failed deployments: the machine is unchanged, the report names the cause, and the next run works.
 
 use anyhow::{Result, ensure};
 use serde_json::{Value, json};

@@ -1,4 +1,4 @@
-//! ufw and fail2ban, which shut people out: only whom they should.
+//! ufw and fail2ban block only the clients that they should.
 
 use std::time::{Duration, Instant};
 

@@ -1,4 +1,4 @@
-//! The commands of `docs/OPERATIONS.md` that no other test types, as they stand there.
+//! The commands in `docs/OPERATIONS.md` that no other test runs, verbatim.
 
 use anyhow::{Result, ensure};
 use serde_json::{Value, json};

@@ -1,4 +1,4 @@
-//! Somebody who leaves in the middle: the machine is as it was or all is done, and the report says which.
+//! Interrupted deployments either roll back or complete, and the report says which.
 
 use anyhow::{Result, ensure};
 use serde_json::Value;

@@ -1,7 +1,7 @@
-//! `cluster-server deploy` as an operator runs it, on machines that are made for each test.
+//! `cluster-server deploy` as an operator runs it, on a fresh machine per test.
 //!
-//! Each begins as a clean Debian with a web server that has a site already, which must never notice. Every test run has
-//! time for one of them, `cargo xtask deploy-matrix` for all.
+//! Each starts as a clean Debian whose web server already hosts a site, which must not be disturbed. A normal
+//! test run includes one of them; `cargo xtask deploy-matrix` runs all.
 
 #![allow(clippy::unwrap_used, reason = "the helpers of tests, too")]
 

@@ -1,4 +1,4 @@
-//! One operator's way, from a clean machine and back.
+//! An operator's full workflow, from installation to uninstallation.
 
 use anyhow::{Result, ensure};
 use serde_json::json;

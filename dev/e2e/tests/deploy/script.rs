@@ -1,4 +1,4 @@
-//! `deploy/setup_vps.sh`, where there is nothing to build with.
+//! `deploy/setup_vps.sh` on a machine without build tools.
 
 use anyhow::{Result, ensure};
 

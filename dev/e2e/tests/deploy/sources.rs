@@ -1,4 +1,4 @@
-//! Building from a clone or a repository. The compiler is played: what it leaves differs with each commit.
+//! Building from a clone or a repository. The compiler is mocked, with different output for each commit.
 
 use anyhow::{Result, ensure};
 use serde_json::Value;

@@ -1,4 +1,4 @@
-//! From one version to another and back: whichever runs in the end has the jobs that it should have.
+//! Upgrade and rollback: the version left running has the expected jobs.
 
 use anyhow::{Result, ensure};
 use rusqlite::Connection;

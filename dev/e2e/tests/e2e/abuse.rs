@@ -1,4 +1,4 @@
-//! Connections that mean no good, against the real program, while a volunteer and a client go on.
+//! Abusive connections to the real server, while a volunteer and a client keep working.
 
 use std::net::SocketAddr;
 use std::sync::Arc;

@@ -1,7 +1,7 @@
-//! The pages by the rules of WCAG 2.2, levels A and AA, as far as a program can tell: axe-core finds
-//! nothing in any of their main states, light or dark. `error_pages` looks at each of its pages so, too.
+//! Automated WCAG 2.2 A and AA checks: axe-core finds nothing in the pages' main states, light or dark.
+//! `error_pages` checks its pages the same way.
 //!
-//! Not here: what only people can judge, and use by keyboard, which the tests of the pages type.
+//! Criteria that need human judgement are not covered. Keyboard use is covered by each page's tests.
 
 use anyhow::{Context, Result, ensure};
 use serde_json::json;

@@ -1,4 +1,4 @@
-//! Pages that nobody looks at, and that the browser puts to sleep.
+//! Hidden tabs, and tabs that the browser suspends.
 
 use std::time::{Duration, Instant};
 

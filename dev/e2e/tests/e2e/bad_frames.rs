@@ -1,8 +1,6 @@
-//! Worker sockets that break the rules of WebSockets themselves, against the real program, while a
-//! volunteer works on.
+//! WebSocket protocol violations on worker sockets of the real server, while a volunteer keeps working.
 //!
-//! Not here: messages that are none of a worker's, which the server's own tests send, and who is
-//! silent (`abuse`).
+//! Invalid worker messages are covered by the server's tests, and silent connections by `abuse`.
 
 use std::net::SocketAddr;
 use std::time::{Duration, Instant};

@@ -1,8 +1,7 @@
-//! Job code that attacks its sandbox (`cases/`), in the shipped page with its shipped headers.
+//! Sandbox attack suite (`cases/`), run in the shipped page with its shipped headers.
 //!
-//! Each attack runs beside a victim, another job in another executor, and is followed by a job that
-//! looks whether anything of it is left. Assignments come from a server of the tests, which can say
-//! exactly which shards run together.
+//! Each attack runs next to a victim job in another executor, and is followed by a job that looks for
+//! leftovers. Assignments come from a test server that controls which shards run together.
 
 mod case;
 mod range;

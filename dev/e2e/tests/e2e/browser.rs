@@ -1,4 +1,4 @@
-//! The harness itself: what happens anywhere in a tab is seen, and nothing is left behind.
+//! Tests of the browser harness: it observes everything in a tab and leaves nothing behind.
 
 use std::path::Path;
 

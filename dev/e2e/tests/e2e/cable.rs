@@ -1,7 +1,7 @@
-//! The network between devices and their server, which can be cut: a relay on the loopback address.
+//! A loopback relay between devices and server that simulates a network outage.
 //!
-//! A network that goes away tells nobody. So a cut cable ends no connection: nothing comes through it any
-//! more, and whoever connects waits.
+//! A real outage is silent, so cutting the relay closes no connection: traffic stops and new connections
+//! hang.
 
 use std::future::pending;
 use std::net::SocketAddr;

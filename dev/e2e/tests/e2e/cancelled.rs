@@ -1,4 +1,4 @@
-//! An owner ends jobs whose code never does: the tabs hear of it, and their devices are free again.
+//! Cancelling jobs that never terminate: the tabs are notified and their devices become free.
 
 use anyhow::{Result, ensure};
 use serde_json::json;

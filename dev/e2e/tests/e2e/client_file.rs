@@ -1,4 +1,4 @@
-//! The client page with a file: chosen, shown as it was understood, tried on its first row, run over all, and saved.
+//! File workflow in the dashboard: choose, preview, try on the first row, run on all rows, save.
 
 use anyhow::Result;
 use serde_json::json;

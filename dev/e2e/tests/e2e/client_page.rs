@@ -1,7 +1,7 @@
-//! The client page, used as a person would: sign in, add a device, run jobs, read what came out.
+//! The dashboard from a user's view: sign in, add a device, run jobs, read results.
 //!
-//! Everything is done with mouse and keyboard and read from what is shown. Jobs are watched by the
-//! page's own stream; what a test waits for is what a person would see.
+//! Tests use only mouse and keyboard, and wait only for visible output. Jobs are followed through the page's
+//! own event stream.
 
 use anyhow::{Context, Result};
 use serde_json::{Value, json};

@@ -1,4 +1,4 @@
-//! The clients in other languages: their own tests, against the real server with two real tabs.
+//! Test suites of the Python and JavaScript clients, against the real server with two real tabs.
 
 use std::process::Command;
 

@@ -1,4 +1,4 @@
-//! A server of a test's own, with its data, and a browser for the volunteers.
+//! A per-test server with its data, and a browser for the volunteers.
 
 use std::path::Path;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};

@@ -1,4 +1,4 @@
-//! What a volunteer can ask of the page, and what the page then does.
+//! The volunteer's controls on the worker page, and their effects.
 
 use std::time::{Duration, Instant};
 

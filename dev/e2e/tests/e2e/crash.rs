@@ -1,8 +1,8 @@
-//! The server dies, or is suspended, at random instants, again and again, while native workers and tabs work and
-//! clients submit. In the end every acknowledged job is there and every aggregate is exact.
+//! Crash test: the server is killed or suspended repeatedly at random times while native workers and tabs
+//! compute and clients submit. Every acknowledged job must survive and every aggregate must be exact.
 //!
-//! What the results must be is computed here from the formula that the scripts state, by nothing
-//! that the server is made of. `CRASH_KILLS` and `CRASH_SEED` set how often and when it dies.
+//! Expected results are computed from the scripts' formula, without any server code. `CRASH_KILLS` and
+//! `CRASH_SEED` set the number and timing of kills.
 
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};

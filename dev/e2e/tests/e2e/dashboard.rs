@@ -1,5 +1,4 @@
-//! The views of the client page: linked, gone back to and loaded anew, wherever the server serves them, and showing
-//! what real devices do.
+//! Dashboard views: links, history and reload under any base path, showing the activity of real devices.
 
 use anyhow::{Context, Result};
 use serde_json::json;

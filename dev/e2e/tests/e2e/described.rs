@@ -1,4 +1,4 @@
-//! The description of the HTTP API, held against the server by a fuzzer.
+//! Fuzzing of the server against its OpenAPI description.
 
 use std::env;
 use std::process::Command;

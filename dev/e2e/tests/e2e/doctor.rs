@@ -1,6 +1,6 @@
-//! `cluster doctor` against the real server, through a proxy that breaks one thing each.
+//! `cluster doctor` against the real server, through a proxy that breaks one thing per test.
 //!
-//! Where no server answers at all is a matter of the command alone (`crates/cli/tests/doctor.rs`).
+//! An unreachable server is covered by `crates/cli/tests/doctor.rs`.
 
 mod fronts;
 mod proxy;

@@ -1,4 +1,4 @@
-//! What helps to write a job on the client page: the editor, the trial on this device, and the commands.
+//! Job authoring in the dashboard: the editor, the local trial run, and the equivalent commands.
 
 use std::process::Command;
 

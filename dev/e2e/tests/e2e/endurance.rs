@@ -1,7 +1,7 @@
-//! Tabs that are left alone for long: devices that sleep, networks that go away, servers that die, jobs
-//! that misbehave, again and again. No result is lost or counted twice, and a tab does not grow.
+//! Endurance test of long-lived tabs under repeated sleep, network outages, server crashes and misbehaving
+//! jobs. No result is lost or counted twice, and a tab's memory does not grow.
 //!
-//! `ENDURANCE_SEC` sets how long it goes on.
+//! `ENDURANCE_SEC` sets the duration.
 
 use std::time::{Duration, Instant};
 

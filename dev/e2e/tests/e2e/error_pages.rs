@@ -1,5 +1,5 @@
-//! Every way in which a volunteer cannot go on has a page that says why, and what helps. Each is as
-//! accessible as the rest, and asks nothing of another server.
+//! Volunteer error pages: each blocking condition has one that gives the cause and the remedy. Each is
+//! accessible and makes no third-party request.
 
 use std::net::SocketAddr;
 use std::time::Duration;

@@ -1,4 +1,4 @@
-//! The worked examples of the README, as it has them, with a real tab.
+//! The README's examples, run verbatim with a real tab.
 
 use std::fs;
 

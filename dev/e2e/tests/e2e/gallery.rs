@@ -1,4 +1,4 @@
-//! The gallery of the client page: every example as it is, on real devices, and a newcomer's way to a picture.
+//! The dashboard's gallery: every example unchanged on real devices, and a newcomer's path to a picture.
 
 use std::time::{Duration, Instant};
 

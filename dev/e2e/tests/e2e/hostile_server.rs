@@ -1,8 +1,7 @@
-//! A server that speaks the worker protocol itself and lies as it is told, behind the real pages.
+//! A scripted malicious server that speaks the worker protocol behind the real pages.
 //!
-//! It passes requests for pages on to the real server, so that the tab under test is the shipped one
-//! with its real headers; it answers for the signing key, for code and for the workers' socket
-//! itself, and signs with a key of the tests.
+//! It proxies page requests to the real server, so the tab under test is the shipped one with its real
+//! headers. It serves the signing key, job code and the worker socket itself, and signs with a test key.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex};

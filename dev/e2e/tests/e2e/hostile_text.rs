@@ -1,5 +1,5 @@
-//! Text that would be more than text: markup, scripts, control characters, signs that turn the line around, formulas,
-//! line breaks. Whoever wrote it, it is shown, sent and stored as text, and moves nothing beside it.
+//! Injection through text: markup, scripts, control characters, bidi overrides, formulas and line breaks.
+//! From any source, it is shown, sent and stored as plain text and does not disturb the layout.
 
 mod data;
 mod names;

@@ -1,4 +1,4 @@
-//! Each shard of a compiled program finds a fresh instance, though small ones have their memory one after the other.
+//! Each shard of a compiled program gets a fresh instance, even where small ones reuse the same memory.
 
 use std::fs;
 

@@ -1,5 +1,5 @@
-//! Invites as they reach people: a picture, a short link, words. All of them lead to the worker page,
-//! also after a restart, and none of them is logged.
+//! Invites as QR code, short link and words. Each leads to the worker page, survives a restart and is never
+//! logged.
 
 use std::io::Cursor;
 

@@ -1,4 +1,4 @@
-//! Whoever has a keyboard and nothing else. Chromium only.
+//! Keyboard-only navigation. Chromium only.
 
 use anyhow::{Result, bail};
 use serde_json::json;

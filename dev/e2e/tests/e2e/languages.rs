@@ -1,4 +1,4 @@
-//! Programs in Python, and compiled ones: what they get, what comes back, and what their errors say.
+//! Python and compiled programs: inputs, results and error messages.
 
 use std::fs;
 use std::io::Write;

@@ -1,5 +1,5 @@
-//! Each layer of the sandbox taken away alone: the self-test refuses the browser, and attacks that
-//! the layer stops get somewhere; or another layer covers it.
+//! Removal of one sandbox layer at a time: either the self-test rejects the browser and the attacks that the
+//! layer blocks succeed, or another layer covers it.
 
 mod variant;
 

@@ -1,6 +1,6 @@
-//! The whole system from the outside: the real server binary, real browser tabs, the real client.
+//! End-to-end tests: the real server binary, real browser tabs and the real client.
 //!
-//! One program, so that it is linked once. Every test starts what it needs and ends it.
+//! One test binary, so that it is linked once. Every test starts and stops what it needs.
 
 #![allow(clippy::unwrap_used, reason = "the helpers of tests, too")]
 

@@ -1,4 +1,4 @@
-//! A file in, a file out: `cluster map` with real tabs, also where server, tab and page go away meanwhile.
+//! `cluster map` from file to file with real tabs, including loss of server, tab and page during the run.
 
 use std::fmt::Write;
 use std::fs;

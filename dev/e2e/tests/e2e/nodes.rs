@@ -1,5 +1,5 @@
-//! Several servers share their jobs through one PostgreSQL. They are stopped, killed, and suspended until the others have given
-//! them up; every result is exact, whichever is asked.
+//! Several nodes on one PostgreSQL database. They are stopped, killed, and suspended until the others time
+//! them out; every node still returns exact results.
 
 mod checks;
 mod commands;

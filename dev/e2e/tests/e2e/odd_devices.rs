@@ -1,5 +1,4 @@
-//! Devices that lack what others have: pages over plain http on a network at home, browsers that keep
-//! nothing, more than one tab.
+//! Unusual devices: plain HTTP on a home network, browsers without storage, and multiple tabs.
 
 use anyhow::{Context, Result};
 use serde_json::{Value, json};

@@ -1,4 +1,4 @@
-//! Job code is worth as much to the engine as code of the page: nothing that contains it slows it down.
+//! Job code runs as fast as page code: the sandbox does not inhibit the engine's optimisations.
 
 use anyhow::Result;
 use serde_json::json;

@@ -1,6 +1,6 @@
-//! Pictures of the pages with a cluster at work. For whoever changes how they look,
-//! `cargo nextest run --package e2e --run-ignored only pictures_of_every_view` puts them into `target/pictures`; those
-//! of the README are made anew by `… pictures_of_the_readme`.
+//! Screenshots of the pages with a working cluster. `cargo nextest run --package e2e --run-ignored only
+//! pictures_of_every_view` writes them to `target/pictures`, and `… pictures_of_the_readme` regenerates the
+//! README's.
 
 use std::fs;
 use std::path::Path;

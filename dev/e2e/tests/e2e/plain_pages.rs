@@ -1,4 +1,4 @@
-//! The pages beside those of client and volunteer: metrics, the viewer of pictures, the guide.
+//! The plain pages: metrics, the image viewer and the guide.
 
 use std::fs;
 

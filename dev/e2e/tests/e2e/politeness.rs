@@ -1,4 +1,4 @@
-//! What a volunteer's device is spared, and how soon.
+//! Throttling of a volunteer's device, and how quickly it takes effect.
 
 use std::time::{Duration, Instant};
 

@@ -1,4 +1,4 @@
-//! What programs see of their data in real tabs, and how their results and errors come back.
+//! Programs in real tabs: access to their data, results and errors.
 
 use std::collections::BTreeMap;
 

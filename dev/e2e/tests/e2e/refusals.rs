@@ -1,4 +1,4 @@
-//! A tab runs nothing that it could not verify as fresh and its own: shown, reported, not run.
+//! Assignments that a tab cannot verify as fresh and its own are shown and reported, and never run.
 
 use std::time::Duration;
 

@@ -1,4 +1,4 @@
-//! Scripts as people write them: what their console shows, what comes of their results, and what is said of mistakes.
+//! Typical scripts: console output, results and error messages.
 
 use anyhow::{Context, Result};
 use serde_json::{Value, json};

@@ -1,7 +1,6 @@
-//! A server's whole life, in which no secret may be written anywhere but where it belongs.
+//! Secret leaks over a server's whole lifetime.
 //!
-//! Its log is looked at by whoever started it, in this test as in all others; here is everything
-//! else that it hands out.
+//! The harness scans the log in every test; this one scans all other output.
 
 use std::io::{Read, Write};
 use std::net::TcpStream;

@@ -1,5 +1,4 @@
-//! A server that cannot start says in one line each what is wrong and what to do, and exits with a
-//! code that is not zero.
+//! Startup errors: one line per problem with its remedy, and a non-zero exit code.
 
 use std::fs;
 use std::net::TcpListener;

@@ -1,4 +1,4 @@
-//! Code that never ends is not only given up: the processor is free again.
+//! Infinite loops are terminated, not just abandoned: the CPU core becomes free again.
 
 use std::time::{Duration, Instant};
 

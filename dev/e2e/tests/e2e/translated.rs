@@ -1,5 +1,4 @@
-//! Both pages while the browser translates them: it puts every text into elements of its own, whenever one
-//! comes or changes, and takes what the page had put there out of it.
+//! Both pages under browser translation, which replaces every new or changed text node with its own elements.
 
 use anyhow::Result;
 use serde_json::json;

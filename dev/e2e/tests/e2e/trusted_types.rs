@@ -1,4 +1,4 @@
-//! No text becomes markup or a script on the pages of client and volunteer, whatever mistake their programs may make.
+//! Trusted Types: even a bug cannot turn a string into markup or script in the dashboard or worker page.
 
 use anyhow::Result;
 use serde_json::json;

@@ -1,5 +1,5 @@
-//! Every view of the client page and the plain ones: on the smallest phone and on a wall, for who wants no motion, for who
-//! has only a keyboard; and nothing of them asks anybody but their own server.
+//! Every dashboard view and plain page on the smallest and largest screens, with reduced motion and by
+//! keyboard, without third-party requests.
 
 use anyhow::{Result, ensure};
 use serde_json::json;

@@ -1,4 +1,4 @@
-//! From the repository, by `cargo install` in a folder that is no clone.
+//! `cargo install` from the repository, run outside any clone.
 
 use std::process::Command;
 

@@ -1,4 +1,5 @@
-//! The image's context: what its Dockerfile says is done on a machine, as there may be no engine for containers here.
+//! The container build context, with the Dockerfile's steps run on a test machine because a container engine
+//! may be unavailable.
 
 use std::time::{Duration, Instant};
 

@@ -1,6 +1,6 @@
-//! What a release offers, installed as its users would: each way ends with a browser that computes pi.
+//! Release packages, installed as users would. Each method ends with a browser computing pi.
 //!
-//! `cargo xtask package --try` makes the packages and runs this; other runs of the tests have no time for it.
+//! `cargo xtask package --try` builds the packages and runs this; it is too slow for other test runs.
 
 #![allow(clippy::unwrap_used, reason = "the helpers of tests, too")]
 

@@ -1,4 +1,4 @@
-//! The proof that a server works: two volunteers, and a sum that is right to the last hit.
+//! Smoke test of an installed server: two volunteers compute an exact sum.
 
 use std::fs;
 use std::time::Duration;

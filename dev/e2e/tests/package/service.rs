@@ -1,4 +1,4 @@
-//! The archive and the Debian package: a service that is there from then on.
+//! The archive and the Debian package, which install a persistent service.
 
 use anyhow::{Context, Result, ensure};
 use testkit::{ApiClient, BootedMachine};

@@ -1,4 +1,5 @@
-//! What a tab gets over its socket: the signed envelope, and everything else that a server, or somebody between, can say.
+//! Messages to a worker: the signed envelope, and anything else that a server or a man in the middle can
+//! send.
 
 #[cfg(feature = "engine")]
 mod without_rsa;

@@ -1,4 +1,4 @@
-//! Tokens of sessions, invites, their codes and phrases: what anybody can try.
+//! Session tokens, and invite tokens, codes and phrases.
 
 use server::fuzzing;
 

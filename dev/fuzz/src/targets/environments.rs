@@ -1,4 +1,4 @@
-//! Files of settings, as operators write them and other programs leave them.
+//! Env files, as written by operators and by other programs.
 
 use shared::env_file;
 

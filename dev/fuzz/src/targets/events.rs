@@ -1,4 +1,4 @@
-//! Server-Sent Events, which clients read in chunks that are cut anywhere.
+//! Server-Sent Events, split into arbitrary chunks.
 
 use shared::sse::Parser;
 

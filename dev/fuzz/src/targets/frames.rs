@@ -1,4 +1,4 @@
-//! What workers send: a frame, its checks, and the reducers that its results go to.
+//! Worker frames: decoding, validation, and the reducers that receive their results.
 
 use server::fuzzing;
 use shared::ids::{Nonce, WorkerSecret};

@@ -1,5 +1,4 @@
-//! Client keys in words, hex and base64url, as people type them and requests show them; and public keys, which tabs get
-//! from invites.
+//! Client keys as words, hex and base64url, and the public keys that tabs get from invites.
 
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD as BASE64;

@@ -1,4 +1,4 @@
-//! Reducers as jobs ask for them, and the results that workers give them.
+//! Reducer specifications, and the results folded into them.
 
 use std::sync::LazyLock;
 

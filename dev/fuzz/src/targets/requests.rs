@@ -1,4 +1,4 @@
-//! Requests: their headers, their bodies, and the jobs and orders that these are.
+//! HTTP request headers and bodies, and the jobs and admin actions parsed from them.
 
 use server::fuzzing;
 

@@ -1,4 +1,4 @@
-//! People's files as text: tables in any dialect, JSON, lines.
+//! Uploaded text files: tables in any dialect, JSON, and lines.
 
 use std::fs::File;
 use std::io;

@@ -1,4 +1,4 @@
-//! People's files as workbooks.
+//! Uploaded spreadsheet workbooks.
 
 use std::io::{Cursor, Write};
 

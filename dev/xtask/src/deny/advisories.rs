@@ -1,4 +1,5 @@
-//! What the RustSec database says of the crates in `Cargo.lock`, kept in one file and laid out again for cargo-deny.
+//! Snapshot of the RustSec advisories for the crates in `Cargo.lock`, kept in one file and unpacked for
+//! cargo-deny.
 
 use std::collections::BTreeSet;
 use std::fs;

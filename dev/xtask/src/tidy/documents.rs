@@ -1,4 +1,4 @@
-//! Documents: a link to a file or heading of the repository leads somewhere.
+//! Link check: every link to a file or heading of the repository must resolve.
 
 use std::collections::BTreeSet;
 use std::path::{Component, Path, PathBuf};

@@ -1,6 +1,6 @@
-//! Documents name real things: functions as `` `owner::function()` ``, tests as
-//! `` `what_is_claimed_holds` ``, files as `` `room/src/file.rs` `` or `` `file.rs` ``, attacks on the
-//! sandbox as `` `net-fetch.js` ``.
+//! Reference check: documents may only name existing functions (`` `owner::function()` ``), tests (``
+//! `what_is_claimed_holds` ``), files (`` `module/src/file.rs` `` or `` `file.rs` ``) and sandbox attacks (``
+//! `net-fetch.js` ``).
 
 use std::path::Path;
 

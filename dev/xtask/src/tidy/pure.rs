@@ -1,7 +1,7 @@
-//! The pure rooms: `shared` and `scheduler` name no runtime, clock or random source.
+//! Purity check: `shared` and `scheduler` use no runtime, clock or random source.
 //!
-//! The compiler keeps most of this by their dependencies; this keeps the rest, and says why. Tests
-//! may do as they like: modules declared under `#[cfg(test)]`, in files of their own or at the end of one.
+//! Their dependency lists enforce most of this; this rule covers the rest and gives the reason. Modules under
+//! `#[cfg(test)]` are exempt, whether in their own files or at the end of one.
 
 use super::{File, numbered};
 

@@ -1,4 +1,4 @@
-//! The page on the HTTP API has every route of the server, and no other.
+//! Route check: the HTTP API reference lists exactly the server's routes.
 
 use std::collections::BTreeSet;
 

@@ -1,4 +1,4 @@
-//! What a worker keeps is bounded, whatever its server sends.
+//! A worker's memory stays bounded, whatever its server sends.
 
 use super::*;
 use crate::ids::JobId;

@@ -1,4 +1,4 @@
-//! Shards start when the stored files that they read are there.
+//! Shards start only when their input files are available.
 
 use super::*;
 use crate::spec::language::Language;

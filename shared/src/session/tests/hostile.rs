@@ -1,4 +1,4 @@
-//! A session against a server, or somebody between, that says anything at all.
+//! A session against arbitrary messages from a server or a man in the middle.
 
 use proptest::prelude::*;
 

@@ -1,4 +1,4 @@
-//! Connections that are dead though nobody said so: a network that goes away tells neither side.
+//! Half-open connections, where a network outage notifies neither side.
 
 use super::*;
 

@@ -1,4 +1,4 @@
-//! Finishes if every golden vector comes out as it says, and traps otherwise.
+//! Golden vector check: exits normally if every vector matches, and traps otherwise.
 
 use shared::envelope::vectors;
 

@@ -1,4 +1,4 @@
-//! Traps: one vector promises what the envelope does not hold. If this finishes, the check is blind.
+//! Negative control: one vector is wrong, so this must trap. If it exits normally, the check is ineffective.
 
 use shared::envelope::vectors;
 

@@ -1,4 +1,4 @@
-//! Verifies an envelope many times over, to be timed in a browser.
+//! Benchmark loop that verifies an envelope many times, to be timed in a browser.
 
 use shared::envelope::vectors;
 

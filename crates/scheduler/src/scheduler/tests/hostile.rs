@@ -1,5 +1,4 @@
-//! Workers that say anything at all: nothing panics, the parts of the state agree after each step,
-//! and each shard is still folded once.
+//! Arbitrary worker messages: nothing panics, the state stays consistent, and each shard is folded once.
 
 use std::collections::BTreeMap;
 

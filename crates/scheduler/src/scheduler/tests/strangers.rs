@@ -1,4 +1,4 @@
-//! What one person can try against a job with many names, devices at one address, and answers in an order of their choice.
+//! Sybil attacks on a job: many names, many devices at one address, and results in a chosen order.
 
 use shared::api::Checked;
 use shared::job::{CheckRule, KnownResult};

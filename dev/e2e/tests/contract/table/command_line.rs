@@ -1,4 +1,4 @@
-//! Section 13: the lines of the old commands, from the real program.
+//! Section 13: output lines of the older commands, from the real binary.
 
 use serde_json::{Value, json};
 

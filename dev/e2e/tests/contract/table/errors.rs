@@ -1,4 +1,4 @@
-//! Section 3: refusals that belong to no single endpoint.
+//! Section 3: errors common to all endpoints.
 
 use serde_json::json;
 

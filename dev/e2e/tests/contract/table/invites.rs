@@ -1,4 +1,4 @@
-//! Section 4: invites, their links and their pictures.
+//! Section 4: invites, their links and their QR codes.
 
 use std::io::Cursor;
 

@@ -1,4 +1,4 @@
-//! Section 1: every path, in any letter case and with a slash more; pages and their other names.
+//! Section 1: every path in any letter case and with a trailing slash; pages and their aliases.
 
 use serde_json::json;
 

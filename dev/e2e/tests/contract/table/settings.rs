@@ -1,7 +1,7 @@
 //! Section 12: every variable with its default and bounds.
 //!
-//! What a setting does is seen where it does it; here is what is accepted, and that a value beside
-//! it is refused with name, value and range.
+//! This checks that valid values are accepted and that an out-of-range one is rejected with name, value and
+//! range. A setting's effect is tested with its feature.
 
 use serde_json::json;
 

@@ -1,4 +1,4 @@
-//! Bodies that several chapters speak of.
+//! Response bodies shared by several chapters.
 
 use serde_json::{Value, json};
 

@@ -1,4 +1,4 @@
-//! Section 6: how jobs stand, and what their owner may tell them.
+//! Section 6: job states, and pause, resume and cancel.
 
 use serde_json::{Value, json};
 

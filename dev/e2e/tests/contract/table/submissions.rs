@@ -1,6 +1,6 @@
-//! Section 5: submissions, field by field: what is taken, what it comes to, what is refused.
+//! Section 5: submissions field by field: accepted values, their normalised form, and rejections.
 //!
-//! No worker is connected, so that every job waits and shows what was made of its request.
+//! No worker is connected, so every job stays queued and shows how its request was interpreted.
 
 use serde_json::{Value, json};
 

@@ -1,4 +1,4 @@
-//! Section 2: invite tokens, made here from the contract alone, and why they are refused.
+//! Section 2: invite tokens, built from the contract alone, and the reasons for rejecting them.
 
 use std::time::{SystemTime, UNIX_EPOCH};
 

@@ -1,4 +1,4 @@
-//! The cases: files of job code with what is expected of them (`cases/README.md`).
+//! Attack cases: files of job code with their expected outcomes (`cases/README.md`).
 
 use std::path::{Path, PathBuf};
 

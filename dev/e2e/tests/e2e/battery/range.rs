@@ -1,4 +1,4 @@
-//! A tab to attack, its server, and everything that must stay as it was.
+//! The attack fixture: a tab, its server, and the state that must stay unchanged.
 
 use std::collections::BTreeMap;
 

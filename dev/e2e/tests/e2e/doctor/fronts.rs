@@ -1,7 +1,7 @@
-//! Real web servers and a real proxy on the way, each set up as people do: what the doctor finds, and that its remedy
-//! works.
+//! `cluster doctor` behind real web servers and a real proxy in common configurations: its diagnosis, and
+//! that its fix works.
 //!
-//! On machines of their own, where the name `grid.test` leads to the machine itself.
+//! Each runs on an isolated machine where `grid.test` resolves to that machine.
 
 use std::net::{Ipv4Addr, TcpStream};
 use std::process::{Command, Stdio};

@@ -1,7 +1,6 @@
 //! A reverse proxy that breaks one thing.
 //!
-//! One request a connection, nothing kept alive: enough to stand in front of one server and one
-//! careful client.
+//! One request per connection and no keep-alive, which is enough for one server and one well-behaved client.
 
 use std::io::{BufRead, BufReader, Read, Write};
 use std::net::{Shutdown, TcpListener, TcpStream};

@@ -1,4 +1,4 @@
-//! The texts as cells, as names of columns and as names of files.
+//! Hostile strings as cells, column names and file names.
 
 use std::io::{Cursor, Read};
 

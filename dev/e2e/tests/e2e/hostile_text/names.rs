@@ -1,4 +1,4 @@
-//! The texts as names of workers, which have letters, digits and `._-` alone, and as what a device says of itself.
+//! Hostile strings as worker names, which allow only letters, digits and `._-`, and as device descriptions.
 
 use anyhow::{Result, ensure};
 use serde_json::json;

@@ -1,5 +1,4 @@
-//! The pages with a part of the sandbox taken away: a changed copy of what was built, behind the
-//! real server.
+//! A modified copy of the built pages with part of the sandbox removed, served by the real server.
 
 use std::path::Path;
 use std::time::Duration;

@@ -1,4 +1,4 @@
-//! Devices confirm each other's results, whichever server each is at.
+//! Cross-checking between devices on different nodes.
 
 use std::sync::atomic::Ordering;
 use std::time::Duration;

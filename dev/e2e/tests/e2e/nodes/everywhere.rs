@@ -1,4 +1,4 @@
-//! Whichever server a proxy passes a request to answers for all of them.
+//! Any node behind a load balancer responds for the whole cluster.
 
 use std::time::Duration;
 

@@ -1,4 +1,4 @@
-//! Nobody gets more by going from one server to the next.
+//! Limits cannot be evaded by switching nodes.
 
 use anyhow::Result;
 use serde_json::json;

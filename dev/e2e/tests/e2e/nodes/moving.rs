@@ -1,4 +1,4 @@
-//! Devices go from one server to another, and take along what they hold and what is thought of them.
+//! Devices that move between nodes keep their attempts and their reputation.
 
 use std::sync::Arc;
 use std::sync::atomic::Ordering;

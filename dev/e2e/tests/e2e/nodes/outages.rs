@@ -1,4 +1,4 @@
-//! The database goes away, for all servers or for one. Devices stay, and every result is exact.
+//! Database outages for all nodes or for one. Devices stay connected and every result is exact.
 
 use std::sync::atomic::Ordering;
 use std::time::Duration;

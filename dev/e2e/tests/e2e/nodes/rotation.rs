@@ -1,4 +1,4 @@
-//! Secrets are replaced as `docs/SCALING.md` says, while a tab goes from server to server.
+//! Secret rotation as in `docs/SCALING.md`, while a tab moves between nodes.
 
 use std::collections::BTreeMap;
 use std::fs;

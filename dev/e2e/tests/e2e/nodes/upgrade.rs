@@ -1,4 +1,4 @@
-//! Servers behind a real nginx, set up as `docs/SCALING.md` says, are replaced one after the other while a job runs.
+//! Rolling upgrade during a job, behind a real nginx configured as in `docs/SCALING.md`.
 
 use std::fs;
 use std::net::TcpStream;

@@ -1,5 +1,5 @@
-//! The same frames under a key that anyone can sign for. RSA would be nearly all that the fuzzer does; and so made-up
-//! claims are read, too, which no real signature lets through.
+//! The same frames under a key that anyone can sign for. RSA would dominate the fuzzer's time, and real
+//! signatures would keep forged claims from being parsed.
 
 use std::sync::LazyLock;
 
