@@ -43,7 +43,7 @@ use crate::wire::{AttemptRange, ProtocolVersion, RefusalReason, SignedLeaf};
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum EnvelopeError {
     /// The leaf is longer than any leaf may be.
-    #[error("leaf of {0} bytes, at most {MAX_LEAF_BYTES} are taken")]
+    #[error("leaf of {0} bytes exceeds the limit of {MAX_LEAF_BYTES}")]
     LeafTooLong(usize),
     /// The root signature does not hold, or is no root signature.
     #[error(transparent)]
@@ -61,7 +61,7 @@ pub enum EnvelopeError {
     #[error("not the kind of leaf that was expected")]
     WrongKind,
     /// Another protocol version.
-    #[error("protocol version {0:?} is not spoken here")]
+    #[error("protocol version {0:?} is not supported")]
     WrongVersion(ProtocolVersion),
     /// Meant for another worker.
     #[error("assigned to another worker")]
@@ -88,7 +88,7 @@ pub enum EnvelopeError {
     #[error("seen before")]
     Replayed,
     /// There is no room to remember its nonce.
-    #[error("too many assignments are remembered")]
+    #[error("the nonce cache is full")]
     NonceCacheFull,
 }
 

@@ -68,7 +68,7 @@ byte_id!(
 );
 byte_id!(
     /// A stored data set.
-    DatasetId, 16, "data set id"
+    DatasetId, 16, "dataset id"
 );
 byte_id!(
     /// A worker's logical connection, which outlives a socket.
@@ -83,7 +83,7 @@ byte_id!(
     /// SHA-256 of a content (code or args) or of a public key.
     Digest32, 32, "SHA-256 digest"
 );
-hex_text!(DatasetId, 16, "data set id");
+hex_text!(DatasetId, 16, "dataset id");
 hex_text!(SessionId, 16, "session id");
 hex_text!(Nonce, 16, "nonce");
 hex_text!(Digest32, 32, "SHA-256 digest");

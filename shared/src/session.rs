@@ -400,7 +400,7 @@ impl Session {
         };
         if reason == RefusalReason::WrongContent {
             self.refused += 1;
-            let detail = format!("a content has another hash than {hash}");
+            let detail = format!("fetched content does not match its hash {hash}");
             self.notice(Notice::Refused { reason, detail });
         }
         let hopeless = self.batches.withdraw_needing(hash);

@@ -107,7 +107,7 @@ pub enum Stage {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub enum WireError {
     /// Longer than the receiver takes.
-    #[error("frame of {got} bytes, at most {max} are taken")]
+    #[error("frame of {got} bytes exceeds the limit of {max}")]
     TooLong {
         /// Bytes in the frame.
         got: usize,
@@ -118,7 +118,7 @@ pub enum WireError {
     #[error("frame is not a message of this protocol")]
     Malformed,
     /// A message that is not due: the first answer to hello is a welcome, and there is no other.
-    #[error("message came out of turn")]
+    #[error("message arrived out of order")]
     OutOfTurn,
 }
 

@@ -30,7 +30,7 @@ impl Keys {
         for name in [CLIENT_KEY, CLIENT_KEY_MNEMONIC] {
             ensure!(
                 !keys.get(name).is_empty(),
-                "{} holds no {name}; remove the file to get other keys",
+                "{} does not set {name}; delete the file to generate new keys",
                 file.display()
             );
         }

@@ -74,7 +74,7 @@ async fn show(args: &Args) -> Result<()> {
     let browsers = if BrowserKind::Chromium.find().is_some() {
         open_tabs(&url).await?
     } else {
-        println!("No Chromium or Chrome is here: open this link in any browser and press Start.\n");
+        println!("Chromium or Chrome not found: open this link in any browser and press Start.\n");
         show_invite(&invite)?;
         Vec::new()
     };
@@ -114,16 +114,16 @@ async fn open_tabs(invite_url: &str) -> Result<Vec<Browser>> {
 }
 
 fn show_access(api: &ApiClient, keys: &Keys, invite: &serde_json::Value) -> Result<()> {
-    println!("\nClient page:  {}/client", api.base());
+    println!("\nDashboard:    {}/client", api.base());
     println!("Client key:   {}", keys.client_key());
     println!("as words:     {}", keys.mnemonic());
     println!(
         "for `cluster`: export CLIENT_API_KEY={}\n",
         keys.client_key()
     );
-    println!("Devices of this network, phones too, join with this invite:");
+    println!("Other devices on this network, including phones, can join with this invite:");
     show_invite(invite)?;
-    println!("\nCtrl-C ends the server and the browsers.");
+    println!("\nCtrl-C stops the server and the browsers.");
     Ok(())
 }
 
@@ -147,7 +147,7 @@ async fn stay(server: &mut ServerProcess) -> Result<()> {
     while server.is_running()? {
         tokio::time::sleep(WATCH_EVERY).await;
     }
-    bail!("the server ended; it said:\n{}", server.log())
+    bail!("the server exited; its output:\n{}", server.log())
 }
 
 fn text(answer: &serde_json::Value, name: &str) -> Result<String> {

@@ -116,7 +116,7 @@ pub fn newer_caddy() -> Result<PathBuf> {
 fn existing(path: PathBuf, command: &str) -> Result<PathBuf> {
     ensure!(
         path.is_file(),
-        "{} is not there; run `{command}`",
+        "{} is missing; run `{command}`",
         path.display()
     );
     Ok(path)

@@ -32,6 +32,6 @@ pub(crate) fn ensure() -> Result<()> {
     }
     let mut make = Command::new("mmdebstrap");
     make.args(["--variant=minbase", "--include", PACKAGES, RELEASE]);
-    tools::run(make.arg(&fresh)).context("no clean Debian can be made")?;
+    tools::run(make.arg(&fresh)).context("cannot create a clean Debian root")?;
     Ok(fs::rename(&fresh, &folder)?)
 }

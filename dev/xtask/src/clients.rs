@@ -17,7 +17,7 @@ pub(crate) fn ensure() -> Result<()> {
     let javascript = folder("js");
     ensure!(
         tools::ensure_npm()?,
-        "the client in JavaScript needs npm: install it"
+        "the JavaScript client needs npm: install it"
     );
     if !javascript.join("node_modules/.package-lock.json").exists() {
         let mut npm = Command::new("npm");

@@ -56,7 +56,7 @@ pub(crate) fn check_with_kept() -> Result<()> {
     let said = String::from_utf8_lossy(&output.stderr);
     ensure!(
         !output.status.success() && said.contains(&format!("ID: {id}")),
-        "a fault that was made up for {name} is not found: {said}"
+        "cargo-deny did not report the test advisory for {name}: {said}"
     );
     Ok(())
 }

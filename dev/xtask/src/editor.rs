@@ -49,7 +49,7 @@ pub(crate) fn run(args: &Args) -> Result<()> {
             let kept = fs::read(&path).with_context(|| path.display().to_string())?;
             ensure!(
                 kept == fresh,
-                "{FOLDER}/{name} is not what its sources make: run `cargo xtask editor`"
+                "{FOLDER}/{name} is out of date: run `cargo xtask editor`"
             );
         } else {
             fs::write(&path, fresh).with_context(|| path.display().to_string())?;
@@ -67,7 +67,7 @@ pub(crate) fn check() -> Result<()> {
 fn bundle() -> Result<PathBuf> {
     ensure!(
         tools::ensure_npm()?,
-        "the packages of the editor come from npm: install it"
+        "bundling the editor needs npm: install it"
     );
     let (sources, folder) = (
         tools::root().join(FOLDER),

@@ -125,7 +125,11 @@ fn targets(named: &[String]) -> Result<Vec<String>> {
     }
     all.sort();
     let unknown = named.iter().find(|name| !all.contains(name));
-    ensure!(unknown.is_none(), "there are: {}", all.join(", "));
+    ensure!(
+        unknown.is_none(),
+        "unknown fuzz target; choose from: {}",
+        all.join(", ")
+    );
     Ok(if named.is_empty() {
         all
     } else {

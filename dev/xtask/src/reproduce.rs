@@ -41,7 +41,7 @@ pub(crate) fn run() -> Result<()> {
     }
     ensure!(
         differing.is_empty(),
-        "{} differ: compare what lies in {}",
+        "{} differ: compare the builds in {}",
         differing.join(" and "),
         workshop.display()
     );

@@ -30,10 +30,10 @@ pub(crate) fn run(args: &Args) -> Result<()> {
         let model = ["--lib", "model::random_schedules_hold"];
         test(&model, "MODEL_SCHEDULES", schedules)
     })?;
-    soak("deaths of a server", args.kills, |kills| {
+    soak("server crashes", args.kills, |kills| {
         real_thing("crash::", "CRASH_KILLS", kills)
     })?;
-    soak("tabs left alone", args.minutes, |minutes| {
+    soak("tab endurance", args.minutes, |minutes| {
         real_thing("endurance::", "ENDURANCE_SEC", minutes * 60)
     })
 }

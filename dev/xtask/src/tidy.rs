@@ -28,7 +28,7 @@ pub(crate) fn run() -> Result<()> {
     for fault in &faults {
         println!("{fault}");
     }
-    ensure!(faults.is_empty(), "{} places are not tidy", faults.len());
+    ensure!(faults.is_empty(), "tidy found {} problems", faults.len());
     println!("{} files are tidy", files.len());
     Ok(())
 }

@@ -183,7 +183,7 @@ pub(crate) fn ensure_packages(names: &[&str]) -> Result<()> {
     }
     ensure!(
         is_root() && is_installed("apt-get"),
-        "the tests of the deployment need root on a Debian-like system with apt-get"
+        "the deployment tests need root on a Debian-like system with apt-get"
     );
     std::fs::create_dir_all(folder.join("partial"))?;
     run(apt().arg("update"))?;
@@ -211,7 +211,7 @@ pub(crate) fn ensure_pinned(file: &Path, sha256: &str) -> Result<()> {
     let found = hex_sha256(&bytes);
     ensure!(
         found == sha256,
-        "{} is not what was pinned: its SHA-256 is {found}",
+        "{} does not match its pinned checksum: its SHA-256 is {found}",
         file.display()
     );
     Ok(())
@@ -228,7 +228,7 @@ fn install(package: &str) -> Result<bool> {
     if !(is_root() && is_installed("apt-get")) {
         return Ok(false);
     }
-    println!("{package} is not there: installing it");
+    println!("{package} is missing: installing it");
     run(apt().arg("update"))?;
     run(apt().args(["install", "-y", "--no-install-recommends", package]))?;
     Ok(true)

@@ -30,13 +30,13 @@ pub(crate) fn run(args: &Args) -> Result<()> {
         .args(["--example", "vectors"])
         .stderr(Stdio::inherit())
         .output()?;
-    ensure!(made.status.success(), "the vectors cannot be made");
+    ensure!(made.status.success(), "cannot generate the vectors");
     let path = tools::root().join(FILE);
     if args.check {
         let kept = std::fs::read(&path).with_context(|| FILE)?;
         ensure!(
             kept == made.stdout,
-            "{FILE} differs from what the code makes"
+            "{FILE} differs from the generated vectors"
         );
         return Ok(());
     }

@@ -16,7 +16,7 @@ pub enum TimeError {
     #[error(transparent)]
     Envelope(#[from] EnvelopeError),
     /// Nobody asked, or with another challenge.
-    #[error("answers a question that was not asked")]
+    #[error("does not match a pending time request")]
     NotAsked,
     /// It may be old.
     #[error("took {0} ms, longer than {MAX_TIME_ROUND_TRIP_MS}")]

@@ -24,13 +24,13 @@ pub enum JwsError {
     #[error("signature algorithm is not RS256")]
     WrongAlgorithm,
     /// A token of another purpose.
-    #[error("signature token has another purpose")]
+    #[error("signature token has the wrong type")]
     WrongType,
     /// Signed by a key that is not known.
     #[error("signed by an unknown key")]
     UnknownKey,
     /// The signature does not fit.
-    #[error("signature does not hold")]
+    #[error("signature is invalid")]
     BadSignature,
 }
 

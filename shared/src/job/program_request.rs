@@ -80,7 +80,7 @@ pub enum ProgramRefused {
     },
     /// Neither program, or both.
     #[error(
-        "Give the program as text in 'code', or as the hash of a stored file in 'program': one of them."
+        "Give the program in exactly one of 'code' (source text) and 'program' (the hash of an uploaded file)."
     )]
     OneProgram,
     /// A language that this server does not run.
@@ -88,57 +88,57 @@ pub enum ProgramRefused {
     Language,
     /// A compiled program as text.
     #[error(
-        "A compiled program is a stored file: send it to POST /api/files, and give its hash as 'program'."
+        "A compiled program is not accepted in 'code': upload it with POST /api/files, and pass its hash as 'program'."
     )]
     CompiledText,
     /// Something that only other languages have.
     #[error(
-        "packages are for Python: a list of names from GET /api/packages, and of hashes of stored wheels."
+        "packages requires language 'python', and must be a list of names from GET /api/packages or hashes of uploaded wheels."
     )]
     Packages,
     /// A value that is no hash.
     #[error("{0} must be the SHA-256 of a stored file: 64 hex digits.")]
     Hash(String),
     /// No object.
-    #[error("files must be an object of names and hashes, {MAX_FILES} at most.")]
+    #[error("files must be an object that maps at most {MAX_FILES} file names to hashes.")]
     Files,
     /// A name that could lead elsewhere.
     #[error(
-        "'{0}' is no name for a file: take a relative path of letters, digits and . _ - / without '..'."
+        "'{0}' is not a valid file name: use a relative path of letters, digits and . _ - / without '..'."
     )]
     FileName(String),
     /// No id of a data set.
-    #[error("items must be the id of a data set, which POST /api/datasets answers.")]
+    #[error("items must be a dataset id, as returned by POST /api/datasets.")]
     Items,
     /// Two ways to cut the job.
-    #[error("Give one of 'items', 'units' and 'shardConfig'.")]
+    #[error("Give only one of 'items', 'units' and 'shardConfig'.")]
     OnePlan,
     /// No number of units.
     #[error("{0} must be a positive integer.")]
     Units(&'static str),
     /// Longer than is shown anywhere.
-    #[error("name must be a text of up to {MAX_NAME} characters.")]
+    #[error("name must be a string of at most {MAX_NAME} characters.")]
     Name,
     /// None of the three.
     #[error("redundancy must be 'none', 'quorum' or 'adaptive'.")]
     Redundancy,
     /// Too few or too many.
     #[error(
-        "quorum must be a number of equal answers from 2 to 5, and goes with redundancy 'quorum'."
+        "quorum must be an integer from 2 to 5 (the matching results needed), and requires redundancy 'quorum'."
     )]
     Quorum,
     /// No share.
-    #[error("checkRate must be a share from 0 to 1, and goes with redundancy 'adaptive'.")]
+    #[error("checkRate must be a number from 0 to 1, and requires redundancy 'adaptive'.")]
     CheckRate,
     /// No difference that numbers could have.
     #[error("tolerance must be a relative difference from 1e-15 to 0.1, such as 1e-9.")]
     Tolerance,
     /// No flag, or one that says the opposite of `random`.
-    #[error("deterministic must be true or false, and goes with random 'seeded'.")]
+    #[error("deterministic must be true or false; true requires random 'seeded'.")]
     Deterministic,
     /// No rows of results.
     #[error(
-        "knownResults must be a list of up to {MAX_KNOWN} rows such as {{\"index\": 0, \"value\": 42}}, each of another index."
+        "knownResults must be a list of up to {MAX_KNOWN} rows such as {{\"index\": 0, \"value\": 42}}, each with a different index."
     )]
     Known,
     /// A result of a shard that there is not.
@@ -153,7 +153,7 @@ pub enum ProgramRefused {
     },
     /// Answers that nobody can repeat.
     #[error(
-        "With redundancy, random must be 'seeded': other devices have to draw the same numbers."
+        "With redundancy, random must be 'seeded': other devices must get the same random numbers."
     )]
     Unrepeatable,
     /// None of the four.
@@ -680,7 +680,7 @@ mod tests {
             ),
             (
                 json!({"code": "1", "files": {"../a": HASH}}),
-                "'../a' is no name",
+                "'../a' is not a valid file name",
             ),
             (
                 json!({"code": "1", "files": {"a": 1}}),
@@ -692,7 +692,7 @@ mod tests {
             (
                 json!({"code": "1", "units": 2, "executionModel": "sharded",
                 "shardConfig": {"totalUnits": 2, "unitsPerShard": 1}}),
-                "Give one of",
+                "Give only one of",
             ),
             (
                 json!({"code": "1", "name": "x".repeat(121)}),

@@ -98,7 +98,7 @@ impl Reduce for Histogram {
             Ok(histogram)
         } else {
             Err(refused(
-                "cannot tell so many bins of this range apart; ask for fewer, or another range.",
+                "has bins too narrow to distinguish; use fewer bins or a wider range.",
             ))
         }
     }

@@ -761,8 +761,8 @@ fn a_histogram_needs_a_range_and_bins_that_numbers_can_fill() {
     let range = "histogram reducer requires the numbers reducer.from and reducer.to, the first below \
                  the second.";
     let bins = "histogram reducer requires reducer.bins, an integer from 1 to 4096.";
-    let apart = "histogram reducer cannot tell so many bins of this range apart; ask for fewer, or \
-                 another range.";
+    let apart = "histogram reducer has bins too narrow to distinguish; use fewer bins or a \
+                 wider range.";
     for (more, text) in [
         (json!({"from": null}), range),
         (json!({"to": "1"}), range),

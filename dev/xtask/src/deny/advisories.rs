@@ -57,13 +57,14 @@ fn head(advisory: &str) -> Option<String> {
 pub(super) fn lay_out(excerpt: &str, lock: &str, folder: &Path) -> Result<()> {
     let mut parts = excerpt.split(MARK);
     let others = parts.next().and_then(|head| head.split_once(OTHERS));
-    let (_, others) = others.with_context(|| format!("{FILE} does not say what is left out"))?;
+    let (_, others) =
+        others.with_context(|| format!("{FILE} does not list the omitted advisories"))?;
     let ours = crates_of(lock);
     let others = others.split_whitespace();
     let lacking: Vec<&str> = others.filter(|name| ours.contains(name)).collect();
     ensure!(
         lacking.is_empty(),
-        "{FILE} lacks what is known of {}: run `cargo xtask deny --keep`",
+        "{FILE} lacks the advisories for {}: run `cargo xtask deny --keep`",
         lacking.join(", ")
     );
     for part in parts {

@@ -11,7 +11,7 @@ pub(super) fn check(files: &[File], root: &Path) -> Vec<String> {
         for (line, text) in outside_code(&file.text) {
             for link in links(text) {
                 if !leads_somewhere(link, file, files, root) {
-                    faults.push(format!("{}:{line}: {link} leads nowhere", file.path));
+                    faults.push(format!("{}:{line}: broken link {link}", file.path));
                 }
             }
         }
@@ -125,7 +125,7 @@ mod tests {
     fn links_that_lead_nowhere_are_found() {
         assert_eq!(
             faults("x\n[a](missing.md)"),
-            ["docs/here.md:2: missing.md leads nowhere"]
+            ["docs/here.md:2: broken link missing.md"]
         );
         assert_eq!(faults("[a](there.md#other) [b](#none)").len(), 2);
     }

@@ -9,15 +9,15 @@ const ROOMS: [&str; 2] = ["shared/src/", "crates/scheduler/src/"];
 
 /// Words that a pure room does not say, each with what it should do instead.
 const BANNED: [(&str, &str); 9] = [
-    ("tokio", "waiting is the server's"),
-    ("axum", "sockets are the server's"),
-    ("SystemTime", "time is an argument"),
-    ("Instant", "time is an argument"),
-    ("getrandom", "randomness is an argument"),
-    ("rand::", "randomness is an argument"),
-    ("std::fs", "files are the server's"),
-    ("std::net", "sockets are the server's"),
-    ("std::thread", "threads are the server's"),
+    ("tokio", "async code belongs in the server"),
+    ("axum", "sockets belong in the server"),
+    ("SystemTime", "pass the time as an argument"),
+    ("Instant", "pass the time as an argument"),
+    ("getrandom", "pass randomness as an argument"),
+    ("rand::", "pass randomness as an argument"),
+    ("std::fs", "file access belongs in the server"),
+    ("std::net", "sockets belong in the server"),
+    ("std::thread", "threads belong in the server"),
 ];
 
 const TESTS_ONLY: &str = "#[cfg(test)]";
@@ -33,7 +33,7 @@ pub(super) fn check(files: &[File]) -> Vec<String> {
             for (word, instead) in BANNED {
                 if names(code, word) {
                     faults.push(format!(
-                        "{}:{line}: {word} in a pure room: {instead}",
+                        "{}:{line}: {word} in a pure crate: {instead}",
                         file.path
                     ));
                 }
@@ -105,7 +105,9 @@ mod tests {
         )]);
         assert_eq!(
             faults,
-            ["crates/scheduler/src/lib.rs:1: Instant in a pure room: time is an argument"]
+            [
+                "crates/scheduler/src/lib.rs:1: Instant in a pure crate: pass the time as an argument"
+            ]
         );
     }
 
@@ -123,7 +125,9 @@ mod tests {
         ]);
         assert_eq!(
             faults,
-            ["shared/src/model_of_time.rs:1: std::thread in a pure room: threads are the server's"]
+            [
+                "shared/src/model_of_time.rs:1: std::thread in a pure crate: threads belong in the server"
+            ]
         );
     }
 
