@@ -103,7 +103,7 @@ export class Cluster {
     options: CallOptions = {},
   ): AsyncGenerator<Awaited<Result>, void, undefined> {
     callableOf(fn);
-    if (!isItems(items)) throw new TypeError('The items of map must be a list, or something else that can be iterated');
+    if (!isItems(items)) throw new TypeError('The items of map must be an array or another iterable');
     const all = this.#with(options);
     return mapped(this.#http, () => this.#draftOf(fn, all, 'item'), items, all.signal);
   }

@@ -90,7 +90,7 @@ function adviceOn({ type, message }: ItemError): string {
   const missing = name?.[1] ?? name?.[2];
   if (missing === undefined) return '';
   if (missing === 'require' || missing in globalThis) {
-    return `. Devices have no ${missing}: use it here, and give the function what comes of it`;
+    return `. Devices have no ${missing}: use it here and pass the result to the function`;
   }
-  return `. Functions travel without what is around them: name what they use, like { uses: { ${missing} } }`;
+  return `. Functions are sent without their closure: name what they use, like { uses: { ${missing} } }`;
 }

@@ -65,7 +65,7 @@ export async function sourceOf(fn: unknown, uses: Uses, call: keyof typeof CALLS
   const files = new Map<string, Uint8Array<ArrayBuffer>>();
   const constants: string[] = [];
   for (const [used, value] of Object.entries(uses)) {
-    if (!isName(used)) throw new TypeError(`uses has the name '${used}', which is none of a variable`);
+    if (!isName(used)) throw new TypeError(`uses has the name '${used}', which is not a valid identifier`);
     constants.push(`const ${used} = ${await constantOf(value, used, files)};\n`);
   }
   const exported = CALLS[call].replace('NAME', () => name);
@@ -96,7 +96,7 @@ async function constantOf(
 
 /** The source of a function that is to be called, as an expression. Fails at once where it cannot travel. */
 export function callableOf(fn: unknown): string {
-  if (typeof fn !== 'function') throw new TypeError(`${describe(fn)} is no function`);
+  if (typeof fn !== 'function') throw new TypeError(`${describe(fn)} is not a function`);
   const place = fn.name === '' ? 'The function' : fn.name;
   const kind = Object.prototype.toString.call(fn);
   if (kind.endsWith('GeneratorFunction]')) {
@@ -104,7 +104,7 @@ export function callableOf(fn: unknown): string {
   }
   const expression = expressionOf(fn, place);
   if (/^\(class\b/.test(expression)) {
-    throw new TypeError(`${place} is a class: give a function that makes one of it, and the class in 'uses'`);
+    throw new TypeError(`${place} is a class: pass a function that instantiates it, and the class in 'uses'`);
   }
   return expression;
 }
@@ -122,8 +122,8 @@ function expressionOf(fn: { readonly name: string }, place: string): string {
   const source = Function.prototype.toString.call(fn);
   if (/\{\s*\[native code\]\s*\}\s*$/.test(source)) {
     const advice = fn.name.startsWith('bound ')
-      ? 'is bound to an object: give a function that gets the object as an argument'
-      : 'is part of the engine and has no source: call it within a function of your own';
+      ? 'is bound to an object: pass a function that takes the object as an argument'
+      : 'is built in and has no source: call it from a function of your own';
     throw new TypeError(`${place} cannot travel, because it ${advice}`);
   }
   if (FUNCTION_OR_CLASS.test(source) || ARROW.test(source)) return `(${source})`;

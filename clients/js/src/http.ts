@@ -59,7 +59,7 @@ export class Http {
     this.#base = baseOf(address);
     this.#shown = shownTo(address, key);
     if (!/^[\x20-\x7e]+$/.test(key)) {
-      throw new TypeError('The key has characters that no key has: copy it from CLIENT_API_KEY once more');
+      throw new TypeError('The key contains invalid characters: copy it from CLIENT_API_KEY again');
     }
   }
 
@@ -70,7 +70,7 @@ export class Http {
       const signal = tagged.finishes === true ? undefined : tagged.signal;
       const tie = new Tie(signal);
       const timer = setTimeout(() => {
-        tie.abort(new DOMException('The server takes too long to answer', 'TimeoutError'));
+        tie.abort(new DOMException('The server did not respond in time', 'TimeoutError'));
       }, tagged.limitMs ?? ANSWER_LIMIT_MS);
       try {
         const answer = await this.#send(tagged, tie.signal);
@@ -173,7 +173,7 @@ export class Http {
     const told = `${this.#base} answered with status ${String(status)}, but not as a cluster server does`;
     const advice =
       answer?.redirected === true
-        ? `It sends on to ${answer.url}: give the address behind the redirect`
+        ? `It redirects to ${answer.url}: use the redirect's target as the address`
         : 'Does its address include the base path?';
     return new ClusterError(`${told}. ${advice}`, { status });
   }
@@ -226,7 +226,7 @@ function baseOf(address: string): string {
   if (!/^https?:\/\//i.test(address)) {
     throw new TypeError(`The server's address ${address} does not begin with http:// or https://: ${advice}`);
   }
-  if (!URL.canParse(address)) throw new TypeError(`${address} is no address of a server: ${advice}`);
+  if (!URL.canParse(address)) throw new TypeError(`${address} is not a valid server address: ${advice}`);
   const { origin, pathname } = new URL(address);
   return origin + pathname.replace(/\/+$/, '');
 }

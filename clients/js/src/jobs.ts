@@ -193,5 +193,5 @@ interface Ended extends JobStatus {
 
 function failure(job: string, { controlState, error }: Pick<JobStatus, 'controlState' | 'error'>): ClusterError {
   if (controlState === 'cancelled') return new ClusterError(`Job ${job} was cancelled`);
-  return new ClusterError(`Job ${job} failed: ${error ?? 'the server does not say why'}`);
+  return new ClusterError(`Job ${job} failed: ${error ?? 'the server gave no reason'}`);
 }

@@ -29,7 +29,7 @@ export async function openFile(path: string | URL): Promise<Blob> {
   const fs = (await import(/* @vite-ignore */ /* webpackIgnore: true */ name)) as typeof import('node:fs');
   try {
     // Opening a folder does not fail, only reading it.
-    if ((await fs.promises.stat(path)).isDirectory()) throw new Error('it is a folder');
+    if ((await fs.promises.stat(path)).isDirectory()) throw new Error('it is a directory');
     return await fs.openAsBlob(path);
   } catch (cause) {
     const why = cause instanceof Error ? cause.message : String(cause);

@@ -77,13 +77,13 @@ export class Draft {
       return this.setSource(await (isLarge ? sourceOf(program, { ...uses, $args: args }, 'shardWithArgs') : sourceOf(program, uses, 'shard')));
     }
     if (Object.keys(uses).length > 0) {
-      throw new TypeError("'uses' goes with a function: a program has everything in its source");
+      throw new TypeError("'uses' applies only to functions: a program must be self-contained");
     }
     const { code, language } = await this.#read(program);
     if (!isLarge) return code === null ? undefined : this.#setCode(code);
     if (language !== 'javascript' || code === null || MODULE.test(code)) {
       const advice = "pass them as files: { 'args.json': … }, and read them there with files['args.json'].json()";
-      throw new TypeError(`args have ${String(json.length)} bytes, which is too much for a request: ${advice}`);
+      throw new TypeError(`args are ${String(json.length)} bytes, too large for a request: ${advice}`);
     }
     await this.#addFile(ARGS_FILE, new TextEncoder().encode(json));
     return this.#setCode(READ_ARGS + code);

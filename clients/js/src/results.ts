@@ -53,7 +53,7 @@ export async function* follow<Value>(
     }
     if (isMoving) pauses = new Pauses(SILENT_LIMIT_MS);
     const pause = pauses.next();
-    if (pause === null) throw new ClusterError(`The results of job ${job} break off again and again`);
+    if (pause === null) throw new ClusterError(`The result stream of job ${job} keeps disconnecting`);
     await sleep(pause, signal);
   }
 }

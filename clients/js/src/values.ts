@@ -119,7 +119,7 @@ class Writer {
 
   #shapeOfMap(map: ReadonlyMap<unknown, unknown>, name: string): object {
     const isPlain = Array.from(map.keys()).every((key) => typeof key === 'string' || typeof key === 'number');
-    if (!isPlain) this.#refuse(name, 'a Map with keys that are no texts');
+    if (!isPlain) this.#refuse(name, 'a Map with non-string keys');
     return Object.fromEntries(map as ReadonlyMap<string, unknown>);
   }
 

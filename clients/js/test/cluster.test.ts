@@ -78,7 +78,7 @@ void test('errors come back as their own class, with the stack of the device as 
   assert.match(String(range.cause.stack), /^RangeError: no 7\n[^]*job\.js:1/);
   assert.ok(type instanceof TypeError);
   assert.ok(reference instanceof ReferenceError);
-  assert.match(reference.message, /OwnError is not defined\. Functions travel without.*uses: \{ OwnError \}/);
+  assert.match(reference.message, /OwnError is not defined\. Functions are sent without.*uses: \{ OwnError \}/);
   assert.ok(own instanceof RemoteError && own.type === 'OwnError' && own.message === 'OwnError: mine');
 });
 

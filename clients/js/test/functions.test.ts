@@ -100,13 +100,13 @@ void test('what tsx and esbuild put around functions is there', async () => {
 
 void test('what cannot travel is named', () => {
   for (const [fn, message] of [
-    [Math.max, 'max cannot travel, because it is part of the engine'],
+    [Math.max, 'max cannot travel, because it is built in'],
     [shapes.method.bind(null), 'bound method cannot travel, because it is bound to an object'],
     [Counter, 'Counter is a class'],
     [function* numbers() { yield 1; }, 'numbers is a generator'],
     [Counter.secret, '#secret is a method with a private or computed name'],
-    ['score', "'score' is no function"],
-    [undefined, 'A value of type undefined is no function'],
+    ['score', "'score' is not a function"],
+    [undefined, 'A value of type undefined is not a function'],
   ] as const) {
     assert.throws(() => callableOf(fn), (error: Error) => {
       assert.ok(error instanceof TypeError && error.message.startsWith(message), error.message);

@@ -102,6 +102,6 @@ void test('a signal ends requests, and the pauses between them', async (t) => {
 
 void test('addresses and keys that cannot be right are refused', () => {
   assert.throws(() => new Http('localhost:8080', 'key'), /does not begin with http/);
-  assert.throws(() => new Http('http://', 'key'), /no address of a server/);
-  assert.throws(() => new Http('http://a', 'k\n'), /characters that no key has/);
+  assert.throws(() => new Http('http://', 'key'), /not a valid server address/);
+  assert.throws(() => new Http('http://a', 'k\n'), /contains invalid characters/);
 });

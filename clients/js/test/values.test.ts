@@ -56,7 +56,7 @@ void test('what cannot travel is named with its place', () => {
     [self, 'it.a.self is an object that contains itself'],
     [within, 'it[0] is an object that contains itself'],
     [{ later: Promise.resolve(1) }, 'it.later is of type Promise'],
-    [new Map([[{}, 1]]), 'it is a Map with keys that are no texts'],
+    [new Map([[{}, 1]]), 'it is a Map with non-string keys'],
     [deep, 'more than 100 levels deep'],
   ] as const) {
     assert.throws(() => encode(value, 'it'), (error: Error) => {

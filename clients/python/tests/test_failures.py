@@ -169,7 +169,7 @@ def test_calls_that_come_together_are_one_job(state: server.State) -> None:
 
 
 def test_who_runs_out_of_time_reads_which_limit_it_was(state: server.State) -> None:
-    with pytest.raises(TimeoutError, match="within `timeout`: give it more seconds"):
+    with pytest.raises(TimeoutError, match="within `timeout`: increase it"):
         list(Cluster().map(square, [1], timeout=0))
     assert state.cancelled == {0}
     late = reported({"type": "Timeout", "message": "Execution timeout exceeded"}, is_python=True)

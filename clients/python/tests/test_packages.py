@@ -47,7 +47,7 @@ def test_names_of_the_server_and_own_wheels_are_taken_as_they_are(find: Find, tm
     [
         ([], {"pytest": "f()"}, r"f\(\) uses the module pytest, .* add packages=\['pytest'\]"),
         ([], {"tkinter": "f()"}, r"tkinter, which Python in browsers does not have"),
-        (["none.whl"], {}, "none.whl is no wheel"),
+        (["none.whl"], {}, "none.whl is not a valid wheel"),
     ],
 )
 def test_what_devices_will_lack_is_named(
@@ -55,7 +55,7 @@ def test_what_devices_will_lack_is_named(
 ) -> None:
     with pytest.raises(CannotTravel, match=words):
         find(wanted, modules)
-    with pytest.raises(TypeError, match=r"packages is a list: \['numpy'\]"):
+    with pytest.raises(TypeError, match=r"packages must be a list: \['numpy'\]"):
         find("numpy")
 
 

@@ -265,7 +265,7 @@ def test_what_cannot_travel_is_named() -> None:
         with pytest.raises(CannotTravel) as caught:
             packed(function)
         assert words in str(caught.value), str(caught.value)
-    with pytest.raises(CannotTravel, match="is no function"):
+    with pytest.raises(CannotTravel, match="is not a function"):
         packed(3)  # type: ignore[arg-type]
 
 

@@ -48,9 +48,9 @@ def test_what_is_wrong_is_answered_with_what_to_do(home: Path) -> None:
         ("localhost:8080", "write http://localhost:8080"),
         ("grid.example", "write https://grid.example"),
         ("ftp://grid.example", "write http://grid.example or https://grid.example"),
-        ("http://", "is no address"),
-        ("http://a b", "is no address"),
-        ("http://a:x", "is no address"),
+        ("http://", "is not a valid server address"),
+        ("http://a b", "is not a valid server address"),
+        ("http://a:x", "is not a valid server address"),
     ]:
         with pytest.raises(ClusterError, match=words):
             checked_url(url)

@@ -88,11 +88,11 @@ def test_what_has_no_form_is_named_with_its_place() -> None:
     endless.append(endless)
     for value, words in [
         ({"a": [1, object()]}, "the item['a'][1] is an object, which cannot travel"),
-        ([iter([1])], "the item[0] is a list_iterator, which cannot travel: make a list of it"),
+        ([iter([1])], "the item[0] is a list_iterator, which cannot travel: convert it to a list"),
         (open(__file__), "the item is a TextIOWrapper, which cannot travel: read it"),  # noqa: PTH123, SIM115
         ({(1, 2): 3}, "the item has a tuple as a key"),
         (endless, "nested too deeply, or contains itself"),
-        ("\ud800", "half a character"),
+        ("\ud800", "a lone surrogate"),
     ]:
         with pytest.raises(CannotTravel) as caught:
             sent(value)

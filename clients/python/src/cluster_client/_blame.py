@@ -30,7 +30,7 @@ def blamed(function: object, error: Exception) -> str:
     if isinstance(last, RecursionError):
         return f"{_described(culprit)} is nested too deeply, or needed to define itself"
     if not way:
-        return f"{_described(culprit)} exists here alone"
+        return f"{_described(culprit)} exists only on this machine"
     return f"it uses {', which uses '.join(way)}, {_described(culprit)}. {_advice(culprit)}"
 
 
@@ -79,4 +79,4 @@ def _advice(value: object) -> str:
         return "Read it here, and give the function what is in it"
     if hasattr(value, "cursor") or hasattr(value, "fetchall"):
         return "Query it here, and give the function the rows"
-    return "It exists on this machine alone: give the function numbers, text, lists or dicts instead"
+    return "It exists only on this machine: pass numbers, strings, lists or dicts instead"

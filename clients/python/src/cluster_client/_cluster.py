@@ -65,7 +65,7 @@ class Cluster(Executor):
         return f"Cluster({self.url!r})"
 
     def __reduce__(self) -> NoReturn:
-        raise TypeError("a Cluster stays where it is: devices cannot ask the server")
+        raise TypeError("a Cluster cannot be pickled: job code has no access to the server")
 
     @property
     def url(self) -> str:
@@ -128,7 +128,7 @@ class Cluster(Executor):
         contents = Contents()
         language = _LANGUAGES.get(path.suffix.lower())
         if language is None:
-            raise ClusterError(f"{path} is no program: its name ends with .js, .py or .wasm")
+            raise ClusterError(f"{path} is not a program: the file name must end with .js, .py or .wasm")
         if items is not None and not isinstance(items, DataSet):
             items = self.dataset(items)
         found = self._finder.find(

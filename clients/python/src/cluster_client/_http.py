@@ -19,7 +19,7 @@ from ._errors import OutOfTime, Unreachable
 
 _CONNECT_SECONDS = 10
 _CHUNK_BYTES = 256 << 10
-_TOO_LATE = "Not all results were there within `timeout`: give it more seconds, or ask for less at a time"
+_TOO_LATE = "Not all results arrived within `timeout`: increase it, or submit less work at a time"
 
 #: What the network raises.
 _BROKEN = (OSError, http.client.HTTPException)

@@ -84,7 +84,7 @@ class Job:
         while self.details["status"] not in _ENDED:
             if until is not None:
                 if time.monotonic() >= until:
-                    raise OutOfTime(f"The job {self.id} goes on: ask again, or cancel() it")
+                    raise OutOfTime(f"The job {self.id} has not finished: wait again, or cancel() it")
                 pause = min(pause, max(until - time.monotonic(), 0))
             time.sleep(pause)
             pause = min(pause * 1.5, _LONGEST_PAUSE)
@@ -140,7 +140,7 @@ def _failure(error: Any, *, is_python: bool) -> Exception:
     """Why a job failed: a text, or how the server describes an exception."""
     if isinstance(error, dict):
         return reported(error, is_python=is_python)
-    return JobFailed(str(error or "The job failed, and the server does not say why"))
+    return JobFailed(str(error or "The job failed, and the server gave no reason"))
 
 
 def ended_early(calls: Calls, job: str) -> Exception:

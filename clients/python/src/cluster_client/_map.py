@@ -108,7 +108,7 @@ class Mapped:
             try:
                 texts.append(arguments_json(call, self._name))
             except CannotTravel as error:
-                raise CannotTravel(f"{error}. It is that of call {number}, counted from 0") from None
+                raise CannotTravel(f"{error}. This is in call {number}, counted from 0") from None
         if sum(map(len, texts)) <= LONGEST_ITEM:
             return [_Item(f"[{','.join(texts)}]", len(texts))]
         return [_Item(f"[{text}]", 1) for text in texts]

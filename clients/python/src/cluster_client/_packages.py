@@ -50,7 +50,7 @@ class Finder:
         fails for the others, as for packages that have no form for devices.
         """
         if isinstance(wanted, str):
-            raise TypeError(f"packages is a list: [{wanted!r}]")
+            raise TypeError(f"packages must be a list: [{wanted!r}]")
         if not wanted and not modules:
             return Packages((), ())
         offered = self._offered()
@@ -96,7 +96,7 @@ class Finder:
             raise CannotTravel(f"Finding {', '.join(wanted)} for devices needs pip: run python -m ensurepip")
         if missing := _NOT_FOUND.search(done.stderr):
             raise CannotTravel(
-                f"There is no wheel of {missing[1]} that runs in browsers, and the server does not offer it. "
+                f"There is not a valid wheel of {missing[1]} that runs in browsers, and the server does not offer it. "
                 "Give the path of one, or do without the package"
             )
         raise CannotTravel(f"pip cannot get {', '.join(wanted)}: {done.stderr.strip()}")
@@ -112,6 +112,6 @@ def _modules_of(wheel: Path) -> set[str]:
     try:
         names = zipfile.ZipFile(wheel).namelist()
     except (OSError, zipfile.BadZipFile) as error:
-        raise CannotTravel(f"{wheel} is no wheel: {error}") from None
+        raise CannotTravel(f"{wheel} is not a valid wheel: {error}") from None
     tops = {re.split(r"[/.]", name, maxsplit=1)[0] for name in names}
     return {top for top in tops if top.isidentifier()}

@@ -103,7 +103,7 @@ class Pickler(pickle.Pickler):
     def _defined(self, function: FunctionType, definition: Definition, before: dict[str, Any]) -> Any:
         user = f"{function.__qualname__}()"
         if function.__code__.co_flags & _ASYNCHRONOUS:
-            raise CannotTravel(f"{user} is asynchronous, and devices call plain functions")
+            raise CannotTravel(f"{user} is asynchronous: use a regular function")
         names = _names.globals_of(function.__code__)
         state = {
             "module": _module_of(function),

@@ -46,7 +46,7 @@ class Program(NamedTuple):
 def packed(function: Callable[..., Any]) -> Packed:
     """Fails for what cannot travel, and says why."""
     if not callable(function):
-        raise CannotTravel(f"{function!r} is no function")
+        raise CannotTravel(f"{function!r} is not a function")
     pickler = Pickler()
     try:
         values = pickler.pickled(function)

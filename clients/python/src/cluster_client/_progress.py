@@ -71,7 +71,7 @@ class Progress:
             shards = told["task"]["shards"]
             share = shards["completed"] / max(shards["total"], 1)
         except (Unreachable, ValueError, KeyError, TypeError):
-            return self.received, "the server does not answer"
+            return self.received, "the server is not responding"
         return max(self.received, self._calls_before + round(share * self._calls_in_it)), told.get("waiting")
 
     def _text(self, done: int, waiting: str | None) -> str:

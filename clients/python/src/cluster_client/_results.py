@@ -53,7 +53,7 @@ def follow(
                 place = f"from={last['index'] + 1}" if is_in_order else f"order=done&after={last['seq']}"
         finally:
             stream.close()
-        pauses.rest(Unreachable(f"{calls.http.url} sends no more results of the job {job}"))
+        pauses.rest(Unreachable(f"{calls.http.url} stopped sending the results of job {job}"))
 
 
 def _parsed(block: bytes) -> list[Line]:

@@ -95,6 +95,6 @@ def outcomes(line: Line, calls: int, places: Mapping[str, str]) -> list[tuple[An
         found = []
     if len(found) != calls:
         # The values of all later calls would stand in the wrong places.
-        odd = ClusterError("A device gave an answer that no function gives: try again, with redundancy")
+        odd = ClusterError("A device returned a malformed result: try again with redundancy")
         return [(None, odd)] * calls
     return found

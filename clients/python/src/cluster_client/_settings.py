@@ -36,7 +36,7 @@ def account(url: str | None, key: str | None) -> Account:
             f"No key for {checked}: give Cluster(key=…), set CLIENT_API_KEY, or run `cluster login` once"
         )
     if not all(" " <= character <= "~" for character in key):
-        raise ClusterError("The key holds characters that no key has: it must be printable ASCII")
+        raise ClusterError("The key contains invalid characters: it must be printable ASCII")
     return Account(checked, key)
 
 
@@ -54,7 +54,7 @@ def checked_url(url: str) -> str:
     except ValueError:
         is_address = False
     if not is_address:
-        raise ClusterError(f"{url!r} is no address of a server; write it like {USUAL_URL}")
+        raise ClusterError(f"{url!r} is not a valid server address; write it like {USUAL_URL}")
     return url
 
 

@@ -64,7 +64,7 @@ def of_class(kind: type) -> Definition:
             if text[:1].isspace():
                 return Definition(file, first - 1, f"if True:\n{text}", node.name, node)
             return Definition(file, first, text, node.name, node)
-    raise CannotTravel(f"The source of the class {kind.__qualname__} is not at hand")
+    raise CannotTravel(f"The source of the class {kind.__qualname__} is not available")
 
 
 def _lines(function: FunctionType) -> Sequence[str]:
@@ -75,7 +75,7 @@ def _lines(function: FunctionType) -> Sequence[str]:
     advice = "define it in a file or a notebook"
     if function.__code__.co_filename == "<stdin>" and sys.version_info < (3, 13):
         advice += ", or use Python 3.13 or later, whose interactive interpreter keeps sources"
-    raise CannotTravel(f"The source of {function.__qualname__}() is not at hand: {advice}")
+    raise CannotTravel(f"The source of {function.__qualname__}() is not available: {advice}")
 
 
 @lru_cache(maxsize=32)

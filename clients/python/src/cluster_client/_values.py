@@ -42,7 +42,7 @@ def to_json(value: object, owner: str) -> str:
         text.encode()
     except UnicodeEncodeError:
         raise CannotTravel(
-            f"{owner} has a text with half a character (a lone surrogate), which JSON cannot hold"
+            f"{owner} has a string with a lone surrogate, which JSON cannot represent"
         ) from None
     except RecursionError:
         raise CannotTravel(f"{owner} is nested too deeply, or contains itself") from None
@@ -139,7 +139,7 @@ def _changed_mapping(value: Mapping[Any, Any], place: str) -> dict[str, Any]:
     for name, member in value.items():
         if not isinstance(name, str):
             if not isinstance(name, int | float):
-                raise CannotTravel(f"{place} has a {type(name).__name__} as a key, and JSON has texts alone")
+                raise CannotTravel(f"{place} has a {type(name).__name__} as a key, but JSON keys must be strings")
             _noted(None, place, f"the key {name!r} of a dict arrives as the text {str(name)!r}")
         changed[str(name)] = _changed(member, f"{place}[{name!r}]")
     return changed
@@ -160,12 +160,12 @@ def _kind(value: object) -> str:
 
 def _advice(value: object) -> str:
     if hasattr(value, "to_dict"):
-        return 'give its rows, .to_dict("records")'
+        return 'pass its rows, with .to_dict("records")'
     if hasattr(value, "read"):
-        return "read it, and give what is in it"
+        return "read it and pass its contents"
     if hasattr(value, "__next__"):
-        return "make a list of it"
-    return "give numbers, text, lists or dicts"
+        return "convert it to a list"
+    return "pass numbers, strings, lists or dicts"
 
 
 def _noted(changed: Any, place: str, text: str) -> Any:
