@@ -6,7 +6,7 @@
 use std::borrow::Cow;
 use std::collections::BTreeMap;
 
-/// A line that is no pair. Its content is not shown: it may be a secret.
+/// A line that is not `NAME=value`. Its content is not shown, as it may be a secret.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 #[error("line {line} is not of the form NAME=value")]
 pub struct Malformed {
@@ -14,8 +14,8 @@ pub struct Malformed {
     line: usize,
 }
 
-/// The text of a file, whatever saved it: editors and shells of Windows write UTF-16, and umlauts in comments as one
-/// byte each.
+/// Decodes a file in any common encoding: Windows editors and shells write UTF-16, or single-byte characters
+/// in comments.
 pub fn text(bytes: &[u8]) -> Cow<'_, str> {
     let wide = |rest: &[u8], unit: fn([u8; 2]) -> u16| {
         let units = rest.chunks_exact(2).map(|pair| unit([pair[0], pair[1]]));
@@ -59,7 +59,7 @@ pub fn parse(text: &str) -> Result<Vec<(&str, &str)>, Malformed> {
     Ok(pairs)
 }
 
-/// Names of at least this likeness are taken for one name mistyped; 1 would be the same.
+/// Similarity from which a name counts as a typo of another; 1 is identical.
 const ALIKE: f64 = 0.76;
 
 /// The known name that an unknown one was probably meant to be, if there is one.
@@ -89,7 +89,7 @@ fn pair(line: &str) -> Option<(&str, &str)> {
     is_name.then_some((name, unquoted(value.trim())?))
 }
 
-/// A value that may have come with the quotes that stood around it in a file: `docker run --env-file` leaves them.
+/// Strips surrounding quotes, which `docker run --env-file` leaves in place.
 pub fn without_quotes(value: &str) -> &str {
     let value = value.trim();
     let inner = |quote: char| value.strip_prefix(quote)?.strip_suffix(quote);

@@ -39,16 +39,16 @@ use crate::merkle;
 use crate::time::UnixMillis;
 use crate::wire::{AttemptRange, ProtocolVersion, RefusalReason, SignedLeaf};
 
-/// Why an envelope is refused.
+/// The reason for rejecting an envelope.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum EnvelopeError {
     /// The leaf is longer than any leaf may be.
     #[error("leaf of {0} bytes exceeds the limit of {MAX_LEAF_BYTES}")]
     LeafTooLong(usize),
-    /// The root signature does not hold, or is no root signature.
+    /// The root signature is invalid or of the wrong type.
     #[error(transparent)]
     Root(#[from] JwsError),
-    /// The leaf is not in the signed tree at the place it claims.
+    /// The leaf is not in the signed tree at its claimed index.
     #[error("leaf is not in the signed tree")]
     NotInTree,
     /// What was signed is not a leaf.
@@ -75,19 +75,19 @@ pub enum EnvelopeError {
         /// How far ahead.
         ahead_ms: u64,
     },
-    /// Its time is over.
+    /// It has expired.
     #[error("expired {late_ms} ms ago")]
     Expired {
         /// How late.
         late_ms: u64,
     },
-    /// Valid longer than anything may be.
+    /// Its lifetime exceeds the maximum.
     #[error("valid for {0} ms, longer than allowed")]
     LifetimeTooLong(u64),
     /// Its nonce was seen before.
     #[error("seen before")]
     Replayed,
-    /// There is no room to remember its nonce.
+    /// The nonce cache is full.
     #[error("the nonce cache is full")]
     NonceCacheFull,
 }
@@ -112,14 +112,14 @@ impl EnvelopeError {
     }
 }
 
-/// A signed leaf and how much of it has been proved.
+/// A signed leaf, with its verification state as a type parameter.
 #[derive(Debug, Clone)]
 pub struct Envelope<State> {
     signed: SignedLeaf,
     state: State,
 }
 
-/// Nothing is proved: it is what came over the wire.
+/// As received, with nothing verified.
 #[derive(Debug, Clone, Copy)]
 pub struct Unverified(());
 
@@ -129,7 +129,7 @@ pub struct Verified {
     leaf: Leaf,
 }
 
-/// Verified, meant for this worker and session, not seen before, and in time.
+/// Verified, addressed to this worker and session, not a replay, and not expired.
 #[derive(Debug, Clone)]
 pub struct Fresh {
     leaf: AssignLeaf,
@@ -196,7 +196,7 @@ impl Envelope<Unverified> {
 }
 
 impl Envelope<Verified> {
-    /// What was signed, for a server that checks a ticket. Reading it runs nothing.
+    /// The signed assignment, for a server that checks a ticket. It cannot be run from here.
     ///
     /// # Errors
     /// [`EnvelopeError::WrongKind`] for a time leaf.
@@ -207,7 +207,7 @@ impl Envelope<Verified> {
         }
     }
 
-    /// The time that the server signed, and the challenge it answers.
+    /// The signed server time, with the challenge that it responds to.
     ///
     /// # Errors
     /// [`EnvelopeError::WrongKind`] for an assignment.
@@ -218,7 +218,7 @@ impl Envelope<Verified> {
         }
     }
 
-    /// Checks that the assignment is for `me`, in time at `now`, and new; remembers its nonce.
+    /// Checks that the assignment is for `me`, unexpired at `now` and not a replay, and records its nonce.
     ///
     /// # Errors
     /// [`EnvelopeError`] says which check failed. The nonce is remembered only on success.
@@ -241,7 +241,7 @@ impl Envelope<Verified> {
 }
 
 impl Envelope<Fresh> {
-    /// Turns the proof into work.
+    /// Converts the verified envelope into an assignment.
     pub fn into_assignment(self) -> Assignment {
         Assignment::new(self.state.leaf, self.signed)
     }

@@ -10,7 +10,7 @@ use std::sync::Arc;
 use serde::{Deserialize, Serialize};
 use sha2::{Digest, Sha256};
 
-/// Why a text is not an identity.
+/// An error in parsing an ID.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("not a valid {what}")]
 pub struct IdError {
@@ -67,7 +67,7 @@ byte_id!(
     JobId, 16, "job id"
 );
 byte_id!(
-    /// A stored data set.
+    /// A stored dataset.
     DatasetId, 16, "dataset id"
 );
 byte_id!(
@@ -75,8 +75,8 @@ byte_id!(
     SessionId, 16, "session id"
 );
 byte_id!(
-    /// Sixteen random bytes, used once: in a leaf it names a batch of attempts, in a challenge it
-    /// ties the answer to the question.
+    /// Sixteen random bytes, used once: the ID of an assignment batch, or the challenge that ties a time
+    /// response to its request.
     Nonce, 16, "nonce"
 );
 byte_id!(
@@ -136,7 +136,8 @@ fn hex_bytes<const N: usize>(text: &str) -> Option<[u8; N]> {
     Some(bytes)
 }
 
-/// The name a device goes by: 1 to 128 of `A-Z a-z 0-9 . _ -`. Clones share it, as each answer of a device has one.
+/// A worker's name: 1 to 128 of `A-Z a-z 0-9 . _ -`. Clones share the string, because every result carries
+/// one.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(try_from = "String", into = "String")]
 pub struct WorkerId(Arc<str>);
@@ -181,7 +182,7 @@ impl FromStr for WorkerId {
     }
 }
 
-/// What a device proves to own its worker id with: the id belongs to the secret that first used it.
+/// The secret that proves ownership of a worker ID. An ID belongs to the secret that first used it.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct WorkerSecret(#[serde(with = "serde_bytes")] [u8; 16]);
 
@@ -191,7 +192,7 @@ impl WorkerSecret {
         Self(bytes)
     }
 
-    /// What the server keeps of it.
+    /// The digest that the server stores.
     pub fn digest(&self) -> Digest32 {
         Digest32::of(&self.0)
     }

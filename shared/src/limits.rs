@@ -8,7 +8,7 @@ pub const MAX_SAFE_INTEGER: u64 = 9_007_199_254_740_991;
 /// Largest magnitude of an `add` operand.
 pub const MAX_ADD_OPERAND: i64 = 1_000_000_000;
 
-/// Attempts in one assignment frame at most, so that a frame stays near 8 KiB.
+/// Maximum attempts in one assignment frame, so that a frame stays near 8 KiB.
 pub const MAX_ATTEMPTS_PER_LEAF: usize = 1024;
 
 /// Different jobs in one assignment at most.
@@ -32,43 +32,42 @@ pub const MAX_RSA_BITS: usize = 8192;
 /// Longest time between signing and start, in milliseconds (largest `SIGNED_JOB_TTL_SEC`).
 pub const MAX_SIGNED_TTL_MS: u64 = 900_000;
 
-/// How far a signature may lie in the future, in milliseconds: what clocks are granted.
+/// Tolerated clock skew: how far in the future a signature may be dated, in milliseconds.
 pub const MAX_FUTURE_SKEW_MS: u64 = 30_000;
 
-/// Nonces that a worker remembers; full means refuse. At two frames a second and the longest
-/// lifetime 1,800 are live; the rest is for bursts.
+/// Capacity of a worker's nonce cache; when it is full, assignments are rejected. At two frames a second and
+/// the longest lifetime, 1,800 are live; the rest is for bursts.
 pub const NONCE_CACHE_CAPACITY: usize = 65_536;
 
-/// A time answer that took longer than this is void, in milliseconds.
+/// A time response that took longer than this is discarded, in milliseconds.
 pub const MAX_TIME_ROUND_TRIP_MS: u64 = 10_000;
 
-/// A worker asks for the time anew this often, in milliseconds.
+/// Interval at which a worker resynchronises its clock, in milliseconds.
 pub const TIME_RESYNC_MS: u64 = 600_000;
 
-/// Wall and monotonic clock may drift apart this far before the time is asked for anew.
+/// Drift between wall and monotonic clock that forces a resynchronisation, in milliseconds.
 pub const MAX_CLOCK_DRIFT_MS: u64 = 5_000;
 
-/// Contents (code, args) up to this size ride in the assignment, in bytes.
+/// Contents (code, args) up to this size are inlined in the assignment, in bytes.
 pub const INLINE_CONTENT_BYTES: usize = 4096;
 
-/// Results that a worker holds before it takes no more credit, until they are disposed of.
+/// Results without a disposition at which a worker stops granting credit.
 pub const MAX_UNDISPOSED_RESULTS: usize = 4096;
 
-/// Bytes of results that a worker holds before it takes no more credit.
+/// Total size of such results at which a worker stops granting credit, in bytes.
 pub const MAX_UNDISPOSED_BYTES: usize = 8 * 1024 * 1024;
 
 /// How often a worker renews its leases, in milliseconds.
 pub const BEAT_INTERVAL_MS: u64 = 15_000;
 
-/// A worker that has heard nothing for this long asks for the time, which the server must answer, in
-/// milliseconds.
+/// Silence after which a worker probes the server with a time request, in milliseconds.
 pub const LONG_SILENCE_MS: u64 = 60_000;
 
-/// A worker that has heard nothing for this long connects anew, in milliseconds: a network that went away
-/// tells nobody. The answer to its question has had the time that the largest frame takes before it.
+/// Silence after which a worker reconnects, in milliseconds, because a network outage closes no socket. It
+/// leaves time for the largest frame to arrive ahead of the probe's response.
 pub const MAX_SILENCE_MS: u64 = 90_000;
 
-/// How long a lease lasts without a beat, in milliseconds.
+/// Duration of a lease without a heartbeat, in milliseconds.
 pub const LEASE_MS: u64 = 90_000;
 
 /// How long a worker that lost its socket keeps its attempts, in milliseconds.
@@ -86,7 +85,7 @@ pub const MAX_QUEUED_SHARD_MS: u64 = 30_000;
 /// Attempts that a shard gets before its job fails, or its last `ok: false` result is folded.
 pub const MAX_SHARD_ATTEMPTS: usize = 3;
 
-/// Slots that one worker may have at most, whatever it says.
+/// Maximum slots per worker, whatever it reports.
 pub const MAX_SLOTS: u16 = 256;
 
 /// Refusals or ranges in one message at most.
@@ -96,8 +95,8 @@ pub const MAX_RANGES_PER_MESSAGE: usize = 8192;
 /// that walking a message is cheap whatever its ranges say.
 pub const MAX_ATTEMPTS_PER_MESSAGE: usize = 16_384;
 
-/// No receiver takes less than this in one frame, in bytes: room for all that a worker can say but
-/// for results, such as [`MAX_TICKETS_PER_FRAME`] of the longest tickets.
+/// Minimum frame size that every receiver accepts, in bytes. It fits any worker message except results, such
+/// as [`MAX_TICKETS_PER_FRAME`] of the longest tickets.
 pub const MIN_FRAME_BYTES: usize = 640 * 1024;
 
 /// Tickets in one frame at most.

@@ -18,7 +18,7 @@ pub(crate) const FEWEST_WORDS: usize = 12;
 /// Longest text that can be a key in words: 24 words of eight letters, with room for white space.
 const MAX_PHRASE_BYTES: usize = 1024;
 
-/// Why a text is no mnemonic, or a key has none.
+/// An error in converting between a key and its mnemonic.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum MnemonicError {
     /// Not hex and not canonical unpadded base64url.
@@ -40,7 +40,7 @@ pub enum MnemonicError {
         /// The nearest word of the list.
         suggestion: &'static str,
     },
-    /// All words exist, but together they are no mnemonic.
+    /// All words are in the list, but the checksum is wrong.
     #[error("the words do not fit together: one is wrong or they are in another order")]
     Checksum,
 }
@@ -99,7 +99,7 @@ pub fn from_words(phrase: &str) -> Result<Vec<u8>, MnemonicError> {
     entropy(&words.join(" ")).ok_or(MnemonicError::Checksum)
 }
 
-/// What is wrong with a text that is nearly a mnemonic. Other texts of many words are keys of their own.
+/// The error in a phrase that is nearly a valid mnemonic. Other phrases are treated as literal keys.
 pub fn slip(phrase: &str) -> Option<MnemonicError> {
     const MOST_SLIPS: usize = 2;
     let error = from_words(phrase).err()?;
@@ -117,8 +117,8 @@ fn entropy(phrase: &str) -> Option<Vec<u8>> {
         .map(|mnemonic| mnemonic.to_entropy())
 }
 
-/// The word of the list with the fewest slips. What lies beyond the longest word of the list plays
-/// no part, so that the cost is bounded whatever was typed.
+/// The list word with the smallest edit distance. Only a fixed-length prefix is compared, which bounds the
+/// cost.
 fn nearest(word: &str, list: &'static [&'static str; 2048]) -> &'static str {
     let word: String = word.chars().take(MAX_COMPARED_CHARS).collect();
     list.iter()
@@ -152,7 +152,7 @@ impl ClientKey {
         self.text
     }
 
-    /// A text by which the key can be recognised and not found out, if it was made by chance.
+    /// Digests that identify the key without revealing it, provided that it is random.
     pub fn to_digests(&self) -> String {
         let digests = [Some(self.text), self.bytes].into_iter().flatten();
         let texts: Vec<String> = digests.map(|digest| BASE64URL.encode(digest)).collect();
@@ -170,13 +170,12 @@ impl ClientKey {
         Some(Self { text, bytes })
     }
 
-    /// Whether `given` is this key in any of its forms. The time it takes does not depend on how
-    /// much of it is right.
+    /// Whether `given` is this key in any of its forms, compared in constant time.
     pub fn accepts(&self, given: &str) -> bool {
         self.is(&ShownKey::new(given))
     }
 
-    /// The same for what is compared with many keys.
+    /// Like `accepts`, for a presented key that is compared with many.
     pub fn is(&self, shown: &ShownKey) -> bool {
         let bytes = self.bytes.unwrap_or_default();
         let [spelt, in_words] = shown.bytes.map(|digest| digest.ct_eq(&bytes));
@@ -184,7 +183,7 @@ impl ClientKey {
     }
 }
 
-/// What a caller shows as a key, in every form that it could be.
+/// A key presented by a caller, in every possible interpretation.
 pub struct ShownKey {
     text: [u8; 32],
     bytes: [[u8; 32]; 2],
@@ -207,7 +206,7 @@ impl fmt::Debug for ShownKey {
     }
 }
 
-/// As [`from_words`], for callers whom nobody knows yet: nothing is spent on saying what is wrong.
+/// Like [`from_words`], for unauthenticated callers: no work is spent on diagnostics.
 fn bytes_of_words(phrase: &str) -> Option<Vec<u8>> {
     if phrase.len() > MAX_PHRASE_BYTES {
         return None;

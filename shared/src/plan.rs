@@ -8,7 +8,7 @@ use crate::limits::MAX_SAFE_INTEGER;
 /// How a job runs.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Plan {
-    /// Once, as a whole: one shard that is not told about shards.
+    /// A single run, which sees no shard information.
     Single,
     /// Cut into shards whose results are reduced.
     Sharded(Sharding),
@@ -23,7 +23,7 @@ impl Plan {
         }
     }
 
-    /// How it is cut; `None` for a single run.
+    /// The sharding; `None` for a single run.
     pub const fn sharding(self) -> Option<Sharding> {
         match self {
             Self::Single => None,
@@ -32,7 +32,7 @@ impl Plan {
     }
 }
 
-/// What `Math.random` is while a job runs.
+/// The source of `Math.random` in a job.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub enum RandomMode {
@@ -41,13 +41,13 @@ pub enum RandomMode {
     Seeded,
     /// The browser's own.
     System,
-    /// As `Seeded`, and what the script sees of the time follows from what it does. Clients ask for it, and are told of
-    /// it, as `deterministic`.
+    /// Like `Seeded`, and the script's clock depends only on its own actions. The API calls this
+    /// `deterministic`.
     Deterministic,
 }
 
 impl RandomMode {
-    /// As clients ask for it and are told of it: the kind of random numbers, and whether `deterministic` is said beside it.
+    /// The API form: the `random` value and the `deterministic` flag.
     pub const fn told(self) -> (Self, bool) {
         match self {
             Self::Seeded => (Self::Seeded, false),
@@ -57,7 +57,7 @@ impl RandomMode {
     }
 }
 
-/// Why two numbers are not a sharding.
+/// An invalid sharding.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub enum PlanError {
     /// `totalUnits` is zero or beyond 2^53 - 1.

@@ -24,7 +24,7 @@ pub const PRIVATE_KEY: &str = "JOB_SIGNING_PRIVATE_KEY_B64";
 /// Name of its public half.
 pub const PUBLIC_KEY: &str = "JOB_SIGNING_PUBLIC_KEY_B64";
 
-/// What people copy along with a client key, in lower case.
+/// Prefixes that people paste along with a client key, in lower case.
 const AROUND_KEYS: [&str; 7] = [
     "export ",
     "client_api_key=",
@@ -35,8 +35,8 @@ const AROUND_KEYS: [&str; 7] = [
     "bearer ",
 ];
 
-/// The client key in what somebody has typed or copied: perhaps the whole line of an env file or a header, perhaps words
-/// with commas between them.
+/// Extracts the client key from typed or pasted text, which may be a whole env file line, a header, or words
+/// separated by commas.
 pub fn typed_key(text: &str) -> String {
     let mut key = env_file::without_quotes(text);
     while let Some(around) = AROUND_KEYS.iter().find(|around| {

@@ -39,12 +39,12 @@ use crate::wire::{
     Refused, ShardResult, SignedLeaf, ToServer, ToWorker, Welcome, WireError, WorkerLimits,
 };
 
-/// A server that does not answer hello within this time is given up, in milliseconds.
+/// Timeout for the server's response to hello, in milliseconds.
 const HELLO_TIMEOUT_MS: u64 = 15_000;
 /// Jobs that this device refuses are remembered up to this number, the oldest forgotten first.
 const MAX_REFUSED_JOBS: usize = 64;
-/// Frames from the server are at most this long, in bytes. Its own limit is for what it takes: the
-/// longest that it sends is an assignment with short contents, some 200 KiB.
+/// Maximum size of a frame from the server, in bytes. The server's own limit applies to what it receives; its
+/// largest frame is an assignment with inlined contents, about 200 KiB.
 const MAX_FRAME_BYTES: usize = 2 * 1024 * 1024;
 
 /// A worker's session: see the module.
@@ -59,18 +59,18 @@ pub struct Session {
     identity: Option<Identity>,
     batches: Batches,
     contents: ContentCache,
-    /// Assignments that came while the time was unknown, and whether they were tried before.
+    /// Assignments deferred while the time was unknown, and whether each was tried before.
     parked: VecDeque<(Assign, bool)>,
-    /// What was revoked while assignments were parked: it may be in one of them.
+    /// Revocations received while assignments were deferred, which may apply to them.
     revoked_early: Vec<AttemptRange>,
     refused_jobs: VecDeque<JobId>,
     is_paused: bool,
     credit_sent: u32,
     slots_sent: u16,
-    /// Whether the page was out of view when the server was last told of the device.
+    /// Whether the tab was hidden in the last device update sent.
     was_hidden: bool,
     next_beat: Millis,
-    /// When the server last said something.
+    /// Time of the last message from the server.
     heard: Reading,
     flush: Flush,
     alive_at: Millis,
@@ -112,12 +112,12 @@ impl Session {
         }
     }
 
-    /// What to do next; call it until it is `None` after every other call.
+    /// The next action to perform. Call it until it returns `None` after every other call.
     pub fn next_action(&mut self) -> Option<Action> {
         self.actions.pop_front()
     }
 
-    /// Takes in what happened.
+    /// Handles one input.
     pub fn handle(&mut self, now: Reading, input: Input, entropy: &mut dyn Entropy) {
         match input {
             Input::Opened => self.say_hello(now, entropy),
@@ -206,7 +206,7 @@ impl Session {
         self.limits
     }
 
-    /// What to show.
+    /// The current status, for display.
     pub fn status(&self, now: Reading) -> Status {
         let counts = self.batches.counts();
         Status {
@@ -294,7 +294,7 @@ impl Session {
         }
     }
 
-    /// The message, if it may come now: one welcome for each hello, and nothing of substance before.
+    /// Checks message order: one welcome per hello, and no work before it.
     fn in_turn(&self, message: ToWorker) -> Result<ToWorker, WireError> {
         let is_due = match &message {
             ToWorker::Welcome(_) | ToWorker::Key(_) => !self.link.is_joined(),
@@ -407,8 +407,7 @@ impl Session {
         self.refuse(&wire::to_ranges(hopeless), reason);
     }
 
-    /// The server learns first that it is to give nothing, so that it gives nothing of what it gets
-    /// back.
+    /// Sends zero credit first, so that the server does not reassign the returned attempts to this worker.
     fn pause(&mut self) {
         self.is_paused = true;
         if self.link.is_joined() {

@@ -14,7 +14,7 @@ pub struct Message {
     pub data: String,
 }
 
-/// What has come of a stream and is no event yet. Feed it chunks in order.
+/// Parser state for one stream. Feed it chunks in order.
 #[derive(Debug, Default)]
 pub struct Parser {
     line: Vec<u8>,

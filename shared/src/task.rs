@@ -33,11 +33,11 @@ pub enum JobSpec {
     Add(Operands),
     /// Runs a script, once or in shards.
     RunJs(Box<RunJs>),
-    /// Runs a program, with files and over the items of a data set where it has them.
+    /// Runs a program, optionally with files and over the items of a dataset.
     Program(Box<Program>),
 }
 
-/// What to do, as it is signed.
+/// The signed description of the work.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Task {
     /// Add two integers of at most ±10^9 each.
@@ -53,14 +53,14 @@ pub enum Task {
     Program(ProgramTask),
 }
 
-/// A script and everything that changes its result but the shard.
+/// A script and every input that affects its result, except the shard.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct RunJsTask {
     /// SHA-256 of the code.
     pub code: Digest32,
     /// SHA-256 of the args' JSON text.
     pub args: Digest32,
-    /// How the job is cut.
+    /// The sharding plan.
     pub plan: Plan,
     /// Time limit of one shard in milliseconds; 0 for none.
     pub timeout_ms: u64,
@@ -73,18 +73,18 @@ pub struct RunJsTask {
 /// A program, and the data of the shards in the same leaf.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ProgramTask {
-    /// What holds for every script.
+    /// The fields common to all scripts.
     pub script: RunJsTask,
-    /// What it is written in.
+    /// The program's language.
     pub language: Language,
-    /// SHA-256 of the items of these very shards, in their order: a JSON text a line, without a line
-    /// break at the end. `None` where the job has no data set.
+    /// SHA-256 of these shards' items, in order: one JSON value per line, without a trailing newline. `None`
+    /// if the job has no dataset.
     pub items: Option<Digest32>,
     /// SHA-256 of the list of files ([`read_file_list`](crate::job::read_file_list)).
     pub files: Option<Digest32>,
 }
 
-/// What to run: a task with the texts that it names.
+/// A runnable task: the signed task with the contents that it references.
 #[derive(Debug, Clone)]
 pub enum RunKind {
     /// Add two integers; the runtime does that itself.
@@ -96,7 +96,7 @@ pub enum RunKind {
     },
     /// A script for the sandbox.
     RunJs {
-        /// What was signed.
+        /// The signed task.
         task: RunJsTask,
         /// The code with the hash `task.code`.
         code: Arc<str>,
@@ -107,10 +107,10 @@ pub enum RunKind {
     },
 }
 
-/// What a program sees beside its args.
+/// A program's inputs other than its args.
 #[derive(Debug, Clone)]
 pub struct ProgramData {
-    /// What it is written in.
+    /// The program's language.
     pub language: Language,
     /// The items of all shards of the assignment, a line each.
     pub items: Option<Arc<str>>,
@@ -119,23 +119,23 @@ pub struct ProgramData {
 }
 
 impl JobSpec {
-    /// How the job is cut.
+    /// The sharding plan.
     pub fn plan(&self) -> Plan {
         self.script().map_or(Plan::Single, |run| run.plan)
     }
 
-    /// How its shards are treated.
+    /// The scheduling policy.
     pub fn policy(&self) -> Policy {
         self.script().map_or_else(Policy::default, |run| run.policy)
     }
 
-    /// How much of what devices return is confirmed by others.
+    /// The cross-checking settings.
     pub fn redundancy(&self) -> Redundancy {
         self.program()
             .map_or_else(Redundancy::default, |program| program.redundancy)
     }
 
-    /// Results that its owner has computed.
+    /// Known-answer results supplied by the owner.
     pub fn known(&self) -> &[KnownResult] {
         self.program().map_or(&[], |program| &program.known)
     }
@@ -176,7 +176,8 @@ impl JobSpec {
         }
     }
 
-    /// The job as it is signed, but for the items, which differ from leaf to leaf. `keep` has the texts ready for workers, and gives their hashes.
+    /// The job as it is signed, without the items, which differ per leaf. `keep` makes each content available
+    /// to workers and returns its hash.
     pub fn task(
         &mut self,
         runtimes: &Runtimes,
@@ -232,7 +233,7 @@ impl Task {
         }
     }
 
-    /// The hashes of the texts that it needs, each once a use.
+    /// The hashes of the contents that it needs, once per use.
     pub fn texts(&self) -> impl Iterator<Item = Digest32> + use<> {
         let texts = match self {
             Self::Add { .. } => [None; 4],
@@ -245,7 +246,7 @@ impl Task {
         texts.into_iter().flatten()
     }
 
-    /// What its program is written in.
+    /// The language of its program.
     pub const fn language(&self) -> Language {
         match self {
             Self::Add { .. } | Self::RunJs(_) => Language::Javascript,
@@ -261,10 +262,10 @@ impl Task {
         }
     }
 
-    /// The task with its texts, as `text` finds them.
+    /// Resolves the task's contents through `text`.
     ///
     /// # Errors
-    /// The hash of a text that it does not find.
+    /// The hash of a content that is not found.
     pub(crate) fn run_kind(
         self,
         text: impl Fn(Digest32) -> Option<Arc<str>>,
@@ -293,7 +294,7 @@ impl Task {
 }
 
 impl RunKind {
-    /// What was signed of the script, its code and its args; `None` where there is no script.
+    /// The signed task, code and args; `None` if there is no script.
     pub const fn script(&self) -> Option<(&RunJsTask, &Arc<str>, &Arc<str>)> {
         match self {
             Self::Add { .. } => None,
@@ -303,7 +304,7 @@ impl RunKind {
         }
     }
 
-    /// What a program sees beside its args; `None` for every other kind.
+    /// A program's inputs other than its args; `None` for every other kind.
     pub const fn data(&self) -> Option<&ProgramData> {
         match self {
             Self::Add { .. } => None,

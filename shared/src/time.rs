@@ -43,9 +43,9 @@ impl Millis {
 /// Both clocks of one device, read together.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub struct Reading {
-    /// What the device believes the time to be; may be years off.
+    /// The device's wall clock, which may be years off.
     pub wall: UnixMillis,
-    /// What it has counted; may stand still in sleep.
+    /// Its monotonic clock, which may stop during sleep.
     pub mono: Millis,
 }
 

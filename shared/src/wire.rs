@@ -22,8 +22,8 @@ use crate::ids::{AttemptId, Nonce};
 /// The WebSocket subprotocol.
 pub const SUBPROTOCOL: &str = "cluster.v1";
 
-/// A version of this protocol. A number rather than an enum, so that a peer of another version is
-/// told so instead of being called malformed.
+/// A protocol version. It is a number, not an enum, so that a peer with another version gets a version error
+/// instead of a decoding error.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct ProtocolVersion(pub u16);
 
@@ -67,7 +67,7 @@ impl AttemptRange {
     }
 }
 
-/// Joins attempts, in the order given, into as few ranges as neighbours allow.
+/// Merges consecutive attempts into ranges, keeping their order.
 pub fn to_ranges(attempts: impl IntoIterator<Item = AttemptId>) -> Vec<AttemptRange> {
     let mut ranges: Vec<AttemptRange> = Vec::new();
     for attempt in attempts {
@@ -86,13 +86,13 @@ pub fn to_ranges(attempts: impl IntoIterator<Item = AttemptId>) -> Vec<AttemptRa
 /// An attempt range that a worker holds, and whether it has begun to run it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Held {
-    /// Which attempts.
+    /// The attempts.
     pub range: AttemptRange,
-    /// How far they are.
+    /// Their stage.
     pub stage: Stage,
 }
 
-/// How far a held attempt is.
+/// The progress of a held attempt.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Stage {
     /// Not started.
@@ -103,10 +103,10 @@ pub enum Stage {
     Finished,
 }
 
-/// Why a frame is not a message.
+/// An error in decoding a frame.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub enum WireError {
-    /// Longer than the receiver takes.
+    /// Longer than the receiver's limit.
     #[error("frame of {got} bytes exceeds the limit of {max}")]
     TooLong {
         /// Bytes in the frame.
@@ -117,7 +117,7 @@ pub enum WireError {
     /// Not an encoding of the expected message, or followed by more bytes.
     #[error("frame is not a message of this protocol")]
     Malformed,
-    /// A message that is not due: the first answer to hello is a welcome, and there is no other.
+    /// A message out of order: hello is followed by exactly one welcome.
     #[error("message arrived out of order")]
     OutOfTurn,
 }

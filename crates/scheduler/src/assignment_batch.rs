@@ -9,7 +9,7 @@ use shared::ids::{AttemptId, JobId, Nonce};
 use shared::time::Millis;
 use shared::wire::{Disposition, Stage};
 
-/// A time to the second, in half the space: there are very many attempts.
+/// A timestamp in whole seconds, to halve its size: there are very many attempts.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct Second(NonZeroU32);
 
@@ -25,25 +25,25 @@ impl Second {
     }
 }
 
-/// What has become of an attempt.
+/// The state of an attempt.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum SlotState {
-    /// With the worker, which first said so long ago that it has started.
+    /// Held by the worker, with the time at which it was first reported as running.
     Held { running_since: Option<Second> },
     /// Its result is here, its disposition waits for a commit.
     Received,
     /// Its result was disposed of, and the shard is stored.
     Disposed,
-    /// Taken away, but a result that comes before another attempt's still counts.
+    /// Revoked, but its result still counts if it arrives first.
     Taken,
-    /// The same, because its worker took too long: it does not get it back by listing it.
+    /// Like `Taken`, after a timeout. Listing it in a heartbeat does not restore it.
     Late,
     /// Nothing is expected of it.
     Over,
 }
 
 impl SlotState {
-    /// Of an attempt whose result was answered so.
+    /// The state after a result got this disposition.
     pub(crate) const fn answered(disposition: Disposition) -> Self {
         match disposition {
             Disposition::Durable | Disposition::Duplicate => Self::Disposed,
@@ -56,7 +56,7 @@ impl SlotState {
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Slot {
     pub(crate) shard: u64,
-    /// Taken away unless renewed before.
+    /// The attempt is revoked unless renewed before this time.
     pub(crate) lease: Millis,
     pub(crate) state: SlotState,
     /// The job keeps an entry of its own for the shard (`pending_shards`).
@@ -68,7 +68,7 @@ impl Slot {
         matches!(self.state, SlotState::Held { .. })
     }
 
-    /// With the only worker that was given its shard.
+    /// Whether it is held by the only worker that was ever given its shard.
     pub(crate) const fn is_plain(&self) -> bool {
         self.is_held() && !self.is_tracked
     }
@@ -99,7 +99,7 @@ struct Segment {
 
 #[derive(Debug)]
 pub(crate) struct AssignmentBatch {
-    /// Orders leaves by age.
+    /// Orders batches by age.
     pub(crate) serial: u64,
     pub(crate) sent: Millis,
     /// It was sent to a worker that held nothing, and no result of it has come.
@@ -177,7 +177,7 @@ impl AssignmentBatch {
         ranges
     }
 
-    /// Changes what has become of an attempt of this leaf.
+    /// Changes the state of an attempt.
     pub(crate) fn set(&mut self, index: u32, state: SlotState) {
         let slot = &mut self.slots[index as usize];
         let old = std::mem::replace(&mut slot.state, state);

@@ -7,7 +7,7 @@ use shared::limits::MAX_SHARD_ATTEMPTS;
 
 use crate::event::{Network, VoterId};
 
-/// Devices of which one will answer, whatever becomes of the others.
+/// Number of devices among which one will respond, whatever happens to the others.
 pub(crate) const PLENTY: usize = 5;
 
 /// The workers that may be given work.
@@ -85,14 +85,14 @@ impl<'a> Candidates<'a> {
         active.len() > refuse + tried.filter(|it| active.contains(it)).count()
     }
 
-    /// Whether `worker`, one of them, may run a shard that `tried` have tried in vain: it is not among
-    /// them, or there is nobody else.
+    /// Whether `worker` may run a shard that the workers in `tried` failed: it is not one of them, or there
+    /// is no other.
     pub(crate) fn may_run(self, worker: &WorkerId, tried: &[WorkerId]) -> bool {
         !tried.contains(worker) || !self.has_other(tried)
     }
 
-    /// Whether a worker may run a shard that `tried` have tried in vain and `others` have answered: it is another
-    /// device than these, and in another network where there is one, as those of one network may all be one person's.
+    /// Whether a worker may run a shard that `tried` failed and `others` voted on. It must be a different
+    /// device from the voters, and on a different network if possible, since one network may be one person.
     pub(crate) fn may_get(
         self,
         (worker, voter): (&WorkerId, VoterId),
@@ -107,8 +107,8 @@ impl<'a> Candidates<'a> {
             && !self.is_too_near(voter, (tried, others), |_| true)
     }
 
-    /// Whether more of `others` are in the network of `voter` than in that of a device which could answer as well,
-    /// and `is_wanted`.
+    /// Whether an eligible device that `is_wanted` shares its network with fewer of `others` than `voter`
+    /// does.
     pub(crate) fn is_too_near(
         self,
         voter: VoterId,
@@ -121,8 +121,8 @@ impl<'a> Candidates<'a> {
         self.active.networks.len() > 1 && own > 0 && self.untried(tried).any(is_better)
     }
 
-    /// Whether a failure is believed that `witnesses` have told of: one stranger with many names could not be all of
-    /// them, or there is nobody else to ask. `voters` have answered already.
+    /// Whether to accept a failure reported by `witnesses`: they cannot all be one Sybil attacker, or no
+    /// other device can be asked. `voters` have already voted.
     pub(crate) fn believe(self, witnesses: &[VoterId], voters: &[VoterId]) -> bool {
         let networks: BTreeSet<_> = witnesses.iter().map(|it| it.network).collect();
         let devices: BTreeSet<_> = witnesses.iter().map(|it| it.profile).collect();
@@ -147,7 +147,7 @@ impl<'a> Candidates<'a> {
         untried.map(|(_, voter)| voter)
     }
 
-    /// Whether there is one that may answer a shard that `others` have answered.
+    /// Whether any candidate may vote on a shard that `others` voted on.
     pub(crate) fn has_voter(self, others: &[VoterId]) -> bool {
         self.willing().any(|(_, voter)| voter.is_new_to(others))
     }
@@ -158,7 +158,7 @@ impl<'a> Candidates<'a> {
         profiles.collect::<BTreeSet<_>>().len()
     }
 
-    /// Whether so many may answer it that one more will soon.
+    /// Whether enough candidates may vote that another vote will come soon.
     pub(crate) fn has_plenty(self, others: &[VoterId]) -> bool {
         let new = self.willing().filter(|(_, voter)| voter.is_new_to(others));
         new.take(PLENTY).count() == PLENTY

@@ -37,34 +37,36 @@ use vote_set::{Vote, blamed, difference, excerpt, is_contradictory, is_exhausted
 
 pub(crate) use crate::checks::unchecked::UncheckedResults;
 
-/// Results that a worker keeps for unanswered questions, and bytes of each at most. It can keep far more, and is to go on.
+/// Maximum undecided results that a worker is asked to keep, and the maximum size of each. Both are far below
+/// its capacity, so that it keeps working.
 const MAX_KEPT: u32 = 256;
 const MAX_KEPT_BYTES: u64 = 16 * 1024;
-/// Bytes of all answers of a job that wait, beyond which every one is checked.
+/// Total size of a job's unchecked results, beyond which every result is checked.
 const MAX_JOB_BYTES: u64 = 64 << 20;
-/// So many more devices must have given an answer than another one before anybody is refuted for the latter, where others
-/// can be asked. Of a hundred devices with ten liars, those win one in 700 disputes; with a lead of one, one in forty.
+/// The lead in votes needed to outvote a device, if more voters are available. Ten liars among a hundred
+/// devices then win one dispute in 700; with a lead of one, one in forty.
 const LEAD: usize = 3;
-/// Shards in dispute at a time, beyond which it is the program that is in doubt, and no device.
+/// Concurrent disputes beyond which the program is suspected instead of any device.
 const MAX_DISPUTED: usize = 64;
-/// A job whose first so many shards that were checked had more differing answers than that cannot be repeated: from
-/// devices of which one in five errs, nobody could make a cluster. One that errs always is not enough for that.
+/// A job is non-deterministic if more than `MAX_DIFFERING` of its first `FIRST_CHECKS` checked shards
+/// disagree: no usable cluster has one result in five wrong. A single device that is always wrong does not
+/// trigger this.
 const FIRST_CHECKS: u64 = 20;
 const MAX_DIFFERING: u64 = 4;
-/// Workers that are named for having been refuted.
+/// Maximum outvoted workers that are listed by name.
 const MAX_NAMED: usize = 16;
 
-/// Who gives answers.
+/// The worker that sent a result.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct ResultSource<'a> {
     pub(crate) session: SessionId,
     pub(crate) worker: &'a WorkerId,
     pub(crate) voter: VoterId,
-    /// The worker may be kept waiting: it is not about to end.
+    /// The worker can wait for the disposition: its session is not about to end.
     pub(crate) may_wait: bool,
 }
 
-/// Whose answer was refuted, and what had spoken for it.
+/// An outvoted device, and the trust that it lost.
 #[derive(Debug)]
 struct Outvoted {
     profile: Profile,
@@ -73,35 +75,35 @@ struct Outvoted {
     is_foreign: bool,
 }
 
-/// What becomes of an answer.
+/// The decision on a new result.
 #[derive(Debug)]
 pub(crate) enum Decision {
-    /// Others are to be asked as well.
+    /// More votes are needed.
     Ask { is_kept: bool },
-    /// Its device has answered the shard before.
+    /// The device has already voted on this shard.
     Repeated,
-    /// It counts, and so does what waited for it.
+    /// It is accepted, along with the results that waited for it.
     Counts(ShardResult, Box<Confirmed>),
-    /// There are too many different ones: what the shard has failed with.
+    /// Too many results disagree, and the shard fails with this result.
     Hung(ShardResult, Box<Confirmed>),
 }
 
-/// What follows from an answer that was confirmed, beside that it counts.
+/// Side effects of a decided vote.
 #[derive(Debug, Default)]
 pub(crate) struct Confirmed {
-    /// They count, too.
+    /// Waiting results that are now accepted.
     pub(crate) accepted: Vec<Waited>,
-    /// They do not, and their shards are to be run again.
+    /// Waiting results that are dropped; their shards run again.
     pub(crate) dropped: Vec<Waited>,
-    /// Workers that were refuted.
+    /// Workers that were outvoted.
     pub(crate) refuted: Vec<WorkerId>,
-    /// Their answers to other shards, which speak for nothing any more.
+    /// Their votes on other shards, now retracted.
     pub(crate) retracted: Vec<(u64, VoterId)>,
-    /// Workers that were called so, and should not have been.
+    /// Workers that were wrongly marked as outvoted.
     pub(crate) cleared: Vec<WorkerId>,
-    /// Other answers to the same shard, of which the workers wait for word.
+    /// Other votes on this shard whose workers await a disposition.
     pub(crate) heard: Vec<Holder>,
-    /// The same of answers that were retracted.
+    /// Retracted votes whose workers await a disposition.
     pub(crate) unheard: Vec<Holder>,
 }
 
@@ -109,28 +111,28 @@ pub(crate) struct Confirmed {
 #[derive(Debug)]
 pub(crate) struct Checks {
     wanted: Redundancy,
-    /// Results of shards that need no second device.
+    /// Known-answer results, which need no second device.
     known: BTreeMap<u64, KnownResult>,
     language: Language,
-    /// What a shard of the job usually takes, in microseconds; `None` while nobody knows.
+    /// Typical shard run time in microseconds; `None` while unknown.
     shard_us: Option<u64>,
     shard_votes: BTreeMap<u64, Vec<Vote>>,
-    /// Those of them in which devices differ that calculate alike.
+    /// Shards on which devices of the same numeric class disagree.
     disputed: BTreeSet<u64>,
     lines: BTreeMap<(Profile, SessionId), UncheckedQueue>,
     places: u64,
-    /// The answers of each device that were drawn, by their places, and whether others have confirmed them. What waits
-    /// counts up to the first that they have not.
+    /// Each device's sampled results by position, and whether each is confirmed. Its waiting results are
+    /// accepted up to the first unconfirmed sample.
     samples: BTreeMap<(Profile, u64), bool>,
-    /// Devices that were outvoted, or whose dispute stays open: all their answers are checked.
+    /// Devices that were outvoted or are in an open dispute. All their results are checked.
     outvoted: BTreeSet<Profile>,
-    /// Those of them that were refuted, and the names under which they have come since.
+    /// Outvoted devices that are excluded from the job, and the worker IDs that they have used since.
     expelled: BTreeSet<Profile>,
     aliases: BTreeSet<WorkerId>,
     bytes: u64,
     kept: BTreeMap<SessionId, u32>,
     refuted: Vec<Outvoted>,
-    /// Of these so many were looked at for strikes.
+    /// Number of outvoted entries already examined for strikes.
     judged: usize,
     struck: BTreeSet<Profile>,
     dissent: Dissent,
@@ -171,7 +173,7 @@ impl Checks {
         })
     }
 
-    /// What clients may know.
+    /// The client-visible statistics.
     pub(crate) fn view(&self) -> Checked {
         let waiting: usize = self.lines.values().map(|line| line.answers.len()).sum();
         Checked {
@@ -189,12 +191,12 @@ impl Checks {
         }
     }
 
-    /// Whether devices that calculate alike differ on a shard that is not decided.
+    /// Whether devices of the same numeric class disagree on an undecided shard.
     pub(crate) fn has_dispute(&self) -> bool {
         !self.disputed.is_empty()
     }
 
-    /// Equal answers that a shard needs.
+    /// Matching results that a shard needs.
     pub(crate) fn needed(&self) -> usize {
         match self.wanted.rule {
             CheckRule::Quorum(equal) => usize::from(equal),
@@ -210,13 +212,13 @@ impl Checks {
         }
     }
 
-    /// What a shard usually takes.
+    /// Sets the typical shard run time.
     pub(crate) const fn note_pace(&mut self, shard_us: Option<u64>) {
         self.shard_us = shard_us;
     }
 
-    /// Takes in an answer of a script that returned, and that others are to confirm. `is_plain`: nobody else was given the
-    /// shard. `has_others` tells whether there are many who could be asked beside those who were.
+    /// Records a returned result as a vote. `is_plain` means that no other worker was given the shard.
+    /// `has_others` says whether enough further voters are available.
     pub(crate) fn hear(
         &mut self,
         shard: u64,
@@ -304,7 +306,7 @@ impl Checks {
         Decision::Ask { is_kept }
     }
 
-    /// Whether a device was refuted in this job, under whatever name: nothing more of it is heard.
+    /// Whether the device is excluded from this job under any worker ID, so that its results are ignored.
     pub(crate) fn turns_away(&mut self, from: ResultSource<'_>) -> bool {
         let is_expelled = self.expelled.contains(&from.voter.profile);
         if is_expelled && self.aliases.len() < MAX_REFUSERS {
@@ -313,7 +315,7 @@ impl Checks {
         is_expelled
     }
 
-    /// Whether one of them has an answer in dispute: until that is decided, it may be a liar with friends.
+    /// Whether one of the voters has a result in dispute. Until that is decided, it may be a colluding liar.
     fn has_doubtful(&self, voters: &[VoterId]) -> bool {
         let is_one = |vote: &Vote| voters.iter().any(|it| it.profile == vote.voter.profile);
         let disputed = self.disputed.iter();
@@ -322,8 +324,8 @@ impl Checks {
             && shard_votes.any(|vote_set| vote_set.iter().any(is_one))
     }
 
-    /// Whether no shard has an answer that two devices gave, after so many others that the program is to blame: few devices
-    /// would wait for more of them for ever.
+    /// Whether no two devices have agreed on any shard, after enough disagreements to blame the program. A
+    /// small cluster would otherwise wait forever for more voters.
     fn agree_on_nothing(&self) -> bool {
         let contradictory = self.shard_votes.values().filter(|it| is_contradictory(it));
         let is_adaptive = matches!(self.wanted.rule, CheckRule::Adaptive(_));
@@ -341,12 +343,12 @@ impl Checks {
         *digest
     }
 
-    /// A vote is over; who has to be told, if anybody waits for it.
+    /// Closes a vote, and returns the holder that awaits its disposition, if any.
     fn release(&mut self, vote: &Vote) -> Option<Holder> {
         vote.keeper.inspect(|it| self.forget_kept(it.session, 1))
     }
 
-    /// So many answers of which a worker waited for word are over.
+    /// Reduces the count of undecided results that a session keeps.
     fn forget_kept(&mut self, session: SessionId, answers: u32) {
         if let Some(count) = self.kept.get_mut(&session).filter(|_| answers > 0) {
             *count -= answers;
@@ -356,7 +358,7 @@ impl Checks {
         }
     }
 
-    /// The shard has failed for good, whatever was answered. Gives who waits for word.
+    /// Drops the votes of a permanently failed shard. Returns the holders that await a disposition.
     pub(crate) fn forget(&mut self, shard: u64) -> Vec<Holder> {
         let vote_set = self.shard_votes.remove(&shard).unwrap_or_default();
         self.disputed.remove(&shard);
@@ -368,7 +370,8 @@ impl Checks {
         heard.collect()
     }
 
-    /// Nobody waits for word any more: the worker of `session`, or all where it is `None`. Gives what has to be answered.
+    /// Stops holding results for `session`, or for all sessions if `None`. Returns the attempts that need a
+    /// disposition.
     pub(crate) fn let_go(&mut self, session: Option<SessionId>) -> Vec<Holder> {
         let is_meant = |it: SessionId| session.is_none_or(|session| it == session);
         let mut holders = Vec::new();
@@ -389,7 +392,7 @@ impl Checks {
     }
 }
 
-/// Whether a worker that keeps so many results for unanswered questions keeps one more, of so many bytes.
+/// Whether a worker that keeps `kept` undecided results may keep one more of this size. Counts it if so.
 fn may_keep(kept: &mut u32, bytes: u64) -> bool {
     let may = *kept < MAX_KEPT && bytes <= MAX_KEPT_BYTES;
     *kept += u32::from(may);

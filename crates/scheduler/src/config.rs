@@ -1,14 +1,14 @@
 //! Scheduler settings for operators and tests. Fixed limits are in `shared::limits`.
 
-/// Shards that are reserved ahead at once: two thirds of a second of work at 400,000 shards a
-/// second, so that a commit never holds up a hand-out, and still a small gap after a crash.
+/// Shards reserved ahead at a time: two thirds of a second at 400,000 shards/s, so that assignment never
+/// waits for a commit and the gap after a crash stays small.
 const RESERVE_BLOCK: u64 = 1 << 18;
 
-/// Candidates that are looked at in a step, far more than usually stand before one that fits.
+/// Candidates examined per step, far more than usually precede a suitable one.
 const LOOKS: usize = 64;
 
-/// Workers that lost their connection and are waited for. Far more than live through an ordinary outage
-/// of a network; whoever is beyond comes back as after a restart.
+/// Maximum disconnected sessions in their grace period, far more than an ordinary network outage produces.
+/// Workers beyond it reconnect as after a restart.
 const MAX_AWAY: usize = 32_768;
 
 /// Settings of a scheduler.
@@ -19,10 +19,9 @@ pub struct SchedulerConfig {
     pub reclaim_ms: u64,
     /// Shards by which a job's high-water mark is raised at a time, at least 2.
     pub reserve_block: u64,
-    /// Jobs that are looked at for one assignment, and workers for one job, at least 1. Those behind
-    /// them have their turn in the next step, or soon.
+    /// Jobs examined per assignment, and workers per job; at least 1. The rest are examined in later steps.
     pub looks: usize,
-    /// Sessions without a connection that are waited for, at least 1.
+    /// Maximum disconnected sessions in their grace period, at least 1.
     pub max_away: usize,
 }
 
@@ -45,5 +44,5 @@ impl SchedulerConfig {
     }
 }
 
-/// Workers that are remembered for not wanting a job; others are asked again.
+/// Maximum workers remembered as refusing a job. Any others are offered it again.
 pub(crate) const MAX_REFUSERS: usize = 4096;

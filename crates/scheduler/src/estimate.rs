@@ -13,18 +13,18 @@ use shared::api::WrongResults;
 
 use crate::event::Profile;
 
-/// Of a normal distribution: 95 of 100 values are no greater.
+/// The one-sided 95 % quantile of the normal distribution.
 const ONE_SIDED_95: f64 = 1.645;
 
-/// What the checks of a job have shown so far.
+/// Statistics of a job's checks so far.
 #[derive(Debug, Default)]
 pub(crate) struct CheckStats {
-    /// Answers of trusted devices that were drawn by lot, and those of them that were refuted.
+    /// Randomly sampled results of trusted devices, and those of them that were outvoted.
     samples: u64,
     outvoted_samples: u64,
-    /// Answers that count although nobody has compared them.
+    /// Results accepted without a check.
     unchecked: u64,
-    /// All answers that were refuted.
+    /// All outvoted results.
     refuted: u64,
     devices: BTreeSet<Profile>,
     outvoted_devices: BTreeSet<Profile>,
@@ -43,12 +43,12 @@ impl CheckStats {
         self.outvoted_devices.insert(device);
     }
 
-    /// So many answers more count that nobody has compared.
+    /// Counts results accepted without a check.
     pub(crate) const fn accepted(&mut self, answers: usize) {
         self.unchecked += answers as u64;
     }
 
-    /// Where a shard needs so many equal answers.
+    /// The estimate for a job whose shards need `needed` matching results.
     pub(crate) fn estimate(&self, needed: usize) -> WrongResults {
         let devices = (self.devices.len() as f64).max(1.0);
         let others = i32::try_from(needed).unwrap_or(i32::MAX) - 1;
@@ -67,8 +67,8 @@ impl CheckStats {
     }
 }
 
-/// The greatest mean of which no more than `found` events come in at least one of twenty cases (Wilson and Hilferty's
-/// approximation of the chi-squared distribution, 1931; within 1 %).
+/// The 95 % upper bound on a Poisson mean after `found` events (Wilson and Hilferty's approximation of the
+/// chi-squared distribution, 1931; within 1 %).
 fn at_most(found: f64) -> f64 {
     let next = found + 1.0;
     next * (1.0 - 1.0 / (9.0 * next) + ONE_SIDED_95 / (3.0 * next.sqrt())).powi(3)

@@ -11,28 +11,26 @@ use shared::reduce::{Reducer, ReducerState};
 use shared::time::Millis;
 use shared::wire::{AttemptRange, Disposed, Held, Refused, ResultBatch, ShardResult};
 
-/// What happened.
+/// An input to the scheduler.
 #[derive(Debug, Clone)]
 pub enum Event {
     /// A job whose row is committed: just submitted, or loaded at start.
     JobReady(Box<JobOutline>),
-    /// A worker said hello with a new session. What an earlier session of the same worker held goes
-    /// back. Answered by `Welcome`.
+    /// A worker opened a new session. Attempts held by its previous session are requeued. Produces `Welcome`.
     WorkerJoined {
         session: SessionId,
         worker: WorkerId,
         voter: VoterId,
-        /// Shards at the same time, at least 1.
+        /// Number of shards that it can run concurrently, at least 1.
         slots: u16,
-        /// Attempts that it is willing to hold.
+        /// Maximum number of attempts that it is willing to hold.
         credit: u32,
     },
-    /// The session's socket is gone; grace begins.
+    /// The session's socket closed; the grace period begins.
     WorkerDetached {
         session: SessionId,
     },
-    /// A worker came back to its session, which may be unknown here after a restart.
-    /// Answered by `Welcome`.
+    /// A worker resumed its session, which may be unknown here after a restart. Produces `Welcome`.
     WorkerResumed {
         session: SessionId,
         worker: WorkerId,
@@ -41,24 +39,23 @@ pub enum Event {
         credit: u32,
         held: Vec<Held>,
     },
-    /// Whether the worker may vanish at any moment without a shard's doing: nobody looks at its page, which
-    /// systems then put to sleep or end, or its device does not answer. Not so until it is told.
+    /// Sets whether the worker may vanish through no fault of its shards: its tab is hidden, so the OS may
+    /// suspend or kill it, or its device is unresponsive. Initially false.
     WorkerSuspended {
         session: SessionId,
         is_dozing: bool,
     },
-    /// Of which class it is ([`VoterId::class`]), where it has told.
+    /// The worker reported its numeric class ([`VoterId::class`]).
     NumericClassReported {
         session: SessionId,
         class: u64,
     },
-    /// The worker leaves for good.
+    /// The worker leaves permanently.
     WorkerLeft {
         session: SessionId,
     },
-    /// The session gets nothing more; what it has not begun is taken back. Answered by `Drained`, now
-    /// or later. After a restart the session is told so anew, right after it came back with a credit
-    /// of 0.
+    /// The session gets no new work, and its unstarted attempts are revoked. Produces `Drained`, now or
+    /// later. After a restart this is sent again, right after the session resumes with a credit of 0.
     WorkerDraining {
         session: SessionId,
     },
@@ -76,7 +73,7 @@ pub enum Event {
         session: SessionId,
         limit: u32,
     },
-    /// The worker runs more or fewer shards at the same time from here on. What it holds it keeps.
+    /// The worker changed its number of slots. It keeps the attempts that it holds.
     Slots {
         session: SessionId,
         slots: u16,
@@ -89,41 +86,39 @@ pub enum Event {
         session: SessionId,
         refusals: Vec<Refused>,
     },
-    /// The delta is stored for good.
+    /// The delta is durably stored.
     Committed {
         job: JobId,
         seq: u64,
     },
-    /// The delta is not known to be stored. It is persisted again: the store ignores a delta whose
-    /// seq it already has and reports it as committed.
+    /// The commit's outcome is unknown. The delta is persisted again: the store ignores a delta whose seq it
+    /// already has and reports it as committed.
     CommitFailed {
         job: JobId,
         seq: u64,
     },
-    /// The delta is not stored, and trying again cannot change that: nothing of the job can be stored
-    /// from here on but, perhaps, its end without a result. A delta that waits for one that is not
-    /// stored may be refused, too, and is persisted again with it. A store that refuses answers
-    /// each time that a delta is persisted once, and in that order.
+    /// The store rejected the delta permanently: nothing more of the job can be stored, except perhaps its
+    /// end without a result. A delta that follows an uncommitted one may be rejected too, and is persisted
+    /// again with it. A rejecting store responds exactly once to each `Persist`, in order.
     CommitRefused {
         job: JobId,
         seq: u64,
-        /// For whoever submitted the job.
+        /// The reason, shown to the submitter.
         why: String,
     },
-    /// What came of a [`Claim`], with the commit of the delta `seq`. May come more than once.
+    /// The outcome of a [`Claim`], sent with the commit of delta `seq`. May be delivered more than once.
     Granted {
         job: JobId,
         seq: u64,
         granted: Box<Granted>,
     },
-    /// How a job that is shared stood at the other servers, at the time `seen`. Comes again and again while there are
-    /// others.
+    /// The state of a multi-node job on the other nodes at time `seen`. Repeats while other nodes exist.
     JobChange {
         job: JobId,
         elsewhere: Box<Elsewhere>,
         seen: Millis,
     },
-    /// The store has ended a job that is shared: its last shard is completed, or another server has ended it.
+    /// The store ended a multi-node job: its last shard completed, or another node ended it.
     JobOver {
         job: JobId,
         ending: Ending,
@@ -132,44 +127,44 @@ pub enum Event {
         /// Those of them that failed.
         failed: u64,
     },
-    /// An operator lets a device in again: what was held against it is forgotten.
+    /// An operator pardoned a device: its strikes are cleared.
     DevicePardoned {
         profile: Profile,
     },
-    /// What its owner wants of a job. It holds once it is committed.
+    /// The owner pauses, resumes or cancels a job. It takes effect once committed.
     Control {
         job: JobId,
         command: Command,
     },
-    /// There is no room for more results of programs, or there is again.
+    /// The storage quota for program results was reached, or space was freed.
     ResultsFull(QuotaExceeded),
-    /// A deadline of `next_deadline` has come.
+    /// The time given by `next_deadline` has arrived.
     Tick,
 }
 
-/// From where a worker connects, as a number: workers of one network may all be one person's.
+/// Numeric ID of a worker's network. All workers on one network may belong to one person.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Network(pub u128);
 
-/// Whose worker it is, as a number: all tabs of one browser are one device's.
+/// Numeric ID of a device: all tabs of one browser profile share it.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Profile(pub u128);
 
-/// What tells whether two workers are independent of each other.
+/// The properties that decide whether two workers vote independently.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub struct VoterId {
     pub profile: Profile,
     pub network: Network,
-    /// Workers of one class calculate alike to the last bit.
+    /// Numeric class: workers of one class compute bit-identical floating-point results.
     pub class: u64,
 }
 
-/// Whose a job is.
+/// The owner of a job.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Owner(pub u64);
 
 impl Owner {
-    /// Who has the key of this name.
+    /// The owner for the client key with this name.
     pub fn named(key: &str) -> Self {
         let digest = shared::ids::Digest32::of(key.as_bytes());
         let first = digest
@@ -180,28 +175,28 @@ impl Owner {
     }
 }
 
-/// For whose results there is no room.
+/// The owners whose results exceed the storage quota.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum QuotaExceeded {
-    /// These have had their share.
+    /// These owners have used their share.
     For(Vec<Owner>),
-    /// It is all taken.
+    /// The total quota is used up.
     AtAll,
 }
 
 impl QuotaExceeded {
-    /// There is room for all.
+    /// No quota is exceeded.
     pub const NOBODY: Self = Self::For(Vec::new());
 }
 
-/// What an owner may tell a job that has not ended.
+/// An owner's command for a job that has not ended.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Command {
-    /// Hand out no shard. Shards that are out may finish, and may finish the job.
+    /// Stop assigning shards. In-flight shards may finish, and may complete the job.
     Pause,
-    /// Hand out shards again.
+    /// Assign shards again.
     Resume,
-    /// End without a result. From here on no result is folded.
+    /// End without a result. No further result is folded.
     Cancel,
 }
 
@@ -211,68 +206,68 @@ pub struct JobOutline {
     pub job: JobId,
     pub owner: Owner,
     pub kind: JobKind,
-    /// What its program is written in.
+    /// The language of its program.
     pub language: Language,
     pub plan: Plan,
     /// `None` for single runs and `add`.
     pub reducer: Option<Reducer>,
     pub policy: Policy,
     pub redundancy: Redundancy,
-    /// Results that are known, and that others are held to.
+    /// Known-answer results, against which devices are checked.
     pub known: Vec<KnownResult>,
-    /// Run time after which a worker ends a shard itself, in milliseconds; 0 for none.
+    /// Run time after which a worker aborts a shard, in milliseconds; 0 for no limit.
     pub timeout_ms: u64,
-    /// Shards that a worker holds at most beyond one a slot, so that what is sent for them stays small.
+    /// Maximum shards that a worker holds beyond one per slot, which bounds the data sent for them.
     pub max_held: u32,
-    /// Of the last stored delta; 0 for a job just submitted.
+    /// Sequence number of the last committed delta; 0 for a new job.
     pub seq: u64,
     pub completed: RangeSetBlaze<u64>,
-    /// Of the completed ones, those whose last envelope said `ok: false` or that failed.
+    /// Completed shards that failed or whose last envelope said `ok: false`.
     pub failed_shards: u64,
     pub reducer_state: ReducerState,
-    /// No shard at or above it was ever handed out.
+    /// No shard at or above this index was ever assigned.
     pub high_water: u64,
-    /// No shard is handed out until its owner wants it.
+    /// The owner paused the job.
     pub is_paused: bool,
-    /// The job was running before this process started: until `RECLAIM_SEC` is over, no shard below
-    /// `high_water` is issued, for a worker may bring it with its ticket.
+    /// The job was running before this process started. No shard below `high_water` is assigned for
+    /// `RECLAIM_SEC`, because a worker may bring it back with its ticket.
     pub reclaim: bool,
-    /// Set where other servers work on it as well. All but the plan then tells of what this one has done of it.
+    /// Set for a multi-node job. All fields except the plan then describe only this node's part.
     pub share: Option<Share>,
 }
 
-/// What a server has of a job that others work on as well.
+/// One node's share of a multi-node job.
 #[derive(Debug, Clone, Default, PartialEq)]
 pub struct Share {
-    /// Shards that are its own and not completed.
+    /// Incomplete shards that this node owns.
     pub open: RangeSetBlaze<u64>,
-    /// Number of those that it has completed.
+    /// Number of shards that this node completed.
     pub completed: u64,
     pub elsewhere: Elsewhere,
 }
 
-/// How a job stands at the other servers that work on it.
+/// The state of a job on the other nodes.
 #[derive(Debug, Clone, Default, PartialEq)]
 pub struct Elsewhere {
-    /// Another server is there at this moment.
+    /// At least one other node is up.
     pub has_servers: bool,
-    /// Workers that are connected to them.
+    /// Workers connected to other nodes.
     pub workers: u64,
-    /// What came of their checks.
+    /// Their cross-check statistics.
     pub checked: Option<Checked>,
-    /// Shards that no server has.
+    /// Shards that no node owns.
     pub free: u64,
-    /// Shards that others have and that are not completed.
+    /// Incomplete shards that other nodes own.
     pub open: u64,
-    /// Shards of this server that their workers hold.
+    /// Shards of this node that workers of other nodes hold.
     pub wanted: RangeSetBlaze<u64>,
-    /// Shards that others have completed.
+    /// Shards that other nodes completed.
     pub completed: u64,
     /// Those of them that failed.
     pub failed: u64,
-    /// What is folded of them.
+    /// The reducer state of those shards.
     pub reducer_state: ReducerState,
-    /// What the owner of the job wanted last.
+    /// The owner's latest pause setting.
     pub is_paused: bool,
 }
 
@@ -280,17 +275,17 @@ pub struct Elsewhere {
 pub enum JobKind {
     Add,
     RunJs,
-    /// A script, too, with data.
+    /// A script with data.
     Program,
 }
 
-/// What shall happen, in this order.
+/// An output of the scheduler. The caller performs effects in order.
 #[derive(Debug, Clone, PartialEq)]
 pub enum Effect {
-    /// Answer the session's hello.
+    /// Respond to the session's hello.
     Welcome {
         session: SessionId,
-        /// Leaves whose tickets are needed.
+        /// Assignment batches whose tickets the worker must send.
         unknown: Vec<Nonce>,
     },
     /// Sign and send. Attempts are numbered through all jobs in this order.
@@ -299,31 +294,32 @@ pub enum Effect {
         nonce: Nonce,
         jobs: Vec<JobAssignment>,
     },
-    /// Store; answered by `Committed`, `CommitFailed` or `CommitRefused`. Deltas of one job come in order of seq.
+    /// Commit the delta, then report `Committed`, `CommitFailed` or `CommitRefused`. A job's deltas come in
+    /// seq order.
     Persist(Box<Delta>),
-    /// Tell the worker what became of its results. A shard's failure that will be tried again
-    /// changes nothing durable (a restart forgets it): it is `Stale`, at once.
+    /// Send the worker the dispositions of its results. A shard failure that will be retried changes nothing
+    /// durable (a restart forgets it), so it is `Stale` at once.
     Dispose {
         session: SessionId,
         disposed: Vec<Disposed>,
     },
-    /// Tell the worker to stop these.
+    /// Tell the worker to stop these attempts.
     Revoke {
         session: SessionId,
         ranges: Vec<AttemptRange>,
     },
-    /// Who did what of a job: of every stored result once, and of failures that will be tried again.
-    /// A commit whose answer never came, because the process died before, is told to nobody.
+    /// Per-worker contributions to a job: each committed result once, and failures that will be retried. A
+    /// commit is never reported if the process dies before it is acknowledged.
     Contributed {
         job: JobId,
         contributions: Vec<Contribution>,
-        /// The stored results of a sharded job, in the order of the contributions: as many for each
-        /// as it completed.
+        /// The committed results of a sharded job, in the order of the contributions: one per completed
+        /// shard.
         results: ShardResults,
     },
-    /// A job was paused or resumed, and that is stored.
+    /// A pause or resume was committed.
     JobSwitched { job: JobId, is_paused: bool },
-    /// What `Scheduler::job` says of it has changed (after a commit, or by a hand-out).
+    /// The view from `Scheduler::job` changed, after a commit or an assignment.
     JobChanged { job: JobId },
     /// The job's end is stored; the scheduler has forgotten the job.
     JobEnded {
@@ -334,17 +330,16 @@ pub enum Effect {
         failed: u64,
         ending: Ending,
     },
-    /// The session is over: grace ran out, it left, or the worker began another.
+    /// The session ended: its grace period expired, the worker left, or it opened another session.
     SessionEnded { session: SessionId },
-    /// Others have refuted a worker in a job that was not to blame. What is known of devices
-    /// ([`crate::Scheduler::take_reputation`]) is to be stored soon.
+    /// A worker was outvoted in a job that was not itself at fault. The reputation changes
+    /// ([`crate::Scheduler::take_reputation`]) should be stored soon.
     Struck {
         worker: WorkerId,
-        /// Jobs in which its device was refuted, this one included.
+        /// Jobs in which its device was outvoted, including this one.
         strikes: u32,
     },
-    /// A session that is draining holds nothing any more, and all its results were disposed of.
-    /// `WorkerLeft` follows.
+    /// A draining session holds no attempts, and all its results have a disposition. `WorkerLeft` follows.
     Drained { session: SessionId },
 }
 
@@ -355,10 +350,10 @@ pub struct JobAssignment {
     pub shards: Vec<(ShardIndex, u32)>,
 }
 
-/// Shards and what came out of them; clones share it.
+/// Shards with their results. Clones share the allocation.
 pub type ShardResults = Arc<[(ShardIndex, ShardResult)]>;
 
-/// What one commit changes. Applying it twice is applying it once: `seq` tells.
+/// The changes of one commit. `seq` makes applying it idempotent.
 #[derive(Debug, Clone, PartialEq)]
 pub struct Delta {
     pub job: JobId,
@@ -368,60 +363,60 @@ pub struct Delta {
     pub completed: RangeSetBlaze<u64>,
     /// Those of them that failed and were left out.
     pub skipped: RangeSetBlaze<u64>,
-    /// What they returned, where the reducer keeps it: one row a shard, in no order.
+    /// Their results, if the reducer keeps them: one row per shard, unordered.
     pub rows: ShardResults,
     /// After this delta.
     pub failed_shards: u64,
     /// After this delta; `None` where it did not change.
     pub reducer_state: Option<ReducerState>,
-    /// Shards below it may have been handed out once this delta is stored.
+    /// Shards below this index may be assigned once this delta is committed.
     pub high_water: u64,
     /// After this delta.
     pub is_paused: bool,
-    /// What came of comparing answers; in the last delta of a job that had some compared, and in each of one that is
-    /// shared.
+    /// Cross-check statistics: set in the last delta of a checked job, or in every delta if the job is
+    /// multi-node.
     pub checked: Option<Box<Checked>>,
-    /// What it asks for, in a job that is shared. `high_water` says nothing then.
+    /// The shard claim of a multi-node job. If set, `high_water` is meaningless.
     pub claim: Option<Claim>,
     /// Set by the last delta of a job.
     pub end: Option<JobEnd>,
 }
 
-/// Shards, each with the answers that it has, which only a scheduler reads.
+/// Shards with their encoded votes, which are opaque outside the scheduler.
 pub type ShardVotes = Vec<(u64, Vec<u8>)>;
 
-/// What came of a [`Claim`].
+/// The outcome of a [`Claim`].
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Granted {
-    /// They are this server's from here on.
+    /// Shards that this node now owns.
     pub shards: RangeSetBlaze<u64>,
-    /// Shards that no server has or has asked for.
+    /// Shards that no node owns or has claimed.
     pub free: u64,
-    /// Those of [`Claim::held`] that other servers still have.
+    /// Shards in [`Claim::held`] that other nodes still own.
     pub pending: RangeSetBlaze<u64>,
-    /// What was answered elsewhere to some of `shards`.
+    /// Votes cast on other nodes for some of `shards`.
     pub shard_votes: ShardVotes,
 }
 
-/// What a server asks for of a job that others work on as well. Answered by `Granted`.
+/// A node's request to acquire or release shards of a multi-node job. The response is `Granted`.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Claim {
-    /// Further shards that it wants; it may get fewer.
+    /// Number of additional shards wanted; it may get fewer.
     pub wanted: u64,
-    /// Shards that its workers have brought along: it wants these as well, now or once others have given them back.
+    /// Shards that its workers brought along. It claims these too, now or once other nodes release them.
     pub held: RangeSetBlaze<u64>,
-    /// Shards that it gives back, such as those that workers have taken elsewhere.
+    /// Shards that it releases, such as those that workers took to another node.
     pub gives: RangeSetBlaze<u64>,
-    /// Those of them that it gives back for devices of others to confirm.
+    /// Released shards with their votes, for devices on other nodes to confirm.
     pub shard_votes: ShardVotes,
-    /// All that it has not completed is for others.
+    /// It releases all its incomplete shards.
     pub leaves: bool,
-    /// `is_paused` of this delta is its owner's wish, and not only what this server knows.
+    /// This delta's `is_paused` is a command from the owner, not just this node's last known value.
     pub is_switched: bool,
 }
 
 impl Claim {
-    /// Whether it changes which shards are the server's, and so is answered.
+    /// Whether it changes shard ownership, and so gets a response.
     pub fn asks(&self) -> bool {
         self.wanted > 0 || self.leaves || !self.held.is_empty() || !self.gives.is_empty()
     }
@@ -440,7 +435,7 @@ pub enum JobEnd {
     Cancelled,
 }
 
-/// What one worker did for a job. A shard counts for the worker whose result was folded.
+/// One worker's contribution to a job. A shard is credited to the worker whose result was folded.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Contribution {
     pub worker: WorkerId,
@@ -466,14 +461,14 @@ impl Contribution {
     }
 }
 
-/// How a job ended, in a word.
+/// The outcome of a job, without its result.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Ending {
     /// With a result.
     Done,
-    /// Without.
+    /// With an error.
     Failed,
-    /// By its owner.
+    /// Cancelled by its owner.
     Cancelled,
 }
 
@@ -487,47 +482,46 @@ impl From<&JobEnd> for Ending {
     }
 }
 
-/// How far a job is that has not ended: only what is committed.
+/// Committed progress of a running job.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct JobProgress {
     pub total: u64,
     pub completed: u64,
     pub failed: u64,
-    /// Shards that are with a worker.
+    /// Shards held by a worker.
     pub in_flight: u64,
-    /// Shards that are with nobody and have no result.
+    /// Shards that no worker holds and that have no accepted result.
     pub waiting: u64,
-    /// Those of them that a worker of before the restart may bring back, and that nobody else gets
-    /// until it has had time to; 0 once it has.
+    /// Waiting shards reserved for workers from before the restart; 0 once the reclaim period is over.
     pub withheld: u64,
-    /// No shard is handed out until its owner wants it.
+    /// The owner paused the job.
     pub is_paused: bool,
     /// The job runs, or ran, at least one shard.
     pub started: bool,
-    /// Why it cannot go on, or none of the connected workers is given any of it, where that is so.
+    /// The reason, if the job cannot progress or no connected worker can be given any of it.
     pub obstacle: Option<BlockedReason>,
 }
 
-/// What keeps a job from going on.
+/// The reason why a job cannot progress.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum BlockedReason {
-    /// No worker takes work: if there are any, they pause or are about to leave.
+    /// No worker accepts work: there are none, or all are paused or leaving.
     Absence,
-    /// Each of the connected workers refuses it.
+    /// Every connected worker refuses the job.
     Refusals,
-    /// The store refuses what it computes, and its end as well.
+    /// The store rejects its results, and its end as well.
     Store,
-    /// There is no room for more of its results.
+    /// The storage quota for its results is reached.
     Room,
-    /// Each of them was lost with all that is left of it, some more than once. They are given it again
-    /// ever more rarely, any other worker at once.
+    /// Every connected worker was lost while running each remaining shard, some more than once. They retry
+    /// with increasing backoff; any other worker gets the shards at once.
     Losses,
-    /// None of them may answer what is left, as each, or another of its browser, has done so. So many other devices are
-    /// missing, as far as is known.
+    /// Every connected device has already voted on the remaining shards. Holds the number of additional
+    /// devices needed, as far as is known.
     Voters(usize),
 }
 
-/// An attempt that is with a worker.
+/// An attempt held by a worker.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct HeldShard {
     pub job: JobId,
@@ -543,25 +537,25 @@ pub struct RunningShard {
     /// Number of the shard's last attempt, from 1.
     pub attempt: u32,
     pub worker: WorkerId,
-    /// For how long at least, in milliseconds.
+    /// Lower bound on its run time so far, in milliseconds.
     pub run_ms: u64,
-    /// It takes so long that a second worker was given it, too.
+    /// It is a straggler, and a second worker runs a speculative copy.
     pub is_doubled: bool,
 }
 
-/// What clients may know of a job: only what is committed.
+/// The client-visible state of a job: committed data only.
 #[derive(Debug, Clone, PartialEq)]
 pub struct JobView {
-    /// Of the last delta that is stored, as all before it are; 0 for none.
+    /// Sequence number up to which all deltas are committed; 0 for none.
     pub stored_seq: u64,
     pub progress: JobProgress,
-    /// What is folded of the completed ones.
+    /// The reducer state of the completed shards.
     pub reducer_state: ReducerState,
-    /// `None` where nothing is compared.
+    /// `None` if the job is not cross-checked.
     pub checked: Option<Box<Checked>>,
 }
 
-/// What clients may know of a worker.
+/// The client-visible state of a worker.
 #[derive(Debug, Clone, PartialEq)]
 pub struct WorkerView {
     pub session: SessionId,
@@ -569,12 +563,12 @@ pub struct WorkerView {
     pub slots: u16,
     /// Attempts assigned and without result.
     pub in_flight: u32,
-    /// False during grace.
+    /// False during the grace period.
     pub connected: bool,
-    /// The one of which it holds the most.
+    /// The job of which it holds the most attempts.
     pub job: Option<JobId>,
-    /// Jobs in which others have refuted its device, and that count against it.
+    /// Strikes: jobs in which its device was outvoted.
     pub strikes: u32,
-    /// Answers of its device that others have confirmed, since it was last refuted.
+    /// Confirmed results of its device since it was last outvoted.
     pub confirmed: u32,
 }

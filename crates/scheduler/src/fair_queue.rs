@@ -17,12 +17,12 @@ use crate::queue_position::QueuePosition;
 use crate::rounds::JobsRound;
 use crate::session::FULL;
 
-/// Virtual time that a turn of weight 1 takes.
+/// Virtual time that serving an entry of weight 1 takes.
 const STRIDE: u64 = 1 << 20;
 
 #[derive(Debug)]
 struct Queue<T> {
-    /// The turn that was taken last.
+    /// Current virtual time: the position served last.
     now: u64,
     places: BTreeSet<(u64, T)>,
 }
@@ -36,7 +36,7 @@ impl<T> Default for Queue<T> {
     }
 }
 
-/// Why a place is looked at.
+/// The reason for repositioning an entry.
 #[derive(Debug, Clone, Copy)]
 struct Cause {
     weight: u64,
@@ -67,11 +67,11 @@ impl<T: Copy + Ord> Queue<T> {
     }
 }
 
-/// The jobs that have something to hand out.
+/// The jobs that have shards to assign.
 #[derive(Debug, Default)]
 pub(crate) struct FairQueue {
     owners: Queue<Owner>,
-    /// Of every owner that there has been; they are the keys that operators make.
+    /// One per owner ever seen. This is bounded, as owners are keys that operators create.
     accounts: BTreeMap<Owner, Account>,
 }
 
@@ -79,7 +79,7 @@ pub(crate) struct FairQueue {
 struct Account {
     turn: QueuePosition,
     jobs: Queue<JobId>,
-    /// Of its job that was served last, or of the first that had work.
+    /// Weight of its last served job, or of the first that had work.
     weight: u64,
     /// Slots that its jobs keep busy, in millionths.
     load: u64,
@@ -90,7 +90,7 @@ impl FairQueue {
         self.owners.places.is_empty()
     }
 
-    /// Puts a job where it belongs; further back, with its owner, if it `was_served`.
+    /// Repositions a job. If it `was_served`, it and its owner move back.
     pub(crate) fn place(&mut self, job: &mut Job, was_served: bool) {
         let (weight, has_work) = (job.weight(), job.has_work());
         let cause = Cause { weight, was_served };
@@ -114,7 +114,7 @@ impl FairQueue {
         }
     }
 
-    /// What owners take of a worker has changed.
+    /// Replaces one worker's contribution to the owners' loads.
     pub(crate) fn replace_loads(&mut self, old: &[(Owner, u64)], new: &[(Owner, u64)]) {
         for (owner, load) in new {
             self.accounts.entry(*owner).or_default().load += load;
@@ -124,7 +124,7 @@ impl FairQueue {
         }
     }
 
-    /// About `most` jobs in the order of their turns, from where `round` has come to. All workers have so many `slots`.
+    /// About `most` jobs in queue order, continuing from `round`. `slots` is the cluster's total.
     pub(crate) fn look(&self, round: &mut JobsRound, most: usize, slots: u64) -> Vec<JobId> {
         let owners = round.owners.look(&self.owners.places, most).into_iter();
         let mut owners: Vec<_> = owners.map(|(_, it)| (it, &self.accounts[&it])).collect();
@@ -139,7 +139,7 @@ impl FairQueue {
     }
 }
 
-/// Moves somebody within a line, into it, or out of it.
+/// Inserts, moves or removes a queue entry.
 pub(crate) fn move_place<T: Copy + Ord>(
     line: &mut BTreeSet<(u64, T)>,
     who: T,

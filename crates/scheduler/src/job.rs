@@ -44,13 +44,13 @@ use share::Shared;
 
 pub(crate) use results::{Answer, Delivery};
 
-/// A worker of which a job has killed so many executors is not given it again.
+/// A worker is not given a job again after the job has crashed this many of its executors.
 const MAX_DEATHS: u32 = 3;
-/// A worker ends a run at its time limit. One that lasts this many times the limit, and longer than it
-/// by this many milliseconds, is not answered any more: tabs that were suspended have had time.
+/// Workers enforce the time limit themselves. An attempt is presumed lost once it exceeds both this multiple
+/// of the limit and the limit plus `LATE_MS`, which leaves time for suspended tabs.
 const LATE_FACTOR: u64 = 2;
 const LATE_MS: u64 = 30_000;
-/// A shard that runs longer than so many times what nearly all others took is a straggler.
+/// A shard that runs longer than this multiple of the 95th percentile is a straggler.
 const STRAGGLER_FACTOR: u64 = 2;
 
 #[derive(Debug)]
@@ -60,27 +60,27 @@ pub(crate) struct Job {
     pub(crate) pending_shards: PendingShards,
     pub(crate) ledger: Ledger,
     pub(crate) migrated: MigratedAttempts,
-    /// What a shard takes on average on any worker.
+    /// Mean shard run time across all workers.
     pub(crate) speed: Speed,
-    /// What completed shards took.
+    /// Run times of completed shards.
     run_times: RunTimes,
     /// Sessions that were given attempts of it.
     pub(crate) members: BTreeSet<SessionId>,
     pub(crate) owner: Owner,
-    /// Among the jobs of its owner that have work.
+    /// Position among its owner's jobs that have work.
     pub(crate) turn: QueuePosition,
-    /// Where workers were last looked for that are free for a suspect shard, or idle for a straggler.
+    /// Scan cursors for workers that are free for a suspect shard, or idle for a straggler.
     pub(crate) free_round: Round<(u64, SessionId)>,
     pub(crate) idle_round: Round<(u64, SessionId)>,
-    /// Workers that do not want it: their volunteers said so, or it killed too many executors.
+    /// Workers that refuse it, by their volunteer's choice or after too many executor crashes.
     refusers: BTreeSet<WorkerId>,
-    /// `None` where results count as they come.
+    /// `None` if results are accepted unchecked.
     checks: Option<Box<Checks>>,
-    /// How often it killed an executor of each worker.
+    /// Executor crashes per worker.
     deaths: BTreeMap<WorkerId, u32>,
-    /// The first devices that could not compile it, and one of each further network.
+    /// The first devices that failed to compile it, and one from each further network.
     uncompiled: Vec<VoterId>,
-    /// What the first of them has said.
+    /// The compile error from the first of them.
     compile_error: Option<String>,
     /// Some device has returned a value, whether or not that counts.
     has_returned: bool,
@@ -89,23 +89,23 @@ pub(crate) struct Job {
     policy: Policy,
     timeout_ms: u64,
     pub(crate) max_held: u32,
-    /// Nothing is handed out until there is room for its results.
+    /// The storage quota is reached, so nothing is assigned.
     pub(crate) lacks_room: bool,
     completed: RangeSetBlaze<u64>,
     completed_count: u64,
     failed_shards: u64,
     reducer_state: ReducerState,
-    /// Shards that this server was ever given, but for those that it has left to others.
+    /// Shards ever granted to this node, minus those that it released.
     granted: u64,
-    /// The highest mark that any delta carries.
+    /// The highest high-water mark in any delta.
     reserved: u64,
-    /// `None` where no other server works on it.
+    /// `None` unless the job is multi-node.
     shared: Option<Box<Shared>>,
-    /// What this server has of it goes to others with the next delta.
+    /// The next delta releases this node's share.
     is_leaving: bool,
     was_started: bool,
     is_paused: bool,
-    /// Its last delta is under way: nothing is handed out or folded any more.
+    /// Its last delta is in flight: nothing more is assigned or folded.
     is_ending: bool,
     /// It is ending because what it computed cannot be stored.
     is_given_up: bool,
@@ -216,7 +216,7 @@ impl Job {
         }
     }
 
-    /// What came of comparing answers at this server; `None` where nothing is compared.
+    /// This node's cross-check statistics; `None` if the job is not checked.
     fn checked(&self) -> Option<Checked> {
         let own = self.checks.as_ref()?.view();
         Some(match &self.shared {
@@ -272,7 +272,7 @@ impl Job {
         }
     }
 
-    /// Of the last delta, stored or not; 0 for none.
+    /// Sequence number of the last delta, committed or not; 0 for none.
     pub(crate) const fn last_seq(&self) -> u64 {
         self.ledger.next_seq() - 1
     }
@@ -289,7 +289,7 @@ impl Job {
         self.is_open() && self.pending_shards.has_work()
     }
 
-    /// Has shards that may only be handed out alone.
+    /// Whether it has suspect shards, which must run alone.
     pub(crate) fn has_suspects(&self) -> bool {
         self.is_open() && self.pending_shards.has_suspects()
     }
@@ -301,7 +301,7 @@ impl Job {
         }
     }
 
-    /// Has the last answers of each device confirmed, once nothing else is left to hand out.
+    /// Schedules a check of each device's last results, once nothing else is left to assign.
     pub(crate) fn close_checks(&mut self) {
         let is_due = !self.is_ending && self.pending_shards.is_exhausted();
         if let Some(checks) = self.checks.as_mut().filter(|_| is_due) {
@@ -323,14 +323,14 @@ impl Job {
         self.checks.is_some()
     }
 
-    /// A worker is to wait no longer for word of its answers. Gives what it is told.
+    /// Stops holding a session's results for a vote. Returns their dispositions.
     pub(crate) fn let_go(&mut self, session: SessionId) -> Vec<Verdict> {
         let sources = self.checks.as_mut().map(|it| it.let_go(Some(session)));
         let sources = sources.unwrap_or_default().into_iter();
         sources.map(|it| Verdict::stale(&it)).collect()
     }
 
-    /// Of the workers that may be given work, those that may be given it.
+    /// The active workers that are eligible for this job.
     pub(crate) const fn candidates<'a>(&'a self, active: &'a Active) -> Candidates<'a> {
         Candidates {
             active,
@@ -370,13 +370,13 @@ impl Job {
         !self.refusers.is_empty() && self.refusers.contains(worker)
     }
 
-    /// Jobs get turns in proportion to it.
+    /// Its weight in the fair queue.
     pub(crate) const fn weight(&self) -> u64 {
         self.policy.priority.weight() as u64
     }
 
-    /// Whether it has to wait for room. What scripts collect has a bound of its own, so they wait only for the sake of
-    /// other keys.
+    /// Whether the storage quota blocks it. Results that scripts collect have their own limit, so scripts are
+    /// blocked only by their owner's share.
     pub(crate) fn is_held_back_by(&self, no_room: &QuotaExceeded) -> bool {
         let has_none = match no_room {
             QuotaExceeded::For(owners) => owners.contains(&self.owner),
@@ -389,8 +389,8 @@ impl Job {
         !self.is_ending && !self.is_paused && !self.lacks_room
     }
 
-    /// How long a shard has to run to be called a straggler, in milliseconds; `None` while something
-    /// is left to start, or too little is known.
+    /// Run time after which a shard is a straggler, in milliseconds; `None` while shards are left to start or
+    /// there are too few samples.
     pub(crate) fn straggler_ms(&self) -> Option<u64> {
         let is_tail = self.is_open()
             && self.pending_shards.in_flight() > 0
@@ -402,14 +402,14 @@ impl Job {
         Some((STRAGGLER_FACTOR * p95_us / 1_000).max(BATCH_TARGET_MS))
     }
 
-    /// How long an attempt has to run to be called late, in milliseconds; `None` without a time limit.
+    /// Run time after which an attempt is late, in milliseconds; `None` without a time limit.
     pub(crate) fn late_ms(&self) -> Option<u64> {
         let limit_ms = Some(self.timeout_ms).filter(|ms| *ms > 0 && !self.is_ending)?;
         let factor = limit_ms.saturating_mul(LATE_FACTOR);
         Some(factor.max(limit_ms.saturating_add(LATE_MS)))
     }
 
-    /// Does what its owner wants, unless the job is ending already. O(1) in its shards.
+    /// Applies the owner's command, unless the job is already ending. O(1) in the number of shards.
     pub(crate) fn control(&mut self, command: Command) {
         if self.is_ending {
             return;
@@ -440,8 +440,8 @@ impl Job {
         }
     }
 
-    /// A worker was lost while it ran the shard. Where that can hardly be chance any more, it ends the
-    /// job. Additions run nothing that could kill a worker.
+    /// Records that a worker was lost while running the shard, and fails the job once that can hardly be
+    /// chance. `add` jobs run no code and are never blamed.
     pub(crate) fn lose(
         &mut self,
         shard: u64,
@@ -474,8 +474,8 @@ impl Job {
         self.is_ending = true;
     }
 
-    /// Ends the job because what it computed cannot be stored: nothing of it counts that is not stored
-    /// already. Gives the verdicts that waited for it.
+    /// Ends the job because its results cannot be stored, discarding all uncommitted work. Returns the
+    /// verdicts that were waiting for it.
     pub(crate) fn give_up(&mut self, why: &str, uncommitted: &mut Uncommitted) -> Vec<Verdict> {
         let (is_cancelled, verdicts) = self.abandon(uncommitted);
         self.is_given_up = true;
@@ -489,7 +489,7 @@ impl Job {
         verdicts
     }
 
-    /// Forgets all that is not stored. Whether its owner had ended it with that, and the verdicts that waited for it.
+    /// Discards all uncommitted work. Returns whether that included a cancellation, and the waiting verdicts.
     fn abandon(&mut self, uncommitted: &mut Uncommitted) -> (bool, Vec<Verdict>) {
         let abandoned = uncommitted.follow(self.id, &mut self.ledger, Ledger::abandon);
         let is_cancelled = abandoned
@@ -509,7 +509,7 @@ impl Job {
         (is_cancelled, verdicts.map(stale).collect())
     }
 
-    /// Makes a stored delta what is shown. Whether that paused or resumed it.
+    /// Applies a committed delta to the visible state. Returns whether it paused or resumed the job.
     pub(crate) fn apply(&mut self, settled: &mut Pending, now: Millis) -> bool {
         let delta = &mut settled.delta;
         self.shown.seq = delta.seq;
@@ -535,8 +535,8 @@ impl Job {
     }
 }
 
-/// The shards of a job that nobody else works on. Those below `mark` may be handed out; where the job `is_resumed`, they
-/// were by a process before this one.
+/// Pending shards of a single-node job. Those below `mark` may be assigned; if the job `is_resumed`, an
+/// earlier process may already have assigned them.
 fn own_pending_shards(
     total: u64,
     mark: u64,

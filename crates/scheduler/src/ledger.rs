@@ -15,7 +15,7 @@ use shared::wire::{AttemptRange, Disposition};
 use crate::event::{Contribution, Delta, ShardResults};
 use crate::pending_shards::Holder;
 
-/// First and longest wait before deltas are persisted again, in milliseconds.
+/// Initial and maximum backoff before deltas are persisted again, in milliseconds.
 const RETRY_MS: (u64, u64) = (100, 5_000);
 
 /// A disposition that waits for a commit.
@@ -27,7 +27,7 @@ pub(crate) struct Verdict {
 }
 
 impl Verdict {
-    /// Nothing is stored of an answer, and nobody waits for more of it.
+    /// A `Stale` disposition: nothing of the result is stored, and the worker may drop it.
     pub(crate) const fn stale(holder: &Holder) -> Self {
         Self {
             session: holder.session,
@@ -37,16 +37,16 @@ impl Verdict {
     }
 }
 
-/// What follows once a delta is stored.
+/// The effects that a delta's commit releases.
 #[derive(Debug, Default)]
 pub(crate) struct Consequences {
     /// Dispositions that may be told.
     pub(crate) verdicts: Vec<Verdict>,
     /// Attempts of completed shards that are still with a worker.
     pub(crate) pointless: Vec<Holder>,
-    /// Who did what.
+    /// Per-worker contributions.
     pub(crate) contributions: Vec<Contribution>,
-    /// What came out of it.
+    /// The results of those contributions.
     pub(crate) results: ShardResults,
 }
 
@@ -58,18 +58,18 @@ pub(crate) struct Pending {
     since: Millis,
     bytes: usize,
     is_committed: bool,
-    /// How often it was persisted without an answer yet.
+    /// Number of its commits that await a response.
     under_way: u32,
 }
 
-/// What the refusal of a delta says.
+/// The meaning of a rejected commit.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Rejection {
-    /// One before it may be missing.
+    /// An earlier delta may be missing.
     Early,
-    /// It was persisted again meanwhile, and the answer to that will tell.
+    /// It was resubmitted meanwhile, and that response will decide.
     AskedAgain,
-    /// All before it are stored, so it never will be.
+    /// All earlier deltas are committed, so this one never will be.
     Final,
 }
 
@@ -81,7 +81,7 @@ pub(crate) struct Ledger {
     /// Deltas from this seq on wait to be persisted again.
     retry_from: Option<u64>,
     failures: u32,
-    /// What is pending can be stored by nobody but an operator; other jobs do not wait for it.
+    /// The pending deltas cannot be stored until an operator intervenes. Other jobs do not wait for them.
     is_stuck: bool,
 }
 
@@ -145,8 +145,8 @@ impl Ledger {
         }
     }
 
-    /// Takes note of a commit and gives what is settled by it, in order of seq. Repeats and unknown
-    /// seqs settle nothing.
+    /// Records a commit and returns the deltas that it settles, in seq order. Repeated and unknown seqs
+    /// settle nothing.
     pub(crate) fn committed(&mut self, seq: u64) -> Vec<Pending> {
         let Some(pending) = self.find(seq) else {
             return Vec::new();
@@ -163,8 +163,8 @@ impl Ledger {
         settled
     }
 
-    /// Takes note of a delta that may not be stored. Gives the wait before persisting again, in
-    /// milliseconds; `None` where that is arranged already, or the delta is stored after all.
+    /// Records a commit with an unknown outcome. Returns the retry backoff in milliseconds; `None` if a retry
+    /// is already scheduled or the delta is committed after all.
     pub(crate) fn failed(&mut self, seq: u64) -> Option<u64> {
         let pending = self.find(seq)?;
         pending.note_answer();
@@ -196,7 +196,7 @@ impl Ledger {
             .collect()
     }
 
-    /// Takes note of a delta that is refused.
+    /// Records a rejected commit.
     pub(crate) fn refused(&mut self, seq: u64) -> Rejection {
         let front = self.pending.front_mut();
         let Some(front) = front.filter(|front| front.delta.seq == seq) else {
@@ -220,7 +220,7 @@ impl Ledger {
         abandoned
     }
 
-    /// What is pending is refused, and stays so until an operator mends the store.
+    /// Marks the pending deltas as rejected until an operator repairs the store.
     pub(crate) const fn get_stuck(&mut self) {
         self.is_stuck = true;
     }
@@ -235,14 +235,14 @@ impl Ledger {
         self.pending.get_mut(place)
     }
 
-    /// Of what others wait for.
+    /// Creation time of the oldest pending delta, unless the ledger is stuck.
     fn oldest(&self) -> Option<Millis> {
         let front = self.pending.front().filter(|_| !self.is_stuck);
         front.map(|front| front.since)
     }
 }
 
-/// How much of all jobs is not committed.
+/// Uncommitted totals across all jobs.
 #[derive(Debug, Default)]
 pub(crate) struct Uncommitted {
     bytes: usize,
@@ -251,7 +251,7 @@ pub(crate) struct Uncommitted {
 }
 
 impl Uncommitted {
-    /// Runs `change` on the ledger of `job` and follows what it does.
+    /// Runs `change` on the ledger of `job` and updates the totals.
     pub(crate) fn follow<T>(
         &mut self,
         job: JobId,
@@ -286,7 +286,7 @@ impl Uncommitted {
         self.stuck.first().copied()
     }
 
-    /// So much or so old that nothing more should be handed out.
+    /// Backpressure on assignment: the uncommitted deltas are too large or too old.
     pub(crate) fn is_too_much(&self, now: Millis) -> bool {
         let is_old = self
             .oldest
@@ -295,7 +295,7 @@ impl Uncommitted {
         is_old || self.is_too_large()
     }
 
-    /// So much that nothing more should be taken in.
+    /// Backpressure on results: the uncommitted deltas are too large.
     pub(crate) const fn is_too_large(&self) -> bool {
         self.bytes > MAX_UNCOMMITTED_BYTES
     }

@@ -15,7 +15,7 @@ use shared::wire::{ShardResult, Stage};
 
 use crate::pending_shards::Holder;
 
-/// Attempts of one job that wait, and bytes of their results. What is beyond them is computed again.
+/// Maximum waiting attempts per job, and total size of their results. Anything beyond is recomputed.
 const MAX_MIGRATED: usize = 1 << 16;
 const MAX_BYTES: u64 = 64 << 20;
 
@@ -35,14 +35,14 @@ pub(crate) struct MigratedAttempt {
 pub(crate) struct MigratedAttempts {
     waiting: BTreeMap<u64, MigratedAttempt>,
     bytes: u64,
-    /// What the store was asked for last.
+    /// The shards in the last claim.
     asked_for: RangeSetBlaze<u64>,
-    /// It is worth asking again.
+    /// Whether another claim is due.
     is_due: bool,
 }
 
 impl MigratedAttempts {
-    /// Whether the attempt waits from here on. Of several for one shard the first does.
+    /// Parks an attempt, and returns whether it is parked. Only the first attempt of a shard is.
     pub(crate) fn admit(&mut self, shard: u64, migrated_attempt: MigratedAttempt) -> bool {
         if let Some(known) = self.waiting.get(&shard) {
             return known.holder == migrated_attempt.holder;
@@ -55,7 +55,7 @@ impl MigratedAttempts {
         has_room
     }
 
-    /// Whether a result is of an attempt that waits, and has room.
+    /// Whether a result belongs to a parked attempt and fits the size limit.
     pub(crate) fn would_keep(&self, shard: u64, holder: Holder, result: &ShardResult) -> bool {
         self.has(shard, holder) && self.bytes + result.row_bytes() <= MAX_BYTES
     }
@@ -69,7 +69,7 @@ impl MigratedAttempts {
         }
     }
 
-    /// Something may have changed at the other servers.
+    /// Records that something may have changed on other nodes.
     pub(crate) const fn note_news(&mut self) {
         self.is_due = true;
     }
@@ -85,7 +85,7 @@ impl MigratedAttempts {
         self.asked_for.clone()
     }
 
-    /// The store has answered: takes out those whose shards are `granted`, and those whose shards will not come.
+    /// Applies the store's response: removes the attempts whose shards are `granted` or will never be.
     pub(crate) fn answered(
         &mut self,
         granted: &RangeSetBlaze<u64>,
@@ -95,7 +95,7 @@ impl MigratedAttempts {
         self.take(|shard, _| settled.contains(shard))
     }
 
-    /// Takes out those that have waited as long as a worker may hold an attempt without a word.
+    /// Removes the attempts that have waited for a full lease period.
     pub(crate) fn overdue(&mut self, now: Millis) -> Vec<MigratedAttempt> {
         self.take(|_, migrated_attempt| now.since(migrated_attempt.since) >= LEASE_MS)
     }

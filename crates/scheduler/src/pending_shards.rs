@@ -22,15 +22,15 @@ use tracked::{Failures, Tracked};
 
 pub(crate) use tracked::Lost;
 
-/// Failed shards that wait for workers which have not tried them, beyond which those that have get no
-/// other shards of the job: one broken device shall not run through all of it.
+/// Once this many failed shards wait for retry, no new shards are assigned, so that one broken device cannot
+/// fail its way through the whole job.
 pub(crate) const MAX_WAITING: usize = 512;
 
-/// Shards that wait for others to confirm their answers, beyond which no new ones are begun.
+/// Once this many shards wait for confirmation, no new ones are started.
 const MAX_QUESTIONS: usize = 1 << 16;
 
-/// How long a copy of a straggler is waited for, in times of what makes a straggler, and at least, in
-/// milliseconds; twice as long each time, up to so many times.
+/// Timeout of a straggler's speculative copy: this multiple of the straggler threshold, at least
+/// `MIN_COPY_MS`, doubled for each further copy up to `MAX_COPY_DOUBLINGS` times.
 const COPY_FACTOR: u64 = 4;
 const MIN_COPY_MS: u64 = 5_000;
 const MAX_COPY_DOUBLINGS: u32 = 6;
@@ -42,14 +42,14 @@ pub(crate) struct Holder {
     pub(crate) attempt: AttemptId,
 }
 
-/// The attempt of a shard that a second worker was given because the first takes too long.
+/// A speculative second attempt of a straggling shard.
 #[derive(Debug, Clone, Copy)]
 struct Copied {
     holder: Holder,
     since: Millis,
 }
 
-/// A shard handed out.
+/// An assigned shard.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct Issued {
     pub(crate) shard: u64,
@@ -58,12 +58,12 @@ pub(crate) struct Issued {
     pub(crate) is_tracked: bool,
 }
 
-/// What a returning attempt finds.
+/// The state of a shard when a worker returns with an attempt of it.
 #[derive(Debug, PartialEq, Eq)]
 pub(crate) enum Claim {
-    /// Nobody has the shard: it belongs to the one who returned.
+    /// No worker holds it, so the returning worker gets it.
     Free,
-    /// Others have it.
+    /// Other workers hold it.
     With(Vec<Holder>),
     /// It is completed, or not a shard that this attempt can have been given.
     Closed,
@@ -71,37 +71,37 @@ pub(crate) enum Claim {
 
 #[derive(Debug)]
 pub(crate) struct PendingShards {
-    /// Shards that may be handed out and never were by this process.
+    /// Granted shards that this process has never assigned.
     fresh: VecDeque<Range<u64>>,
     /// How many they are.
     fresh_count: u64,
-    /// Shards that may not be handed out here yet.
+    /// Shards not yet granted to this process.
     ungranted: u64,
     /// No shard at or above it was handed out by this process.
     cursor: u64,
-    /// Shards below the mark of before the restart that are not completed and have not come back.
+    /// Incomplete shards below the pre-restart high-water mark that no worker has brought back.
     withheld: RangeSetBlaze<u64>,
     is_withholding: bool,
     /// Shards to try again.
     requeued: Retries,
     /// Shards to try again alone.
     suspects: Retries,
-    /// Shards that have an answer, for others to confirm.
+    /// Shards with a result that other devices must confirm.
     questions: Retries<VoterId>,
-    /// How many shards have an answer that waits. Nothing else is kept of them here.
+    /// Number of shards with an unchecked result waiting. Nothing else is kept for them here.
     answered: u64,
-    /// When suspect shards have rested.
+    /// Times at which the backoffs of suspect shards end.
     rests: BTreeSet<Millis>,
     tracked: BTreeMap<u64, Tracked>,
     /// Workers that were lost, and the shards that are blamed for it.
     blamed: BTreeSet<(WorkerId, u64)>,
-    /// Of tracked shards that two workers have.
+    /// Speculative copies of tracked shards.
     copies: BTreeMap<u64, Copied>,
     in_flight: u64,
 }
 
 impl PendingShards {
-    /// Nothing may be handed out yet of a job with so many shards left.
+    /// State for a job with `ungranted` shards left, none of which may be assigned yet.
     pub(crate) fn new(ungranted: u64) -> Self {
         Self {
             fresh: VecDeque::new(),
@@ -122,8 +122,8 @@ impl PendingShards {
         }
     }
 
-    /// The same after shards below `cursor` were handed out by a process before this one. Those that are `withheld`
-    /// may be with a worker: they are not to be handed out before [`PendingShards::stop_withholding`].
+    /// Like `new`, after an earlier process assigned the shards below `cursor`. Workers may still hold the
+    /// `withheld` ones, so they are not assigned before [`PendingShards::stop_withholding`].
     pub(crate) fn resumed(ungranted: u64, cursor: u64, withheld: RangeSetBlaze<u64>) -> Self {
         Self {
             cursor,
@@ -146,19 +146,19 @@ impl PendingShards {
         !self.suspects.is_empty()
     }
 
-    /// Shards that nobody has, whether they can be handed out yet or not.
+    /// Unassigned shards, whether or not they can be assigned yet.
     pub(crate) fn remaining(&self) -> u64 {
         let withheld = u64::try_from(self.withheld.len()).unwrap_or(u64::MAX);
         let queued = self.requeued.len() + self.suspects.len() + self.questions.len();
         self.fresh_count + self.ungranted + withheld + queued as u64
     }
 
-    /// Shards with an answer that waits and that nobody else is asked for.
+    /// Shards with an unchecked result waiting, for which no check is scheduled.
     pub(crate) const fn answered(&self) -> u64 {
         self.answered
     }
 
-    /// Whether all that is left to hand out are questions.
+    /// Whether only confirmation attempts are left to assign.
     pub(crate) fn is_exhausted(&self) -> bool {
         self.fresh_count + self.ungranted == 0
             && self.withheld.is_empty()
@@ -166,7 +166,7 @@ impl PendingShards {
             && self.suspects.is_empty()
     }
 
-    /// Whether none of the candidates may answer any of the questions that are left.
+    /// Whether no candidate may vote on any shard that still needs confirmation.
     pub(crate) fn lacks_voters(&self, candidates: Candidates<'_>) -> bool {
         !self.questions.is_empty()
             && self.is_exhausted_but_for_limits()
@@ -198,7 +198,7 @@ impl PendingShards {
         self.is_withholding
     }
 
-    /// Shards that nobody gets because a worker of before the restart may have them.
+    /// Shards reserved for workers from before the restart.
     pub(crate) fn withheld(&self) -> u64 {
         if self.is_withholding {
             u64::try_from(self.withheld.len()).unwrap_or(u64::MAX)
@@ -225,7 +225,7 @@ impl PendingShards {
         }
     }
 
-    /// So many may not be handed out here yet: others have taken some, or given some back.
+    /// Sets the number of ungranted shards, after other nodes claimed or released some.
     pub(crate) const fn set_ungranted(&mut self, shards: u64) {
         self.ungranted = shards;
     }
@@ -234,8 +234,8 @@ impl PendingShards {
         self.is_withholding = false;
     }
 
-    /// Hands out shards for the attempts at `places` of a leaf of `worker`, or fewer: those to be tried
-    /// again first. `holder` names the attempt at a place.
+    /// Assigns at most one shard to each position in `places` of a batch for `worker`, retries first.
+    /// `holder` gives the attempt at a position.
     pub(crate) fn issue(
         &mut self,
         places: Range<u32>,
@@ -274,7 +274,7 @@ impl PendingShards {
         issued
     }
 
-    /// Hands out so many shards that nobody had, or fewer.
+    /// Assigns up to `most` fresh shards.
     fn issue_fresh(&mut self, most: u64, issued: &mut Vec<Issued>) {
         let mut left = most;
         while left > 0
@@ -331,7 +331,7 @@ impl PendingShards {
         )
     }
 
-    /// Whether all that is left to hand out was lost with every one of the candidates.
+    /// Whether every candidate was lost while running each remaining shard.
     pub(crate) fn is_lost_on_all(&self, candidates: Candidates<'_>) -> bool {
         let is_for_others = |tried: &[WorkerId]| candidates.has_other(tried);
         !self.has_work()
@@ -339,7 +339,7 @@ impl PendingShards {
             && !self.suspects.has_any(is_for_others, |_| true)
     }
 
-    /// Hands out a shard that `first` has for a second time, to `second` of `worker`.
+    /// Assigns a speculative copy of a shard that `first` holds to `second` on `worker`.
     pub(crate) fn double(
         &mut self,
         shard: u64,
@@ -360,7 +360,7 @@ impl PendingShards {
         self.issue_tracked(shard, second)
     }
 
-    /// Where `worker` takes too long to confirm an answer, one of a device nearer to that will do.
+    /// Records that `worker` is slow to confirm a result, so a less independent device may vote instead.
     pub(crate) fn note_late_voter(&mut self, shard: u64, worker: &WorkerId) {
         let entry = self.entry(shard);
         if !entry.voters.is_empty() {
@@ -368,7 +368,7 @@ impl PendingShards {
         }
     }
 
-    /// Copies that are waited for no longer, where `straggler_ms` makes a straggler.
+    /// Speculative copies that have timed out, given the straggler threshold.
     pub(crate) fn overdue_copies(&self, straggler_ms: u64, now: Millis) -> Vec<Holder> {
         let patience_ms = (COPY_FACTOR * straggler_ms).max(MIN_COPY_MS);
         let overdue = self.copies.iter().filter(|(shard, copied)| {
@@ -387,7 +387,7 @@ impl PendingShards {
         }
     }
 
-    /// Shards that two workers have because the first takes too long.
+    /// Number of shards with a speculative copy.
     pub(crate) fn doubled(&self) -> u64 {
         self.copies.len() as u64
     }
@@ -423,17 +423,17 @@ impl PendingShards {
         }
     }
 
-    /// Whether `worker` has tried the shard in vain.
+    /// Whether `worker` has already tried the shard without success.
     pub(crate) fn was_tried_by(&self, shard: u64, worker: &WorkerId) -> bool {
         self.tried(shard).binary_search(worker).is_ok()
     }
 
-    /// Workers that have tried the shard in vain.
+    /// Workers that have tried the shard without success.
     pub(crate) fn tried(&self, shard: u64) -> &[WorkerId] {
         self.tracked.get(&shard).map_or(&[], |entry| &entry.tried)
     }
 
-    /// Whether the answer of `voter` is not wanted, as a device farther from those who have answered could give one.
+    /// Whether `voter` should not vote, because a device more independent of the earlier voters is available.
     pub(crate) fn is_too_near(
         &self,
         shard: u64,
@@ -444,18 +444,18 @@ impl PendingShards {
         entry.is_some_and(|entry| entry.is_too_near(voter, candidates))
     }
 
-    /// Who has answered the shard, so that others are to.
+    /// Devices that have voted on the shard.
     pub(crate) fn voters(&self, shard: u64) -> &[VoterId] {
         self.tracked.get(&shard).map_or(&[], |entry| &entry.voters)
     }
 
-    /// `voter` has answered the shard, and others are to as well.
+    /// Records the vote of `voter`, and queues the shard for confirmation.
     pub(crate) fn ask_others(&mut self, shard: u64, by: Holder, voter: VoterId) {
         self.track_plain(shard, by);
         self.release_noting(shard, by, |entry| entry.note_vote(voter));
     }
 
-    /// The answer of `voter` speaks for nothing any more.
+    /// Retracts the vote of `voter`.
     pub(crate) fn retract(&mut self, shard: u64, voter: VoterId) {
         let was_queued = self.unqueue(shard);
         self.entry(shard).voters.retain(|it| *it != voter);
@@ -464,7 +464,7 @@ impl PendingShards {
         }
     }
 
-    /// The same of a shard whose answer has waited so far.
+    /// Queues a shard for confirmation whose result from `voter` was waiting unchecked.
     pub(crate) fn ask_after_all(&mut self, shard: u64, voter: VoterId) {
         self.answered -= 1;
         let entry = self.tracked.entry(shard).or_insert_with(Tracked::answered);
@@ -472,18 +472,18 @@ impl PendingShards {
         self.enqueue(shard);
     }
 
-    /// The answers of so many shards that nobody else was given wait.
+    /// Moves this many untracked shards from in flight to waiting unchecked.
     pub(crate) const fn wait(&mut self, shards: u64) {
         self.in_flight -= shards;
         self.answered += shards;
     }
 
-    /// The answer that waited counts.
+    /// Accepts a result that was waiting unchecked.
     pub(crate) const fn accept(&mut self) {
         self.answered -= 1;
     }
 
-    /// The answer of `worker` that waited does not count: somebody else is to give one.
+    /// Rejects an unchecked result from `worker`, and requeues the shard for another worker.
     pub(crate) fn reject(&mut self, shard: u64, worker: &WorkerId) {
         self.answered -= 1;
         let entry = self.tracked.entry(shard).or_insert_with(Tracked::answered);
@@ -520,7 +520,7 @@ impl PendingShards {
             .map_or(&[], |entry| &entry.witnesses)
     }
 
-    /// A result of the shard counts. Gives the attempts that have become pointless.
+    /// Completes the shard. Returns its other attempts, which are now redundant.
     pub(crate) fn complete(&mut self, shard: u64, by: Holder) -> Vec<Holder> {
         self.unqueue(shard);
         let Some(entry) = self.tracked.remove(&shard) else {
@@ -539,15 +539,15 @@ impl PendingShards {
         others
     }
 
-    /// A result says that the shard failed on `worker`; it will be tried again. Whether that was
-    /// news: the result of one attempt may come more than once.
+    /// Records that the shard failed on `worker` and requeues it. Returns `false` for a repeated result of
+    /// the same attempt.
     pub(crate) fn fail(&mut self, shard: u64, by: Holder, worker: (&WorkerId, VoterId)) -> bool {
         self.track_plain(shard, by);
         self.release_noting(shard, by, |entry| entry.note_failure(by.attempt, worker))
     }
 
-    /// A worker was lost while it ran the shard. Whether that has happened so often that the shard
-    /// must be what did it.
+    /// Records that a worker was lost while running the shard. Returns whether this has happened so often
+    /// that the shard must be the cause.
     pub(crate) fn lose(
         &mut self,
         shard: u64,
@@ -576,7 +576,7 @@ impl PendingShards {
         !self.blamed.is_empty() && self.blamed_for(worker).next().is_some()
     }
 
-    /// `worker` was not lost.
+    /// Removes the blame for losing `worker`, which turned out not to be lost.
     pub(crate) fn forgive(&mut self, worker: &WorkerId) {
         let shards: Vec<u64> = self.blamed_for(worker).collect();
         for shard in shards {
@@ -601,14 +601,14 @@ impl PendingShards {
         }
     }
 
-    /// An attempt is taken away from the one who held it.
+    /// Revokes an attempt.
     pub(crate) fn take_back(&mut self, shard: u64, by: Holder) {
         if self.is_open(shard) {
             self.release(shard, by);
         }
     }
 
-    /// The same because the worker took too long; others are tried next.
+    /// Revokes an attempt that took too long, and prefers other workers for the retry.
     pub(crate) fn take_from_late(&mut self, shard: u64, by: Holder, worker: &WorkerId) {
         if self.is_open(shard) {
             self.release_noting(shard, by, |entry| entry.note_late(worker));
@@ -664,7 +664,8 @@ impl PendingShards {
         }
     }
 
-    /// Whether it was in a queue. Who has tried it may change only while it is in none.
+    /// Removes the shard from its queue and returns whether it was in one. The queues are keyed by who has
+    /// tried or voted, so those lists may change only while it is unqueued.
     fn unqueue(&mut self, shard: u64) -> bool {
         self.tracked.get(&shard).is_some_and(|entry| {
             self.requeued.remove(shard, &entry.tried)
@@ -673,7 +674,7 @@ impl PendingShards {
         })
     }
 
-    /// What a worker finds that returns with an attempt, number `attempt`, of the shard.
+    /// Looks up the shard for a worker that returns with its attempt number `attempt`.
     pub(crate) fn claim(&mut self, shard: u64, attempt: u32) -> Claim {
         if self.withheld.remove(shard) {
             let entry = self.tracked.entry(shard).or_default();
@@ -687,7 +688,7 @@ impl PendingShards {
         }
     }
 
-    /// A shard that this process never handed out is with a worker, to which another one did.
+    /// Withholds a fresh shard that another process has assigned to a worker.
     pub(crate) fn withhold(&mut self, shard: u64) {
         if self.take_fresh(shard) {
             self.withheld.insert(shard);
@@ -695,7 +696,7 @@ impl PendingShards {
         }
     }
 
-    /// Forgets a shard that nobody has, has answered, or was lost with. Whether it was such a one.
+    /// Releases a shard that has no holder, vote or blame. Returns whether it was released.
     pub(crate) fn give_away(&mut self, shard: u64) -> bool {
         let Some(entry) = self.tracked.get(&shard) else {
             return self.withheld.remove(shard) || self.take_fresh(shard);
@@ -708,7 +709,7 @@ impl PendingShards {
         is_plain
     }
 
-    /// Forgets so many questions at most, of those that `goes` names by who has answered them.
+    /// Removes up to `most` shards that await confirmation, selected by `goes` from their voters.
     pub(crate) fn refer(&mut self, most: usize, goes: impl Fn(&[VoterId]) -> bool) -> Vec<u64> {
         let shards = self.questions.take(most, goes, |_| true);
         for shard in &shards {
@@ -717,7 +718,7 @@ impl PendingShards {
         shards
     }
 
-    /// A shard that was just granted has been answered at another server.
+    /// Adopts a newly granted shard that has votes from another node.
     pub(crate) fn take_over(&mut self, shard: u64, voters: &[VoterId]) {
         if voters.is_empty() || !self.take_fresh(shard) {
             return;
@@ -730,7 +731,7 @@ impl PendingShards {
         self.enqueue(shard);
     }
 
-    /// Whether it was fresh.
+    /// Removes the shard from the fresh ones, and returns whether it was there.
     fn take_fresh(&mut self, shard: u64) -> bool {
         let Some(place) = self.fresh.iter().position(|it| it.contains(&shard)) else {
             return false;
@@ -745,7 +746,7 @@ impl PendingShards {
         true
     }
 
-    /// Whoever returned has the shard, perhaps beside others.
+    /// Adds a returning worker to the shard's holders.
     pub(crate) fn hold(&mut self, shard: u64, by: Holder) {
         self.unqueue(shard);
         let holders = &mut self.entry(shard).holders;
@@ -755,12 +756,12 @@ impl PendingShards {
         }
     }
 
-    /// When the first of the suspect shards has rested.
+    /// The earliest end of a suspect shard's backoff.
     pub(crate) fn rest_ends(&self) -> Option<Millis> {
         self.rests.first().copied()
     }
 
-    /// Forgets rests that are over.
+    /// Drops expired backoffs.
     pub(crate) fn end_rests(&mut self, now: Millis) {
         self.rests = self.rests.split_off(&now.plus(1));
     }

@@ -4,6 +4,6 @@
 pub(crate) struct QueuePosition {
     /// `None` while there is nothing to hand out.
     pub(crate) place: Option<u64>,
-    /// The earliest next one, once there was one: what was had is not given again.
+    /// The earliest position for re-entry, so that leaving the queue gains nothing.
     pub(crate) earliest: Option<u64>,
 }

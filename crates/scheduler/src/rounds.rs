@@ -10,7 +10,7 @@ use shared::ids::JobId;
 
 use crate::event::Owner;
 
-/// Where the last look at a line ended.
+/// The cursor of a round-robin scan.
 #[derive(Debug)]
 pub(crate) struct Round<T> {
     last: Option<T>,
@@ -23,8 +23,8 @@ impl<T> Default for Round<T> {
 }
 
 impl<T: Copy + Ord> Round<T> {
-    /// Up to `most` of the line from behind the last look on, and from the front again where the line
-    /// ends. All of a line that is not longer, in its order.
+    /// Up to `most` entries after the cursor, wrapping around. A queue of at most that length is returned
+    /// whole and in order.
     pub(crate) fn look(&mut self, line: &BTreeSet<T>, most: usize) -> Vec<T> {
         let last = self.last.filter(|_| line.len() > most);
         let behind = last.map_or(Bound::Unbounded, Bound::Excluded);
@@ -33,7 +33,7 @@ impl<T: Copy + Ord> Round<T> {
         self.note(rest.chain(before).take(most).copied().collect())
     }
 
-    /// The same from the end of the line to its front.
+    /// Like `look`, from back to front.
     pub(crate) fn look_back(&mut self, line: &BTreeSet<T>, most: usize) -> Vec<T> {
         let last = self.last.filter(|_| line.len() > most);
         let before = last.map_or(Bound::Unbounded, Bound::Excluded);
@@ -42,7 +42,7 @@ impl<T: Copy + Ord> Round<T> {
         self.note(rest.chain(behind).take(most).copied().collect())
     }
 
-    /// The next look begins where the line does.
+    /// Resets the cursor to the start.
     pub(crate) const fn restart(&mut self) {
         self.last = None;
     }
@@ -53,7 +53,7 @@ impl<T: Copy + Ord> Round<T> {
     }
 }
 
-/// Where a worker's last look at them ended that found nothing.
+/// A worker's cursors after its last unsuccessful scan of the jobs.
 #[derive(Debug, Default)]
 pub(crate) struct JobsRound {
     pub(crate) owners: Round<(u64, Owner)>,

@@ -46,21 +46,20 @@ use crate::watched::Watched;
 use membership::Farewell;
 use queues::Queues;
 
-/// A deadline that is noticed later than this was missed because the process stood still, in
-/// milliseconds.
+/// A deadline missed by more than this means that the process was stalled, in milliseconds.
 const STALL_MS: u64 = 3_000;
 
-/// After that workers have as long as it stood still, and at least this, to be heard: what they have
-/// said meanwhile has not been read.
+/// After a stall, timeouts are deferred for as long as it lasted and at least this long, because the messages
+/// that workers sent meanwhile are still unread.
 const MIN_HEARING_MS: u64 = 2 * BEAT_INTERVAL_MS;
 
-/// Decides which shard runs where, and whose result counts. See the crate.
+/// The state machine that assigns shards and accepts results. See the crate documentation.
 #[derive(Debug)]
 pub struct Scheduler {
     config: SchedulerConfig,
     nonces: Nonces,
     now: Millis,
-    /// Until then nobody is called lost or late.
+    /// No worker is declared lost or late before this time.
     hears_until: Millis,
     jobs: Watched<JobId, Job>,
     sessions: Watched<SessionId, Session>,
@@ -68,22 +67,22 @@ pub struct Scheduler {
     workers: BTreeMap<WorkerId, SessionId>,
     timers: Timers,
     uncommitted: Uncommitted,
-    /// Programs whose results are kept wait for room.
+    /// Storage quota state. Affected jobs that store results wait.
     no_room: QuotaExceeded,
     queues: Queues,
-    /// Where jobs with suspect shards, workers to clear and workers to relieve were last looked for.
+    /// Scan cursors for jobs with suspect shards, workers to clear, and workers to steal from.
     suspected_round: Round<JobId>,
     clearing_round: Round<(u64, SessionId)>,
     loaded_round: Round<(u64, SessionId)>,
-    /// The last look for work to be taken over found none; there is none before the next timer.
+    /// The last work-stealing scan found nothing; the next one waits for the timer.
     is_balanced: bool,
-    /// Where jobs of which more may be had were last looked for.
+    /// Scan cursor for jobs that can claim more shards.
     claiming_round: Round<JobId>,
-    /// Jobs with shards that were given to a second worker.
+    /// Jobs with speculative attempts.
     speculating: BTreeSet<JobId>,
-    /// Whose results need no check, of jobs that have them checked.
+    /// Device reputation, for cross-checked jobs.
     trust: Trust,
-    /// Draining sessions that may hold nothing since this step.
+    /// Draining sessions that may have become empty in this step.
     draining: BTreeSet<SessionId>,
     outbox: Outbox,
 }
@@ -116,21 +115,20 @@ impl Scheduler {
         }
     }
 
-    /// Goes on with what an earlier process knew of devices, or another server has learnt.
+    /// Merges reputation from an earlier process or another node.
     pub fn remember(&mut self, known: Reputation) {
         self.trust.remember(known);
     }
 
-    /// What was learnt of devices since this was last asked, for the next process. Nothing waits for it to be stored:
-    /// what is lost has to be proved anew.
+    /// Takes the reputation changes since the last call, for persisting. Nothing waits for that commit: lost
+    /// trust is simply earned again.
     pub fn take_reputation(&mut self) -> Reputation {
         self.trust.take_changes()
     }
 
-    /// Applies one event. `now` never goes back; equal inputs give equal effects in equal order.
+    /// Applies one event. `now` never goes back, and equal inputs give equal effects in equal order.
     ///
-    /// Events about sessions and jobs that are not known (any more) do nothing: they may have
-    /// crossed with the effect that ended them.
+    /// Events for unknown sessions and jobs are ignored: they may have raced with the effect that ended them.
     pub fn step(&mut self, now: Millis, event: Event) -> Vec<Effect> {
         self.now = self.now.max(now);
         self.note_stall();
@@ -149,28 +147,28 @@ impl Scheduler {
         self.outbox.take()
     }
 
-    /// When `Event::Tick` is due next; `None` while nothing waits for time.
+    /// The time of the next `Event::Tick`; `None` if no timer is set.
     pub fn next_deadline(&self) -> Option<Millis> {
         self.timers.next()
     }
 
-    /// What clients may know of a job that has not ended.
+    /// The client-visible state of a running job.
     pub fn job(&self, job: JobId) -> Option<JobView> {
         self.jobs.get(&job).map(|job| job.view(&self.queues.active))
     }
 
-    /// Of the last delta of a job that has not ended, stored or not; 0 for none.
+    /// Sequence number of a running job's last delta, committed or not; 0 for none.
     pub fn last_seq(&self, job: JobId) -> Option<u64> {
         self.jobs.get(&job).map(Job::last_seq)
     }
 
-    /// So much is not committed (more than `MAX_UNCOMMITTED_BYTES`) that results should be kept
-    /// from it until some of it is.
+    /// Backpressure signal: more than `MAX_UNCOMMITTED_BYTES` are uncommitted, so the caller should hold back
+    /// results.
     pub const fn is_congested(&self) -> bool {
         self.uncommitted.is_too_large()
     }
 
-    /// A job of which the store refuses even its end; the others go on.
+    /// A job for which the store rejects even the end. Other jobs continue.
     pub fn stuck_job(&self) -> Option<JobId> {
         self.uncommitted.stuck_job()
     }
@@ -203,7 +201,7 @@ impl Scheduler {
             .collect()
     }
 
-    /// What the workers that are connected or in grace can run.
+    /// Total capacity of the workers that are connected or in their grace period.
     pub fn capacity(&self) -> Capacity {
         let slots = self.sessions.values().map(|session| session.slots);
         Capacity {
@@ -217,8 +215,7 @@ impl Scheduler {
         self.uncommitted.bytes()
     }
 
-    /// How far each job is that has not ended, in order of their ids. Cheap: reducer states are left
-    /// out.
+    /// Progress of every running job, in ID order. Cheap, as it omits reducer states.
     pub fn progress(&self) -> impl Iterator<Item = (JobId, JobProgress)> + '_ {
         let jobs = self.jobs.iter();
         jobs.map(|(id, job)| (*id, job.progress(&self.queues.active)))
@@ -232,7 +229,7 @@ impl Scheduler {
         holder.map(|session| &session.worker)
     }
 
-    /// Shards that a session holds without result, those assigned first in front; `most` of them.
+    /// Up to `most` shards that a session holds without a result, oldest assignment first.
     pub fn held_shards(&self, session: SessionId, most: usize) -> Vec<HeldShard> {
         let Some(session) = self.sessions.get(&session) else {
             return Vec::new();

@@ -15,28 +15,28 @@ use crate::pending_shards::Lost;
 use crate::rounds::{JobsRound, Round};
 use crate::speed::{Latency, Speed};
 
-/// Attempts taken away whose results may still count; beyond them the oldest are forgotten. A
-/// worker keeps no more results than that.
+/// Maximum revoked attempts whose results may still count; the oldest are dropped first. A worker keeps no
+/// more results than this.
 const MAX_TAKEN: u32 = MAX_UNDISPOSED_RESULTS as u32;
 
-/// Leaves of which nothing is left and that are still recognised.
+/// Number of finished assignment batches that are still recognised.
 pub(crate) const MAX_CLOSED: usize = 64;
 
-/// Refusals in a row, without a result between, after which a worker is left alone for a while.
+/// Consecutive refusals, with no result between them, after which a worker is backed off.
 const MAX_REFUSALS: u32 = 8;
 
-/// First and longest time that such a worker is left alone, in milliseconds.
+/// Initial and maximum backoff for such a worker, in milliseconds.
 const PAUSE_MS: (u64, u64) = (1_000, 60_000);
 
-/// Part of a worker's capacity, in millionths.
+/// A worker's full capacity, in millionths.
 pub(crate) const FULL: u64 = 1_000_000;
 
-/// What a session has to do with one job.
+/// A session's state for one job.
 #[derive(Debug, Default)]
 pub(crate) struct Share {
-    /// Whose the job is.
+    /// The job's owner.
     pub(crate) owner: Owner,
-    /// Attempts with the worker.
+    /// Attempts that the worker holds.
     pub(crate) held: u32,
     pub(crate) speed: Speed,
     /// Attempts that it should hold at most, were this its only job; at least 1 once it holds any.
@@ -56,11 +56,11 @@ pub(crate) struct Run {
     pub(crate) attempt: AttemptId,
     pub(crate) job: JobId,
     pub(crate) slot: Slot,
-    /// For how long at least, in milliseconds.
+    /// Lower bound on its run time so far, in milliseconds.
     pub(crate) run_ms: u64,
 }
 
-/// A leaf of which nothing is left.
+/// A finished assignment batch.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Closed {
     nonce: Nonce,
@@ -70,7 +70,7 @@ pub(crate) struct Closed {
 }
 
 impl Closed {
-    /// What is answered to one more result of the leaf.
+    /// The disposition of a further result for this batch.
     pub(crate) const fn answer(self, index: u32) -> Disposition {
         if index >= self.attempts {
             Disposition::Refused
@@ -86,13 +86,13 @@ impl Closed {
 #[derive(Debug, Default)]
 pub(crate) struct Unproved {
     pub(crate) leaves: BTreeMap<Nonce, Vec<Held>>,
-    /// How many they are, as far as the worker says.
+    /// Their number, as reported by the worker.
     pub(crate) attempts: u32,
-    /// Beats since the worker was asked for its tickets.
+    /// Heartbeats since the worker was asked for its tickets.
     pub(crate) beats: u32,
 }
 
-/// Places in the scheduler's queues of workers.
+/// Positions in the scheduler's worker queues.
 #[derive(Debug, Default)]
 pub(crate) struct QueuePositions {
     pub(crate) idle: Option<u64>,
@@ -101,9 +101,9 @@ pub(crate) struct QueuePositions {
     pub(crate) free: Option<u64>,
     pub(crate) away: Option<u64>,
     pub(crate) is_reserved: bool,
-    /// Slots that count for work to be shared; 0 while it gets none.
+    /// Slots counted in the cluster's total; 0 while it gets no work.
     pub(crate) counted_slots: u32,
-    /// What is counted for owners.
+    /// The load charged to each owner.
     pub(crate) loads: Vec<(Owner, u64)>,
 }
 
@@ -115,25 +115,24 @@ pub(crate) struct Session {
     /// Attempts that the worker is willing to hold.
     pub(crate) limit: u32,
     pub(crate) is_connected: bool,
-    /// It may vanish without a shard's doing.
+    /// It may vanish through no fault of its shards.
     pub(crate) is_dozing: bool,
-    /// Left alone because it refused too much.
+    /// Backed off after too many refusals.
     pub(crate) is_paused: bool,
     /// Gets nothing until it holds nothing.
     pub(crate) is_clearing: bool,
     /// Gets nothing more, and ends when it holds nothing.
     pub(crate) is_draining: bool,
-    /// What it was given last is to run alone.
+    /// Its latest assignment must run alone.
     pub(crate) is_alone: bool,
     pub(crate) leaves: BTreeMap<Nonce, AssignmentBatch>,
     pub(crate) shares: BTreeMap<JobId, Share>,
     pub(crate) unproved: Unproved,
     pub(crate) latency: Latency,
-    /// Since when it has worked at what it holds: the last result, or the first assignment after
-    /// it held nothing.
+    /// Start of its current work: the last result, or the first assignment after being idle.
     pub(crate) busy_since: Millis,
     pub(crate) places: QueuePositions,
-    /// Where jobs were last looked for that it may run, and idle workers that may run what it holds.
+    /// Scan cursors for jobs that it may run, and for idle workers that may steal its attempts.
     pub(crate) jobs_round: JobsRound,
     pub(crate) takers_round: Round<(u64, SessionId)>,
     held: u32,
@@ -180,7 +179,7 @@ impl Session {
         self.slots = counted(slots);
     }
 
-    /// What a shard is told that it was lost with.
+    /// Describes this worker for blaming a shard for its loss.
     pub(crate) fn as_lost(&self) -> Lost<'_> {
         Lost {
             worker: &self.worker,
@@ -188,7 +187,7 @@ impl Session {
         }
     }
 
-    /// Its name, and what tells it from others.
+    /// Its worker ID and voter ID.
     pub(crate) const fn identity(&self) -> (&WorkerId, VoterId) {
         (&self.worker, self.voter)
     }
@@ -210,13 +209,13 @@ impl Session {
             .map(|(job, _)| *job)
     }
 
-    /// Attempts that it may be given beside those it has.
+    /// Remaining credit: the number of further attempts that it may be given.
     pub(crate) const fn room(&self) -> u32 {
         let has = self.held.saturating_add(self.unproved.attempts);
         self.limit.saturating_sub(has)
     }
 
-    /// Is draining, and nothing that it may still do matters.
+    /// Whether it is draining and has nothing outstanding.
     pub(crate) fn is_drained(&self) -> bool {
         self.is_draining
             && self.held == 0
@@ -229,7 +228,7 @@ impl Session {
         self.is_active() && (self.is_clearing || (self.is_alone && self.held > 0))
     }
 
-    /// Holds nothing, and could.
+    /// Whether it is active and holds nothing.
     pub(crate) const fn is_free(&self) -> bool {
         self.is_active() && self.held == 0 && self.unproved.attempts == 0
     }
@@ -242,7 +241,7 @@ impl Session {
             && self.held.saturating_add(self.unproved.attempts) < self.slots
     }
 
-    /// Keeps busy, but half of what it should hold is gone.
+    /// Whether it is busy but down to half its target queue, and so due for a refill.
     pub(crate) fn is_wanting(&self) -> bool {
         self.is_active()
             && !self.is_reserved()
@@ -265,8 +264,8 @@ impl Session {
         }
     }
 
-    /// Attempts that its slots run, as far as can be told: those that it says it has started, and the
-    /// oldest of the others. Beats are too rare to tell of short ones.
+    /// Best estimate of the attempts that are running: those reported as started, then the oldest others.
+    /// Heartbeats are too rare to report short ones.
     pub(crate) fn running(&self) -> BTreeSet<AttemptId> {
         let mut leaves: Vec<_> = self.leaves.iter().collect();
         leaves.sort_unstable_by_key(|(_, leaf)| leaf.serial);
@@ -281,7 +280,7 @@ impl Session {
         running.into_iter().map(|(attempt, _)| attempt).collect()
     }
 
-    /// What [`Session::running`] tells of, and for how long it has run.
+    /// The attempts of [`Session::running`], with their run times.
     pub(crate) fn runs(&self, now: Millis) -> Vec<Run> {
         let runs = self.running().into_iter().filter_map(|attempt| {
             let leaf = self.leaves.get(&attempt.nonce)?;
@@ -296,8 +295,8 @@ impl Session {
         runs.collect()
     }
 
-    /// How long an attempt that runs has done so at least, in milliseconds: it has begun before its
-    /// worker said so, and if nothing says when, then before the last result and after the assignment.
+    /// Lower bound on a running attempt's run time, in milliseconds. It started before its worker reported
+    /// it; without a report, the later of the last result and the assignment is used.
     fn run_ms(&self, leaf: &AssignmentBatch, slot: Slot, now: Millis) -> u64 {
         let at_latest = leaf.sent.max(self.busy_since);
         let said = slot.running_since().unwrap_or(at_latest);
@@ -309,7 +308,7 @@ impl Session {
         self.shares.values().map(Share::fill).sum()
     }
 
-    /// The slots that each of its jobs keeps busy, in millionths, with whose job it is.
+    /// The slots that each of its jobs occupies, in millionths, with the job's owner.
     pub(crate) fn loads(&self) -> impl Iterator<Item = (Owner, u64)> {
         let held = self.shares.values().filter(|share| share.held > 0);
         let slots = u64::from(self.slots);
@@ -331,7 +330,7 @@ impl Session {
         Some(total / u64::from(self.held.max(1)) * u64::from(self.queued()) / u64::from(self.slots))
     }
 
-    /// Adds a leaf whose attempts are with the worker.
+    /// Adds an assignment batch that the worker holds.
     pub(crate) fn add_leaf(&mut self, nonce: Nonce, leaf: AssignmentBatch, now: Millis) {
         if self.held == 0 {
             self.busy_since = now;
@@ -348,7 +347,7 @@ impl Session {
         self.leaves.insert(nonce, leaf);
     }
 
-    /// Takes a leaf out, to change several of its attempts; [`Session::put_leaf`] follows.
+    /// Removes a batch to change several of its attempts. Follow with [`Session::put_leaf`].
     pub(crate) fn take_leaf(&mut self, nonce: Nonce) -> Option<AssignmentBatch> {
         let leaf = self.leaves.remove(&nonce)?;
         self.held -= leaf.held();
@@ -356,7 +355,7 @@ impl Session {
         Some(leaf)
     }
 
-    /// Puts a leaf back, or forgets it if it is over. The caller has kept `Share::held` right.
+    /// Puts a batch back, or closes it if it is finished. The caller must have updated `Share::held`.
     pub(crate) fn put_leaf(&mut self, nonce: Nonce, leaf: AssignmentBatch) {
         if leaf.is_over() {
             self.close(nonce, &leaf);
@@ -368,7 +367,7 @@ impl Session {
         self.forget_oldest_taken();
     }
 
-    /// Changes what has become of an attempt.
+    /// Changes the state of an attempt.
     pub(crate) fn set_state(&mut self, attempt: AttemptId, state: SlotState) {
         let Some(mut leaf) = self.take_leaf(attempt.nonce) else {
             return;
@@ -384,7 +383,7 @@ impl Session {
         self.put_leaf(attempt.nonce, leaf);
     }
 
-    /// Forgets that a result of an attempt that was taken away would count.
+    /// Stops accepting a result for a revoked attempt.
     pub(crate) fn give_up(&mut self, attempt: AttemptId) {
         let slot = self
             .leaves
@@ -395,7 +394,7 @@ impl Session {
         }
     }
 
-    /// What is known of a leaf of which nothing is left.
+    /// Looks up a finished batch.
     pub(crate) fn closed(&self, nonce: Nonce) -> Option<Closed> {
         self.closed.iter().find(|it| it.nonce == nonce).copied()
     }
@@ -436,8 +435,7 @@ impl Session {
         }
     }
 
-    /// Counts a refusal. Gives the time to leave the worker alone, in milliseconds, if it has
-    /// refused too often in a row.
+    /// Counts a refusal. Returns the backoff in milliseconds after too many consecutive ones.
     pub(crate) fn note_refusal(&mut self) -> Option<u64> {
         self.refusals = self.refusals.saturating_add(1);
         let beyond = self.refusals.checked_sub(MAX_REFUSALS)?;

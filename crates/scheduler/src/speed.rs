@@ -11,10 +11,10 @@ const MEMORY_SHARDS: u64 = 8;
 /// No reported or measured time counts for more than this (a day), in microseconds.
 const MAX_SHARD_US: u64 = 86_400_000_000;
 
-/// Pieces need not be finer than this near the end of a job, in microseconds.
+/// Minimum batch duration near the end of a job, in microseconds.
 const FINEST_US: u64 = 10_000;
 
-/// The round trip is believed up to this, in milliseconds.
+/// Upper limit on a measured round trip, in milliseconds.
 const MAX_LATENCY_MS: u64 = 2_500;
 
 const QUEUED_LIMIT_US: u64 = MAX_QUEUED_SHARD_MS * 1000;
@@ -82,9 +82,9 @@ pub(crate) fn capacity(
     2 * u32::try_from(batch.min(MAX_ATTEMPTS_PER_LEAF as u64)).expect("a leaf's size fits u32")
 }
 
-/// How many of the `remaining` shards a worker with `slots` of `all_slots` should hold, so that
-/// something is left for the others. No piece is worth less than the round trip that it costs: where that is long because
-/// the server is busy, smaller ones would make it longer still.
+/// How many of the `remaining` shards a worker with `slots` of `all_slots` should hold, leaving work for the
+/// others. No batch is shorter than its round trip: if that is long because the server is busy, smaller
+/// batches would make it worse.
 pub(crate) fn guided(
     remaining: u64,
     (slots, all_slots): (u32, u64),

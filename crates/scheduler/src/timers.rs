@@ -7,31 +7,31 @@ use std::collections::{BTreeMap, BTreeSet};
 use shared::ids::{JobId, SessionId};
 use shared::time::Millis;
 
-/// What a deadline is for.
+/// The purpose of a deadline.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Timer {
     /// Deltas that were not stored are persisted again.
     Retry(JobId),
     /// Shards that a worker might have brought back are withheld no longer.
     Reclaim(JobId),
-    /// A suspect shard has rested.
+    /// A suspect shard's backoff ends.
     Rest(JobId),
-    /// It is looked whether anybody is left who could compile a job that others could not.
+    /// Check whether any device is left that might compile a job that others could not.
     Doubt(JobId),
-    /// Shards that take too long are looked for.
+    /// Check for stragglers.
     Speculate(JobId),
     /// A session without socket ends.
     Grace(SessionId),
     /// A lease may have run out.
     Lease(SessionId),
-    /// A worker that refused everything gets another chance.
+    /// The backoff of a worker that refused everything ends.
     Pause(SessionId),
     /// Idle workers look again for queued work elsewhere.
     Balance,
 }
 
 impl Timer {
-    /// Comes due where a worker was not heard of in time.
+    /// Whether it fires because a worker was silent for too long.
     pub(crate) const fn is_of_silence(self) -> bool {
         match self {
             Self::Grace(_) | Self::Lease(_) => true,

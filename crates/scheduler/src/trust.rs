@@ -18,64 +18,63 @@ use shared::ids::WorkerId;
 
 use crate::event::Profile;
 
-/// Confirmed answers in a row from which on a device is trusted.
+/// Consecutive confirmed results after which a device is trusted.
 const ENOUGH: u32 = 10;
-/// What was checked speaks for so many times as much work, as shards of one job differ.
+/// Checked work vouches for this multiple of itself, because shards of one job vary.
 const WORK_FACTOR: u64 = 2;
-/// A device is let in no more with so many strikes.
+/// Strikes at which a device is banned.
 const LAST_STRIKE: u32 = 3;
-/// So many answers that others have confirmed since the last strike take one back: every memory errs in the end.
+/// This many confirmed results since the last strike remove one, because any hardware errs eventually.
 const AMENDS: u32 = 1_000;
-/// Devices that are remembered. Beyond them what speaks for or against each is halved, and those are forgotten of which
-/// nothing is left.
+/// Maximum devices remembered. Beyond it, all counts are halved and entries that reach zero are dropped.
 const MAX_KNOWN: usize = 1 << 16;
-/// What a share of checks is a part of.
+/// The denominator of check rates.
 pub(crate) const ALL: u32 = 10_000;
 
-/// Answers of one kind: trust in some says nothing of others.
+/// The scope of trust. Trust in one scope says nothing about another.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub struct TrustScope {
-    /// Whose they are.
+    /// The device.
     pub profile: Profile,
-    /// How it calculated ([`crate::VoterId::class`]).
+    /// Its numeric class ([`crate::VoterId::class`]).
     pub class: u64,
-    /// What the program was written in.
+    /// The program's language.
     pub language: Language,
 }
 
-/// What speaks for answers of a kind: those in a row that others have confirmed.
+/// Evidence of trust in one scope: consecutive confirmed results.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub struct Proof {
-    /// How many.
+    /// Number of results.
     pub answers: u32,
-    /// What such shards usually take, summed up, in microseconds.
+    /// Sum of the typical run times of those shards, in microseconds.
     pub work_us: u64,
 }
 
-/// What speaks against a device.
+/// A device's strikes.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Strikes {
-    /// Jobs in which it was refuted.
+    /// Jobs in which it was outvoted.
     pub count: u32,
-    /// Answers that others have confirmed since the last of them.
+    /// Confirmed results since the last strike.
     pub confirmed: u32,
-    /// As which it was refuted last; `None` only where there is no strike.
+    /// The worker ID under which it was last outvoted; `None` only if there is no strike.
     pub worker: Option<WorkerId>,
 }
 
 impl Strikes {
-    /// As which a device was refuted that is to be let in no more.
+    /// The worker ID of the last strike, if the device has enough strikes to be banned.
     pub fn is_out(&self) -> Option<&WorkerId> {
         self.worker.as_ref().filter(|_| self.count >= LAST_STRIKE)
     }
 }
 
-/// What is known of devices and is to outlast the process. An entry with a count of 0 is to be forgotten.
+/// Device reputation to be persisted. An entry with a count of 0 means deletion.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Reputation {
-    /// For them.
+    /// Trust earned, by scope.
     pub proofs: BTreeMap<TrustScope, Proof>,
-    /// Against them.
+    /// Strikes, by device.
     pub strikes: BTreeMap<Profile, Strikes>,
 }
 
@@ -85,13 +84,13 @@ impl Reputation {
         self.proofs.is_empty() && self.strikes.is_empty()
     }
 
-    /// Takes in what was learnt later.
+    /// Merges later entries over these.
     pub fn update(&mut self, later: Self) {
         self.proofs.extend(later.proofs);
         self.strikes.extend(later.strikes);
     }
 
-    /// Takes out so many entries at most, strikes first.
+    /// Removes up to `most` entries, strikes first.
     pub fn split_off(&mut self, most: usize) -> Self {
         let strikes: BTreeMap<_, _> = std::iter::from_fn(|| self.strikes.pop_first())
             .take(most)
@@ -105,11 +104,11 @@ impl Reputation {
     }
 }
 
-/// See the module.
+/// Device reputation, and the random source for sampling.
 #[derive(Debug)]
 pub(crate) struct Trust {
     known: Reputation,
-    /// What has changed since it was last told.
+    /// Entries changed since the last `take_changes`.
     changed_proofs: BTreeSet<TrustScope>,
     changed_strikes: BTreeSet<Profile>,
     seed: [u8; 32],
@@ -118,7 +117,7 @@ pub(crate) struct Trust {
 }
 
 impl Trust {
-    /// `seed` is secret: who knew the lots would lie where nobody looks.
+    /// `seed` must be secret, or a device could lie only on results that are not sampled.
     pub(crate) fn new(seed: [u8; 32]) -> Self {
         Self {
             known: Reputation::default(),
@@ -130,14 +129,14 @@ impl Trust {
         }
     }
 
-    /// Goes on with what another process knows.
+    /// Merges reputation from another process.
     pub(crate) fn remember(&mut self, known: Reputation) {
         self.known.update(known);
         self.known.proofs.retain(|_, proof| proof.answers > 0);
         self.known.strikes.retain(|_, strikes| strikes.count > 0);
     }
 
-    /// What has changed since this was last asked.
+    /// Takes the changes since the last call.
     pub(crate) fn take_changes(&mut self) -> Reputation {
         let proofs = std::mem::take(&mut self.changed_proofs).into_iter();
         let strikes = std::mem::take(&mut self.changed_strikes).into_iter();
@@ -150,10 +149,11 @@ impl Trust {
         }
     }
 
-    /// How many answers of a device need no check until the next one is drawn, where `share` of [`ALL`] are of the most
-    /// trusted, and shards of the job take `shard_us`; `None` for a stranger, of which each is checked.
+    /// Number of a device's results to leave unchecked before the next sample. `share` of [`ALL`] is the
+    /// check rate for the most trusted devices, and `shard_us` the job's shard run time. `None` for an
+    /// untrusted device, whose results are all checked.
     ///
-    /// Whoever has taken in fewer may ask anew, as lots know nothing of each other.
+    /// The distribution is memoryless, so a caller that has used only part of the number may draw again.
     pub(crate) fn spared(&mut self, skill: TrustScope, shard_us: u64, share: u16) -> Option<u64> {
         let confirmed = self.answers_for(skill, shard_us);
         if confirmed < ENOUGH {
@@ -165,12 +165,12 @@ impl Trust {
         Some((lot.ln() / (-checked).ln_1p()) as u64)
     }
 
-    /// Whether a device has proved itself for shards that take so long.
+    /// Whether a device is trusted for shards of this run time.
     pub(crate) fn trusts(&self, skill: TrustScope, shard_us: u64) -> bool {
         self.answers_for(skill, shard_us) >= ENOUGH
     }
 
-    /// Answers that speak for others that take `shard_us`.
+    /// Confirmed results that count towards trust for shards of `shard_us`.
     fn answers_for(&self, skill: TrustScope, shard_us: u64) -> u32 {
         let Some(proof) = self.known.proofs.get(&skill) else {
             return 0;
@@ -180,7 +180,7 @@ impl Trust {
         of_such_work.min(proof.answers)
     }
 
-    /// Others have given the same answer to a shard of a job whose shards take `shard_us`.
+    /// Records a confirmed result in a job whose shards take `shard_us`.
     pub(crate) fn confirm(&mut self, skill: TrustScope, shard_us: u64) {
         let proof = self.known.proofs.entry(skill).or_default();
         proof.answers = proof.answers.saturating_add(1);
@@ -198,7 +198,7 @@ impl Trust {
         }
     }
 
-    /// Others that calculate like it have agreed on another answer. Gives all that spoke for the device.
+    /// Resets the trust of a device that was outvoted within its numeric class. Returns the lost evidence.
     pub(crate) fn refute(&mut self, profile: Profile) -> Vec<(TrustScope, Proof)> {
         let lost: Vec<_> = self.proofs_of(profile).collect();
         for (skill, _) in &lost {
@@ -207,14 +207,14 @@ impl Trust {
         lost
     }
 
-    /// Nothing speaks for such answers any more.
+    /// Resets trust in one scope.
     pub(crate) fn doubt(&mut self, skill: TrustScope) {
         if self.known.proofs.remove(&skill).is_some() {
             self.changed_proofs.insert(skill);
         }
     }
 
-    /// It was not the device's fault.
+    /// Restores trust that a device lost through no fault of its own.
     pub(crate) fn restore(&mut self, lost: Vec<(TrustScope, Proof)>) {
         for (skill, lost) in lost {
             let proof = self.known.proofs.entry(skill).or_default();
@@ -224,7 +224,8 @@ impl Trust {
         }
     }
 
-    /// A device was refuted in a job, as `worker`, for which the job is not to blame. How many strikes it has.
+    /// Gives a strike to a device that was outvoted, as `worker`, in a job that was not at fault. Returns its
+    /// strike count.
     pub(crate) fn strike(&mut self, profile: Profile, worker: &WorkerId) -> u32 {
         let strikes = self.known.strikes.entry(profile).or_default();
         let count = strikes.count + 1;
@@ -240,7 +241,7 @@ impl Trust {
         count
     }
 
-    /// A strike counts no more.
+    /// Removes one strike.
     pub(crate) fn take_back_strike(&mut self, profile: Profile) {
         if let Some(strikes) = self.known.strikes.get_mut(&profile) {
             strikes.count -= 1;
@@ -251,20 +252,20 @@ impl Trust {
         }
     }
 
-    /// An operator lets the device in again. It has to prove itself like any other.
+    /// Clears a device's strikes. It must earn trust like any other.
     pub(crate) fn pardon(&mut self, profile: Profile) {
         if self.known.strikes.remove(&profile).is_some() {
             self.changed_strikes.insert(profile);
         }
     }
 
-    /// Jobs in which a device was refuted, and that count against it.
+    /// Number of a device's strikes.
     pub(crate) fn strikes(&self, profile: Profile) -> u32 {
         let strikes = self.known.strikes.get(&profile);
         strikes.map_or(0, |strikes| strikes.count)
     }
 
-    /// What speaks for a device: its answers of any kind that others have confirmed.
+    /// A device's confirmed results across all scopes.
     pub(crate) fn confirmed(&self, profile: Profile) -> u32 {
         let own = self.proofs_of(profile);
         own.fold(0, |sum, (_, proof)| sum.saturating_add(proof.answers))
@@ -281,7 +282,7 @@ impl Trust {
             .map(|(skill, proof)| (*skill, *proof))
     }
 
-    /// Whether a device was refuted and has not proved itself since.
+    /// Whether a device has a strike and has not earned trust again since.
     pub(crate) fn is_on_probation(&self, profile: Profile) -> bool {
         let strikes = self.known.strikes.get(&profile);
         strikes.is_some_and(|strikes| strikes.confirmed < ENOUGH)

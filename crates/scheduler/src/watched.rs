@@ -21,7 +21,7 @@ impl<K, V> Default for Watched<K, V> {
     }
 }
 
-/// Reading notes nothing.
+/// Reading marks nothing as changed.
 impl<K, V> Deref for Watched<K, V> {
     type Target = BTreeMap<K, V>;
 
@@ -31,7 +31,7 @@ impl<K, V> Deref for Watched<K, V> {
 }
 
 impl<K: Copy + Ord, V> Watched<K, V> {
-    /// One of them to be changed, and noted.
+    /// Mutable access that marks the entry as changed.
     pub(crate) fn change(&mut self, id: K) -> Option<&mut V> {
         let found = self.all.get_mut(&id);
         if found.is_some() {
@@ -40,7 +40,7 @@ impl<K: Copy + Ord, V> Watched<K, V> {
         found
     }
 
-    /// One of them for bookkeeping on which neither its place in a line nor what is stored depends.
+    /// Mutable access without marking, for bookkeeping that affects neither queue position nor stored state.
     pub(crate) fn unnoted(&mut self, id: K) -> Option<&mut V> {
         self.all.get_mut(&id)
     }
@@ -55,7 +55,7 @@ impl<K: Copy + Ord, V> Watched<K, V> {
         self.all.remove(&id)
     }
 
-    /// Looks at what has changed; it stays noted.
+    /// Visits the changed entries, which stay marked.
     pub(crate) fn for_each_changed(&mut self, mut look: impl FnMut(&mut V)) {
         let Self { all, changed } = self;
         for id in &*changed {
@@ -65,13 +65,13 @@ impl<K: Copy + Ord, V> Watched<K, V> {
         }
     }
 
-    /// One that has changed, no longer noted.
+    /// Takes one changed entry and clears its mark.
     pub(crate) fn pop_changed(&mut self) -> Option<(K, &mut V)> {
         let id = self.changed.pop_first()?;
         self.all.get_mut(&id).map(|found| (id, found))
     }
 
-    /// One whose changes are dealt with here and now.
+    /// Mutable access that clears the mark, for callers that handle the changes at once.
     pub(crate) fn settle(&mut self, id: K) -> Option<&mut V> {
         self.changed.remove(&id);
         self.all.get_mut(&id)

@@ -5,13 +5,13 @@ use std::path::PathBuf;
 
 #[derive(Debug, clap::Args)]
 pub(crate) struct Args {
-    /// Listen on this port; by default on 8080, or another that is free.
+    /// Port to listen on (default: 8080, or any free port).
     #[arg(long)]
     pub(crate) port: Option<u16>,
-    /// Keep keys and jobs here; by default in target/demo-data.
+    /// Directory for keys and jobs (default: target/demo-data).
     #[arg(long)]
     pub(crate) data_dir: Option<PathBuf>,
-    /// End when pi is known instead of staying up.
+    /// Exit after computing pi instead of staying up.
     #[arg(long)]
     pub(crate) once: bool,
 }

@@ -16,7 +16,7 @@ const FILE: &str = "demo.env";
 pub(super) struct Keys(Vec<(String, String)>);
 
 impl Keys {
-    /// The keys in `data_dir`; made there if there are none.
+    /// Loads the keys from `data_dir`, generating them if they are missing.
     ///
     /// # Errors
     /// They cannot be made, read or written, or one is missing.

@@ -27,7 +27,7 @@ const USUAL_PORT: u16 = 8080;
 const TABS: usize = 2;
 const WATCH_EVERY: Duration = Duration::from_millis(500);
 
-/// The whole system at work. The programs must be built.
+/// Runs the demo. The binaries must be built first.
 #[derive(Debug, Parser)]
 struct Cli {
     #[command(flatten)]

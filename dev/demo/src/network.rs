@@ -2,8 +2,8 @@
 
 use std::net::{IpAddr, Ipv4Addr, UdpSocket};
 
-/// Which of our addresses the system would use towards the internet; `None` without a network.
-/// Nothing is sent: "connecting" a UDP socket only chooses a route.
+/// The local address of the default route; `None` without a network. Nothing is sent: "connecting" a UDP
+/// socket only chooses a route.
 pub(super) fn outward_address() -> Option<IpAddr> {
     const DOCUMENTATION: (Ipv4Addr, u16) = (Ipv4Addr::new(192, 0, 2, 1), 9);
     let socket = UdpSocket::bind((Ipv4Addr::UNSPECIFIED, 0)).ok()?;

@@ -8,7 +8,7 @@ use indicatif::{ProgressBar, ProgressStyle};
 use serde_json::{Value, json};
 use testkit::{ApiClient, artifacts};
 
-/// Points that are thrown, and by one shard.
+/// Total sample points, and points per shard.
 const POINTS: u64 = 2_000_000_000;
 const POINTS_PER_SHARD: u64 = 10_000_000;
 const LOOK_EVERY: Duration = Duration::from_millis(150);
@@ -39,7 +39,7 @@ pub(super) async fn compute(api: &ApiClient) -> Result<()> {
     Ok(())
 }
 
-/// A sharded job is cut only where at least two slots are connected.
+/// Waits for two slots, without which a sharded job is downgraded to a single run.
 async fn wait_for_slots(api: &ApiClient) -> Result<()> {
     let has_slots = || Ok::<_, anyhow::Error>(api.workers()?["totalSlots"].as_u64() >= Some(2));
     if !has_slots()? {

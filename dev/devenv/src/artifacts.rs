@@ -4,7 +4,7 @@ use std::path::{Path, PathBuf};
 
 use anyhow::{Context, Result, ensure};
 
-/// The root of the repository: of the one that cargo runs this in, which need not be where it was built.
+/// The root of the checkout that cargo runs this in, which need not be where it was built.
 ///
 /// # Panics
 /// If it has been moved away since.
@@ -16,7 +16,7 @@ pub fn root() -> PathBuf {
     root.expect("a crate lies in the workspace").into()
 }
 
-/// The folder `target/<profile>` that the running test or tool was built into.
+/// The `target/<profile>` directory of the running test or tool.
 fn profile_dir() -> Result<PathBuf> {
     let me = std::env::current_exe()?;
     let mut folders = me.ancestors().skip(1);
@@ -27,7 +27,7 @@ fn profile_dir() -> Result<PathBuf> {
         .into())
 }
 
-/// The folder that cargo builds into.
+/// Cargo's target directory.
 ///
 /// # Errors
 /// This program was not built by cargo.
@@ -37,12 +37,12 @@ pub fn target_dir() -> Result<PathBuf> {
     Ok(target.into())
 }
 
-/// The folder in `target` with packages that machines of the tests install.
+/// The directory in `target` with the packages that test machines install.
 pub fn packages_folder(target: &Path) -> PathBuf {
     target.join("packages")
 }
 
-/// The folder in `target` with a Debian that has nothing but a web server and what building needs.
+/// The directory in `target` with a Debian root that has only a web server and build tools.
 ///
 /// # Errors
 /// It has not been made.
@@ -52,7 +52,7 @@ pub fn clean_debian() -> Result<PathBuf> {
     Ok(folder)
 }
 
-/// Where it is made.
+/// The directory in which that root is created.
 pub fn clean_debian_folder(target: &Path) -> PathBuf {
     target.join("clean-debian")
 }
@@ -77,7 +77,7 @@ pub fn wasm_program(name: &str) -> Result<PathBuf> {
 /// The accessibility checker of the browser tests (npm's `axe-core`): MPL-2.0, never shipped.
 pub const AXE_VERSION: &str = "4.14.1";
 
-/// The folder in `target` that it is fetched into.
+/// The directory in `target` that it is downloaded to.
 pub fn axe_folder(target: &Path) -> PathBuf {
     target.join(format!("axe-core-{AXE_VERSION}"))
 }
@@ -93,13 +93,12 @@ pub fn axe() -> Result<PathBuf> {
     )
 }
 
-/// The folder in `target` with the tools of the client in Python: a virtual environment.
+/// The virtual environment in `target` with the Python client's tools.
 pub fn python_client_folder(target: &Path) -> PathBuf {
     target.join("python-client")
 }
 
-/// The folder in `target` for a Caddy that Debian does not have yet: one that keeps sockets when it is
-/// reloaded.
+/// The directory in `target` for a newer Caddy than Debian's, which keeps sockets across a reload.
 pub fn newer_caddy_folder(target: &Path) -> PathBuf {
     target.join("newer-caddy")
 }

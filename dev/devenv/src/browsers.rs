@@ -10,12 +10,11 @@ pub enum BrowserKind {
     Chromium,
     /// Firefox, by WebDriver BiDi.
     Firefox,
-    /// The small browser that comes with WebKitGTK, by WebDriver. It needs a display, and tells nothing
-    /// of its console.
+    /// WebKitGTK's MiniBrowser, over WebDriver. It needs a display and does not expose its console.
     WebKit,
 }
 
-/// Where a browser may be.
+/// Possible locations of a browser.
 struct Installation {
     /// The environment variable that names another.
     variable: &'static str,
@@ -66,7 +65,7 @@ impl BrowserKind {
         installation.find()
     }
 
-    /// What to say where there is none.
+    /// The installation hint for a missing browser.
     pub fn how_to_get(self) -> &'static str {
         match self {
             Self::Chromium => "install Chromium or Chrome, or set CHROMIUM to its path",

@@ -16,8 +16,8 @@ pub fn is_root() -> bool {
     rustix::process::geteuid().is_root()
 }
 
-/// Keeps from a cargo that is started what another told us of the package that we belong to. Build scripts look at
-/// that, ring's among them, and would have what is compiled already compiled again.
+/// Removes the package variables that the parent cargo set from a child cargo. Build scripts such as ring's
+/// track them and would trigger rebuilds.
 pub fn forget_package(cargo: &mut Command) {
     for (name, _) in std::env::vars_os() {
         let text = name.to_string_lossy();
@@ -27,7 +27,7 @@ pub fn forget_package(cargo: &mut Command) {
     }
 }
 
-/// The folder of PostgreSQL's programs where Debian puts them, those of the newest version.
+/// The directory of the newest PostgreSQL binaries, in Debian's layout.
 pub fn postgres_programs() -> Option<PathBuf> {
     let versions = std::fs::read_dir("/usr/lib/postgresql").ok()?;
     let programs = versions

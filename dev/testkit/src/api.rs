@@ -14,12 +14,12 @@ use ureq::http::Method;
 const CALL_LIMIT: Duration = Duration::from_secs(30);
 const POLL: Duration = Duration::from_millis(50);
 
-/// An answer as it came.
+/// A raw HTTP response.
 #[derive(Debug)]
 pub struct Answer {
     /// HTTP status.
     pub status: u16,
-    /// The body; null where it is no JSON.
+    /// The body; null if it is not JSON.
     pub body: Value,
 }
 
@@ -46,7 +46,7 @@ impl ApiClient {
         self.0.host().as_str()
     }
 
-    /// GET `path`, whatever the answer.
+    /// GET `path`, accepting any status.
     ///
     /// # Errors
     /// The server cannot be reached.
@@ -54,7 +54,7 @@ impl ApiClient {
         self.ask(Method::GET, path, None)
     }
 
-    /// The same for an answer that is no JSON; its text.
+    /// GET `path` and return the body as text.
     ///
     /// # Errors
     /// The server cannot be reached.
@@ -64,7 +64,7 @@ impl ApiClient {
         )?)
     }
 
-    /// POST `body` to `path`, whatever the answer.
+    /// POST `body` to `path`, accepting any status.
     ///
     /// # Errors
     /// The server cannot be reached.
@@ -72,7 +72,7 @@ impl ApiClient {
         self.ask(Method::POST, path, Some(body))
     }
 
-    /// DELETE `path`, whatever the answer.
+    /// DELETE `path`, accepting any status.
     ///
     /// # Errors
     /// The server cannot be reached.
@@ -89,10 +89,10 @@ impl ApiClient {
         })
     }
 
-    /// Makes an invite; the answer as `docs/API.md` describes it.
+    /// Creates an invite and returns the response (see `docs/API.md`).
     ///
     /// # Errors
-    /// A refusal, or the server cannot be reached.
+    /// The request is rejected, or the server cannot be reached.
     pub fn invite(&self) -> Result<Value> {
         expect(201, self.post("/api/invites/worker", &json!({}))?)
     }
@@ -100,7 +100,7 @@ impl ApiClient {
     /// Makes an invite and returns its full link.
     ///
     /// # Errors
-    /// A refusal, or the server cannot be reached.
+    /// The request is rejected, or the server cannot be reached.
     pub fn invite_url(&self) -> Result<String> {
         let invite = self.invite()?;
         let url = invite["inviteUrl"].as_str();
@@ -110,15 +110,15 @@ impl ApiClient {
     /// Submits a script and returns the job's id.
     ///
     /// # Errors
-    /// A refusal, or the server cannot be reached.
+    /// The request is rejected, or the server cannot be reached.
     pub fn run_js(&self, body: &Value) -> Result<String> {
         job_id(&expect(201, self.post("/api/jobs/run-js", body)?)?)
     }
 
-    /// Submits what a client of ours would, and returns the job's id.
+    /// Submits a typed request and returns the job's id.
     ///
     /// # Errors
-    /// A refusal, or the server cannot be reached.
+    /// The request is rejected, or the server cannot be reached.
     pub fn submit(&self, request: &RunJsRequest) -> Result<String> {
         self.run_js(&serde_json::to_value(request)?)
     }
@@ -135,7 +135,7 @@ impl ApiClient {
     /// Submits an addition and returns the job's id.
     ///
     /// # Errors
-    /// A refusal, or the server cannot be reached.
+    /// The request is rejected, or the server cannot be reached.
     pub fn add(&self, a: i64, b: i64) -> Result<String> {
         job_id(&expect(
             201,
@@ -143,18 +143,18 @@ impl ApiClient {
         )?)
     }
 
-    /// The job's state; the answer as `docs/API.md` describes it.
+    /// The job's state (see `docs/API.md`).
     ///
     /// # Errors
-    /// A refusal, or the server cannot be reached.
+    /// The request is rejected, or the server cannot be reached.
     pub fn job(&self, id: &str) -> Result<Value> {
         expect(200, self.get(&format!("/api/jobs/{id}"))?)
     }
 
-    /// The connected workers; the answer as `docs/API.md` describes it.
+    /// The connected workers (see `docs/API.md`).
     ///
     /// # Errors
-    /// A refusal, or the server cannot be reached.
+    /// The request is rejected, or the server cannot be reached.
     pub fn workers(&self) -> Result<Value> {
         expect(200, self.get("/api/workers")?)
     }

@@ -23,7 +23,7 @@ const DELETE_KEY: &str = "\u{e017}";
 /// into the context that they belong to.
 type Consoles = Arc<Mutex<HashMap<String, Console>>>;
 
-/// A Firefox that listens. Clones share it.
+/// A connected Firefox. Clones share the connection.
 #[derive(Debug, Clone)]
 pub(crate) struct BidiBrowser {
     connection: Connection,
@@ -80,7 +80,7 @@ impl BidiBrowser {
         self.connection.call(None, method, params).await
     }
 
-    /// Files what is printed under the tab it came from.
+    /// Routes console output to the tab that it came from.
     async fn sort_events(self, mut events: mpsc::UnboundedReceiver<Event>) {
         while let Some(Event { method, params, .. }) = events.recv().await {
             let console_of = |context: &Value| {
@@ -171,7 +171,7 @@ impl BidiTab {
         Ok(())
     }
 
-    /// A picture of what is in view, as PNG in base64.
+    /// A screenshot of the viewport, as base64 PNG.
     pub(crate) async fn screenshot(&self) -> Result<String> {
         let answer = self
             .call("browsingContext.captureScreenshot", json!({}))
@@ -197,7 +197,7 @@ fn line(entry: &Value) -> ConsoleLine {
     }
 }
 
-/// A value as JSON has it: what BiDi says of it is left out, and what JSON cannot say is null.
+/// Converts a BiDi remote value to plain JSON, with null for values that JSON cannot represent.
 fn plain(remote: &Value) -> Value {
     let value = &remote["value"];
     match remote["type"].as_str() {

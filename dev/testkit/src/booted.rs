@@ -71,7 +71,7 @@ pub struct BootedMachine {
     _folder: TempDir,
 }
 
-/// What a program said, and whether it ended well.
+/// The output and status of a finished command.
 #[derive(Debug, Clone)]
 pub struct Said {
     /// Exit status 0.
@@ -83,7 +83,7 @@ pub struct Said {
 }
 
 impl BootedMachine {
-    /// Starts one with the files of this machine.
+    /// Boots one from the host's files.
     ///
     /// # Errors
     /// We are not root, or this system does not allow it.
@@ -91,7 +91,7 @@ impl BootedMachine {
         Self::boot_from(Path::new("/"))
     }
 
-    /// Starts one with the files below a folder, which stay as they are.
+    /// Boots one from the files under a directory, which stay unchanged.
     ///
     /// # Errors
     /// As [`Self::boot`].
@@ -185,12 +185,13 @@ impl BootedMachine {
         Ok(said.stdout)
     }
 
-    /// One of its files, under a name that it has here.
+    /// The host path of one of its files.
     pub fn file(&self, path: &str) -> PathBuf {
         PathBuf::from(format!("/proc/{}/root{path}", self.init))
     }
 
-    /// Moves this thread, and what it starts from now on, into the machine's network. Files stay those of here.
+    /// Moves this thread and its future children into the machine's network namespace. The file system stays
+    /// the host's.
     ///
     /// # Errors
     /// Those of the system.
@@ -216,7 +217,7 @@ fn child_of(parent: u32) -> Option<u32> {
     children.split_whitespace().next()?.parse().ok()
 }
 
-/// Asks until there is an answer, for as long as a machine may take to start.
+/// Polls until there is a value, up to the boot timeout.
 fn wait_until<T>(mut ask: impl FnMut() -> Option<T>) -> Option<T> {
     let start = Instant::now();
     while start.elapsed() < START_LIMIT {

@@ -24,10 +24,10 @@ use crate::{chromium, firefox, webkit};
 
 const START_LIMIT: Duration = Duration::from_secs(60);
 const STOP_GRACE: Duration = Duration::from_secs(5);
-/// Time between two looks at what processes have used, which is lost with those that end in between.
+/// CPU sampling interval. Usage of processes that exit between samples is lost.
 const LOOK: Duration = Duration::from_millis(50);
 
-/// What starts a browser, and how to learn where it listens then.
+/// The command that starts a browser, and how to discover its address.
 fn command(
     kind: BrowserKind,
     program: &Path,
@@ -80,8 +80,8 @@ impl Browser {
         Self::launch_with(kind, &[], &[]).await
     }
 
-    /// Like [`Browser::launch`], with more flags on its command line, and variables in its environment. What other
-    /// browsers have flags for, Firefox has settings for, such as `"privacy.resistFingerprinting", true`.
+    /// Like [`Browser::launch`], with extra flags and environment variables. For Firefox the flags are
+    /// preferences, such as `"privacy.resistFingerprinting", true`.
     ///
     /// # Errors
     /// As [`Browser::launch`].
@@ -175,7 +175,7 @@ impl Browser {
         self.process.id()
     }
 
-    /// How much of one processor its living processes use, on average over `window`.
+    /// Average CPU usage of its live processes over `window`, as a share of one core.
     ///
     /// # Errors
     /// The system does not tell.
@@ -187,7 +187,7 @@ impl Browser {
         Ok(used.as_secs_f64() / started.elapsed().as_secs_f64())
     }
 
-    /// Processor time that it uses within `window`, also in processes that end meanwhile.
+    /// CPU time used within `window`, including by processes that exit meanwhile.
     ///
     /// # Errors
     /// The system does not tell.
@@ -203,7 +203,7 @@ impl Browser {
         Ok(used)
     }
 
-    /// Stops all of it for a time, as a device that sleeps.
+    /// Suspends all its processes for a while, like a sleeping device.
     ///
     /// # Errors
     /// It has ended.
@@ -211,7 +211,7 @@ impl Browser {
         Ok(self.process.freeze_group(time)?)
     }
 
-    /// Where its profile lies.
+    /// Its profile directory.
     pub fn profile(&self) -> &Path {
         self.profile.path()
     }

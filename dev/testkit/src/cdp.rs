@@ -14,10 +14,10 @@ use crate::connection::{Connection, Event, lock, text};
 use crate::console::{Console, ConsoleLine, address, as_text};
 use crate::requests::Requests;
 
-/// Parameters of a call, made anew for each.
+/// A function that builds a call's parameters.
 type Params = fn() -> Value;
 
-/// What makes a session tell what it prints and throws.
+/// Calls that enable console and exception events in a session.
 const WATCH: &[(&str, Params)] = &[
     ("Runtime.enable", || json!({})),
     ("Log.enable", || json!({})),
@@ -35,7 +35,7 @@ struct Records {
 /// What belongs to which tab: sessions of a tab and of the workers and frames in it.
 type Tabs = Arc<Mutex<HashMap<String, Records>>>;
 
-/// A Chromium that listens. Clones share it.
+/// A connected Chromium. Clones share the connection.
 #[derive(Debug, Clone)]
 pub(crate) struct CdpBrowser {
     connection: Connection,
@@ -92,7 +92,7 @@ impl CdpBrowser {
         self.connection.call(None, method, params).await
     }
 
-    /// Attaches to what appears inside tabs, and files what is printed under the tab it came from.
+    /// Attaches to new targets inside tabs, and routes console output to the tab that it came from.
     async fn sort_events(self, mut events: mpsc::UnboundedReceiver<Event>) {
         while let Some(event) = events.recv().await {
             let Some(session) = event.session.as_deref() else {
@@ -142,7 +142,7 @@ pub(crate) struct CdpTab {
 }
 
 impl CdpTab {
-    /// Tells the frame that came last, without waiting for an answer.
+    /// Sends a call to the most recent frame without waiting for the response.
     pub(crate) fn notify_frame(&self, method: &str, params: Value) -> Result<()> {
         let frame = self.inside("iframe")?;
         self.connection.notify(Some(&frame), method, params);
@@ -160,7 +160,7 @@ impl CdpTab {
         session.with_context(|| format!("no {kind} has a session of its own"))
     }
 
-    /// Notes what the tab asks of the network from here on.
+    /// Starts recording the tab's network requests.
     pub(crate) async fn watch_requests(&self) -> Result<()> {
         self.records.requests.watch();
         self.call("Network.enable", json!({})).await?;
@@ -236,7 +236,7 @@ impl CdpTab {
         Ok(())
     }
 
-    /// A picture of what is in view, as PNG in base64.
+    /// A screenshot of the viewport, as base64 PNG.
     pub(crate) async fn screenshot(&self) -> Result<String> {
         let params = json!({"format": "png", "captureBeyondViewport": false});
         text(&self.call("Page.captureScreenshot", params).await?, "data")
@@ -251,12 +251,12 @@ impl CdpTab {
     }
 }
 
-/// What makes the browser tell of workers and frames before their first line runs.
+/// Parameters that make the browser report workers and frames before their first line runs.
 fn auto_attach() -> Value {
     json!({"autoAttach": true, "waitForDebuggerOnStart": true, "flatten": true})
 }
 
-/// The address that something asks for.
+/// The URL of a network request event.
 fn asked(event: &Event) -> Option<&str> {
     match event.method.as_str() {
         "Network.requestWillBeSent" => event.params["request"]["url"].as_str(),

@@ -16,7 +16,7 @@ use tokio::sync::{mpsc, oneshot};
 use tokio_tungstenite::tungstenite::Message;
 use tokio_tungstenite::tungstenite::protocol::WebSocketConfig;
 
-/// Longest time that a browser may take to answer a call.
+/// Timeout for a call to the browser.
 const CALL_LIMIT: Duration = Duration::from_secs(30);
 
 /// Screenshots and job results come in one message.
@@ -82,10 +82,10 @@ impl Connection {
         })
     }
 
-    /// Calls `method` in `session` (`None`: the browser itself) and waits for its answer.
+    /// Calls `method` in `session` (`None`: the browser itself) and waits for the response.
     ///
     /// # Errors
-    /// The browser's refusal, its end, or no answer within 30 s.
+    /// The browser returns an error, exits, or does not respond within 30 s.
     pub(crate) async fn call(
         &self,
         session: Option<&str>,
@@ -101,7 +101,7 @@ impl Connection {
             .map_err(|error| anyhow!("{method}: {error}"))
     }
 
-    /// Calls `method` without waiting for its answer, from where nothing may wait.
+    /// Calls `method` without waiting for the response, for callers that must not block.
     pub(crate) fn notify(&self, session: Option<&str>, method: &str, params: Value) {
         // A browser that is gone is noticed by the next call that waits.
         let _ = self.send(session, method, params);
@@ -160,7 +160,7 @@ fn refusal(error: &Value, beside: &Value) -> String {
     }
 }
 
-/// A member of an answer that must be a text.
+/// A required string field of a response.
 pub(crate) fn text(answer: &Value, name: &str) -> Result<String> {
     let text = answer[name].as_str();
     Ok(text

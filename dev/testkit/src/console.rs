@@ -15,7 +15,7 @@ pub struct ConsoleLine {
 }
 
 impl ConsoleLine {
-    /// Whether a well-made page would not have printed it.
+    /// Whether it is an error, warning, exception or failed assertion.
     pub fn is_problem(&self) -> bool {
         matches!(
             self.level.as_str(),

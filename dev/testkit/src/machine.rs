@@ -11,8 +11,8 @@ use devenv::{artifacts, is_root};
 /// Set on the machine.
 const MARK: &str = "CLUSTER_TEST_MACHINE";
 
-/// Makes the machine and runs the rest of its arguments there. The first is a folder for its files; up to
-/// each `--` come archives that are unpacked, and folders that it shares with this machine.
+/// Creates the machine and runs the remaining arguments in it. The first argument is a directory for its
+/// files. Two lists follow, each ended by `--`: archives to unpack, and directories shared with the host.
 const START: &str = r#"
 set -eu
 files=$1 root=$1/root; shift

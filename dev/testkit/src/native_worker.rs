@@ -25,10 +25,10 @@ use tokio_tungstenite::{MaybeTlsStream, WebSocketStream};
 use tokio_util::sync::CancellationToken;
 
 type Socket = WebSocketStream<MaybeTlsStream<TcpStream>>;
-/// What a worker does in place of running the script.
+/// The function that a worker runs instead of the script.
 pub type Kernel = Arc<dyn Fn(&Run, &ShardRun) -> ShardResult + Send + Sync>;
 
-/// Who joins where, and what it computes.
+/// A worker's server, identity and kernel.
 #[derive(Clone)]
 #[allow(missing_debug_implementations, reason = "holds a function")]
 pub struct WorkerOptions {
@@ -46,7 +46,7 @@ pub struct WorkerOptions {
     pub kernel: Option<Kernel>,
 }
 
-/// What a worker has counted so far; readable while it runs.
+/// A worker's counters, readable while it runs.
 #[derive(Debug, Default)]
 pub struct WorkerCounters {
     /// Shards computed.
@@ -55,7 +55,7 @@ pub struct WorkerCounters {
     pub disposed: AtomicU64,
     /// Envelopes refused.
     pub refused: AtomicU64,
-    /// Times that it was let in.
+    /// Successful joins.
     pub joins: AtomicU64,
     /// Frames sent, and their bytes.
     pub sent: Traffic,
@@ -63,7 +63,7 @@ pub struct WorkerCounters {
     pub received: Traffic,
 }
 
-/// What went over a socket in one direction.
+/// Traffic over a socket in one direction.
 #[derive(Debug, Default)]
 pub struct Traffic {
     /// Binary messages.
@@ -352,7 +352,8 @@ async fn connect(base: &str) -> Result<Socket> {
     Ok(socket)
 }
 
-/// By a connection that is not kept: there are thousands of workers, and files for one connection each.
+/// Fetches without keep-alive: thousands of workers have only enough file descriptors for one connection
+/// each.
 fn fetch(host: Host, path: &str, token: &str) -> Option<String> {
     let http = Http::new(host, &HttpOptions::default());
     let bearer = format!("Bearer {token}");

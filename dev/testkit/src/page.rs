@@ -12,12 +12,12 @@ use crate::cdp::CdpTab;
 use crate::console::{Console, ConsoleLine, as_text};
 use crate::webdriver::WebDriverTab;
 
-/// How long a page may take for what is asked of it, unless a caller says otherwise.
+/// Default timeout for page operations.
 pub const LIMIT: Duration = Duration::from_secs(30);
 
 const POLL: Duration = Duration::from_millis(25);
 
-/// A tab in the terms of its browser.
+/// A protocol-specific tab.
 #[derive(Debug)]
 pub(crate) enum Tab {
     Cdp(CdpTab),
@@ -101,7 +101,7 @@ impl Page {
         }
     }
 
-    /// Has `script` run before any other in every page that this tab loads from here on; Chromium only.
+    /// Runs `script` before any other in every page that this tab loads from now on. Chromium only.
     ///
     /// # Errors
     /// As those of [`Page::call`].
@@ -112,8 +112,8 @@ impl Page {
         Ok(())
     }
 
-    /// Has noted from here on what this tab, its frames and its runtime ask of the network; Chromium
-    /// only. Best before it goes anywhere.
+    /// Starts recording the network requests of this tab, its frames and its runtime. Call it before
+    /// navigating. Chromium only.
     ///
     /// # Errors
     /// As those of [`Page::call`].
@@ -132,8 +132,7 @@ impl Page {
         }
     }
 
-    /// Ends the process of the frame that came last, as a system does that is short of memory. Chromium
-    /// only.
+    /// Kills the process of the most recent frame, as an out-of-memory killer would. Chromium only.
     ///
     /// # Errors
     /// No frame has a process of its own.
@@ -141,7 +140,7 @@ impl Page {
         self.notify_frame("Page.crash", json!({}))
     }
 
-    /// Keeps the frame that came last from all else for a time, as a busy device does. Chromium only.
+    /// Blocks the most recent frame for a while, as on a busy device. Chromium only.
     ///
     /// # Errors
     /// No frame has a process of its own.
@@ -175,7 +174,7 @@ impl Page {
         self.wait_until("document.readyState === 'complete'").await
     }
 
-    /// Loads the page anew, as a person would.
+    /// Reloads the page.
     ///
     /// # Errors
     /// The browser refuses, or is gone.
@@ -260,8 +259,8 @@ impl Page {
             .to_owned())
     }
 
-    /// Waits until the element is there, enabled and in view, then clicks it with the mouse. A page
-    /// that shifts under the pointer does not get the click; it is aimed anew, as a person would.
+    /// Waits until the element exists and is enabled and visible, then clicks it with the mouse. If the
+    /// layout shifts under the pointer, the click is suppressed and aimed again.
     ///
     /// # Errors
     /// It does not become clickable, or something else lies over it.
@@ -309,7 +308,7 @@ impl Page {
         }
     }
 
-    /// Replaces what stands in a text field, as typing would.
+    /// Replaces the content of a text field, as typing would.
     ///
     /// # Errors
     /// There is no such field.
@@ -363,7 +362,7 @@ impl Page {
         Ok(())
     }
 
-    /// A picture of what is in view, as PNG.
+    /// A screenshot of the viewport, as PNG.
     ///
     /// # Errors
     /// The browser refuses, or is gone.

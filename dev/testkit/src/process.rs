@@ -17,7 +17,7 @@ const POLL: Duration = Duration::from_millis(10);
 /// The unit of `/proc`, whatever the kernel's own is.
 const TICK_MS: u64 = 10;
 
-/// Comes when the person at the terminal, or the system, wants this program to end.
+/// Resolves when the user or the system asks this process to stop.
 ///
 /// # Errors
 /// Signals cannot be listened for.
@@ -65,7 +65,7 @@ impl OwnedProcess {
     /// How it ended, if it has.
     ///
     /// # Errors
-    /// Those of asking the system.
+    /// A system call fails.
     pub fn try_wait(&mut self) -> io::Result<Option<ExitStatus>> {
         if self.status.is_none() {
             self.status = self.child.try_wait()?;
@@ -76,7 +76,7 @@ impl OwnedProcess {
     /// Waits until it ends; `None` if it has not within `limit`.
     ///
     /// # Errors
-    /// Those of asking the system.
+    /// A system call fails.
     pub fn wait_for(&mut self, limit: Duration) -> io::Result<Option<ExitStatus>> {
         let deadline = Instant::now() + limit;
         loop {
@@ -91,7 +91,7 @@ impl OwnedProcess {
     /// Returns how the leader ended.
     ///
     /// # Errors
-    /// Those of asking the system.
+    /// A system call fails.
     pub fn stop(&mut self, grace: Duration) -> io::Result<ExitStatus> {
         if self.try_wait()?.is_none() {
             // It may end by itself in this instant; then there is nothing to signal.
@@ -101,7 +101,7 @@ impl OwnedProcess {
         self.kill()
     }
 
-    /// Stops it in its tracks (SIGSTOP) for a time; it knows nothing of it.
+    /// Suspends it (SIGSTOP) for a while.
     ///
     /// # Errors
     /// It has ended.
@@ -111,7 +111,7 @@ impl OwnedProcess {
         Ok(kill_process(self.pid(), Signal::CONT)?)
     }
 
-    /// Stops the whole group for a time, as a device that sleeps.
+    /// Suspends the whole group for a while, like a sleeping device.
     ///
     /// # Errors
     /// It has ended.
@@ -121,10 +121,10 @@ impl OwnedProcess {
         Ok(kill_process_group(self.pid(), Signal::CONT)?)
     }
 
-    /// Processor time that the living processes of the group have used, as Linux tells it.
+    /// CPU time used by the group's live processes, according to Linux.
     ///
     /// # Errors
-    /// Those of asking the system.
+    /// A system call fails.
     pub fn processor_time_of_group(&self) -> io::Result<Duration> {
         let mut ticks = 0;
         for entry in std::fs::read_dir("/proc")?.flatten() {
@@ -138,7 +138,7 @@ impl OwnedProcess {
     /// Kills the whole group (SIGKILL) and reaps the leader.
     ///
     /// # Errors
-    /// Those of asking the system.
+    /// A system call fails.
     pub fn kill(&mut self) -> io::Result<ExitStatus> {
         // Fails only if no process of the group is left, which is what is wanted.
         let _ = kill_process_group(self.pid(), Signal::KILL);

@@ -11,7 +11,7 @@ use anyhow::{Context, Result, ensure};
 pub struct CpuTime(BTreeMap<OsString, u64>);
 
 impl CpuTime {
-    /// What the threads of process `pid` have used so far.
+    /// CPU time used so far by the threads of process `pid`.
     ///
     /// # Errors
     /// The process is gone, or this is no Linux that counts it.
@@ -47,7 +47,7 @@ pub fn resident_bytes(pid: u32) -> Result<u64> {
     status(pid, "VmRSS:")
 }
 
-/// The most that was resident of process `pid` since [`forget_peak`], in bytes.
+/// Peak resident memory of process `pid` since [`forget_peak`], in bytes.
 ///
 /// # Errors
 /// As [`resident_bytes`].
@@ -55,7 +55,7 @@ pub fn peak_bytes(pid: u32) -> Result<u64> {
     status(pid, "VmHWM:")
 }
 
-/// Makes what is resident of process `pid` now the most that was.
+/// Resets the peak resident memory of process `pid` to its current value.
 ///
 /// # Errors
 /// The process is gone or somebody else's, or this is no Linux.

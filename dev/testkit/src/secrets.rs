@@ -17,7 +17,7 @@ pub const SETTINGS: [&str; 5] = [
     "JOB_SIGNING_PRIVATE_KEY_B64",
     "METRICS_TOKEN",
 ];
-/// Of a long secret, a part of so many characters tells that it was written.
+/// Length of the substring by which a long secret is detected.
 const PART_CHARS: usize = 40;
 /// Invites and session tokens: as they are, in hex digits, and as a list of bytes.
 const TOKENS: [&str; 4] = [
@@ -26,13 +26,13 @@ const TOKENS: [&str; 4] = [
     r"7[36]312[eE](?:[0-9a-fA-F]{2}){20,}2[eE](?:[0-9a-fA-F]{2}){20,}",
     r"11[58], 49, 46(?:, [0-9]+){40,}",
 ];
-/// What no log may hold beside them: the ends of invite links, and query strings.
+/// Additional patterns forbidden in logs: invite link suffixes and query strings.
 const OF_LOGS: [&str; 2] = [r"/[jJpP]/[A-Za-z0-9]", r"\?[A-Za-z_%]+="];
 
 /// Secrets in all their forms.
 #[derive(Debug, Clone)]
 pub struct Secrets {
-    /// Whose form it is, and the form.
+    /// Each secret's name with one of its encodings.
     forms: Vec<(String, String)>,
     tokens: RegexSet,
     of_logs: RegexSet,
@@ -65,7 +65,7 @@ impl Secrets {
         }
     }
 
-    /// What `text` holds of them.
+    /// Describes a secret found in `text`, if any.
     pub fn find(&self, text: &str) -> Option<String> {
         let named = self.forms.iter().find(|(_, form)| text.contains(form));
         named
@@ -76,14 +76,14 @@ impl Secrets {
             })
     }
 
-    /// What a file holds of those that were added, as text or byte for byte.
+    /// Describes an added secret found in a file, as text or raw bytes.
     pub fn find_in_bytes(&self, bytes: &[u8]) -> Option<String> {
         let text: String = bytes.iter().copied().map(char::from).collect();
         let held = self.forms.iter().find(|(_, form)| text.contains(form));
         held.map(|(name, form)| format!("{name} as {form:?}"))
     }
 
-    /// What a line of a log holds of them, or of what else has no place there.
+    /// Describes a secret or other forbidden content found in a log line.
     pub fn find_in_log(&self, line: &str) -> Option<String> {
         let is_ours = self.of_logs.is_match(line);
         self.find(line)
@@ -91,7 +91,7 @@ impl Secrets {
     }
 }
 
-/// How a secret can be written.
+/// The encodings of a secret.
 fn forms(value: &str) -> Vec<String> {
     let escaped = |byte: u8| match byte {
         b'a'..=b'z' | b'A'..=b'Z' | b'0'..=b'9' | b'-' | b'_' | b'.' | b'~' => {
@@ -137,11 +137,11 @@ fn part(text: &str) -> String {
     chars.skip(surplus / 2).take(PART_CHARS).collect()
 }
 
-/// Looks at everything that one server writes.
+/// Scans all output of one server.
 #[derive(Debug)]
 pub(crate) struct Guard {
     secrets: Secrets,
-    /// Secrets that the server makes by itself, until they are read.
+    /// The file of secrets that the server generates itself, until it has been read.
     kept_in: Option<PathBuf>,
     /// Lines from before that.
     early: Vec<String>,
@@ -183,7 +183,7 @@ impl Guard {
         }
     }
 
-    /// Lines that hold what they may not.
+    /// Lines that leaked a secret.
     pub(crate) fn leaks(&self) -> &[String] {
         &self.leaks
     }

@@ -31,7 +31,7 @@ pub fn free_port() -> Result<u16> {
     Ok(TcpListener::bind(("127.0.0.1", 0))?.local_addr()?.port())
 }
 
-/// How a server is to be started.
+/// The configuration for starting a server.
 #[derive(Debug, Clone)]
 pub struct ServerSetup {
     binary: PathBuf,
@@ -72,14 +72,14 @@ impl ServerSetup {
         self
     }
 
-    /// With an environment variable more.
+    /// Adds an environment variable.
     #[must_use]
     pub fn env(mut self, name: impl Into<OsString>, value: impl Into<OsString>) -> Self {
         self.variables.push((name.into(), value.into()));
         self
     }
 
-    /// With an argument more.
+    /// Adds an argument.
     #[must_use]
     pub fn arg(mut self, argument: impl Into<OsString>) -> Self {
         self.arguments.push(argument.into());
@@ -132,7 +132,7 @@ impl ServerSetup {
         })
     }
 
-    /// Runs it to its end, which is expected to come by itself: `--help`, a refused setting.
+    /// Runs a command that should exit by itself, such as `--help` or an invalid setting.
     ///
     /// # Errors
     /// It cannot be started, still runs after a minute, or complains with a secret in its words.
@@ -208,7 +208,7 @@ impl ServerProcess {
     /// Whether it has not ended.
     ///
     /// # Errors
-    /// Those of asking the system.
+    /// A system call fails.
     pub fn is_running(&mut self) -> Result<bool> {
         Ok(self.process.try_wait()?.is_none())
     }
@@ -222,7 +222,7 @@ impl ServerProcess {
         Ok(())
     }
 
-    /// Stops it in its tracks for a time, as a machine does that is suspended.
+    /// Suspends it for a while, like a sleeping machine.
     ///
     /// # Errors
     /// It has ended.

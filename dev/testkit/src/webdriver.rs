@@ -12,7 +12,7 @@ use ureq::http::{Method, Request};
 use crate::connection::{lock, text};
 use crate::console::as_text;
 
-/// Longest time that a browser may take to answer a call.
+/// Timeout for a call to the browser.
 const CALL_LIMIT: Duration = Duration::from_secs(60);
 const POLL: Duration = Duration::from_millis(25);
 
@@ -23,12 +23,12 @@ const DELETE_KEY: &str = "\u{e017}";
 const EVALUATE: &str = "const answer = arguments[0]; \
     (async () => (EXPRESSION))().then((value) => answer({value}), (thrown) => answer({thrown: String(thrown)}))";
 
-/// What one browser is asked. It does one thing at a time.
+/// A WebDriver session, which handles one command at a time.
 #[derive(Debug)]
 struct Session {
     agent: ureq::Agent,
     url: String,
-    /// The window that hears.
+    /// The current window.
     window: String,
 }
 
@@ -78,7 +78,7 @@ impl Session {
     }
 }
 
-/// A WebKit that listens. Clones share it.
+/// A connected WebKit. Clones share the session.
 #[derive(Debug, Clone)]
 pub(crate) struct WebDriverBrowser {
     session: Arc<Mutex<Session>>,
@@ -195,7 +195,7 @@ impl WebDriverTab {
         Ok(())
     }
 
-    /// A picture of what is in view, as PNG in base64.
+    /// A screenshot of the viewport, as base64 PNG.
     pub(crate) async fn screenshot(&self) -> Result<String> {
         let picture = self.call(Method::GET, "/screenshot", None).await?;
         Ok(as_text(&picture))

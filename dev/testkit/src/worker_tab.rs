@@ -9,8 +9,7 @@ use anyhow::Result;
 use crate::browser::Browser;
 use crate::page::{LIMIT, Page};
 
-/// What Chromium and Firefox print when the sandbox's policy blocks one of its self-test's probes:
-/// that it does, or the address that is not reached.
+/// Console messages of Chromium and Firefox when the sandbox's CSP blocks a self-test probe.
 const BLOCKED_PROBES: [&str; 3] = [
     "Content Security Policy",
     "Content-Security-Policy",
@@ -97,7 +96,7 @@ impl WorkerTab {
         self.page.wait_until_within(limit, &condition).await
     }
 
-    /// What the page says it does.
+    /// The state that the page reports.
     ///
     /// # Errors
     /// The page is gone.
@@ -124,8 +123,7 @@ impl WorkerTab {
         Ok(digits.parse()?)
     }
 
-    /// As [`Page::check_console`]; the browser's own word that it has blocked a probe of the sandbox
-    /// is expected.
+    /// Like [`Page::check_console`], ignoring the browser's reports of blocked sandbox probes.
     ///
     /// # Errors
     /// The lines that were not expected.

@@ -15,10 +15,10 @@ const PACKAGE_SHA256: &str = "e6b0ce02b84d892e2e33e403485e7f3d6c29e2be6df65daf44
 /// What is kept of it: paths in the package.
 const KEPT: [&str; 2] = ["package/axe.min.js", "package/LICENSE"];
 
-/// Sees to it that the checker is there.
+/// Downloads axe-core if it is missing.
 ///
 /// # Errors
-/// It is not, and npm is not there or does not give it, or gives something else.
+/// npm is missing, the download fails, or the checksum differs.
 pub(crate) fn ensure() -> Result<()> {
     let folder = axe_folder(&tools::target_dir()?);
     if folder.is_dir() {

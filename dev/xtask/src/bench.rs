@@ -7,11 +7,11 @@ use anyhow::{Context, Result};
 
 use crate::{tools, wasm};
 
-/// What `cargo xtask bench` takes.
+/// Arguments of `cargo xtask bench`.
 #[derive(Debug, clap::Args)]
 pub(crate) struct Args {
-    /// What to measure, such as `load` or `latency`, everything if nothing is named; `--smoke` to try it
-    /// briefly, `--compare OLD.json` to see what changed. `-- --help` lists it all.
+    /// Benchmarks to run, such as `load` or `latency` (default: all). `--smoke` runs them briefly, `--compare
+    /// OLD.json` shows what changed, and `-- --help` lists everything.
     #[arg(trailing_var_arg = true, allow_hyphen_values = true)]
     harness: Vec<String>,
 }
@@ -48,9 +48,8 @@ pub(crate) fn run(args: &Args) -> Result<()> {
     Err(harness.args(&args.harness).exec()).context("cannot start the benchmarks")
 }
 
-/// What completed shards take on the disk: twice 10⁷ in order, and 10⁷ of these scattered, which makes
-/// as many ranges as there can be. The order is not for a client to choose, so that a test of the store
-/// measures it.
+/// Measures the disk size of completed-shard sets: twice 10⁷ in order, and 10⁷ of these scattered for the
+/// maximum number of ranges. Clients cannot choose the order, so a store test measures it.
 fn measure_completed_shards() -> Result<()> {
     let test = [
         "test",

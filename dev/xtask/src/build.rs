@@ -40,8 +40,8 @@ pub(crate) fn for_tests() -> Result<()> {
     tools::step("programs", programs_for_tests)
 }
 
-/// Tests drive the programs as they find them beside themselves. They are built as tests are, and with the whole
-/// workspace: otherwise crates would have other features, and most of it be compiled twice.
+/// Builds the binaries that tests run, with the test profile and the whole workspace. Otherwise features
+/// would differ and most crates would compile twice.
 fn programs_for_tests() -> Result<()> {
     tools::run(&mut tools::cargo([
         "test",

@@ -12,10 +12,10 @@ use crate::tools;
 const RELEASE: &str = "bookworm";
 const PACKAGES: &str = "systemd,nginx,build-essential,curl,git";
 
-/// Sees to it that it is there.
+/// Creates the Debian root if it is missing.
 ///
 /// # Errors
-/// It is not, and cannot be made.
+/// It cannot be created.
 pub(crate) fn ensure() -> Result<()> {
     let folder = clean_debian_folder(&tools::target_dir()?);
     if folder.is_dir() {

@@ -8,8 +8,7 @@ use devenv::artifacts::python_client_folder;
 
 use crate::tools;
 
-/// Sees to it that both can be tested: fetches their linters and test runners from npm and PyPI where they are not
-/// there.
+/// Installs both clients' linters and test runners from npm and PyPI if they are missing.
 ///
 /// # Errors
 /// Node, npm or Python is missing, or a registry does not answer.

@@ -5,15 +5,15 @@ use anyhow::Result;
 
 use crate::{build, tools};
 
-/// What `cargo xtask contract` takes.
+/// Arguments of `cargo xtask contract`.
 #[derive(Debug, clap::Args)]
 pub(crate) struct Args {
-    /// Also change one field at a time in the recorded answers; a change that nobody notices fails.
+    /// Also mutate each field of the recorded responses, and fail if a mutation goes undetected.
     #[arg(long)]
     mutate: bool,
 }
 
-/// Builds what the table is put to, and puts it.
+/// Builds the binaries and runs the contract test.
 pub(crate) fn run(args: &Args) -> Result<()> {
     build::for_tests()?;
     let test = [

@@ -13,7 +13,7 @@ mod args;
 
 pub(crate) use args::Args;
 
-/// Builds and shows everything. What was asked for is handed on word for word.
+/// Builds everything and runs the demo, forwarding the arguments verbatim.
 pub(crate) fn run() -> Result<()> {
     tools::ensure_wasm_target()?;
     tools::ensure_browser(BrowserKind::Chromium)?;

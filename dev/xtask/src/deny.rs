@@ -15,22 +15,23 @@ use anyhow::{Context, Result, ensure};
 use crate::tools;
 
 const PROGRAM: &str = "cargo-deny";
-/// What needs no database.
+/// The checks that need no advisory database.
 const LASTING: [&str; 3] = ["bans", "licenses", "sources"];
 /// What cargo-deny calls its clone of the database.
 const CLONE: &str = "advisory-db-3157b0e258782691";
-/// A crate that we depend on, and the id of a fault that it does not have.
+/// A dependency and a fake advisory ID, for testing that advisories are detected.
 const MADE_UP: (&str, &str) = ("anyhow", "RUSTSEC-2020-9999");
 
-/// What `cargo xtask deny` takes.
+/// Arguments of `cargo xtask deny`.
 #[derive(Debug, clap::Args)]
 pub(crate) struct Args {
-    /// Write dev/xtask/advisories.txt anew, from GitHub or from this clone of the database, and check as `test` does.
+    /// Regenerate dev/xtask/advisories.txt from GitHub or from this clone of the database, then check as
+    /// `test` does.
     #[arg(long, value_name = "CLONE", num_args = 0..=1, default_missing_value = advisories::SOURCE)]
     keep: Option<String>,
 }
 
-/// Checks everything, with the newest list of known faults.
+/// Runs all checks against the latest advisories.
 ///
 /// # Errors
 /// Something is against a rule, or GitHub cannot be reached.
@@ -41,8 +42,8 @@ pub(crate) fn run(args: &Args) -> Result<()> {
     }
 }
 
-/// Checks everything but whether a crate was yanked, with the faults that are kept here. Then sees that one more would
-/// be found.
+/// Runs all checks except for yanked crates against the advisory snapshot, then verifies that a fake advisory
+/// is detected.
 ///
 /// # Errors
 /// Something is against a rule.
@@ -61,7 +62,7 @@ pub(crate) fn check_with_kept() -> Result<()> {
     Ok(())
 }
 
-/// What looks for the faults of an excerpt of the database.
+/// The command that checks against an excerpt of the advisory database.
 fn asking(excerpt: &str) -> Result<Command> {
     let folder = scratch()?;
     let clone = folder.join(CLONE);
@@ -92,7 +93,7 @@ fn keep(source: &str) -> Result<()> {
     Ok(fs::write(tools::root().join(advisories::FILE), excerpt)?)
 }
 
-/// A folder that is not there.
+/// The path of a scratch directory, removed if it exists.
 fn scratch() -> Result<PathBuf> {
     let folder = tools::target_dir()?.join("advisories");
     if folder.exists() {

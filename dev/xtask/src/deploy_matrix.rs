@@ -4,7 +4,7 @@ use anyhow::Result;
 
 use crate::{build, clean_debian, newer_caddy, tools};
 
-/// What machines of the tests install: web servers, and what can be asked for beside them.
+/// Packages that test machines install: web servers and optional add-ons.
 const PACKAGES: [&str; 8] = [
     "nginx",
     "caddy",
@@ -15,7 +15,7 @@ const PACKAGES: [&str; 8] = [
     "sudo",
     "ufw",
 ];
-/// What those of every test run do.
+/// The packages that a normal test run needs.
 const USUAL_PACKAGES: [&str; 3] = ["nginx", "caddy", "squid"];
 
 /// The tests of a normal run that need those packages, and so root. Other users get them reported as skipped.

@@ -14,11 +14,11 @@ use crate::tools;
 const FOLDER: &str = "client-wasm/editor";
 const BUNDLE: &str = "bundle.js";
 const LICENCES: &str = "licences.txt";
-/// What the bundler tells of the bundle.
+/// The bundler's metadata file.
 const PARTS: &str = "parts.json";
 /// What it is made of, and with.
 const SOURCES: [&str; 3] = ["package.json", "package-lock.json", "editor.js"];
-/// The browsers that have the page's own scripts know all of it.
+/// Bundler arguments. Every browser that runs the page's own scripts supports this target.
 const BUNDLING: [&str; 9] = [
     "editor.js",
     "--bundle",
@@ -31,7 +31,7 @@ const BUNDLING: [&str; 9] = [
     "--metafile=parts.json",
 ];
 
-/// What `cargo xtask editor` takes.
+/// Arguments of `cargo xtask editor`.
 #[derive(Debug, clap::Args)]
 pub(crate) struct Args {
     /// Compare with the file instead of writing it.
@@ -63,7 +63,7 @@ pub(crate) fn check() -> Result<()> {
     run(&Args { check: true })
 }
 
-/// The folder in which both were made.
+/// Builds the bundle and its licences, and returns their directory.
 fn bundle() -> Result<PathBuf> {
     ensure!(
         tools::ensure_npm()?,
@@ -92,7 +92,7 @@ fn bundle() -> Result<PathBuf> {
     Ok(folder)
 }
 
-/// Whether other packages are asked for than before.
+/// Copies the sources, and returns whether the requested packages changed.
 fn copy(sources: &Path, folder: &Path) -> Result<bool> {
     let mut is_new = false;
     for name in SOURCES {

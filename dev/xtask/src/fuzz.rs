@@ -11,23 +11,23 @@ use build_pages::host;
 
 use crate::tools;
 
-/// What `cargo xtask fuzz` takes.
+/// Arguments of `cargo xtask fuzz`.
 #[derive(Debug, clap::Args)]
 pub(crate) struct Args {
-    /// What to put inputs to, as `dev/fuzz/src/targets/` names it; everything if nothing is named.
+    /// Targets to fuzz, named as in `dev/fuzz/src/targets/` (default: all).
     targets: Vec<String>,
-    /// Inputs for each target.
+    /// Number of inputs per target.
     #[arg(long, default_value_t = 10_000_000)]
     inputs: u64,
-    /// Give up on a target after so many minutes.
+    /// Time limit per target, in minutes.
     #[arg(long)]
     minutes: Option<u64>,
-    /// Keep the inputs that reached something new in `dev/fuzz/corpus/`, where every test run tries them.
+    /// Save inputs that reached new code to `dev/fuzz/corpus/`, which every test run replays.
     #[arg(long)]
     keep: bool,
 }
 
-/// Most of what the server is made of is never called here, and is built as fast as it can be.
+/// Dependencies that fuzzing never calls, which are built as quickly as possible.
 const UNUSED: [&str; 26] = [
     "aho-corasick",
     "brotli-decompressor",
@@ -58,15 +58,16 @@ const UNUSED: [&str; 26] = [
 ];
 /// Memory of the whole process, in MiB. What a single input may take is checked by the targets.
 const MOST_MEMORY: &str = "-rss_limit_mb=1024";
-/// Seconds after which an input counts as endless.
+/// Timeout per input, in seconds.
 const MOST_TIME: &str = "-timeout=5";
 /// Inputs that are read fast are changed more often than others.
 const FAST_FIRST: &str = "-entropic_scale_per_exec_time=1";
 
-/// What takes compiled programs apart runs in tabs, and is no part of the fuzzer.
+/// The parser of compiled programs, which runs in tabs and is fuzzed outside libFuzzer.
 const MODULES: &str = "modules";
 
-/// Builds the fuzzer, and lets it loose on each target; the first fault ends it, and lies in the folder that it names.
+/// Builds the fuzzer and runs each target. It stops at the first failure and names the directory with the
+/// input.
 pub(crate) fn run(args: &Args) -> Result<()> {
     let (modules, named): (Vec<_>, _) = args.targets.iter().cloned().partition(|it| it == MODULES);
     if !modules.is_empty() || args.targets.is_empty() {
@@ -88,7 +89,8 @@ pub(crate) fn run(args: &Args) -> Result<()> {
     Ok(())
 }
 
-/// Unoptimised, an input would take ten times as long; as a release, the server would have the pages built for it.
+/// Builds the fuzzer optimised, which is ten times faster, but not as a release, which would also build the
+/// pages.
 fn build(target: &Path) -> Result<()> {
     let package = ["build", "--locked", "--package=fuzz", "--features=engine"];
     let mut cargo = tools::cargo(package)?;

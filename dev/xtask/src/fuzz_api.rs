@@ -6,15 +6,15 @@ use crate::{build, tools};
 
 const SCHEMATHESIS: &str = "schemathesis==4.32.5";
 
-/// What `cargo xtask fuzz-api` takes.
+/// Arguments of `cargo xtask fuzz-api`.
 #[derive(Debug, clap::Args)]
 pub(crate) struct Args {
-    /// Most requests that are made up for a route, in each phase.
+    /// Maximum generated requests per route in each phase.
     #[arg(long, default_value_t = 500)]
     examples: u32,
 }
 
-/// Fetches the fuzzer where it is not there, and lets it loose on a server of its own.
+/// Installs Schemathesis if it is missing, and runs it against a test server.
 pub(crate) fn run(args: &Args) -> Result<()> {
     let environment = tools::target_dir()?.join("schemathesis");
     let wanted = [SCHEMATHESIS];

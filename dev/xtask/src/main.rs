@@ -32,7 +32,7 @@ mod webkit;
 use anyhow::Result;
 use clap::{Parser, Subcommand};
 
-/// The chores of this repository.
+/// Development tasks for this repository.
 #[derive(Debug, Parser)]
 #[command(bin_name = "cargo xtask")]
 struct Cli {
@@ -46,39 +46,41 @@ enum Command {
     Wasm(wasm::Args),
     /// Build the pages, then target/release/cluster-server and target/release/cluster.
     Build,
-    /// Pack what a release offers for machines like this one: an archive, a Debian package, an image's context.
+    /// Build the release packages for this platform: an archive, a Debian package and a container build
+    /// context.
     Package(package::Args),
-    /// Show the system at work: a server, two browser workers, and pi.
+    /// Run the demo: a server and two browser workers that compute pi.
     Demo(demo::Args),
     /// The five-minute tier: formatting, lints, unit and server tests, short model runs, Chromium smoke tests.
     Check,
-    /// Formatting, lints and every test. Installs what they need.
+    /// Run formatting, lints and every test, installing what they need.
     Test(test::Args),
-    /// Measure the server against baselines of the same run, in release.
+    /// Run the benchmarks in release mode, against baselines from the same run.
     Bench(bench::Args),
-    /// The same for real tabs alone: rates, efficiency, verification, what a volunteer feels.
+    /// Run only the browser benchmarks: throughput, efficiency, verification and page responsiveness.
     BenchBrowser,
-    /// Put the table of the HTTP contract to real servers, and its checks to changed answers.
+    /// Run the HTTP contract test against real servers.
     Contract(contract::Args),
     /// Run many more random schedules than `test` does.
     Soak(soak::Args),
-    /// Put ten million made-up inputs to each parser of strangers' bytes.
+    /// Fuzz each parser of untrusted input with ten million inputs.
     Fuzz(fuzz::Args),
-    /// Send the HTTP API what a fuzzer makes up, and hold each answer against the description.
+    /// Fuzz the HTTP API and check each response against the OpenAPI description.
     FuzzApi(fuzz_api::Args),
-    /// Attack the sandbox in WebKitGTK, and see jobs through there. Installs what that needs.
+    /// Run the sandbox attack and job tests in WebKitGTK, installing what they need.
     Webkit,
-    /// Put the server on many kinds of machines, and let every step of that fail once.
+    /// Test deployment on many kinds of machines, making each step fail once.
     DeployMatrix,
-    /// Make the golden vectors of the envelope anew.
+    /// Regenerate the golden vectors of the envelope.
     Vectors(vectors::Args),
-    /// Bundle the editor of the client page anew, after a change in client-wasm/editor/.
+    /// Rebuild the dashboard's editor bundle after a change in client-wasm/editor/.
     Editor(editor::Args),
-    /// Check the rules that the compiler cannot: pure rooms, links, names in the documents.
+    /// Check repository rules: pure crates, import cycles, module headers, and links, names and routes in the
+    /// docs.
     Tidy,
-    /// Check every dependency against the rules in deny.toml, and for faults that became known. Needs github.com.
+    /// Check dependencies against deny.toml and the latest security advisories. Needs github.com.
     Deny(deny::Args),
-    /// Build the programs twice, in two folders, and compare them byte for byte.
+    /// Build the binaries twice, in different directories, and compare them byte for byte.
     Reproduce,
     /// Check that Trunk.toml, for page development, still builds; Trunk must be installed.
     Trunk,

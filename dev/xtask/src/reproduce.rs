@@ -10,7 +10,7 @@ use build_pages::inner_cargo;
 
 use crate::tools;
 
-/// Folders of different length, so that a path that comes into a program changes it.
+/// Directory names of different length, so that a path leaking into a binary changes it.
 const FOLDERS: [&str; 2] = ["one", "another-one"];
 const PROGRAMS: [&str; 2] = ["cluster-server", "cluster"];
 

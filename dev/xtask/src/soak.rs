@@ -4,19 +4,19 @@ use anyhow::Result;
 
 use crate::{build, tools};
 
-/// What `cargo xtask soak` takes.
+/// Arguments of `cargo xtask soak`.
 #[derive(Debug, clap::Args)]
 pub(crate) struct Args {
-    /// Schedules in which scheduler and session are joined; 0 leaves them out, here and below.
+    /// Number of schedules of the joint scheduler and session test. For every option, 0 skips that part.
     #[arg(long, default_value_t = 10_000)]
     schedules: u64,
-    /// Schedules of the scheduler's model alone.
+    /// Number of schedules of the scheduler model test.
     #[arg(long, default_value_t = 100_000)]
     model_schedules: u64,
-    /// Deaths of a real server with real tabs.
+    /// Number of times to kill a real server with real tabs.
     #[arg(long, default_value_t = 200)]
     kills: u64,
-    /// Minutes for which real tabs are left alone with all that can happen to them.
+    /// Duration of the browser endurance test, in minutes.
     #[arg(long, default_value_t = 30)]
     minutes: u64,
 }

@@ -43,7 +43,7 @@ pub(crate) fn step(name: &str, work: impl FnOnce() -> Result<()>) -> Result<()> 
     Ok(())
 }
 
-/// Whether a program is there and answers `--version`.
+/// Whether a program is installed and accepts `--version`.
 pub(crate) fn is_installed(program: &str) -> bool {
     succeeds(program, "--version")
 }
@@ -84,19 +84,18 @@ pub(crate) fn ensure_browser(kind: BrowserKind) -> Result<Option<PathBuf>> {
     Ok(kind.find())
 }
 
-/// Sees to it that `node` can be run: it is there, or apt can install it because we are root.
-/// Whether it is there.
+/// Installs Node.js with apt if it is missing and we are root. Returns whether it is available.
 pub(crate) fn ensure_node() -> Result<bool> {
     Ok(is_installed("node") || (install("nodejs")? && is_installed("node")))
 }
 
-/// Sees to it that `npm` can be run, likewise. Whether it is there.
+/// Installs npm if it is missing and we can. Returns whether it is available.
 pub(crate) fn ensure_npm() -> Result<bool> {
     Ok(is_installed("npm") || (install("npm")? && is_installed("npm")))
 }
 
-/// Sees to it that the virtual environment `folder` has a program of Python, which `pip install` brings with these
-/// arguments in `place`. Where it is.
+/// Returns the path of a Python program in a virtual environment. If it is missing, runs `pip install` with
+/// these arguments in `place` first.
 pub(crate) fn ensure_python_program(
     folder: &Path,
     program: &str,
@@ -120,14 +119,14 @@ pub(crate) fn ensure_python_program(
     Ok(path)
 }
 
-/// Sees to it that Python can make virtual environments; likewise. Whether it can.
+/// Installs Python's venv support if it is missing and we can. Returns whether it is available.
 fn ensure_python() -> Result<bool> {
     let can = || succeeds("python3", "-cimport ensurepip");
     Ok(can() || (install("python3-venv")? && can()))
 }
 
-/// Sees to it that `libfaketime` is there, with which the tests of the server set its clock; or apt can
-/// install it because we are root. Whether it is there.
+/// Installs `libfaketime`, with which tests set the server's clock, if it is missing and we can. Returns
+/// whether it is available.
 pub(crate) fn ensure_faketime() -> Result<bool> {
     Ok(is_installed("faketime") || (install("faketime")? && is_installed("faketime")))
 }
@@ -137,8 +136,8 @@ pub(crate) fn ensure_valgrind() -> Result<bool> {
     Ok(is_installed("valgrind") || (install("valgrind")? && is_installed("valgrind")))
 }
 
-/// Sees to it that PostgreSQL's programs are there, of which tests start servers of their own; likewise. Whether
-/// they are. The package would make and start one for the whole machine, unless it is told not to.
+/// Installs PostgreSQL's binaries, from which tests start their own servers, if they are missing and we can.
+/// Returns whether they are available. The package is told not to create a system-wide cluster.
 pub(crate) fn ensure_postgres() -> Result<bool> {
     const SETTINGS: &str = "/etc/postgresql-common";
     if postgres_programs().is_some() {
@@ -152,26 +151,27 @@ pub(crate) fn ensure_postgres() -> Result<bool> {
     Ok(install("postgresql")? && postgres_programs().is_some())
 }
 
-/// Sees to it that `systemd-analyze` can be run, which judges the unit of the server; likewise. Whether it is
-/// there.
+/// Installs `systemd-analyze`, which checks the server's unit, if it is missing and we can. Returns whether
+/// it is available.
 pub(crate) fn ensure_systemd_analyze() -> Result<bool> {
     let is_there = || succeeds("systemd-analyze", "--version");
     Ok(is_there() || (install("systemd")? && is_there()))
 }
 
-/// Sees to it that `xvfb-run` can be run, which gives a program a display that nobody sees; likewise.
-/// Whether it is there.
+/// Installs `xvfb-run`, which provides a virtual display, if it is missing and we can. Returns whether it is
+/// available.
 pub(crate) fn ensure_display() -> Result<bool> {
     let is_there = || succeeds("xvfb-run", "--help");
     Ok(is_there() || (install("xauth")? && install("xvfb")? && is_there()))
 }
 
-/// Sees to it that `mmdebstrap` can be run, which makes a Debian in a folder; likewise. Whether it is there.
+/// Installs `mmdebstrap`, which creates a Debian root, if it is missing and we can. Returns whether it is
+/// available.
 pub(crate) fn ensure_mmdebstrap() -> Result<bool> {
     Ok(is_installed("mmdebstrap") || (install("mmdebstrap")? && is_installed("mmdebstrap")))
 }
 
-/// Sees to it that packages for the machines of the tests are in a folder: nothing of them is installed here.
+/// Downloads packages for the test machines into a directory, without installing them on the host.
 ///
 /// # Errors
 /// They are not there, and cannot be fetched.
@@ -202,10 +202,10 @@ pub(crate) fn ensure_packages(names: &[&str]) -> Result<()> {
     Ok(std::fs::write(marker, "")?)
 }
 
-/// Sees to it that a file that was fetched is the one that we know.
+/// Verifies a downloaded file against its pinned SHA-256.
 ///
 /// # Errors
-/// It is not there, or another.
+/// The file is missing or its checksum differs.
 pub(crate) fn ensure_pinned(file: &Path, sha256: &str) -> Result<()> {
     let bytes = std::fs::read(file).with_context(|| file.display().to_string())?;
     let found = hex_sha256(&bytes);

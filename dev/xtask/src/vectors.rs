@@ -8,7 +8,7 @@ use crate::tools;
 
 const FILE: &str = "shared/testdata/envelope.json";
 
-/// What `cargo xtask vectors` takes.
+/// Arguments of `cargo xtask vectors`.
 #[derive(Debug, clap::Args)]
 pub(crate) struct Args {
     /// Compare with the file instead of writing it.

@@ -8,10 +8,10 @@ use build_pages::{BuildRequest, Mode};
 
 use crate::tools;
 
-/// What `cargo xtask wasm` takes.
+/// Arguments of `cargo xtask wasm`.
 #[derive(Debug, Default, clap::Args)]
 pub(crate) struct Args {
-    /// Compile quickly instead of small; the size of the pages is not checked then.
+    /// Optimise for build time instead of size, and skip the page size check.
     #[arg(long)]
     dev: bool,
 }

@@ -6,7 +6,7 @@ use devenv::BrowserKind;
 
 use crate::{build, tools};
 
-/// Builds what the tests drive, and runs them on a display that nobody sees.
+/// Builds the binaries and runs the tests on a virtual display.
 pub(crate) fn run() -> Result<()> {
     let kind = BrowserKind::WebKit;
     tools::ensure_browser(kind)?.with_context(|| kind.how_to_get())?;

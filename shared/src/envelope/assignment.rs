@@ -20,8 +20,7 @@ use crate::task::RunKind;
 use crate::time::UnixMillis;
 use crate::wire::SignedLeaf;
 
-/// Texts by their SHA-256: what a worker knows of code and args. What is in here is what its key
-/// says, by construction.
+/// A worker's content-addressed store of code and args. By construction, each entry matches its SHA-256 key.
 #[derive(Debug, Clone, Default)]
 pub struct Contents {
     texts: SortedMap<Digest32, Arc<str>>,
@@ -48,17 +47,17 @@ impl Contents {
         self.bytes
     }
 
-    /// Forgets every text that `is_needed` denies.
+    /// Drops every content for which `is_needed` is false.
     pub fn retain(&mut self, is_needed: impl Fn(Digest32) -> bool) {
         self.texts.retain(|hash, _| is_needed(hash));
         self.bytes = self.texts.values().map(|text| text.len()).sum();
     }
 }
 
-/// Why an attempt cannot be started.
+/// The reason why an attempt cannot start.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum StartError {
-    /// It became too old while it was queued.
+    /// It expired while queued.
     #[error(transparent)]
     TooLate(#[from] EnvelopeError),
     /// Its code or args are not known yet.
@@ -69,13 +68,13 @@ pub enum StartError {
     Empty,
 }
 
-/// Whether anybody was given the shards of attempts before. What runs again may check an answer, so it runs apart from
-/// what others leave behind.
+/// Whether the shards were assigned before. A repeat may be a cross-check, so it runs isolated from state
+/// that other runs left behind.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Tries {
-    /// Nobody was.
+    /// The first attempt.
     First,
-    /// Others were, and have answered, failed or vanished.
+    /// Earlier attempts returned a result, failed or were lost.
     Later,
 }
 
@@ -88,7 +87,7 @@ impl Tries {
 /// A stored file, and the attempts that read it.
 pub type NamedFile = (Range<u32>, Digest32);
 
-/// Proved work, of which some attempts may have been started or given back.
+/// A verified assignment. Some of its attempts may have been started or returned.
 #[derive(Debug, Clone)]
 pub struct Assignment {
     leaf: AssignLeaf,
@@ -115,12 +114,12 @@ impl Assignment {
         self.leaf.nonce
     }
 
-    /// The leaf as it was signed, to prove the attempts by later.
+    /// The signed leaf, which proves the attempts to the server after a restart.
     pub const fn ticket(&self) -> &SignedLeaf {
         &self.ticket
     }
 
-    /// From when on nothing may be started.
+    /// The time after which nothing may start.
     pub const fn expires_at(&self) -> UnixMillis {
         self.leaf.expires_at
     }
@@ -192,7 +191,7 @@ impl Assignment {
         self.job_at(index as usize).map(|(job, _)| job.job)
     }
 
-    /// Takes an attempt out without running it; whether it was here.
+    /// Removes an attempt without running it. Returns whether it was present.
     pub fn withdraw(&mut self, index: u32) -> bool {
         let was_here = self
             .here
@@ -202,7 +201,8 @@ impl Assignment {
         was_here
     }
 
-    /// Takes out and starts the next attempts, `most` (at least 1) of one job at most, and first ones apart from others.
+    /// Removes and starts up to `most` (at least 1) attempts of one job, never mixing first attempts with
+    /// repeats.
     ///
     /// # Errors
     /// [`StartError`]; nothing is taken out then.
@@ -269,7 +269,7 @@ impl Assignment {
         Ok(run)
     }
 
-    /// The job that attempt `place` belongs to, and the place of that job's first attempt.
+    /// The job of the attempt at index `place`, and the index of that job's first attempt.
     fn job_at(&self, place: usize) -> Option<(&LeafJob, usize)> {
         let mut first = 0;
         self.leaf.jobs.iter().find_map(|job| {
@@ -286,7 +286,7 @@ impl Assignment {
     }
 }
 
-/// Attempts of one job that may run: proved, in time, with the code and args that were signed.
+/// Attempts of one job that may run: verified, unexpired, and with the signed code and args.
 #[derive(Debug, Clone)]
 pub struct Run {
     job: JobId,
@@ -307,7 +307,7 @@ pub struct ShardRun {
     pub number: u32,
 }
 
-/// `globalThis.__BRAIN__`: what a script is told of its shard.
+/// `globalThis.__BRAIN__`: the shard information that a script sees.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub struct Brain {
@@ -356,12 +356,12 @@ impl Run {
         self.is_alone
     }
 
-    /// The items of the attempts, in their order: a JSON text a line. `None` where the job has no data set.
+    /// The attempts' items in order, one JSON value per line. `None` if the job has no dataset.
     pub const fn items(&self) -> Option<&Arc<str>> {
         self.items.as_ref()
     }
 
-    /// What the script is told in `shard`; `None` in single runs and for `add`.
+    /// The script's `__BRAIN__` for `shard`; `None` in single runs and for `add`.
     pub fn brain(&self, shard: &ShardRun) -> Option<Brain> {
         let (task, ..) = self.kind.script()?;
         let Plan::Sharded(plan) = task.plan else {
@@ -389,7 +389,7 @@ impl Run {
         }
     }
 
-    /// Whether the script is not to see what time it is.
+    /// Whether the real time is hidden from the script.
     pub fn hides_time(&self) -> bool {
         let script = self.kind.script();
         script.is_some_and(|(task, ..)| task.random == RandomMode::Deterministic)

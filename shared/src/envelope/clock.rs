@@ -15,10 +15,10 @@ pub enum TimeError {
     /// Not a time leaf.
     #[error(transparent)]
     Envelope(#[from] EnvelopeError),
-    /// Nobody asked, or with another challenge.
+    /// No request is pending, or it had another challenge.
     #[error("does not match a pending time request")]
     NotAsked,
-    /// It may be old.
+    /// The round trip took too long, so the time may be stale.
     #[error("took {0} ms, longer than {MAX_TIME_ROUND_TRIP_MS}")]
     TooSlow(u64),
 }
@@ -26,8 +26,8 @@ pub enum TimeError {
 #[derive(Debug, Clone, Copy)]
 struct Anchor {
     server: UnixMillis,
-    /// When the question was asked: the server's answer is not older than that, so time carried
-    /// forward from here is never behind the server's, and nothing expired counts as fresh.
+    /// The time of the request. The response cannot be older, so time advanced from here never lags the
+    /// server's and nothing expired passes as fresh.
     asked: Reading,
 }
 
@@ -39,16 +39,15 @@ pub struct TrustedClock {
 }
 
 impl TrustedClock {
-    /// Notes that `challenge` was sent. Until it is answered the time is unknown.
+    /// Records that `challenge` was sent. The time is unknown until the response arrives.
     pub const fn ask(&mut self, challenge: Nonce, reading: Reading) {
         self.question = Some((challenge, reading));
     }
 
-    /// Takes the server's answer.
+    /// Accepts the server's response.
     ///
     /// # Errors
-    /// [`TimeError`] for an answer that is no time leaf, was not asked for, or came too late. The
-    /// time stays unknown then.
+    /// [`TimeError`] if it is not a time leaf, was not requested, or came too late. The time stays unknown.
     pub fn answer(
         &mut self,
         envelope: &Envelope<Verified>,
@@ -78,8 +77,7 @@ impl TrustedClock {
         steady.then(|| anchor.server.plus(reading.mono.since(anchor.asked.mono)))
     }
 
-    /// Whether the time should be asked for: it is unknown or old, and no question is open that can
-    /// still be answered.
+    /// Whether to request the time: it is unknown or stale, and no request is pending within its timeout.
     pub fn wants_answer(&self, reading: Reading) -> bool {
         match (self.question, self.anchor) {
             (Some((_, asked)), _) => reading.since(asked) > MAX_TIME_ROUND_TRIP_MS,

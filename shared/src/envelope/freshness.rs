@@ -8,7 +8,7 @@ use crate::sorted_map::SortedMap;
 use crate::time::UnixMillis;
 use crate::wire::ProtocolVersion;
 
-/// Who a worker is: what a leaf must name.
+/// The identity that a leaf must be addressed to.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Identity {
     /// Its worker id.
@@ -51,17 +51,16 @@ pub(super) const fn check_in_time(leaf: &AssignLeaf, now: UnixMillis) -> Result<
     Ok(())
 }
 
-/// Nonces that are remembered before the first look for expired ones.
+/// Cache size at the first sweep for expired nonces.
 const FIRST_SWEEP: usize = 64;
 
-/// Remembers the nonces of everything that could still be replayed. It forgets only what has
-/// expired, and when full it refuses.
+/// Replay protection: the nonces of all unexpired leaves. It evicts only expired nonces, and rejects new ones
+/// when full.
 #[derive(Debug, Clone)]
 pub struct NonceCache {
     capacity: usize,
     expiry_of: SortedMap<Nonce, UnixMillis>,
-    /// With how many nonces the expired ones are looked for: so seldom that a nonce costs the same
-    /// however many there are.
+    /// Cache size that triggers the next sweep, chosen for constant amortised cost per nonce.
     sweep_at: usize,
     /// Everything that expires up to here may have been forgotten, so it counts as expired even if
     /// the clock is set back.

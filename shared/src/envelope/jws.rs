@@ -14,22 +14,22 @@ use crate::wire::RefusalReason;
 /// The one algorithm.
 const ALGORITHM: &str = "RS256";
 
-/// Why a token is refused.
+/// The reason for rejecting a token.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum JwsError {
     /// Not three parts of base64url, not JSON, or too long.
     #[error("signature token is malformed")]
     Malformed,
-    /// Another algorithm than RS256.
+    /// An algorithm other than RS256.
     #[error("signature algorithm is not RS256")]
     WrongAlgorithm,
-    /// A token of another purpose.
+    /// A token of the wrong type.
     #[error("signature token has the wrong type")]
     WrongType,
     /// Signed by a key that is not known.
     #[error("signed by an unknown key")]
     UnknownKey,
-    /// The signature does not fit.
+    /// The signature is invalid.
     #[error("signature is invalid")]
     BadSignature,
 }

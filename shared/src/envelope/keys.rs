@@ -8,7 +8,7 @@ use super::spki;
 use crate::ids::Digest32;
 use crate::limits::{MAX_RSA_BITS, MIN_RSA_BITS};
 
-/// Why a key is not accepted.
+/// The reason for rejecting a public key.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub enum KeyError {
     /// Not standard base64.
@@ -105,7 +105,8 @@ pub fn insecure_test_signature(message: &[u8]) -> Vec<u8> {
     Digest32::of(message).as_bytes().to_vec()
 }
 
-/// The keys that are trusted: a worker has the one that was shown at joining, or the last that was vouched for.
+/// The trusted keys. A worker has the one that it got at joining, or the latest that was announced by
+/// rotation.
 #[derive(Debug, Clone)]
 pub struct KeyRing {
     keys: Vec<VerifyingKey>,
@@ -124,7 +125,7 @@ impl KeyRing {
         self
     }
 
-    /// The one that it was made with, or that took its place.
+    /// The initial key, or its replacement after rotation.
     pub fn first(&self) -> &VerifyingKey {
         &self.keys[0]
     }

@@ -8,7 +8,7 @@ use crate::task::Task;
 use crate::time::UnixMillis;
 use crate::wire::ProtocolVersion;
 
-/// Why bytes are not a leaf.
+/// An error in decoding or validating a leaf.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub enum LeafError {
     /// Not an encoding of a leaf, or followed by more bytes.
@@ -30,12 +30,12 @@ pub enum LeafError {
     Number,
 }
 
-/// What is signed.
+/// A signed payload.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Leaf {
     /// Work for one worker.
     Assign(AssignLeaf),
-    /// The time, for who asked.
+    /// The server's time, in response to a challenge.
     Time(TimeLeaf),
 }
 
@@ -44,15 +44,15 @@ pub enum Leaf {
 pub struct AssignLeaf {
     /// Protocol version.
     pub version: ProtocolVersion,
-    /// Whose work it is.
+    /// The worker that it is assigned to.
     pub worker: WorkerId,
     /// In which session.
     pub session: SessionId,
-    /// Names this batch, once.
+    /// The unique ID of this batch.
     pub nonce: Nonce,
     /// When it was signed.
     pub issued_at: UnixMillis,
-    /// From when on nothing of it may be started.
+    /// The time after which nothing in it may start.
     pub expires_at: UnixMillis,
     /// At least one.
     pub jobs: Vec<LeafJob>,
@@ -69,10 +69,10 @@ pub struct LeafJob {
     pub shards: Vec<(ShardIndex, u32)>,
 }
 
-/// The time, for who asked.
+/// The server's time, in response to a challenge.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct TimeLeaf {
-    /// What the worker asked with.
+    /// The worker's challenge.
     pub challenge: Nonce,
     /// The server's clock.
     pub now: UnixMillis,

@@ -9,7 +9,7 @@ use crate::limits::MAX_JWS_BYTES;
 const KEY_TYPE: &str = "cluster-key+jws";
 const VERSION: u64 = 1;
 
-/// Vouches for `new` with the key `kid`, whose raw signature `sign` makes.
+/// Announces `new`, signed by the key `kid` through `sign`.
 ///
 /// # Errors
 /// What `sign` returns.
@@ -25,10 +25,11 @@ pub fn announce_key<E>(
 }
 
 impl KeyRing {
-    /// Trusts another key and no longer those before, if an announcement by one of them says so. Returns its id.
+    /// Replaces the trusted keys with the one that an announcement names, if one of them signed it. Returns
+    /// the new key's ID.
     ///
     /// # Errors
-    /// [`JwsError`] for an announcement that does not hold or names no acceptable key.
+    /// [`JwsError`] if the announcement is invalid or names an unacceptable key.
     pub fn accept(&mut self, announcement: &str) -> Result<Digest32, JwsError> {
         if announcement.len() > MAX_JWS_BYTES {
             return Err(JwsError::Malformed);

@@ -14,7 +14,7 @@ use crate::wire::SignedLeaf;
 pub(super) const ROOT_TYPE: &str = "cluster-batch+jws";
 const VERSION: u64 = 1;
 
-/// Why leaves could not be signed.
+/// An error in signing leaves.
 #[derive(Debug, thiserror::Error)]
 pub enum SealError<E: std::error::Error + 'static> {
     /// No leaves, or too many.
@@ -25,7 +25,7 @@ pub enum SealError<E: std::error::Error + 'static> {
     Sign(#[source] E),
 }
 
-/// What the root signature says. Times are whole seconds around those of the leaves.
+/// The claims of the root signature. Its times are whole seconds that enclose those of the leaves.
 #[derive(Debug)]
 pub(super) struct RootClaims {
     v: u64,

@@ -4,16 +4,16 @@ use crate::limits::MAX_ADD_OPERAND;
 use crate::reduce::ReducerRefused;
 use crate::spec::policy::Priority;
 
-/// Why a request is refused, in the words that clients see.
+/// A validation error, whose message is shown to clients.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum JobRequestError {
-    /// The body is no object.
+    /// The body is not an object.
     #[error("Body must be a JSON object.")]
     NotAnObject,
-    /// The body of an `add` is no object.
+    /// The body of an `add` is not an object.
     #[error("Body must be a JSON object. {}", Self::AddOperands)]
     AddNotAnObject,
-    /// An operand is missing, no integer, or out of range.
+    /// An operand is missing, not an integer, or out of range.
     #[error("Fields 'a' and 'b' must be integers in [-{MAX_ADD_OPERAND}, {MAX_ADD_OPERAND}].")]
     AddOperands,
     /// No code.
@@ -31,7 +31,7 @@ pub enum JobRequestError {
         /// Bytes of compact JSON allowed.
         max: usize,
     },
-    /// The time limit is no integer, or none that JSON numbers carry exactly.
+    /// The time limit is not a safe integer.
     #[error("timeoutMs must be a safe integer.")]
     TimeoutNotInteger,
     /// The time limit is negative.
@@ -40,16 +40,16 @@ pub enum JobRequestError {
     /// Neither of the two models.
     #[error("executionModel must be 'single' or 'sharded'.")]
     ExecutionModel,
-    /// Sharded, but not told how.
+    /// The job is sharded but has no `shardConfig`.
     #[error("shardConfig is required for executionModel='sharded'.")]
     ShardConfigMissing,
-    /// A number of `shardConfig` is missing, no integer, or not positive.
+    /// A number in `shardConfig` is missing or not a positive integer.
     #[error("shardConfig.{0} must be a positive integer.")]
     ShardConfig(&'static str),
     /// No reducer, or one with wrong parameters.
     #[error(transparent)]
     Reducer(#[from] ReducerRefused),
-    /// No 64-bit number.
+    /// The seed is not a 64-bit unsigned integer.
     #[error(
         "seed must be a safe integer >= 0 or a decimal string up to {}.",
         u64::MAX
@@ -58,19 +58,19 @@ pub enum JobRequestError {
     /// Neither of the two modes.
     #[error("random must be 'seeded' or 'system'.")]
     Random,
-    /// No weight.
+    /// The priority is out of range.
     #[error("priority must be an integer from 1 to {}.", Priority::MAX)]
     Priority,
-    /// None of the three.
+    /// An unknown `onShardError`.
     #[error("onShardError must be 'fold', 'fail' or 'skip'.")]
     OnShardError,
-    /// No boolean.
+    /// `speculation` is not a boolean.
     #[error("speculation must be true or false.")]
     Speculation,
-    /// No boolean.
+    /// `allowDowngrade` is not a boolean.
     #[error("allowDowngrade must be true or false.")]
     AllowDowngrade,
-    /// A described addition that this server does not have.
+    /// A documented extension that this server does not support.
     #[error("{0} is not supported by this server.")]
     NotSupported(&'static str),
 }

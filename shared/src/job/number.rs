@@ -19,10 +19,10 @@ pub(super) fn from_number(number: &Number) -> Option<i64> {
     number.as_f64().and_then(to_safe_integer)
 }
 
-/// An integer as people type it: `200000`, `200_000`, `200,000`, `2e5` and `100.0`.
+/// Parses an integer as people type it: `200000`, `200_000`, `200,000`, `2e5` or `100.0`.
 ///
-/// `200.000` is none: to some it is two hundred, and to others a thousand times as much. No floating-point number is
-/// read, which takes a page twelve kilobytes.
+/// `200.000` is rejected, because it means 200 in some locales and 200,000 in others. It avoids float
+/// parsing, which would add 12 KB to a page.
 pub fn typed_integer(text: &str) -> Option<i64> {
     let text = without_groups(text.trim())?;
     let (decimal, exponent) = match text.split_once(['e', 'E']) {
@@ -46,7 +46,7 @@ pub fn typed_integer(text: &str) -> Option<i64> {
     digits.parse().ok().filter(|_| is_whole)
 }
 
-/// Without what parts thousands; `None` where it parts something else.
+/// Removes thousands separators; `None` if they are misplaced.
 fn without_groups(text: &str) -> Option<String> {
     let is_whole = |group: &&str| !group.is_empty() && group.bytes().all(|it| it.is_ascii_digit());
     let mut groups = text.trim_start_matches(['+', '-']).split(',');

@@ -50,35 +50,35 @@ const FIELDS: [&str; 26] = [
     "unitsPerShard",
 ];
 
-/// Equal answers that a quorum needs where a request does not say.
+/// Default number of matching results for a quorum.
 const USUAL_QUORUM: f64 = 2.0;
-/// Shards that a job is cut into which says only how many units it has.
+/// Default number of shards for a job that gives only its units.
 const USUAL_SHARDS: u64 = 1000;
 /// Files that a job may name.
 const MAX_FILES: usize = 1000;
-/// Results that a request may bring along.
+/// Maximum known-answer results in a request.
 const MAX_KNOWN: usize = 100;
 /// Characters of the name of a file, and of a job.
 const MAX_FILE_NAME: usize = 200;
 const MAX_NAME: usize = 120;
-/// What a job is called that has no name.
+/// Default job name.
 const UNNAMED: &str = "program";
 
-/// Why a request is refused, in the words that clients see.
+/// A validation error, whose message is shown to clients.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum ProgramRefused {
     /// A rule that holds for every job.
     #[error(transparent)]
     Job(#[from] JobRequestError),
-    /// A field that there is not.
+    /// An unknown field.
     #[error("There is no field '{name}'{}", nearest.map_or_else(|| ".".to_owned(), |it| format!("; did you mean '{it}'?")))]
     UnknownField {
         /// As it was written.
         name: String,
-        /// The field that is written most like it.
+        /// The most similar known field.
         nearest: Option<&'static str>,
     },
-    /// Neither program, or both.
+    /// Neither `code` nor `program`, or both.
     #[error(
         "Give the program in exactly one of 'code' (source text) and 'program' (the hash of an uploaded file)."
     )]
@@ -91,57 +91,57 @@ pub enum ProgramRefused {
         "A compiled program is not accepted in 'code': upload it with POST /api/files, and pass its hash as 'program'."
     )]
     CompiledText,
-    /// Something that only other languages have.
+    /// Invalid `packages`, or packages for a language other than Python.
     #[error(
         "packages requires language 'python', and must be a list of names from GET /api/packages or hashes of uploaded wheels."
     )]
     Packages,
-    /// A value that is no hash.
+    /// A value that is not a hash.
     #[error("{0} must be the SHA-256 of a stored file: 64 hex digits.")]
     Hash(String),
-    /// No object.
+    /// Invalid `files`.
     #[error("files must be an object that maps at most {MAX_FILES} file names to hashes.")]
     Files,
-    /// A name that could lead elsewhere.
+    /// A file name that is not a safe relative path.
     #[error(
         "'{0}' is not a valid file name: use a relative path of letters, digits and . _ - / without '..'."
     )]
     FileName(String),
-    /// No id of a data set.
+    /// `items` is not a dataset ID.
     #[error("items must be a dataset id, as returned by POST /api/datasets.")]
     Items,
-    /// Two ways to cut the job.
+    /// More than one way to shard the job.
     #[error("Give only one of 'items', 'units' and 'shardConfig'.")]
     OnePlan,
-    /// No number of units.
+    /// An invalid number of units.
     #[error("{0} must be a positive integer.")]
     Units(&'static str),
-    /// Longer than is shown anywhere.
+    /// An invalid or overlong name.
     #[error("name must be a string of at most {MAX_NAME} characters.")]
     Name,
-    /// None of the three.
+    /// An unknown `redundancy`.
     #[error("redundancy must be 'none', 'quorum' or 'adaptive'.")]
     Redundancy,
-    /// Too few or too many.
+    /// Invalid `quorum`.
     #[error(
         "quorum must be an integer from 2 to 5 (the matching results needed), and requires redundancy 'quorum'."
     )]
     Quorum,
-    /// No share.
+    /// Invalid `checkRate`.
     #[error("checkRate must be a number from 0 to 1, and requires redundancy 'adaptive'.")]
     CheckRate,
-    /// No difference that numbers could have.
+    /// Invalid `tolerance`.
     #[error("tolerance must be a relative difference from 1e-15 to 0.1, such as 1e-9.")]
     Tolerance,
-    /// No flag, or one that says the opposite of `random`.
+    /// `deterministic` is not a boolean, or contradicts `random`.
     #[error("deterministic must be true or false; true requires random 'seeded'.")]
     Deterministic,
-    /// No rows of results.
+    /// Invalid `knownResults`.
     #[error(
         "knownResults must be a list of up to {MAX_KNOWN} rows such as {{\"index\": 0, \"value\": 42}}, each with a different index."
     )]
     Known,
-    /// A result of a shard that there is not.
+    /// A known result for a shard that does not exist.
     #[error(
         "knownResults has index {index}, but the job has {total} items or shards, counted from 0."
     )]
@@ -151,12 +151,12 @@ pub enum ProgramRefused {
         /// Items or shards.
         total: u64,
     },
-    /// Answers that nobody can repeat.
+    /// Redundancy with results that other devices could not reproduce.
     #[error(
         "With redundancy, random must be 'seeded': other devices must get the same random numbers."
     )]
     Unrepeatable,
-    /// None of the four.
+    /// An unknown `onShardError`.
     #[error("onShardError must be 'record', 'fold', 'fail' or 'skip'.")]
     OnShardError,
 }
@@ -179,7 +179,7 @@ pub enum Source {
     File(Digest32),
 }
 
-/// A request that keeps every rule which can be checked without looking anything up.
+/// A request that has passed all validation that needs no lookup.
 #[derive(Debug, Clone)]
 pub struct ProgramRequest {
     /// The program.
@@ -188,9 +188,9 @@ pub struct ProgramRequest {
     pub files: BTreeMap<String, Digest32>,
     /// Packages that it imports.
     pub packages: Vec<Package>,
-    /// The data set.
+    /// The dataset.
     pub items: Option<DatasetId>,
-    /// What the program is written in.
+    /// The program's language.
     pub language: Language,
     name: String,
     redundancy: Redundancy,
@@ -198,7 +198,7 @@ pub struct ProgramRequest {
     said: RunJsRequest<Reducer>,
 }
 
-/// What the server has found of what a request names.
+/// The objects that a request references, as looked up by the server.
 #[derive(Debug, Clone, Default)]
 pub struct Found {
     /// The text of the program, where it is a stored file and not compiled.
@@ -207,7 +207,7 @@ pub struct Found {
     pub files: BTreeMap<Digest32, u64>,
     /// The wheels of its packages by the names of their files.
     pub packages: BTreeMap<String, Digest32>,
-    /// Items of the data set, and what they take.
+    /// The dataset's item count and size in bytes.
     pub data: Option<(u64, u64)>,
 }
 

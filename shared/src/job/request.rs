@@ -17,10 +17,10 @@ use crate::spec::kinds::{Operands, RunJs};
 use crate::spec::policy::{Policy, Priority};
 use crate::task::JobSpec;
 
-/// The members of an object.
+/// The fields of a JSON object.
 pub(super) type Fields = Map<String, Value>;
 
-/// What the operator has set for scripts.
+/// The operator's limits for scripts.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct JobLimits {
     /// Bytes of code at most (`CUSTOM_JOB_MAX_CODE_BYTES`).
@@ -65,7 +65,7 @@ pub fn parse_run_js(
     Ok(JobSpec::RunJs(Box::new(understood(said, limits, seed))))
 }
 
-/// What was said.
+/// Parses the request's fields.
 fn read(fields: &Fields, limits: &JobLimits) -> Result<RunJsRequest<Reducer>, JobRequestError> {
     let code = parse_code(fields, limits)?;
     read_with(code, fields, limits, |plan| {
@@ -81,7 +81,8 @@ fn read(fields: &Fields, limits: &JobLimits) -> Result<RunJsRequest<Reducer>, Jo
     })
 }
 
-/// What was said beside the code. Of several mistakes the first in the order of these lines is told.
+/// Parses the fields other than the code. With several errors, the first in the order of these lines is
+/// reported.
 pub(super) fn read_with(
     code: String,
     fields: &Fields,
@@ -107,7 +108,7 @@ pub(super) fn read_with(
     })
 }
 
-/// What it means, where a part of it was left out, too.
+/// Applies defaults to a parsed request.
 pub(super) fn understood(
     said: RunJsRequest<Reducer>,
     limits: &JobLimits,
@@ -145,7 +146,7 @@ pub(super) fn understood(
     }
 }
 
-/// A member that is there and not `null`.
+/// A field that is present and not `null`.
 pub(super) fn given<'a>(fields: &'a Fields, name: &str) -> Option<&'a Value> {
     fields.get(name).filter(|value| !value.is_null())
 }
@@ -270,7 +271,7 @@ pub(super) fn choice<T: DeserializeOwned, E>(
 
 type IsDefault = fn(&Value) -> bool;
 
-/// What only `POST /api/jobs/run` has, each with the value that asks for nothing special.
+/// Fields that only `POST /api/jobs/run` supports, each with a test for its default value.
 const UNSUPPORTED: [(&str, IsDefault); 2] = [
     ("redundancy", |value| is_text(value, "none")),
     ("tolerance", |value| value.as_f64() == Some(0.0)),
@@ -282,7 +283,7 @@ fn is_text(value: &Value, text: &str) -> bool {
         .is_some_and(|given| given.eq_ignore_ascii_case(text))
 }
 
-/// The field that is most like `name`, if it is at least as like as that; 1 would be the same.
+/// The field most similar to `name`, if its similarity is at least `likeness`; 1 is identical.
 pub(super) fn nearest(name: &str, fields: &[&'static str], likeness: f64) -> Option<&'static str> {
     let scored = fields
         .iter()

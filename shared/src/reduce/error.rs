@@ -2,7 +2,7 @@
 
 use crate::limits::{MAX_REDUCER_KEYS, MAX_REDUCER_STATE_BYTES, MAX_RESULT_DEPTH};
 
-/// Why a return value is not taken.
+/// An invalid return value.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub enum ValueError {
     /// Arrays and objects inside each other, more than [`MAX_RESULT_DEPTH`].
@@ -13,7 +13,7 @@ pub enum ValueError {
     NotJson,
 }
 
-/// Why a result cannot be folded; its text follows `reducer_error:`. Reducers are given by name.
+/// An error in folding a result. Its message follows `reducer_error:`. Reducers are identified by name.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum ReduceError {
     /// The field is neither a finite number nor a boolean.

@@ -4,12 +4,12 @@ use serde_json::{Map, Value};
 
 use super::number::Number;
 
-/// Why a request asks for no reducer that there is, in the words that clients see.
+/// An invalid reducer specification, whose message is shown to clients.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("{0}")]
 pub struct ReducerRefused(pub(super) String);
 
-/// The members of a request's `reducer`; one that is `null` counts as absent.
+/// The fields of a request's `reducer`. A `null` field counts as absent.
 pub(super) struct Asked<'a> {
     pub(super) members: &'a Map<String, Value>,
     /// Bytes of rows that a job may keep, as the operator has set them.

@@ -5,22 +5,22 @@ use super::error::ReduceError;
 use super::request::{Asked, Parameter, ReducerRefused};
 use crate::wire::ShardResult;
 
-/// One way to make one result of many.
+/// A reducer, which combines many results into one.
 ///
-/// The type itself is stored with its job and [`Self::State`] with every step of it, in postcard: a
-/// field that changes makes what is stored unreadable.
+/// The type is stored with its job and [`Self::State`] with every commit, in postcard, so changing a field
+/// makes stored data unreadable.
 pub(super) trait Reduce: Sized {
     /// As requests name it; its file has the same name.
     const NAME: &'static str;
     /// Whether the results themselves are kept beside the state, one a shard.
     const KEEPS_ROWS: bool = false;
-    /// What is kept of the results that were folded: a function of their *set*, whatever their order.
+    /// The accumulated state. It depends only on the *set* of folded results, not on their order.
     type State;
 
     /// Reads the parameters of a request.
     fn read(asked: &Asked<'_>) -> Result<Self, ReducerRefused>;
 
-    /// The parameters, normalised: whoever asks with them gets the same reducer.
+    /// The normalised parameters, which recreate the same reducer.
     fn parameters(&self) -> Vec<(&'static str, Parameter)>;
 
     /// Bytes that the parameters take beside the state, roughly.
@@ -29,7 +29,7 @@ pub(super) trait Reduce: Sized {
     /// Bytes that a state takes encoded, at most.
     fn max_state_bytes(&self) -> usize;
 
-    /// The state that adds nothing to another one.
+    /// The identity element of merging.
     fn neutral(&self) -> Self::State;
 
     /// Whether the state can be one of this reducer: a stored one may be damaged.
@@ -43,6 +43,6 @@ pub(super) trait Reduce: Sized {
     /// Folds all of `other` into `state`; on an error the state is unchanged.
     fn merge(&self, state: &mut Self::State, other: &Self::State) -> Result<(), ReduceError>;
 
-    /// What is shown of a state; `None` is the one before the first result.
+    /// The aggregate of a state; `None` is the state before the first result.
     fn aggregate(&self, state: Option<&Self::State>) -> Aggregate;
 }

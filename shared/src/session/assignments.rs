@@ -10,9 +10,9 @@ use crate::limits::MAX_RANGES_PER_MESSAGE;
 use crate::time::{Reading, UnixMillis};
 use crate::wire::{self, Assign, AttemptRange, RefusalReason, SignedLeaf};
 
-/// Assignments that wait for the time to be known.
+/// Maximum assignments deferred until the time is known.
 pub(super) const MAX_PARKED: usize = 8;
-/// Revocations that wait with them: more than that and the next are only for what is known.
+/// Maximum revocations deferred with them. Further ones apply only to known attempts.
 pub(super) const MAX_REVOKED_EARLY: usize = MAX_RANGES_PER_MESSAGE;
 
 impl Session {

@@ -48,14 +48,14 @@ pub(super) struct Counts {
     pub(super) finished: usize,
 }
 
-/// What was forgotten.
+/// Attempts that were dropped.
 #[derive(Debug, Default)]
 pub(super) struct Forgotten {
     pub(super) running: Vec<AttemptId>,
     pub(super) finished: usize,
 }
 
-/// What a stretch of work was made of, to tell how long a shard takes.
+/// Measurements over a period of work, for estimating the shard run time.
 #[derive(Debug, Clone, Copy)]
 struct Pace {
     since: Millis,
@@ -494,8 +494,8 @@ impl Attempt {
     }
 }
 
-/// The result, or one that says that no frame holds it: the server closes on longer frames, and
-/// would again each time it was sent.
+/// The result, or an error result if it fits no frame. The server closes the connection on an oversized
+/// frame, and would do so on every resend.
 fn fitting(result: &ShardResult, max_bytes: usize) -> Cow<'_, ShardResult> {
     if FRAME_SLACK + size_of_result(result) <= max_bytes.max(MIN_FRAME_BYTES) {
         return Cow::Borrowed(result);

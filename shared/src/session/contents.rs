@@ -7,13 +7,13 @@ use crate::sorted_map::SortedMap;
 use crate::time::Millis;
 use crate::wire::RefusalReason;
 
-/// Bytes of contents that are kept although nothing needs them just then.
+/// Cache size for contents that are not currently needed, in bytes.
 pub(super) const KEEP_BYTES: usize = 4 * 1024 * 1024;
-/// Bytes of files that are kept although nothing needs them just then: a model is read by every shard.
+/// Cache size for files that are not currently needed, in bytes: every shard may read the same model.
 pub(super) const KEEP_FILE_BYTES: u64 = 256 * 1024 * 1024;
-/// Tries to get a content.
+/// Maximum fetch attempts per content.
 const MAX_TRIES: u32 = 4;
-/// Pause before the first repetition, doubled each time, in milliseconds.
+/// Initial retry backoff, doubled each time, in milliseconds.
 const RETRY_MS: u64 = 500;
 
 #[derive(Debug, Clone, Copy)]

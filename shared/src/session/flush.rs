@@ -6,19 +6,19 @@
 
 use crate::time::Millis;
 
-/// Results that took less wait this long for others, in milliseconds.
+/// Results of shards shorter than this are buffered for this long, in milliseconds.
 const COMPANY_MS: u64 = 10;
-/// Frames of a worker that has much to do are this far apart, in milliseconds.
+/// Interval between result frames of a busy worker, in milliseconds.
 const MAX_GAP_MS: u64 = 100;
-/// They are no farther apart than one part in so many of the work that is queued.
+/// The interval is at most the queued work divided by this.
 const QUEUE_PARTS: u64 = 4;
 
 /// See the module.
 #[derive(Debug, Default)]
 pub(super) struct Flush {
     due: Option<Millis>,
-    /// When the last frame left; `None` where the worker was idle since: by its first frame the server tells how far
-    /// away it is.
+    /// Time of the last frame; `None` if the worker has been idle since, because the server measures latency
+    /// by the first frame.
     last: Option<Millis>,
 }
 

@@ -11,7 +11,7 @@ use crate::wire::{Held, Stage, ToServer};
 
 /// Results that are sent without waiting for more.
 const FLUSH_ROWS: usize = 512;
-/// Running attempts are listed in beats only if the sandbox proved to be alive this recently.
+/// Heartbeats list running attempts only if the sandbox responded this recently.
 const ALIVE_MS: u64 = 15_000;
 
 impl Session {

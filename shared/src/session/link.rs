@@ -64,8 +64,7 @@ impl Link {
         self.state = State::Stopped(reason);
     }
 
-    /// The next try is drawn from zero up to a ceiling that doubles (full jitter), so that the tabs
-    /// of a classroom do not come back in step.
+    /// Exponential backoff with full jitter, so that a classroom of tabs does not reconnect at once.
     pub(super) fn closed(&mut self, now: Millis, entropy: &mut dyn Entropy) {
         let until = match self.state {
             State::Stopped(_) => return,

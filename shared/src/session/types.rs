@@ -7,7 +7,7 @@ use crate::wire::{
     ByeReason, Credential, DeviceFacts, RefusalReason, SelfTest, ShardResult, WireError,
 };
 
-/// Where a session takes random bytes from. Must be unpredictable outside tests.
+/// A session's source of random bytes. Must be unpredictable outside tests.
 pub trait Entropy {
     /// Sixteen random bytes.
     fn bytes16(&mut self) -> [u8; 16];
@@ -19,28 +19,28 @@ impl<F: FnMut() -> [u8; 16]> Entropy for F {
     }
 }
 
-/// Who joins, and with what.
+/// The identity and credentials with which a worker joins.
 #[derive(Debug, Clone)]
 pub struct SessionConfig {
-    /// The name to go by; the server may give another.
+    /// The requested worker ID; the server may assign another.
     pub worker: WorkerId,
-    /// Proves that the name is its own.
+    /// Proves ownership of the worker ID.
     pub secret: WorkerSecret,
-    /// What to join with first.
+    /// The credential to try first.
     pub credential: Credential,
-    /// What to fall back to when a session token does not hold.
+    /// The fallback for an invalid session token.
     pub invite: Option<String>,
     /// Shards at the same time, at least 1.
     pub slots: u16,
-    /// What is known of the device.
+    /// Self-reported device properties.
     pub device: DeviceFacts,
-    /// See [`ToServer::Arithmetic`](crate::wire::ToServer); 0 for nothing to tell.
+    /// See [`ToServer::Arithmetic`](crate::wire::ToServer); 0 if unknown.
     pub arithmetic: u64,
-    /// What its sandbox proved.
+    /// The result of the sandbox self-test.
     pub self_test: SelfTest,
 }
 
-/// What happened.
+/// An input to a session.
 #[derive(Debug, Clone)]
 pub enum Input {
     /// The socket of [`Action::Connect`] is open.
@@ -53,86 +53,85 @@ pub enum Input {
     Finished(Vec<(AttemptId, ShardResult)>),
     /// Attempts that were running but lost their executor through no fault of their own.
     Interrupted(Vec<AttemptId>),
-    /// The answer to [`Action::Fetch`]; `None` where it could not be had.
+    /// The outcome of [`Action::Fetch`]; `None` if it failed.
     Fetched {
         /// Which content.
         hash: Digest32,
         /// The content.
         text: Option<String>,
     },
-    /// The answer to [`Action::FetchFile`].
+    /// The outcome of [`Action::FetchFile`].
     FetchedFile {
         /// Which file.
         hash: Digest32,
-        /// How long it is; `None` where it could not be had, or had another hash.
+        /// Its size; `None` if the fetch failed or the hash did not match.
         bytes: Option<u64>,
     },
-    /// The sandbox answered a ping: what is running there counts as running.
+    /// The sandbox responded to a ping, so its attempts count as running.
     SandboxAlive,
     /// The number of slots has changed.
     Slots(u16),
-    /// What is known of the device has changed. The server learns of it when the page comes into view or
-    /// goes out of it.
+    /// The device properties changed. The server is told when the tab becomes visible or hidden.
     Device(DeviceFacts),
-    /// Start nothing more; what has not started goes back, and so does what comes until it goes on.
-    /// What runs may finish.
+    /// Start nothing more. Queued attempts are returned, as are any that arrive before `Resume`. Running ones
+    /// may finish.
     Pause,
-    /// Go on.
+    /// End a pause.
     Resume,
-    /// Give back what is running.
+    /// Stop and return the running attempts.
     StopRunning,
     /// Run nothing of this job any more, in this session; what runs of it is stopped.
     RefuseJob(JobId),
-    /// Give everything back and stay away.
+    /// Return all attempts and do not reconnect.
     Leave,
     /// A deadline has come.
     Tick,
 }
 
-/// What to do.
+/// An action that the driver must perform.
 #[derive(Debug, Clone, PartialEq)]
 pub enum Action {
-    /// Open a socket; answered by `Opened`, or `Closed` where it fails.
+    /// Open a socket, then report `Opened`, or `Closed` on failure.
     Connect,
-    /// Close the socket; answered by `Closed`.
+    /// Close the socket, then report `Closed`.
     Disconnect,
     /// Send a binary message.
     Send(Vec<u8>),
-    /// Get the content with this hash, with the session token; answered by `Fetched`.
+    /// Fetch the content with this hash, using the session token, then report `Fetched`.
     Fetch(Digest32),
-    /// Get the stored file with this hash likewise, check it, and keep it; answered by `FetchedFile`.
+    /// Fetch, verify and cache the stored file with this hash, then report `FetchedFile`.
     FetchFile(Digest32),
     /// Nothing needs this file any more.
     ForgetFile(Digest32),
     /// Stop these attempts. Nothing is to be reported of them.
     Stop(Vec<AttemptId>),
-    /// Show it.
+    /// Show a notice.
     Notice(Notice),
 }
 
-/// What people may want to know.
+/// An event to show to the user.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Notice {
-    /// The server let us in.
+    /// The server admitted the worker.
     Joined,
     /// The server gave another token for this session.
     Renewed,
-    /// An envelope was refused, or a content that is not what was signed.
+    /// An envelope was rejected, or fetched content did not match its signed hash.
     Refused {
         /// Which check failed.
         reason: RefusalReason,
-        /// In words.
+        /// A human-readable description.
         detail: String,
     },
     /// The server's time could not be used.
     TimeVoid(TimeError),
-    /// The server said something that is not of this protocol.
+    /// The server sent an invalid frame.
     BadFrame(WireError),
     /// The server closed the connection.
     Dismissed(ByeReason),
 }
 
-/// Why a session does not connect any more.
+/// The reason why a session stopped reconnecting.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum StopReason {
     /// The volunteer left.
@@ -141,12 +140,12 @@ pub enum StopReason {
     Dismissed(ByeReason),
 }
 
-/// How the connection stands.
+/// The connection state.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum LinkStatus {
     /// A socket is being opened, or the server has not answered yet.
     Connecting,
-    /// Let in.
+    /// Connected and admitted.
     Joined,
     /// Connects again at this time.
     Waiting {
@@ -157,7 +156,7 @@ pub enum LinkStatus {
     Stopped(StopReason),
 }
 
-/// What to show of a session.
+/// A session's status, for display.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Status {
     /// The connection.

@@ -17,7 +17,7 @@ pub struct Capacity {
     pub slots: u64,
 }
 
-/// What the operator thinks of the number of shards; advice only.
+/// The operator's advisory limits on shard counts.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct FanOut {
     /// Units that a shard should have at least (`SHARD_MIN_UNITS`).
@@ -28,7 +28,7 @@ pub struct FanOut {
     pub absolute_max: u64,
 }
 
-/// What who reads a failed run has to know of a job that was downgraded.
+/// The hint shown for a failed run of a downgraded job.
 pub const RAN_AS_A_WHOLE: &str = "The job was to run in shards, but ran as a whole, since too few devices were \
      connected when it was sent. There is no __BRAIN__ then, and args.units is all of the work. \
      \"allowDowngrade\": false waits for devices instead.";

@@ -2,15 +2,15 @@
 
 use serde::{Deserialize, Serialize};
 
-/// What the owner of a job wants of the scheduler. Its postcard encoding is stored, as the end of
-/// that of a job: fields are added at the end.
+/// The owner's scheduling settings for a job. Its postcard encoding is stored at the end of the job's, so add
+/// new fields last.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Policy {
-    /// Jobs get turns in proportion to it.
+    /// The job's weight in the fair queue.
     pub priority: Priority,
-    /// What becomes of a shard that failed on every try.
+    /// The handling of a shard that failed on every attempt.
     pub on_shard_error: OnShardError,
-    /// A shard that takes far longer than the others gets a second worker.
+    /// Whether stragglers get a speculative second attempt.
     pub speculation: bool,
 }
 
@@ -52,7 +52,7 @@ impl Default for Priority {
     }
 }
 
-/// What becomes of a shard whose every run says `ok: false`.
+/// The handling of a shard whose every run says `ok: false`.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub enum OnShardError {

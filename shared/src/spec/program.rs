@@ -13,30 +13,30 @@ use crate::spec::language::Language;
 /// A program and everything that its run depends on.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Program {
-    /// What holds for every script.
+    /// The fields common to all scripts.
     pub run: RunJs,
-    /// What it is written in.
+    /// The program's language.
     pub language: Language,
-    /// The data set whose items are its shards.
+    /// The dataset whose items are its shards.
     pub data: Option<Data>,
     /// Files by the names under which job code sees them.
     pub files: BTreeMap<String, JobFile>,
-    /// What people call the job.
+    /// The job's display name.
     pub name: String,
-    /// How much of what devices return is confirmed by others.
+    /// The cross-checking settings.
     pub redundancy: Redundancy,
-    /// Results that need no others for that.
+    /// Known-answer results, which need no second device.
     pub known: Vec<KnownResult>,
 }
 
-/// A data set that a job works on.
+/// The dataset of a job.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Data {
     /// Which one.
     pub dataset: DatasetId,
     /// Items in it, each a shard.
     pub items: u64,
-    /// What they take together.
+    /// Their total size in bytes.
     pub bytes: u64,
 }
 
@@ -45,20 +45,20 @@ pub struct Data {
 pub struct JobFile {
     /// SHA-256 of its bytes.
     pub hash: Digest32,
-    /// How many there are.
+    /// Its size in bytes.
     pub bytes: u64,
 }
 
-/// The names of files that are not the user's begin with a colon, which no user can write.
+/// The language runtime, always first in the file list.
 ///
-/// What runs the job's language, always the first file of its list.
+/// Internal file names begin with a colon, which user file names cannot contain.
 pub const RUNTIME_FILE: &str = ":runtime";
-/// The program itself, where it is no text.
+/// The program itself, if it is compiled.
 pub const PROGRAM_FILE: &str = ":program";
-/// In front of the name of each wheel that a Python program wants.
+/// Name prefix of a Python program's wheels.
 pub const WHEELS: &str = ":wheels/";
 
-/// What runs programs in other languages than JavaScript, as this server has it.
+/// This server's runtime bundles for languages other than JavaScript.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub struct Runtimes {
     /// Python; `None` where the server was built without it.
@@ -68,7 +68,7 @@ pub struct Runtimes {
 }
 
 impl Runtimes {
-    /// What runs a language; `None` for JavaScript, too.
+    /// The runtime bundle of a language; `None` if it is missing or the language is JavaScript.
     pub const fn of(&self, language: Language) -> Option<JobFile> {
         match language {
             Language::Javascript => None,

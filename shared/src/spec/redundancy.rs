@@ -6,29 +6,29 @@ use serde::{Deserialize, Serialize};
 use serde_json::Value;
 use sha2::{Digest, Sha256};
 
-/// What the owner of a job wants to have confirmed. Its postcard encoding is stored, as the end of that of a program:
-/// fields are added at the end.
+/// The owner's cross-checking settings. Its postcard encoding is stored at the end of the program's, so add
+/// new fields last.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Redundancy {
-    /// Which answers are compared.
+    /// The rule that selects results to check.
     pub rule: CheckRule,
     /// Digits in which two numbers must agree to be equal; 0 for all of them.
     pub digits: u8,
 }
 
-/// Which answers are compared.
+/// The rule that selects results to check.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub enum CheckRule {
-    /// None: the first one counts.
+    /// No checks: the first result counts.
     #[default]
     None,
-    /// All: a shard counts once so many devices have given the same answer.
+    /// Every shard needs matching results from this many devices.
     Quorum(u8),
-    /// Those of devices that have not proved themselves, and so many in ten thousand of the others'.
+    /// All results of untrusted devices are checked, and this many per ten thousand of trusted ones.
     Adaptive(u16),
 }
 
-/// What the owner of a job has computed of it: the truth that devices are held to.
+/// A known-answer result supplied by the owner, against which devices are checked.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct KnownResult {
     /// The item or shard.
@@ -46,12 +46,12 @@ impl KnownResult {
 }
 
 impl CheckRule {
-    /// What `adaptive` means where nobody says more: one in a hundred.
+    /// The default for `adaptive`: one in a hundred.
     pub const USUAL: Self = Self::Adaptive(100);
 }
 
 impl Redundancy {
-    /// What has to be equal in two results: a JSON text, with its numbers cut to the digits that count.
+    /// The form in which results are compared: JSON with its numbers cut to the significant digits.
     pub fn comparable(self, value: &str) -> String {
         if self.digits == 0 {
             return value.to_owned();
@@ -81,8 +81,8 @@ impl Redundancy {
         text + rest
     }
 
-    /// Tells results apart that other programs than the devices' have written, too: names of members in any order, and
-    /// numbers in any form.
+    /// A canonical digest, for results that other programs wrote too: it ignores field order and number
+    /// formatting.
     pub fn digest_of(self, result: &Value) -> [u8; 16] {
         let mut text = String::new();
         write_plainly(result, usize::from(self.digits), &mut text);

@@ -6,8 +6,8 @@ use std::sync::Arc;
 
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
-/// A text that is never changed, whose clones share it. Encoded as any string; `Debug` tells only its
-/// size, for it may be secret.
+/// An immutable string whose clones share one allocation. It serialises as a plain string. `Debug` shows only
+/// its size, as it may be secret.
 #[derive(Clone, PartialEq, Eq)]
 pub struct SharedText(Arc<str>);
 

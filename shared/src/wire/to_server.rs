@@ -6,47 +6,46 @@ use super::{AttemptRange, Held, ProtocolVersion};
 use crate::ids::{Nonce, WorkerId, WorkerSecret};
 use crate::wire::SignedLeaf;
 
-/// What a worker says.
+/// A message from a worker.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub enum ToServer {
-    /// First frame, and only the first. The server answers `Welcome`, then `Time`; or `Bye`.
+    /// The first frame, sent once. The server responds with `Welcome` and then `Time`, or with `Bye`.
     Hello(Box<Hello>),
-    /// Asks for the time. The server answers `Time` with this challenge in the leaf.
+    /// Requests the time. The server responds with a `Time` leaf that contains this challenge.
     Sync {
-        /// Random, once for each question.
+        /// Random, and new for each request.
         challenge: Nonce,
     },
-    /// The leaves of attempts that `Welcome` called unknown, contents left out. The server checks
-    /// its own signature, worker and session, and takes the attempts back.
+    /// The signed leaves that `Welcome` listed as unknown, without their contents. The server verifies its
+    /// own signature, the worker and the session, and restores the attempts.
     Tickets(Vec<SignedLeaf>),
     /// Results. Each is kept by the worker until the server disposes of it.
     Results(Vec<ResultBatch>),
-    /// How many attempts the worker is willing to hold at once, queued and running together. It
-    /// stands until the next one; 0 means give nothing.
+    /// Maximum attempts that the worker will hold, queued and running together. Valid until the next
+    /// `Credit`; 0 stops assignments.
     Credit {
         /// Attempts held at most.
         limit: u32,
     },
-    /// Renews the leases of what is listed. Every 15 s, and when attempts start running that take
-    /// long.
+    /// Heartbeat that renews the leases of the listed attempts. Sent every 15 s, and when long attempts
+    /// start.
     Beat {
         /// All attempts held; running ones only if their executor's frame is alive.
         held: Vec<Held>,
     },
     /// Attempts that will not be run, or a frame that was refused.
     Refused(Vec<Refused>),
-    /// The volunteer leaves: everything held goes back, without blame.
+    /// The volunteer leaves. All held attempts are requeued without blame.
     Leave,
-    /// The device runs more or fewer shards at the same time than it said last. What it holds it keeps.
+    /// The number of slots changed. The worker keeps the attempts that it holds.
     Slots {
         /// As in [`Hello::slots`].
         slots: u16,
     },
-    /// What is known of the device has changed: its page has come into view or gone out of it. What it runs
-    /// out of view is not blamed if it vanishes.
+    /// The tab became visible or hidden. Losing a hidden tab is not blamed on the shards that it was running.
     Device(Box<DeviceFacts>),
-    /// How the device calculates, as a number: browsers differ in the last digits of `Math.tan` and others, and only
-    /// those of one class can be held to the same results.
+    /// The device's numeric class. Browsers differ in the last digits of `Math.tan` and other functions, so
+    /// only devices of one class are expected to return identical results.
     Arithmetic(u64),
 }
 
@@ -55,19 +54,19 @@ pub enum ToServer {
 pub struct Hello {
     /// The protocol that the worker speaks.
     pub version: ProtocolVersion,
-    /// What lets it in.
+    /// The credential that admits it.
     pub credential: Credential,
     /// The name of the device.
     pub worker: WorkerId,
-    /// Proves that the name is its own.
+    /// Proves ownership of the name.
     pub secret: WorkerSecret,
     /// Shards that it can run at the same time, 1 to [`crate::limits::MAX_SLOTS`].
     pub slots: u16,
     /// First credit, as in [`ToServer::Credit`].
     pub credit: u32,
-    /// What is known of the device.
+    /// Self-reported device properties.
     pub device: DeviceFacts,
-    /// What its sandbox proved before it joined.
+    /// The result of its sandbox self-test.
     pub self_test: SelfTest,
     /// For the `Time` that follows the welcome.
     pub challenge: Nonce,
@@ -75,7 +74,7 @@ pub struct Hello {
     pub held: Vec<Held>,
 }
 
-/// What lets a worker in.
+/// A credential that admits a worker.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Credential {
     /// An invite token: a new session.
@@ -84,8 +83,8 @@ pub enum Credential {
     Session {
         /// The token.
         token: String,
-        /// The same runtime goes on with the same session. Otherwise (page reload) the same worker
-        /// begins a new session, and what the old one held goes back at once.
+        /// True if the same runtime continues the same session. After a page reload the worker starts a new
+        /// session instead, and the old one's attempts are requeued at once.
         resume: bool,
     },
 }
@@ -99,10 +98,10 @@ impl std::fmt::Debug for Credential {
     }
 }
 
-/// What a browser tells of its device; all of it may be missing or untrue.
+/// Device properties reported by the browser. Any of them may be missing or false.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 pub struct DeviceFacts {
-    /// Logical processors.
+    /// Logical CPU cores.
     pub hardware_concurrency: Option<u32>,
     /// GiB, as browsers round it.
     pub device_memory_gb: Option<f64>,
@@ -114,7 +113,7 @@ pub struct DeviceFacts {
     pub rtt_ms: Option<f64>,
     /// The user asked for less data.
     pub save_data: Option<bool>,
-    /// The browser's word for the system.
+    /// The platform name that the browser reports.
     pub platform: Option<String>,
     /// `visible` or `hidden`.
     pub visibility: Option<String>,
@@ -129,13 +128,13 @@ pub struct DeviceFacts {
 }
 
 impl DeviceFacts {
-    /// Whether nobody looks at the page. Systems put such pages to sleep, and end them, as they like.
+    /// Whether the tab is hidden. The OS may suspend or kill a hidden tab at any time.
     pub fn is_hidden(&self) -> bool {
         self.visibility.as_deref() == Some("hidden")
     }
 }
 
-/// What the sandbox proved on this very device.
+/// The result of the sandbox self-test on this device.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum SelfTest {
     /// Every probe was blocked.
@@ -161,16 +160,16 @@ pub struct ResultBatch {
 pub struct ResultRow {
     /// Position of the attempt in its leaf.
     pub index: u32,
-    /// What came out.
+    /// The result.
     pub result: ShardResult,
 }
 
-/// Bytes of a result beside its texts.
+/// Fixed size of a result, excluding its strings.
 const ROW_BYTES: u64 = 64;
-/// Bytes of a line of text beside its own.
+/// Overhead per line of text, in bytes.
 const LINE_BYTES: usize = size_of::<String>();
 
-/// What came out of one run.
+/// The result of one run.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub struct ShardResult {
     /// How it ended.
@@ -179,7 +178,7 @@ pub struct ShardResult {
     pub duration_us: u64,
     /// The return value as JSON text, verbatim; `None` for undefined and for failures.
     pub value: Option<String>,
-    /// Whatever most results do not have.
+    /// Fields that most results lack.
     pub details: Option<Box<ResultDetails>>,
 }
 
@@ -205,13 +204,13 @@ impl ShardResult {
         self.status == ResultStatus::Returned
     }
 
-    /// What was thrown or went wrong, in words, where the executor could tell.
+    /// The error message, if the executor reported one.
     pub fn error_message(&self) -> Option<&str> {
         let error = self.details.as_ref()?.error.as_ref()?;
         Some(&error.message)
     }
 
-    /// What was returned, in a few words for its author: how it begins, and what the device noted of it.
+    /// A short summary for the job's author: the start of the return value, and the device's notes.
     pub fn in_short(&self) -> String {
         const MOST: usize = 100;
         let value = self.value.as_deref().unwrap_or("nothing");
@@ -227,7 +226,7 @@ impl ShardResult {
         words
     }
 
-    /// Bytes that the result takes, in memory or as a row: its texts, and a little for the rest.
+    /// Size of the result in memory or as a row: its strings plus a fixed overhead.
     pub fn row_bytes(&self) -> u64 {
         let details = self
             .details
@@ -281,8 +280,8 @@ pub struct ResultDetails {
     pub logs: Vec<String>,
     /// Console lines that were dropped.
     pub dropped_logs: u32,
-    /// How often a shard was tried that failed for good; 0 where nobody counts. The server notes it: it is no part
-    /// of the protocol.
+    /// Attempts made on a permanently failed shard; 0 if not counted. Set by the server, and not part of the
+    /// protocol.
     #[serde(skip)]
     pub attempts: u32,
 }
@@ -300,38 +299,38 @@ impl ResultDetails {
     }
 }
 
-/// An error as people read it.
+/// A human-readable error.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ErrorText {
-    /// What went wrong.
+    /// The error message.
     pub message: String,
-    /// Where, if the engine tells.
+    /// The stack trace, if the engine provides one.
     pub stack: Option<String>,
 }
 
 /// Attempts that a worker will not run.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Refused {
-    /// Which; `None` where a frame was refused of which not even the nonce could be read. The
-    /// server acts on it only if it gave these attempts to this very worker.
+    /// The attempts; `None` if not even the frame's nonce could be read. The server acts only on attempts
+    /// that it assigned to this worker.
     pub range: Option<AttemptRange>,
-    /// Why.
+    /// The reason.
     pub reason: RefusalReason,
 }
 
-/// Why attempts are not run. The first group are refusals of an envelope, the second hands
-/// attempts back without blame.
+/// The reason why attempts are not run. The first group rejects an envelope; the second returns attempts
+/// without blame.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub enum RefusalReason {
     /// Not an envelope at all.
     Malformed,
-    /// Signed under another algorithm than RS256.
+    /// Signed with an algorithm other than RS256.
     WrongAlgorithm,
-    /// A token of another purpose.
+    /// A token of the wrong type.
     WrongType,
     /// Signed by a key that the worker does not know.
     UnknownKey,
-    /// The signature does not fit.
+    /// The signature is invalid.
     BadSignature,
     /// The leaf is not in the signed tree.
     NotInTree,
@@ -343,7 +342,7 @@ pub enum RefusalReason {
     ForeignSession,
     /// Seen before.
     Replayed,
-    /// Its nonce cannot be remembered.
+    /// The nonce cache is full.
     NonceCacheFull,
     /// Signed in the future.
     FromTheFuture,
@@ -353,9 +352,9 @@ pub enum RefusalReason {
     Expired,
     /// Code or args are not those that were signed.
     WrongContent,
-    /// Code or args could not be had.
+    /// Code or args could not be fetched.
     ContentUnavailable,
-    /// Became too old while it was queued.
+    /// Expired while queued.
     ExpiredInQueue,
     /// The volunteer stopped it.
     Stopped,

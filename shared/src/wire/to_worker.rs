@@ -6,33 +6,33 @@ use super::AttemptRange;
 use crate::ids::{Nonce, SessionId, WorkerId};
 use crate::merkle;
 
-/// What the server says.
+/// A message from the server.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub enum ToWorker {
-    /// Answers `Hello`.
+    /// The response to `Hello`.
     Welcome(Box<Welcome>),
-    /// A signed `Time` leaf: answers `Hello` and `Sync`. Until it is checked nothing starts.
+    /// A signed `Time` leaf, in response to `Hello` and `Sync`. Nothing starts until it is verified.
     Time(Box<SignedLeaf>),
     /// Work. The worker verifies it before anything else.
     Assign(Box<Assign>),
     /// The worker may forget these results.
     Disposed(Vec<Disposed>),
-    /// Stop these attempts and forget them; nothing is answered.
+    /// Stop and forget these attempts, without reporting them.
     Revoke(Vec<AttemptRange>),
-    /// Last frame: why the server closes.
+    /// The last frame, with the reason for closing.
     Bye {
-        /// Why.
+        /// The reason.
         reason: ByeReason,
-        /// When to come back, in milliseconds; `None` for never.
+        /// Delay before reconnecting, in milliseconds; `None` for never.
         retry_after_ms: Option<u32>,
     },
-    /// Takes the place of the token in the welcome before that one expires.
+    /// Replaces the session token before it expires.
     Renewed(Renewed),
-    /// In front of the welcome, while one signing key takes the place of another: that one vouches for the one that signs here.
+    /// Precedes the welcome during key rotation: the old key's endorsement of the key that signs here.
     Key(String),
 }
 
-/// A session token that follows another.
+/// A replacement session token.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Renewed {
     /// Opens the session of this socket again, or a new one after a reload.
@@ -45,18 +45,18 @@ impl std::fmt::Debug for Renewed {
     }
 }
 
-/// Answers `Hello`.
+/// The response to `Hello`.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Welcome {
     /// The session; leaves name it.
     pub session: SessionId,
-    /// The worker id that holds here; differs from the one in `Hello` where that one belongs to
-    /// another secret or to a tab that is connected.
+    /// The effective worker ID. It differs from the one in `Hello` if that belongs to another secret or to a
+    /// connected tab.
     pub worker: WorkerId,
     /// Opens this session again, or a new one after a reload.
     pub token: String,
-    /// Of the attempts named in `Hello`, the leaves that the server does not know. The worker sends
-    /// their tickets; what it held of other leaves goes on.
+    /// Leaves listed in `Hello` that the server does not know. The worker sends their tickets; its other
+    /// attempts continue.
     pub unknown: Vec<Nonce>,
     /// Limits in force.
     pub limits: WorkerLimits,
@@ -91,7 +91,7 @@ pub struct SignedLeaf {
     /// The leaf's bytes as they were signed.
     #[serde(with = "serde_bytes")]
     pub leaf: Vec<u8>,
-    /// Its place in the tree.
+    /// Its index in the Merkle tree.
     pub index: u32,
     /// Its siblings up to the root.
     pub path: Vec<merkle::Hash>,
@@ -99,60 +99,60 @@ pub struct SignedLeaf {
     pub root: String,
 }
 
-/// Work.
+/// An assignment.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Assign {
     /// What to run.
     pub signed: SignedLeaf,
-    /// Code and args that are short enough to ride along, in any order; each is recognised by its
-    /// hash. Longer ones are fetched.
+    /// Code and args that are short enough to inline, in any order and identified by hash. Longer ones are
+    /// fetched.
     pub contents: Vec<String>,
 }
 
-/// What became of results.
+/// The disposition of a range of results.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Disposed {
-    /// Which.
+    /// The attempts.
     pub range: AttemptRange,
-    /// What.
+    /// Their disposition.
     pub disposition: Disposition,
 }
 
-/// What became of a result. Every received result gets exactly one.
+/// The server's final decision on a result. Every received result gets exactly one.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub enum Disposition {
-    /// Folded, and it will survive anything.
+    /// Folded and durably committed.
     Durable,
     /// Another attempt was first.
     Duplicate,
-    /// The job has ended, or the attempt was taken away.
+    /// The job has ended, or the attempt was revoked.
     Stale,
-    /// No attempt of this worker, or not a result of this job.
+    /// Not an attempt of this worker, or not a valid result for this job.
     Refused,
 }
 
-/// Why the server closes.
+/// The reason why the server closes a connection.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum ByeReason {
-    /// The invite does not hold; the text is one of the reasons of `docs/API.md`, or `revoked_token`, or
-    /// `used_up_token`. `ended_session`: an operator ended the session, an invite may still hold.
+    /// The invite is invalid. The string is a reason from `docs/API.md`, `revoked_token` or `used_up_token`;
+    /// or `ended_session` if an operator ended the session, in which case an invite may still be valid.
     Unauthorized(String),
-    /// The session token does not hold; the invite may still.
+    /// The session token is invalid; the invite may still be valid.
     SessionUnknown,
     /// The worker id belongs to another secret.
     ForeignWorkerId,
-    /// The frame was malformed, too long or out of turn.
+    /// The frame was malformed, too long or out of order.
     ProtocolViolation,
     /// No version in common.
     UnsupportedVersion,
     /// The same session connected again.
     Replaced,
-    /// The worker did not take what was sent to it.
+    /// The worker did not read its messages fast enough.
     TooSlow,
-    /// No room for more workers.
+    /// The server has reached its worker limit.
     Full,
     /// The server stops; it may come back.
     ShuttingDown,
-    /// An operator wants nothing of this worker any more, nor of any other with its secret.
+    /// An operator banned this worker, and every other with its secret.
     Banned,
 }

@@ -7,14 +7,14 @@ use crate::event::{Network, Profile};
 
 #[derive(Debug, Default)]
 pub(super) struct Dissent {
-    /// Whose answers were not what others agreed on, and where they are; [`WIDESPREAD`] of each at most.
+    /// Devices that disagreed with the majority, and their networks; at most [`WIDESPREAD`] of each.
     devices: BTreeSet<Profile>,
     networks: BTreeSet<Network>,
     pub(super) is_widespread: bool,
 }
 
 impl Dissent {
-    /// The answers to a shard differed.
+    /// Records a shard whose votes differed.
     pub(super) fn note(&mut self, vote_set: &[Vote], is_right: impl Fn(&Vote) -> bool) {
         for vote in vote_set.iter().filter(|vote| !is_right(vote)) {
             note(&mut self.devices, vote.voter.profile);

@@ -7,21 +7,22 @@ use super::{Checks, Vote, difference};
 use crate::event::{Network, Profile, VoterId};
 use crate::pending_shards::Holder;
 
-/// A vote as it is stored: worker, profile, network, class, digest, excerpt and run time. Servers of two releases read it.
+/// The stored form of a vote: worker, profile, network, class, digest, excerpt and run time. Nodes of
+/// different releases read it.
 type Stored = (WorkerId, u128, u128, u64, [u8; 16], String, u64);
 
-/// The answers to a shard that goes to other servers.
+/// The votes of a shard that is referred to other nodes.
 #[derive(Debug)]
 pub(crate) struct Referred {
     pub(crate) vote_set: Vec<u8>,
-    /// Whether one of them was given here.
+    /// Whether one of them was cast on this node.
     pub(crate) has_own: bool,
-    /// Who waits for word.
+    /// Holders that await a disposition.
     pub(crate) waiting: Vec<Holder>,
 }
 
 impl Checks {
-    /// Forgets the answers to a shard.
+    /// Removes the votes of a shard for referral.
     pub(crate) fn refer(&mut self, shard: u64) -> Referred {
         let votes = self.shard_votes.get(&shard).map_or(&[][..], Vec::as_slice);
         let stored = votes.iter().map(|it| -> Stored {
@@ -42,7 +43,8 @@ impl Checks {
         }
     }
 
-    /// Takes in what [`Checks::refer`] gave elsewhere. Gives who has answered; nobody where it is of no use.
+    /// Adopts votes that [`Checks::refer`] produced on another node. Returns the voters, or none if the votes
+    /// are unusable.
     pub(crate) fn take_over(&mut self, shard: u64, vote_set: &[u8]) -> Vec<VoterId> {
         let stored: Vec<Stored> = wire::decode(vote_set, usize::MAX).unwrap_or_default();
         if stored.is_empty() || self.shown.is_unrepeatable {

@@ -13,12 +13,12 @@ use crate::event::{Profile, VoterId};
 use crate::pending_shards::Holder;
 use crate::trust::Trust;
 
-/// Answers of a device that wait without any after them that is being checked, beyond which the next one is.
+/// Maximum waiting results of a device that no pending sample covers. Beyond it, the next result is sampled.
 const MAX_UNCOVERED: usize = 1_000;
 
 impl Checks {
-    /// For answers of a session that wait for a later one of its device to be confirmed; `None` where the next one is checked
-    /// in any case. [`Checks::hear`] takes in whatever does not find room there.
+    /// The sink for a session's results that wait unchecked until a later sample is confirmed; `None` if the
+    /// next result must be checked. Results that it does not take go to [`Checks::hear`].
     pub(crate) fn spare(
         &mut self,
         from: ResultSource<'_>,
@@ -49,13 +49,13 @@ impl Checks {
         })
     }
 
-    /// The answer of a device at `place` was drawn.
+    /// Records that the device's result at `place` was sampled.
     pub(super) fn expect(&mut self, profile: Profile, place: u64) {
         self.samples.insert((profile, place), false);
         self.cover(profile, place);
     }
 
-    /// Others have confirmed such an answer. A lie that was drawn before it holds back all that follows.
+    /// Records that a sample was confirmed. An earlier unconfirmed sample holds back everything after it.
     pub(super) fn vouch(&mut self, profile: Profile, place: u64, taken: &mut Vec<Waited>) {
         if let Some(is_confirmed) = self.samples.get_mut(&(profile, place)) {
             *is_confirmed = true;
@@ -70,7 +70,8 @@ impl Checks {
         }
     }
 
-    /// Nobody will say whether a vote was right. What waited for it waits for another; where it `is_disputed`, each is checked.
+    /// Handles a vote that will never be decided. Results that waited for it wait for another sample, or are
+    /// all checked if it `is_disputed`.
     pub(super) fn leave_open(&mut self, vote: &Vote, is_disputed: bool) {
         let profile = vote.voter.profile;
         if self.samples.remove(&(profile, vote.place)).is_some() {
@@ -83,7 +84,8 @@ impl Checks {
         }
     }
 
-    /// All that waits of a device is to be run again, and nothing of it waits from here on. How many answers that are.
+    /// Drops all waiting results of a device so that they run again, and checks all its future ones. Returns
+    /// the number dropped.
     pub(super) fn discard(&mut self, profile: Profile, dropped: &mut Vec<Waited>) -> u64 {
         self.outvoted.insert(profile);
         self.samples.retain(|(it, _), _| *it != profile);
@@ -92,14 +94,14 @@ impl Checks {
         dropped.iter().skip(before).map(|it| it.count as u64).sum()
     }
 
-    /// What waits of a device and came before `place` counts with an answer that is being checked; with 0, with none.
+    /// Marks a device's waiting results before `place` as covered by a pending sample; 0 uncovers them.
     fn cover(&mut self, profile: Profile, place: u64) {
         for (_, line) in self.lines.range_mut(sessions_of(profile)) {
             line.covered_to = place;
         }
     }
 
-    /// What waits of a device and came before `place` waits no longer.
+    /// Releases a device's waiting results before `place`.
     pub(super) fn accept(&mut self, profile: Profile, place: u64, taken: &mut Vec<Waited>) {
         for (key, line) in self.lines.range_mut(sessions_of(profile)) {
             let count = line.rule(place);
@@ -109,7 +111,8 @@ impl Checks {
         }
     }
 
-    /// Hands over answers that wait no longer, each with who gave it. All have to be, in the order of [`Confirmed`].
+    /// Passes each released result, with its worker, to `each`. All must be taken, in the order of
+    /// [`Confirmed`].
     pub(crate) fn take(
         &mut self,
         waited: &Waited,
@@ -127,8 +130,8 @@ impl Checks {
         self.forget_kept(session, kept);
     }
 
-    /// Nothing new is left to hand out: of each device the last answer that waits is checked, with all before it. Gives
-    /// the shards, and who has answered them.
+    /// With no new shards left, samples each device's last waiting result, which covers the earlier ones.
+    /// Returns the shards with their voters.
     pub(crate) fn close(&mut self) -> Vec<(u64, VoterId)> {
         let outvoted = self.outvoted.clone();
         self.ask_after_all(|line| match outvoted.contains(&line.voter.profile) {
@@ -137,7 +140,8 @@ impl Checks {
         })
     }
 
-    /// The same of all answers that wait of devices which are alone here: no check would come back to count for them.
+    /// Samples every waiting result of devices that are alone on this node, because no check would come back
+    /// to cover them.
     pub(crate) fn close_for(&mut self, is_alone: impl Fn(VoterId) -> bool) -> Vec<(u64, VoterId)> {
         self.ask_after_all(|line| {
             if is_alone(line.voter) {
@@ -148,7 +152,7 @@ impl Checks {
         })
     }
 
-    /// Has the newest answers of each line checked, so many as `count` says.
+    /// Samples the newest `count` results of each queue.
     fn ask_after_all(&mut self, count: impl Fn(&UncheckedQueue) -> usize) -> Vec<(u64, VoterId)> {
         let mut taken = Vec::new();
         for ((_, session), line) in &mut self.lines {
@@ -190,7 +194,7 @@ const fn places_of(profile: Profile) -> RangeInclusive<(Profile, u64)> {
     (profile, 0)..=(profile, u64::MAX)
 }
 
-/// The lines of a device.
+/// The key range of a device's queues.
 fn sessions_of(profile: Profile) -> RangeInclusive<(Profile, SessionId)> {
     let [first, last] = [0, u8::MAX].map(|byte| SessionId::from_bytes([byte; 16]));
     (profile, first)..=(profile, last)

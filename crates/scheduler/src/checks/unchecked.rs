@@ -10,20 +10,20 @@ use shared::wire::{ResultStatus, ShardResult};
 use super::{MAX_JOB_BYTES, MAX_KEPT, may_keep};
 use crate::event::{Profile, VoterId};
 
-/// Bytes of all answers of a session that wait, beyond which each is checked. Where shards take no time, thousands come
-/// until a check is answered.
+/// Total size of a session's waiting results, beyond which each is checked. With instant shards, thousands
+/// arrive before a check returns.
 const MAX_WAITING_BYTES: u64 = 4 << 20;
 
-/// One of them.
+/// An unchecked result.
 #[derive(Debug)]
 pub(crate) struct Waiting {
     pub(crate) shard: u64,
     pub(crate) result: ShardResult,
-    /// Set while its worker keeps it until it has word.
+    /// Set while its worker keeps it, awaiting a disposition.
     pub(crate) kept: Option<AttemptId>,
 }
 
-/// The same while it waits. Where shards take no time thousands do, so that their size is felt in the processor's caches.
+/// Compact form of a waiting result. With instant shards thousands wait, so the size matters for CPU caches.
 #[derive(Debug)]
 pub(super) struct Packed {
     pub(super) place: u64,
@@ -32,7 +32,7 @@ pub(super) struct Packed {
 
 #[derive(Debug)]
 enum Form {
-    /// Nobody keeps it, and it is nothing but a value.
+    /// A plain value that no worker keeps.
     Plain {
         shard: u64,
         duration_us: u32,
@@ -78,7 +78,7 @@ impl Packed {
         }
     }
 
-    /// Its worker is to keep it no longer; as which attempt it did.
+    /// Lets the worker drop the result. Returns its attempt, if it was kept.
     pub(super) fn let_go(&mut self) -> Option<AttemptId> {
         match &mut self.form {
             Form::Whole(answer) => answer.kept.take(),
@@ -87,23 +87,24 @@ impl Packed {
     }
 }
 
-/// The first answers of a line, which wait no longer. They stay there until they are taken: most are not worth a copy.
+/// The released results at the front of a queue. They stay in place until taken, as most are not worth
+/// copying.
 #[derive(Debug)]
 pub(crate) struct Waited {
     pub(super) line: (Profile, SessionId),
     pub(super) count: usize,
 }
 
-/// Those of a session, the oldest in front.
+/// A session's unchecked results, oldest first.
 #[derive(Debug)]
 pub(super) struct UncheckedQueue {
     pub(super) worker: WorkerId,
     pub(super) voter: VoterId,
     pub(super) answers: VecDeque<Packed>,
-    /// So many of them wait no longer, and are about to be taken.
+    /// Number of results that are released and about to be taken.
     ruled: usize,
     pub(super) bytes: u64,
-    /// The place of the last answer of the device that is being checked.
+    /// Position of the device's latest pending sample.
     pub(super) covered_to: u64,
 }
 
@@ -119,13 +120,13 @@ impl UncheckedQueue {
         }
     }
 
-    /// Whether its worker is to keep further answers. Of one that is far ahead of its checks a restart loses most anyway, and
-    /// each that it keeps costs a word later.
+    /// Whether the worker should keep further results. If it is far ahead of its checks, a restart loses most
+    /// of them anyway, and each kept result costs a later message.
     pub(super) fn is_worth_keeping(&self) -> bool {
         self.answers.len() < 2 * MAX_KEPT as usize
     }
 
-    /// How many wait that came after all that are being checked.
+    /// Number of waiting results after the latest pending sample.
     pub(super) fn uncovered(&self) -> usize {
         let newest_first = self.answers.iter().rev();
         newest_first
@@ -133,7 +134,7 @@ impl UncheckedQueue {
             .count()
     }
 
-    /// Those that came before `place` wait no longer; how many more that are.
+    /// Releases the results before `place`, and returns how many are newly released.
     pub(super) fn rule(&mut self, place: u64) -> usize {
         let answers = self.answers.iter().skip(self.ruled);
         let count = answers.take_while(|answer| answer.place < place).count();
@@ -141,7 +142,7 @@ impl UncheckedQueue {
         count
     }
 
-    /// Hands over so many of those.
+    /// Passes `count` released results to `each`.
     pub(super) fn take(&mut self, count: usize, mut each: impl FnMut(&WorkerId, Waiting)) {
         for answer in self.answers.drain(..count).map(Packed::unpack) {
             self.bytes -= answer.result.row_bytes();
@@ -150,7 +151,7 @@ impl UncheckedQueue {
         self.ruled -= count;
     }
 
-    /// Takes out the newest; with its place.
+    /// Removes the newest result, with its position.
     pub(super) fn pop(&mut self) -> Option<(u64, Waiting)> {
         let packed = self.answers.pop_back()?;
         let place = packed.place;
@@ -160,7 +161,7 @@ impl UncheckedQueue {
     }
 }
 
-/// Takes in answers of one session that nobody looks at now, until one is drawn that others are to confirm.
+/// Accepts one session's results as unchecked, until the next one is sampled.
 #[derive(Debug)]
 pub(crate) struct UncheckedResults<'a> {
     pub(super) line: &'a mut UncheckedQueue,
@@ -168,15 +169,15 @@ pub(crate) struct UncheckedResults<'a> {
     pub(super) places: &'a mut u64,
     /// Of the whole job.
     pub(super) bytes: &'a mut u64,
-    /// Answers that the worker keeps.
+    /// Number of results that the worker keeps.
     pub(super) kept: &'a mut u32,
     pub(super) may_wait: bool,
-    /// Answers until the next one is drawn.
+    /// Results left until the next sample.
     pub(super) left: u64,
 }
 
 impl UncheckedResults<'_> {
-    /// Whether an answer to the shard is among them.
+    /// Whether a result for this shard may wait unchecked.
     pub(crate) fn has_room_for(&self, shard: u64) -> bool {
         self.left > 0
             && self.line.bytes <= MAX_WAITING_BYTES
@@ -184,7 +185,8 @@ impl UncheckedResults<'_> {
             && !self.known.contains_key(&shard)
     }
 
-    /// Takes in one that has returned, and for which there is room. Whether the worker keeps it until it has word.
+    /// Adds a returned result that may wait unchecked. Returns whether the worker keeps it until its
+    /// disposition.
     pub(crate) fn take(&mut self, shard: u64, attempt: AttemptId, result: ShardResult) -> bool {
         let bytes = result.row_bytes();
         let is_kept = self.may_wait && self.line.is_worth_keeping() && may_keep(self.kept, bytes);

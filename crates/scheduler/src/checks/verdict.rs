@@ -12,8 +12,8 @@ use crate::event::{Profile, VoterId};
 use crate::trust::Trust;
 
 impl Checks {
-    /// What follows from all answers to a shard, of which `result` came last: those `agreed` on count, if any do. Where that
-    /// `is_clear`, the others are refuted.
+    /// Decides a shard from all its votes, `result` being the last. The `agreed` result counts, if there is
+    /// one. If the majority `is_clear`, the other devices are outvoted.
     pub(super) fn decide(
         &mut self,
         mut vote_set: Vec<Vote>,
@@ -96,8 +96,8 @@ impl Checks {
         Decision::Counts(result, Box::new(follows))
     }
 
-    /// Gives strikes to those who were refuted, one a job, as soon as it is clear that the program is not to blame.
-    /// Gives them with how many they have.
+    /// Gives outvoted devices one strike per job, once the program is clearly not at fault. Returns the
+    /// workers with their strike counts.
     pub(crate) fn strike(&mut self, is_over: bool, trust: &mut Trust) -> Vec<(WorkerId, u32)> {
         let is_clear = is_over || self.shown.checked > FIRST_CHECKS;
         if self.judged == self.refuted.len() || !is_clear {
@@ -118,7 +118,7 @@ impl Checks {
         strikes.collect()
     }
 
-    /// Takes a device's answers out of all that is not decided.
+    /// Retracts a device's votes on all undecided shards.
     fn retract(&mut self, profile: Profile, follows: &mut Confirmed) {
         let mut retracted = Vec::new();
         for (shard, vote_set) in &mut self.shard_votes {
@@ -132,7 +132,7 @@ impl Checks {
         }
     }
 
-    /// Ends the checks of a job that gives other results each time. It was nobody's fault.
+    /// Stops checking a non-deterministic job, and clears every device of blame.
     fn stop(&mut self, follows: &mut Confirmed, trust: &mut Trust) {
         self.shown.is_unrepeatable = true;
         self.shown.refuted = 0;

@@ -9,27 +9,28 @@ use crate::candidates::PLENTY;
 use crate::event::{Network, VoterId};
 use crate::pending_shards::Holder;
 
-/// Characters that are kept of an answer, to show how two differ.
+/// Characters of a result that are kept to show how two differ.
 const EXCERPT_CHARS: usize = 80;
 
 #[derive(Debug)]
 pub(super) struct Vote {
     pub(super) worker: WorkerId,
     pub(super) voter: VoterId,
-    /// Who keeps the result until it has word.
+    /// The holder that keeps the result until its disposition.
     pub(super) keeper: Option<Holder>,
     pub(super) digest: [u8; 16],
     pub(super) excerpt: String,
-    /// Among all answers to the job.
+    /// Position among all results of the job.
     pub(super) place: u64,
     pub(super) run_us: u64,
-    /// Its device was trusted, and could not know that it would be checked: what waits of it and came before counts with it.
+    /// Its device was trusted and could not know that it would be checked, so its earlier waiting results
+    /// count with it.
     pub(super) is_sample: bool,
-    /// It was given at another server, which alone knows what speaks for its device.
+    /// Cast on another node, which alone knows the device's reputation.
     pub(super) is_foreign: bool,
 }
 
-/// Whether enough devices that calculate alike have answered, and each in its own way.
+/// Whether enough devices of one numeric class have voted, all differently.
 pub(super) fn is_contradictory(vote_set: &[Vote]) -> bool {
     if vote_set.len() < WIDESPREAD - 1 {
         return false;
@@ -39,8 +40,8 @@ pub(super) fn is_contradictory(vote_set: &[Vote]) -> bool {
     digests.len() == vote_set.len() && classes.len() == 1
 }
 
-/// Of how many devices the answer would be refuted, if that with this digest was right: those that calculate like one
-/// who gave it.
+/// Number of devices that would be outvoted if `digest` won: dissenters in the same numeric class as one of
+/// its voters.
 pub(super) fn blamed(vote_set: &[Vote], digest: [u8; 16], class: u64) -> usize {
     let (right, wrong): (Vec<_>, Vec<_>) = vote_set.iter().partition(|it| it.digest == digest);
     let classes: BTreeSet<u64> = right.iter().map(|it| it.voter.class).collect();
@@ -51,7 +52,7 @@ pub(super) fn blamed(vote_set: &[Vote], digest: [u8; 16], class: u64) -> usize {
     wrong.iter().filter(is_alike).count()
 }
 
-/// Whether nobody else is asked, with this vote: too many gave answers of their own, or there may be nobody left.
+/// Whether voting ends with this vote: too many results differ, or no voter may be left.
 pub(super) fn is_exhausted(
     vote_set: &[Vote],
     last: &Vote,
@@ -78,14 +79,14 @@ pub(super) fn is_exhausted(
     answers > most || equal.values().all(|(votes, _)| *votes < needed)
 }
 
-/// Whether all have given the same answer.
+/// Whether all votes match.
 pub(super) fn is_unanimous(vote_set: &[Vote]) -> bool {
     vote_set
         .windows(2)
         .all(|pair| pair[0].digest == pair[1].digest)
 }
 
-/// Two answers of devices that calculate alike, where they differ.
+/// Two differing results from devices of the same numeric class, if any.
 pub(super) fn difference(vote_set: &[Vote]) -> Option<String> {
     if is_unanimous(vote_set) {
         return None;
@@ -105,5 +106,5 @@ pub(super) fn excerpt(result: &ShardResult) -> String {
     }
 }
 
-/// Devices that have to differ: in as many networks, or in all of those that were compared last.
+/// Number of devices that must disagree, on as many networks or on all those of the last comparison.
 pub(super) const WIDESPREAD: usize = 3;

@@ -18,7 +18,7 @@ const DELTA_BYTES: usize = 512;
 /// Memory that a range of shards takes, in bytes.
 const RANGE_BYTES: usize = 48;
 
-/// What one step changes; becomes one delta.
+/// The changes of one step, which become one delta.
 #[derive(Debug, Default)]
 pub(super) struct Batch {
     pub(super) completed: Vec<u64>,
@@ -35,7 +35,7 @@ pub(super) struct Batch {
     pub(super) end: Option<JobEnd>,
 }
 
-/// What becomes of a batch.
+/// The output of closing a batch.
 #[derive(Debug, Default)]
 pub(crate) struct Closed {
     /// To be stored.
@@ -138,7 +138,7 @@ impl Job {
         }
     }
 
-    /// Raises the mark by a block once half of the last one is handed out.
+    /// Raises the high-water mark by a block once half of the last block is assigned.
     fn raise_reserve(&mut self, block: u64) -> bool {
         let total = self.plan.total_shards();
         let ahead = self.pending_shards.fresh() + self.reserved.saturating_sub(self.granted);

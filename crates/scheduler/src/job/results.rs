@@ -22,12 +22,12 @@ use crate::trust::Trust;
 /// Failures of a shard after which no further witness is waited for.
 const MAX_WITNESSES: usize = 32;
 
-/// When a disposition may be told.
+/// The timing of a disposition.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Answer {
-    /// After the commit of what it rests on.
+    /// After the commit that it depends on.
     Pending,
-    /// Nothing durable rests on it.
+    /// At once, as it depends on nothing durable.
     AtOnce(Disposition),
 }
 
@@ -43,7 +43,7 @@ pub(crate) struct Delivery<'a> {
 }
 
 impl Job {
-    /// Where answers of a worker wait that nobody is to confirm now; `None` where each is delivered.
+    /// The sink for a worker's results that may wait unchecked; `None` if each must be delivered.
     pub(crate) fn spare(
         &mut self,
         from: ResultSource<'_>,
@@ -53,8 +53,8 @@ impl Job {
         checks.spare(from, trust)
     }
 
-    /// Takes in a result of an attempt that the worker was really given and that was not answered.
-    /// `active` are the workers that may be given work.
+    /// Handles the first result of an attempt that the worker was really given. `active` are the workers that
+    /// may be given work.
     pub(crate) fn deliver(
         &mut self,
         delivery: Delivery<'_>,
@@ -120,8 +120,8 @@ impl Job {
         self.answer(session, attempt, Disposition::Durable)
     }
 
-    /// Has others confirm a result where the job wants that; `Err` while it does not count. `is_plain`: nobody else was given
-    /// the shard.
+    /// Submits a result for cross-checking if the job requires it; `Err` while it does not count. `is_plain`
+    /// means that no other worker was given the shard.
     fn confirm(
         &mut self,
         (shard, is_plain): (u64, bool),
@@ -177,7 +177,7 @@ impl Job {
         Ok(result)
     }
 
-    /// Does what follows from an answer that was confirmed, beside that it counts itself.
+    /// Applies the side effects of a decided vote.
     fn follow(&mut self, follows: Confirmed) {
         let Confirmed {
             accepted,
@@ -232,7 +232,8 @@ impl Job {
         self.checks = Some(checks);
     }
 
-    /// The worker need not keep these results. It is told with the next commit, in one message with what that brings.
+    /// Marks results as stale. The worker is told with the next commit, in the same message as its other
+    /// dispositions.
     pub(crate) fn answer_stale(&mut self, session: SessionId, ranges: Vec<AttemptRange>) {
         let disposition = Disposition::Stale;
         let verdicts = ranges.into_iter().map(|range| Verdict {
@@ -243,7 +244,7 @@ impl Job {
         self.batch.verdicts.extend(verdicts);
     }
 
-    /// Answers another result of an attempt whose result was disposed of, or that is over.
+    /// Disposes of a repeated result for an attempt that is already settled or over.
     pub(crate) fn answer_again(
         &mut self,
         session: SessionId,
@@ -316,8 +317,8 @@ impl Job {
         is_doubted || (is_sharded && has_tries)
     }
 
-    /// One more device says that the code does not compile. That may be an old browser, or a stranger who would end the job.
-    /// Either gets no more of it.
+    /// Records another device's compile error, and returns whether to accept it. It may come from an old
+    /// browser or an attacker who wants to end the job; either way that worker gets no more of the job.
     fn believes_compile_error(
         &mut self,
         error: &str,
@@ -349,7 +350,7 @@ impl Job {
             || self.pending_shards.answered() > 0
     }
 
-    /// Believes them after all where the devices that were waited for have left, or refuse the job.
+    /// Accepts the compile error after all if the remaining devices have left or refuse the job.
     pub(crate) fn reconsider_compile_error(&mut self, active: &Active) {
         if self.may_not_compile()
             && !active.is_empty()
@@ -422,8 +423,8 @@ impl Job {
         }
     }
 
-    /// What the compiler says of code of which no shard has returned. The result of a single run is its result,
-    /// whatever it is.
+    /// The compile error in a result, if no shard of the job has returned yet. A single run's result stands
+    /// as it is.
     fn compile_error(&self, result: &ShardResult) -> Option<String> {
         if result.has_returned() || self.reducer.is_none() || self.compiles() {
             return None;
@@ -451,7 +452,7 @@ impl Job {
         self.end(JobEnd::Failed(given_up(shard, cause)));
     }
 
-    /// What a worker does in this batch, since another one did something.
+    /// The worker's contribution entry in this batch; a new one if another worker's came last.
     fn contribution(&mut self, worker: &WorkerId) -> &mut Contribution {
         let all = &mut self.batch.contributions;
         if all.last().is_none_or(|last| last.worker != *worker) {
@@ -485,14 +486,14 @@ impl Job {
     }
 }
 
-/// The contract's words for a shard that was tried often enough.
+/// The contract's error text for a shard that has used up its attempts.
 pub(super) fn given_up(shard: u64, cause: &str) -> String {
     format!(
         "Shard {shard} failed after {MAX_SHARD_ATTEMPTS}/{MAX_SHARD_ATTEMPTS} attempts: {cause}"
     )
 }
 
-/// What a reducer that could not fold a run would otherwise keep from its owner.
+/// Details about the shard's result, appended to a reducer error.
 fn why_it_failed(error: &ReduceError, shard: u64, result: &ShardResult) -> String {
     if result.has_returned() {
         let is_its_fault = matches!(

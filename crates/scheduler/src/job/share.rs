@@ -17,36 +17,37 @@ use crate::ledger::{Uncommitted, Verdict};
 use crate::migrated::MigratedAttempt;
 use crate::pending_shards::PendingShards;
 
-/// Work that a server asks for at a time, in milliseconds: little enough for servers that come later, and much more
-/// than the store takes to answer.
+/// Amount of work that a node claims at a time, in milliseconds: small enough to leave some for nodes that
+/// join later, and much longer than a store round trip.
 const CLAIM_MS: u64 = 2_000;
-/// Shards of unknown length that it asks for, for each slot of its workers.
+/// Shards claimed per slot while their run time is unknown.
 const FIRST_PER_SLOT: u64 = 2;
-/// Shards that go to others with their answers in one delta.
+/// Maximum shards referred to other nodes in one delta.
 const MAX_REFERRED: usize = 4_096;
 
-/// What is kept of a job that is shared.
+/// State of a multi-node job.
 #[derive(Debug)]
 pub(super) struct Shared {
     elsewhere: Elsewhere,
-    /// The delta that asked for shards, or left some, until the store has said what came of it.
+    /// The delta that claimed or released shards, until the store responds.
     asked: Option<u64>,
-    /// Shards that are not this server's any more, until a delta says so.
+    /// Released shards that are not in a delta yet.
     giving: RangeSetBlaze<u64>,
     shard_votes: ShardVotes,
     /// Shards that all had completed when answers of others went on from here without a further one.
     passed_on_at: Option<u64>,
-    /// What the last delta said of the checks, and whether the others are to hear more.
+    /// The check statistics in the last delta, and whether newer ones are due.
     pub(super) told: Option<Box<Checked>>,
     pub(super) has_more_to_tell: bool,
-    /// The last delta with a wish of the owner that came by this server, until it is stored; and when that was.
+    /// The last uncommitted delta with an owner's command received by this node, and the time of the last
+    /// such commit.
     wish: Option<u64>,
     switched_at: Millis,
-    /// What checks begin with, where they have to begin anew.
+    /// Settings for restarting the checks.
     redundancy: Redundancy,
     known: Vec<KnownResult>,
     language: Language,
-    /// What came of those that have ended.
+    /// Statistics of checks that have ended.
     checked: Checked,
 }
 
@@ -73,7 +74,7 @@ impl Shared {
         &self.elsewhere
     }
 
-    /// The state of all servers together, where this one has `own`.
+    /// The reducer state of all nodes together, given this node's `own`.
     pub(super) fn whole_state(
         &self,
         reducer: Option<&Reducer>,
@@ -97,7 +98,7 @@ impl Shared {
     }
 }
 
-/// What this server has of a job at first.
+/// This node's initial pending shards.
 pub(super) fn pending_shards(outline: &JobOutline, share: &Share) -> PendingShards {
     let free = share.elsewhere.free;
     if outline.reclaim {
@@ -134,7 +135,7 @@ impl Job {
         in_time.max(FIRST_PER_SLOT * slots)
     }
 
-    /// What the next delta, `seq`, asks of the store.
+    /// The claim for the next delta, `seq`.
     pub(super) fn ask(&mut self, slots: u64, most: u64, seq: u64) -> Claim {
         let is_wanted = slots > 0 && self.wants_shards(slots);
         let wanted = if is_wanted {
@@ -166,7 +167,7 @@ impl Job {
         claim
     }
 
-    /// The store has answered the delta `seq`. Gives the attempts that wait no longer.
+    /// Applies the store's response to delta `seq`. Returns the migrated attempts that can stop waiting.
     pub(crate) fn take_granted(&mut self, seq: u64, granted: &Granted) -> Vec<MigratedAttempt> {
         let Granted {
             shards,
@@ -193,12 +194,12 @@ impl Job {
         self.migrated.answered(shards, pending)
     }
 
-    /// Whether a shard that is not to be had here may be another server's.
+    /// Whether a shard that is unavailable here may belong to another node.
     pub(crate) fn may_be_elsewhere(&self, shard: u64) -> bool {
         self.is_shared() && !self.is_ending && !self.is_completed(shard)
     }
 
-    /// Leaves to other servers those of the shards that nobody here works on.
+    /// Releases those of the shards that no local worker holds.
     pub(crate) fn give_away(&mut self, shards: &RangeSetBlaze<u64>) {
         let Some(shared) = self.shared.as_mut().filter(|_| !self.is_ending) else {
             return;
@@ -212,7 +213,8 @@ impl Job {
         }
     }
 
-    /// Leaves to other servers the answers that only devices there can confirm. Gives who waits for word of them.
+    /// Refers shards to other nodes if only their devices can confirm them. Returns the dispositions for
+    /// waiting workers.
     pub(crate) fn refer(&mut self, active: &Active) -> Vec<Verdict> {
         let (Some(shared), Some(checks)) = (&mut self.shared, &mut self.checks) else {
             return Vec::new();
@@ -267,7 +269,7 @@ impl Job {
         (shared.passed_on_at == Some(completed) || (is_stuck && is_disputed)).then_some(1)
     }
 
-    /// How the job stood at the other servers at `seen`. Whether that pauses or resumes it.
+    /// Records the job's state on the other nodes at `seen`. Returns whether that pauses or resumes it.
     pub(crate) fn note_elsewhere(&mut self, elsewhere: Elsewhere, seen: Millis) -> bool {
         let checked = self.checked();
         let Some(shared) = &mut self.shared else {
@@ -296,7 +298,7 @@ impl Job {
         is_news
     }
 
-    /// What the owner wanted by the delta `seq` is stored.
+    /// Records that the owner's command in delta `seq` is committed.
     pub(super) fn note_switched(&mut self, seq: u64, now: Millis) {
         if let Some(shared) = &mut self.shared {
             shared.switched_at = now;
@@ -304,8 +306,8 @@ impl Job {
         }
     }
 
-    /// Leaves what it has to other servers, as no worker here can do it. Gives who waits for word of answers that count
-    /// for nothing now. What is known of shards that have failed goes with it.
+    /// Releases this node's share, because no local worker can run it, and drops its failure history. Returns
+    /// the dispositions of results that no longer count.
     pub(crate) fn leave(&mut self) -> Vec<Verdict> {
         let has_open = self.granted > self.completed_count;
         let is_idle = self.pending_shards.in_flight() == 0 && self.batch.completed.is_empty();
@@ -328,8 +330,8 @@ impl Job {
         waiting.iter().map(Verdict::stale).collect()
     }
 
-    /// The store has ended the job. What is not stored of this server's is not wanted. Gives the verdicts that waited for
-    /// it.
+    /// Handles the store ending the job, discarding this node's uncommitted work. Returns the verdicts that
+    /// were waiting for it.
     pub(crate) fn end_by_store(
         &mut self,
         (completed, failed): (u64, u64),

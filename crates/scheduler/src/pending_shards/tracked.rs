@@ -16,19 +16,20 @@ use crate::event::{Network, VoterId};
 /// Workers that took too long with a shard and that are remembered for it.
 const MAX_TRIED: usize = 32;
 
-/// How long a shard is kept from a device that it was lost with twice, where there is no other: first
-/// and at most, in milliseconds. Each loss doubles it.
+/// Initial and maximum backoff, in milliseconds, before a shard is retried on a device that was lost with it
+/// twice, if there is no other. Each loss doubles it.
 const REST_MS: (u64, u64) = (5_000, 600_000);
 
-/// A shard is called deadly once workers of so many networks were lost with it, or so many of fewer
-/// networks while there is no other. One person's devices can all go out at once, and one stranger can have many names.
+/// A shard is deadly once it has taken down workers on `DEADLY_NETWORKS` networks, or `DEADLY_WORKERS`
+/// workers with no other network left to try. One person's devices can all fail at once, and an attacker can
+/// have many names.
 const DEADLY_NETWORKS: usize = MAX_SHARD_ATTEMPTS;
 const DEADLY_WORKERS: usize = 10;
 
-/// Losses that nobody is blamed for, from which on a shard is suspect all the same.
+/// Number of unblamed losses after which a shard is suspect anyway.
 const ODD_LOSSES: u32 = 3;
 
-/// Who was lost with a shard.
+/// A worker that was lost while running a shard.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Lost<'a> {
     pub(crate) worker: &'a WorkerId,
@@ -59,16 +60,16 @@ pub(super) struct Tracked {
     /// Workers that were lost while they ran it, and their networks. It is suspect: it may be what
     /// killed them.
     lost_on: Vec<(WorkerId, Network)>,
-    /// How often any was, and until when those keep off it.
+    /// Total losses, and the end of the backoff for workers that have tried it.
     losses: u32,
     pub(super) rests_until: Millis,
-    /// Workers that have tried it in vain, in order.
+    /// Workers that have tried it without success, sorted.
     ever_tried: Vec<WorkerId>,
-    /// Those of them that did since everyone had: others go first.
+    /// Those of them in the current round of retries. Other workers go first.
     pub(super) tried: Vec<WorkerId>,
-    /// How often it was given to a second worker because the first takes too long.
+    /// Number of speculative copies made.
     pub(super) copies: u32,
-    /// Who has answered it, in order; others are to confirm that.
+    /// Devices that have voted on it, sorted.
     pub(super) voters: Vec<VoterId>,
     /// Attempts that are with a worker; while there are any the shard is in no queue.
     pub(super) holders: Vec<Holder>,
@@ -84,7 +85,7 @@ impl Tracked {
         }
     }
 
-    /// It was given to one who has answered.
+    /// The entry for a shard whose single attempt has returned a result.
     pub(super) fn answered() -> Self {
         Self {
             attempts: 1,
@@ -122,7 +123,7 @@ impl Tracked {
             && voter.is_new_to(&self.voters)
     }
 
-    /// Whether a device farther from those who have answered it could answer as well.
+    /// Whether a device more independent of the earlier voters could vote instead.
     pub(super) fn is_too_near(&self, voter: VoterId, candidates: Candidates<'_>) -> bool {
         let is_kept = self.is_kept_for_others(candidates);
         let is_wanted = |it| !is_kept || self.is_last_resort(it);
@@ -159,7 +160,8 @@ impl Tracked {
             }
     }
 
-    /// It is given to `worker`. If that has tried it, everyone has: all may once more.
+    /// Records an assignment to `worker`. If it has already tried the shard, so has everyone, and a new round
+    /// starts.
     pub(super) fn note_given(&mut self, worker: &WorkerId) {
         if self.tried.binary_search(worker).is_ok() {
             self.tried.clear();
@@ -181,7 +183,7 @@ impl Tracked {
         (failures, tried)
     }
 
-    /// Whether that was news.
+    /// Records a failure. Returns `false` if this attempt was already recorded.
     pub(super) fn note_failure(
         &mut self,
         attempt: AttemptId,

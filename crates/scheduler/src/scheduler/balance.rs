@@ -15,15 +15,14 @@ use crate::pending_shards::Holder;
 use crate::session::Session;
 use crate::timers::Timer;
 
-/// Nothing is taken over that would be started within this time, in milliseconds.
+/// Attempts that would start within this time are not stolen, in milliseconds.
 const PATIENCE_MS: u64 = BATCH_TARGET_MS;
 
 /// Workers that are looked at in one step, on either side.
 const MAX_LOOKED_AT: usize = 8;
 
 impl Scheduler {
-    /// Moves queued work to workers for which there was nothing in this step, and comes back while there
-    /// are both.
+    /// Moves queued work to workers that got nothing in this step, and sets a timer while both exist.
     pub(super) fn balance(&mut self) {
         let queues = &self.queues;
         let is_moving = !queues.idle.is_empty() && !queues.backlog.is_empty();
@@ -41,7 +40,7 @@ impl Scheduler {
         }
     }
 
-    /// Relieves workers, those that have the most in front.
+    /// Steals from the workers with the longest backlog first.
     fn relieve_some(&mut self) {
         let loaded = self
             .loaded_round
@@ -56,7 +55,7 @@ impl Scheduler {
         }
     }
 
-    /// Hands part of what waits at a worker to idle ones; whether there was any for them.
+    /// Moves part of a worker's backlog to idle workers. Returns whether anything moved.
     fn relieve(&mut self, id: SessionId) -> bool {
         let Some(giver) = self.sessions.unnoted(id) else {
             return false;

@@ -6,11 +6,11 @@ use crate::event::ShardResults;
 use crate::session::Session;
 use crate::timers::Timer;
 
-/// Between two looks at a compile error that is not believed yet, in milliseconds.
+/// Interval for re-examining an unconfirmed compile error, in milliseconds.
 const DOUBT_MS: u64 = 5_000;
 
 impl Scheduler {
-    /// Puts what has changed where it now belongs. Jobs stay noted until they are persisted.
+    /// Requeues changed jobs and sessions. Jobs stay marked until they are persisted.
     pub(super) fn place_changed(&mut self) {
         self.jobs.for_each_changed(|job| {
             job.close_checks();

@@ -32,8 +32,8 @@ impl Scheduler {
         }
     }
 
-    /// Ends the job with what is stored. Its workers need not keep their results for it: nothing rests
-    /// on them. Where even the end is refused, it is persisted until an operator mends the store.
+    /// Ends the job with its committed state. Workers may drop their results, as nothing depends on them. If
+    /// even the end is rejected, it is retried until an operator repairs the store.
     pub(super) fn on_commit_refused(&mut self, id: JobId, seq: u64, why: &str) {
         let Some(job) = self.jobs.change(id) else {
             return;
@@ -86,8 +86,8 @@ impl Scheduler {
         }
     }
 
-    /// Tells workers what became of their results. A session that ended in the meantime and came
-    /// back sends its results again, and is answered then.
+    /// Sends dispositions to workers. A session that ended meanwhile resends its results when it returns, and
+    /// gets them then.
     pub(super) fn pronounce(&mut self, verdicts: &[Verdict]) {
         for verdict in verdicts {
             let Some(session) = self.sessions.unnoted(verdict.session) else {

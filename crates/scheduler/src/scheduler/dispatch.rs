@@ -21,11 +21,11 @@ use crate::rounds::JobsRound;
 /// so many of those that have enough to do.
 const WANTING_PART: usize = 8;
 
-/// Leaves that one worker gets at once.
+/// Maximum assignment batches that one worker gets at once.
 const MAX_LEAVES: usize = 3;
 
 impl Scheduler {
-    /// Hands out what there is to those who can take it.
+    /// Assigns available work to the workers that can take it.
     pub(super) fn dispatch(&mut self) {
         self.place_changed();
         if !self.uncommitted.is_too_much(self.now) {
@@ -45,7 +45,7 @@ impl Scheduler {
         self.serve(|queues| &queues.wanting, max_misses);
     }
 
-    /// Serves a line from its front, everyone at most once.
+    /// Serves a queue from the front, each session at most once.
     fn serve(&mut self, line: impl Fn(&Queues) -> &BTreeSet<(u64, SessionId)>, max_misses: usize) {
         let (mut last, mut misses) = (Bound::Unbounded, 0);
         let end = self.queues.stamps;
@@ -63,7 +63,7 @@ impl Scheduler {
         }
     }
 
-    /// Gives a worker as many leaves as it should get; whether that was any.
+    /// Gives a worker as many batches as it should get. Returns whether it got any.
     fn serve_session(&mut self, id: SessionId) -> bool {
         let mut leaves = 0;
         while leaves < MAX_LEAVES && self.assign_leaf(id) {
@@ -98,7 +98,7 @@ impl Scheduler {
         true
     }
 
-    /// Makes an assignment of a leaf that was filled.
+    /// Sends a filled batch as an assignment.
     pub(super) fn send(&mut self, id: SessionId, filling: Filling) {
         let (nonce, _) = self.nonces.peek();
         self.nonces.advance();
@@ -125,7 +125,7 @@ impl Scheduler {
         }
     }
 
-    /// Adds shards of a job to a leaf.
+    /// Adds shards of a job to a batch.
     fn fill_from(&mut self, id: SessionId, job_id: JobId, filling: &mut Filling) {
         let (nonce, _) = self.nonces.peek();
         let (Some(session), Some(job)) = (self.sessions.get(&id), self.jobs.get(&job_id)) else {

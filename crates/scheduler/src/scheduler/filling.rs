@@ -12,10 +12,10 @@ use crate::session::{FULL, Session};
 use crate::speed;
 use crate::trust::Trust;
 
-/// Additions that a worker holds: they take no time, so two leaves full.
+/// `add` jobs that a worker holds: they are instant, so two full batches.
 const ADD_CAPACITY: u32 = 2 * MAX_JOBS_PER_LEAF as u32;
 
-/// A leaf that is being filled, and how full its worker is with it.
+/// An assignment batch being filled, and its worker's resulting load.
 pub(super) struct Filling {
     pub(super) leaf: AssignmentBatch,
     pub(super) jobs: Vec<JobAssignment>,
@@ -57,8 +57,8 @@ impl Filling {
     }
 }
 
-/// How many attempts of the job the worker should hold, were it the only one; at least 1. Of a device that was refuted
-/// and has not proved itself since, no more are wanted where answers are compared.
+/// Attempts of the job that the worker should hold if it were its only job; at least 1. A device on probation
+/// gets only one in a cross-checked job.
 pub(super) fn capacity(session: &Session, job: &Job, trust: &Trust) -> u32 {
     if job.is_checked() && trust.is_on_probation(session.voter.profile) {
         return 1;

@@ -15,7 +15,7 @@ use crate::migrated::MigratedAttempt;
 use crate::pending_shards::Holder;
 
 impl Scheduler {
-    /// Has an attempt wait for its shard, where another server may have that. Whether it does.
+    /// Parks an attempt if another node may own its shard. Returns whether it is parked.
     pub(super) fn await_shard(&mut self, holder: Holder, stage: Stage, number: u32) -> bool {
         let found = self.find(holder);
         let Some((job, slot)) = found.filter(|(_, slot)| slot.state == SlotState::Taken) else {
@@ -34,7 +34,7 @@ impl Scheduler {
         })
     }
 
-    /// Attempts wait no longer: their workers keep those whose shards are here, and results that have come are taken in.
+    /// Unparks attempts: workers keep those whose shards are now local, and buffered results are processed.
     pub(super) fn take_up(&mut self, migrated: Vec<MigratedAttempt>) {
         let mut results: Vec<(SessionId, ResultBatch)> = Vec::new();
         for migrated_attempt in migrated {
@@ -78,7 +78,7 @@ impl Scheduler {
         }
     }
 
-    /// The job for whose shards they waited has ended.
+    /// Dismisses parked attempts whose job has ended.
     pub(super) fn send_away(&mut self, migrated: Vec<MigratedAttempt>) {
         for migrated_attempt in migrated {
             match migrated_attempt.result {
@@ -88,7 +88,7 @@ impl Scheduler {
         }
     }
 
-    /// What waits of a session is forgotten. Where it `goes_on` it lists that anew, but for results that are here.
+    /// Drops a session's parked attempts. If it `goes_on`, it lists them again, except for buffered results.
     pub(super) fn forget_migrated(&mut self, id: SessionId, goes_on: bool) {
         let Some(session) = self.sessions.get(&id) else {
             return;
@@ -100,7 +100,8 @@ impl Scheduler {
         }
     }
 
-    /// Workers of other servers hold these shards. Whoever had them here and is away is waited for no longer.
+    /// Releases shards that workers of other nodes hold, and stops waiting for their disconnected local
+    /// holders.
     pub(super) fn hand_over(&mut self, id: JobId, wanted: &RangeSetBlaze<u64>) {
         let Some(job) = self.jobs.get(&id).filter(|_| !wanted.is_empty()) else {
             return;

@@ -31,8 +31,8 @@ impl Scheduler {
         self.take_late(id);
     }
 
-    /// Takes away what should have been over for long by its job's time limit. The worker beats but
-    /// does not answer; that is no failure of the shard, and a result that comes after all may count.
+    /// Revokes attempts that are far past their job's time limit. The worker sends heartbeats but no result;
+    /// the shard is not blamed, and a late result may still count.
     fn take_late(&mut self, id: SessionId) {
         let Some(session) = self.sessions.get(&id).filter(|_| !self.is_hearing()) else {
             return;
@@ -201,7 +201,7 @@ impl Scheduler {
         }
     }
 
-    /// Sees to it that leases of a session that holds something are looked at.
+    /// Starts the lease timer of a session that holds attempts.
     pub(super) fn watch_leases(&mut self, id: SessionId) {
         if !self.timers.is_set(Timer::Lease(id)) {
             self.timers.set(Timer::Lease(id), self.now.plus(LEASE_MS));
@@ -232,7 +232,7 @@ impl Scheduler {
         }
     }
 
-    /// The page of a worker that seemed lost goes on where it was: nothing that it ran was to blame.
+    /// A worker that seemed lost has resumed, so none of its shards is to blame.
     pub(super) fn forgive(&mut self, worker: &WorkerId) {
         let blame = |(id, job): (&JobId, &Job)| job.pending_shards.blames(worker).then_some(*id);
         let blaming: Vec<JobId> = self.jobs.iter().filter_map(blame).collect();
@@ -263,9 +263,9 @@ impl Scheduler {
         Some((job, slot.shard))
     }
 
-    /// A worker has an attempt that was taken from it, or that it proved by its ticket to be number
-    /// `number`. It keeps it if nobody else has the shard, or if it is further than they are; while it
-    /// is draining, only what it has begun. A result that it has in hand will come and be answered.
+    /// Handles a worker that has a revoked attempt, or one that its ticket proves to be number `number`. It
+    /// keeps the attempt if no other worker has the shard or if it is further along; a draining worker keeps
+    /// only started ones. A finished result is awaited and gets a disposition.
     pub(super) fn return_attempt(&mut self, holder: Holder, stage: Stage, number: u32) {
         let is_draining = self
             .sessions
@@ -279,7 +279,7 @@ impl Scheduler {
         }
     }
 
-    /// The same where its shard is to be had here; whether it is.
+    /// Restores the attempt if its shard is available on this node. Returns whether it is.
     pub(super) fn take_again(&mut self, holder: Holder, stage: Stage, number: u32) -> bool {
         match self.claim(holder, number) {
             Claim::Closed => return false,
@@ -390,8 +390,8 @@ impl Scheduler {
         Some((job, leaf.slot(holder.attempt.index)?))
     }
 
-    /// Takes back everything that a worker holds and does not list: it has given that back, of which word
-    /// was lost with its connection.
+    /// Requeues attempts that a worker does not list: it returned them, and the message was lost with the
+    /// connection.
     pub(super) fn take_back_unlisted(&mut self, id: SessionId, held: &[Held]) {
         let Some(session) = self.sessions.get(&id) else {
             return;

@@ -16,9 +16,9 @@ use crate::timers::Timer;
 /// How a session ends.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Farewell {
-    /// The worker said so.
+    /// The worker left cleanly.
     Orderly,
-    /// It is gone, or it is back and knows nothing: what it ran may be the cause.
+    /// It vanished, or came back without its state. Its running shards may be the cause.
     Vanished,
 }
 
@@ -69,8 +69,8 @@ impl Scheduler {
         self.revoke_unknown(id, held);
     }
 
-    /// The worker is waited for. Where too many are, the one that is away for longest is not any more: it
-    /// can still bring back what it runs, by its tickets.
+    /// Starts the grace period. If too many sessions are in it, the oldest ends; that worker can still
+    /// restore its attempts with tickets.
     pub(super) fn on_detached(&mut self, id: SessionId) {
         if let Some(session) = self.sessions.change(id)
             && session.is_connected

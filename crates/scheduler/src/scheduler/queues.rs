@@ -9,7 +9,7 @@ use crate::fair_queue::{FairQueue, move_place};
 use crate::job::Job;
 use crate::session::{QueuePositions, Session};
 
-/// Places in line. Each place is a stamp and who stands there.
+/// The scheduler's queues. Each entry is a sequence stamp and an ID.
 #[derive(Debug, Default)]
 pub(crate) struct Queues {
     pub(super) stamps: u64,
@@ -28,7 +28,7 @@ pub(crate) struct Queues {
     pub(super) away: BTreeSet<(u64, SessionId)>,
     /// Jobs with shards that may only be handed out alone.
     pub(super) suspected: BTreeSet<JobId>,
-    /// Jobs of which there may be more to have for this server.
+    /// Jobs of which this node may claim more shards.
     pub(super) claimable: BTreeSet<JobId>,
     /// The session that gets nothing until it is free for such a shard.
     pub(super) clearing: Option<SessionId>,
@@ -67,7 +67,7 @@ impl Queues {
         }
     }
 
-    /// Puts a job where it belongs; at the end of the line if it `was_served`.
+    /// Repositions a job, moving it back if it `was_served`.
     pub(super) fn place_job(&mut self, job: &mut Job, was_served: bool) {
         if job.has_suspects() {
             self.suspected.insert(job.id);
@@ -82,7 +82,7 @@ impl Queues {
         self.jobs.place(job, was_served);
     }
 
-    /// Puts a session where it belongs; at the end of the line if it `was_served`.
+    /// Repositions a session, moving it to the back if it `was_served`.
     pub(super) fn place_session(&mut self, id: SessionId, session: &mut Session, was_served: bool) {
         let stamp = self.stamp();
         let old = std::mem::take(&mut session.places);

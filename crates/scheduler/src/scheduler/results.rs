@@ -18,11 +18,12 @@ use crate::session::Session;
 use crate::trust::Trust;
 use crate::watched::Watched;
 
-/// Results that take no time on a line, in bytes.
+/// Size below which the transfer time of results is negligible, in bytes.
 const SHORT_BYTES: u64 = 32 * 1024;
 
-/// Where such results answer a whole assignment at once, the time went to waiting, on the way and in a busy server. One part in
-/// so many is put down to the shards, so that assignments grow as fast, and no faster, until they tell more.
+/// If such results complete a whole assignment at once, the time was mostly network and server latency. Only
+/// the elapsed time divided by this is attributed to the shards, which limits how fast assignments grow until
+/// better data arrives.
 const ROUND_TRIP_PARTS: u64 = 4;
 
 impl Scheduler {
@@ -67,7 +68,7 @@ struct IncomingResults<'a> {
     trust: &'a mut Trust,
     outbox: &'a mut Outbox,
     tallies: BTreeMap<JobId, JobResults>,
-    /// It is short, and answers all that an idle worker was given.
+    /// The message is short, and completes everything that an idle worker was given.
     is_round_trip: bool,
 }
 
@@ -184,7 +185,7 @@ impl IncomingResults<'_> {
         }
     }
 
-    /// The first result of a leaf that an idle worker was sent tells how far away it is.
+    /// Measures latency from the first result of a batch that was sent to an idle worker.
     fn note_latency(&mut self, leaf: &mut AssignmentBatch, batch: &ResultBatch) {
         let Some(row) = batch.rows.first() else {
             return;
@@ -198,8 +199,8 @@ impl IncomingResults<'_> {
         }
     }
 
-    /// Learns how long shards take: by what the worker says, or by what came out in the time since
-    /// the last results, whichever is longer, so that whatever the protocol costs counts too.
+    /// Updates the shard run time from the reported time or the observed throughput, whichever is slower, so
+    /// that protocol overhead counts too.
     fn note_pace(&mut self) {
         let rows: u64 = self.tallies.values().map(|tally| tally.rows).sum();
         if rows == 0 {
@@ -228,7 +229,7 @@ impl IncomingResults<'_> {
     }
 }
 
-/// Takes in results that nobody else is to confirm now, as many as come one after another.
+/// Accepts a run of consecutive results that may wait unchecked.
 fn take_spared(
     (from, trust): (ResultSource<'_>, &mut Trust),
     job: &mut Job,

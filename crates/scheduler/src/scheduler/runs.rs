@@ -5,11 +5,11 @@ use shared::ids::{JobId, ShardIndex};
 use super::Scheduler;
 use crate::event::RunningShard;
 
-/// Workers that are looked at for one answer, so that it costs the same however many there are.
+/// Maximum workers examined per query, so that its cost is bounded.
 const MAX_LOOKED_AT: usize = 100;
 
 impl Scheduler {
-    /// Shards of a job that workers run, those that have run the longest in front; `most` of them.
+    /// Up to `most` running shards of a job, longest-running first.
     pub fn running(&self, job: JobId, most: usize) -> Vec<RunningShard> {
         let Some(known) = self.jobs.get(&job) else {
             return Vec::new();

@@ -21,7 +21,7 @@ use crate::timers::{Timer, Timers};
 /// Stragglers are looked for this often, in milliseconds.
 const CHECK_MS: u64 = BATCH_TARGET_MS;
 
-/// Of the slots, one in so many runs an extra attempt at most.
+/// At most one slot in this many runs a speculative attempt.
 const SPECULATIVE_PART: u64 = 10;
 
 /// A shard that runs, and since when at the latest.
@@ -33,7 +33,7 @@ struct Straggler {
     run_ms: u64,
 }
 
-/// Has the stragglers of a job looked for soon, if it is so far.
+/// Sets the straggler timer if the job has reached its tail.
 pub(super) fn expect_stragglers(job: &Job, timers: &mut Timers, now: Millis) {
     let timer = Timer::Speculate(job.id);
     if job.straggler_ms().is_some() && !timers.is_set(timer) {
@@ -42,8 +42,8 @@ pub(super) fn expect_stragglers(job: &Job, timers: &mut Timers, now: Millis) {
 }
 
 impl Scheduler {
-    /// Gives stragglers of a job to idle workers, and looks again later. A copy that is waited for no
-    /// longer makes room first, also for other jobs: its shard has another one next time.
+    /// Copies a job's stragglers to idle workers, and sets the next check. Timed-out copies are revoked
+    /// first, which frees slots for other jobs too; their shards get a new copy next time.
     pub(super) fn speculate(&mut self, id: JobId) {
         self.place_changed();
         if let Some(job) = self.jobs.get(&id) {

@@ -18,7 +18,7 @@ const LOOKS_PART: usize = 8;
 const RESERVED_PART: usize = 4;
 
 impl Scheduler {
-    /// Hands out suspect shards to workers that are free, and sees to it that one becomes free.
+    /// Assigns suspect shards to free workers, and drains a worker if none is free.
     pub(super) fn serve_suspects(&mut self) {
         if self.queues.suspected.is_empty() && self.queues.clearing.is_none() {
             return;

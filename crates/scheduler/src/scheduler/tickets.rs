@@ -12,8 +12,8 @@ use crate::event::JobAssignment;
 use crate::pending_shards::Holder;
 use crate::session::Unproved;
 
-/// Beats after which tickets are waited for no longer: they come right after the welcome, so the
-/// second beat is behind them.
+/// Heartbeats after which tickets are no longer awaited. They follow the welcome directly, so they precede
+/// the second heartbeat.
 const BEATS_FOR_TICKETS: u32 = 2;
 
 impl Unproved {
@@ -26,7 +26,7 @@ impl Unproved {
 }
 
 impl Scheduler {
-    /// Remembers what the worker lists of leaves that are not known here, and names them.
+    /// Records the listed attempts of unknown batches, and returns those batches' nonces.
     pub(super) fn expect_tickets(&mut self, id: SessionId, held: &[Held]) -> Vec<Nonce> {
         let Some(session) = self.sessions.change(id) else {
             return Vec::new();
@@ -53,8 +53,7 @@ impl Scheduler {
         unknown
     }
 
-    /// Takes up the attempts of a ticket again that the worker said it holds and that are still
-    /// wanted; revokes the others.
+    /// Restores a ticket's attempts that the worker holds and that are still needed, and revokes the others.
     pub(super) fn on_ticket(&mut self, id: SessionId, nonce: Nonce, jobs: &[JobAssignment]) {
         let Some(session) = self.sessions.change(id) else {
             return;

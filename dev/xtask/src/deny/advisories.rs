@@ -7,13 +7,13 @@ use std::path::Path;
 
 use anyhow::{Context, Result, ensure};
 
-/// Where they are kept.
+/// The snapshot file.
 pub(super) const FILE: &str = "dev/xtask/advisories.txt";
-/// Where they come from.
+/// The upstream database.
 pub(super) const SOURCE: &str = "https://github.com/rustsec/advisory-db";
-/// In front of the path that an advisory has there.
+/// Precedes each advisory's upstream path.
 const MARK: &str = "\n>>> ";
-/// In front of the crates that the database knows, and that were none of ours.
+/// Precedes the list of crates that have advisories but were not dependencies.
 const OTHERS: &str = "\nLeft out:";
 
 /// The text of [`FILE`], from a clone of the database at `commit`.
@@ -50,7 +50,7 @@ fn head(advisory: &str) -> Option<String> {
     Some(format!("{}\n```\n{title}\n", facts.join("\n")))
 }
 
-/// Writes the advisories of an [`excerpt`] into `folder`, as the database has them.
+/// Unpacks the advisories of an [`excerpt`] into a directory, in the database's layout.
 ///
 /// # Errors
 /// A crate has come into `lock` whose advisories were left out.
@@ -76,7 +76,7 @@ pub(super) fn lay_out(excerpt: &str, lock: &str, folder: &Path) -> Result<()> {
     Ok(())
 }
 
-/// The same with a fault that every version of a crate has.
+/// The excerpt plus a fake advisory that affects every version of a crate.
 pub(super) fn with_fault(excerpt: &str, name: &str, id: &str) -> String {
     format!(
         "{excerpt}{MARK}crates/{name}/{id}.md\n```toml\n[advisory]\nid = \"{id}\"\npackage = \"{name}\"\n\
@@ -84,7 +84,7 @@ pub(super) fn with_fault(excerpt: &str, name: &str, id: &str) -> String {
     )
 }
 
-/// Those that come from a registry: ours may be called like somebody else's.
+/// The registry crates in a lock file. Workspace crates are excluded, as their names may collide.
 fn crates_of(lock: &str) -> BTreeSet<&str> {
     let packages = lock.split("[[package]]\nname = \"").skip(1);
     let packages = packages.filter(|package| package.contains("\nsource = "));

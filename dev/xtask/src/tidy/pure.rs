@@ -7,7 +7,7 @@ use super::{File, numbered};
 
 const ROOMS: [&str; 2] = ["shared/src/", "crates/scheduler/src/"];
 
-/// Words that a pure room does not say, each with what it should do instead.
+/// Identifiers banned in pure crates, each with the advice to show.
 const BANNED: [(&str, &str); 9] = [
     ("tokio", "async code belongs in the server"),
     ("axum", "sockets belong in the server"),
