@@ -102,9 +102,9 @@ pub(crate) struct Confirmed {
     /// Workers that were wrongly marked as outvoted.
     pub(crate) cleared: Vec<WorkerId>,
     /// Other votes on this shard whose workers await a disposition.
-    pub(crate) heard: Vec<Holder>,
+    pub(crate) to_settle: Vec<Holder>,
     /// Retracted votes whose workers await a disposition.
-    pub(crate) unheard: Vec<Holder>,
+    pub(crate) to_dismiss: Vec<Holder>,
 }
 
 /// The checks of a job.
@@ -136,7 +136,7 @@ pub(crate) struct Checks {
     judged: usize,
     struck: BTreeSet<Profile>,
     dissent: Dissent,
-    tally: CheckStats,
+    stats: CheckStats,
     shown: Checked,
 }
 
@@ -167,7 +167,7 @@ impl Checks {
                 judged: 0,
                 struck: BTreeSet::new(),
                 dissent: Dissent::default(),
-                tally: CheckStats::default(),
+                stats: CheckStats::default(),
                 shown: Checked::default(),
             })
         })
@@ -186,7 +186,7 @@ impl Checks {
                     .take(MAX_NAMED)
                     .collect()
             },
-            wrong: (!self.shown.is_unrepeatable).then(|| self.tally.estimate(self.needed())),
+            wrong: (!self.shown.is_unrepeatable).then(|| self.stats.estimate(self.needed())),
             ..self.shown.clone()
         }
     }
@@ -204,7 +204,7 @@ impl Checks {
         }
     }
 
-    const fn skill(&self, voter: VoterId) -> TrustScope {
+    const fn trust_scope(&self, voter: VoterId) -> TrustScope {
         TrustScope {
             profile: voter.profile,
             class: voter.class,
@@ -219,7 +219,7 @@ impl Checks {
 
     /// Records a returned result as a vote. `is_plain` means that no other worker was given the shard.
     /// `has_others` says whether enough further voters are available.
-    pub(crate) fn hear(
+    pub(crate) fn record_vote(
         &mut self,
         shard: u64,
         (is_plain, has_others): (bool, impl Fn(&[VoterId]) -> bool),
@@ -229,7 +229,7 @@ impl Checks {
     ) -> Decision {
         if self.shown.is_unrepeatable {
             let follows = Confirmed {
-                heard: self.forget(shard),
+                to_settle: self.forget(shard),
                 ..Confirmed::default()
             };
             return Decision::Counts(result, Box::new(follows));
@@ -237,7 +237,7 @@ impl Checks {
         self.places += 1;
         let is_sample = match (self.wanted.rule, self.shard_us) {
             (CheckRule::Adaptive(_), Some(shard_us)) if is_plain => {
-                trust.trusts(self.skill(from.voter), shard_us)
+                trust.trusts(self.trust_scope(from.voter), shard_us)
             }
             _ => false,
         };
@@ -366,8 +366,8 @@ impl Checks {
         for vote in &vote_set {
             self.leave_open(vote, is_disputed);
         }
-        let heard = vote_set.iter().filter_map(|vote| self.release(vote));
-        heard.collect()
+        let to_settle = vote_set.iter().filter_map(|vote| self.release(vote));
+        to_settle.collect()
     }
 
     /// Stops holding results for `session`, or for all sessions if `None`. Returns the attempts that need a

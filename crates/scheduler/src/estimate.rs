@@ -90,31 +90,31 @@ mod tests {
 
     #[test]
     fn what_a_sample_shows_holds_for_what_nobody_has_compared() {
-        let mut tally = CheckStats::default();
+        let mut stats = CheckStats::default();
         for device in 0..100 {
-            tally.confirmed(Profile(device), true);
+            stats.confirmed(Profile(device), true);
         }
-        tally.accepted(5_000);
-        let clean = tally.estimate(2);
+        stats.accepted(5_000);
+        let clean = stats.estimate(2);
         assert_eq!(clean.expected, JsNumber(0.0));
         // Three of a hundred, of five thousand; and three of a hundred devices for three answers.
         assert!((145.0..152.0).contains(&clean.at_most.0), "{clean:?}");
-        tally.refuted(Profile(0), true);
-        let found = tally.estimate(2);
+        stats.refuted(Profile(0), true);
+        let found = stats.estimate(2);
         assert!((49.0..51.0).contains(&found.expected.0), "{found:?}");
         assert!(found.at_most > clean.at_most);
     }
 
     #[test]
     fn a_larger_quorum_leaves_fewer_wrong_results() {
-        let mut tally = CheckStats::default();
+        let mut stats = CheckStats::default();
         for device in 0..100 {
-            tally.confirmed(Profile(device), false);
+            stats.confirmed(Profile(device), false);
         }
         for device in 0..10 {
-            tally.refuted(Profile(device), false);
+            stats.refuted(Profile(device), false);
         }
-        let [two, three] = [2, 3].map(|needed| tally.estimate(needed));
+        let [two, three] = [2, 3].map(|needed| stats.estimate(needed));
         assert_eq!(two.expected, JsNumber(1.0));
         assert_eq!(three.expected, JsNumber(0.1));
         assert!(three.at_most < two.at_most);

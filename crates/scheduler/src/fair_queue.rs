@@ -44,26 +44,26 @@ struct Cause {
 }
 
 impl<T: Copy + Ord> Queue<T> {
-    fn place(&mut self, who: T, turn: &mut QueuePosition, has_work: bool, cause: Cause) {
-        if let Some(place) = turn.place.filter(|_| cause.was_served) {
+    fn place(&mut self, who: T, queue_entry: &mut QueuePosition, has_work: bool, cause: Cause) {
+        if let Some(place) = queue_entry.place.filter(|_| cause.was_served) {
             self.now = self.now.max(place);
         }
         let stride = STRIDE / cause.weight;
-        let place = match turn.place {
+        let place = match queue_entry.place {
             _ if !has_work => None,
             None => {
                 // One step on, of so many in a turn: who comes first is first.
                 self.now += 1;
-                let again = turn.earliest.map(|earliest| earliest.max(self.now));
+                let again = queue_entry.earliest.map(|earliest| earliest.max(self.now));
                 Some(again.unwrap_or(self.now + stride))
             }
             Some(place) if !cause.was_served => Some(place),
             // Turns that nobody could take are not saved up.
             Some(place) => Some(place.max(self.now.saturating_sub(STRIDE)) + stride),
         };
-        move_place(&mut self.places, who, turn.place, place);
-        turn.place = place;
-        turn.earliest = place.or(turn.earliest);
+        move_place(&mut self.places, who, queue_entry.place, place);
+        queue_entry.place = place;
+        queue_entry.earliest = place.or(queue_entry.earliest);
     }
 }
 
@@ -77,7 +77,7 @@ pub(crate) struct FairQueue {
 
 #[derive(Debug, Default)]
 struct Account {
-    turn: QueuePosition,
+    queue_entry: QueuePosition,
     jobs: Queue<JobId>,
     /// Weight of its last served job, or of the first that had work.
     weight: u64,
@@ -98,19 +98,29 @@ impl FairQueue {
         if was_served || account.jobs.places.is_empty() {
             account.weight = weight;
         }
-        account.jobs.place(job.id, &mut job.turn, has_work, cause);
+        account
+            .jobs
+            .place(job.id, &mut job.queue_entry, has_work, cause);
         let has_work = !account.jobs.places.is_empty();
         self.owners
-            .place(job.owner, &mut account.turn, has_work, cause);
+            .place(job.owner, &mut account.queue_entry, has_work, cause);
     }
 
     pub(crate) fn remove(&mut self, job: &Job) {
-        let Some(Account { turn, jobs, .. }) = self.accounts.get_mut(&job.owner) else {
+        let Some(Account {
+            queue_entry, jobs, ..
+        }) = self.accounts.get_mut(&job.owner)
+        else {
             return;
         };
-        move_place(&mut jobs.places, job.id, job.turn.place, None);
+        move_place(&mut jobs.places, job.id, job.queue_entry.place, None);
         if jobs.places.is_empty() {
-            move_place(&mut self.owners.places, job.owner, turn.place.take(), None);
+            move_place(
+                &mut self.owners.places,
+                job.owner,
+                queue_entry.place.take(),
+                None,
+            );
         }
     }
 

@@ -42,7 +42,7 @@ use delta::Batch;
 use results::given_up;
 use share::Shared;
 
-pub(crate) use results::{Answer, Delivery};
+pub(crate) use results::{Delivery, Reply};
 
 /// A worker is not given a job again after the job has crashed this many of its executors.
 const MAX_DEATHS: u32 = 3;
@@ -68,7 +68,7 @@ pub(crate) struct Job {
     pub(crate) members: BTreeSet<SessionId>,
     pub(crate) owner: Owner,
     /// Position among its owner's jobs that have work.
-    pub(crate) turn: QueuePosition,
+    pub(crate) queue_entry: QueuePosition,
     /// Scan cursors for workers that are free for a suspect shard, or idle for a straggler.
     pub(crate) free_round: Round<(u64, SessionId)>,
     pub(crate) idle_round: Round<(u64, SessionId)>,
@@ -90,7 +90,7 @@ pub(crate) struct Job {
     timeout_ms: u64,
     pub(crate) max_held: u32,
     /// The storage quota is reached, so nothing is assigned.
-    pub(crate) lacks_room: bool,
+    pub(crate) is_over_quota: bool,
     completed: RangeSetBlaze<u64>,
     completed_count: u64,
     failed_shards: u64,
@@ -157,7 +157,7 @@ impl Job {
             run_times: RunTimes::default(),
             members: BTreeSet::new(),
             owner: outline.owner,
-            turn: QueuePosition::default(),
+            queue_entry: QueuePosition::default(),
             free_round: Round::default(),
             idle_round: Round::default(),
             refusers: BTreeSet::new(),
@@ -171,7 +171,7 @@ impl Job {
             policy: outline.policy,
             timeout_ms: outline.timeout_ms,
             max_held: outline.max_held,
-            lacks_room: false,
+            is_over_quota: false,
             completed_count,
             failed_shards: outline.failed_shards,
             shown: Shown {
@@ -247,7 +247,7 @@ impl Job {
         if self.ledger.is_stuck() {
             return Some(BlockedReason::Store);
         }
-        if self.lacks_room && !self.is_ending {
+        if self.is_over_quota && !self.is_ending {
             return Some(BlockedReason::Room);
         }
         let is_held_up = self.is_open() && self.pending_shards.in_flight() == 0;
@@ -377,8 +377,8 @@ impl Job {
 
     /// Whether the storage quota blocks it. Results that scripts collect have their own limit, so scripts are
     /// blocked only by their owner's share.
-    pub(crate) fn is_held_back_by(&self, no_room: &QuotaExceeded) -> bool {
-        let has_none = match no_room {
+    pub(crate) fn is_held_back_by(&self, quota_exceeded: &QuotaExceeded) -> bool {
+        let has_none = match quota_exceeded {
             QuotaExceeded::For(owners) => owners.contains(&self.owner),
             QuotaExceeded::AtAll => self.kind == JobKind::Program,
         };
@@ -386,7 +386,7 @@ impl Job {
     }
 
     const fn is_open(&self) -> bool {
-        !self.is_ending && !self.is_paused && !self.lacks_room
+        !self.is_ending && !self.is_paused && !self.is_over_quota
     }
 
     /// Run time after which a shard is a straggler, in milliseconds; `None` while shards are left to start or

@@ -68,7 +68,7 @@ pub(crate) enum Rejection {
     /// An earlier delta may be missing.
     Early,
     /// It was resubmitted meanwhile, and that response will decide.
-    AskedAgain,
+    Resubmitted,
     /// All earlier deltas are committed, so this one never will be.
     Final,
 }
@@ -204,7 +204,7 @@ impl Ledger {
         };
         if front.under_way > 1 {
             front.note_answer();
-            return Rejection::AskedAgain;
+            return Rejection::Resubmitted;
         }
         Rejection::Final
     }

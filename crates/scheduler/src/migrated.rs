@@ -70,7 +70,7 @@ impl MigratedAttempts {
     }
 
     /// Records that something may have changed on other nodes.
-    pub(crate) const fn note_news(&mut self) {
+    pub(crate) const fn note_remote_change(&mut self) {
         self.is_due = true;
     }
 

@@ -370,11 +370,11 @@ impl PendingShards {
 
     /// Speculative copies that have timed out, given the straggler threshold.
     pub(crate) fn overdue_copies(&self, straggler_ms: u64, now: Millis) -> Vec<Holder> {
-        let patience_ms = (COPY_FACTOR * straggler_ms).max(MIN_COPY_MS);
+        let copy_timeout_ms = (COPY_FACTOR * straggler_ms).max(MIN_COPY_MS);
         let overdue = self.copies.iter().filter(|(shard, copied)| {
             let doublings = self.tracked[shard].copies.saturating_sub(1);
-            let patience_ms = patience_ms << doublings.min(MAX_COPY_DOUBLINGS);
-            copied.since.plus(patience_ms) <= now
+            let copy_timeout_ms = copy_timeout_ms << doublings.min(MAX_COPY_DOUBLINGS);
+            copied.since.plus(copy_timeout_ms) <= now
         });
         overdue.map(|(_, copied)| copied.holder).collect()
     }

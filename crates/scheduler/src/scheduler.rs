@@ -43,7 +43,7 @@ use crate::timers::{Timer, Timers};
 use crate::trust::{Reputation, Trust};
 use crate::watched::Watched;
 
-use membership::Farewell;
+use membership::SessionEnd;
 use queues::Queues;
 
 /// A deadline missed by more than this means that the process was stalled, in milliseconds.
@@ -51,7 +51,7 @@ const STALL_MS: u64 = 3_000;
 
 /// After a stall, timeouts are deferred for as long as it lasted and at least this long, because the messages
 /// that workers sent meanwhile are still unread.
-const MIN_HEARING_MS: u64 = 2 * BEAT_INTERVAL_MS;
+const MIN_DEFERRAL_MS: u64 = 2 * BEAT_INTERVAL_MS;
 
 /// The state machine that assigns shards and accepts results. See the crate documentation.
 #[derive(Debug)]
@@ -60,7 +60,7 @@ pub struct Scheduler {
     nonces: Nonces,
     now: Millis,
     /// No worker is declared lost or late before this time.
-    hears_until: Millis,
+    timeouts_deferred_until: Millis,
     jobs: Watched<JobId, Job>,
     sessions: Watched<SessionId, Session>,
     /// The session of each worker.
@@ -68,7 +68,7 @@ pub struct Scheduler {
     timers: Timers,
     uncommitted: Uncommitted,
     /// Storage quota state. Affected jobs that store results wait.
-    no_room: QuotaExceeded,
+    quota_exceeded: QuotaExceeded,
     queues: Queues,
     /// Scan cursors for jobs with suspect shards, workers to clear, and workers to steal from.
     suspected_round: Round<JobId>,
@@ -95,13 +95,13 @@ impl Scheduler {
             config,
             nonces: Nonces::new(seed),
             now: Millis::default(),
-            hears_until: Millis::default(),
+            timeouts_deferred_until: Millis::default(),
             jobs: Watched::default(),
             sessions: Watched::default(),
             workers: BTreeMap::new(),
             timers: Timers::default(),
             uncommitted: Uncommitted::default(),
-            no_room: QuotaExceeded::NOBODY,
+            quota_exceeded: QuotaExceeded::NOBODY,
             queues: Queues::default(),
             suspected_round: Round::default(),
             clearing_round: Round::default(),
@@ -134,8 +134,8 @@ impl Scheduler {
         self.note_stall();
         self.handle(event);
         while let Some(timer) = self.timers.pop_due(self.now) {
-            if timer.is_of_silence() && self.is_hearing() {
-                self.timers.set(timer, self.hears_until);
+            if timer.is_of_silence() && self.is_deferring_timeouts() {
+                self.timers.set(timer, self.timeouts_deferred_until);
             } else {
                 self.fire(timer);
             }
@@ -256,13 +256,14 @@ impl Scheduler {
     fn note_stall(&mut self) {
         let stood_ms = self.timers.next().map_or(0, |due| self.now.since(due));
         if stood_ms > STALL_MS {
-            let hearing_ms = stood_ms.clamp(MIN_HEARING_MS, LEASE_MS);
-            self.hears_until = self.hears_until.max(self.now.plus(hearing_ms));
+            let deferral_ms = stood_ms.clamp(MIN_DEFERRAL_MS, LEASE_MS);
+            self.timeouts_deferred_until =
+                self.timeouts_deferred_until.max(self.now.plus(deferral_ms));
         }
     }
 
-    fn is_hearing(&self) -> bool {
-        self.now < self.hears_until
+    fn is_deferring_timeouts(&self) -> bool {
+        self.now < self.timeouts_deferred_until
     }
 
     fn handle(&mut self, event: Event) {
@@ -294,7 +295,7 @@ impl Scheduler {
                     session.voter.class = class;
                 }
             }
-            Event::WorkerLeft { session } => self.end_session(session, Farewell::Orderly),
+            Event::WorkerLeft { session } => self.end_session(session, SessionEnd::Orderly),
             Event::WorkerDraining { session } => self.on_draining(session),
             Event::TicketProved {
                 session,
@@ -314,7 +315,7 @@ impl Scheduler {
                 job,
                 elsewhere,
                 seen,
-            } => self.on_news_of_job(job, *elsewhere, seen),
+            } => self.on_job_change(job, *elsewhere, seen),
             Event::JobOver {
                 job,
                 ending,
@@ -323,20 +324,21 @@ impl Scheduler {
             } => self.on_job_over(job, ending, (completed, failed)),
             Event::DevicePardoned { profile } => self.trust.pardon(profile),
             Event::Control { job, command } => self.on_control(job, command),
-            Event::ResultsFull(no_room) => self.on_results_full(no_room),
+            Event::ResultsFull(quota_exceeded) => self.on_results_full(quota_exceeded),
             Event::Tick => {}
         }
     }
 
-    fn on_results_full(&mut self, no_room: QuotaExceeded) {
-        self.no_room = no_room;
+    fn on_results_full(&mut self, quota_exceeded: QuotaExceeded) {
+        self.quota_exceeded = quota_exceeded;
         let jobs: Vec<JobId> = self.jobs.keys().copied().collect();
         for id in jobs {
-            let is_news = |job: &Job| job.lacks_room != job.is_held_back_by(&self.no_room);
+            let is_news =
+                |job: &Job| job.is_over_quota != job.is_held_back_by(&self.quota_exceeded);
             if self.jobs.get(&id).is_some_and(is_news)
                 && let Some(job) = self.jobs.change(id)
             {
-                job.lacks_room = !job.lacks_room;
+                job.is_over_quota = !job.is_over_quota;
                 self.outbox.job_changed(id);
             }
         }
@@ -366,7 +368,7 @@ impl Scheduler {
                     it.reconsider_compile_error(&self.queues.active);
                 }
             }
-            Timer::Grace(session) => self.end_session(session, Farewell::Vanished),
+            Timer::Grace(session) => self.end_session(session, SessionEnd::Vanished),
             Timer::Speculate(job) => self.speculate(job),
             Timer::Lease(session) => self.expire_leases(session),
             Timer::Pause(session) => {
@@ -385,7 +387,7 @@ impl Scheduler {
         }
         let is_reclaimed = outline.reclaim;
         let mut job = Job::new(outline);
-        job.lacks_room = job.is_held_back_by(&self.no_room);
+        job.is_over_quota = job.is_held_back_by(&self.quota_exceeded);
         job.end_if_complete();
         if !is_reclaimed || self.config.reclaim_ms == 0 {
             job.pending_shards.stop_withholding();

@@ -210,7 +210,7 @@ impl Session {
     }
 
     /// Remaining credit: the number of further attempts that it may be given.
-    pub(crate) const fn room(&self) -> u32 {
+    pub(crate) const fn remaining_credit(&self) -> u32 {
         let has = self.held.saturating_add(self.unproved.attempts);
         self.limit.saturating_sub(has)
     }
@@ -237,7 +237,7 @@ impl Session {
     pub(crate) const fn is_idle(&self) -> bool {
         self.is_active()
             && !self.is_reserved()
-            && self.room() > 0
+            && self.remaining_credit() > 0
             && self.held.saturating_add(self.unproved.attempts) < self.slots
     }
 
@@ -245,7 +245,7 @@ impl Session {
     pub(crate) fn is_wanting(&self) -> bool {
         self.is_active()
             && !self.is_reserved()
-            && self.room() > 0
+            && self.remaining_credit() > 0
             && !self.is_idle()
             && 2 * self.fill() <= FULL
     }

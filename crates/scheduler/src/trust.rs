@@ -112,8 +112,8 @@ pub(crate) struct Trust {
     changed_proofs: BTreeSet<TrustScope>,
     changed_strikes: BTreeSet<Profile>,
     seed: [u8; 32],
-    drawn: u64,
-    lots: Vec<u32>,
+    random_blocks: u64,
+    random_words: Vec<u32>,
 }
 
 impl Trust {
@@ -124,8 +124,8 @@ impl Trust {
             changed_proofs: BTreeSet::new(),
             changed_strikes: BTreeSet::new(),
             seed,
-            drawn: 0,
-            lots: Vec::new(),
+            random_blocks: 0,
+            random_words: Vec::new(),
         }
     }
 
@@ -141,10 +141,13 @@ impl Trust {
         let proofs = std::mem::take(&mut self.changed_proofs).into_iter();
         let strikes = std::mem::take(&mut self.changed_strikes).into_iter();
         let known = &self.known;
-        let proof = |skill: &TrustScope| known.proofs.get(skill).copied().unwrap_or_default();
+        let proof =
+            |trust_scope: &TrustScope| known.proofs.get(trust_scope).copied().unwrap_or_default();
         let against = |profile: &Profile| known.strikes.get(profile).cloned().unwrap_or_default();
         Reputation {
-            proofs: proofs.map(|skill| (skill, proof(&skill))).collect(),
+            proofs: proofs
+                .map(|trust_scope| (trust_scope, proof(&trust_scope)))
+                .collect(),
             strikes: strikes.map(|it| (it, against(&it))).collect(),
         }
     }
@@ -154,25 +157,30 @@ impl Trust {
     /// untrusted device, whose results are all checked.
     ///
     /// The distribution is memoryless, so a caller that has used only part of the number may draw again.
-    pub(crate) fn spared(&mut self, skill: TrustScope, shard_us: u64, share: u16) -> Option<u64> {
-        let confirmed = self.answers_for(skill, shard_us);
+    pub(crate) fn spared(
+        &mut self,
+        trust_scope: TrustScope,
+        shard_us: u64,
+        share: u16,
+    ) -> Option<u64> {
+        let confirmed = self.answers_for(trust_scope, shard_us);
         if confirmed < ENOUGH {
             return None;
         }
         let checked = f64::from((ALL / confirmed).max(share.into())) / f64::from(ALL);
         // A geometric distribution; where nothing is checked, a number without end.
-        let lot = (f64::from(self.draw()) + 0.5) / 2_f64.powi(32);
-        Some((lot.ln() / (-checked).ln_1p()) as u64)
+        let uniform = (f64::from(self.draw()) + 0.5) / 2_f64.powi(32);
+        Some((uniform.ln() / (-checked).ln_1p()) as u64)
     }
 
     /// Whether a device is trusted for shards of this run time.
-    pub(crate) fn trusts(&self, skill: TrustScope, shard_us: u64) -> bool {
-        self.answers_for(skill, shard_us) >= ENOUGH
+    pub(crate) fn trusts(&self, trust_scope: TrustScope, shard_us: u64) -> bool {
+        self.answers_for(trust_scope, shard_us) >= ENOUGH
     }
 
     /// Confirmed results that count towards trust for shards of `shard_us`.
-    fn answers_for(&self, skill: TrustScope, shard_us: u64) -> u32 {
-        let Some(proof) = self.known.proofs.get(&skill) else {
+    fn answers_for(&self, trust_scope: TrustScope, shard_us: u64) -> u32 {
+        let Some(proof) = self.known.proofs.get(&trust_scope) else {
             return 0;
         };
         let of_such_work = WORK_FACTOR.saturating_mul(proof.work_us) / shard_us.max(1);
@@ -181,16 +189,16 @@ impl Trust {
     }
 
     /// Records a confirmed result in a job whose shards take `shard_us`.
-    pub(crate) fn confirm(&mut self, skill: TrustScope, shard_us: u64) {
-        let proof = self.known.proofs.entry(skill).or_default();
+    pub(crate) fn confirm(&mut self, trust_scope: TrustScope, shard_us: u64) {
+        let proof = self.known.proofs.entry(trust_scope).or_default();
         proof.answers = proof.answers.saturating_add(1);
         proof.work_us = proof.work_us.saturating_add(shard_us.max(1));
-        self.changed_proofs.insert(skill);
-        if let Some(strikes) = self.known.strikes.get_mut(&skill.profile) {
+        self.changed_proofs.insert(trust_scope);
+        if let Some(strikes) = self.known.strikes.get_mut(&trust_scope.profile) {
             strikes.confirmed += 1;
-            self.changed_strikes.insert(skill.profile);
+            self.changed_strikes.insert(trust_scope.profile);
             if strikes.confirmed.is_multiple_of(AMENDS) {
-                self.take_back_strike(skill.profile);
+                self.take_back_strike(trust_scope.profile);
             }
         }
         if self.known.proofs.len() > MAX_KNOWN {
@@ -199,28 +207,28 @@ impl Trust {
     }
 
     /// Resets the trust of a device that was outvoted within its numeric class. Returns the lost evidence.
-    pub(crate) fn refute(&mut self, profile: Profile) -> Vec<(TrustScope, Proof)> {
+    pub(crate) fn reset_trust(&mut self, profile: Profile) -> Vec<(TrustScope, Proof)> {
         let lost: Vec<_> = self.proofs_of(profile).collect();
-        for (skill, _) in &lost {
-            self.doubt(*skill);
+        for (trust_scope, _) in &lost {
+            self.doubt(*trust_scope);
         }
         lost
     }
 
     /// Resets trust in one scope.
-    pub(crate) fn doubt(&mut self, skill: TrustScope) {
-        if self.known.proofs.remove(&skill).is_some() {
-            self.changed_proofs.insert(skill);
+    pub(crate) fn doubt(&mut self, trust_scope: TrustScope) {
+        if self.known.proofs.remove(&trust_scope).is_some() {
+            self.changed_proofs.insert(trust_scope);
         }
     }
 
     /// Restores trust that a device lost through no fault of its own.
     pub(crate) fn restore(&mut self, lost: Vec<(TrustScope, Proof)>) {
-        for (skill, lost) in lost {
-            let proof = self.known.proofs.entry(skill).or_default();
+        for (trust_scope, lost) in lost {
+            let proof = self.known.proofs.entry(trust_scope).or_default();
             proof.answers = proof.answers.saturating_add(lost.answers);
             proof.work_us = proof.work_us.saturating_add(lost.work_us);
-            self.changed_proofs.insert(skill);
+            self.changed_proofs.insert(trust_scope);
         }
     }
 
@@ -278,8 +286,8 @@ impl Trust {
             language: Language::Javascript,
         };
         let own = self.known.proofs.range(first..);
-        own.take_while(move |(skill, _)| skill.profile == profile)
-            .map(|(skill, proof)| (*skill, *proof))
+        own.take_while(move |(trust_scope, _)| trust_scope.profile == profile)
+            .map(|(trust_scope, proof)| (*trust_scope, *proof))
     }
 
     /// Whether a device has a strike and has not earned trust again since.
@@ -310,18 +318,19 @@ impl Trust {
     }
 
     fn draw(&mut self) -> u32 {
-        if self.lots.is_empty() {
+        if self.random_words.is_empty() {
             let digest = Sha256::new()
                 .chain_update(b"lots")
                 .chain_update(self.seed)
-                .chain_update(self.drawn.to_le_bytes())
+                .chain_update(self.random_blocks.to_le_bytes())
                 .finalize();
-            self.drawn += 1;
-            let lots = digest.chunks_exact(4);
-            let lots = lots.map(|it| u32::from_le_bytes(it.try_into().expect("chunks of four")));
-            self.lots.extend(lots);
+            self.random_blocks += 1;
+            let random_words = digest.chunks_exact(4);
+            let random_words =
+                random_words.map(|it| u32::from_le_bytes(it.try_into().expect("chunks of four")));
+            self.random_words.extend(random_words);
         }
-        self.lots.pop().unwrap_or_default()
+        self.random_words.pop().unwrap_or_default()
     }
 }
 
@@ -331,7 +340,7 @@ mod tests {
 
     const SHARD_US: u64 = 1_000_000;
 
-    fn skill(class: u64) -> TrustScope {
+    fn trust_scope(class: u64) -> TrustScope {
         TrustScope {
             profile: Profile(1),
             class,
@@ -340,12 +349,12 @@ mod tests {
     }
 
     /// Checks of ten thousand answers, which come in messages of a hundred.
-    fn rate(trust: &mut Trust, skill: TrustScope, shard_us: u64) -> u64 {
+    fn rate(trust: &mut Trust, trust_scope: TrustScope, shard_us: u64) -> u64 {
         let mut checks = 0;
         for _ in 0..100 {
             let mut left = 100_u64;
             while let Some(after) =
-                left.checked_sub(trust.spared(skill, shard_us, 100).unwrap_or(0) + 1)
+                left.checked_sub(trust.spared(trust_scope, shard_us, 100).unwrap_or(0) + 1)
             {
                 checks += 1;
                 left = after;
@@ -356,7 +365,7 @@ mod tests {
 
     fn confirm(trust: &mut Trust, answers: u32) {
         for _ in 0..answers {
-            trust.confirm(skill(1), SHARD_US);
+            trust.confirm(trust_scope(1), SHARD_US);
         }
     }
 
@@ -364,26 +373,26 @@ mod tests {
     fn a_device_is_checked_ever_more_rarely_until_it_is_refuted() {
         let mut trust = Trust::new([1; 32]);
         for _ in 0..ENOUGH {
-            assert_eq!(rate(&mut trust, skill(1), SHARD_US), 10_000);
+            assert_eq!(rate(&mut trust, trust_scope(1), SHARD_US), 10_000);
             confirm(&mut trust, 1);
         }
-        assert!((900..1_100).contains(&rate(&mut trust, skill(1), SHARD_US)));
+        assert!((900..1_100).contains(&rate(&mut trust, trust_scope(1), SHARD_US)));
         confirm(&mut trust, 1_000);
-        let lowest = rate(&mut trust, skill(1), SHARD_US);
+        let lowest = rate(&mut trust, trust_scope(1), SHARD_US);
         assert!((70..130).contains(&lowest), "1 %");
-        assert_eq!(trust.refute(Profile(1))[0].1.answers, 1_010);
-        assert_eq!(rate(&mut trust, skill(1), SHARD_US), 10_000);
+        assert_eq!(trust.reset_trust(Profile(1))[0].1.answers, 1_010);
+        assert_eq!(rate(&mut trust, trust_scope(1), SHARD_US), 10_000);
     }
 
     #[test]
     fn answers_speak_for_others_of_their_kind_and_length() {
         let mut trust = Trust::new([1; 32]);
         confirm(&mut trust, 20);
-        assert!(rate(&mut trust, skill(1), SHARD_US) < 1_000);
-        assert_eq!(rate(&mut trust, skill(2), SHARD_US), 10_000);
-        assert_eq!(rate(&mut trust, skill(1), 10 * SHARD_US), 10_000);
+        assert!(rate(&mut trust, trust_scope(1), SHARD_US) < 1_000);
+        assert_eq!(rate(&mut trust, trust_scope(2), SHARD_US), 10_000);
+        assert_eq!(rate(&mut trust, trust_scope(1), 10 * SHARD_US), 10_000);
         confirm(&mut trust, 180);
-        assert!(rate(&mut trust, skill(1), 10 * SHARD_US) < 1_000);
+        assert!(rate(&mut trust, trust_scope(1), 10 * SHARD_US) < 1_000);
     }
 
     #[test]
@@ -417,9 +426,9 @@ mod tests {
         trust.strike(Profile(2), &"worker-b".parse().unwrap());
         let mut stored = trust.take_changes();
         assert!(trust.take_changes().is_empty());
-        trust.refute(Profile(1));
+        trust.reset_trust(Profile(1));
         stored.update(trust.take_changes());
-        assert_eq!(stored.proofs[&skill(1)], Proof::default());
+        assert_eq!(stored.proofs[&trust_scope(1)], Proof::default());
 
         let mut parts = Vec::new();
         while !stored.is_empty() {
@@ -443,7 +452,7 @@ mod tests {
         for number in 2..=MAX_KNOWN as u128 + 1 {
             let other = TrustScope {
                 profile: Profile(number),
-                ..skill(1)
+                ..trust_scope(1)
             };
             trust.confirm(other, SHARD_US);
             trust.strike(other.profile, &worker);
@@ -451,7 +460,7 @@ mod tests {
         let Reputation { proofs, strikes } = &trust.known;
         assert_eq!((proofs.len(), strikes.len()), (1, 1));
         assert_eq!(
-            (proofs[&skill(1)].answers, strikes[&Profile(1)].count),
+            (proofs[&trust_scope(1)].answers, strikes[&Profile(1)].count),
             (4, 1)
         );
         let changes = trust.take_changes();

@@ -18,7 +18,7 @@ const MAX_UNCOVERED: usize = 1_000;
 
 impl Checks {
     /// The sink for a session's results that wait unchecked until a later sample is confirmed; `None` if the
-    /// next result must be checked. Results that it does not take go to [`Checks::hear`].
+    /// next result must be checked. Results that it does not take go to [`Checks::record_vote`].
     pub(crate) fn spare(
         &mut self,
         from: ResultSource<'_>,
@@ -32,8 +32,8 @@ impl Checks {
         if self.outvoted.contains(&from.voter.profile) {
             return None;
         }
-        let skill = self.skill(from.voter);
-        let spared = trust.spared(skill, shard_us, share)?;
+        let trust_scope = self.trust_scope(from.voter);
+        let spared = trust.spared(trust_scope, shard_us, share)?;
         let line = self.lines.entry((from.voter.profile, from.session));
         let line = line.or_insert_with(|| UncheckedQueue::new(from.worker.clone(), from.voter));
         line.voter = from.voter;

@@ -178,7 +178,7 @@ pub(crate) struct UncheckedResults<'a> {
 
 impl UncheckedResults<'_> {
     /// Whether a result for this shard may wait unchecked.
-    pub(crate) fn has_room_for(&self, shard: u64) -> bool {
+    pub(crate) fn may_stay_unchecked(&self, shard: u64) -> bool {
         self.left > 0
             && self.line.bytes <= MAX_WAITING_BYTES
             && *self.bytes <= MAX_JOB_BYTES

@@ -41,24 +41,24 @@ impl Checks {
         self.shown.in_one_network += u64::from(networks().enumerate().any(has_neighbour));
         for vote in &vote_set {
             let VoterId { profile, class, .. } = vote.voter;
-            let skill = self.skill(vote.voter);
+            let trust_scope = self.trust_scope(vote.voter);
             if is_right(vote) {
                 if !vote.is_foreign {
-                    trust.confirm(skill, shard_us);
+                    trust.confirm(trust_scope, shard_us);
                 }
-                self.tally.confirmed(profile, vote.is_sample);
+                self.stats.confirmed(profile, vote.is_sample);
                 if vote.is_sample {
                     self.vouch(profile, vote.place, &mut follows.accepted);
                 }
             } else if is_clear && is_like_right(class) {
                 let worker = vote.worker.clone();
-                self.tally.refuted(profile, vote.is_sample);
+                self.stats.refuted(profile, vote.is_sample);
                 self.shown.refuted += 1;
                 follows.refuted.push(worker.clone());
                 self.refuted.push(Outvoted {
                     profile,
                     worker,
-                    lost: trust.refute(profile),
+                    lost: trust.reset_trust(profile),
                     is_foreign: vote.is_foreign,
                 });
                 self.retract(profile, &mut follows);
@@ -66,19 +66,19 @@ impl Checks {
                 self.shown.undone += self.discard(profile, &mut follows.dropped);
             } else if agreed.is_some() {
                 // It may calculate differently, as it says; but a liar would say so, too.
-                trust.doubt(skill);
+                trust.doubt(trust_scope);
                 self.discard(profile, &mut follows.dropped);
             } else {
                 self.leave_open(vote, true);
             }
         }
         let accepted = follows.accepted.iter().map(|it| it.count);
-        self.tally.accepted(accepted.sum());
+        self.stats.accepted(accepted.sum());
         let answers = vote_set.len();
         // The last one is answered by who has asked.
         vote_set.pop();
-        let heard = vote_set.iter().filter_map(|vote| self.release(vote));
-        follows.heard = heard.collect();
+        let to_settle = vote_set.iter().filter_map(|vote| self.release(vote));
+        follows.to_settle = to_settle.collect();
         // Later on, a few devices could otherwise end the checks of a job that has proved repeatable.
         let is_early = self.shown.checked <= FIRST_CHECKS;
         let is_odd = agreed.is_none()
@@ -128,7 +128,7 @@ impl Checks {
         self.shard_votes.retain(|_, vote_set| !vote_set.is_empty());
         for (shard, vote) in retracted {
             follows.retracted.push((shard, vote.voter));
-            follows.unheard.extend(self.release(&vote));
+            follows.to_dismiss.extend(self.release(&vote));
         }
     }
 
@@ -153,7 +153,7 @@ impl Checks {
         for (shard, vote_set) in std::mem::take(&mut self.shard_votes) {
             for vote in vote_set {
                 follows.retracted.push((shard, vote.voter));
-                follows.unheard.extend(self.release(&vote));
+                follows.to_dismiss.extend(self.release(&vote));
             }
         }
         let profiles: BTreeSet<Profile> = self.lines.keys().map(|(profile, _)| *profile).collect();

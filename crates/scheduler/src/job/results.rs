@@ -24,7 +24,7 @@ const MAX_WITNESSES: usize = 32;
 
 /// The timing of a disposition.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Answer {
+pub(crate) enum Reply {
     /// After the commit that it depends on.
     Pending,
     /// At once, as it depends on nothing durable.
@@ -60,7 +60,7 @@ impl Job {
         delivery: Delivery<'_>,
         active: &Active,
         trust: &mut Trust,
-    ) -> Answer {
+    ) -> Reply {
         let Delivery {
             from,
             attempt,
@@ -72,7 +72,7 @@ impl Job {
             session, worker, ..
         } = from;
         if self.is_given_up {
-            return Answer::AtOnce(Disposition::Stale);
+            return Reply::AtOnce(Disposition::Stale);
         }
         if self.is_ending {
             return self.answer(session, attempt, Disposition::Stale);
@@ -85,7 +85,7 @@ impl Job {
             self.refused_by(worker);
             self.pending_shards.track(slot.shard, slot.is_tracked, by);
             self.pending_shards.take_back(slot.shard, by);
-            return Answer::AtOnce(Disposition::Stale);
+            return Reply::AtOnce(Disposition::Stale);
         }
         self.has_returned |= result.has_returned();
         let compile_error = self.compile_error(&result);
@@ -101,7 +101,7 @@ impl Job {
                 self.contribution(worker).failed += 1;
                 self.note_death(worker, &result);
             }
-            return Answer::AtOnce(Disposition::Stale);
+            return Reply::AtOnce(Disposition::Stale);
         }
         let given = (slot.shard, !slot.is_tracked);
         let result = match self.confirm(given, (from, attempt), result, (active, trust)) {
@@ -128,13 +128,13 @@ impl Job {
         (from, attempt): (ResultSource<'_>, AttemptId),
         result: ShardResult,
         (active, trust): (&Active, &mut Trust),
-    ) -> Result<ShardResult, Answer> {
+    ) -> Result<ShardResult, Reply> {
         let Some(checks) = &mut self.checks else {
             return Ok(result);
         };
         if !result.has_returned() {
-            for heard in checks.forget(shard) {
-                self.answer(heard.session, heard.attempt, Disposition::Durable);
+            for to_settle in checks.forget(shard) {
+                self.answer(to_settle.session, to_settle.attempt, Disposition::Durable);
             }
             return Ok(result);
         }
@@ -150,26 +150,27 @@ impl Job {
             .is_too_near(shard, from.voter, candidates)
         {
             self.pending_shards.take_back(shard, by);
-            return Err(Answer::AtOnce(Disposition::Stale));
+            return Err(Reply::AtOnce(Disposition::Stale));
         }
         let has_others = |voters: &[VoterId]| candidates.has_plenty(voters);
         let asked = (is_plain, has_others);
-        let (result, follows) = match checks.hear(shard, asked, (from, attempt), result, trust) {
-            Decision::Ask { is_kept } => {
-                self.pending_shards.ask_others(shard, by, from.voter);
-                return Err(match is_kept {
-                    true => Answer::Pending,
-                    false => self.answer(by.session, by.attempt, Disposition::Stale),
-                });
-            }
-            Decision::Repeated => {
-                self.pending_shards.take_back(shard, by);
-                return Err(Answer::AtOnce(Disposition::Stale));
-            }
-            Decision::Counts(result, follows) | Decision::Hung(result, follows) => {
-                (result, follows)
-            }
-        };
+        let (result, follows) =
+            match checks.record_vote(shard, asked, (from, attempt), result, trust) {
+                Decision::Ask { is_kept } => {
+                    self.pending_shards.ask_others(shard, by, from.voter);
+                    return Err(match is_kept {
+                        true => Reply::Pending,
+                        false => self.answer(by.session, by.attempt, Disposition::Stale),
+                    });
+                }
+                Decision::Repeated => {
+                    self.pending_shards.take_back(shard, by);
+                    return Err(Reply::AtOnce(Disposition::Stale));
+                }
+                Decision::Counts(result, follows) | Decision::Hung(result, follows) => {
+                    (result, follows)
+                }
+            };
         self.follow(*follows);
         if self.is_ending {
             return Err(self.answer(by.session, by.attempt, Disposition::Stale));
@@ -185,8 +186,8 @@ impl Job {
             refuted,
             cleared,
             retracted,
-            heard,
-            unheard,
+            to_settle,
+            to_dismiss,
         } = follows;
         for worker in &refuted {
             self.refused_by(worker);
@@ -194,13 +195,13 @@ impl Job {
         for worker in &cleared {
             self.refusers.remove(worker);
         }
-        for source in heard {
+        for source in to_settle {
             self.answer(source.session, source.attempt, Disposition::Durable);
         }
         for (shard, voter) in retracted {
             self.pending_shards.retract(shard, voter);
         }
-        for source in unheard {
+        for source in to_dismiss {
             self.answer(source.session, source.attempt, Disposition::Stale);
         }
         // Nothing that is done with their answers concerns them.
@@ -250,15 +251,15 @@ impl Job {
         session: SessionId,
         attempt: AttemptId,
         slot: Slot,
-    ) -> Answer {
+    ) -> Reply {
         if self.is_given_up {
-            Answer::AtOnce(Disposition::Stale)
+            Reply::AtOnce(Disposition::Stale)
         } else if self.is_completed(slot.shard) {
             self.answer(session, attempt, Disposition::Duplicate)
         } else if self.is_ending {
             self.answer(session, attempt, Disposition::Stale)
         } else {
-            Answer::AtOnce(Disposition::Stale)
+            Reply::AtOnce(Disposition::Stale)
         }
     }
 
@@ -271,7 +272,7 @@ impl Job {
         session: SessionId,
         attempt: AttemptId,
         disposition: Disposition,
-    ) -> Answer {
+    ) -> Reply {
         let range = AttemptRange::one(attempt);
         if let Some(last) = self.batch.verdicts.last_mut()
             && last.session == session
@@ -286,7 +287,7 @@ impl Job {
                 disposition,
             });
         }
-        Answer::Pending
+        Reply::Pending
     }
 
     /// A shard has failed for good once so many workers say so, or once it was tried as often and there is no other

@@ -25,7 +25,7 @@ const BEAT_MS: u64 = 500;
 /// For so long shards are kept for a server that has asked for them, in milliseconds.
 const WANTED_MS: u64 = 5_000;
 /// A job has ended after that, in milliseconds.
-const PATIENCE_MS: u64 = 3_600_000;
+const TIME_LIMIT_MS: u64 = 3_600_000;
 
 /// A job as all servers see it.
 #[derive(Debug)]
@@ -146,7 +146,7 @@ impl Cluster {
             self.beat();
         }
         to_submit.into_iter().for_each(|it| self.submit(it));
-        let deadline = self.now.plus(PATIENCE_MS);
+        let deadline = self.now.plus(TIME_LIMIT_MS);
         for (job, row) in &mut self.rows {
             row.is_paused = false;
             for server in &mut self.servers {

@@ -16,7 +16,7 @@ use crate::session::Session;
 use crate::timers::Timer;
 
 /// Attempts that would start within this time are not stolen, in milliseconds.
-const PATIENCE_MS: u64 = BATCH_TARGET_MS;
+const MIN_STEAL_WAIT_MS: u64 = BATCH_TARGET_MS;
 
 /// Workers that are looked at in one step, on either side.
 const MAX_LOOKED_AT: usize = 8;
@@ -36,7 +36,8 @@ impl Scheduler {
             self.timers.cancel(Timer::Balance);
             self.is_balanced = false;
         } else if !self.timers.is_set(Timer::Balance) {
-            self.timers.set(Timer::Balance, self.now.plus(PATIENCE_MS));
+            self.timers
+                .set(Timer::Balance, self.now.plus(MIN_STEAL_WAIT_MS));
         }
     }
 
@@ -68,7 +69,7 @@ impl Scheduler {
             Some(us) => us / 1000,
             None => self.now.since(giver.busy_since),
         };
-        if waits_ms < PATIENCE_MS {
+        if waits_ms < MIN_STEAL_WAIT_MS {
             return false;
         }
         let takers: Vec<&Session> = idle
@@ -106,7 +107,7 @@ impl Scheduler {
             .take(giver.queued() as usize)
             .filter(|(_, leaf, (index, slot))| {
                 slot.running_since().is_none()
-                    && self.now.since(leaf.sent) >= PATIENCE_MS
+                    && self.now.since(leaf.sent) >= MIN_STEAL_WAIT_MS
                     && leaf
                         .segment(*index)
                         .is_some_and(|(job, _)| self.may_any_take(takers, job, slot.shard))

@@ -40,7 +40,7 @@ impl Scheduler {
         };
         match job.ledger.refused(seq) {
             Rejection::Early => return self.on_commit_failed(id, seq),
-            Rejection::AskedAgain => return,
+            Rejection::Resubmitted => return,
             Rejection::Final => {}
         }
         if job.is_given_up() {

@@ -107,6 +107,6 @@ pub(super) fn wanted(
     let space = MAX_ATTEMPTS_PER_LEAF as u32 - added;
     most.saturating_sub(held)
         .min(unfilled.max(at_least))
-        .min(session.room().saturating_sub(added))
+        .min(session.remaining_credit().saturating_sub(added))
         .min(space)
 }

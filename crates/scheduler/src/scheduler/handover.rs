@@ -8,7 +8,7 @@ use shared::ids::{JobId, SessionId};
 use shared::wire::{ResultBatch, ResultRow, Stage};
 
 use super::Scheduler;
-use super::membership::Farewell;
+use super::membership::SessionEnd;
 use crate::assignment_batch::SlotState;
 use crate::ledger::Verdict;
 use crate::migrated::MigratedAttempt;
@@ -117,7 +117,7 @@ impl Scheduler {
         };
         let moved: Vec<SessionId> = job.members.iter().copied().filter(has_moved).collect();
         for session in moved {
-            self.end_session(session, Farewell::Orderly);
+            self.end_session(session, SessionEnd::Orderly);
         }
         if let Some(job) = self.jobs.change(id) {
             job.give_away(wanted);

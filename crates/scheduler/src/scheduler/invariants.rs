@@ -106,7 +106,7 @@ impl Scheduler {
         assert!(idle.len() <= self.sessions.len());
         for job in self.jobs.values() {
             assert_eq!(
-                job.turn.place.is_some(),
+                job.queue_entry.place.is_some(),
                 job.has_work(),
                 "jobs with work wait"
             );

@@ -34,7 +34,11 @@ impl Scheduler {
     /// Revokes attempts that are far past their job's time limit. The worker sends heartbeats but no result;
     /// the shard is not blamed, and a late result may still count.
     fn take_late(&mut self, id: SessionId) {
-        let Some(session) = self.sessions.get(&id).filter(|_| !self.is_hearing()) else {
+        let Some(session) = self
+            .sessions
+            .get(&id)
+            .filter(|_| !self.is_deferring_timeouts())
+        else {
             return;
         };
         let late_ms = |job: &JobId| self.jobs.get(job).and_then(Job::late_ms);

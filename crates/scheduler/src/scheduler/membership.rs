@@ -15,7 +15,7 @@ use crate::timers::Timer;
 
 /// How a session ends.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Farewell {
+pub(super) enum SessionEnd {
     /// The worker left cleanly.
     Orderly,
     /// It vanished, or came back without its state. Its running shards may be the cause.
@@ -31,7 +31,7 @@ impl Scheduler {
         slots: u16,
         credit: u32,
     ) {
-        self.discard_session(id, Farewell::Orderly);
+        self.discard_session(id, SessionEnd::Orderly);
         self.open_session(id, worker, voter, slots, credit);
         self.outbox.welcome(id, Vec::new());
     }
@@ -60,7 +60,7 @@ impl Scheduler {
                 self.renew(id, held);
             }
             Some(_) | None => {
-                self.discard_session(id, Farewell::Orderly);
+                self.discard_session(id, SessionEnd::Orderly);
                 self.open_session(id, worker, voter, slots, credit);
             }
         }
@@ -81,7 +81,7 @@ impl Scheduler {
             if self.queues.away.len() >= self.config.max_away
                 && let Some((_, first)) = self.queues.away.first().copied()
             {
-                self.end_session(first, Farewell::Orderly);
+                self.end_session(first, SessionEnd::Orderly);
             }
         }
     }
@@ -118,8 +118,8 @@ impl Scheduler {
     }
 
     /// Takes everything back from a session that is over, and says so.
-    pub(super) fn end_session(&mut self, id: SessionId, farewell: Farewell) {
-        if self.discard_session(id, farewell) {
+    pub(super) fn end_session(&mut self, id: SessionId, session_end: SessionEnd) {
+        if self.discard_session(id, session_end) {
             self.outbox.end_session(id);
         }
     }
@@ -133,7 +133,7 @@ impl Scheduler {
         credit: u32,
     ) {
         if let Some(old) = self.workers.insert(worker.clone(), id) {
-            self.end_session(old, Farewell::Vanished);
+            self.end_session(old, SessionEnd::Vanished);
             self.workers.insert(worker.clone(), id);
         }
         let session = Session::new(worker, voter, slots, credit, self.now);
@@ -141,10 +141,10 @@ impl Scheduler {
     }
 
     /// Forgets a session; whether there was one.
-    fn discard_session(&mut self, id: SessionId, farewell: Farewell) -> bool {
-        let running = match (farewell, self.sessions.get(&id)) {
-            (Farewell::Vanished, Some(session)) => session.running(),
-            (Farewell::Orderly, _) | (_, None) => BTreeSet::new(),
+    fn discard_session(&mut self, id: SessionId, session_end: SessionEnd) -> bool {
+        let running = match (session_end, self.sessions.get(&id)) {
+            (SessionEnd::Vanished, Some(session)) => session.running(),
+            (SessionEnd::Orderly, _) | (_, None) => BTreeSet::new(),
         };
         self.forget_migrated(id, false);
         let held: Vec<Holder> = self.held_by(id);

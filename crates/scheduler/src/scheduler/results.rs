@@ -11,7 +11,7 @@ use super::Scheduler;
 use crate::assignment_batch::{AssignmentBatch, Slot, SlotState, attempt};
 use crate::candidates::Active;
 use crate::checks::ResultSource;
-use crate::job::{Answer, Delivery, Job};
+use crate::job::{Delivery, Job, Reply};
 use crate::outbox::{Outbox, continues};
 use crate::pending_shards::Holder;
 use crate::session::Session;
@@ -40,7 +40,7 @@ impl Scheduler {
             active: &self.queues.active,
             trust: &mut self.trust,
             outbox: &mut self.outbox,
-            tallies: BTreeMap::new(),
+            stats_by_job: BTreeMap::new(),
             is_round_trip: false,
         };
         for batch in batches {
@@ -67,7 +67,7 @@ struct IncomingResults<'a> {
     active: &'a Active,
     trust: &'a mut Trust,
     outbox: &'a mut Outbox,
-    tallies: BTreeMap<JobId, JobResults>,
+    stats_by_job: BTreeMap<JobId, JobResults>,
     /// The message is short, and completes everything that an idle worker was given.
     is_round_trip: bool,
 }
@@ -112,14 +112,14 @@ impl IncomingResults<'_> {
     ) {
         let held_before = leaf.held();
         let of_job = self.session.shares.get(&job_id).map_or(0, |it| it.held);
-        let mut tally = JobResults::default();
+        let mut stats = JobResults::default();
         let mut job = self.jobs.change(job_id);
         let mut rows = rows.peekable();
         loop {
             if let Some(job) = job.as_deref_mut().filter(|job| job.is_checked()) {
                 let from = (giver(self.id, self.session), &mut *self.trust);
                 let given = (&mut *leaf, nonce);
-                take_spared(from, job, given, &mut rows, &mut tally);
+                take_spared(from, job, given, &mut rows, &mut stats);
             }
             let Some(row) = rows.next() else {
                 break;
@@ -134,7 +134,7 @@ impl IncomingResults<'_> {
             };
             let answer = match (slot.state, &mut job) {
                 (SlotState::Received, _) => continue,
-                (_, None) => Answer::AtOnce(Disposition::Stale),
+                (_, None) => Reply::AtOnce(Disposition::Stale),
                 (SlotState::Disposed | SlotState::Over, Some(job)) => {
                     job.answer_again(self.id, attempt, slot)
                 }
@@ -142,10 +142,10 @@ impl IncomingResults<'_> {
                     if job.migrated.would_keep(slot.shard, holder, &row.result) =>
                 {
                     job.migrated.keep(slot.shard, row.result);
-                    Answer::Pending
+                    Reply::Pending
                 }
                 (SlotState::Held { .. } | SlotState::Taken | SlotState::Late, Some(job)) => {
-                    tally.add(row.result.duration_us);
+                    stats.add(row.result.duration_us);
                     let delivery = Delivery {
                         from: giver(self.id, self.session),
                         attempt,
@@ -157,8 +157,8 @@ impl IncomingResults<'_> {
                 }
             };
             match answer {
-                Answer::Pending => leaf.set(row.index, SlotState::Received),
-                Answer::AtOnce(disposition) => {
+                Reply::Pending => leaf.set(row.index, SlotState::Received),
+                Reply::AtOnce(disposition) => {
                     leaf.set(row.index, SlotState::answered(disposition));
                     if self.session.is_connected {
                         let range = AttemptRange::one(attempt);
@@ -167,16 +167,16 @@ impl IncomingResults<'_> {
                 }
             }
         }
-        self.note_taken(job_id, held_before - leaf.held(), tally);
+        self.note_taken(job_id, held_before - leaf.held(), stats);
     }
 
-    fn note_taken(&mut self, job: JobId, no_longer_held: u32, tally: JobResults) {
+    fn note_taken(&mut self, job: JobId, no_longer_held: u32, stats: JobResults) {
         if let Some(share) = self.session.shares.get_mut(&job) {
             share.held -= no_longer_held;
         }
-        let sum = self.tallies.entry(job).or_default();
-        sum.rows += tally.rows;
-        sum.run_us = sum.run_us.saturating_add(tally.run_us);
+        let sum = self.stats_by_job.entry(job).or_default();
+        sum.rows += stats.rows;
+        sum.run_us = sum.run_us.saturating_add(stats.run_us);
     }
 
     fn dispose(&mut self, range: AttemptRange, disposition: Disposition) {
@@ -202,15 +202,15 @@ impl IncomingResults<'_> {
     /// Updates the shard run time from the reported time or the observed throughput, whichever is slower, so
     /// that protocol overhead counts too.
     fn note_pace(&mut self) {
-        let rows: u64 = self.tallies.values().map(|tally| tally.rows).sum();
+        let rows: u64 = self.stats_by_job.values().map(|stats| stats.rows).sum();
         if rows == 0 {
             return;
         }
         self.session.note_results();
         let wall_us = self.now.since(self.session.busy_since).saturating_mul(1000);
         let by_wall = wall_us.saturating_mul(self.busy_slots.into()) / rows;
-        for (id, tally) in &self.tallies {
-            let Some(by_run) = tally.run_us.checked_div(tally.rows) else {
+        for (id, stats) in &self.stats_by_job {
+            let Some(by_run) = stats.run_us.checked_div(stats.rows) else {
                 continue;
             };
             let sends_items = self.jobs.get(id).is_some_and(|job| job.max_held < u32::MAX);
@@ -219,10 +219,10 @@ impl IncomingResults<'_> {
                 false => by_wall,
             });
             if let Some(job) = self.jobs.change(*id) {
-                job.speed.note(shard_us, tally.rows);
+                job.speed.note(shard_us, stats.rows);
             }
             if let Some(share) = self.session.shares.get_mut(id) {
-                share.speed.note(shard_us, tally.rows);
+                share.speed.note(shard_us, stats.rows);
             }
         }
         self.session.busy_since = self.now;
@@ -235,7 +235,7 @@ fn take_spared(
     job: &mut Job,
     (leaf, nonce): (&mut AssignmentBatch, Nonce),
     rows: &mut Peekable<impl Iterator<Item = ResultRow>>,
-    tally: &mut JobResults,
+    stats: &mut JobResults,
 ) {
     let next = rows.peek().and_then(|row| leaf.slot(row.index));
     let spared = next
@@ -248,11 +248,11 @@ fn take_spared(
     while let Some(row) = rows.peek()
         && let Some(slot) = leaf.slot(row.index).filter(Slot::is_plain)
         && row.result.has_returned()
-        && spared.has_room_for(slot.shard)
+        && spared.may_stay_unchecked(slot.shard)
         && let Some(row) = rows.next()
     {
         shards += 1;
-        tally.add(row.result.duration_us);
+        stats.add(row.result.duration_us);
         let attempt = attempt(nonce, row.index);
         leaf.set(row.index, SlotState::Received);
         if spared.take(slot.shard, attempt, row.result) {

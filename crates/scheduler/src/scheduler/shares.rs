@@ -27,7 +27,7 @@ impl Scheduler {
         }
     }
 
-    pub(super) fn on_news_of_job(&mut self, id: JobId, mut elsewhere: Elsewhere, seen: Millis) {
+    pub(super) fn on_job_change(&mut self, id: JobId, mut elsewhere: Elsewhere, seen: Millis) {
         self.hand_over(id, &std::mem::take(&mut elsewhere.wanted));
         let Some(job) = self.jobs.change(id) else {
             return;
@@ -40,7 +40,7 @@ impl Scheduler {
             true => job.leave(),
             false => job.refer(&self.queues.active),
         };
-        job.migrated.note_news();
+        job.migrated.note_remote_change();
         let overdue = job.migrated.overdue(self.now);
         self.outbox.job_changed(id);
         self.pronounce(&verdicts);

@@ -99,7 +99,7 @@ impl Scheduler {
         let (Some(session), Some(job)) = (self.sessions.get(&id), self.jobs.change(job_id)) else {
             return;
         };
-        if session.room() == 0 || job.is_refused_by(&session.worker) {
+        if session.remaining_credit() == 0 || job.is_refused_by(&session.worker) {
             return;
         }
         let holder = Holder {

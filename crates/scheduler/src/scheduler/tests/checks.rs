@@ -121,7 +121,7 @@ fn three_devices_find_out_that_a_program_cannot_be_repeated() {
 
 /// One that others have confirmed so often that no lot meets it.
 pub(super) fn trusted(name: u8, class: u64) -> Reputation {
-    let skill = TrustScope {
+    let trust_scope = TrustScope {
         profile: voter(name).profile,
         class,
         language: Language::Javascript,
@@ -131,7 +131,7 @@ pub(super) fn trusted(name: u8, class: u64) -> Reputation {
         work_us: u64::MAX >> 8,
     };
     Reputation {
-        proofs: BTreeMap::from([(skill, proof)]),
+        proofs: BTreeMap::from([(trust_scope, proof)]),
         ..Reputation::default()
     }
 }

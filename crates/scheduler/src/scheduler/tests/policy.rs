@@ -75,12 +75,12 @@ fn without_room_for_results_a_program_waits_and_others_go_on() {
 
 #[test]
 fn a_key_that_has_had_its_share_of_the_room_collects_nothing_by_scripts_either() {
-    for (no_room, in_flight) in [
+    for (quota_exceeded, in_flight) in [
         (QuotaExceeded::For(vec![Owner(0)]), 0),
         (QuotaExceeded::AtAll, 1),
     ] {
         let mut bench = Bench::new();
-        bench.step(Event::ResultsFull(no_room));
+        bench.step(Event::ResultsFull(quota_exceeded));
         let job = bench.submit_with(1, 1, |outline| {
             outline.reducer = Some(Reducer::Collect(Collect { max_bytes: 1 << 20 }));
         });
