@@ -71,7 +71,7 @@ pub struct Session {
     was_hidden: bool,
     next_beat: Millis,
     /// Time of the last message from the server.
-    heard: Reading,
+    last_received: Reading,
     flush: Flush,
     alive_at: Millis,
     /// Moving average of the time that one shard takes a slot, in microseconds.
@@ -101,7 +101,7 @@ impl Session {
             slots_sent: 0,
             was_hidden: false,
             next_beat: Millis(0),
-            heard: Reading::default(),
+            last_received: Reading::default(),
             flush: Flush::default(),
             alive_at: Millis(0),
             shard_us: None,
@@ -263,9 +263,9 @@ impl Session {
         if !self.link.is_open() {
             return;
         }
-        self.heard = now;
+        self.last_received = now;
         let message = wire::decode(frame, MAX_FRAME_BYTES);
-        match message.and_then(|message| self.in_turn(message)) {
+        match message.and_then(|message| self.check_order(message)) {
             Ok(ToWorker::Welcome(welcome)) => self.welcomed(now, *welcome),
             Ok(ToWorker::Time(signed)) => self.time_answered(now, *signed, entropy),
             Ok(ToWorker::Assign(assign)) => self.assigned(now, *assign, false, entropy),
@@ -295,7 +295,7 @@ impl Session {
     }
 
     /// Checks message order: one welcome per hello, and no work before it.
-    fn in_turn(&self, message: ToWorker) -> Result<ToWorker, WireError> {
+    fn check_order(&self, message: ToWorker) -> Result<ToWorker, WireError> {
         let is_due = match &message {
             ToWorker::Welcome(_) | ToWorker::Key(_) => !self.link.is_joined(),
             ToWorker::Bye { .. } => true,

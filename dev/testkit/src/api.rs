@@ -34,11 +34,11 @@ impl ApiClient {
     /// `base` is no such address.
     pub fn new(base: impl AsRef<str>, key: impl AsRef<str>) -> Self {
         let host = base.as_ref().parse().expect("the address of a server");
-        let manner = HttpOptions {
+        let http_options = HttpOptions {
             limit: CALL_LIMIT,
             ..HttpOptions::default()
         };
-        Self(Client::with(Http::new(host, &manner), key.as_ref()))
+        Self(Client::with(Http::new(host, &http_options), key.as_ref()))
     }
 
     /// Where the server is, without a trailing slash.
@@ -196,7 +196,7 @@ impl ApiClient {
     /// # Errors
     /// They were not within `limit`.
     pub async fn joined(&self, count: u64, limit: Duration) -> Result<Value> {
-        let mut pauses = patience(limit).pauses();
+        let mut pauses = poll_options(limit).pauses();
         loop {
             match (self.workers(), pauses.next()) {
                 (Ok(workers), _) if workers["count"].as_u64() >= Some(count) => return Ok(workers),
@@ -212,7 +212,7 @@ impl ApiClient {
         limit: Duration,
         is_there: impl Fn(&Value) -> bool,
     ) -> Result<Value> {
-        let mut pauses = patience(limit).pauses();
+        let mut pauses = poll_options(limit).pauses();
         loop {
             let job = self.job(id)?;
             if is_there(&job) {
@@ -225,7 +225,7 @@ impl ApiClient {
     }
 }
 
-fn patience(limit: Duration) -> PollOptions {
+fn poll_options(limit: Duration) -> PollOptions {
     PollOptions {
         limit,
         pause: POLL,

@@ -73,7 +73,7 @@ pub struct BootedMachine {
 
 /// The output and status of a finished command.
 #[derive(Debug, Clone)]
-pub struct Said {
+pub struct CommandOutput {
     /// Exit status 0.
     pub is_ok: bool,
     /// To standard output.
@@ -160,10 +160,10 @@ impl BootedMachine {
     ///
     /// # Errors
     /// It cannot be started.
-    pub fn run(&self, program: impl AsRef<Path>, arguments: &[&str]) -> Result<Said> {
+    pub fn run(&self, program: impl AsRef<Path>, arguments: &[&str]) -> Result<CommandOutput> {
         let output = self.command(program).args(arguments).output()?;
         let text = |bytes: &[u8]| String::from_utf8_lossy(bytes).into_owned();
-        Ok(Said {
+        Ok(CommandOutput {
             is_ok: output.status.success(),
             stdout: text(&output.stdout),
             stderr: text(&output.stderr),

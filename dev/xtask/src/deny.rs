@@ -53,7 +53,7 @@ pub(crate) fn check_with_kept() -> Result<()> {
     let kept = read(advisories::FILE)?;
     tools::run(&mut asking(&kept)?)?;
     let (name, id) = MADE_UP;
-    let output = asking(&advisories::with_fault(&kept, name, id))?.output()?;
+    let output = asking(&advisories::with_fake_advisory(&kept, name, id))?.output()?;
     let said = String::from_utf8_lossy(&output.stderr);
     ensure!(
         !output.status.success() && said.contains(&format!("ID: {id}")),

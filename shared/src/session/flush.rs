@@ -7,7 +7,7 @@
 use crate::time::Millis;
 
 /// Results of shards shorter than this are buffered for this long, in milliseconds.
-const COMPANY_MS: u64 = 10;
+const BUFFER_MS: u64 = 10;
 /// Interval between result frames of a busy worker, in milliseconds.
 const MAX_GAP_MS: u64 = 100;
 /// The interval is at most the queued work divided by this.
@@ -34,8 +34,8 @@ impl Flush {
 
     /// Results have come, of which one took `longest_us`, and each slot has work for `queued_us` more.
     pub(super) fn plan(&mut self, now: Millis, longest_us: u64, queued_us: u64) {
-        let is_short = longest_us < 1000 * COMPANY_MS;
-        let earliest = now.plus(if is_short { COMPANY_MS } else { 0 });
+        let is_short = longest_us < 1000 * BUFFER_MS;
+        let earliest = now.plus(if is_short { BUFFER_MS } else { 0 });
         let gap_ms = MAX_GAP_MS.min(queued_us / 1000 / QUEUE_PARTS);
         let after_last = self.last.map(|last| last.plus(gap_ms));
         let at = after_last.map_or(earliest, |it| it.max(earliest));

@@ -33,9 +33,9 @@ impl Session {
         if !self.link.is_joined() {
             return;
         }
-        let silence_ms = now.since(self.heard);
+        let silence_ms = now.since(self.last_received);
         if silence_ms >= MAX_SILENCE_MS {
-            self.heard = now;
+            self.last_received = now;
             self.actions.push_back(Action::Disconnect);
             return;
         }

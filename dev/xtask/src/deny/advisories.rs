@@ -77,7 +77,7 @@ pub(super) fn lay_out(excerpt: &str, lock: &str, folder: &Path) -> Result<()> {
 }
 
 /// The excerpt plus a fake advisory that affects every version of a crate.
-pub(super) fn with_fault(excerpt: &str, name: &str, id: &str) -> String {
+pub(super) fn with_fake_advisory(excerpt: &str, name: &str, id: &str) -> String {
     format!(
         "{excerpt}{MARK}crates/{name}/{id}.md\n```toml\n[advisory]\nid = \"{id}\"\npackage = \"{name}\"\n\
          date = \"2020-01-01\"\n[versions]\npatched = []\n```\n# Made up, to see that it is found\n"
