@@ -60,7 +60,8 @@ const FIRST_SWEEP: usize = 64;
 pub struct NonceCache {
     capacity: usize,
     expiry_of: SortedMap<Nonce, UnixMillis>,
-    /// Cache size that triggers the next sweep, chosen for constant amortised cost per nonce.
+    /// With how many nonces the expired ones are looked for: so seldom that a nonce costs the same
+    /// however many there are.
     sweep_at: usize,
     /// Everything that expires up to here may have been forgotten, so it counts as expired even if
     /// the clock is set back.

@@ -9,7 +9,7 @@ use crate::limits::MAX_JWS_BYTES;
 const KEY_TYPE: &str = "cluster-key+jws";
 const VERSION: u64 = 1;
 
-/// Announces `new`, signed by the key `kid` through `sign`.
+/// Vouches for `new` with the key `kid`, whose raw signature `sign` makes.
 ///
 /// # Errors
 /// What `sign` returns.

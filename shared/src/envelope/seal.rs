@@ -25,7 +25,7 @@ pub enum SealError<E: std::error::Error + 'static> {
     Sign(#[source] E),
 }
 
-/// The claims of the root signature. Its times are whole seconds that enclose those of the leaves.
+/// What the root signature says. Times are whole seconds around those of the leaves.
 #[derive(Debug)]
 pub(super) struct RootClaims {
     v: u64,
