@@ -1,12 +1,11 @@
-//! The worker's side of the protocol as a state machine: the same for a browser tab and for a
-//! native load generator.
+//! The worker's protocol state machine, shared by browser tabs and the native load generator.
 //!
-//! Lives here: joining, resuming, and who of the parts does what. Not here: proving what is assigned
-//! (`session/assignments`), holding it until the server disposes of it (`session/batches`), credit and
-//! beats (`session/housekeeping`); nor the socket, timers and executors. Whoever drives it passes what
-//! happened to [`Session::handle`], carries out what [`Session::next_action`] says, asks
-//! [`Session::take_run`] for work whenever a slot is free, and calls again at
-//! [`Session::next_deadline`]. Nothing but `take_run` gives out anything to run.
+//! This module handles joining and resuming. `session/assignments` verifies assignments, `session/batches`
+//! holds attempts until the server disposes of them, and `session/housekeeping` sends credit and heartbeats.
+//!
+//! The driver owns the socket, timers and executors. It passes events to [`Session::handle`], performs each
+//! [`Session::next_action`], calls [`Session::take_run`] whenever a slot is free, and calls again at
+//! [`Session::next_deadline`]. Only `take_run` yields work to run.
 
 mod assignments;
 mod batches;
@@ -40,12 +39,12 @@ use crate::wire::{
     Refused, ShardResult, SignedLeaf, ToServer, ToWorker, Welcome, WireError, WorkerLimits,
 };
 
-/// A server that does not answer hello within this time is given up, in milliseconds.
+/// Timeout for the server's response to hello, in milliseconds.
 const HELLO_TIMEOUT_MS: u64 = 15_000;
 /// Jobs that this device refuses are remembered up to this number, the oldest forgotten first.
 const MAX_REFUSED_JOBS: usize = 64;
-/// Frames from the server are at most this long, in bytes. Its own limit is for what it takes: the
-/// longest that it sends is an assignment with short contents, some 200 KiB.
+/// Maximum size of a frame from the server, in bytes. The server's own limit applies to what it receives; its
+/// largest frame is an assignment with inlined contents, about 200 KiB.
 const MAX_FRAME_BYTES: usize = 2 * 1024 * 1024;
 
 /// A worker's session: see the module.
@@ -60,19 +59,19 @@ pub struct Session {
     identity: Option<Identity>,
     batches: Batches,
     contents: ContentCache,
-    /// Assignments that came while the time was unknown, and whether they were tried before.
+    /// Assignments deferred while the time was unknown, and whether each was tried before.
     parked: VecDeque<(Assign, bool)>,
-    /// What was revoked while assignments were parked: it may be in one of them.
+    /// Revocations received while assignments were deferred, which may apply to them.
     revoked_early: Vec<AttemptRange>,
     refused_jobs: VecDeque<JobId>,
     is_paused: bool,
     credit_sent: u32,
     slots_sent: u16,
-    /// Whether the page was out of view when the server was last told of the device.
+    /// Whether the tab was hidden in the last device update sent.
     was_hidden: bool,
     next_beat: Millis,
-    /// When the server last said something.
-    heard: Reading,
+    /// Time of the last message from the server.
+    last_received: Reading,
     flush: Flush,
     alive_at: Millis,
     /// Moving average of the time that one shard takes a slot, in microseconds.
@@ -102,7 +101,7 @@ impl Session {
             slots_sent: 0,
             was_hidden: false,
             next_beat: Millis(0),
-            heard: Reading::default(),
+            last_received: Reading::default(),
             flush: Flush::default(),
             alive_at: Millis(0),
             shard_us: None,
@@ -113,12 +112,12 @@ impl Session {
         }
     }
 
-    /// What to do next; call it until it is `None` after every other call.
+    /// The next action to perform. Call it until it returns `None` after every other call.
     pub fn next_action(&mut self) -> Option<Action> {
         self.actions.pop_front()
     }
 
-    /// Takes in what happened.
+    /// Handles one input.
     pub fn handle(&mut self, now: Reading, input: Input, entropy: &mut dyn Entropy) {
         match input {
             Input::Opened => self.say_hello(now, entropy),
@@ -207,7 +206,7 @@ impl Session {
         self.limits
     }
 
-    /// What to show.
+    /// The current status, for display.
     pub fn status(&self, now: Reading) -> Status {
         let counts = self.batches.counts();
         Status {
@@ -264,9 +263,9 @@ impl Session {
         if !self.link.is_open() {
             return;
         }
-        self.heard = now;
+        self.last_received = now;
         let message = wire::decode(frame, MAX_FRAME_BYTES);
-        match message.and_then(|message| self.in_turn(message)) {
+        match message.and_then(|message| self.check_order(message)) {
             Ok(ToWorker::Welcome(welcome)) => self.welcomed(now, *welcome),
             Ok(ToWorker::Time(signed)) => self.time_answered(now, *signed, entropy),
             Ok(ToWorker::Assign(assign)) => self.assigned(now, *assign, false, entropy),
@@ -295,8 +294,8 @@ impl Session {
         }
     }
 
-    /// The message, if it may come now: one welcome for each hello, and nothing of substance before.
-    fn in_turn(&self, message: ToWorker) -> Result<ToWorker, WireError> {
+    /// Checks message order: one welcome per hello, and no work before it.
+    fn check_order(&self, message: ToWorker) -> Result<ToWorker, WireError> {
         let is_due = match &message {
             ToWorker::Welcome(_) | ToWorker::Key(_) => !self.link.is_joined(),
             ToWorker::Bye { .. } => true,
@@ -401,15 +400,14 @@ impl Session {
         };
         if reason == RefusalReason::WrongContent {
             self.refused += 1;
-            let detail = format!("a content has another hash than {hash}");
+            let detail = format!("fetched content does not match its hash {hash}");
             self.notice(Notice::Refused { reason, detail });
         }
         let hopeless = self.batches.withdraw_needing(hash);
         self.refuse(&wire::to_ranges(hopeless), reason);
     }
 
-    /// The server learns first that it is to give nothing, so that it gives nothing of what it gets
-    /// back.
+    /// Sends zero credit first, so that the server does not reassign the returned attempts to this worker.
     fn pause(&mut self) {
         self.is_paused = true;
         if self.link.is_joined() {

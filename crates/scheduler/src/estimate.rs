@@ -1,11 +1,11 @@
-//! How many wrong results may count of a job whose answers are compared, judged by those that were refuted.
+//! Estimate of the wrong results accepted in a cross-checked job, from the number that were outvoted.
 //!
-//! Two ways lead to one. *Nobody looked*: of trusted devices a random sample is checked, and answers between two checks
-//! are as often wrong as those in the sample. *Who looked had lied as well*: where a device was refuted, others could have
-//! been in its place that tell the same lie, and there are as many of them as were found.
+//! There are two sources. *Unchecked results*: trusted devices are checked by random sample, and results
+//! between two checks are wrong at the sample's rate. *Collusion*: where a device was outvoted, its checker
+//! could have been one that tells the same lie, and such devices are assumed to be as many as were caught.
 //!
-//! What was found in a sample is a number of rare events, so the bounds are those of a Poisson distribution. How well
-//! they hold against simulated liars is in `docs/INTEGRITY.md`.
+//! Errors in a sample are rare events, so the bounds are Poisson bounds. `docs/INTEGRITY.md` compares them
+//! with simulated liars.
 
 use std::collections::BTreeSet;
 
@@ -13,18 +13,18 @@ use shared::api::WrongResults;
 
 use crate::event::Profile;
 
-/// Of a normal distribution: 95 of 100 values are no greater.
+/// The one-sided 95 % quantile of the normal distribution.
 const ONE_SIDED_95: f64 = 1.645;
 
-/// What the checks of a job have shown so far.
+/// Statistics of a job's checks so far.
 #[derive(Debug, Default)]
 pub(crate) struct CheckStats {
-    /// Answers of trusted devices that were drawn by lot, and those of them that were refuted.
+    /// Randomly sampled results of trusted devices, and those of them that were outvoted.
     samples: u64,
     outvoted_samples: u64,
-    /// Answers that count although nobody has compared them.
+    /// Results accepted without a check.
     unchecked: u64,
-    /// All answers that were refuted.
+    /// All outvoted results.
     refuted: u64,
     devices: BTreeSet<Profile>,
     outvoted_devices: BTreeSet<Profile>,
@@ -43,12 +43,12 @@ impl CheckStats {
         self.outvoted_devices.insert(device);
     }
 
-    /// So many answers more count that nobody has compared.
+    /// Counts results accepted without a check.
     pub(crate) const fn accepted(&mut self, answers: usize) {
         self.unchecked += answers as u64;
     }
 
-    /// Where a shard needs so many equal answers.
+    /// The estimate for a job whose shards need `needed` matching results.
     pub(crate) fn estimate(&self, needed: usize) -> WrongResults {
         let devices = (self.devices.len() as f64).max(1.0);
         let others = i32::try_from(needed).unwrap_or(i32::MAX) - 1;
@@ -67,8 +67,8 @@ impl CheckStats {
     }
 }
 
-/// The greatest mean of which no more than `found` events come in at least one of twenty cases (Wilson and Hilferty's
-/// approximation of the chi-squared distribution, 1931; within 1 %).
+/// The 95 % upper bound on a Poisson mean after `found` events (Wilson and Hilferty's approximation of the
+/// chi-squared distribution, 1931; within 1 %).
 fn at_most(found: f64) -> f64 {
     let next = found + 1.0;
     next * (1.0 - 1.0 / (9.0 * next) + ONE_SIDED_95 / (3.0 * next.sqrt())).powi(3)
@@ -90,31 +90,31 @@ mod tests {
 
     #[test]
     fn what_a_sample_shows_holds_for_what_nobody_has_compared() {
-        let mut tally = CheckStats::default();
+        let mut stats = CheckStats::default();
         for device in 0..100 {
-            tally.confirmed(Profile(device), true);
+            stats.confirmed(Profile(device), true);
         }
-        tally.accepted(5_000);
-        let clean = tally.estimate(2);
+        stats.accepted(5_000);
+        let clean = stats.estimate(2);
         assert_eq!(clean.expected, JsNumber(0.0));
         // Three of a hundred, of five thousand; and three of a hundred devices for three answers.
         assert!((145.0..152.0).contains(&clean.at_most.0), "{clean:?}");
-        tally.refuted(Profile(0), true);
-        let found = tally.estimate(2);
+        stats.refuted(Profile(0), true);
+        let found = stats.estimate(2);
         assert!((49.0..51.0).contains(&found.expected.0), "{found:?}");
         assert!(found.at_most > clean.at_most);
     }
 
     #[test]
     fn a_larger_quorum_leaves_fewer_wrong_results() {
-        let mut tally = CheckStats::default();
+        let mut stats = CheckStats::default();
         for device in 0..100 {
-            tally.confirmed(Profile(device), false);
+            stats.confirmed(Profile(device), false);
         }
         for device in 0..10 {
-            tally.refuted(Profile(device), false);
+            stats.refuted(Profile(device), false);
         }
-        let [two, three] = [2, 3].map(|needed| tally.estimate(needed));
+        let [two, three] = [2, 3].map(|needed| stats.estimate(needed));
         assert_eq!(two.expected, JsNumber(1.0));
         assert_eq!(three.expected, JsNumber(0.1));
         assert!(three.at_most < two.at_most);

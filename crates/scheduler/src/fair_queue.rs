@@ -1,11 +1,11 @@
-//! Whose job is served next: owners take turns, and within an owner's turns its jobs do. So nobody gets more of the
-//! workers by having more jobs.
+//! Two-level fair queue: owners share the workers, and each owner's jobs share its part, so submitting more
+//! jobs gains nothing.
 //!
-//! Both go by the priorities of the jobs: each turn moves who takes it forward in virtual time by the inverse of the job's
-//! weight, and who is furthest behind is next (stride scheduling, Waldspurger and Weihl, 1995).
+//! Both levels use stride scheduling (Waldspurger and Weihl, 1995): being served advances an entry's virtual
+//! time by the inverse of the job's priority weight, and the entry with the lowest time is next.
 //!
-//! A turn may keep a slot for a millisecond or for an hour. So an owner that has its part of all slots goes behind those
-//! that have not, whosever turn it is. Nothing that runs is taken away.
+//! A shard may occupy a slot for a millisecond or an hour, so an owner that already has its share of all
+//! slots goes behind those that do not, whatever its position. Running shards are never preempted.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -17,12 +17,12 @@ use crate::queue_position::QueuePosition;
 use crate::rounds::JobsRound;
 use crate::session::FULL;
 
-/// Virtual time that a turn of weight 1 takes.
+/// Virtual time that serving an entry of weight 1 takes.
 const STRIDE: u64 = 1 << 20;
 
 #[derive(Debug)]
 struct Queue<T> {
-    /// The turn that was taken last.
+    /// Current virtual time: the position served last.
     now: u64,
     places: BTreeSet<(u64, T)>,
 }
@@ -36,7 +36,7 @@ impl<T> Default for Queue<T> {
     }
 }
 
-/// Why a place is looked at.
+/// The reason for repositioning an entry.
 #[derive(Debug, Clone, Copy)]
 struct Cause {
     weight: u64,
@@ -44,42 +44,42 @@ struct Cause {
 }
 
 impl<T: Copy + Ord> Queue<T> {
-    fn place(&mut self, who: T, turn: &mut QueuePosition, has_work: bool, cause: Cause) {
-        if let Some(place) = turn.place.filter(|_| cause.was_served) {
+    fn place(&mut self, who: T, queue_entry: &mut QueuePosition, has_work: bool, cause: Cause) {
+        if let Some(place) = queue_entry.place.filter(|_| cause.was_served) {
             self.now = self.now.max(place);
         }
         let stride = STRIDE / cause.weight;
-        let place = match turn.place {
+        let place = match queue_entry.place {
             _ if !has_work => None,
             None => {
                 // One step on, of so many in a turn: who comes first is first.
                 self.now += 1;
-                let again = turn.earliest.map(|earliest| earliest.max(self.now));
+                let again = queue_entry.earliest.map(|earliest| earliest.max(self.now));
                 Some(again.unwrap_or(self.now + stride))
             }
             Some(place) if !cause.was_served => Some(place),
             // Turns that nobody could take are not saved up.
             Some(place) => Some(place.max(self.now.saturating_sub(STRIDE)) + stride),
         };
-        move_place(&mut self.places, who, turn.place, place);
-        turn.place = place;
-        turn.earliest = place.or(turn.earliest);
+        move_place(&mut self.places, who, queue_entry.place, place);
+        queue_entry.place = place;
+        queue_entry.earliest = place.or(queue_entry.earliest);
     }
 }
 
-/// The jobs that have something to hand out.
+/// The jobs that have shards to assign.
 #[derive(Debug, Default)]
 pub(crate) struct FairQueue {
     owners: Queue<Owner>,
-    /// Of every owner that there has been; they are the keys that operators make.
+    /// One per owner ever seen. This is bounded, as owners are keys that operators create.
     accounts: BTreeMap<Owner, Account>,
 }
 
 #[derive(Debug, Default)]
 struct Account {
-    turn: QueuePosition,
+    queue_entry: QueuePosition,
     jobs: Queue<JobId>,
-    /// Of its job that was served last, or of the first that had work.
+    /// Weight of its last served job, or of the first that had work.
     weight: u64,
     /// Slots that its jobs keep busy, in millionths.
     load: u64,
@@ -90,7 +90,7 @@ impl FairQueue {
         self.owners.places.is_empty()
     }
 
-    /// Puts a job where it belongs; further back, with its owner, if it `was_served`.
+    /// Repositions a job. If it `was_served`, it and its owner move back.
     pub(crate) fn place(&mut self, job: &mut Job, was_served: bool) {
         let (weight, has_work) = (job.weight(), job.has_work());
         let cause = Cause { weight, was_served };
@@ -98,23 +98,33 @@ impl FairQueue {
         if was_served || account.jobs.places.is_empty() {
             account.weight = weight;
         }
-        account.jobs.place(job.id, &mut job.turn, has_work, cause);
+        account
+            .jobs
+            .place(job.id, &mut job.queue_entry, has_work, cause);
         let has_work = !account.jobs.places.is_empty();
         self.owners
-            .place(job.owner, &mut account.turn, has_work, cause);
+            .place(job.owner, &mut account.queue_entry, has_work, cause);
     }
 
     pub(crate) fn remove(&mut self, job: &Job) {
-        let Some(Account { turn, jobs, .. }) = self.accounts.get_mut(&job.owner) else {
+        let Some(Account {
+            queue_entry, jobs, ..
+        }) = self.accounts.get_mut(&job.owner)
+        else {
             return;
         };
-        move_place(&mut jobs.places, job.id, job.turn.place, None);
+        move_place(&mut jobs.places, job.id, job.queue_entry.place, None);
         if jobs.places.is_empty() {
-            move_place(&mut self.owners.places, job.owner, turn.place.take(), None);
+            move_place(
+                &mut self.owners.places,
+                job.owner,
+                queue_entry.place.take(),
+                None,
+            );
         }
     }
 
-    /// What owners take of a worker has changed.
+    /// Replaces one worker's contribution to the owners' loads.
     pub(crate) fn replace_loads(&mut self, old: &[(Owner, u64)], new: &[(Owner, u64)]) {
         for (owner, load) in new {
             self.accounts.entry(*owner).or_default().load += load;
@@ -124,7 +134,7 @@ impl FairQueue {
         }
     }
 
-    /// About `most` jobs in the order of their turns, from where `round` has come to. All workers have so many `slots`.
+    /// About `most` jobs in queue order, continuing from `round`. `slots` is the cluster's total.
     pub(crate) fn look(&self, round: &mut JobsRound, most: usize, slots: u64) -> Vec<JobId> {
         let owners = round.owners.look(&self.owners.places, most).into_iter();
         let mut owners: Vec<_> = owners.map(|(_, it)| (it, &self.accounts[&it])).collect();
@@ -139,7 +149,7 @@ impl FairQueue {
     }
 }
 
-/// Moves somebody within a line, into it, or out of it.
+/// Inserts, moves or removes a queue entry.
 pub(crate) fn move_place<T: Copy + Ord>(
     line: &mut BTreeSet<(u64, T)>,
     who: T,

@@ -1,7 +1,7 @@
-//! The machine itself: one event in, effects out.
+//! The state machine: one event in, effects out.
 //!
-//! Lives here: the state, the order of work within a step, and what others may see. What each event
-//! does is in the submodules, by subject.
+//! This module has the state, the order of work within a step, and the read-only views. The event handlers
+//! are in the submodules.
 
 mod balance;
 mod changes;
@@ -43,47 +43,46 @@ use crate::timers::{Timer, Timers};
 use crate::trust::{Reputation, Trust};
 use crate::watched::Watched;
 
-use membership::Farewell;
+use membership::SessionEnd;
 use queues::Queues;
 
-/// A deadline that is noticed later than this was missed because the process stood still, in
-/// milliseconds.
+/// A deadline missed by more than this means that the process was stalled, in milliseconds.
 const STALL_MS: u64 = 3_000;
 
-/// After that workers have as long as it stood still, and at least this, to be heard: what they have
-/// said meanwhile has not been read.
-const MIN_HEARING_MS: u64 = 2 * BEAT_INTERVAL_MS;
+/// After a stall, timeouts are deferred for as long as it lasted and at least this long, because the messages
+/// that workers sent meanwhile are still unread.
+const MIN_DEFERRAL_MS: u64 = 2 * BEAT_INTERVAL_MS;
 
-/// Decides which shard runs where, and whose result counts. See the crate.
+/// The state machine that assigns shards and accepts results. See the crate documentation.
 #[derive(Debug)]
 pub struct Scheduler {
     config: SchedulerConfig,
     nonces: Nonces,
     now: Millis,
-    /// Until then nobody is called lost or late.
-    hears_until: Millis,
+    /// No worker is declared lost or late before this time.
+    timeouts_deferred_until: Millis,
     jobs: Watched<JobId, Job>,
     sessions: Watched<SessionId, Session>,
     /// The session of each worker.
     workers: BTreeMap<WorkerId, SessionId>,
     timers: Timers,
     uncommitted: Uncommitted,
-    /// Programs whose results are kept wait for room.
-    no_room: QuotaExceeded,
+    /// Storage quota state. Affected jobs that store results wait.
+    quota_exceeded: QuotaExceeded,
     queues: Queues,
-    /// Where jobs with suspect shards, workers to clear and workers to relieve were last looked for.
+    /// Scan cursors for jobs with suspect shards, workers to clear, and workers to steal from.
     suspected_round: Round<JobId>,
     clearing_round: Round<(u64, SessionId)>,
     loaded_round: Round<(u64, SessionId)>,
-    /// The last look for work to be taken over found none; there is none before the next timer.
+    /// The last work-stealing scan found nothing; the next one waits for the timer.
     is_balanced: bool,
-    /// Where jobs of which more may be had were last looked for.
+    /// Scan cursor for jobs that can claim more shards.
     claiming_round: Round<JobId>,
-    /// Jobs with shards that were given to a second worker.
+    /// Jobs with speculative attempts.
     speculating: BTreeSet<JobId>,
-    /// Whose results need no check, of jobs that have them checked.
+    /// Device reputation, for cross-checked jobs.
     trust: Trust,
-    /// Draining sessions that may hold nothing since this step.
+    /// Draining sessions that may have become empty in this step.
     draining: BTreeSet<SessionId>,
     outbox: Outbox,
 }
@@ -96,13 +95,13 @@ impl Scheduler {
             config,
             nonces: Nonces::new(seed),
             now: Millis::default(),
-            hears_until: Millis::default(),
+            timeouts_deferred_until: Millis::default(),
             jobs: Watched::default(),
             sessions: Watched::default(),
             workers: BTreeMap::new(),
             timers: Timers::default(),
             uncommitted: Uncommitted::default(),
-            no_room: QuotaExceeded::NOBODY,
+            quota_exceeded: QuotaExceeded::NOBODY,
             queues: Queues::default(),
             suspected_round: Round::default(),
             clearing_round: Round::default(),
@@ -116,28 +115,27 @@ impl Scheduler {
         }
     }
 
-    /// Goes on with what an earlier process knew of devices, or another server has learnt.
+    /// Merges reputation from an earlier process or another node.
     pub fn remember(&mut self, known: Reputation) {
         self.trust.remember(known);
     }
 
-    /// What was learnt of devices since this was last asked, for the next process. Nothing waits for it to be stored:
-    /// what is lost has to be proved anew.
+    /// Takes the reputation changes since the last call, for persisting. Nothing waits for that commit: lost
+    /// trust is simply earned again.
     pub fn take_reputation(&mut self) -> Reputation {
         self.trust.take_changes()
     }
 
-    /// Applies one event. `now` never goes back; equal inputs give equal effects in equal order.
+    /// Applies one event. `now` never goes back, and equal inputs give equal effects in equal order.
     ///
-    /// Events about sessions and jobs that are not known (any more) do nothing: they may have
-    /// crossed with the effect that ended them.
+    /// Events for unknown sessions and jobs are ignored: they may have raced with the effect that ended them.
     pub fn step(&mut self, now: Millis, event: Event) -> Vec<Effect> {
         self.now = self.now.max(now);
         self.note_stall();
         self.handle(event);
         while let Some(timer) = self.timers.pop_due(self.now) {
-            if timer.is_of_silence() && self.is_hearing() {
-                self.timers.set(timer, self.hears_until);
+            if timer.is_of_silence() && self.is_deferring_timeouts() {
+                self.timers.set(timer, self.timeouts_deferred_until);
             } else {
                 self.fire(timer);
             }
@@ -149,28 +147,28 @@ impl Scheduler {
         self.outbox.take()
     }
 
-    /// When `Event::Tick` is due next; `None` while nothing waits for time.
+    /// The time of the next `Event::Tick`; `None` if no timer is set.
     pub fn next_deadline(&self) -> Option<Millis> {
         self.timers.next()
     }
 
-    /// What clients may know of a job that has not ended.
+    /// The client-visible state of a running job.
     pub fn job(&self, job: JobId) -> Option<JobView> {
         self.jobs.get(&job).map(|job| job.view(&self.queues.active))
     }
 
-    /// Of the last delta of a job that has not ended, stored or not; 0 for none.
+    /// Sequence number of a running job's last delta, committed or not; 0 for none.
     pub fn last_seq(&self, job: JobId) -> Option<u64> {
         self.jobs.get(&job).map(Job::last_seq)
     }
 
-    /// So much is not committed (more than `MAX_UNCOMMITTED_BYTES`) that results should be kept
-    /// from it until some of it is.
+    /// Backpressure signal: more than `MAX_UNCOMMITTED_BYTES` are uncommitted, so the caller should hold back
+    /// results.
     pub const fn is_congested(&self) -> bool {
         self.uncommitted.is_too_large()
     }
 
-    /// A job of which the store refuses even its end; the others go on.
+    /// A job for which the store rejects even the end. Other jobs continue.
     pub fn stuck_job(&self) -> Option<JobId> {
         self.uncommitted.stuck_job()
     }
@@ -203,7 +201,7 @@ impl Scheduler {
             .collect()
     }
 
-    /// What the workers that are connected or in grace can run.
+    /// Total capacity of the workers that are connected or in their grace period.
     pub fn capacity(&self) -> Capacity {
         let slots = self.sessions.values().map(|session| session.slots);
         Capacity {
@@ -217,8 +215,7 @@ impl Scheduler {
         self.uncommitted.bytes()
     }
 
-    /// How far each job is that has not ended, in order of their ids. Cheap: reducer states are left
-    /// out.
+    /// Progress of every running job, in ID order. Cheap, as it omits reducer states.
     pub fn progress(&self) -> impl Iterator<Item = (JobId, JobProgress)> + '_ {
         let jobs = self.jobs.iter();
         jobs.map(|(id, job)| (*id, job.progress(&self.queues.active)))
@@ -232,7 +229,7 @@ impl Scheduler {
         holder.map(|session| &session.worker)
     }
 
-    /// Shards that a session holds without result, those assigned first in front; `most` of them.
+    /// Up to `most` shards that a session holds without a result, oldest assignment first.
     pub fn held_shards(&self, session: SessionId, most: usize) -> Vec<HeldShard> {
         let Some(session) = self.sessions.get(&session) else {
             return Vec::new();
@@ -259,13 +256,14 @@ impl Scheduler {
     fn note_stall(&mut self) {
         let stood_ms = self.timers.next().map_or(0, |due| self.now.since(due));
         if stood_ms > STALL_MS {
-            let hearing_ms = stood_ms.clamp(MIN_HEARING_MS, LEASE_MS);
-            self.hears_until = self.hears_until.max(self.now.plus(hearing_ms));
+            let deferral_ms = stood_ms.clamp(MIN_DEFERRAL_MS, LEASE_MS);
+            self.timeouts_deferred_until =
+                self.timeouts_deferred_until.max(self.now.plus(deferral_ms));
         }
     }
 
-    fn is_hearing(&self) -> bool {
-        self.now < self.hears_until
+    fn is_deferring_timeouts(&self) -> bool {
+        self.now < self.timeouts_deferred_until
     }
 
     fn handle(&mut self, event: Event) {
@@ -297,7 +295,7 @@ impl Scheduler {
                     session.voter.class = class;
                 }
             }
-            Event::WorkerLeft { session } => self.end_session(session, Farewell::Orderly),
+            Event::WorkerLeft { session } => self.end_session(session, SessionEnd::Orderly),
             Event::WorkerDraining { session } => self.on_draining(session),
             Event::TicketProved {
                 session,
@@ -317,7 +315,7 @@ impl Scheduler {
                 job,
                 elsewhere,
                 seen,
-            } => self.on_news_of_job(job, *elsewhere, seen),
+            } => self.on_job_change(job, *elsewhere, seen),
             Event::JobOver {
                 job,
                 ending,
@@ -326,20 +324,21 @@ impl Scheduler {
             } => self.on_job_over(job, ending, (completed, failed)),
             Event::DevicePardoned { profile } => self.trust.pardon(profile),
             Event::Control { job, command } => self.on_control(job, command),
-            Event::ResultsFull(no_room) => self.on_results_full(no_room),
+            Event::ResultsFull(quota_exceeded) => self.on_results_full(quota_exceeded),
             Event::Tick => {}
         }
     }
 
-    fn on_results_full(&mut self, no_room: QuotaExceeded) {
-        self.no_room = no_room;
+    fn on_results_full(&mut self, quota_exceeded: QuotaExceeded) {
+        self.quota_exceeded = quota_exceeded;
         let jobs: Vec<JobId> = self.jobs.keys().copied().collect();
         for id in jobs {
-            let is_news = |job: &Job| job.lacks_room != job.is_held_back_by(&self.no_room);
+            let is_news =
+                |job: &Job| job.is_over_quota != job.is_held_back_by(&self.quota_exceeded);
             if self.jobs.get(&id).is_some_and(is_news)
                 && let Some(job) = self.jobs.change(id)
             {
-                job.lacks_room = !job.lacks_room;
+                job.is_over_quota = !job.is_over_quota;
                 self.outbox.job_changed(id);
             }
         }
@@ -369,7 +368,7 @@ impl Scheduler {
                     it.reconsider_compile_error(&self.queues.active);
                 }
             }
-            Timer::Grace(session) => self.end_session(session, Farewell::Vanished),
+            Timer::Grace(session) => self.end_session(session, SessionEnd::Vanished),
             Timer::Speculate(job) => self.speculate(job),
             Timer::Lease(session) => self.expire_leases(session),
             Timer::Pause(session) => {
@@ -388,7 +387,7 @@ impl Scheduler {
         }
         let is_reclaimed = outline.reclaim;
         let mut job = Job::new(outline);
-        job.lacks_room = job.is_held_back_by(&self.no_room);
+        job.is_over_quota = job.is_held_back_by(&self.quota_exceeded);
         job.end_if_complete();
         if !is_reclaimed || self.config.reclaim_ms == 0 {
             job.pending_shards.stop_withholding();

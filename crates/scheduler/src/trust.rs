@@ -1,14 +1,14 @@
-//! Which devices have proved themselves, and by lot, which of their answers are checked.
+//! Device reputation, and random sampling of the results to check.
 //!
-//! As BOINC found it to work: only answers that others have confirmed speak for a device, and one that was refuted takes
-//! it all back (Anderson, "BOINC: A Platform for Volunteer Computing", 2019, section 6.4). They speak for answers of
-//! their own kind, and for no more work than was checked: who has proved itself with shards of a millisecond is a
-//! stranger to those of a minute.
+//! As in BOINC, only confirmed results earn trust, and one outvoted result resets it (Anderson, "BOINC: A
+//! Platform for Volunteer Computing", 2019, section 6.4). Trust applies to results of the same kind and to no
+//! more work than was checked: a device trusted for millisecond shards is untrusted for shards of a minute.
 //!
-//! *Strikes* count the jobs in which a device was refuted. They are the device's, whatever it runs, and outlast its
-//! trust: with one it gets a single shard at a time until it has proved itself anew, with the last it is let in no more.
+//! *Strikes* count the jobs in which a device was outvoted. They apply to the device whatever it runs, and
+//! outlast its trust. After one strike it gets a single shard at a time until it has earned trust again; the
+//! last strike bans it.
 //!
-//! Not here: storing them (the server does, see [`Reputation`]).
+//! The server persists all this; see [`Reputation`].
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -18,64 +18,63 @@ use shared::ids::WorkerId;
 
 use crate::event::Profile;
 
-/// Confirmed answers in a row from which on a device is trusted.
+/// Consecutive confirmed results after which a device is trusted.
 const ENOUGH: u32 = 10;
-/// What was checked speaks for so many times as much work, as shards of one job differ.
+/// Checked work vouches for this multiple of itself, because shards of one job vary.
 const WORK_FACTOR: u64 = 2;
-/// A device is let in no more with so many strikes.
+/// Strikes at which a device is banned.
 const LAST_STRIKE: u32 = 3;
-/// So many answers that others have confirmed since the last strike take one back: every memory errs in the end.
+/// This many confirmed results since the last strike remove one, because any hardware errs eventually.
 const AMENDS: u32 = 1_000;
-/// Devices that are remembered. Beyond them what speaks for or against each is halved, and those are forgotten of which
-/// nothing is left.
+/// Maximum devices remembered. Beyond it, all counts are halved and entries that reach zero are dropped.
 const MAX_KNOWN: usize = 1 << 16;
-/// What a share of checks is a part of.
+/// The denominator of check rates.
 pub(crate) const ALL: u32 = 10_000;
 
-/// Answers of one kind: trust in some says nothing of others.
+/// The scope of trust. Trust in one scope says nothing about another.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub struct TrustScope {
-    /// Whose they are.
+    /// The device.
     pub profile: Profile,
-    /// How it calculated ([`crate::VoterId::class`]).
+    /// Its numeric class ([`crate::VoterId::class`]).
     pub class: u64,
-    /// What the program was written in.
+    /// The program's language.
     pub language: Language,
 }
 
-/// What speaks for answers of a kind: those in a row that others have confirmed.
+/// Evidence of trust in one scope: consecutive confirmed results.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub struct Proof {
-    /// How many.
+    /// Number of results.
     pub answers: u32,
-    /// What such shards usually take, summed up, in microseconds.
+    /// Sum of the typical run times of those shards, in microseconds.
     pub work_us: u64,
 }
 
-/// What speaks against a device.
+/// A device's strikes.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Strikes {
-    /// Jobs in which it was refuted.
+    /// Jobs in which it was outvoted.
     pub count: u32,
-    /// Answers that others have confirmed since the last of them.
+    /// Confirmed results since the last strike.
     pub confirmed: u32,
-    /// As which it was refuted last; `None` only where there is no strike.
+    /// The worker ID under which it was last outvoted; `None` only if there is no strike.
     pub worker: Option<WorkerId>,
 }
 
 impl Strikes {
-    /// As which a device was refuted that is to be let in no more.
+    /// The worker ID of the last strike, if the device has enough strikes to be banned.
     pub fn is_out(&self) -> Option<&WorkerId> {
         self.worker.as_ref().filter(|_| self.count >= LAST_STRIKE)
     }
 }
 
-/// What is known of devices and is to outlast the process. An entry with a count of 0 is to be forgotten.
+/// Device reputation to be persisted. An entry with a count of 0 means deletion.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Reputation {
-    /// For them.
+    /// Trust earned, by scope.
     pub proofs: BTreeMap<TrustScope, Proof>,
-    /// Against them.
+    /// Strikes, by device.
     pub strikes: BTreeMap<Profile, Strikes>,
 }
 
@@ -85,13 +84,13 @@ impl Reputation {
         self.proofs.is_empty() && self.strikes.is_empty()
     }
 
-    /// Takes in what was learnt later.
+    /// Merges later entries over these.
     pub fn update(&mut self, later: Self) {
         self.proofs.extend(later.proofs);
         self.strikes.extend(later.strikes);
     }
 
-    /// Takes out so many entries at most, strikes first.
+    /// Removes up to `most` entries, strikes first.
     pub fn split_off(&mut self, most: usize) -> Self {
         let strikes: BTreeMap<_, _> = std::iter::from_fn(|| self.strikes.pop_first())
             .take(most)
@@ -105,74 +104,83 @@ impl Reputation {
     }
 }
 
-/// See the module.
+/// Device reputation, and the random source for sampling.
 #[derive(Debug)]
 pub(crate) struct Trust {
     known: Reputation,
-    /// What has changed since it was last told.
+    /// Entries changed since the last `take_changes`.
     changed_proofs: BTreeSet<TrustScope>,
     changed_strikes: BTreeSet<Profile>,
     seed: [u8; 32],
-    drawn: u64,
-    lots: Vec<u32>,
+    random_blocks: u64,
+    random_words: Vec<u32>,
 }
 
 impl Trust {
-    /// `seed` is secret: who knew the lots would lie where nobody looks.
+    /// `seed` must be secret, or a device could lie only on results that are not sampled.
     pub(crate) fn new(seed: [u8; 32]) -> Self {
         Self {
             known: Reputation::default(),
             changed_proofs: BTreeSet::new(),
             changed_strikes: BTreeSet::new(),
             seed,
-            drawn: 0,
-            lots: Vec::new(),
+            random_blocks: 0,
+            random_words: Vec::new(),
         }
     }
 
-    /// Goes on with what another process knows.
+    /// Merges reputation from another process.
     pub(crate) fn remember(&mut self, known: Reputation) {
         self.known.update(known);
         self.known.proofs.retain(|_, proof| proof.answers > 0);
         self.known.strikes.retain(|_, strikes| strikes.count > 0);
     }
 
-    /// What has changed since this was last asked.
+    /// Takes the changes since the last call.
     pub(crate) fn take_changes(&mut self) -> Reputation {
         let proofs = std::mem::take(&mut self.changed_proofs).into_iter();
         let strikes = std::mem::take(&mut self.changed_strikes).into_iter();
         let known = &self.known;
-        let proof = |skill: &TrustScope| known.proofs.get(skill).copied().unwrap_or_default();
+        let proof =
+            |trust_scope: &TrustScope| known.proofs.get(trust_scope).copied().unwrap_or_default();
         let against = |profile: &Profile| known.strikes.get(profile).cloned().unwrap_or_default();
         Reputation {
-            proofs: proofs.map(|skill| (skill, proof(&skill))).collect(),
+            proofs: proofs
+                .map(|trust_scope| (trust_scope, proof(&trust_scope)))
+                .collect(),
             strikes: strikes.map(|it| (it, against(&it))).collect(),
         }
     }
 
-    /// How many answers of a device need no check until the next one is drawn, where `share` of [`ALL`] are of the most
-    /// trusted, and shards of the job take `shard_us`; `None` for a stranger, of which each is checked.
+    /// Number of a device's results to leave unchecked before the next sample. `share` of [`ALL`] is the
+    /// check rate for the most trusted devices, and `shard_us` the job's shard run time. `None` for an
+    /// untrusted device, whose results are all checked.
     ///
-    /// Whoever has taken in fewer may ask anew, as lots know nothing of each other.
-    pub(crate) fn spared(&mut self, skill: TrustScope, shard_us: u64, share: u16) -> Option<u64> {
-        let confirmed = self.answers_for(skill, shard_us);
+    /// The distribution is memoryless, so a caller that has used only part of the number may draw again.
+    pub(crate) fn spared(
+        &mut self,
+        trust_scope: TrustScope,
+        shard_us: u64,
+        share: u16,
+    ) -> Option<u64> {
+        let confirmed = self.answers_for(trust_scope, shard_us);
         if confirmed < ENOUGH {
             return None;
         }
         let checked = f64::from((ALL / confirmed).max(share.into())) / f64::from(ALL);
         // A geometric distribution; where nothing is checked, a number without end.
-        let lot = (f64::from(self.draw()) + 0.5) / 2_f64.powi(32);
-        Some((lot.ln() / (-checked).ln_1p()) as u64)
+        let uniform = (f64::from(self.draw()) + 0.5) / 2_f64.powi(32);
+        Some((uniform.ln() / (-checked).ln_1p()) as u64)
     }
 
-    /// Whether a device has proved itself for shards that take so long.
-    pub(crate) fn trusts(&self, skill: TrustScope, shard_us: u64) -> bool {
-        self.answers_for(skill, shard_us) >= ENOUGH
+    /// Whether a device is trusted for shards of this run time.
+    pub(crate) fn trusts(&self, trust_scope: TrustScope, shard_us: u64) -> bool {
+        self.answers_for(trust_scope, shard_us) >= ENOUGH
     }
 
-    /// Answers that speak for others that take `shard_us`.
-    fn answers_for(&self, skill: TrustScope, shard_us: u64) -> u32 {
-        let Some(proof) = self.known.proofs.get(&skill) else {
+    /// Confirmed results that count towards trust for shards of `shard_us`.
+    fn answers_for(&self, trust_scope: TrustScope, shard_us: u64) -> u32 {
+        let Some(proof) = self.known.proofs.get(&trust_scope) else {
             return 0;
         };
         let of_such_work = WORK_FACTOR.saturating_mul(proof.work_us) / shard_us.max(1);
@@ -180,17 +188,17 @@ impl Trust {
         of_such_work.min(proof.answers)
     }
 
-    /// Others have given the same answer to a shard of a job whose shards take `shard_us`.
-    pub(crate) fn confirm(&mut self, skill: TrustScope, shard_us: u64) {
-        let proof = self.known.proofs.entry(skill).or_default();
+    /// Records a confirmed result in a job whose shards take `shard_us`.
+    pub(crate) fn confirm(&mut self, trust_scope: TrustScope, shard_us: u64) {
+        let proof = self.known.proofs.entry(trust_scope).or_default();
         proof.answers = proof.answers.saturating_add(1);
         proof.work_us = proof.work_us.saturating_add(shard_us.max(1));
-        self.changed_proofs.insert(skill);
-        if let Some(strikes) = self.known.strikes.get_mut(&skill.profile) {
+        self.changed_proofs.insert(trust_scope);
+        if let Some(strikes) = self.known.strikes.get_mut(&trust_scope.profile) {
             strikes.confirmed += 1;
-            self.changed_strikes.insert(skill.profile);
+            self.changed_strikes.insert(trust_scope.profile);
             if strikes.confirmed.is_multiple_of(AMENDS) {
-                self.take_back_strike(skill.profile);
+                self.take_back_strike(trust_scope.profile);
             }
         }
         if self.known.proofs.len() > MAX_KNOWN {
@@ -198,33 +206,34 @@ impl Trust {
         }
     }
 
-    /// Others that calculate like it have agreed on another answer. Gives all that spoke for the device.
-    pub(crate) fn refute(&mut self, profile: Profile) -> Vec<(TrustScope, Proof)> {
+    /// Resets the trust of a device that was outvoted within its numeric class. Returns the lost evidence.
+    pub(crate) fn reset_trust(&mut self, profile: Profile) -> Vec<(TrustScope, Proof)> {
         let lost: Vec<_> = self.proofs_of(profile).collect();
-        for (skill, _) in &lost {
-            self.doubt(*skill);
+        for (trust_scope, _) in &lost {
+            self.doubt(*trust_scope);
         }
         lost
     }
 
-    /// Nothing speaks for such answers any more.
-    pub(crate) fn doubt(&mut self, skill: TrustScope) {
-        if self.known.proofs.remove(&skill).is_some() {
-            self.changed_proofs.insert(skill);
+    /// Resets trust in one scope.
+    pub(crate) fn doubt(&mut self, trust_scope: TrustScope) {
+        if self.known.proofs.remove(&trust_scope).is_some() {
+            self.changed_proofs.insert(trust_scope);
         }
     }
 
-    /// It was not the device's fault.
+    /// Restores trust that a device lost through no fault of its own.
     pub(crate) fn restore(&mut self, lost: Vec<(TrustScope, Proof)>) {
-        for (skill, lost) in lost {
-            let proof = self.known.proofs.entry(skill).or_default();
+        for (trust_scope, lost) in lost {
+            let proof = self.known.proofs.entry(trust_scope).or_default();
             proof.answers = proof.answers.saturating_add(lost.answers);
             proof.work_us = proof.work_us.saturating_add(lost.work_us);
-            self.changed_proofs.insert(skill);
+            self.changed_proofs.insert(trust_scope);
         }
     }
 
-    /// A device was refuted in a job, as `worker`, for which the job is not to blame. How many strikes it has.
+    /// Gives a strike to a device that was outvoted, as `worker`, in a job that was not at fault. Returns its
+    /// strike count.
     pub(crate) fn strike(&mut self, profile: Profile, worker: &WorkerId) -> u32 {
         let strikes = self.known.strikes.entry(profile).or_default();
         let count = strikes.count + 1;
@@ -240,7 +249,7 @@ impl Trust {
         count
     }
 
-    /// A strike counts no more.
+    /// Removes one strike.
     pub(crate) fn take_back_strike(&mut self, profile: Profile) {
         if let Some(strikes) = self.known.strikes.get_mut(&profile) {
             strikes.count -= 1;
@@ -251,20 +260,20 @@ impl Trust {
         }
     }
 
-    /// An operator lets the device in again. It has to prove itself like any other.
+    /// Clears a device's strikes. It must earn trust like any other.
     pub(crate) fn pardon(&mut self, profile: Profile) {
         if self.known.strikes.remove(&profile).is_some() {
             self.changed_strikes.insert(profile);
         }
     }
 
-    /// Jobs in which a device was refuted, and that count against it.
+    /// Number of a device's strikes.
     pub(crate) fn strikes(&self, profile: Profile) -> u32 {
         let strikes = self.known.strikes.get(&profile);
         strikes.map_or(0, |strikes| strikes.count)
     }
 
-    /// What speaks for a device: its answers of any kind that others have confirmed.
+    /// A device's confirmed results across all scopes.
     pub(crate) fn confirmed(&self, profile: Profile) -> u32 {
         let own = self.proofs_of(profile);
         own.fold(0, |sum, (_, proof)| sum.saturating_add(proof.answers))
@@ -277,11 +286,11 @@ impl Trust {
             language: Language::Javascript,
         };
         let own = self.known.proofs.range(first..);
-        own.take_while(move |(skill, _)| skill.profile == profile)
-            .map(|(skill, proof)| (*skill, *proof))
+        own.take_while(move |(trust_scope, _)| trust_scope.profile == profile)
+            .map(|(trust_scope, proof)| (*trust_scope, *proof))
     }
 
-    /// Whether a device was refuted and has not proved itself since.
+    /// Whether a device has a strike and has not earned trust again since.
     pub(crate) fn is_on_probation(&self, profile: Profile) -> bool {
         let strikes = self.known.strikes.get(&profile);
         strikes.is_some_and(|strikes| strikes.confirmed < ENOUGH)
@@ -309,18 +318,19 @@ impl Trust {
     }
 
     fn draw(&mut self) -> u32 {
-        if self.lots.is_empty() {
+        if self.random_words.is_empty() {
             let digest = Sha256::new()
                 .chain_update(b"lots")
                 .chain_update(self.seed)
-                .chain_update(self.drawn.to_le_bytes())
+                .chain_update(self.random_blocks.to_le_bytes())
                 .finalize();
-            self.drawn += 1;
-            let lots = digest.chunks_exact(4);
-            let lots = lots.map(|it| u32::from_le_bytes(it.try_into().expect("chunks of four")));
-            self.lots.extend(lots);
+            self.random_blocks += 1;
+            let random_words = digest.chunks_exact(4);
+            let random_words =
+                random_words.map(|it| u32::from_le_bytes(it.try_into().expect("chunks of four")));
+            self.random_words.extend(random_words);
         }
-        self.lots.pop().unwrap_or_default()
+        self.random_words.pop().unwrap_or_default()
     }
 }
 
@@ -330,7 +340,7 @@ mod tests {
 
     const SHARD_US: u64 = 1_000_000;
 
-    fn skill(class: u64) -> TrustScope {
+    fn trust_scope(class: u64) -> TrustScope {
         TrustScope {
             profile: Profile(1),
             class,
@@ -339,12 +349,12 @@ mod tests {
     }
 
     /// Checks of ten thousand answers, which come in messages of a hundred.
-    fn rate(trust: &mut Trust, skill: TrustScope, shard_us: u64) -> u64 {
+    fn rate(trust: &mut Trust, trust_scope: TrustScope, shard_us: u64) -> u64 {
         let mut checks = 0;
         for _ in 0..100 {
             let mut left = 100_u64;
             while let Some(after) =
-                left.checked_sub(trust.spared(skill, shard_us, 100).unwrap_or(0) + 1)
+                left.checked_sub(trust.spared(trust_scope, shard_us, 100).unwrap_or(0) + 1)
             {
                 checks += 1;
                 left = after;
@@ -355,7 +365,7 @@ mod tests {
 
     fn confirm(trust: &mut Trust, answers: u32) {
         for _ in 0..answers {
-            trust.confirm(skill(1), SHARD_US);
+            trust.confirm(trust_scope(1), SHARD_US);
         }
     }
 
@@ -363,26 +373,26 @@ mod tests {
     fn a_device_is_checked_ever_more_rarely_until_it_is_refuted() {
         let mut trust = Trust::new([1; 32]);
         for _ in 0..ENOUGH {
-            assert_eq!(rate(&mut trust, skill(1), SHARD_US), 10_000);
+            assert_eq!(rate(&mut trust, trust_scope(1), SHARD_US), 10_000);
             confirm(&mut trust, 1);
         }
-        assert!((900..1_100).contains(&rate(&mut trust, skill(1), SHARD_US)));
+        assert!((900..1_100).contains(&rate(&mut trust, trust_scope(1), SHARD_US)));
         confirm(&mut trust, 1_000);
-        let lowest = rate(&mut trust, skill(1), SHARD_US);
+        let lowest = rate(&mut trust, trust_scope(1), SHARD_US);
         assert!((70..130).contains(&lowest), "1 %");
-        assert_eq!(trust.refute(Profile(1))[0].1.answers, 1_010);
-        assert_eq!(rate(&mut trust, skill(1), SHARD_US), 10_000);
+        assert_eq!(trust.reset_trust(Profile(1))[0].1.answers, 1_010);
+        assert_eq!(rate(&mut trust, trust_scope(1), SHARD_US), 10_000);
     }
 
     #[test]
     fn answers_speak_for_others_of_their_kind_and_length() {
         let mut trust = Trust::new([1; 32]);
         confirm(&mut trust, 20);
-        assert!(rate(&mut trust, skill(1), SHARD_US) < 1_000);
-        assert_eq!(rate(&mut trust, skill(2), SHARD_US), 10_000);
-        assert_eq!(rate(&mut trust, skill(1), 10 * SHARD_US), 10_000);
+        assert!(rate(&mut trust, trust_scope(1), SHARD_US) < 1_000);
+        assert_eq!(rate(&mut trust, trust_scope(2), SHARD_US), 10_000);
+        assert_eq!(rate(&mut trust, trust_scope(1), 10 * SHARD_US), 10_000);
         confirm(&mut trust, 180);
-        assert!(rate(&mut trust, skill(1), 10 * SHARD_US) < 1_000);
+        assert!(rate(&mut trust, trust_scope(1), 10 * SHARD_US) < 1_000);
     }
 
     #[test]
@@ -416,9 +426,9 @@ mod tests {
         trust.strike(Profile(2), &"worker-b".parse().unwrap());
         let mut stored = trust.take_changes();
         assert!(trust.take_changes().is_empty());
-        trust.refute(Profile(1));
+        trust.reset_trust(Profile(1));
         stored.update(trust.take_changes());
-        assert_eq!(stored.proofs[&skill(1)], Proof::default());
+        assert_eq!(stored.proofs[&trust_scope(1)], Proof::default());
 
         let mut parts = Vec::new();
         while !stored.is_empty() {
@@ -442,7 +452,7 @@ mod tests {
         for number in 2..=MAX_KNOWN as u128 + 1 {
             let other = TrustScope {
                 profile: Profile(number),
-                ..skill(1)
+                ..trust_scope(1)
             };
             trust.confirm(other, SHARD_US);
             trust.strike(other.profile, &worker);
@@ -450,7 +460,7 @@ mod tests {
         let Reputation { proofs, strikes } = &trust.known;
         assert_eq!((proofs.len(), strikes.len()), (1, 1));
         assert_eq!(
-            (proofs[&skill(1)].answers, strikes[&Profile(1)].count),
+            (proofs[&trust_scope(1)].answers, strikes[&Profile(1)].count),
             (4, 1)
         );
         let changes = trust.take_changes();

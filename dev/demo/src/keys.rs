@@ -1,4 +1,4 @@
-//! The demo's keys: made once by the server's own generator, kept in the data folder.
+//! The demo's keys, created once by the server's generator and kept in the data directory.
 
 use std::fs::{self, OpenOptions};
 use std::io::Write;
@@ -16,7 +16,7 @@ const FILE: &str = "demo.env";
 pub(super) struct Keys(Vec<(String, String)>);
 
 impl Keys {
-    /// The keys in `data_dir`; made there if there are none.
+    /// Loads the keys from `data_dir`, generating them if they are missing.
     ///
     /// # Errors
     /// They cannot be made, read or written, or one is missing.
@@ -30,7 +30,7 @@ impl Keys {
         for name in [CLIENT_KEY, CLIENT_KEY_MNEMONIC] {
             ensure!(
                 !keys.get(name).is_empty(),
-                "{} holds no {name}; remove the file to get other keys",
+                "{} does not set {name}; delete the file to generate new keys",
                 file.display()
             );
         }

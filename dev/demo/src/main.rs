@@ -1,8 +1,7 @@
-//! `cargo xtask demo`: the whole system at work on this machine, for a person to watch.
+//! `cargo xtask demo`: the whole system running on this machine.
 //!
-//! Everything it starts is owned by a handle of this process and ends with it, whether pi was
-//! found, something failed, or Ctrl-C was pressed. Its server, keys and data are real; they stay
-//! in the data folder for the next time.
+//! Every child process is owned by a handle and ends with the demo, on success, failure or Ctrl-C. The
+//! server, keys and data are real, and the data directory is reused by the next run.
 
 #![expect(clippy::print_stdout, reason = "a tool for people at a terminal")]
 
@@ -28,7 +27,7 @@ const USUAL_PORT: u16 = 8080;
 const TABS: usize = 2;
 const WATCH_EVERY: Duration = Duration::from_millis(500);
 
-/// The whole system at work. The programs must be built.
+/// Runs the demo. The binaries must be built first.
 #[derive(Debug, Parser)]
 struct Cli {
     #[command(flatten)]
@@ -75,7 +74,7 @@ async fn show(args: &Args) -> Result<()> {
     let browsers = if BrowserKind::Chromium.find().is_some() {
         open_tabs(&url).await?
     } else {
-        println!("No Chromium or Chrome is here: open this link in any browser and press Start.\n");
+        println!("Chromium or Chrome not found: open this link in any browser and press Start.\n");
         show_invite(&invite)?;
         Vec::new()
     };
@@ -115,16 +114,16 @@ async fn open_tabs(invite_url: &str) -> Result<Vec<Browser>> {
 }
 
 fn show_access(api: &ApiClient, keys: &Keys, invite: &serde_json::Value) -> Result<()> {
-    println!("\nClient page:  {}/client", api.base());
+    println!("\nDashboard:    {}/client", api.base());
     println!("Client key:   {}", keys.client_key());
     println!("as words:     {}", keys.mnemonic());
     println!(
         "for `cluster`: export CLIENT_API_KEY={}\n",
         keys.client_key()
     );
-    println!("Devices of this network, phones too, join with this invite:");
+    println!("Other devices on this network, including phones, can join with this invite:");
     show_invite(invite)?;
-    println!("\nCtrl-C ends the server and the browsers.");
+    println!("\nCtrl-C stops the server and the browsers.");
     Ok(())
 }
 
@@ -148,7 +147,7 @@ async fn stay(server: &mut ServerProcess) -> Result<()> {
     while server.is_running()? {
         tokio::time::sleep(WATCH_EVERY).await;
     }
-    bail!("the server ended; it said:\n{}", server.log())
+    bail!("the server exited; its output:\n{}", server.log())
 }
 
 fn text(answer: &serde_json::Value, name: &str) -> Result<String> {

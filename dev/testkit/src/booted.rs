@@ -1,7 +1,8 @@
-//! A machine on this machine: with a root file system, a network and a systemd of its own.
+//! A booted test container with its own root file system, network and systemd.
 //!
-//! What is installed, written and started there is gone with it. It sees this machine's files as they are at its
-//! start, or those of a system in a folder, and no network but its loopback. Only root can make one, as it needs namespaces and mounts.
+//! Everything installed, written or started in it is discarded with it. It sees the host's files as of its
+//! start, or a system in a directory, and only its own loopback network. It needs root, for namespaces and
+//! mounts.
 
 use std::io::Read;
 use std::os::fd::AsFd;
@@ -70,9 +71,9 @@ pub struct BootedMachine {
     _folder: TempDir,
 }
 
-/// What a program said, and whether it ended well.
+/// The output and status of a finished command.
 #[derive(Debug, Clone)]
-pub struct Said {
+pub struct CommandOutput {
     /// Exit status 0.
     pub is_ok: bool,
     /// To standard output.
@@ -82,7 +83,7 @@ pub struct Said {
 }
 
 impl BootedMachine {
-    /// Starts one with the files of this machine.
+    /// Boots one from the host's files.
     ///
     /// # Errors
     /// We are not root, or this system does not allow it.
@@ -90,7 +91,7 @@ impl BootedMachine {
         Self::boot_from(Path::new("/"))
     }
 
-    /// Starts one with the files below a folder, which stay as they are.
+    /// Boots one from the files under a directory, which stay unchanged.
     ///
     /// # Errors
     /// As [`Self::boot`].
@@ -159,10 +160,10 @@ impl BootedMachine {
     ///
     /// # Errors
     /// It cannot be started.
-    pub fn run(&self, program: impl AsRef<Path>, arguments: &[&str]) -> Result<Said> {
+    pub fn run(&self, program: impl AsRef<Path>, arguments: &[&str]) -> Result<CommandOutput> {
         let output = self.command(program).args(arguments).output()?;
         let text = |bytes: &[u8]| String::from_utf8_lossy(bytes).into_owned();
-        Ok(Said {
+        Ok(CommandOutput {
             is_ok: output.status.success(),
             stdout: text(&output.stdout),
             stderr: text(&output.stderr),
@@ -184,12 +185,13 @@ impl BootedMachine {
         Ok(said.stdout)
     }
 
-    /// One of its files, under a name that it has here.
+    /// The host path of one of its files.
     pub fn file(&self, path: &str) -> PathBuf {
         PathBuf::from(format!("/proc/{}/root{path}", self.init))
     }
 
-    /// Moves this thread, and what it starts from now on, into the machine's network. Files stay those of here.
+    /// Moves this thread and its future children into the machine's network namespace. The file system stays
+    /// the host's.
     ///
     /// # Errors
     /// Those of the system.
@@ -215,7 +217,7 @@ fn child_of(parent: u32) -> Option<u32> {
     children.split_whitespace().next()?.parse().ok()
 }
 
-/// Asks until there is an answer, for as long as a machine may take to start.
+/// Polls until there is a value, up to the boot timeout.
 fn wait_until<T>(mut ask: impl FnMut() -> Option<T>) -> Option<T> {
     let start = Instant::now();
     while start.elapsed() < START_LIMIT {

@@ -1,9 +1,8 @@
-//! A browser's debugging protocol over one WebSocket: calls by number, and events.
+//! A WebSocket client for browser debugging protocols: numbered calls, and events.
 //!
-//! Serves the DevTools protocol and WebDriver BiDi alike: both number their calls, and differ in how
-//! they put a refusal. A client of our own rather than a crate with a whole protocol in types: it
-//! hears of the workers inside a tab as well, and compiles in a second. Not here: what tabs, workers
-//! and clicks are in either protocol (`cdp`, `bidi`).
+//! It serves both the DevTools protocol and WebDriver BiDi, which differ here only in their error format.
+//! Unlike a fully typed protocol crate, it also receives events from a tab's Web Workers and compiles in a
+//! second. Tabs, workers and clicks are in `cdp` and `bidi`.
 
 use std::collections::HashMap;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -17,7 +16,7 @@ use tokio::sync::{mpsc, oneshot};
 use tokio_tungstenite::tungstenite::Message;
 use tokio_tungstenite::tungstenite::protocol::WebSocketConfig;
 
-/// Longest time that a browser may take to answer a call.
+/// Timeout for a call to the browser.
 const CALL_LIMIT: Duration = Duration::from_secs(30);
 
 /// Screenshots and job results come in one message.
@@ -83,10 +82,10 @@ impl Connection {
         })
     }
 
-    /// Calls `method` in `session` (`None`: the browser itself) and waits for its answer.
+    /// Calls `method` in `session` (`None`: the browser itself) and waits for the response.
     ///
     /// # Errors
-    /// The browser's refusal, its end, or no answer within 30 s.
+    /// The browser returns an error, exits, or does not respond within 30 s.
     pub(crate) async fn call(
         &self,
         session: Option<&str>,
@@ -102,7 +101,7 @@ impl Connection {
             .map_err(|error| anyhow!("{method}: {error}"))
     }
 
-    /// Calls `method` without waiting for its answer, from where nothing may wait.
+    /// Calls `method` without waiting for the response, for callers that must not block.
     pub(crate) fn notify(&self, session: Option<&str>, method: &str, params: Value) {
         // A browser that is gone is noticed by the next call that waits.
         let _ = self.send(session, method, params);
@@ -161,7 +160,7 @@ fn refusal(error: &Value, beside: &Value) -> String {
     }
 }
 
-/// A member of an answer that must be a text.
+/// A required string field of a response.
 pub(crate) fn text(answer: &Value, name: &str) -> Result<String> {
     let text = answer[name].as_str();
     Ok(text

@@ -1,4 +1,4 @@
-//! What a tab has printed and thrown, in whatever protocol it was told.
+//! A tab's console output and uncaught exceptions, independent of the protocol.
 
 use std::sync::{Arc, Mutex, PoisonError};
 
@@ -15,7 +15,7 @@ pub struct ConsoleLine {
 }
 
 impl ConsoleLine {
-    /// Whether a well-made page would not have printed it.
+    /// Whether it is an error, warning, exception or failed assertion.
     pub fn is_problem(&self) -> bool {
         matches!(
             self.level.as_str(),

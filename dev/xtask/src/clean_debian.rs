@@ -1,5 +1,5 @@
-//! A Debian for the test that builds from a clone: with what a web server's machine has, and what
-//! `docs/OPERATIONS.md` tells to install on it.
+//! A Debian root for the build-from-source test: a typical web server plus the packages in
+//! `docs/OPERATIONS.md`.
 
 use std::fs;
 use std::process::Command;
@@ -12,10 +12,10 @@ use crate::tools;
 const RELEASE: &str = "bookworm";
 const PACKAGES: &str = "systemd,nginx,build-essential,curl,git";
 
-/// Sees to it that it is there.
+/// Creates the Debian root if it is missing.
 ///
 /// # Errors
-/// It is not, and cannot be made.
+/// It cannot be created.
 pub(crate) fn ensure() -> Result<()> {
     let folder = clean_debian_folder(&tools::target_dir()?);
     if folder.is_dir() {
@@ -32,6 +32,6 @@ pub(crate) fn ensure() -> Result<()> {
     }
     let mut make = Command::new("mmdebstrap");
     make.args(["--variant=minbase", "--include", PACKAGES, RELEASE]);
-    tools::run(make.arg(&fresh)).context("no clean Debian can be made")?;
+    tools::run(make.arg(&fresh)).context("cannot create a clean Debian root")?;
     Ok(fs::rename(&fresh, &folder)?)
 }

@@ -1,4 +1,4 @@
-//! The clients in Python and JavaScript: what their tests need, and their linters.
+//! Test dependencies and linters of the Python and JavaScript clients.
 
 use std::path::{Path, PathBuf};
 use std::process::Command;
@@ -8,8 +8,7 @@ use devenv::artifacts::python_client_folder;
 
 use crate::tools;
 
-/// Sees to it that both can be tested: fetches their linters and test runners from npm and PyPI where they are not
-/// there.
+/// Installs both clients' linters and test runners from npm and PyPI if they are missing.
 ///
 /// # Errors
 /// Node, npm or Python is missing, or a registry does not answer.
@@ -17,7 +16,7 @@ pub(crate) fn ensure() -> Result<()> {
     let javascript = folder("js");
     ensure!(
         tools::ensure_npm()?,
-        "the client in JavaScript needs npm: install it"
+        "the JavaScript client needs npm: install it"
     );
     if !javascript.join("node_modules/.package-lock.json").exists() {
         let mut npm = Command::new("npm");

@@ -1,7 +1,7 @@
-//! `cargo xtask editor`: the editor of the client page, bundled anew from the packages that its lock file names.
+//! `cargo xtask editor`: rebuilds the dashboard's editor bundle from its lock file.
 //!
-//! The bundle is part of the repository, and so are the licences of what is in it: whoever builds the pages needs neither
-//! Node.js nor a registry, and waits for nothing. `cargo xtask test` sees to it that both are what their sources make.
+//! The bundle and its licences are committed, so building the pages needs neither Node.js nor a registry, and
+//! stays fast. `cargo xtask test` checks that both are up to date.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -14,11 +14,11 @@ use crate::tools;
 const FOLDER: &str = "client-wasm/editor";
 const BUNDLE: &str = "bundle.js";
 const LICENCES: &str = "licences.txt";
-/// What the bundler tells of the bundle.
+/// The bundler's metadata file.
 const PARTS: &str = "parts.json";
 /// What it is made of, and with.
 const SOURCES: [&str; 3] = ["package.json", "package-lock.json", "editor.js"];
-/// The browsers that have the page's own scripts know all of it.
+/// Bundler arguments. Every browser that runs the page's own scripts supports this target.
 const BUNDLING: [&str; 9] = [
     "editor.js",
     "--bundle",
@@ -31,7 +31,7 @@ const BUNDLING: [&str; 9] = [
     "--metafile=parts.json",
 ];
 
-/// What `cargo xtask editor` takes.
+/// Arguments of `cargo xtask editor`.
 #[derive(Debug, clap::Args)]
 pub(crate) struct Args {
     /// Compare with the file instead of writing it.
@@ -49,7 +49,7 @@ pub(crate) fn run(args: &Args) -> Result<()> {
             let kept = fs::read(&path).with_context(|| path.display().to_string())?;
             ensure!(
                 kept == fresh,
-                "{FOLDER}/{name} is not what its sources make: run `cargo xtask editor`"
+                "{FOLDER}/{name} is out of date: run `cargo xtask editor`"
             );
         } else {
             fs::write(&path, fresh).with_context(|| path.display().to_string())?;
@@ -63,11 +63,11 @@ pub(crate) fn check() -> Result<()> {
     run(&Args { check: true })
 }
 
-/// The folder in which both were made.
+/// Builds the bundle and its licences, and returns their directory.
 fn bundle() -> Result<PathBuf> {
     ensure!(
         tools::ensure_npm()?,
-        "the packages of the editor come from npm: install it"
+        "bundling the editor needs npm: install it"
     );
     let (sources, folder) = (
         tools::root().join(FOLDER),
@@ -92,7 +92,7 @@ fn bundle() -> Result<PathBuf> {
     Ok(folder)
 }
 
-/// Whether other packages are asked for than before.
+/// Copies the sources, and returns whether the requested packages changed.
 fn copy(sources: &Path, folder: &Path) -> Result<bool> {
     let mut is_new = false;
     for name in SOURCES {

@@ -1,5 +1,5 @@
-//! `cargo xtask reproduce`: whether two builds of one commit are the same, byte for byte. Who builds the programs for
-//! themselves can then tell that those of a release are made of this source and nothing else.
+//! `cargo xtask reproduce`: checks that two builds of one commit are byte-identical, so that anyone can
+//! verify a release against its source.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -10,7 +10,7 @@ use build_pages::inner_cargo;
 
 use crate::tools;
 
-/// Folders of different length, so that a path that comes into a program changes it.
+/// Directory names of different length, so that a path leaking into a binary changes it.
 const FOLDERS: [&str; 2] = ["one", "another-one"];
 const PROGRAMS: [&str; 2] = ["cluster-server", "cluster"];
 
@@ -41,7 +41,7 @@ pub(crate) fn run() -> Result<()> {
     }
     ensure!(
         differing.is_empty(),
-        "{} differ: compare what lies in {}",
+        "{} differ: compare the builds in {}",
         differing.join(" and "),
         workshop.display()
     );

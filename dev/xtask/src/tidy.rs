@@ -1,6 +1,6 @@
-//! `cargo xtask tidy`: rules of the repository that no compiler checks.
+//! `cargo xtask tidy`: repository rules that no compiler checks.
 //!
-//! Each rule reads files and returns the places that break it, so that one run shows them all.
+//! Each rule reads files and returns its violations, so that one run reports them all.
 
 mod cycles;
 mod documents;
@@ -28,7 +28,7 @@ pub(crate) fn run() -> Result<()> {
     for fault in &faults {
         println!("{fault}");
     }
-    ensure!(faults.is_empty(), "{} places are not tidy", faults.len());
+    ensure!(faults.is_empty(), "tidy found {} problems", faults.len());
     println!("{} files are tidy", files.len());
     Ok(())
 }

@@ -1,4 +1,4 @@
-//! `cargo xtask vectors`: the golden vectors of the envelope, made anew.
+//! `cargo xtask vectors`: regenerates the envelope's golden vectors.
 
 use std::process::Stdio;
 
@@ -8,7 +8,7 @@ use crate::tools;
 
 const FILE: &str = "shared/testdata/envelope.json";
 
-/// What `cargo xtask vectors` takes.
+/// Arguments of `cargo xtask vectors`.
 #[derive(Debug, clap::Args)]
 pub(crate) struct Args {
     /// Compare with the file instead of writing it.
@@ -30,13 +30,13 @@ pub(crate) fn run(args: &Args) -> Result<()> {
         .args(["--example", "vectors"])
         .stderr(Stdio::inherit())
         .output()?;
-    ensure!(made.status.success(), "the vectors cannot be made");
+    ensure!(made.status.success(), "cannot generate the vectors");
     let path = tools::root().join(FILE);
     if args.check {
         let kept = std::fs::read(&path).with_context(|| FILE)?;
         ensure!(
             kept == made.stdout,
-            "{FILE} differs from what the code makes"
+            "{FILE} differs from the generated vectors"
         );
         return Ok(());
     }

@@ -1,12 +1,12 @@
-//! `cargo xtask webkit`: the tests that a browser must pass before strangers' code runs in it, in the one
-//! engine that `cargo xtask test` leaves out. Its package pulls in a whole desktop.
+//! `cargo xtask webkit`: runs the tests that a browser must pass before it may run untrusted code, in WebKit.
+//! `cargo xtask test` omits this engine because its package pulls in a whole desktop.
 
 use anyhow::{Context, Result, ensure};
 use devenv::BrowserKind;
 
 use crate::{build, tools};
 
-/// Builds what the tests drive, and runs them on a display that nobody sees.
+/// Builds the binaries and runs the tests on a virtual display.
 pub(crate) fn run() -> Result<()> {
     let kind = BrowserKind::WebKit;
     tools::ensure_browser(kind)?.with_context(|| kind.how_to_get())?;

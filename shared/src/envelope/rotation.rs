@@ -1,4 +1,4 @@
-//! Announcing a new signing key by the old one (`cluster-key+jws`).
+//! Key rotation: a new signing key, announced under the old one (`cluster-key+jws`).
 
 use super::jws::{self, JwsError};
 use super::keys::{KeyRing, VerifyingKey};
@@ -25,10 +25,11 @@ pub fn announce_key<E>(
 }
 
 impl KeyRing {
-    /// Trusts another key and no longer those before, if an announcement by one of them says so. Returns its id.
+    /// Replaces the trusted keys with the one that an announcement names, if one of them signed it. Returns
+    /// the new key's ID.
     ///
     /// # Errors
-    /// [`JwsError`] for an announcement that does not hold or names no acceptable key.
+    /// [`JwsError`] if the announcement is invalid or names an unacceptable key.
     pub fn accept(&mut self, announcement: &str) -> Result<Digest32, JwsError> {
         if announcement.len() > MAX_JWS_BYTES {
             return Err(JwsError::Malformed);

@@ -1,4 +1,4 @@
-//! What follows from time alone, and from whatever has changed: results that are due, beats, credit.
+//! Timer-driven and change-driven messages: due results, heartbeats and credit.
 
 use super::types::{Action, Entropy};
 use super::{MAX_FRAME_BYTES, Session};
@@ -11,7 +11,7 @@ use crate::wire::{Held, Stage, ToServer};
 
 /// Results that are sent without waiting for more.
 const FLUSH_ROWS: usize = 512;
-/// Running attempts are listed in beats only if the sandbox proved to be alive this recently.
+/// Heartbeats list running attempts only if the sandbox responded this recently.
 const ALIVE_MS: u64 = 15_000;
 
 impl Session {
@@ -33,9 +33,9 @@ impl Session {
         if !self.link.is_joined() {
             return;
         }
-        let silence_ms = now.since(self.heard);
+        let silence_ms = now.since(self.last_received);
         if silence_ms >= MAX_SILENCE_MS {
-            self.heard = now;
+            self.last_received = now;
             self.actions.push_back(Action::Disconnect);
             return;
         }

@@ -1,4 +1,4 @@
-//! What follows once a shard is decided: who is trusted more, who was refuted, and whether the program is to blame.
+//! Consequences of a decided vote: trust gains, outvoted devices, and whether the program is at fault.
 
 use std::collections::BTreeSet;
 
@@ -12,8 +12,8 @@ use crate::event::{Profile, VoterId};
 use crate::trust::Trust;
 
 impl Checks {
-    /// What follows from all answers to a shard, of which `result` came last: those `agreed` on count, if any do. Where that
-    /// `is_clear`, the others are refuted.
+    /// Decides a shard from all its votes, `result` being the last. The `agreed` result counts, if there is
+    /// one. If the majority `is_clear`, the other devices are outvoted.
     pub(super) fn decide(
         &mut self,
         mut vote_set: Vec<Vote>,
@@ -41,24 +41,24 @@ impl Checks {
         self.shown.in_one_network += u64::from(networks().enumerate().any(has_neighbour));
         for vote in &vote_set {
             let VoterId { profile, class, .. } = vote.voter;
-            let skill = self.skill(vote.voter);
+            let trust_scope = self.trust_scope(vote.voter);
             if is_right(vote) {
                 if !vote.is_foreign {
-                    trust.confirm(skill, shard_us);
+                    trust.confirm(trust_scope, shard_us);
                 }
-                self.tally.confirmed(profile, vote.is_sample);
+                self.stats.confirmed(profile, vote.is_sample);
                 if vote.is_sample {
                     self.vouch(profile, vote.place, &mut follows.accepted);
                 }
             } else if is_clear && is_like_right(class) {
                 let worker = vote.worker.clone();
-                self.tally.refuted(profile, vote.is_sample);
+                self.stats.refuted(profile, vote.is_sample);
                 self.shown.refuted += 1;
                 follows.refuted.push(worker.clone());
                 self.refuted.push(Outvoted {
                     profile,
                     worker,
-                    lost: trust.refute(profile),
+                    lost: trust.reset_trust(profile),
                     is_foreign: vote.is_foreign,
                 });
                 self.retract(profile, &mut follows);
@@ -66,19 +66,19 @@ impl Checks {
                 self.shown.undone += self.discard(profile, &mut follows.dropped);
             } else if agreed.is_some() {
                 // It may calculate differently, as it says; but a liar would say so, too.
-                trust.doubt(skill);
+                trust.doubt(trust_scope);
                 self.discard(profile, &mut follows.dropped);
             } else {
                 self.leave_open(vote, true);
             }
         }
         let accepted = follows.accepted.iter().map(|it| it.count);
-        self.tally.accepted(accepted.sum());
+        self.stats.accepted(accepted.sum());
         let answers = vote_set.len();
         // The last one is answered by who has asked.
         vote_set.pop();
-        let heard = vote_set.iter().filter_map(|vote| self.release(vote));
-        follows.heard = heard.collect();
+        let to_settle = vote_set.iter().filter_map(|vote| self.release(vote));
+        follows.to_settle = to_settle.collect();
         // Later on, a few devices could otherwise end the checks of a job that has proved repeatable.
         let is_early = self.shown.checked <= FIRST_CHECKS;
         let is_odd = agreed.is_none()
@@ -96,8 +96,8 @@ impl Checks {
         Decision::Counts(result, Box::new(follows))
     }
 
-    /// Gives strikes to those who were refuted, one a job, as soon as it is clear that the program is not to blame.
-    /// Gives them with how many they have.
+    /// Gives outvoted devices one strike per job, once the program is clearly not at fault. Returns the
+    /// workers with their strike counts.
     pub(crate) fn strike(&mut self, is_over: bool, trust: &mut Trust) -> Vec<(WorkerId, u32)> {
         let is_clear = is_over || self.shown.checked > FIRST_CHECKS;
         if self.judged == self.refuted.len() || !is_clear {
@@ -118,7 +118,7 @@ impl Checks {
         strikes.collect()
     }
 
-    /// Takes a device's answers out of all that is not decided.
+    /// Retracts a device's votes on all undecided shards.
     fn retract(&mut self, profile: Profile, follows: &mut Confirmed) {
         let mut retracted = Vec::new();
         for (shard, vote_set) in &mut self.shard_votes {
@@ -128,11 +128,11 @@ impl Checks {
         self.shard_votes.retain(|_, vote_set| !vote_set.is_empty());
         for (shard, vote) in retracted {
             follows.retracted.push((shard, vote.voter));
-            follows.unheard.extend(self.release(&vote));
+            follows.to_dismiss.extend(self.release(&vote));
         }
     }
 
-    /// Ends the checks of a job that gives other results each time. It was nobody's fault.
+    /// Stops checking a non-deterministic job, and clears every device of blame.
     fn stop(&mut self, follows: &mut Confirmed, trust: &mut Trust) {
         self.shown.is_unrepeatable = true;
         self.shown.refuted = 0;
@@ -153,7 +153,7 @@ impl Checks {
         for (shard, vote_set) in std::mem::take(&mut self.shard_votes) {
             for vote in vote_set {
                 follows.retracted.push((shard, vote.voter));
-                follows.unheard.extend(self.release(&vote));
+                follows.to_dismiss.extend(self.release(&vote));
             }
         }
         let profiles: BTreeSet<Profile> = self.lines.keys().map(|(profile, _)| *profile).collect();

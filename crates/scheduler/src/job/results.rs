@@ -1,4 +1,4 @@
-//! What a result does to a job: it is folded, tried again, or ends the job; and what is answered.
+//! Result handling for a job: fold it, retry the shard or end the job, and choose the worker's disposition.
 
 use shared::api::ItemError;
 use shared::ids::{AttemptId, SessionId, ShardIndex, WorkerId};
@@ -22,12 +22,12 @@ use crate::trust::Trust;
 /// Failures of a shard after which no further witness is waited for.
 const MAX_WITNESSES: usize = 32;
 
-/// When a disposition may be told.
+/// The timing of a disposition.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Answer {
-    /// After the commit of what it rests on.
+pub(crate) enum Reply {
+    /// After the commit that it depends on.
     Pending,
-    /// Nothing durable rests on it.
+    /// At once, as it depends on nothing durable.
     AtOnce(Disposition),
 }
 
@@ -43,7 +43,7 @@ pub(crate) struct Delivery<'a> {
 }
 
 impl Job {
-    /// Where answers of a worker wait that nobody is to confirm now; `None` where each is delivered.
+    /// The sink for a worker's results that may wait unchecked; `None` if each must be delivered.
     pub(crate) fn spare(
         &mut self,
         from: ResultSource<'_>,
@@ -53,14 +53,14 @@ impl Job {
         checks.spare(from, trust)
     }
 
-    /// Takes in a result of an attempt that the worker was really given and that was not answered.
-    /// `active` are the workers that may be given work.
+    /// Handles the first result of an attempt that the worker was really given. `active` are the workers that
+    /// may be given work.
     pub(crate) fn deliver(
         &mut self,
         delivery: Delivery<'_>,
         active: &Active,
         trust: &mut Trust,
-    ) -> Answer {
+    ) -> Reply {
         let Delivery {
             from,
             attempt,
@@ -72,7 +72,7 @@ impl Job {
             session, worker, ..
         } = from;
         if self.is_given_up {
-            return Answer::AtOnce(Disposition::Stale);
+            return Reply::AtOnce(Disposition::Stale);
         }
         if self.is_ending {
             return self.answer(session, attempt, Disposition::Stale);
@@ -85,7 +85,7 @@ impl Job {
             self.refused_by(worker);
             self.pending_shards.track(slot.shard, slot.is_tracked, by);
             self.pending_shards.take_back(slot.shard, by);
-            return Answer::AtOnce(Disposition::Stale);
+            return Reply::AtOnce(Disposition::Stale);
         }
         self.has_returned |= result.has_returned();
         let compile_error = self.compile_error(&result);
@@ -101,7 +101,7 @@ impl Job {
                 self.contribution(worker).failed += 1;
                 self.note_death(worker, &result);
             }
-            return Answer::AtOnce(Disposition::Stale);
+            return Reply::AtOnce(Disposition::Stale);
         }
         let given = (slot.shard, !slot.is_tracked);
         let result = match self.confirm(given, (from, attempt), result, (active, trust)) {
@@ -120,21 +120,21 @@ impl Job {
         self.answer(session, attempt, Disposition::Durable)
     }
 
-    /// Has others confirm a result where the job wants that; `Err` while it does not count. `is_plain`: nobody else was given
-    /// the shard.
+    /// Submits a result for cross-checking if the job requires it; `Err` while it does not count. `is_plain`
+    /// means that no other worker was given the shard.
     fn confirm(
         &mut self,
         (shard, is_plain): (u64, bool),
         (from, attempt): (ResultSource<'_>, AttemptId),
         result: ShardResult,
         (active, trust): (&Active, &mut Trust),
-    ) -> Result<ShardResult, Answer> {
+    ) -> Result<ShardResult, Reply> {
         let Some(checks) = &mut self.checks else {
             return Ok(result);
         };
         if !result.has_returned() {
-            for heard in checks.forget(shard) {
-                self.answer(heard.session, heard.attempt, Disposition::Durable);
+            for to_settle in checks.forget(shard) {
+                self.answer(to_settle.session, to_settle.attempt, Disposition::Durable);
             }
             return Ok(result);
         }
@@ -150,26 +150,27 @@ impl Job {
             .is_too_near(shard, from.voter, candidates)
         {
             self.pending_shards.take_back(shard, by);
-            return Err(Answer::AtOnce(Disposition::Stale));
+            return Err(Reply::AtOnce(Disposition::Stale));
         }
         let has_others = |voters: &[VoterId]| candidates.has_plenty(voters);
         let asked = (is_plain, has_others);
-        let (result, follows) = match checks.hear(shard, asked, (from, attempt), result, trust) {
-            Decision::Ask { is_kept } => {
-                self.pending_shards.ask_others(shard, by, from.voter);
-                return Err(match is_kept {
-                    true => Answer::Pending,
-                    false => self.answer(by.session, by.attempt, Disposition::Stale),
-                });
-            }
-            Decision::Repeated => {
-                self.pending_shards.take_back(shard, by);
-                return Err(Answer::AtOnce(Disposition::Stale));
-            }
-            Decision::Counts(result, follows) | Decision::Hung(result, follows) => {
-                (result, follows)
-            }
-        };
+        let (result, follows) =
+            match checks.record_vote(shard, asked, (from, attempt), result, trust) {
+                Decision::Ask { is_kept } => {
+                    self.pending_shards.ask_others(shard, by, from.voter);
+                    return Err(match is_kept {
+                        true => Reply::Pending,
+                        false => self.answer(by.session, by.attempt, Disposition::Stale),
+                    });
+                }
+                Decision::Repeated => {
+                    self.pending_shards.take_back(shard, by);
+                    return Err(Reply::AtOnce(Disposition::Stale));
+                }
+                Decision::Counts(result, follows) | Decision::Hung(result, follows) => {
+                    (result, follows)
+                }
+            };
         self.follow(*follows);
         if self.is_ending {
             return Err(self.answer(by.session, by.attempt, Disposition::Stale));
@@ -177,7 +178,7 @@ impl Job {
         Ok(result)
     }
 
-    /// Does what follows from an answer that was confirmed, beside that it counts itself.
+    /// Applies the side effects of a decided vote.
     fn follow(&mut self, follows: Confirmed) {
         let Confirmed {
             accepted,
@@ -185,8 +186,8 @@ impl Job {
             refuted,
             cleared,
             retracted,
-            heard,
-            unheard,
+            to_settle,
+            to_dismiss,
         } = follows;
         for worker in &refuted {
             self.refused_by(worker);
@@ -194,13 +195,13 @@ impl Job {
         for worker in &cleared {
             self.refusers.remove(worker);
         }
-        for source in heard {
+        for source in to_settle {
             self.answer(source.session, source.attempt, Disposition::Durable);
         }
         for (shard, voter) in retracted {
             self.pending_shards.retract(shard, voter);
         }
-        for source in unheard {
+        for source in to_dismiss {
             self.answer(source.session, source.attempt, Disposition::Stale);
         }
         // Nothing that is done with their answers concerns them.
@@ -232,7 +233,8 @@ impl Job {
         self.checks = Some(checks);
     }
 
-    /// The worker need not keep these results. It is told with the next commit, in one message with what that brings.
+    /// Marks results as stale. The worker is told with the next commit, in the same message as its other
+    /// dispositions.
     pub(crate) fn answer_stale(&mut self, session: SessionId, ranges: Vec<AttemptRange>) {
         let disposition = Disposition::Stale;
         let verdicts = ranges.into_iter().map(|range| Verdict {
@@ -243,21 +245,21 @@ impl Job {
         self.batch.verdicts.extend(verdicts);
     }
 
-    /// Answers another result of an attempt whose result was disposed of, or that is over.
+    /// Disposes of a repeated result for an attempt that is already settled or over.
     pub(crate) fn answer_again(
         &mut self,
         session: SessionId,
         attempt: AttemptId,
         slot: Slot,
-    ) -> Answer {
+    ) -> Reply {
         if self.is_given_up {
-            Answer::AtOnce(Disposition::Stale)
+            Reply::AtOnce(Disposition::Stale)
         } else if self.is_completed(slot.shard) {
             self.answer(session, attempt, Disposition::Duplicate)
         } else if self.is_ending {
             self.answer(session, attempt, Disposition::Stale)
         } else {
-            Answer::AtOnce(Disposition::Stale)
+            Reply::AtOnce(Disposition::Stale)
         }
     }
 
@@ -270,7 +272,7 @@ impl Job {
         session: SessionId,
         attempt: AttemptId,
         disposition: Disposition,
-    ) -> Answer {
+    ) -> Reply {
         let range = AttemptRange::one(attempt);
         if let Some(last) = self.batch.verdicts.last_mut()
             && last.session == session
@@ -285,7 +287,7 @@ impl Job {
                 disposition,
             });
         }
-        Answer::Pending
+        Reply::Pending
     }
 
     /// A shard has failed for good once so many workers say so, or once it was tried as often and there is no other
@@ -316,8 +318,8 @@ impl Job {
         is_doubted || (is_sharded && has_tries)
     }
 
-    /// One more device says that the code does not compile. That may be an old browser, or a stranger who would end the job.
-    /// Either gets no more of it.
+    /// Records another device's compile error, and returns whether to accept it. It may come from an old
+    /// browser or an attacker who wants to end the job; either way that worker gets no more of the job.
     fn believes_compile_error(
         &mut self,
         error: &str,
@@ -349,7 +351,7 @@ impl Job {
             || self.pending_shards.answered() > 0
     }
 
-    /// Believes them after all where the devices that were waited for have left, or refuse the job.
+    /// Accepts the compile error after all if the remaining devices have left or refuse the job.
     pub(crate) fn reconsider_compile_error(&mut self, active: &Active) {
         if self.may_not_compile()
             && !active.is_empty()
@@ -422,8 +424,8 @@ impl Job {
         }
     }
 
-    /// What the compiler says of code of which no shard has returned. The result of a single run is its result,
-    /// whatever it is.
+    /// The compile error in a result, if no shard of the job has returned yet. A single run's result stands
+    /// as it is.
     fn compile_error(&self, result: &ShardResult) -> Option<String> {
         if result.has_returned() || self.reducer.is_none() || self.compiles() {
             return None;
@@ -451,7 +453,7 @@ impl Job {
         self.end(JobEnd::Failed(given_up(shard, cause)));
     }
 
-    /// What a worker does in this batch, since another one did something.
+    /// The worker's contribution entry in this batch; a new one if another worker's came last.
     fn contribution(&mut self, worker: &WorkerId) -> &mut Contribution {
         let all = &mut self.batch.contributions;
         if all.last().is_none_or(|last| last.worker != *worker) {
@@ -485,14 +487,14 @@ impl Job {
     }
 }
 
-/// The contract's words for a shard that was tried often enough.
+/// The contract's error text for a shard that has used up its attempts.
 pub(super) fn given_up(shard: u64, cause: &str) -> String {
     format!(
         "Shard {shard} failed after {MAX_SHARD_ATTEMPTS}/{MAX_SHARD_ATTEMPTS} attempts: {cause}"
     )
 }
 
-/// What a reducer that could not fold a run would otherwise keep from its owner.
+/// Details about the shard's result, appended to a reducer error.
 fn why_it_failed(error: &ReduceError, shard: u64, result: &ShardResult) -> String {
     if result.has_returned() {
         let is_its_fault = matches!(

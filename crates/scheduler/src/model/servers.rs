@@ -1,8 +1,8 @@
-//! Several servers that share their jobs through one store, against a naive reference.
+//! Multi-node model test: nodes that share jobs through one store, against a naive reference.
 //!
-//! Servers die and are declared dead, answers of the store get lost, workers go from one server to another with what
-//! they hold or without, owners pause, resume and cancel at any of them. Each shard has to count once, each result to be
-//! answered, and every job to end.
+//! Nodes crash and are declared dead, store responses are lost, workers move between nodes with or without
+//! their attempts, and owners pause, resume and cancel at any node. Each shard must count once, each result
+//! must get a disposition, and every job must end.
 
 use std::collections::{BTreeMap, VecDeque};
 
@@ -25,7 +25,7 @@ const BEAT_MS: u64 = 500;
 /// For so long shards are kept for a server that has asked for them, in milliseconds.
 const WANTED_MS: u64 = 5_000;
 /// A job has ended after that, in milliseconds.
-const PATIENCE_MS: u64 = 3_600_000;
+const TIME_LIMIT_MS: u64 = 3_600_000;
 
 /// A job as all servers see it.
 #[derive(Debug)]
@@ -146,7 +146,7 @@ impl Cluster {
             self.beat();
         }
         to_submit.into_iter().for_each(|it| self.submit(it));
-        let deadline = self.now.plus(PATIENCE_MS);
+        let deadline = self.now.plus(TIME_LIMIT_MS);
         for (job, row) in &mut self.rows {
             row.is_paused = false;
             for server in &mut self.servers {

@@ -1,8 +1,8 @@
-//! Idle workers take over what waits elsewhere.
+//! Work stealing: idle workers take over attempts that are queued at other workers.
 //!
-//! Near the end of a job, or when a worker joins late, some workers have nothing while others hold
-//! attempts that no slot of theirs will reach soon. Those are taken back and handed out again. The
-//! first worker may have started one in the meantime: whichever result comes first counts.
+//! Near the end of a job, or when a worker joins late, some workers are idle while others hold attempts that
+//! they will not start soon. Those are revoked and reassigned. If the first worker has started one meanwhile,
+//! the first result wins.
 
 use std::cmp::Reverse;
 
@@ -15,15 +15,14 @@ use crate::pending_shards::Holder;
 use crate::session::Session;
 use crate::timers::Timer;
 
-/// Nothing is taken over that would be started within this time, in milliseconds.
-const PATIENCE_MS: u64 = BATCH_TARGET_MS;
+/// Attempts that would start within this time are not stolen, in milliseconds.
+const MIN_STEAL_WAIT_MS: u64 = BATCH_TARGET_MS;
 
 /// Workers that are looked at in one step, on either side.
 const MAX_LOOKED_AT: usize = 8;
 
 impl Scheduler {
-    /// Moves queued work to workers for which there was nothing in this step, and comes back while there
-    /// are both.
+    /// Moves queued work to workers that got nothing in this step, and sets a timer while both exist.
     pub(super) fn balance(&mut self) {
         let queues = &self.queues;
         let is_moving = !queues.idle.is_empty() && !queues.backlog.is_empty();
@@ -37,11 +36,12 @@ impl Scheduler {
             self.timers.cancel(Timer::Balance);
             self.is_balanced = false;
         } else if !self.timers.is_set(Timer::Balance) {
-            self.timers.set(Timer::Balance, self.now.plus(PATIENCE_MS));
+            self.timers
+                .set(Timer::Balance, self.now.plus(MIN_STEAL_WAIT_MS));
         }
     }
 
-    /// Relieves workers, those that have the most in front.
+    /// Steals from the workers with the longest backlog first.
     fn relieve_some(&mut self) {
         let loaded = self
             .loaded_round
@@ -56,7 +56,7 @@ impl Scheduler {
         }
     }
 
-    /// Hands part of what waits at a worker to idle ones; whether there was any for them.
+    /// Moves part of a worker's backlog to idle workers. Returns whether anything moved.
     fn relieve(&mut self, id: SessionId) -> bool {
         let Some(giver) = self.sessions.unnoted(id) else {
             return false;
@@ -69,7 +69,7 @@ impl Scheduler {
             Some(us) => us / 1000,
             None => self.now.since(giver.busy_since),
         };
-        if waits_ms < PATIENCE_MS {
+        if waits_ms < MIN_STEAL_WAIT_MS {
             return false;
         }
         let takers: Vec<&Session> = idle
@@ -107,7 +107,7 @@ impl Scheduler {
             .take(giver.queued() as usize)
             .filter(|(_, leaf, (index, slot))| {
                 slot.running_since().is_none()
-                    && self.now.since(leaf.sent) >= PATIENCE_MS
+                    && self.now.since(leaf.sent) >= MIN_STEAL_WAIT_MS
                     && leaf
                         .segment(*index)
                         .is_some_and(|(job, _)| self.may_any_take(takers, job, slot.shard))

@@ -1,4 +1,4 @@
-//! What is done about jobs and sessions that have changed: they are put in line, persisted, and told of.
+//! Follow-up for changed jobs and sessions: requeue, persist and notify.
 
 use super::Scheduler;
 use super::speculation::expect_stragglers;
@@ -6,11 +6,11 @@ use crate::event::ShardResults;
 use crate::session::Session;
 use crate::timers::Timer;
 
-/// Between two looks at a compile error that is not believed yet, in milliseconds.
+/// Interval for re-examining an unconfirmed compile error, in milliseconds.
 const DOUBT_MS: u64 = 5_000;
 
 impl Scheduler {
-    /// Puts what has changed where it now belongs. Jobs stay noted until they are persisted.
+    /// Requeues changed jobs and sessions. Jobs stay marked until they are persisted.
     pub(super) fn place_changed(&mut self) {
         self.jobs.for_each_changed(|job| {
             job.close_checks();

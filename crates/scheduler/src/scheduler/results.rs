@@ -1,4 +1,4 @@
-//! Results: which of them count, and what each is answered.
+//! Incoming results: acceptance, and the disposition returned for each.
 
 use std::collections::BTreeMap;
 use std::iter::Peekable;
@@ -11,18 +11,19 @@ use super::Scheduler;
 use crate::assignment_batch::{AssignmentBatch, Slot, SlotState, attempt};
 use crate::candidates::Active;
 use crate::checks::ResultSource;
-use crate::job::{Answer, Delivery, Job};
+use crate::job::{Delivery, Job, Reply};
 use crate::outbox::{Outbox, continues};
 use crate::pending_shards::Holder;
 use crate::session::Session;
 use crate::trust::Trust;
 use crate::watched::Watched;
 
-/// Results that take no time on a line, in bytes.
+/// Size below which the transfer time of results is negligible, in bytes.
 const SHORT_BYTES: u64 = 32 * 1024;
 
-/// Where such results answer a whole assignment at once, the time went to waiting, on the way and in a busy server. One part in
-/// so many is put down to the shards, so that assignments grow as fast, and no faster, until they tell more.
+/// If such results complete a whole assignment at once, the time was mostly network and server latency. Only
+/// the elapsed time divided by this is attributed to the shards, which limits how fast assignments grow until
+/// better data arrives.
 const ROUND_TRIP_PARTS: u64 = 4;
 
 impl Scheduler {
@@ -39,7 +40,7 @@ impl Scheduler {
             active: &self.queues.active,
             trust: &mut self.trust,
             outbox: &mut self.outbox,
-            tallies: BTreeMap::new(),
+            stats_by_job: BTreeMap::new(),
             is_round_trip: false,
         };
         for batch in batches {
@@ -66,8 +67,8 @@ struct IncomingResults<'a> {
     active: &'a Active,
     trust: &'a mut Trust,
     outbox: &'a mut Outbox,
-    tallies: BTreeMap<JobId, JobResults>,
-    /// It is short, and answers all that an idle worker was given.
+    stats_by_job: BTreeMap<JobId, JobResults>,
+    /// The message is short, and completes everything that an idle worker was given.
     is_round_trip: bool,
 }
 
@@ -111,14 +112,14 @@ impl IncomingResults<'_> {
     ) {
         let held_before = leaf.held();
         let of_job = self.session.shares.get(&job_id).map_or(0, |it| it.held);
-        let mut tally = JobResults::default();
+        let mut stats = JobResults::default();
         let mut job = self.jobs.change(job_id);
         let mut rows = rows.peekable();
         loop {
             if let Some(job) = job.as_deref_mut().filter(|job| job.is_checked()) {
                 let from = (giver(self.id, self.session), &mut *self.trust);
                 let given = (&mut *leaf, nonce);
-                take_spared(from, job, given, &mut rows, &mut tally);
+                take_spared(from, job, given, &mut rows, &mut stats);
             }
             let Some(row) = rows.next() else {
                 break;
@@ -133,7 +134,7 @@ impl IncomingResults<'_> {
             };
             let answer = match (slot.state, &mut job) {
                 (SlotState::Received, _) => continue,
-                (_, None) => Answer::AtOnce(Disposition::Stale),
+                (_, None) => Reply::AtOnce(Disposition::Stale),
                 (SlotState::Disposed | SlotState::Over, Some(job)) => {
                     job.answer_again(self.id, attempt, slot)
                 }
@@ -141,10 +142,10 @@ impl IncomingResults<'_> {
                     if job.migrated.would_keep(slot.shard, holder, &row.result) =>
                 {
                     job.migrated.keep(slot.shard, row.result);
-                    Answer::Pending
+                    Reply::Pending
                 }
                 (SlotState::Held { .. } | SlotState::Taken | SlotState::Late, Some(job)) => {
-                    tally.add(row.result.duration_us);
+                    stats.add(row.result.duration_us);
                     let delivery = Delivery {
                         from: giver(self.id, self.session),
                         attempt,
@@ -156,8 +157,8 @@ impl IncomingResults<'_> {
                 }
             };
             match answer {
-                Answer::Pending => leaf.set(row.index, SlotState::Received),
-                Answer::AtOnce(disposition) => {
+                Reply::Pending => leaf.set(row.index, SlotState::Received),
+                Reply::AtOnce(disposition) => {
                     leaf.set(row.index, SlotState::answered(disposition));
                     if self.session.is_connected {
                         let range = AttemptRange::one(attempt);
@@ -166,16 +167,16 @@ impl IncomingResults<'_> {
                 }
             }
         }
-        self.note_taken(job_id, held_before - leaf.held(), tally);
+        self.note_taken(job_id, held_before - leaf.held(), stats);
     }
 
-    fn note_taken(&mut self, job: JobId, no_longer_held: u32, tally: JobResults) {
+    fn note_taken(&mut self, job: JobId, no_longer_held: u32, stats: JobResults) {
         if let Some(share) = self.session.shares.get_mut(&job) {
             share.held -= no_longer_held;
         }
-        let sum = self.tallies.entry(job).or_default();
-        sum.rows += tally.rows;
-        sum.run_us = sum.run_us.saturating_add(tally.run_us);
+        let sum = self.stats_by_job.entry(job).or_default();
+        sum.rows += stats.rows;
+        sum.run_us = sum.run_us.saturating_add(stats.run_us);
     }
 
     fn dispose(&mut self, range: AttemptRange, disposition: Disposition) {
@@ -184,7 +185,7 @@ impl IncomingResults<'_> {
         }
     }
 
-    /// The first result of a leaf that an idle worker was sent tells how far away it is.
+    /// Measures latency from the first result of a batch that was sent to an idle worker.
     fn note_latency(&mut self, leaf: &mut AssignmentBatch, batch: &ResultBatch) {
         let Some(row) = batch.rows.first() else {
             return;
@@ -198,18 +199,18 @@ impl IncomingResults<'_> {
         }
     }
 
-    /// Learns how long shards take: by what the worker says, or by what came out in the time since
-    /// the last results, whichever is longer, so that whatever the protocol costs counts too.
+    /// Updates the shard run time from the reported time or the observed throughput, whichever is slower, so
+    /// that protocol overhead counts too.
     fn note_pace(&mut self) {
-        let rows: u64 = self.tallies.values().map(|tally| tally.rows).sum();
+        let rows: u64 = self.stats_by_job.values().map(|stats| stats.rows).sum();
         if rows == 0 {
             return;
         }
         self.session.note_results();
         let wall_us = self.now.since(self.session.busy_since).saturating_mul(1000);
         let by_wall = wall_us.saturating_mul(self.busy_slots.into()) / rows;
-        for (id, tally) in &self.tallies {
-            let Some(by_run) = tally.run_us.checked_div(tally.rows) else {
+        for (id, stats) in &self.stats_by_job {
+            let Some(by_run) = stats.run_us.checked_div(stats.rows) else {
                 continue;
             };
             let sends_items = self.jobs.get(id).is_some_and(|job| job.max_held < u32::MAX);
@@ -218,23 +219,23 @@ impl IncomingResults<'_> {
                 false => by_wall,
             });
             if let Some(job) = self.jobs.change(*id) {
-                job.speed.note(shard_us, tally.rows);
+                job.speed.note(shard_us, stats.rows);
             }
             if let Some(share) = self.session.shares.get_mut(id) {
-                share.speed.note(shard_us, tally.rows);
+                share.speed.note(shard_us, stats.rows);
             }
         }
         self.session.busy_since = self.now;
     }
 }
 
-/// Takes in results that nobody else is to confirm now, as many as come one after another.
+/// Accepts a run of consecutive results that may wait unchecked.
 fn take_spared(
     (from, trust): (ResultSource<'_>, &mut Trust),
     job: &mut Job,
     (leaf, nonce): (&mut AssignmentBatch, Nonce),
     rows: &mut Peekable<impl Iterator<Item = ResultRow>>,
-    tally: &mut JobResults,
+    stats: &mut JobResults,
 ) {
     let next = rows.peek().and_then(|row| leaf.slot(row.index));
     let spared = next
@@ -247,11 +248,11 @@ fn take_spared(
     while let Some(row) = rows.peek()
         && let Some(slot) = leaf.slot(row.index).filter(Slot::is_plain)
         && row.result.has_returned()
-        && spared.has_room_for(slot.shard)
+        && spared.may_stay_unchecked(slot.shard)
         && let Some(row) = rows.next()
     {
         shards += 1;
-        tally.add(row.result.duration_us);
+        stats.add(row.result.duration_us);
         let attempt = attempt(nonce, row.index);
         leaf.set(row.index, SlotState::Received);
         if spared.take(slot.shard, attempt, row.result) {

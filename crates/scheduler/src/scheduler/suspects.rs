@@ -1,8 +1,8 @@
-//! Shards that workers were lost with are tried again alone.
+//! Isolated retries of suspect shards: those that were running when a worker was lost.
 //!
-//! What a shard does to a device is only clear where nothing runs beside it. So it waits for a worker
-//! that holds nothing; while there is none, one is given nothing more until it is free. At most a
-//! quarter of all workers are kept for such shards while there is other work.
+//! A shard's effect on a device is only clear when it runs alone, so it waits for a worker that holds
+//! nothing. If there is none, one worker gets no new work until it is free. While there is other work, at
+//! most a quarter of the workers are reserved for this.
 
 use shared::ids::{JobId, SessionId};
 
@@ -18,7 +18,7 @@ const LOOKS_PART: usize = 8;
 const RESERVED_PART: usize = 4;
 
 impl Scheduler {
-    /// Hands out suspect shards to workers that are free, and sees to it that one becomes free.
+    /// Assigns suspect shards to free workers, and drains a worker if none is free.
     pub(super) fn serve_suspects(&mut self) {
         if self.queues.suspected.is_empty() && self.queues.clearing.is_none() {
             return;
@@ -99,7 +99,7 @@ impl Scheduler {
         let (Some(session), Some(job)) = (self.sessions.get(&id), self.jobs.change(job_id)) else {
             return;
         };
-        if session.room() == 0 || job.is_refused_by(&session.worker) {
+        if session.remaining_credit() == 0 || job.is_refused_by(&session.worker) {
             return;
         }
         let holder = Holder {

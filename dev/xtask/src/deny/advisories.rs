@@ -1,4 +1,5 @@
-//! What the RustSec database says of the crates in `Cargo.lock`, kept in one file and laid out again for cargo-deny.
+//! Snapshot of the RustSec advisories for the crates in `Cargo.lock`, kept in one file and unpacked for
+//! cargo-deny.
 
 use std::collections::BTreeSet;
 use std::fs;
@@ -6,13 +7,13 @@ use std::path::Path;
 
 use anyhow::{Context, Result, ensure};
 
-/// Where they are kept.
+/// The snapshot file.
 pub(super) const FILE: &str = "dev/xtask/advisories.txt";
-/// Where they come from.
+/// The upstream database.
 pub(super) const SOURCE: &str = "https://github.com/rustsec/advisory-db";
-/// In front of the path that an advisory has there.
+/// Precedes each advisory's upstream path.
 const MARK: &str = "\n>>> ";
-/// In front of the crates that the database knows, and that were none of ours.
+/// Precedes the list of crates that have advisories but were not dependencies.
 const OTHERS: &str = "\nLeft out:";
 
 /// The text of [`FILE`], from a clone of the database at `commit`.
@@ -49,20 +50,21 @@ fn head(advisory: &str) -> Option<String> {
     Some(format!("{}\n```\n{title}\n", facts.join("\n")))
 }
 
-/// Writes the advisories of an [`excerpt`] into `folder`, as the database has them.
+/// Unpacks the advisories of an [`excerpt`] into a directory, in the database's layout.
 ///
 /// # Errors
 /// A crate has come into `lock` whose advisories were left out.
 pub(super) fn lay_out(excerpt: &str, lock: &str, folder: &Path) -> Result<()> {
     let mut parts = excerpt.split(MARK);
     let others = parts.next().and_then(|head| head.split_once(OTHERS));
-    let (_, others) = others.with_context(|| format!("{FILE} does not say what is left out"))?;
+    let (_, others) =
+        others.with_context(|| format!("{FILE} does not list the omitted advisories"))?;
     let ours = crates_of(lock);
     let others = others.split_whitespace();
     let lacking: Vec<&str> = others.filter(|name| ours.contains(name)).collect();
     ensure!(
         lacking.is_empty(),
-        "{FILE} lacks what is known of {}: run `cargo xtask deny --keep`",
+        "{FILE} lacks the advisories for {}: run `cargo xtask deny --keep`",
         lacking.join(", ")
     );
     for part in parts {
@@ -74,15 +76,15 @@ pub(super) fn lay_out(excerpt: &str, lock: &str, folder: &Path) -> Result<()> {
     Ok(())
 }
 
-/// The same with a fault that every version of a crate has.
-pub(super) fn with_fault(excerpt: &str, name: &str, id: &str) -> String {
+/// The excerpt plus a fake advisory that affects every version of a crate.
+pub(super) fn with_fake_advisory(excerpt: &str, name: &str, id: &str) -> String {
     format!(
         "{excerpt}{MARK}crates/{name}/{id}.md\n```toml\n[advisory]\nid = \"{id}\"\npackage = \"{name}\"\n\
          date = \"2020-01-01\"\n[versions]\npatched = []\n```\n# Made up, to see that it is found\n"
     )
 }
 
-/// Those that come from a registry: ours may be called like somebody else's.
+/// The registry crates in a lock file. Workspace crates are excluded, as their names may collide.
 fn crates_of(lock: &str) -> BTreeSet<&str> {
     let packages = lock.split("[[package]]\nname = \"").skip(1);
     let packages = packages.filter(|package| package.contains("\nsource = "));

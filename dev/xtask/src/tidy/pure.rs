@@ -1,23 +1,23 @@
-//! The pure rooms: `shared` and `scheduler` name no runtime, clock or random source.
+//! Purity check: `shared` and `scheduler` use no runtime, clock or random source.
 //!
-//! The compiler keeps most of this by their dependencies; this keeps the rest, and says why. Tests
-//! may do as they like: modules declared under `#[cfg(test)]`, in files of their own or at the end of one.
+//! Their dependency lists enforce most of this; this rule covers the rest and gives the reason. Modules under
+//! `#[cfg(test)]` are exempt, whether in their own files or at the end of one.
 
 use super::{File, numbered};
 
 const ROOMS: [&str; 2] = ["shared/src/", "crates/scheduler/src/"];
 
-/// Words that a pure room does not say, each with what it should do instead.
+/// Identifiers banned in pure crates, each with the advice to show.
 const BANNED: [(&str, &str); 9] = [
-    ("tokio", "waiting is the server's"),
-    ("axum", "sockets are the server's"),
-    ("SystemTime", "time is an argument"),
-    ("Instant", "time is an argument"),
-    ("getrandom", "randomness is an argument"),
-    ("rand::", "randomness is an argument"),
-    ("std::fs", "files are the server's"),
-    ("std::net", "sockets are the server's"),
-    ("std::thread", "threads are the server's"),
+    ("tokio", "async code belongs in the server"),
+    ("axum", "sockets belong in the server"),
+    ("SystemTime", "pass the time as an argument"),
+    ("Instant", "pass the time as an argument"),
+    ("getrandom", "pass randomness as an argument"),
+    ("rand::", "pass randomness as an argument"),
+    ("std::fs", "file access belongs in the server"),
+    ("std::net", "sockets belong in the server"),
+    ("std::thread", "threads belong in the server"),
 ];
 
 const TESTS_ONLY: &str = "#[cfg(test)]";
@@ -33,7 +33,7 @@ pub(super) fn check(files: &[File]) -> Vec<String> {
             for (word, instead) in BANNED {
                 if names(code, word) {
                     faults.push(format!(
-                        "{}:{line}: {word} in a pure room: {instead}",
+                        "{}:{line}: {word} in a pure crate: {instead}",
                         file.path
                     ));
                 }
@@ -105,7 +105,9 @@ mod tests {
         )]);
         assert_eq!(
             faults,
-            ["crates/scheduler/src/lib.rs:1: Instant in a pure room: time is an argument"]
+            [
+                "crates/scheduler/src/lib.rs:1: Instant in a pure crate: pass the time as an argument"
+            ]
         );
     }
 
@@ -123,7 +125,9 @@ mod tests {
         ]);
         assert_eq!(
             faults,
-            ["shared/src/model_of_time.rs:1: std::thread in a pure room: threads are the server's"]
+            [
+                "shared/src/model_of_time.rs:1: std::thread in a pure crate: threads belong in the server"
+            ]
         );
     }
 
