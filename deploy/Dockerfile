@@ -2,7 +2,7 @@
 #
 #     docker build --file deploy/Dockerfile --tag cluster-server .
 #
-# The state is in /data. deploy/compose.yaml runs it behind a Caddy that gets certificates by itself.
+# The state is in /data. deploy/compose.yaml runs it behind Caddy, with automatic TLS certificates.
 # This file was linted; it was never built or run by its authors, who had no Docker daemon.
 
 FROM rust:1.95-slim-bookworm AS build

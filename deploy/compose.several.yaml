@@ -1,14 +1,14 @@
-# Three servers that share a PostgreSQL database, behind a Caddy that gets certificates by itself:
+# Three nodes that share a PostgreSQL database, behind Caddy, with automatic TLS certificates:
 #
 #     docker build --file deploy/Dockerfile --tag cluster-server .
 #     docker run --rm cluster-server gen-secrets > deploy/secrets.env
 #     DOMAIN=example.org DATABASE_PASSWORD=… docker compose --file deploy/compose.several.yaml up --detach
 #
-# To replace one of them while the others go on:
+# To replace one node while the others keep running:
 #
 #     docker compose --file deploy/compose.several.yaml exec server-1 cluster-server drain
 #
-# It ends, and Docker starts it again. On machines of their own: docs/SCALING.md. Docker has never run this file: its
+# It exits, and Docker restarts it. For separate machines, see docs/SCALING.md. Docker has never run this file: its
 # authors had no Docker daemon.
 
 name: cluster-several
@@ -21,14 +21,14 @@ x-server: &server
   env_file: secrets.env
   environment:
     DATABASE_URL: postgres://cluster:${DATABASE_PASSWORD:?set DATABASE_PASSWORD to letters and digits of your choice}@database/cluster
-    # Caddy is the only way in: the servers have no port of their own outside.
+    # Caddy is the only entry point: the nodes publish no ports.
     TRUST_PROXY: "1"
   read_only: true
   cap_drop: [ALL]
   security_opt: ["no-new-privileges:true"]
   ulimits:
     nofile: 262144
-  # As long as SHUTDOWN_GRACE_SEC may be, and what follows. By default it ends within seconds.
+  # Covers the largest SHUTDOWN_GRACE_SEC plus cleanup. By default the server stops within seconds.
   stop_grace_period: 6m
 
 services:

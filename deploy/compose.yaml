@@ -1,12 +1,12 @@
-# The server behind a Caddy that gets certificates by itself:
+# The server behind Caddy, with automatic TLS certificates:
 #
 #     DOMAIN=example.org docker compose --file deploy/compose.yaml up --build --detach
 #
-# The client key is made at the first start, and is in the volume `data`:
+# The client key is generated on first start and stored in the volume `data`:
 #
 #     docker compose --file deploy/compose.yaml cp server:/data/secrets.env - | tar -xO
 #
-# A test runs what stands here with the real programs and file systems that may not be written, but without Docker.
+# A test runs this configuration with the real programs and read-only file systems, but without Docker.
 
 name: cluster
 
@@ -17,7 +17,7 @@ services:
       dockerfile: deploy/Dockerfile
     restart: unless-stopped
     environment:
-      # Caddy is the only way in: the server has no port of its own outside.
+      # Caddy is the only entry point: the server publishes no port.
       TRUST_PROXY: "1"
     volumes:
       - data:/data
@@ -26,7 +26,7 @@ services:
     security_opt: ["no-new-privileges:true"]
     ulimits:
       nofile: 262144
-    # As long as SHUTDOWN_GRACE_SEC may be, and what follows. By default it ends within seconds.
+    # Covers the largest SHUTDOWN_GRACE_SEC plus cleanup. By default the server stops within seconds.
     stop_grace_period: 6m
 
   caddy:
@@ -34,7 +34,7 @@ services:
     restart: unless-stopped
     depends_on: [server]
     ports: ["80:80", "443:443", "443:443/udp"]
-    # No file of its own: Docker can write none into a service that is read-only.
+    # No Caddyfile: Docker cannot write one into a read-only service.
     command:
       - caddy
       - reverse-proxy

@@ -1,10 +1,10 @@
 #!/usr/bin/env bash
-# Puts the cluster on this machine, under a domain that may serve other things already:
+# Installs the cluster on this machine, under a domain that may already serve other sites:
 #
 #     sudo deploy/setup_vps.sh --domain example.org
 #
-# Finds or builds cluster-server, which does all the rest: `--help` tells what. A machine that is too small to
-# build on takes a binary from elsewhere: `--binary FILE`.
+# Finds or builds cluster-server, which does the rest (see `--help`). On a machine that is too small to
+# build on, pass a prebuilt binary with `--binary FILE`.
 set -euo pipefail
 
 root=$(dirname "$(dirname "$(readlink -f "$0")")")
@@ -48,17 +48,17 @@ in_clone() {
 
 build() {
     command -v cc >/dev/null || fail \
-        "A C compiler is missing, with which cluster-server is built: sudo apt-get install build-essential" \
-        "Or build elsewhere, and give the result as --binary FILE."
+        "A C compiler is missing, and is needed to build cluster-server: sudo apt-get install build-essential" \
+        "Or build elsewhere, and pass the result as --binary FILE."
     in_clone 'command -v cargo' >/dev/null || fail \
-        "Rust is missing, with which cluster-server is built: install it as $(stat -c %U "$root"), see https://rustup.rs" \
-        "Or build elsewhere, and give the result as --binary FILE."
-    echo "Building cluster-server first; that takes some minutes." >&2
+        "Rust is missing, and is needed to build cluster-server: install it as $(stat -c %U "$root"), see https://rustup.rs" \
+        "Or build elsewhere, and pass the result as --binary FILE."
+    echo "Building cluster-server first; this takes a few minutes." >&2
     in_clone 'exec cargo xtask build' >&2
 }
 
 if [ -n "$given" ]; then
-    server=$(readlink -f "$given") && [ -f "$server" ] || fail "--binary $given is no file."
+    server=$(readlink -f "$given") && [ -f "$server" ] || fail "--binary $given is not a file."
     chmod +x "$server"
 elif [ -x "$built" ] && { [ -z "$needs_build" ] || [ ! "$root/crates/installer/Cargo.toml" -nt "$built" ]; }; then
     # A binary from before the installer moved to crates/ would not recognise this clone, and would install itself.
@@ -66,7 +66,7 @@ elif [ -x "$built" ] && { [ -z "$needs_build" ] || [ ! "$root/crates/installer/C
 elif [ -z "$needs_build" ] && [ -x "$app_dir/current/cluster-server" ]; then
     server=$app_dir/current/cluster-server
 elif [ -n "$wants_help" ]; then
-    echo "cluster-server lists its flags, but is not built yet. docs/OPERATIONS.md tells what it does and needs;"
+    echo "The flags are listed by cluster-server, which is not built yet. docs/OPERATIONS.md describes the installer;"
     echo "sudo deploy/setup_vps.sh --domain NAME builds it first, and asks before it changes anything."
     exit
 else

@@ -69,10 +69,7 @@ fn run(command: Command) -> anyhow::Result<()> {
         }
         Command::Deploy(typed) => {
             let is_well = installer::run(&typed)?;
-            anyhow::ensure!(
-                is_well,
-                "not everything went well; the report above says what and why"
-            );
+            anyhow::ensure!(is_well, "some steps failed; see the report above");
             Ok(())
         }
         Command::Backup { given, file, force } => {
@@ -106,7 +103,7 @@ fn needed_url(given: &Given) -> anyhow::Result<String> {
 fn own_data_dir(given: &Given) -> anyhow::Result<PathBuf> {
     anyhow::ensure!(
         database_url(given).is_none(),
-        "DATABASE_URL is set: copy that database with pg_dump, or write it to a file with `cluster-server migrate --back FILE`, and DATA_DIR like any folder"
+        "DATABASE_URL is set: back up that database with pg_dump, or export it with `cluster-server migrate --back FILE`, and copy DATA_DIR like any directory"
     );
     Ok(data_dir(given))
 }
@@ -121,7 +118,7 @@ fn print(text: &str) -> anyhow::Result<()> {
 async fn serve(config: Config, mistyped: &[Mistyped]) -> anyhow::Result<()> {
     logging::start(&config.log);
     for Mistyped { path, name, meant } in mistyped {
-        tracing::warn!("{path} sets {name}, which is no setting; {meant} is probably meant");
+        tracing::warn!("{path} sets the unknown setting {name}; {meant} is probably meant");
     }
     server::raise_file_limit();
     // A limit on the size of files is a write that fails, not our end.
@@ -138,14 +135,12 @@ async fn serve(config: Config, mistyped: &[Mistyped]) -> anyhow::Result<()> {
     tokio::spawn(stop_at_signal(stop.clone())?);
     let mut ended = server.run(stop.clone()).await?;
     while ended == Ended::Lost && !stop.is_cancelled() {
-        tracing::warn!(
-            "the database has gone on without this server, or has lost its last commits; it begins anew"
-        );
+        tracing::warn!("this node timed out, or the database lost its last commits; restarting");
         ended = match start(&config, &secrets.secrets).await {
             Ok(server) => server.run(stop.clone()).await?,
             // The database may still be away.
             Err(error) => {
-                tracing::warn!("it cannot begin yet: {error:#}");
+                tracing::warn!("cannot restart yet: {error:#}");
                 tokio::time::sleep(PAUSE).await;
                 Ended::Lost
             }
@@ -183,7 +178,7 @@ fn stop_at_signal(
         stop.cancel();
         next().await;
         // What was answered is stored; workers keep the rest.
-        tracing::warn!("ending at once, without waiting for requests");
+        tracing::warn!("exiting immediately, without waiting for requests");
         std::process::exit(0);
     })
 }

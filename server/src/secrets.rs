@@ -40,8 +40,8 @@ pub enum SecretsError {
     },
     /// The file lacks a secret.
     #[error(
-        "{path} has no {name} of {MIN_SECRET_BYTES} bytes or more; add it, or remove the file to \
-         have all secrets made anew"
+        "{path} has no {name} of {MIN_SECRET_BYTES} bytes or more; add it, or remove the file to regenerate all \
+         secrets"
     )]
     Missing {
         /// Which file.
@@ -50,7 +50,7 @@ pub enum SecretsError {
         name: &'static str,
     },
     /// The keys in the file are none, or do not match.
-    #[error("in {path}: {cause}, or remove the file to have all secrets made anew")]
+    #[error("in {path}: {cause}, or remove the file to regenerate all secrets")]
     Key {
         /// Which file.
         path: PathBuf,
@@ -138,7 +138,7 @@ fn kept(path: &Path) -> Result<Option<Secrets>, SecretsError> {
     match std::fs::read_to_string(path) {
         Ok(text) => parse(&text, path).map(Some),
         Err(error) if error.kind() != ErrorKind::NotFound => Err(failed(error)),
-        Err(_) if path.is_symlink() => Err(failed(Error::other("it links to nothing"))),
+        Err(_) if path.is_symlink() => Err(failed(Error::other("it is a dangling symlink"))),
         Err(_) => Ok(None),
     }
 }

@@ -68,7 +68,7 @@ pub enum StartError {
     SigningKey(#[from] SigningKeyError),
     /// The one before it is none.
     #[error(
-        "JOB_SIGNING_PRIVATE_KEY_B64_PREVIOUS and JOB_SIGNING_PUBLIC_KEY_B64_PREVIOUS are no pair of keys; give them what the two settings without _PREVIOUS had before, or remove both"
+        "JOB_SIGNING_PRIVATE_KEY_B64_PREVIOUS and JOB_SIGNING_PUBLIC_KEY_B64_PREVIOUS are not a key pair; set them to the former values of the two settings without _PREVIOUS, or remove both"
     )]
     PreviousKey,
     /// No database.
@@ -79,12 +79,12 @@ pub enum StartError {
     Postgres(#[from] postgres::OpenError),
     /// What is in the database cannot be read.
     #[error(
-        "the database cannot be read: {0}; restore a backup, or set DATA_DIR to another folder"
+        "the database cannot be read: {0}; restore a backup, or set DATA_DIR to another directory"
     )]
     Read(#[from] StoreError),
     /// The other servers of the database were told something else.
     #[error(
-        "{0} differs from that of the other servers that share the database. Give all of them the same value, or a database each; to replace a secret, follow docs/SCALING.md step by step"
+        "{0} differs from that of the other nodes that share the database. Give all nodes the same value, or a database each; to rotate a secret, follow docs/SCALING.md"
     )]
     Disagrees(String),
     /// The listener has no address.
@@ -411,7 +411,7 @@ impl Server {
             () = stop.cancelled() => {}
             () = lost.cancelled() => {}
             _ = &mut served => anyhow::bail!("the accept loop has ended; see the log"),
-            _ = &mut dispatch_task => anyhow::bail!("the dispatching task has ended; see the log"),
+            _ = &mut dispatch_task => anyhow::bail!("the dispatcher task has ended; see the log"),
             () = left => {}
         }
         tracing::info!("stopping");

@@ -84,10 +84,13 @@ impl fmt::Display for BuildError {
         match self {
             Self::NoTarget => write!(
                 f,
-                "the pages need the Rust target {WASM_TARGET}, which is missing: `rustup target add {WASM_TARGET}`"
+                "the Rust target {WASM_TARGET} is required to build the pages; run `rustup target add {WASM_TARGET}`"
             ),
             Self::Start(program, error) => write!(f, "cannot start {program}: {error}"),
-            Self::Folder(error) => write!(f, "cannot write what the pages are made of: {error}"),
+            Self::Folder(error) => write!(
+                f,
+                "cannot write the list of the pages' source files: {error}"
+            ),
             Self::Step(step, status) => write!(f, "{step} failed ({status})"),
         }
     }
@@ -130,11 +133,7 @@ pub fn build(order: &BuildRequest<'_>) -> Result<(), BuildError> {
         .arg(order.target)
         // Nobody looks into it with a debugger, and everybody waits for it.
         .env("CARGO_PROFILE_DEV_DEBUG", "0");
-    run(
-        "compiling the builder of the pages",
-        order.root,
-        &mut compile,
-    )?;
+    run("compiling the page builder", order.root, &mut compile)?;
     // Not by `cargo run`, which would keep the outer cargo's jobs from the compilers of the pages.
     let folder = order.target.join(host).join("debug");
     let mut build = Command::new(folder.join(BUILDER));

@@ -18,7 +18,7 @@ pub(crate) fn ensure(options: &Options, changes: &mut Changes) -> Result<Option<
     let has_group = entry("group", group).is_some();
     if !has_group && group != user {
         let add = Run::new("groupadd").args(["--system", group]);
-        changes.run(&format!("made the group {group}"), &add)?;
+        changes.run(&format!("created the group {group}"), &add)?;
         let remove = Run::new("groupdel").arg(group);
         changes.on_undo(format!("cannot remove the group {group}"), remove);
     }
@@ -38,7 +38,7 @@ pub(crate) fn ensure(options: &Options, changes: &mut Changes) -> Result<Option<
             // It goes with the user, too.
             add.arg("--user-group")
         };
-        changes.run(&format!("made the user {user}"), &add.arg(user))?;
+        changes.run(&format!("created the user {user}"), &add.arg(user))?;
         let remove = Run::new("userdel").arg(user);
         changes.on_undo(format!("cannot remove the user {user}"), remove);
     }

@@ -144,7 +144,7 @@ impl Changes {
         }
         if !self.is_dry {
             lead(path, target)
-                .with_context(|| format!("cannot make the link {}", path.display()))?;
+                .with_context(|| format!("cannot create the symlink {}", path.display()))?;
             self.ways_back.push(WayBack::Link(path.into(), before));
         }
         let (path, target) = (path.display(), target.display());
@@ -209,7 +209,7 @@ impl Changes {
     /// # Errors
     /// If it cannot be made.
     pub fn make_folder(&mut self, path: &Path, mode: u32) -> Result<bool> {
-        let what = format!("made {}", path.display());
+        let what = format!("created {}", path.display());
         if path.is_dir() || self.is_dry && self.made.contains(&what) {
             return Ok(false);
         }
@@ -217,7 +217,7 @@ impl Changes {
             self.make_folder(parent, 0o755)?;
         }
         if !self.is_dry {
-            let failed = || format!("cannot make the folder {}", path.display());
+            let failed = || format!("cannot create the directory {}", path.display());
             fs::create_dir(path).with_context(failed)?;
             self.ways_back.push(WayBack::Folder(path.into()));
             fs::set_permissions(path, Permissions::from_mode(mode)).with_context(failed)?;
@@ -345,7 +345,7 @@ impl WayBack {
                 given: Some(given),
                 ..
             } if fs::read(path).is_ok_and(|found| found != *given) => bail!(
-                "{} was changed by somebody else meanwhile and stays as it is",
+                "{} was modified by another process, so it was not restored",
                 path.display()
             ),
             Self::File {
@@ -362,15 +362,16 @@ impl WayBack {
                 ..
             } => before
                 .put_back(path)
-                .with_context(|| format!("cannot put {} back as it was", path.display())),
-            Self::Link(path, Some(target)) => lead(path, target)
-                .with_context(|| format!("cannot put {} back as it was", path.display())),
+                .with_context(|| format!("cannot restore {}", path.display())),
+            Self::Link(path, Some(target)) => {
+                lead(path, target).with_context(|| format!("cannot restore {}", path.display()))
+            }
             Self::Link(path, None) => {
                 fs::remove_file(path).with_context(|| format!("cannot remove {}", path.display()))
             }
             Self::Exchange(one, other) => exchange(one, other),
             Self::Owner(path, (user, group)) => chown(path, Some(*user), Some(*group))
-                .with_context(|| format!("cannot give {} back", path.display())),
+                .with_context(|| format!("cannot restore the owner of {}", path.display())),
             Self::Folder(path) => fs::remove_dir_all(path)
                 .with_context(|| format!("cannot remove {}", path.display())),
             Self::Command(what, command) => {
@@ -388,7 +389,7 @@ impl Before {
             let metadata = fs::metadata(path)?;
             if !metadata.is_file() {
                 // A masked unit leads to /dev/null, which the whole machine needs.
-                return Err(io::Error::other("it is no regular file"));
+                return Err(io::Error::other("not a regular file"));
             }
             Ok(Self {
                 content: fs::read(path)?,
@@ -570,7 +571,7 @@ mod tests {
         fs::write(path("theirs"), "ours, and a certificate").unwrap();
         let left = changes.undo();
         assert_eq!(left.len(), 1);
-        assert!(left[0].contains("somebody else"), "{left:?}");
+        assert!(left[0].contains("another process"), "{left:?}");
         assert_eq!(
             fs::read_to_string(path("theirs")).unwrap(),
             "ours, and a certificate"
@@ -651,7 +652,7 @@ mod tests {
         for path in [link.as_path(), folder.path()] {
             let error = changes.write(path, b"text", 0o644).unwrap_err();
             assert!(
-                format!("{error:#}").contains("no regular file"),
+                format!("{error:#}").contains("not a regular file"),
                 "{error:#}"
             );
         }

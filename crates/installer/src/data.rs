@@ -43,7 +43,7 @@ impl Data<'_> {
         self.server("backup")
             .arg("--force")
             .output()
-            .context("the jobs cannot be saved before the update; nothing was changed")?;
+            .context("cannot back up the database before the update; nothing was changed")?;
         Ok(())
     }
 
@@ -78,7 +78,10 @@ impl Data<'_> {
     /// are in place then. The service has to be started after it.
     pub(crate) fn restore_on_undo(&self, database: &Path, since: Moment, changes: &mut Changes) {
         let service = Service(&self.options.service);
-        let left = format!("the newer jobs are not back, but in {}", database.display());
+        let left = format!(
+            "the newer database was not restored; it is in {}",
+            database.display()
+        );
         changes.on_undo_since(since, left.clone(), service.stopping());
         changes.on_undo_since(since, left, self.command("restore", database));
     }

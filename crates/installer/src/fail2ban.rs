@@ -45,14 +45,14 @@ pub(crate) fn install(options: &Options, changes: &mut Changes, report: &mut Rep
         Some(true) => {}
     }
     packages::ensure("fail2ban-client", &["fail2ban", "python3-systemd"], changes)?;
-    changes.on_undo("fail2ban was not told".into(), reload());
+    changes.on_undo("fail2ban was not reloaded".into(), reload());
     let [filter, jail] = files(options);
     let mut is_new = changes.write(&filter, FILTER.as_bytes(), 0o644)?;
     if !Path::new(SSH_LOG).exists() {
         is_new |= changes.write(Path::new(SSH_JAIL_FILE), SSH_JAIL.as_bytes(), 0o644)?;
     }
     if changes.write(&jail, jail_text(options).as_bytes(), 0o644)? || is_new {
-        changes.run("had fail2ban read its jails again", &reload())?;
+        changes.run("reloaded fail2ban", &reload())?;
     }
     if !changes.is_dry() {
         wait_for(&options.service)?;
@@ -60,7 +60,7 @@ pub(crate) fn install(options: &Options, changes: &mut Changes, report: &mut Rep
     report.done(
         "fail2ban",
         format!(
-            "the jail {} shuts out who tries client keys",
+            "the jail {} bans addresses that guess client keys",
             options.service
         ),
     );
@@ -73,14 +73,14 @@ pub(crate) fn uninstall(options: &Options, changes: &mut Changes) -> Result<()> 
     if !jail.exists() {
         return Ok(());
     }
-    changes.on_undo("fail2ban was not told".into(), reload());
+    changes.on_undo("fail2ban was not reloaded".into(), reload());
     changes.remove(&jail)?;
     changes.remove(&filter)?;
     let jail = &options.service;
     if !client("status", jail).succeeds() {
         return Ok(());
     }
-    changes.run(&format!("ended the jail {jail}"), &client("stop", jail))
+    changes.run(&format!("removed the jail {jail}"), &client("stop", jail))
 }
 
 /// Waits until a jail is at work. systemd does not wait for fail2ban, which ends if it finds fault with any jail.
@@ -91,9 +91,7 @@ fn wait_for(jail: &str) -> Result<()> {
         match status.output() {
             Err(_) if start.elapsed() < PATIENCE => thread::sleep(LOOK_INTERVAL),
             said => {
-                said.context(
-                    "fail2ban has no such jail at work; `journalctl -u fail2ban` says why",
-                )?;
+                said.context("the fail2ban jail is not active; see `journalctl -u fail2ban`")?;
                 return Ok(());
             }
         }

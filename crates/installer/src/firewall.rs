@@ -36,8 +36,8 @@ pub(crate) fn install(options: &Options, changes: &mut Changes, report: &mut Rep
     if ports.is_empty() {
         report.note(
             "firewall",
-            "ufw stays off: nobody is seen to listen for SSH, so it could shut you out. Allow the port by which you \
-             come in (`ufw allow PORT/tcp`), then `ufw enable`",
+            "ufw stays off: no SSH listener was found, so enabling it could lock you out. Allow your SSH port (`ufw \
+             allow PORT/tcp`), then run `ufw enable`",
         );
         return Ok(());
     }
@@ -50,7 +50,7 @@ pub(crate) fn install(options: &Options, changes: &mut Changes, report: &mut Rep
     if let Some(rule) = rules.lines().find(shuts_out) {
         report.note(
             "firewall",
-            format!("ufw stays off: its rule `{rule}` would shut you out. Delete that, then run this again"),
+            format!("ufw stays off: its rule `{rule}` would lock you out. Delete the rule, then run this again"),
         );
         return Ok(());
     }
@@ -73,7 +73,7 @@ fn switch_on(options: &Options, changes: &mut Changes, report: &mut Report) -> R
     changes.run("switched ufw on", &ufw(&["--force", "enable"]))?;
     report.done(
         "firewall",
-        "ufw is on; SSH and the ports 80 and 443 have rules, all else is shut",
+        "ufw is on; SSH and ports 80 and 443 have rules, all other ports are closed",
     );
     Ok(())
 }
@@ -93,8 +93,7 @@ fn name_what_is_shut(rules: &str, ssh: &BTreeSet<u16>, report: &mut Report) {
         report.note(
             "firewall",
             format!(
-                "programs of this machine listen on {}, too, which nobody reaches now: `ufw allow PORT` opens what is \
-                 needed",
+                "other programs listen on {}, which ufw now blocks: open the ports you need with `ufw allow PORT`",
                 shut.join(", ")
             ),
         );
@@ -176,7 +175,7 @@ pub(crate) fn uninstall(options: &Options, changes: &mut Changes) -> Result<()> 
             .and_then(|line| line.split_once(&ours));
         let Some((rule, _)) = rule else { continue };
         let words: Vec<&str> = rule.split(' ').collect();
-        changes.on_undo(format!("`{rule}` is gone from ufw"), ufw(&words));
+        changes.on_undo(format!("removed `{rule}` from ufw"), ufw(&words));
         changes.run(
             &format!("removed `{rule}` from ufw"),
             &ufw(&[&["delete"], &*words].concat()),

@@ -50,12 +50,12 @@ fn check(site: &Site, env: &EnvFile) -> Result<String> {
     let (key, _) = env.client_key().context("there is no client key")?;
     let bearer = format!("Bearer {key}");
     let ready = site.get("/readyz", &[])?;
-    json_of(&ready, "the server does not take work")?;
+    json_of(&ready, "the server is not ready")?;
     check_signing_key(site, env)?;
     let accepted = site.get("/api/auth/check", &[("authorization", &bearer)])?;
     json_of(
         &accepted,
-        "the client key is not accepted; does the web server pass the Authorization header on?",
+        "the client key was rejected; check that the web server forwards the Authorization header",
     )?;
     let assets = check_pages(site)?;
     check_address(site, &bearer)?;
@@ -64,17 +64,17 @@ fn check(site: &Site, env: &EnvFile) -> Result<String> {
     let apart = apart.context("events do not arrive")?;
     ensure!(
         apart >= EVENTS_APART,
-        "events are held back: switch the buffering of answers off in the web server"
+        "events are delayed: disable response buffering in the web server"
     );
     Ok(format!(
-        "key, {assets} files of the pages, WebSocket and events are well at {}",
+        "client key, {assets} page assets, WebSocket and events work at {}",
         site.url()
     ))
 }
 
 fn check_signing_key(site: &Site, env: &EnvFile) -> Result<()> {
     let config = site.get("/api/public-config", &[])?;
-    let config = json_of(&config, "the server does not say how it signs")?;
+    let config = json_of(&config, "cannot read the server's public signing key")?;
     ensure!(
         config["jobSigningPublicKeySpkiB64"].as_str() == env.get(PUBLIC_KEY),
         "another cluster server answers at {}: its signing key is not the one in .env",
@@ -91,18 +91,18 @@ fn check_pages(site: &Site) -> Result<usize> {
             && page
                 .text()
                 .contains(&format!("<base href=\"{}/\"", site.base_path())),
-        "{}/worker is not the worker's page but {}",
+        "{}/worker is not the worker page: got {}",
         site.url(),
         shown(&page)
     );
     let text = page.text();
     let names = quoted_assets(&text);
-    ensure!(!names.is_empty(), "the worker's page names no files");
+    ensure!(!names.is_empty(), "the worker page references no assets");
     for name in &names {
         let asset = site.get(&format!("/{name}"), &[])?;
         ensure!(
             asset.status == 200,
-            "{}/{name}, which the worker's page needs, is answered with {}",
+            "cannot load the worker page asset {}/{name}: got {}",
             site.url(),
             shown(&asset)
         );
@@ -124,22 +124,22 @@ fn quoted_assets(page: &str) -> Vec<&str> {
 fn check_address(site: &Site, bearer: &str) -> Result<()> {
     let headers = [("authorization", bearer), ("x-forwarded-for", FORGED)];
     let seen = site.get("/api/connection", &headers)?;
-    let seen = json_of(&seen, "the server does not say how it is reached")?;
+    let seen = json_of(&seen, "cannot read the server's connection report")?;
     if site.is_direct() {
         return Ok(());
     }
     ensure!(
         seen["client"] != FORGED,
-        "callers can claim any address: let the web server set X-Forwarded-For, or append to it, and keep TRUST_PROXY=1 for one proxy"
+        "clients can spoof their address: make the web server set or append to X-Forwarded-For, and keep TRUST_PROXY=1 for one proxy"
     );
     ensure!(
         seen["isPeerTrusted"] == true && !seen["forwarded"]["x-forwarded-for"].is_null(),
-        "the server does not learn its callers' addresses: the web server must set X-Forwarded-For, and TRUST_PROXY must be 1"
+        "the server does not see client addresses: the web server must set X-Forwarded-For, and TRUST_PROXY must be 1"
     );
     let url = seen["url"].as_str().unwrap_or_default();
     ensure!(
         url == site.url(),
-        "invites would lead to {url} instead of {}: let the web server pass on Host and X-Forwarded-Proto",
+        "invites would lead to {url} instead of {}: make the web server forward Host and X-Forwarded-Proto",
         site.url()
     );
     Ok(())
@@ -167,9 +167,7 @@ fn shown(answer: &Reply) -> String {
         .filter(|c| !c.is_control())
         .take(100)
         .collect();
-    let program = answer
-        .header("server")
-        .unwrap_or("a program without a name");
+    let program = answer.header("server").unwrap_or("an unidentified program");
     format!("status {} of {program}: {start}", answer.status.as_u16())
 }
 

@@ -89,15 +89,16 @@ impl<'r> Installation<'r> {
             match data.start() {
                 Ok(None) => self
                     .report
-                    .note(TAKEN_BACK, "the version before runs again"),
-                Ok(Some(said)) => self
-                    .report
-                    .note(TAKEN_BACK, format!("the version before runs again. {said}")),
+                    .note(TAKEN_BACK, "the previous version is running again"),
+                Ok(Some(said)) => self.report.note(
+                    TAKEN_BACK,
+                    format!("the previous version is running again. {said}"),
+                ),
                 Err(error) => left.push(format!("{error:#}")),
             }
         } else if left.is_empty() {
             self.report
-                .note(TAKEN_BACK, "the machine is as it was before this run");
+                .note(TAKEN_BACK, "all changes of this run were rolled back");
         }
         self.report.close(&[], left);
     }
@@ -142,7 +143,7 @@ impl<'r> Installation<'r> {
         let options = self.options;
         ensure!(
             !options.domain.is_empty() || options.proxy_mode == proxy::Mode::None,
-            "--domain is missing: the name under which this machine is reached, such as --domain example.org"
+            "--domain is missing: give this machine's public host name, such as --domain example.org"
         );
         service::check_systemd()?;
         if let Some(earlier) = self.earlier {
@@ -160,7 +161,7 @@ impl<'r> Installation<'r> {
         if !service.is_active() {
             TcpListener::bind(address).with_context(|| {
                 format!(
-                    "{address} cannot be listened on: choose a free port with --app-port{}",
+                    "cannot listen on {address}: choose a free port with --app-port{}",
                     proxy::who_listens(options.port)
                 )
             })?;
@@ -181,7 +182,7 @@ impl<'r> Installation<'r> {
         let found = proxy::find(&self.wanted())?;
         if let Some(found) = &found {
             self.report
-                .done("web server", format!("{} is in front", found.name));
+                .done("web server", format!("found {}", found.name));
         }
         Ok(found)
     }
@@ -268,11 +269,11 @@ impl<'r> Installation<'r> {
         self.report.done(
             "settings",
             match key {
-                KeyChange::Made => "made all secrets".into(),
+                KeyChange::Made => "generated all secrets".into(),
                 KeyChange::Kept => "kept all secrets".into(),
                 KeyChange::Rotated(until) => {
                     format!(
-                        "made a new client key; the old one is good for {} hours, until {until}",
+                        "generated a new client key; the old one stays valid for {} hours, until {until}",
                         GRACE_MS / 3_600_000
                     )
                 }
@@ -305,8 +306,10 @@ impl<'r> Installation<'r> {
             .write(&service.unit(), unit.as_bytes(), 0o644)?;
         let program = release::server(&self.options.app_dir);
         if self.changes.kept().is_empty() && service.is_active() && service.runs(&program) {
-            self.report
-                .done("service", format!("{} runs as it is", service.0));
+            self.report.done(
+                "service",
+                format!("{} is running and needs no restart", service.0),
+            );
             return Ok(());
         }
         self.is_restarted = owner.is_some();

@@ -89,7 +89,7 @@ fn keep(report: &Report, options: &Options) {
     }
     let status = options.app_dir.join(STATUS);
     if let Err(error) = Changes::new().write(&status, text.as_bytes(), 0o644) {
-        complain(&format!("this report is not kept: {error:#}\n"));
+        complain(&format!("cannot save this report: {error:#}\n"));
     }
 }
 
@@ -130,7 +130,7 @@ fn carry_out(
                 left.push(format!("{error:#}"));
             }
             if left.is_empty() && !order.dry_run {
-                report.note(TAKEN_BACK, "the machine is as it was before this run");
+                report.note(TAKEN_BACK, "all changes of this run were rolled back");
             }
             report.close(&[], left);
         }
@@ -165,11 +165,11 @@ fn is_agreed(typed: &Typed, options: &Options, earlier: Option<&Options>) -> boo
 fn lock() -> Result<File> {
     ensure!(
         rustix::process::geteuid().is_root(),
-        "only root can set up a service: run this with sudo, or look at what it would do with --dry-run"
+        "only root can set up a service: run this with sudo, or preview the changes with --dry-run"
     );
     let file = File::create(LOCK).with_context(|| format!("cannot write {LOCK}"))?;
     file.try_lock()
-        .context("another `cluster-server deploy` is at work: wait for its end")?;
+        .context("another `cluster-server deploy` is running: wait for it to finish")?;
     Ok(file)
 }
 
@@ -186,7 +186,7 @@ fn show_key(env: &EnvFile, change: KeyChange, options: &Options) {
     } else {
         let path = options.app_dir.join(".env");
         let hint = format!(
-            "The client key is shown at a terminal alone: sudo grep CLIENT_API_KEY {}\n",
+            "The client key is only printed to a terminal. To read it: sudo grep CLIENT_API_KEY {}\n",
             path.display()
         );
         complain(&hint);

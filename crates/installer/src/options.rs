@@ -23,9 +23,9 @@ pub(crate) const REMEMBERED: &str = "deploy.json";
 /// The command line of `cluster-server deploy`.
 #[derive(Debug, Clone, clap::Args)]
 #[command(
-    about = "Puts this server on a VPS, under a domain that may serve other things already",
-    after_help = "Run it again to update. What is not typed stays as it was typed before; what fails is \
-                  taken back. docs/OPERATIONS.md tells all of it."
+    about = "Installs this server on a VPS, under a domain that may already serve other sites",
+    after_help = "Run it again to update. Omitted options keep their previous values, and a failed run is rolled \
+                  back. See docs/OPERATIONS.md."
 )]
 pub struct Typed {
     #[command(flatten)]
@@ -38,57 +38,57 @@ pub struct Typed {
 #[derive(Debug, Clone, Default, clap::Args, Serialize, Deserialize)]
 #[serde(default)]
 struct Wishes {
-    /// Domain under which the cluster is reached, such as example.org
+    /// Public domain of the cluster, such as example.org
     #[arg(long, value_name = "NAME")]
     domain: Option<String>,
-    /// Path below the domain; / for all of it [default: /cluster]
+    /// Path under the domain; / for the whole domain [default: /cluster]
     #[arg(long, value_name = "PATH")]
     base_path: Option<String>,
-    /// System user that the server runs as; made if missing [default: cluster]
+    /// System user that the server runs as; created if missing [default: cluster]
     #[arg(long, value_name = "NAME")]
     app_user: Option<String>,
-    /// Its group [default: that of the same name]
+    /// Group of that user [default: the group of the same name]
     #[arg(long, value_name = "NAME")]
     app_group: Option<String>,
-    /// Where the programs come from: local builds a clone that is here, remote clones first; auto builds
-    /// --source-dir, or else --repo-url or --repo-branch, or else the clone that this program was started from,
-    /// or else takes this program itself [default: auto]
+    /// Source of the binaries: local builds an existing clone, remote clones first; auto builds the first available of
+    /// --source-dir, --repo-url or --repo-branch, and the clone that this program was started from, and otherwise
+    /// installs this program itself [default: auto]
     #[arg(long, value_name = "MODE")]
     source_mode: Option<SourceMode>,
     /// The clone to build
     #[arg(long, value_name = "FOLDER", value_parser = absolute)]
     source_dir: Option<PathBuf>,
-    /// Repository to clone [default: that of the clone that is here]
+    /// Repository to clone [default: the origin of the local clone]
     #[arg(long, value_name = "URL")]
     repo_url: Option<String>,
-    /// Branch of it [default: the repository's own]
+    /// Branch to clone [default: the repository's default branch]
     #[arg(long, value_name = "NAME")]
     repo_branch: Option<String>,
-    /// Web server that passes requests on [default: auto, whoever owns the ports 80 and 443]
+    /// Web server to configure as the reverse proxy [default: auto, the one that listens on ports 80 and 443]
     #[arg(long, value_name = "MODE")]
     proxy_mode: Option<proxy::Mode>,
     /// The container of the web server, if it runs in one
     #[arg(long, value_name = "NAME")]
     docker_proxy_container: Option<String>,
-    /// Words of an invite's phrase, 3 to 8 [default: 8]
+    /// Number of words in an invite phrase, 3 to 8 [default: 8]
     #[arg(long, value_name = "COUNT", value_parser = clap::value_parser!(u8).range(3..=8))]
     worker_invite_phrase_words: Option<u8>,
     /// Name of the systemd service [default: cluster-app]
     #[arg(long, value_name = "NAME")]
     service_name: Option<String>,
-    /// Port that the server listens on, for the web server alone [default: 18080]
+    /// Port that the server listens on, behind the web server [default: 18080]
     #[arg(long, value_name = "PORT", value_parser = clap::value_parser!(u16).range(1..))]
     app_port: Option<u16>,
-    /// Address that it listens on [default: 127.0.0.1]
+    /// Address that the server listens on [default: 127.0.0.1]
     #[arg(long, value_name = "ADDRESS")]
     app_host: Option<IpAddr>,
-    /// The file of nginx that has the domain's server block, if it is not found
+    /// The nginx file with the domain's server block, if it is not found automatically
     #[arg(long, value_name = "FILE", value_parser = absolute)]
     nginx_site_conf: Option<PathBuf>,
-    /// Opens ports 80 and 443 in ufw, and switches it on; SSH stays open [default: only where it is on]
+    /// Opens ports 80 and 443 in ufw and enables it; SSH stays open [default: only if ufw is already active]
     #[arg(long, value_name = "0|1", value_parser = zero_or_one())]
     enable_ufw: Option<bool>,
-    /// Has fail2ban shut out addresses that try client keys; not behind a CDN [default: 0]
+    /// Sets up fail2ban to ban addresses that guess client keys; do not use behind a CDN [default: 0]
     #[arg(long, value_name = "0|1", value_parser = zero_or_one())]
     install_fail2ban: Option<bool>,
 }
@@ -96,37 +96,37 @@ struct Wishes {
 /// What to do this time.
 #[derive(Debug, Clone, clap::Args)]
 pub(crate) struct Action {
-    /// Where everything is kept
+    /// Installation directory
     #[arg(long, value_name = "FOLDER", default_value = APP_DIR)]
     pub app_dir: PathBuf,
-    /// Installs this binary of cluster-server, with the cluster beside it, and builds nothing
+    /// Installs this cluster-server binary, and the cluster binary next to it, instead of building
     #[arg(long, value_name = "FILE")]
     pub binary: Option<PathBuf>,
-    /// Brings the clone up to date first, if it has no changes of its own
+    /// Pulls the clone first, if it has no local changes
     #[arg(long, value_name = "0|1", default_value = "1", action = ArgAction::Set, value_parser = zero_or_one())]
     pub pull_local_source: bool,
-    /// Makes a new client key; the old one stays good for another day
+    /// Generates a new client key; the old one stays valid for another day
     #[arg(long, value_name = "0|1", default_value = "1", action = ArgAction::Set, value_parser = zero_or_one())]
     pub rotate_client_key: bool,
-    /// Lists what would be done, and does nothing
+    /// Lists the changes without making them
     #[arg(long)]
     pub dry_run: bool,
-    /// Asks nothing; with --uninstall it also deletes jobs and keys
+    /// Skips confirmations; with --uninstall it also deletes jobs and keys
     #[arg(long, short)]
     pub yes: bool,
-    /// Reports as JSON
+    /// Prints the report as JSON
     #[arg(long)]
     pub json: bool,
-    /// Takes everything away again
+    /// Removes the installation
     #[arg(long, conflicts_with = "rollback")]
     pub uninstall: bool,
-    /// Goes back to the version before
+    /// Rolls back to the previous version
     #[arg(long)]
     pub rollback: bool,
-    /// Of the old installer; there is no Python here
+    /// Ignored; accepted for compatibility with the old installer
     #[arg(long, value_name = "FOLDER")]
     venv_path: Option<PathBuf>,
-    /// Of the old installer; there is no Python here
+    /// Ignored; accepted for compatibility with the old installer
     #[arg(long, num_args = 0..=1, value_name = "0|1")]
     skip_venv: Option<Option<String>>,
 }
@@ -135,11 +135,11 @@ pub(crate) struct Action {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, clap::ValueEnum, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub(crate) enum SourceMode {
-    /// Whatever is at hand.
+    /// The first available source.
     Auto,
     /// A clone on this machine.
     Local,
-    /// A repository elsewhere.
+    /// A remote repository.
     Remote,
 }
 
@@ -208,7 +208,7 @@ impl Typed {
         ];
         let typed = flags.iter().filter(|(_, is_typed)| *is_typed);
         typed
-            .map(|(flag, _)| format!("{flag} does nothing: there is no Python here"))
+            .map(|(flag, _)| format!("{flag} is ignored: the server does not use Python"))
             .collect()
     }
 }
@@ -270,7 +270,7 @@ fn remembered(app_dir: &Path) -> Result<Option<Map<String, Value>>> {
     match fs::read(&path) {
         Ok(text) => serde_json::from_slice(&text).map(Some).with_context(|| {
             format!(
-                "{} cannot be read; remove it and type all options again",
+                "cannot parse {}; remove it and pass all options again",
                 path.display()
             )
         }),
@@ -289,7 +289,7 @@ fn domain(text: &str) -> Result<String> {
     };
     ensure!(
         name.is_empty() || name.split('.').all(is_label),
-        "--domain {text} is no domain: write the name alone, such as example.org, and the path as --base-path"
+        "--domain {text} is not a valid domain: give only the host name, such as example.org, and pass the path as --base-path"
     );
     Ok(name)
 }
@@ -305,7 +305,7 @@ fn base_path(text: &str) -> Result<String> {
     }
     ensure!(
         path.split('/').all(is_segment),
-        "--base-path {text} is no path of letters, digits and . _ ~ -, such as /cluster"
+        "--base-path {text} is invalid: use letters, digits and . _ ~ -, such as /cluster"
     );
     Ok(format!("/{path}"))
 }
@@ -316,7 +316,7 @@ fn name(flag: &str, text: &str) -> Result<String> {
     let begins = text.starts_with(|c: char| c.is_ascii_alphabetic() || c == '_');
     ensure!(
         begins && text.len() <= 32 && text.bytes().all(is_plain),
-        "{flag} {text} is no name of up to 32 letters, digits, _ and - that begins with a letter"
+        "{flag} {text} is invalid: use up to 32 letters, digits, _ and -, starting with a letter"
     );
     Ok(text.into())
 }
@@ -327,7 +327,7 @@ fn folder(path: PathBuf) -> Result<PathBuf> {
     let is_plain = |c: char| c.is_ascii_alphanumeric() || matches!(c, '/' | '.' | '_' | '-');
     ensure!(
         path.components().count() > 2 && text.chars().all(is_plain) && !text.contains(".."),
-        "--app-dir {} cannot be used: name a folder for this alone, without spaces, such as {APP_DIR}",
+        "--app-dir {} cannot be used: give a dedicated directory without spaces, such as {APP_DIR}",
         path.display()
     );
     Ok(path)

@@ -32,7 +32,7 @@ pub(crate) fn ensure(program: &str, packages: &[&str], changes: &mut Changes) ->
     let names = missing.join(" and ");
     ensure!(
         is_there("apt-get"),
-        "{names} missing, and there is no apt-get here: install that, then run this again"
+        "{names} missing, and apt-get is not available: install manually, then run this again"
     );
     let apt = |words: &[&str]| {
         let apt = Run::new("apt-get").args(WAIT_FOR_OTHERS);
@@ -49,7 +49,7 @@ pub(crate) fn ensure(program: &str, packages: &[&str], changes: &mut Changes) ->
     changes
         .run(&format!("installed {names}"), &install)
         .with_context(|| {
-            format!("{names} cannot be installed: install it by hand, then run this again")
+            format!("cannot install {names}: install manually, then run this again")
         })?;
     Ok(true)
 }

@@ -32,15 +32,15 @@ use crate::proxy::location::ProxyLocation;
 #[derive(Debug, Clone, Copy, PartialEq, Eq, clap::ValueEnum, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Mode {
-    /// Whoever owns the ports.
+    /// The web server that listens on ports 80 and 443.
     Auto,
-    /// An nginx of this machine.
+    /// nginx on this machine.
     HostNginx,
-    /// A Caddy of this machine.
+    /// Caddy on this machine.
     HostCaddy,
-    /// An nginx or a Caddy in a container.
+    /// nginx or Caddy in a container.
     DockerProxy,
-    /// Nobody: the operator has other plans.
+    /// Do not configure a web server.
     None,
 }
 
@@ -199,7 +199,7 @@ fn ensure_own(wanted: &Wanted, proxy: &dyn Proxy, upstream: SocketAddr) -> Resul
     if let Some(other) = addresses.find(|other| *other != own) {
         bail!(
             "{domain}{base_path}/ belongs to another installation, whose server listens at {other}: choose another \
-             --base-path, or take that one away first (--uninstall with its --app-dir)"
+             --base-path, or uninstall that one first (--uninstall with its --app-dir)"
         );
     }
     Ok(())
@@ -231,13 +231,13 @@ fn ensure_free(wanted: &Wanted, plan: &Plan) -> Result<()> {
 /// If the configuration cannot be changed, or is not accepted.
 pub fn install(wanted: &Wanted, found: &Found, changes: &mut Changes) -> Result<Installed> {
     let proxy = search::find(wanted)?;
-    let proxy = proxy.with_context(|| format!("{} is gone", found.name))?;
+    let proxy = proxy.with_context(|| format!("{} is no longer running", found.name))?;
     let plan = proxy.plan(wanted, found.upstream)?;
     apply(&*proxy, &plan.edits, changes)?;
     let mut notes = plan.notes;
     if !plan.other_names.is_empty() {
         notes.push(format!(
-            "{}/ leads to the cluster under other names of the same site, too: {}",
+            "{}/ also leads to the cluster under the site's other names: {}",
             wanted.base_path,
             plan.other_names.join(", ")
         ));
@@ -251,8 +251,8 @@ pub fn install(wanted: &Wanted, found: &Found, changes: &mut Changes) -> Result<
     }
     if found.upstream.ip() != wanted.upstream.ip() {
         notes.push(format!(
-            "the server listens at {}, where the container of the web server reaches this machine; if Docker makes \
-             that network anew with another address, run this again",
+            "the server listens at {}, where the web server's container reaches this machine; if Docker recreates \
+             that network with another address, run this again",
             found.upstream
         ));
     }

@@ -81,7 +81,7 @@ pub(crate) fn swap(app_dir: &Path, changes: &mut Changes) -> Result<()> {
     let (current, previous) = (app_dir.join(CURRENT), app_dir.join(PREVIOUS));
     ensure!(
         previous.join(SERVER).is_file(),
-        "there is no version before this one to go back to"
+        "there is no previous version to roll back to"
     );
     ensure!(current.is_symlink(), "nothing is installed");
     changes.exchange(&current, &previous)
@@ -110,7 +110,7 @@ fn check(server: &Path) -> Result<()> {
         .context("the binary does not run on this machine; build it here, or for this system")?;
     ensure!(
         said.stdout.starts_with(SERVER),
-        "the binary is no cluster-server: it calls itself {:?}",
+        "the binary is not cluster-server: it identifies as {:?}",
         said.stdout.trim()
     );
     Ok(())

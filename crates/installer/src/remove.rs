@@ -54,7 +54,7 @@ pub(crate) fn uninstall(
     let app_dir = &options.app_dir;
     ensure!(
         is_installed(app_dir),
-        "nothing is installed in {}: name the folder of the installation as --app-dir",
+        "nothing is installed in {}: pass the installation directory as --app-dir",
         app_dir.display()
     );
     let env = EnvFile::read(&app_dir.join(ENV_FILE));
@@ -65,7 +65,7 @@ pub(crate) fn uninstall(
     Service(&options.service).remove(changes)?;
     // The last moment to change one's mind: what follows cannot be taken back.
     interrupt::check()?;
-    report.done("service", format!("{} is gone", options.service));
+    report.done("service", format!("removed {}", options.service));
     if with_data {
         account::remove(options, changes)?;
     }
@@ -75,7 +75,7 @@ pub(crate) fn uninstall(
     }
     if !with_data {
         report.note("data", format!(
-            "jobs and secrets are still in {0}, and another installation there goes on with them; `rm -r {0}` deletes them",
+            "jobs and secrets are still in {0}, and a new installation there will reuse them; `rm -r {0}` deletes them",
             app_dir.display()
         ));
     } else if !changes.is_dry() {
@@ -87,7 +87,10 @@ pub(crate) fn uninstall(
         {
             report.note(
                 "data",
-                format!("{} stays, as it may have files of others", folder.display()),
+                format!(
+                    "{} was kept, because it may contain other files",
+                    folder.display()
+                ),
             );
         }
     }
@@ -97,15 +100,12 @@ pub(crate) fn uninstall(
 fn disconnect_proxy(options: &Options, changes: &mut Changes, report: &mut Report) -> Result<()> {
     let name = "web server";
     if proxy::uninstall(&options.proxy(), changes)? {
-        report.done(
-            name,
-            "nothing of the cluster is in its configuration any more",
-        );
+        report.done(name, "removed the cluster from its configuration");
     } else if options.proxy_mode != Mode::None {
         report.note(
             name,
-            "none that runs has lines of the cluster in its configuration; if one in a container that is stopped \
-             has, take out what is between `# BEGIN cluster` and `# END cluster`",
+            "no running web server has the cluster in its configuration; if one in a stopped container does, remove \
+             the lines from `# BEGIN cluster` to `# END cluster`",
         );
     }
     Ok(())

@@ -106,7 +106,7 @@ impl Report {
             "Changed"
         };
         list(&mut text, title, &self.changes);
-        list(&mut text, "Could not be taken back", &self.left_behind);
+        list(&mut text, "Could not be rolled back", &self.left_behind);
         if let Some(url) = self
             .url
             .as_ref()
@@ -173,7 +173,7 @@ mod tests {
             report.to_text(),
             "ok      user           cluster is there\n\
              FAILED  proxy          `nginx -t` ended with exit status: 1\n                         no good\n\
-             \nChanged:\n  wrote a\n\nCould not be taken back:\n  cannot remove b\n"
+             \nChanged:\n  wrote a\n\nCould not be rolled back:\n  cannot remove b\n"
         );
         let json: serde_json::Value = serde_json::from_str(&report.to_json()).unwrap();
         assert_eq!(

@@ -69,7 +69,7 @@ impl Service<'_> {
     /// Lets systemd read units again, now, and once the files are as they were if all is taken back.
     pub(crate) fn reload_units(changes: &mut Changes) {
         changes.on_undo(
-            "systemd was not told".into(),
+            "systemd was not reloaded".into(),
             Run::new("systemctl").arg("daemon-reload"),
         );
     }
@@ -80,11 +80,11 @@ impl Service<'_> {
         read_units(changes)?;
         if !self.systemctl("is-enabled").succeeds() {
             changes.on_undo(
-                format!("{name} still starts with the machine"),
+                format!("{name} is still enabled at boot"),
                 self.systemctl("disable"),
             );
             changes.run(
-                &format!("{name} starts with the machine"),
+                &format!("enabled {name} at boot"),
                 &self.systemctl("enable"),
             )?;
         }
@@ -102,7 +102,8 @@ impl Service<'_> {
     pub(crate) fn restart(self) -> Result<()> {
         let restart = self.systemctl("restart").limit(START_LIMIT);
         let started = restart.output();
-        started.with_context(|| format!("{} does not start; it says:\n{}", self.0, self.log()))?;
+        started
+            .with_context(|| format!("{} does not start; its log says:\n{}", self.0, self.log()))?;
         Ok(())
     }
 
@@ -166,7 +167,7 @@ fn read_units(changes: &Changes) -> Result<()> {
 pub(crate) fn check_systemd() -> Result<()> {
     ensure!(
         Run::new("systemctl").arg("list-units").succeeds(),
-        "this machine is not run by systemd: start cluster-server by other means, or use deploy/compose.yaml"
+        "this machine does not use systemd: start cluster-server by other means, or use deploy/compose.yaml"
     );
     Ok(())
 }

@@ -44,10 +44,14 @@ impl Source {
     /// What was typed is not there.
     pub(crate) fn choose(options: &Options, order: &Action) -> Result<Self> {
         if let Some(binary) = &order.binary {
-            ensure!(binary.is_file(), "--binary {} is no file", binary.display());
+            ensure!(
+                binary.is_file(),
+                "--binary {} is not a file",
+                binary.display()
+            );
             return Ok(Self::Given(std::path::absolute(binary)?));
         }
-        let me = env::current_exe().context("cannot find this program's own file")?;
+        let me = env::current_exe().context("cannot find this program's executable")?;
         let around = me.ancestors().nth(3).filter(|folder| is_clone(folder));
         let is_repository_typed = options.repo_url.is_some() || options.repo_branch.is_some();
         let is_remote = match options.source_mode {
@@ -59,21 +63,21 @@ impl Source {
         if is_remote {
             let url = options.repo_url.clone();
             let url = url.or_else(|| clone.and_then(|clone| origin(&clone)));
-            return Ok(Self::Repository(url.context(
-                "which repository is to be cloned? Name it as --repo-url URL",
-            )?));
+            return Ok(Self::Repository(
+                url.context("no repository to clone: pass --repo-url URL")?,
+            ));
         }
         match clone {
             Some(clone) => {
                 ensure!(
                     is_clone(&clone),
-                    "{} is no clone of this project: name its folder as --source-dir",
+                    "{} is not a clone of this project: pass the clone's directory as --source-dir",
                     clone.display()
                 );
                 Ok(Self::Clone(clone))
             }
             None if options.source_mode == SourceMode::Local => {
-                bail!("--source-mode local needs the folder of a clone: --source-dir FOLDER")
+                bail!("--source-mode local needs the directory of a clone: pass it as --source-dir")
             }
             None => Ok(Self::Given(me)),
         }
@@ -128,8 +132,8 @@ fn build(folder: &Path) -> Result<Programs> {
     let cargo = as_owner(folder, "cargo")?;
     ensure!(
         cargo.clone().arg("--version").succeeds(),
-        "Rust is missing, with which {} is built: install it for the owner of that folder \
-         (https://rustup.rs), or build elsewhere and give the result as --binary FILE",
+        "Rust is missing, and is needed to build {}: install it for the owner of that directory \
+         (https://rustup.rs), or build elsewhere and pass --binary FILE",
         folder.display()
     );
     cargo
@@ -137,7 +141,7 @@ fn build(folder: &Path) -> Result<Programs> {
         .limit(BUILD_LIMIT)
         .show_output()
         .output()
-        .context("the build failed; a machine with less than 2 GB of memory cannot: build elsewhere and give --binary FILE")?;
+        .context("the build failed; it needs at least 2 GB of memory. On a smaller machine, build elsewhere and pass --binary FILE")?;
     Ok(Programs::beside(
         &folder.join("target/release").join(SERVER),
     ))
@@ -152,7 +156,7 @@ fn pull(folder: &Path) -> Result<String> {
         .output()?;
     if is_changed(status.stdout) {
         return Ok(format!(
-            "{} has changes of its own: built as it is, not brought up to date",
+            "{} has local changes: built without pulling",
             folder.display()
         ));
     }
@@ -161,12 +165,12 @@ fn pull(folder: &Path) -> Result<String> {
         .succeeds()
     {
         return Ok(format!(
-            "{} follows no branch elsewhere: built as it is",
+            "{} has no upstream branch: built without pulling",
             folder.display()
         ));
     }
     git()?.args(["pull", "--ff-only", "--quiet"]).output().context(
-        "the clone cannot be brought up to date without a merge; do that by hand, or build it as it is with --pull-local-source 0",
+        "the clone cannot be fast-forwarded; merge by hand, or build it as it is with --pull-local-source 0",
     )?;
     let head = git()?.args(["log", "-1", "--format=%h %s"]).output()?;
     Ok(format!("{} is at {}", folder.display(), head.stdout.trim()))
@@ -184,7 +188,7 @@ fn fetch(url: &str, branch: Option<&str>, folder: &Path, changes: &mut Changes) 
             .env("GIT_CONFIG_VALUE_0", CREDENTIALS)
             .env("GIT_TERMINAL_PROMPT", "0");
         git.output()
-            .with_context(|| format!("cannot get {shown}; check --repo-url and --repo-branch"))
+            .with_context(|| format!("cannot fetch {shown}; check --repo-url and --repo-branch"))
     };
     let path = folder.display().to_string();
     if !is_clone(folder) {
@@ -226,7 +230,7 @@ fn as_owner(folder: &Path, program: &str) -> Result<Run> {
     let owner = fs::metadata(folder).with_context(failed)?.uid();
     let entry = account::entry("passwd", &owner.to_string());
     let entry =
-        entry.with_context(|| format!("{} belongs to nobody known here", folder.display()))?;
+        entry.with_context(|| format!("the owner of {} is not a known user", folder.display()))?;
     let [name, home] = [0, 5].map(|field| entry.get(field).map_or("", String::as_str));
     let path = env::var("PATH").unwrap_or_default();
     let run = if owner == rustix::process::geteuid().as_raw() {

@@ -27,7 +27,7 @@ pub fn command() -> Command {
     let folder = Arg::new(FOLDER)
         .value_name("FOLDER")
         .required(true)
-        .help("Where the system looks for them: ~/.local/share, or /usr/local/share for all users");
+        .help("Target directory: ~/.local/share, or /usr/local/share for all users");
     Command::new(NAME)
         .about("Writes man pages, and completions for bash, fish and zsh")
         .arg(folder)
@@ -56,7 +56,7 @@ pub fn write(mut program: Command, share: &Path) -> io::Result<String> {
 
 fn made(share: &Path, folder: &str) -> io::Result<PathBuf> {
     let folder = share.join(folder);
-    let failed = |error| io::Error::other(format!("cannot make {}: {error}", folder.display()));
+    let failed = |error| io::Error::other(format!("cannot create {}: {error}", folder.display()));
     fs::create_dir_all(&folder).map_err(failed)?;
     Ok(folder)
 }

@@ -234,7 +234,7 @@ mod tests {
         for line in [
             "Listening on http://127.0.0.1:8080",
             "DEBUG server::app: answered method=GET path=\"/j/{invite}\" status=302 took_us=10",
-            "a worker joins worker.id=worker-ab12cd resumes=false",
+            "worker joined worker.id=worker-ab12cd resumes=false",
             "JOB_SIGNING_PUBLIC_KEY_B64=MIIBIjAN",
         ] {
             assert_eq!(secrets().find_in_log(line), None, "{line}");

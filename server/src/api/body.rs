@@ -88,10 +88,10 @@ fn not_text(charset: &'static Charset, bytes: &[u8]) -> String {
     let name = charset.name();
     match str::from_utf8(bytes) {
         Err(error) if charset == encoding_rs::UTF_8 => format!(
-            "it is not in {name} from byte {} on; send it in that, or name its charset in Content-Type",
+            "invalid {name} at byte {}; send it in that encoding, or name its charset in Content-Type",
             error.valid_up_to() + 1
         ),
-        Ok(_) | Err(_) => format!("it is not in {name}, as its Content-Type says"),
+        Ok(_) | Err(_) => format!("it is not valid {name}, the charset named in Content-Type"),
     }
 }
 

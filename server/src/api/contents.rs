@@ -118,6 +118,6 @@ async fn serve(file: PathBuf, request: Request) -> Result<Response, ApiError> {
 }
 
 fn unreadable(hash: Digest32, error: &io::Error) -> ApiError {
-    tracing::error!(%hash, %error, "items cannot be read");
+    tracing::error!(%hash, %error, "cannot read dataset items");
     ApiError::Internal
 }

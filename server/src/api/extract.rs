@@ -112,7 +112,7 @@ impl FromRequestParts<App> for Submitter {
         match client.role() {
             KeyRole::Submit | KeyRole::Admin => Ok(Self(client)),
             KeyRole::Read => Err(ApiError::Forbidden(
-                "This key may look at everything and change nothing; ask for one with the role 'submit'.",
+                "This key is read-only; ask for one with the role 'submit'.",
             )),
         }
     }
@@ -145,7 +145,7 @@ impl FromRequestParts<App> for Admin {
         match client.role() {
             KeyRole::Admin => Ok(Self(())),
             KeyRole::Read | KeyRole::Submit => Err(ApiError::Forbidden(
-                "Invites, workers and keys are for keys with the role 'admin'.",
+                "Managing invites, workers and keys requires a key with the role 'admin'.",
             )),
         }
     }

@@ -66,7 +66,7 @@ async fn store(
     let hash = received.hash;
     if let Some(announced) = announced.filter(|announced| *announced != hash) {
         return Err(ApiError::BadRequest(format!(
-            "The bytes that came have the SHA-256 {hash}, not {announced}; nothing was stored, send them again."
+            "The uploaded bytes have the SHA-256 {hash}, not {announced}. Nothing was stored; upload the file again."
         )));
     }
     if let Some(answer) = attempt.earlier(hash)? {
@@ -166,10 +166,10 @@ pub(super) fn removed(removal: Removal, unknown: ApiError) -> Result<StatusCode,
         Removal::Unknown => Err(unknown),
         Removal::Shared | Removal::Last => Ok(StatusCode::NO_CONTENT),
         Removal::Needed { jobs: 0, datasets } => Err(ApiError::Needed(format!(
-            "Items of {datasets} data sets need it; delete those first."
+            "The file is used by {datasets} datasets; delete those first."
         ))),
         Removal::Needed { jobs, .. } => Err(ApiError::Needed(format!(
-            "{jobs} unfinished jobs need it; wait for their end, or cancel them."
+            "The file is used by {jobs} unfinished jobs; wait for them to end, or cancel them."
         ))),
     }
 }

@@ -139,7 +139,7 @@ fn name_of(client: &Submitter, request: &Request) -> Result<Option<IdempotencyKe
     let key = key.filter(|key| (1..=MAX_KEY_BYTES).contains(&key.len()));
     let key = key.ok_or_else(|| {
         ApiError::BadRequest(format!(
-            "Idempotency-Key must be a text of 1 to {MAX_KEY_BYTES} printable ASCII characters."
+            "Idempotency-Key must be 1 to {MAX_KEY_BYTES} printable ASCII characters."
         ))
     })?;
     Ok(Some(IdempotencyKey {

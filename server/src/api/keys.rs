@@ -49,12 +49,12 @@ pub(crate) async fn create(
         let _alone = app.client_keys.changes.lock().await;
         if app.store.keys().await?.len() >= MAX_KEYS {
             return Err(ApiError::Conflict(
-                "There are 1,000 keys already; remove one that nobody uses.",
+                "The limit of 1,000 keys is reached; remove an unused key first.",
             ));
         }
         if !app.store.add_key(stored).await? {
             return Err(ApiError::Conflict(
-                "There is a key of this name; remove it first, or take another name.",
+                "A key with this name already exists; remove it first, or choose another name.",
             ));
         }
         put_in_force(&app).await?;

@@ -125,8 +125,8 @@ fn with_needs<'w>(
     let missing: Vec<String> = missing.into_iter().collect();
     let known: Vec<&str> = wheels.keys().map(String::as_str).collect();
     Err(ApiError::BadRequest(format!(
-        "This server has no package {}; it has {}. Send a wheel (--package FILE.whl, or POST /api/files and name its hash), or have the \
-         operator put it into the folder 'wheels' beside the database.",
+        "This server has no package {}; it has {}. Upload a wheel (--package FILE.whl, or POST /api/files and name \
+         its hash), or ask the operator to put it in the 'wheels' directory of DATA_DIR.",
         missing.join(", "),
         if known.is_empty() {
             "none".into()

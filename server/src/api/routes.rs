@@ -17,8 +17,8 @@ use super::{
 };
 
 const UNKNOWN_JOB: &str = "no such job";
-const NOT_YOURS: &str = "another key has submitted it";
-const FULL: &str = "there is no room for it";
+const NOT_YOURS: &str = "the job was submitted with another key";
+const FULL: &str = "the storage quota is reached";
 const EVENTS: &str = "text/event-stream";
 
 fn count() -> Value {
@@ -54,10 +54,13 @@ fn jobs_and_results() -> Vec<Route> {
                 .takes::<RunRequest>(json!({"code": "return 6 * args.n", "args": {"n": 7}}))
                 .repeatable()
                 .gives::<JobCreated>(201)
-                .refuses(400, "a field is wrong, or there is none of this name")
+                .refuses(
+                    400,
+                    "a field is invalid, or names something that does not exist",
+                )
                 .refuses(
                     409,
-                    "files are not stored that it names: 'missing' lists them",
+                    "referenced files are not uploaded: 'missing' lists them",
                 )
                 .refuses(507, FULL),
         ),
@@ -67,23 +70,23 @@ fn jobs_and_results() -> Vec<Route> {
                 .takes::<RunJsRequest>(json!({"code": "return 42"}))
                 .repeatable()
                 .gives::<JobCreated>(201)
-                .refuses(400, "a field is wrong")
+                .refuses(400, "a field is invalid")
                 .refuses(507, FULL),
         ),
         at("/api/jobs")
             .get(
                 jobs::list,
-                Operation::read("Lists jobs, the newest first")
+                Operation::read("Lists jobs, newest first")
                     .query(
                         "status",
                         one_of("queued, running, done, failed, paused, cancelled, unfinished"),
-                        "only such jobs",
+                        "filter by status",
                     )
-                    .query("q", text(), "only those whose name has this text")
-                    .query("limit", count(), "how many, 500 at most")
-                    .query("after", text(), "the 'next' of the last answer")
+                    .query("q", text(), "filter by a substring of the name")
+                    .query("limit", count(), "page size, at most 500")
+                    .query("after", text(), "the 'next' value of the previous response")
                     .gives::<JobList>(200)
-                    .refuses(400, "a parameter is wrong"),
+                    .refuses(400, "a parameter is invalid"),
             )
             .post(
                 jobs::submit_add,
@@ -91,98 +94,111 @@ fn jobs_and_results() -> Vec<Route> {
                     .takes::<Operands>(json!({"a": 2, "b": 40}))
                     .repeatable()
                     .gives::<AddCreated>(201)
-                    .refuses(400, "an operand is no integer, or too large")
+                    .refuses(400, "an operand is not an integer, or is too large")
                     .refuses(507, FULL),
             ),
         at("/api/jobs/{job}")
             .get(
                 jobs::show,
-                Operation::read("Tells how a job stands, and its result")
-                    .query("result", one_of("none"), "leaves the result out")
+                Operation::read("Returns a job's status and result")
+                    .query("result", one_of("none"), "omits the result")
                     .gives::<JobState>(200)
                     .refuses(404, UNKNOWN_JOB),
             )
             .delete(
                 jobs::remove,
-                Operation::submit("Removes a job that has ended, with its results")
+                Operation::submit("Deletes a finished job and its results")
                     .gives_nothing(204)
                     .refuses(403, NOT_YOURS)
                     .refuses(404, UNKNOWN_JOB)
-                    .refuses(409, "it has not ended"),
+                    .refuses(409, "the job has not ended"),
             ),
         at("/api/jobs/{job}/results").get(
             jobs::results,
-            Operation::read("Gives what came out of each item, a line each")
-                .query("format", one_of(RESULT_FORMATS), "how they are written")
+            Operation::read("Returns the result of each item, one per line")
+                .query("format", one_of(RESULT_FORMATS), "output format")
                 .query("from", count(), "the first index")
-                .query("limit", count(), "how many")
-                .query("follow", flag(), "stays open until the job has ended")
-                .query("order", one_of("index, done"), "'done': as they come")
+                .query("limit", count(), "maximum number of results")
                 .query(
-                    "after",
-                    count(),
-                    "with order=done: the last 'seq' that you have",
+                    "follow",
+                    flag(),
+                    "keeps the response open until the job ends",
                 )
-                .query("bom", flag(), "helps old versions of Excel")
-                .query("formulas", one_of("raw"), "leaves texts as they are")
+                .query(
+                    "order",
+                    one_of("index, done"),
+                    "'done': in order of completion",
+                )
+                .query("after", count(), "with order=done: the last 'seq' received")
+                .query(
+                    "bom",
+                    flag(),
+                    "adds a byte order mark, for old versions of Excel",
+                )
+                .query(
+                    "formulas",
+                    one_of("raw"),
+                    "does not escape formula-like CSV cells",
+                )
                 .gives_bytes(200, "application/x-ndjson")
                 .refuses(
                     400,
-                    "a parameter is wrong, or the job keeps no such results",
+                    "a parameter is invalid, or the job does not store per-item results",
                 )
                 .refuses(404, UNKNOWN_JOB)
-                .refuses(409, "a table of a job that has not ended")
-                .refuses(410, "a table whose data set is deleted"),
+                .refuses(409, "a table format was requested before the job ended")
+                .refuses(
+                    410,
+                    "a table format was requested, but the dataset was deleted",
+                ),
         ),
         at("/api/jobs/{job}/request").get(
             jobs::request,
-            Operation::read("Gives what was submitted, to be submitted again to /api/jobs/run")
+            Operation::read("Returns the job's request, for resubmission to /api/jobs/run")
                 .gives::<RunRequest>(200)
-                .refuses(400, "the job is an addition")
+                .refuses(400, "the job is an add job")
                 .refuses(404, UNKNOWN_JOB),
         ),
         at("/api/jobs/{job}/retry").post(
             jobs::retry,
-            Operation::submit("Tries again what failed of a job that has ended")
+            Operation::submit("Retries the failed items or shards of a finished job")
                 .gives::<JobCreated>(200)
                 .refuses(403, NOT_YOURS)
                 .refuses(404, UNKNOWN_JOB)
-                .refuses(409, "it has not ended, or nothing failed")
-                .refuses(410, "its data is deleted"),
+                .refuses(409, "the job has not ended, or nothing failed")
+                .refuses(410, "the job's data was deleted"),
         ),
         at("/api/jobs/{job}/stream").get(
             jobs::stream,
-            Operation::read("Follows a job as Server-Sent Events")
+            Operation::read("Streams a job's state as Server-Sent Events")
                 .gives_bytes(200, EVENTS)
                 .refuses(404, UNKNOWN_JOB),
         ),
         at("/api/jobs/{job}/shards").get(
             jobs::shards,
-            Operation::read(
-                "Tells where the shards of a job are, who computed them, and what failed",
-            )
-            .gives::<JobShards>(200)
-            .refuses(400, "the job has no shards")
-            .refuses(404, UNKNOWN_JOB),
+            Operation::read("Returns a job's shard progress, workers and errors")
+                .gives::<JobShards>(200)
+                .refuses(400, "the job has no shards")
+                .refuses(404, UNKNOWN_JOB),
         ),
         at("/api/jobs/{job}/events").get(
             jobs::events,
-            Operation::read("Tells what happened to each shard")
-                .query("after", count(), "the last 'seq' that you have")
-                .query("limit", count(), "how many, 256 at most")
+            Operation::read("Lists a job's shard events")
+                .query("after", count(), "the last 'seq' received")
+                .query("limit", count(), "page size, at most 256")
                 .gives::<jobs::Events>(200)
                 .refuses(400, "the job has no shards")
                 .refuses(404, UNKNOWN_JOB),
         ),
-        at("/api/jobs/{job}/pause").post(jobs::pause, control("Hands out no more shards of a job")),
-        at("/api/jobs/{job}/resume").post(
-            jobs::resume,
-            control("Hands out shards of a paused job again"),
+        at("/api/jobs/{job}/pause").post(
+            jobs::pause,
+            control("Pauses a job: no more shards are assigned"),
         ),
-        at("/api/jobs/{job}/cancel").post(jobs::cancel, control("Ends a job without a result")),
+        at("/api/jobs/{job}/resume").post(jobs::resume, control("Resumes a paused job")),
+        at("/api/jobs/{job}/cancel").post(jobs::cancel, control("Cancels a job")),
         at("/api/jobs/stop-all").post(
             jobs::stop_all,
-            Operation::submit("Cancels every job that has not ended").gives::<Stopped>(200),
+            Operation::submit("Cancels all unfinished jobs").gives::<Stopped>(200),
         ),
     ]
 }
@@ -190,91 +206,98 @@ fn jobs_and_results() -> Vec<Route> {
 fn control(says: &'static str) -> Operation {
     Operation::submit(says)
         .gives::<Controlled>(200)
-        .refuses(400, "job_not_found, not_sharded or terminal: it has ended")
+        .refuses(
+            400,
+            "job_not_found, not_sharded, or terminal (the job has ended)",
+        )
         .refuses(403, NOT_YOURS)
 }
 
 fn data() -> Vec<Route> {
-    let unknown = "you have no such file";
-    let unknown_dataset = "you have no such data set";
+    let unknown = "no such file for this key";
+    let unknown_dataset = "no such dataset for this key";
     vec![
         at("/api/files")
             .get(
                 files::list,
-                Operation::read("Lists your files, the newest first")
-                    .query("limit", count(), "how many, 1,000 at most")
-                    .query("after", text(), "the 'next' of the last answer")
+                Operation::read("Lists your files, newest first")
+                    .query("limit", count(), "page size, at most 1,000")
+                    .query("after", text(), "the 'next' value of the previous response")
                     .gives::<FileList>(200),
             )
             .post(
                 files::create,
-                Operation::submit("Stores a file for jobs")
+                Operation::submit("Uploads a file for jobs")
                     .takes_bytes()
                     .repeatable()
                     .gives::<FileStored>(201)
                     .gives::<FileStored>(200)
-                    .refuses(413, "it is larger than UPLOAD_MAX_BYTES")
+                    .refuses(413, "the file exceeds UPLOAD_MAX_BYTES")
                     .refuses(507, FULL),
             ),
         at("/api/files/{hash}")
             .get(
                 files::show,
-                Operation::read("Gives a file, or a range of it")
+                Operation::read("Downloads a file, or a byte range of it")
                     .gives_bytes(200, "application/octet-stream")
-                    .refuses(400, "this is no SHA-256")
+                    .refuses(400, "the hash is not a valid SHA-256")
                     .refuses(404, unknown),
             )
             .put(
                 files::put,
-                Operation::submit("Stores a file under its SHA-256")
+                Operation::submit("Uploads a file under its SHA-256")
                     .takes_bytes()
                     .repeatable()
                     .gives::<FileStored>(201)
                     .gives::<FileStored>(200)
-                    .refuses(400, "the bytes have another SHA-256")
-                    .refuses(413, "it is larger than UPLOAD_MAX_BYTES")
+                    .refuses(400, "the body does not match the SHA-256")
+                    .refuses(413, "the file exceeds UPLOAD_MAX_BYTES")
                     .refuses(507, FULL),
             )
             .delete(
                 files::remove,
                 Operation::submit("Deletes a file")
                     .gives_nothing(204)
-                    .refuses(400, "this is no SHA-256")
+                    .refuses(400, "the hash is not a valid SHA-256")
                     .refuses(404, unknown)
-                    .refuses(409, "something needs it"),
+                    .refuses(409, "a dataset or an unfinished job uses the file"),
             ),
         at("/api/packages").get(
             packages::list,
-            Operation::read("Lists the packages that the server has for Python programs")
+            Operation::read("Lists the Python packages available on the server")
                 .gives::<PackageList>(200),
         ),
         at("/api/datasets")
             .get(
                 datasets::list,
-                Operation::read("Lists your data sets, the newest first")
-                    .query("limit", count(), "how many, 1,000 at most")
-                    .query("after", text(), "the 'next' of the last answer")
+                Operation::read("Lists your datasets, newest first")
+                    .query("limit", count(), "page size, at most 1,000")
+                    .query("after", text(), "the 'next' value of the previous response")
                     .gives::<DatasetList>(200),
             )
             .post(
                 datasets::create,
-                Operation::submit("Makes items of a file: a table, JSON or lines")
+                Operation::submit("Creates a dataset from a table, JSON or lines of text")
                     .query(
                         "format",
                         one_of("auto, ndjson, json, csv, xlsx, lines"),
-                        "what the file is",
+                        "input format",
                     )
-                    .query("types", text(), "types of columns: zip:text,price:number")
-                    .query("header", text(), "'none', or the number of its line")
+                    .query(
+                        "types",
+                        text(),
+                        "column types, such as zip:text,price:number",
+                    )
+                    .query("header", text(), "'none', or the line number of the header")
                     .query("delimiter", text(), "'tab', or a character")
                     .query("sheet", text(), "the sheet of a workbook")
                     .takes_bytes()
                     .repeatable()
                     .gives::<DatasetView>(201)
-                    .refuses(400, "it cannot be read: 'error' names the place")
+                    .refuses(400, "the file cannot be parsed: 'error' gives the position")
                     .refuses(
                         409,
-                        "files are not stored that it names: 'missing' lists them",
+                        "referenced files are not uploaded: 'missing' lists them",
                     )
                     .refuses(413, "the file or an item is too large")
                     .refuses(507, FULL),
@@ -282,22 +305,22 @@ fn data() -> Vec<Route> {
         at("/api/datasets/{dataset}")
             .get(
                 datasets::show,
-                Operation::read("Tells how a file was understood")
+                Operation::read("Returns a dataset's metadata and how it was parsed")
                     .gives::<DatasetView>(200)
                     .refuses(404, unknown_dataset),
             )
             .delete(
                 datasets::remove,
-                Operation::submit("Deletes a data set")
+                Operation::submit("Deletes a dataset")
                     .gives_nothing(204)
                     .refuses(404, unknown_dataset)
-                    .refuses(409, "an unfinished job needs it"),
+                    .refuses(409, "an unfinished job uses the dataset"),
             ),
         at("/api/datasets/{dataset}/items").get(
             datasets::items,
-            Operation::read("Gives items of a data set")
+            Operation::read("Returns items of a dataset")
                 .query("from", count(), "the first index")
-                .query("limit", count(), "how many, 10,000 at most")
+                .query("limit", count(), "page size, at most 10,000")
                 .gives::<DatasetItems>(200)
                 .refuses(404, unknown_dataset),
         ),
@@ -314,44 +337,48 @@ fn devices() -> Vec<Route> {
     vec![
         at("/api/invites/worker").post(
             invites::create,
-            Operation::admin("Makes an invite for workers")
+            Operation::admin("Creates a worker invite")
                 .takes::<InviteWish>(json!({"ttlSec": 3600, "maxUses": 30}))
                 .gives::<InviteCreated>(201)
                 .gives_nothing(204)
-                .refuses(400, "a field is wrong"),
+                .refuses(400, "a field is invalid"),
         ),
         at("/api/invites").get(
             invites::list,
-            Operation::admin("Lists invites, the newest first").gives::<InviteList>(200),
+            Operation::admin("Lists invites, newest first").gives::<InviteList>(200),
         ),
         at("/api/invites/{jti}").delete(
             invites::revoke,
-            Operation::admin("Withdraws an invite, and disconnects who came by it")
+            Operation::admin("Revokes an invite and disconnects the workers that used it")
                 .gives::<InviteRevoked>(200)
                 .refuses(404, "no such invite"),
         ),
         at("/api/workers").get(
             workers::list,
-            Operation::read("Lists the workers that are connected").gives::<WorkerList>(200),
+            Operation::read("Lists connected workers").gives::<WorkerList>(200),
         ),
         at("/api/workers/{worker}/drain").post(
             workers::drain,
-            ordered("Disconnects a worker after what it runs"),
+            ordered("Drains a worker: disconnects it once its running shards finish"),
         ),
         at("/api/workers/{worker}/disconnect").post(
             workers::disconnect,
-            ordered("Ends a worker's session, which may join again by an invite"),
+            ordered("Ends a worker's session; it can rejoin with an invite"),
         ),
         at("/api/workers/{worker}/ban").post(
             workers::ban,
-            ordered("Disconnects a worker, and lets its browser in no more"),
+            ordered("Disconnects a worker and bans its device"),
         ),
         at("/api/workers/{worker}/unban")
             .post(workers::unban, ordered("Lets a banned worker join again")),
         at("/api/metrics/cluster").get(
             metrics::cluster,
-            Operation::read("Tells of all workers and jobs at a glance")
-                .query("limit", count(), "how many workers and jobs are listed")
+            Operation::read("Returns metrics of all workers and jobs")
+                .query(
+                    "limit",
+                    count(),
+                    "maximum number of workers and jobs listed",
+                )
                 .gives::<ClusterMetrics>(200),
         ),
     ]
@@ -359,53 +386,56 @@ fn devices() -> Vec<Route> {
 
 fn server() -> Vec<Route> {
     let ready = || {
-        Operation::open("Whether the server takes work")
+        Operation::open("Readiness check: whether the server accepts jobs")
             .gives::<Health>(200)
-            .refuses(503, "its database cannot be written")
+            .refuses(503, "the database is not writable")
     };
     vec![
         at("/api/nodes").get(
             nodes::list,
             Operation::read(
-                "Lists the servers that share the database; none where it is one server's own",
+                "Lists the nodes that share the database; empty for a standalone server",
             )
             .gives::<NodeList>(200),
         ),
         at("/api/keys")
             .get(
                 keys::list,
-                Operation::admin("Lists the keys that people were given").gives::<KeyList>(200),
+                Operation::admin("Lists the named API keys").gives::<KeyList>(200),
             )
             .post(
                 keys::create,
-                Operation::admin("Makes a key, which only this answer shows")
+                Operation::admin("Creates an API key, which is shown only in this response")
                     .takes::<KeyWish>(json!({"name": "room-3", "role": "submit"}))
                     .gives::<KeyCreated>(201)
-                    .refuses(400, "a field is wrong")
-                    .refuses(409, "there is one of this name, or there are 1,000"),
+                    .refuses(400, "a field is invalid")
+                    .refuses(
+                        409,
+                        "the name is taken, or the limit of 1,000 keys is reached",
+                    ),
             ),
         at("/api/keys/{name}").delete(
             keys::remove,
-            Operation::admin("Makes a key good for nothing")
+            Operation::admin("Revokes an API key")
                 .gives_nothing(204)
                 .refuses(404, "no such key"),
         ),
         at("/api/auth/check").get(
             health::auth_check,
-            Operation::read("Whether the server accepts your key").gives::<AuthCheck>(200),
+            Operation::read("Checks that the server accepts your key").gives::<AuthCheck>(200),
         ),
         at("/api/public-config").get(
             health::public_config,
-            Operation::open("The key that signs work, and the limits of scripts")
+            Operation::open("Returns the public signing key and the script limits")
                 .gives::<PublicConfig>(200),
         ),
         at("/api/connection").get(
             connection::show,
-            Operation::read("How this request reached the server").gives::<Connection>(200),
+            Operation::read("Shows how this request reached the server").gives::<Connection>(200),
         ),
         at("/api/connection/stream").get(
             connection::stream,
-            Operation::read("Two events, a second apart: whether a proxy holds answers back")
+            Operation::read("Sends two events a second apart, to detect proxy buffering")
                 .gives_bytes(200, EVENTS),
         ),
         at("/api/openapi.json").get(
@@ -414,15 +444,15 @@ fn server() -> Vec<Route> {
         ),
         at("/api/docs").get(
             docs::page,
-            Operation::open("This description, to be read").gives_bytes(200, "text/html"),
+            Operation::open("This description, as an HTML page").gives_bytes(200, "text/html"),
         ),
         at("/health").get(
             health::health,
-            Operation::open("Whether the process answers").gives::<Health>(200),
+            Operation::open("Liveness check: whether the process responds").gives::<Health>(200),
         ),
         at("/healthz").get(
             health::health,
-            Operation::open("Whether the process answers").gives::<Health>(200),
+            Operation::open("Liveness check: whether the process responds").gives::<Health>(200),
         ),
         at("/readyz").get(health::ready, ready()),
     ]

@@ -34,7 +34,7 @@ impl StreamPermit {
             }
             is_over = ended.as_mut().poll(context).is_ready();
             match is_over {
-                true => Poll::Ready(Some(Err(BoxError::from("the key is good no more")))),
+                true => Poll::Ready(Some(Err(BoxError::from("the API key is no longer valid")))),
                 false => pieces.as_mut().poll_next(context),
             }
         }))

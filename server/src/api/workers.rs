@@ -161,7 +161,7 @@ async fn session_of(app: &App, worker: &WorkerId) -> Result<SessionId, ApiError>
 }
 
 fn ordered(worker_id: WorkerId, state: WorkerState) -> Json<WorkerOrdered> {
-    tracing::info!(worker.id = %worker_id, ?state, "an order for a worker holds");
+    tracing::info!(worker.id = %worker_id, ?state, "worker state changed");
     Json(WorkerOrdered {
         ok: true,
         worker_id,

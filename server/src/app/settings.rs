@@ -16,27 +16,28 @@ settings! {
     #[derive(Debug, Clone, Copy)]
     pub struct JobSettings: "Jobs";
 
-    /// Bytes of a job's code.
+    /// Maximum size of a job's code, in bytes.
     CUSTOM_JOB_MAX_CODE_BYTES = "32768", int(1024, MIB) => max_code_bytes: usize;
-    /// Bytes of a job's args as JSON.
+    /// Maximum size of a job's args as JSON, in bytes.
     CUSTOM_JOB_MAX_ARGS_BYTES = "32768", int(1024, MIB) => max_args_bytes: usize;
-    /// Bytes of one result.
+    /// Maximum size of one result, in bytes.
     CUSTOM_JOB_MAX_RESULT_BYTES = "1048576", int_as(1024, MIB, result_bytes) => max_result_bytes: usize;
-    /// Bytes of results that a job with the reducer collect may keep.
+    /// Maximum total size of the results that a job with the reducer collect may store, in bytes.
     JOB_MAX_COLLECT_BYTES = "1gb", size(MIB, MIB * MIB) => max_collect_bytes: u64;
-    /// Whether other devices confirm the results of jobs that do not ask for it, where anybody may join: off, recommend (a note, once workers come over the internet) or require (adaptive, where a job can be repeated).
+    /// Result verification for jobs that do not request it, on a cluster that anyone can join: off, recommend (adds a
+    /// note once workers connect over the internet) or require (uses adaptive redundancy if the job is reproducible).
     JOB_REDUNDANCY = "recommend", choice(&["off", "recommend", "require"], checking) => checking: Checking;
-    /// Shortest timeout that is recommended, in milliseconds; reported to clients only.
+    /// Shortest recommended timeout, in milliseconds; only reported to clients, not enforced.
     CUSTOM_JOB_MIN_TIMEOUT_MS = "0", int(0, MAX_SAFE_INTEGER) => min_timeout_ms: u64;
-    /// Longest timeout that is recommended, in milliseconds; reported to clients only.
+    /// Longest recommended timeout, in milliseconds; only reported to clients, not enforced.
     CUSTOM_JOB_MAX_TIMEOUT_MS = "9007199254740991", int(0, MAX_SAFE_INTEGER) => max_timeout_ms: u64;
-    /// Timeout of a job that does not say its own, in milliseconds; 0 for none.
+    /// Timeout for jobs that do not set one, in milliseconds; 0 for none.
     CUSTOM_JOB_DEFAULT_TIMEOUT_MS = "0", int(0, MAX_SAFE_INTEGER) => default_timeout_ms: u64;
-    /// Units that a shard should have at least; advice only.
+    /// Recommended minimum of units per shard; not enforced.
     SHARD_MIN_UNITS = "1", int(1, MAX_SAFE_INTEGER) => min_units: u64;
-    /// Shards that a job should have at most for each worker or slot; advice only.
+    /// Recommended maximum of a job's shards per worker or slot; not enforced.
     SHARD_MAX_PER_WORKER = "200", int(1, MAX_SAFE_INTEGER) => max_shards_per_worker: u64;
-    /// Shards that a job should have at most; advice only.
+    /// Recommended maximum of shards per job; not enforced.
     SHARD_ABSOLUTE_MAX = "9007199254740991", int(100, MAX_SAFE_INTEGER) => max_shards: u64;
 }
 
@@ -100,9 +101,9 @@ settings! {
     #[derive(Debug, Clone)]
     pub struct MonitorSettings: "Monitoring";
 
-    /// Where Prometheus reads the instruments, below BASE_PATH.
-    METRICS_PATH = "/metrics/prometheus", text("a path like that of BASE_PATH, below /metrics or where nothing else is", metrics_path) => path: String;
-    /// Token that Prometheus shows as a bearer; without one only this machine may read.
+    /// Path of the Prometheus metrics endpoint, under BASE_PATH.
+    METRICS_PATH = "/metrics/prometheus", text("a path in the format of BASE_PATH, below /metrics or not used by another route", metrics_path) => path: String;
+    /// Bearer token for the metrics endpoint; without one, only this machine may read it.
     METRICS_TOKEN = "", secret("empty, or at least 16 bytes of printable ASCII", shown_secret) => token: Option<Secret>;
 }
 

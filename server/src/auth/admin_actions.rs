@@ -169,7 +169,7 @@ impl AdminActions {
             .set_session_action(session, SessionAction::End, until);
         tokio::spawn(async move {
             if let Err(error) = stored.await {
-                tracing::debug!("the end of a session is not stored: {error}");
+                tracing::debug!("cannot store the end of a session: {error}");
             }
         });
     }

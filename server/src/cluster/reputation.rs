@@ -62,7 +62,7 @@ impl ReputationKeeper {
         while !unstored.is_empty() {
             let part = unstored.split_off(MAX_ENTRIES);
             if let Err(error) = self.store.note_reputation(part.clone()).await {
-                tracing::debug!(%error, "what is known of devices cannot be stored");
+                tracing::debug!(%error, "cannot store device reputation");
                 unstored.update(part);
                 return;
             }
@@ -73,14 +73,14 @@ impl ReputationKeeper {
     async fn ban(&self, worker: WorkerId) {
         match self.admin_actions.ban(worker.clone()).await {
             Ok(Some(profile)) => {
-                tracing::warn!(worker.id = %worker, "a worker is banned: others have refuted it again and again");
+                tracing::warn!(worker.id = %worker, "worker banned: its results were repeatedly outvoted");
                 let _ = self
                     .dispatch
                     .dismiss(Dismissed::Profile(profile.secret))
                     .await;
             }
             Ok(None) => {}
-            Err(error) => tracing::warn!(worker.id = %worker, %error, "a worker cannot be banned"),
+            Err(error) => tracing::warn!(worker.id = %worker, %error, "cannot ban a worker"),
         }
     }
 }

@@ -218,7 +218,7 @@ impl Peers {
     async fn send(&self, to: Option<NodeId>, message: &Message) {
         let body = written(message).get().as_bytes().to_vec();
         if let Err(error) = self.store.send_message(to, body).await {
-            tracing::debug!(%error, "a letter to other servers is not sent");
+            tracing::debug!(%error, "cannot send a message to other nodes");
         }
     }
 }

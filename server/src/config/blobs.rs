@@ -9,17 +9,16 @@ use crate::settings::{MIB, int_as, settings, size};
 settings! {
     /// What is kept of files and data sets.
     #[derive(Debug, Clone, Copy)]
-    pub struct StorageSettings: "Files and data sets";
+    pub struct StorageSettings: "Files and datasets";
 
-    /// Bytes of one file that is sent.
+    /// Maximum size of one uploaded file, in bytes.
     UPLOAD_MAX_BYTES = "256mb", size(1, 1024 * 1024 * MIB) => max_file_bytes: u64;
-    /// Bytes of all files and data sets on the disk; 0 takes half of what would be free without them,
-    /// 10 GiB at most. 1 GiB of the disk stays free in any case.
+    /// Disk quota for all files and datasets, in bytes; 0 uses half of the space that would be free without them, up to
+    /// 10 GiB. 1 GiB of the disk is always left free.
     STORAGE_MAX_BYTES = "0", size(0, 1024 * 1024 * 1024 * MIB) => max_bytes: u64;
-    /// Hours for which a file or data set is kept that no job needs and nobody uses; 0 keeps it until its
-    /// room is needed.
+    /// Hours to keep an unused file or dataset that no job needs; 0 keeps it until its space is needed.
     FILE_RETENTION_HOURS = "24", int_as(0, 87_600, |hours| Some(retention(hours))) => retention: Option<Duration>;
-    /// Bytes of one item of a data set as JSON.
+    /// Maximum size of one dataset item as JSON, in bytes.
     DATASET_MAX_ITEM_BYTES = "1mb", size(1024, 64 * MIB) => max_item_bytes: usize;
 }
 

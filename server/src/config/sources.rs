@@ -67,7 +67,7 @@ pub enum SourceError {
     Environment(SettingErrors),
     /// A file of settings cannot be read.
     #[error(
-        "cannot read {path}: {cause}; check that it exists, may be read and holds NAME=value lines"
+        "cannot read {path}: {cause}; check that it exists, is readable and contains NAME=value lines"
     )]
     EnvFile {
         /// Which file.
@@ -253,10 +253,10 @@ fn mistyped(name: &str, path: &str) -> Option<Mistyped> {
 pub fn command() -> clap::Command {
     clap::Command::new("cluster-server")
         .version(env!("CARGO_PKG_VERSION"))
-        .about("Serves the cluster: API, pages and worker sockets")
+        .about("Serves the cluster: API, pages and worker connections")
         .after_help(
-            "Every setting can also be given as an environment variable or in a file. Arguments \
-             come first, then the environment, then --env-file, then ./.env.",
+            "Every setting can also be given as an environment variable or in a file. Precedence: arguments, then \
+             the environment, then --env-file, then ./.env.",
         )
         .arg(env_file())
         .args(GROUPS.iter().flat_map(arguments))
@@ -264,14 +264,14 @@ pub fn command() -> clap::Command {
         .args_conflicts_with_subcommands(true)
         .subcommand(
             clap::Command::new(GEN_SECRETS)
-                .about("Prints fresh secrets as five lines for an env file"),
+                .about("Prints new secrets as five lines for an env file"),
         )
         .subcommand(
             clap::Command::new(ENV_EXAMPLE).about("Prints a commented env file of all settings"),
         )
         .subcommand(
             clap::Command::new(HEALTH)
-                .about("Fails if no server answers on this machine, as a container's health check")
+                .about("Checks that a server responds on this machine; for container health checks")
                 .args([
                     env_file(),
                     argument(&HOST.setting),
@@ -282,33 +282,33 @@ pub fn command() -> clap::Command {
         .subcommand(installer::Typed::augment_args(clap::Command::new(DEPLOY)))
         .subcommand(
             of_data_dir(BACKUP, "The file to write")
-                .about("Copies the database to a file, also while a server runs; secrets are not in it")
+                .about("Backs up the database to a file, even while a server runs; secrets are not included")
                 .arg(
                     Arg::new(FORCE)
                         .long(FORCE)
                         .action(ArgAction::SetTrue)
-                        .help("Replaces the file if it is there already"),
+                        .help("Overwrites the file if it exists"),
                 ),
         )
         .subcommand(
-            of_data_dir(RESTORE, "A file that backup wrote")
-                .about("Puts a backup in the place of the database, which is kept beside it"),
+            of_data_dir(RESTORE, "A file written by the backup command")
+                .about("Restores the database from a backup, and keeps the replaced database next to it"),
         )
         .subcommand(
             clap::Command::new(DRAIN)
-                .about("Has this machine's server leave its devices and shards to the others that share its database, and ends it")
+                .about("Drains this machine's node: hands its workers and shards to the other nodes, then stops it")
                 .args(of_shared_database()),
         )
         .subcommand(
             clap::Command::new(MIGRATE)
-                .about("Moves the database of a stopped server into the empty PostgreSQL database of DATABASE_URL")
+                .about("Migrates the database of a stopped server to the empty PostgreSQL database at DATABASE_URL")
                 .args(of_shared_database())
                 .arg(
                     Arg::new(BACK)
                         .long(BACK)
                         .value_name("FILE")
                         .value_parser(value_parser!(PathBuf))
-                        .help("Writes what is in DATABASE_URL to a file that restore takes"),
+                        .help("Exports the database at DATABASE_URL to a file for the restore command"),
                 ),
         )
 }
@@ -339,7 +339,7 @@ fn env_file() -> Arg {
     Arg::new(ENV_FILE)
         .long(ENV_FILE)
         .value_name("PATH")
-        .help("File of NAME=value lines; ./.env is read as well if it is there")
+        .help("File of NAME=value lines; ./.env is also read if it exists")
 }
 
 fn arguments(group: &Group) -> impl Iterator<Item = Arg> {

@@ -10,12 +10,11 @@ settings! {
     #[derive(Debug, Clone)]
     pub struct StoreSettings: "Data";
 
-    /// Folder of the database and of secrets that were made here.
+    /// Directory for the database and generated secrets.
     DATA_DIR = "./data", text("a path", verbatim) => data_dir: PathBuf;
-    /// PostgreSQL database to use instead of the file `cluster.db` in DATA_DIR, which goes on to hold files and secrets.
-    DATABASE_URL = "", secret("an address like postgres://USER:PASSWORD@HOST/DATABASE", any_secret) => database_url: Option<Secret>;
-    /// Days for which a job that has ended is kept with its result; only those count in
-    /// which the server runs. 0 keeps it for ever.
+    /// PostgreSQL database to use instead of the file `cluster.db` in DATA_DIR. Files and secrets stay in DATA_DIR.
+    DATABASE_URL = "", secret("a URL like postgres://USER:PASSWORD@HOST/DATABASE", any_secret) => database_url: Option<Secret>;
+    /// Days to keep a finished job and its result, counted only while the server runs; 0 keeps it forever.
     RESULT_RETENTION_DAYS = "0", int_as(0, 3650, |days| Some(retention(days))) => retention: Option<Duration>;
 }
 

@@ -16,10 +16,10 @@ impl Backlog {
         match (before.stuck, self.stuck) {
             (_, Some(job)) if before.stuck != self.stuck => tracing::error!(
                 job.id = %job,
-                "nothing of a job can be stored, not even its end; it is tried again, and other jobs go on"
+                "the database rejects all writes for a job, including its failure; retrying while other jobs continue"
             ),
             (Some(job), None) => {
-                tracing::warn!(job.id = %job, "what was refused of a job is stored");
+                tracing::warn!(job.id = %job, "the rejected writes of a job are now stored");
             }
             (_, Some(_)) | (None, None) => {}
         }

@@ -22,10 +22,10 @@ pub(crate) enum Overloaded {
     #[error("the server is overloaded")]
     Mailbox,
     /// Too many jobs have not ended.
-    #[error("too many jobs have not ended yet")]
+    #[error("too many unfinished jobs")]
     Jobs,
     /// The rest of their room is for other keys.
-    #[error("too many jobs of this key have not ended yet")]
+    #[error("too many unfinished jobs for this key")]
     OwnJobs,
     /// Too many clients follow a job.
     #[error("too many streams are open")]
@@ -34,19 +34,19 @@ pub(crate) enum Overloaded {
     #[error("too many streams of this key are open")]
     OwnStreams,
     /// Each `limit` is a list of its own.
-    #[error("the cluster is followed with too many different limits")]
+    #[error("too many metrics streams with different limits are open")]
     Lists,
     /// They wait to be taken.
-    #[error("too many large answers are under way")]
+    #[error("too many large responses are in progress")]
     Answers,
     /// The same, of a request that has changed something.
-    #[error("too many large answers are under way; what was sent may have been accepted")]
+    #[error("too many large responses are in progress; the request may have been accepted")]
     AnswersOfChange,
     /// Too much waits to be stored.
-    #[error("the store is behind")]
+    #[error("the database write queue is full")]
     Store,
     /// Other servers take the devices of this one.
-    #[error("this server leaves its devices to the others")]
+    #[error("this node is draining")]
     Leaving,
 }
 

@@ -124,7 +124,7 @@ impl EffectRunner {
         let dataset = spec.program()?.data?.dataset;
         let opened = self.parts.storage.items(dataset);
         opened
-            .inspect_err(|error| tracing::error!(%dataset, %error, "a data set cannot be read"))
+            .inspect_err(|error| tracing::error!(%dataset, %error, "cannot read a dataset"))
             .ok()
     }
 
@@ -389,7 +389,7 @@ impl EffectRunner {
                 }
             }
             Effect::Struck { worker, strikes } => {
-                tracing::warn!(worker.id = %worker, strikes, "others have refuted a worker");
+                tracing::warn!(worker.id = %worker, strikes, "a worker was outvoted");
                 self.parts.struck.notify_one();
             }
             Effect::Drained { session } => {
@@ -443,7 +443,7 @@ impl EffectRunner {
             let noted = self.parts.store.note_workers(id, tally.worker_count());
             tokio::spawn(async move {
                 if let Err(error) = noted.await {
-                    tracing::debug!(job.id = %id, "who computed a job is not stored: {error}");
+                    tracing::debug!(job.id = %id, "cannot store a job's contributors: {error}");
                 }
             });
             self.tallies.add(id, tally, completed, now.wall);
@@ -493,7 +493,7 @@ impl EffectRunner {
             return;
         };
         let Some(jobs) = self.jobs.leaf_jobs(jobs) else {
-            tracing::error!("an assignment names a job that is not known");
+            tracing::error!("an assignment refers to an unknown job");
             return;
         };
         let contents = self.inline_contents(session, &jobs);
@@ -549,7 +549,7 @@ impl EffectRunner {
             match &stored {
                 Ok(_) => instruments.commit(began.elapsed()),
                 Err(error) => {
-                    tracing::debug!(job.id = %job, seq, "a delta is not stored: {error}");
+                    tracing::debug!(job.id = %job, seq, "cannot store a job update: {error}");
                 }
             }
             let _ = commits.send((job, seq, stored));

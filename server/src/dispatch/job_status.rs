@@ -17,10 +17,10 @@ pub(crate) const fn of_running(
 }
 
 /// Of a job that cannot even be ended.
-const STUCK: &str = "the server's database, which takes nothing of it, not even its end";
+const STUCK: &str = "the server's database, which rejects all writes for this job";
 
 /// Of a job whose results would not fit.
-const FULL: &str = "room for more results; delete jobs, files or data sets that you do not need, or have the operator raise STORAGE_MAX_BYTES";
+const FULL: &str = "storage space for more results; delete jobs, files or datasets that you do not need, or ask the operator to raise STORAGE_MAX_BYTES";
 
 /// Why a job that has not ended cannot go on, where nobody else can change that for it; as clients
 /// see it.
@@ -64,7 +64,7 @@ fn obstacle(progress: &JobProgress, has_workers: bool) -> Option<&'static str> {
         Some(BlockedReason::Store) => Some(STUCK),
         Some(BlockedReason::Room) => Some(FULL),
         Some(BlockedReason::Absence) => {
-            Some("a worker that takes work: those connected have paused, or are leaving")
+            Some("an available worker: those connected have paused, or are leaving")
         }
         Some(BlockedReason::Refusals) => Some("a worker that does not refuse the job"),
         Some(BlockedReason::Losses) => {

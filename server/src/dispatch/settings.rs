@@ -7,11 +7,12 @@ use crate::settings::{MIB, int, int_as, settings};
 settings! {
     /// Times of handing out.
     #[derive(Debug, Clone, Copy)]
-    pub struct DispatchSettings: "Handing out work";
+    pub struct DispatchSettings: "Scheduling";
 
     /// Longest time between signing an assignment and starting it, in seconds.
     SIGNED_JOB_TTL_SEC = "120", int_as(10, 900, as_millis) => signed_job_ttl_ms: u64;
-    /// After a start, time for workers to bring back what they run before it is handed out again, in seconds.
+    /// Grace period after a server start, in seconds, in which workers can reclaim their running shards before these
+    /// are reassigned.
     RECLAIM_SEC = "15", int_as(0, 300, as_millis) => reclaim_ms: u64;
 }
 
@@ -20,12 +21,12 @@ fn as_millis(sec: u64) -> Option<u64> {
 }
 
 settings! {
-    /// Events of a job that are kept.
+    /// Maximum number of events kept per job.
     #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-    pub struct EventSettings: "Events of jobs";
+    pub struct EventSettings: "Job events";
 
     /// Events of a job that are kept.
     JOB_EVENT_BUFFER_SIZE = "4000", int(100, MAX_SAFE_INTEGER) => max_count: usize;
-    /// Bytes of a job's events that are kept.
+    /// Maximum size of the events kept per job, in bytes.
     JOB_EVENT_BUFFER_MAX_BYTES = "33554432", int(MIB, MAX_SAFE_INTEGER) => max_bytes: usize;
 }

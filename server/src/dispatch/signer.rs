@@ -162,7 +162,7 @@ fn stocked(item: Item, slices: &Slices) -> Option<Item> {
         let text = match slice.read() {
             Ok(text) => text,
             Err(error) => {
-                tracing::error!(%error, "the items of an assignment cannot be read");
+                tracing::error!(%error, "cannot read the items of an assignment");
                 return None;
             }
         };

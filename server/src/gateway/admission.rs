@@ -323,7 +323,7 @@ fn used_up() -> ByeReason {
 
 /// Nobody can be let in whose name cannot be stored; it may come back later.
 fn store_failed(error: &StoreError) -> ByeReason {
-    tracing::warn!("a worker cannot join: {error}");
+    tracing::warn!("cannot admit a worker: {error}");
     ByeReason::Full
 }
 

@@ -160,7 +160,7 @@ impl Connection {
             worker.id = %admitted.claims.worker,
             resumes = admitted.resumes,
             self_test = ?hello.self_test,
-            "a worker joins"
+            "worker joined"
         );
         let join = Join {
             session: admitted.claims.session,
@@ -337,7 +337,7 @@ impl Connection {
             }
         }
         if idle > 0 {
-            tracing::warn!(worker.id = %me.claims.worker, count = idle, "a ticket proves nothing");
+            tracing::warn!(worker.id = %me.claims.worker, count = idle, "ignoring an invalid ticket");
         }
         Ok(())
     }
@@ -368,7 +368,7 @@ impl Connection {
     }
 
     async fn say_bye(&mut self, reason: ByeReason) {
-        tracing::debug!(?reason, "a socket is closed");
+        tracing::debug!(?reason, "worker connection closed");
         self.gateway.instruments.bye(&reason);
         let close = bye::close_frame(&reason);
         let bye = bye::frame(reason);

@@ -72,7 +72,7 @@ pub(crate) async fn receive(
     let peer = peer.ok_or(ApiError::NotFound)?;
     let _turn = peer.turn.try_acquire().map_err(|_| {
         ApiError::Conflict(
-            "Frames of this stream are being received; send one request after the other.",
+            "Another request is already sending frames on this stream; send one request at a time.",
         )
     })?;
     // It has as much time as its stream, which ends without a hello or without answers to its pings.
@@ -100,7 +100,7 @@ pub(crate) async fn receive(
     }
     match rest.is_empty() {
         true => Ok(StatusCode::NO_CONTENT),
-        false => Err(ApiError::BadRequest("The last frame is cut off.".into())),
+        false => Err(ApiError::BadRequest("The last frame is truncated.".into())),
     }
 }
 

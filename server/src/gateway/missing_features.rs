@@ -50,12 +50,12 @@ pub(super) fn explain(result: &mut ShardResult, is_secure: bool) {
     };
     match missing(&error.message) {
         Some("randomUUID") if !is_secure => {
-            error.message += " (it is missing on this device, which opened its page over plain http; \
-                              crypto.getRandomValues is there)";
+            error.message += " (unavailable on this device, which opened the page over plain http; \
+                              crypto.getRandomValues is available)";
         }
         Some(name) if RECENT.contains(&name) => {
             let hint =
-                format!(" (only recent browsers have {name}; that of this device may be older)");
+                format!(" (only recent browsers have {name}; this device's browser may be older)");
             error.message += &hint;
         }
         Some(_) | None => {}

@@ -11,13 +11,13 @@ settings! {
     #[derive(Debug, Clone)]
     pub struct WorkerSettings: "Workers";
 
-    /// Origins beside our own whose pages may open the worker socket, separated by commas.
+    /// Additional origins whose pages may open the worker WebSocket, separated by commas.
     ALLOWED_ORIGINS = "", text("a list of origins such as https://pages.example", origins) => allowed_origins: Vec<String>;
-    /// Slots that one worker may offer; more than 256 mean 256.
+    /// Maximum slots per worker; values above 256 count as 256.
     WORKER_MAX_CONCURRENT_JOBS = "8", int_as(1, MAX_SAFE_INTEGER, slots) => max_slots: u16;
-    /// Time between two pings of a worker, in milliseconds.
+    /// Interval between pings to a worker, in milliseconds.
     WS_HEARTBEAT_INTERVAL_MS = "25000", millis(5000, DAY_MS) => ping_interval: Duration;
-    /// Time in which a worker must answer a ping or take a frame, in milliseconds.
+    /// Timeout for a worker to answer a ping or accept a frame, in milliseconds.
     WS_HEARTBEAT_TIMEOUT_MS = "12000", millis(2000, DAY_MS) => ping_timeout: Duration;
 }
 

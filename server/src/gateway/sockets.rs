@@ -116,7 +116,7 @@ impl Gateway {
             tokio::time::sleep(VISIT_INTERVAL).await;
             for workers in self.presence.workers().chunks(VISITS) {
                 if let Err(error) = self.store.note_visits(workers.to_vec()).await {
-                    tracing::debug!("who is here is not noted: {error}");
+                    tracing::debug!("cannot record worker presence: {error}");
                 }
             }
         }

@@ -92,7 +92,7 @@ pub(crate) async fn serve(
     stop: CancellationToken,
 ) {
     if let Err(error) = rustix::net::listen(&listener, BACKLOG) {
-        tracing::debug!(%error, "fewer connections may wait");
+        tracing::debug!(%error, "cannot raise the listen backlog");
     }
     let cut = CancellationToken::new();
     let _cut_when_dropped = cut.clone().drop_guard();
@@ -109,7 +109,7 @@ pub(crate) async fn serve(
                 Some(place) => {
                     tasks.spawn(Arc::clone(&edge).attend(socket, peer, place, permit));
                 }
-                None => tracing::debug!(%peer, "an address has too many connections"),
+                None => tracing::debug!(%peer, "connection limit reached for an address"),
             }
         }
     };
@@ -131,7 +131,7 @@ async fn accept(listener: &TcpListener) -> (TcpStream, SocketAddr) {
             Err(error) if is_of_one_connection(&error) => {}
             Err(error) => {
                 if !is_told {
-                    tracing::warn!(%error, "no connection can be taken for the moment");
+                    tracing::warn!(%error, "cannot accept connections at the moment");
                     is_told = true;
                 }
                 tokio::time::sleep(PAUSE).await;
@@ -192,7 +192,7 @@ impl Listener {
         permit: OwnedSemaphorePermit,
     ) {
         if let Err(error) = prepare(&socket) {
-            tracing::debug!(%error, "a socket keeps the system's settings");
+            tracing::debug!(%error, "cannot set socket options");
         }
         let mut first = [0];
         let has_spoken = tokio::select! {
@@ -237,7 +237,7 @@ impl Listener {
             }
         };
         if let Err(error) = served {
-            tracing::debug!(%peer, %error, "a connection broke");
+            tracing::debug!(%peer, %error, "connection error");
         }
     }
 

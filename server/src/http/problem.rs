@@ -177,7 +177,7 @@ impl ApiError {
             Self::Control(why) => (
                 StatusCode::BAD_REQUEST,
                 "urn:cluster:problem:job-control",
-                "The job cannot be told so",
+                "Cannot pause, resume or cancel this job",
                 why.into(),
             ),
             Self::NotAWorkerSocket => (
@@ -185,7 +185,7 @@ impl ApiError {
                 "urn:cluster:problem:not-a-worker-socket",
                 "Not a worker socket",
                 format!(
-                    "This is a WebSocket of the subprotocol {}.",
+                    "This endpoint requires a WebSocket with the subprotocol {}.",
                     shared::wire::SUBPROTOCOL
                 ),
             ),
@@ -222,7 +222,7 @@ impl ApiError {
             Self::ForeignOrigin => (
                 StatusCode::FORBIDDEN,
                 "urn:cluster:problem:foreign-origin",
-                "Foreign origin",
+                "Origin not allowed",
                 "This origin is not allowed; the operator can add it to ALLOWED_ORIGINS.".into(),
             ),
             Self::NotFound => (
@@ -252,13 +252,13 @@ impl ApiError {
             Self::UnknownDataset => (
                 StatusCode::NOT_FOUND,
                 "urn:cluster:problem:unknown-dataset",
-                "Unknown data set",
-                "Data set not found.".into(),
+                "Unknown dataset",
+                "Dataset not found.".into(),
             ),
             Self::Needed(text) => (
                 StatusCode::CONFLICT,
                 "urn:cluster:problem:needed",
-                "Still needed",
+                "Still in use",
                 text,
             ),
             Self::MissingFiles(missing) => (
@@ -266,7 +266,7 @@ impl ApiError {
                 "urn:cluster:problem:missing-files",
                 "Missing files",
                 format!(
-                    "{} of the files that this names are not stored: send them, then ask again.",
+                    "{} of the referenced files are not stored; upload them, then retry.",
                     missing.len()
                 ),
             ),
@@ -279,21 +279,21 @@ impl ApiError {
             Self::UnderWay => (
                 StatusCode::CONFLICT,
                 "urn:cluster:problem:under-way",
-                "Under way",
-                "A request with this Idempotency-Key is being answered; ask again in a moment.".into(),
+                "Request in progress",
+                "A request with this Idempotency-Key is still in progress; retry in a moment.".into(),
             ),
             Self::OtherRequest => (
                 StatusCode::UNPROCESSABLE_ENTITY,
                 "urn:cluster:problem:other-request",
-                "Another request",
-                "Another request had this Idempotency-Key; take a new one for each thing that you want."
+                "Idempotency key reused",
+                "This Idempotency-Key was used for a different request; use a new key for each request."
                     .into(),
             ),
             Self::UnknownKey => (
                 StatusCode::NOT_FOUND,
                 "urn:cluster:problem:unknown-key",
                 "Unknown key",
-                "There is no key of this name.".into(),
+                "No key has this name.".into(),
             ),
             Self::UnknownInvite => (
                 StatusCode::NOT_FOUND,
@@ -306,7 +306,7 @@ impl ApiError {
                 "urn:cluster:problem:worker-away",
                 "Worker not connected",
                 format!(
-                    "Worker {worker} is not connected, so there is nothing to end. Ban it to keep it away."
+                    "Worker {worker} is not connected, so it has no session to end. Ban it to keep it from joining."
                 ),
             ),
             Self::UnknownWorker => (
@@ -343,7 +343,7 @@ impl ApiError {
                 StatusCode::REQUEST_TIMEOUT,
                 "urn:cluster:problem:body-too-slow",
                 "Body too slow",
-                "Body came too slowly.".into(),
+                "The request body arrived too slowly.".into(),
             ),
             Self::TooManyRequests { .. } => (
                 StatusCode::TOO_MANY_REQUESTS,
@@ -367,19 +367,19 @@ impl ApiError {
                 StatusCode::SERVICE_UNAVAILABLE,
                 "urn:cluster:problem:store-unavailable",
                 "Store unavailable",
-                format!("The server cannot use its store: {error}."),
+                format!("The server cannot use its database: {error}."),
             ),
             Self::UnreadableHead => (
                 StatusCode::BAD_REQUEST,
                 "urn:cluster:problem:unreadable-head",
-                "Unreadable head",
-                "This is no HTTP/1.1 request.".into(),
+                "Malformed request",
+                "This is not a valid HTTP/1.1 request.".into(),
             ),
             Self::HeadTooLarge => (
                 StatusCode::REQUEST_HEADER_FIELDS_TOO_LARGE,
                 "urn:cluster:problem:head-too-large",
-                "Head too large",
-                "The head of the request has too many or too large headers.".into(),
+                "Request headers too large",
+                "The request has too many headers, or they are too large.".into(),
             ),
             Self::PathTooLong => (
                 StatusCode::URI_TOO_LONG,
@@ -391,7 +391,7 @@ impl ApiError {
                 StatusCode::INTERNAL_SERVER_ERROR,
                 "urn:cluster:problem:internal",
                 "Internal error",
-                "The server made a mistake; its log says more.".into(),
+                "Internal server error; see the server log.".into(),
             ),
         };
         Problem {
@@ -431,7 +431,7 @@ impl IntoResponse for ApiError {
             None
         };
         let hint = if let Self::MistypedKey(slip) = &self {
-            Some(format!("Not the key: {slip}"))
+            Some(format!("Invalid key: {slip}"))
         } else {
             None
         };
@@ -508,17 +508,17 @@ impl From<BlobError> for ApiError {
             BlobError::Exhausted(why) => Self::Exhausted(why),
             BlobError::Missing(missing) => Self::MissingFiles(missing),
             BlobError::TooManyFiles { max } => Self::BadRequest(format!(
-                "The items name more than {max} files; make several data sets of them."
+                "The items reference more than {max} files; split them into several datasets."
             )),
             BlobError::Item { number, cause } => Self::BadRequest(format!(
-                "Item {number} has \"$file\" and cannot be searched for files: {cause}. Write huge numbers as text, and nest less deeply."
+                "Item {number} has \"$file\" but cannot be scanned for files: {cause}. Write very large numbers as strings, and nest less deeply."
             )),
             BlobError::Dataset(error) if error.is_too_large() => Self::TooLarge(error.to_string()),
             BlobError::Dataset(error) => Self::BadRequest(error.to_string()),
             BlobError::Store(error) => Self::Store(error),
             BlobError::Io(error) if has_no_room(&error) => Self::Exhausted(Exhausted::Disk),
             BlobError::Io(error) => {
-                tracing::error!(%error, "files and data sets cannot be read or written");
+                tracing::error!(%error, "cannot read or write files and datasets");
                 Self::Store(StoreError::Disk)
             }
         }

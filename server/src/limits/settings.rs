@@ -12,19 +12,19 @@ settings! {
     #[derive(Debug, Clone, Copy)]
     pub struct LimitSettings: "Limits";
 
-    /// Bytes of a request body; raised where code and args need more.
+    /// Maximum size of a request body, in bytes; raised automatically to fit the limits on code and args.
     REQUEST_BODY_LIMIT = "128kb", size(1, 1024 * MIB) => body_bytes: usize;
-    /// Time after which an address may call the API anew, in milliseconds.
+    /// Length of the API rate limit window, in milliseconds.
     API_RATE_LIMIT_WINDOW_MS = "60000", millis(1000, DAY_MS) => api_window: Duration;
-    /// Calls of the API that one address may make in that time; loopback is exempt.
+    /// Maximum API requests per address and window; loopback is exempt.
     API_RATE_LIMIT_MAX = "1200", int(1, MAX_SAFE_INTEGER) => api_calls: u64;
-    /// Bytes of one frame of the worker socket; raised where a result or the protocol needs more.
+    /// Maximum size of a worker's frame, in bytes; raised automatically if a result or the protocol needs more.
     WS_MAX_PAYLOAD = "262144", int(1, 1024 * MIB) => frame_bytes: usize;
-    /// Sockets of one address that have not yet said a valid hello.
+    /// Maximum worker connections per address that have not yet sent a valid hello.
     WS_MAX_CONNECTIONS_PER_IP = "20", int(1, MAX_SAFE_INTEGER) => greeting_per_address: usize;
-    /// Messages that one socket may send in WS_MESSAGE_WINDOW_MS.
+    /// Maximum messages per worker connection in WS_MESSAGE_WINDOW_MS.
     WS_MAX_MESSAGES_PER_WINDOW = "9007199254740991", int(1, MAX_SAFE_INTEGER) => messages: u64;
-    /// Time over which the messages of a socket are counted, in milliseconds.
+    /// Length of the message rate limit window, in milliseconds.
     WS_MESSAGE_WINDOW_MS = "10000", millis(1, DAY_MS) => message_window: Duration;
 }
 

@@ -10,24 +10,25 @@ settings! {
     #[derive(Debug, Clone)]
     pub struct SecretSettings: "Secrets";
 
-    /// `production` makes the four secrets mandatory; otherwise missing ones are made and kept in DATA_DIR.
+    /// `production` makes the four secrets mandatory; otherwise missing ones are generated and stored in DATA_DIR.
     NODE_ENV = "development", text("a name", is_production) => is_production: bool;
-    /// Key of the clients.
+    /// API key for clients, with full access.
     CLIENT_API_KEY = "", secret("a key of at least 16 bytes of printable ASCII", shown_secret) => client_api_key: Option<Secret>;
-    /// Keys of before that are still accepted, each with its end: `key:KEY@2027-01-31T12:00:00.000Z`, or their digests as `cluster-server deploy` writes them.
+    /// Rotated keys that are still accepted, each with its expiry: `key:KEY@2027-01-31T12:00:00.000Z`, or their digests
+    /// as `cluster-server deploy` writes them.
     CLIENT_API_KEY_PREVIOUS = "", secret("a list of DIGESTS@TIME, separated by commas", PreviousKey::parse_list) => previous_client_keys: Vec<PreviousKey>;
-    /// HMAC secret of invites.
-    WORKER_INVITE_SECRET = "", secret("a text of at least 16 bytes", any_secret) => worker_invite_secret: Option<Secret>;
-    /// The one before: what it signed still holds. Invites and sessions last a day; remove it then.
-    WORKER_INVITE_SECRET_PREVIOUS = "", secret("a text of at least 16 bytes", any_secret) => previous_invite_secret: Option<Secret>;
+    /// HMAC secret that signs invites.
+    WORKER_INVITE_SECRET = "", secret("a string of at least 16 bytes", any_secret) => worker_invite_secret: Option<Secret>;
+    /// The previous invite secret, whose tokens stay valid. Invites and sessions last a day; remove it after that.
+    WORKER_INVITE_SECRET_PREVIOUS = "", secret("a string of at least 16 bytes", any_secret) => previous_invite_secret: Option<Secret>;
     /// RSA key that signs assignments: PKCS#8 DER in base64.
     JOB_SIGNING_PRIVATE_KEY_B64 = "", secret("an RSA key of 2048 to 4096 bits as PKCS#8 DER in base64", any_secret) => private_key_b64: Option<Secret>;
-    /// Its public half: SPKI DER in base64.
-    JOB_SIGNING_PUBLIC_KEY_B64 = "", text("the public half of JOB_SIGNING_PRIVATE_KEY_B64 as SPKI DER in base64", optional) => public_key_b64: Option<String>;
-    /// The signing key before: it vouches for the new one to devices that know only it. Remove it after a day.
+    /// The matching public key: SPKI DER in base64.
+    JOB_SIGNING_PUBLIC_KEY_B64 = "", text("the public key of JOB_SIGNING_PRIVATE_KEY_B64 as SPKI DER in base64", optional) => public_key_b64: Option<String>;
+    /// The previous signing key, which endorses the new one to devices that know only the old. Remove it after a day.
     JOB_SIGNING_PRIVATE_KEY_B64_PREVIOUS = "", secret("an RSA key of 2048 to 4096 bits as PKCS#8 DER in base64", any_secret) => previous_private_key_b64: Option<Secret>;
-    /// Its public half.
-    JOB_SIGNING_PUBLIC_KEY_B64_PREVIOUS = "", text("the public half of JOB_SIGNING_PRIVATE_KEY_B64_PREVIOUS as SPKI DER in base64", optional) => previous_public_key_b64: Option<String>;
+    /// The previous public key.
+    JOB_SIGNING_PUBLIC_KEY_B64_PREVIOUS = "", text("the public key of JOB_SIGNING_PRIVATE_KEY_B64_PREVIOUS as SPKI DER in base64", optional) => previous_public_key_b64: Option<String>;
 }
 
 fn is_production(name: &str) -> Option<bool> {

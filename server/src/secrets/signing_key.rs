@@ -110,7 +110,7 @@ impl SigningKey {
 
 /// Leaves could not be signed.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
-#[error("leaves could not be signed")]
+#[error("cannot sign assignments")]
 pub(crate) struct SealFailed;
 
 #[cfg(test)]

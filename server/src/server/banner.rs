@@ -24,7 +24,7 @@ pub struct Banner<'a> {
 impl Banner<'_> {
     /// Lines for a terminal. They hold secrets.
     pub fn to_lines(&self) -> String {
-        let mut lines = vec![format!("Client page: {}/client", self.local_url)];
+        let mut lines = vec![format!("Dashboard:   {}/client", self.local_url)];
         let elsewhere = self.network_url.iter();
         lines.extend(elsewhere.map(|url| format!("             {url}/client, from other devices")));
         lines.push(format!("Client key:  {}", self.secrets.client_api_key));
@@ -39,7 +39,7 @@ impl Banner<'_> {
                 lines.push(format!("Invite:      {url}"));
                 lines.extend(qr::terminal(url));
             }
-            None => lines.push("Invite:      press \"Add devices\" on the client page".into()),
+            None => lines.push("Invite:      press \"Add devices\" on the dashboard".into()),
         }
         lines.join("\n") + "\n"
     }
@@ -66,11 +66,11 @@ mod tests {
         };
         assert_eq!(
             introduction.to_lines(),
-            "Client page: http://127.0.0.1:8080/grid/client\n\
+            "Dashboard:   http://127.0.0.1:8080/grid/client\n\
              Client key:  000102030405060708090a0b0c0d0e0f\n\
              Mnemonic:    abandon amount liar amount expire adjust cage candy arch gather drum buyer\n\
              Secrets:     data/secrets.env\n\
-             Invite:      press \"Add devices\" on the client page\n"
+             Invite:      press \"Add devices\" on the dashboard\n"
         );
         introduction.network_url = Some("http://192.168.1.5:8080/grid".into());
         let second_line = introduction.to_lines().lines().nth(1).map(str::to_owned);

@@ -18,12 +18,11 @@ const WELL: &[u8] = b"HTTP/1.1 200";
 /// # Errors
 /// None answers, or it is not well.
 pub fn check(host: &str, port: u16) -> Result<()> {
-    let failed =
-        || format!("no server answers at {host}:{port}, where HOST and PORT say that one is");
+    let failed = || format!("no server responds at {host}:{port} (from HOST and PORT)");
     let answer = ask(host, port).with_context(failed)?;
     ensure!(
         answer == WELL,
-        "what answers at {host}:{port} is no cluster-server that is well"
+        "the service at {host}:{port} is not a healthy cluster-server"
     );
     Ok(())
 }
@@ -31,7 +30,7 @@ pub fn check(host: &str, port: u16) -> Result<()> {
 /// As much of the answer as tells the status.
 fn ask(host: &str, port: u16) -> Result<[u8; WELL.len()]> {
     let mut addresses = (host, port).to_socket_addrs()?;
-    let address = reach::local(addresses.next().context("the name has no address")?);
+    let address = reach::local(addresses.next().context("the host name does not resolve")?);
     let mut socket = TcpStream::connect_timeout(&address, LIMIT)?;
     socket.set_read_timeout(Some(LIMIT))?;
     socket.write_all(QUESTION)?;

@@ -73,7 +73,7 @@ pub(crate) async fn stay_known(store: Arc<dyn Store>) {
 
 /// Has devices go to other servers, each with what it runs; whoever comes is sent on. Ends when all have gone.
 pub(crate) async fn leave(app: &App) {
-    tracing::info!("draining: devices finish what they run, and go to the other servers");
+    tracing::info!("draining: workers finish their running shards, then move to other nodes");
     app.gateway.leave();
     app.dispatch.leave().await;
     while app.dispatch.capacity().await.is_ok_and(|it| it.workers > 0) {
@@ -95,7 +95,7 @@ pub(crate) async fn follow(app: App, url: String, leave: CancellationToken) {
     let looks = async {
         loop {
             if let Err(error) = follower.look().await {
-                tracing::debug!(%error, "nothing is heard of other servers");
+                tracing::debug!(%error, "cannot poll for other nodes' changes");
             }
             tokio::time::sleep(LOOK_INTERVAL).await;
         }
@@ -113,7 +113,7 @@ async fn follow_stock(app: &App) {
     loop {
         let began = Instant::now();
         if let Err(error) = app.storage.take_stock().await {
-            tracing::debug!(%error, "what other servers have received is not counted");
+            tracing::debug!(%error, "cannot account for the uploads of other nodes");
         }
         tokio::time::sleep(
             LOOK_INTERVAL

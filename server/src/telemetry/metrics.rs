@@ -86,22 +86,22 @@ impl Default for Metrics {
     fn default() -> Self {
         let mut registry = Registry::with_prefix("cluster");
         let frames = Family::<FrameLabels, Counter>::default();
-        registry.register("frames", "Frames of workers' sockets", frames.clone());
+        registry.register(
+            "frames",
+            "Frames sent and received on worker connections",
+            frames.clone(),
+        );
         let frames = |direction| frames.get_or_create(&FrameLabels { direction }).clone();
         let requests = Family::default();
-        registry.register("http_requests", "Requests answered", requests.clone());
+        registry.register("http_requests", "HTTP requests served", requests.clone());
         let byes = Family::default();
-        registry.register(
-            "socket_closes",
-            "Workers' sockets that were closed",
-            byes.clone(),
-        );
+        registry.register("socket_closes", "Worker connections closed", byes.clone());
         let refusals = Family::default();
-        let help = "Assignments that workers refused, by attempts";
+        let help = "Assignments rejected by workers, counted in attempts";
         registry.register("refusals", help, refusals.clone());
         // From half a millisecond to eight seconds: an SSD at rest, and a disk that cannot follow.
         let commits = Histogram::new(exponential_buckets(0.0005, 2.0, 15));
-        let help = "Time from a change to its commit";
+        let help = "Latency from a change to its database commit";
         registry.register_with_unit("commit", help, Unit::Seconds, commits.clone());
         Self {
             registry,
@@ -198,7 +198,7 @@ fn levels(measured: &Measured<'_>) -> Registry {
     for (state, count) in by_state {
         family.get_or_create(&StateLabels { state }).set(count);
     }
-    let help = "Jobs; those that are paused count as queued or running, too";
+    let help = "Jobs by state; paused jobs also count as queued or running";
     registry.register("jobs", help, family);
     let counter = |value| {
         let counter = Counter::<u64>::default();
@@ -208,17 +208,17 @@ fn levels(measured: &Measured<'_>) -> Registry {
     let totals = &workers.totals;
     registry.register(
         "shards_completed",
-        "Shards stored",
+        "Shards completed and stored",
         counter(totals.completed_shards),
     );
     registry.register(
         "shards_failed",
-        "Attempts at shards that failed",
+        "Failed shard attempts",
         counter(totals.failed_shards),
     );
     registry.register(
         "units",
-        "Units of the shards stored",
+        "Units in completed shards",
         counter(totals.contributed_units),
     );
     let (slots, busy) = slots(cluster);
@@ -228,43 +228,38 @@ fn levels(measured: &Measured<'_>) -> Registry {
         "Workers connected",
         totals.workers_connected as u64,
     );
-    level(
-        &mut registry,
-        "slots",
-        "Slots of the workers connected",
-        slots,
-    );
+    level(&mut registry, "slots", "Slots of connected workers", slots);
     level(
         &mut registry,
         "slots_busy",
-        "Of these, slots with an attempt",
+        "Slots that are running a shard",
         busy,
     );
     level(
         &mut registry,
         "queue_depth",
-        "Shards that are with nobody",
+        "Shards waiting for a worker",
         runtime.queue_depth,
     );
-    let help = "Shards that are with a worker";
+    let help = "Shards assigned to a worker";
     level(
         &mut registry,
         "assignments",
         help,
         runtime.active_assignments,
     );
-    let help = "Servers that share the jobs, this one included";
+    let help = "Nodes that share the database, including this one";
     level(&mut registry, "nodes", help, 1 + others.len() as u64);
-    let help = "Workers at the other servers";
+    let help = "Workers connected to other nodes";
     let elsewhere = others.iter().map(|node| node.figures.workers).sum();
     level(&mut registry, "workers_elsewhere", help, elsewhere);
-    let help = "Changes that are not stored yet";
+    let help = "Changes not yet committed to the database";
     bytes(&mut registry, "uncommitted", help, *uncommitted_bytes);
     if let Some(resident) = resident_bytes {
         bytes(
             &mut registry,
             "resident_memory",
-            "Memory of the process",
+            "Resident memory of the process",
             *resident,
         );
     }

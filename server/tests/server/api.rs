@@ -44,7 +44,7 @@ async fn a_slip_in_the_words_of_the_key_is_pointed_out() {
         (
             format!("{first}q {rest}"),
             json!(format!(
-                "Not the key: word 1 ('{first}q') is not in the list; did you mean '{first}'?"
+                "Invalid key: word 1 ('{first}q') is not in the list; did you mean '{first}'?"
             )),
         ),
         ("correct horse battery staple".into(), json!(null)),
@@ -199,7 +199,7 @@ async fn bodies_are_read_by_their_type_and_capped() {
     assert_eq!(send(&latin, b"{\"code\":\"'\xfc'\"}").await.status, 201);
     assert_eq!(
         send(&json_type, b"{\"code\":\"'\xfc'\"}").await.error(400),
-        "Body must be valid JSON: it is not in UTF-8 from byte 11 on; send it in that, or name its charset in \
+        "Body must be valid JSON: invalid UTF-8 at byte 11; send it in that encoding, or name its charset in \
          Content-Type."
     );
     let other_type = [("content-type", "text/plain")];
@@ -675,7 +675,7 @@ async fn sockets_are_opened_by_our_own_pages_and_native_clients_only() {
     let plain = server.client.get("/ws/worker").await;
     assert_eq!(
         plain.error(400),
-        "This is a WebSocket of the subprotocol cluster.v1."
+        "This endpoint requires a WebSocket with the subprotocol cluster.v1."
     );
 }
 
@@ -696,7 +696,7 @@ async fn a_store_that_cannot_be_written_is_told_with_its_reason_and_heals() {
     let refused = server.client.post("/api/jobs", &body).await;
     assert_eq!(
         refused.error(503),
-        "The server cannot use its store: the database is locked."
+        "The server cannot use its database: the database is locked."
     );
     let health = server.client.get("/health").await;
     assert_eq!(health.status, 200, "the rest goes on");

@@ -209,12 +209,12 @@ async fn a_server_that_requires_checks_refuses_no_job() {
 
     let (told, is_checked) = note("/api/jobs/run", program.clone()).await;
     assert!(
-        is_checked && told.contains("other devices confirm"),
+        is_checked && told.contains("other devices verify"),
         "{told}"
     );
     let random = json!({"code": "return 1", "random": "system"});
     let (told, is_checked) = note("/api/jobs/run", random).await;
-    assert!(!is_checked && told.contains("nobody can repeat"), "{told}");
+    assert!(!is_checked && told.contains("not reproducible"), "{told}");
     let (told, is_checked) = note("/api/jobs/run-js", program).await;
     assert!(!is_checked && told.contains("POST /api/jobs/run"), "{told}");
 }

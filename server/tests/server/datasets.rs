@@ -47,7 +47,7 @@ async fn a_table_is_a_list_of_items_until_it_is_deleted() {
 
     assert_eq!(client.delete(&path).await.status, 204);
     let gone = client.get(&format!("{path}/items")).await;
-    assert_eq!(gone.error(404), "Data set not found.");
+    assert_eq!(gone.error(404), "Dataset not found.");
 }
 
 #[tokio::test]
@@ -84,7 +84,7 @@ async fn a_file_that_items_name_has_to_be_there_and_stays() {
     let dataset = id(&post(client, "", items.as_bytes()).await);
     let file = format!("/api/files/{hash}");
     let needed = client.delete(&file).await.error(409);
-    assert!(needed.contains("data set"), "{needed}");
+    assert!(needed.contains("dataset"), "{needed}");
     assert_eq!(
         client
             .delete(&format!("/api/datasets/{dataset}"))

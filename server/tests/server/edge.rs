@@ -113,7 +113,10 @@ async fn nonsense_after_a_request_leaves_its_answer_as_it_is() {
             .filter(|digits| digits.parse::<u16>().is_ok())
             .collect();
         assert_eq!(heads, statuses, "{text}");
-        assert!(text.contains("This is no HTTP/1.1 request."), "{text}");
+        assert!(
+            text.contains("This is not a valid HTTP/1.1 request."),
+            "{text}"
+        );
         assert_eq!(text.matches("x-xss-protection: 0").count(), 3, "{text}");
     }
 }

@@ -128,7 +128,10 @@ async fn assert_survives<H: FnOnce()>(
 /// before.
 async fn assert_stands_still(server: &Process, working: &Working, text: &str) -> u32 {
     let error = refusal(server).await;
-    assert_eq!(error, format!("The server cannot use its store: {text}."));
+    assert_eq!(
+        error,
+        format!("The server cannot use its database: {text}.")
+    );
     let durable = working.durable();
     for _ in 0..REFUSALS {
         refusal(server).await;
@@ -232,7 +235,10 @@ async fn a_quota_that_is_used_up_is_a_full_disk_too() {
     let filler = disk.0.join("filler");
     std::fs::write(&filler, vec![7; 17 << 20]).unwrap();
     let error = refusal(&server).await;
-    assert_eq!(error, "The server cannot use its store: the disk is full.");
+    assert_eq!(
+        error,
+        "The server cannot use its database: the disk is full."
+    );
     std::fs::remove_file(filler).unwrap();
     let add = json!({"a": 1, "b": 1});
     while server.client.post("/api/jobs", &add).await.status != 201 {
@@ -373,7 +379,7 @@ async fn another_database_in_its_place_is_never_taken_for_it() {
     let backup = ["backup", copy.to_str().unwrap()];
     assert!(run_to_end(folder.path(), &[], &backup).status.success());
     std::fs::rename(&copy, folder.path().join("data/cluster.db")).unwrap();
-    let told = format!("The server cannot use its store: {MOVED}.");
+    let told = format!("The server cannot use its database: {MOVED}.");
     assert_eq!(unready(&server).await, told);
     assert_eq!(refusal(&server).await, told);
     let state = server.client.job_without_result(&job).await;
@@ -389,7 +395,7 @@ async fn a_log_that_is_removed_takes_nothing_along_that_was_acknowledged() {
         jobs.push(server.client.submit("/api/jobs/run-js", &sharded()).await);
     }
     std::fs::remove_file(folder.path().join("data/cluster.db-wal")).unwrap();
-    let told = format!("The server cannot use its store: {MOVED}.");
+    let told = format!("The server cannot use its database: {MOVED}.");
     assert_eq!(refusal(&server).await, told);
     assert_eq!(unready(&server).await, told);
     server.kill();
@@ -408,7 +414,7 @@ async fn a_database_that_is_unlinked_is_missed_at_the_next_start() {
     for name in ["cluster.db", "cluster.db-wal", "cluster.db-shm"] {
         std::fs::remove_file(data.join(name)).unwrap();
     }
-    let told = format!("The server cannot use its store: {MOVED}.");
+    let told = format!("The server cannot use its database: {MOVED}.");
     assert_eq!(refusal(&server).await, told);
     server.kill();
     for _ in 0..2 {
@@ -438,7 +444,7 @@ async fn a_database_that_is_overwritten_takes_nothing_in_from_the_first_sight_of
     let bytes = file.metadata().unwrap().len();
     file.write_all(&vec![0x5a; usize::try_from(bytes).unwrap()])
         .unwrap();
-    let told = "The server cannot use its store: the database is damaged.";
+    let told = "The server cannot use its database: the database is damaged.";
     assert_eq!(unready(&server).await, told);
     for _ in 0..3 {
         let answer = server
@@ -535,7 +541,7 @@ async fn a_job_that_cannot_even_be_ended_says_so_and_ends_once_it_can_be() {
     assert_ne!(state["status"], "failed", "that is not stored");
     assert_eq!(
         unready(&server).await,
-        "The server cannot use its store: the database does not take it."
+        "The server cannot use its database: the database does not take it."
     );
 
     assert_another_job_is_done(&server, &working).await;

@@ -56,7 +56,7 @@ async fn a_submission_that_comes_again_makes_no_second_job() {
     }
     assert_eq!(count(client).await, 3);
     let other = post(client, "/api/jobs", "one", b"{\"a\":1,\"b\":1}").await;
-    assert!(other.error(422).contains("take a new one"));
+    assert!(other.error(422).contains("use a new key"));
     assert_eq!(
         post(client, "/api/jobs", "two", add.as_bytes())
             .await

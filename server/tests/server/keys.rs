@@ -46,7 +46,7 @@ async fn who_reads_changes_nothing_and_who_submits_changes_only_what_is_their_ow
     assert_eq!(listed["jobs"][1]["key"], "Ada", "the newest first");
 
     let refused = reader.post("/api/jobs/run-js", &script()).await.error(403);
-    assert!(refused.contains("change nothing"), "{refused}");
+    assert!(refused.contains("read-only"), "{refused}");
     let file = reader.send("POST", "/api/files", &[], b"1".to_vec()).await;
     file.error(403);
     let cancel = format!("/api/jobs/{job}/cancel");
@@ -70,7 +70,7 @@ async fn a_key_is_good_until_it_is_removed_also_after_a_restart() {
     let server = TestServer::start().await;
     let admin = holder(&server, "Ops", "admin").await;
     let again = admin.post("/api/keys", &json!({"name": "Ops"})).await;
-    assert!(again.error(409).contains("of this name"));
+    assert!(again.error(409).contains("with this name"));
     let check = admin.get("/api/auth/check").await.json();
     assert_eq!(check, json!({"ok": true, "role": "admin", "key": "Ops"}));
     let check = server.client.get("/api/auth/check").await.json();

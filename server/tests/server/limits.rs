@@ -268,7 +268,7 @@ async fn a_body_that_does_not_come_is_not_waited_for() {
     closed.await.expect("it is given up in time").unwrap();
     assert!(answer.starts_with("HTTP/1.1 408 "), "{answer}");
     assert!(
-        answer.contains("\"error\":\"Body came too slowly.\""),
+        answer.contains("\"error\":\"The request body arrived too slowly.\""),
         "{answer}"
     );
 }

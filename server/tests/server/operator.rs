@@ -474,7 +474,10 @@ async fn who_has_left_can_only_be_banned_and_the_answer_says_so() {
     assert_eq!(last_word(&mut worker).await, ended());
     for what in ["drain", "disconnect"] {
         let answer = order(&server.client, 1, what).await.error(404);
-        assert!(answer.ends_with("Ban it to keep it away."), "{answer}");
+        assert!(
+            answer.ends_with("Ban it to keep it from joining."),
+            "{answer}"
+        );
     }
     assert_eq!(ordered(&server.client, 1, "ban").await, "banned");
 }

@@ -9,7 +9,7 @@ use serde_json::json;
 
 use crate::support::{Client, Process, run_to_end};
 
-const TOLD: &str = "The server cannot use its store: the database is damaged.";
+const TOLD: &str = "The server cannot use its database: the database is damaged.";
 
 async fn submit(client: &Client) -> String {
     client.submit("/api/jobs", &json!({"a": 1, "b": 1})).await

@@ -41,7 +41,7 @@ fn a_setting_mistyped_in_an_env_file_is_logged_without_its_value() {
     let stderr = String::from_utf8(output.stderr).unwrap();
     assert!(
         stderr.contains(
-            ".env sets CLIENT_APIKEY, which is no setting; CLIENT_API_KEY is probably meant"
+            ".env sets the unknown setting CLIENT_APIKEY; CLIENT_API_KEY is probably meant"
         ),
         "{stderr}"
     );
@@ -90,7 +90,7 @@ async fn on_a_terminal_it_shows_where_to_go_with_which_key_and_at_first_an_invit
         let line = shown.iter().find_map(|line| line.strip_prefix(label));
         line.expect(label).trim().to_owned()
     };
-    let page = value("Client page: ");
+    let page = value("Dashboard: ");
     assert!(page.starts_with("http://127.0.0.1:") && page.ends_with("/client"));
     let kept = std::fs::read_to_string(value("Secrets: ")).unwrap();
     assert!(kept.contains(&format!("CLIENT_API_KEY={}\n", value("Client key: "))));
@@ -223,7 +223,7 @@ fn its_health_is_told_by_the_exit_code() {
     let output = health();
     assert!(!output.status.success());
     let line = String::from_utf8(output.stderr).unwrap();
-    assert!(line.contains("no server answers at"), "{line}");
+    assert!(line.contains("no server responds at"), "{line}");
 }
 
 #[tokio::test]

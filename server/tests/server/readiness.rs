@@ -26,7 +26,10 @@ async fn assert_tells(folder: &Path, text: &str, fail: impl FnOnce(&Process) -> 
     let heal = fail(&server);
     let refused = ready(&server, 503).await;
     let error = refused.error(503);
-    assert_eq!(error, format!("The server cannot use its store: {text}."));
+    assert_eq!(
+        error,
+        format!("The server cannot use its database: {text}.")
+    );
     assert_eq!(server.client.get("/healthz").await.status, 200, "it lives");
     let sum = json!({"a": 1, "b": 1});
     assert_eq!(server.client.post("/api/jobs", &sum).await.status, 503);

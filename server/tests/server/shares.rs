@@ -105,7 +105,7 @@ async fn a_key_with_all_the_jobs_that_it_gets_leaves_room_to_others_also_after_a
         panic!("there is room for any number");
     };
     for refusal in join_all((0..16).map(|_| submit_all())).await {
-        assert!(refusal.contains("jobs of this key"), "{refusal}");
+        assert!(refusal.contains("jobs for this key"), "{refusal}");
     }
     server.client.submit(PATH, &wide).await;
 
@@ -183,7 +183,7 @@ async fn a_key_whose_jobs_take_its_share_of_the_disk_submits_no_more_until_it_de
         assert!(jobs.len() < 400, "there is room for any number");
         sleep(Duration::from_millis(20)).await;
     };
-    assert!(refused.contains("jobs of this key"), "{refused}");
+    assert!(refused.contains("jobs for this key"), "{refused}");
     server.client.submit(PATH, &long).await;
 
     ada.post("/api/jobs/stop-all", &json!({})).await;
@@ -214,7 +214,7 @@ async fn a_key_that_takes_its_large_answers_slowly_leaves_room_for_those_of_othe
     let waiting = open_until_refused(&server, 100, |_| paths[0].clone(), "*/*").await;
     assert_eq!(waiting.len(), 58, "seven eighths of 256 MiB");
     let refused = server.client.get(&paths[0]).await.error(503);
-    assert!(refused.contains("large answers"), "{refused}");
+    assert!(refused.contains("large responses"), "{refused}");
     assert_eq!(ada.get(&paths[1]).await.status, 200);
 }
 

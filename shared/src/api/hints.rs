@@ -20,7 +20,7 @@ pub fn hints(spec: &JobSpec, run: &RunEnvelope) -> Vec<String> {
             if matches!(spec, JobSpec::RunJs(run) if run.is_downgraded()) {
                 Some(RAN_AS_A_WHOLE.to_owned())
             } else if lacks_brain(&script.code, message) {
-                Some("Only shards have __BRAIN__, and this job ran as a whole.".to_owned())
+                Some("__BRAIN__ exists only in shards, and this job was a single run.".to_owned())
             } else if ["module ", "exports ", "require "]
                 .iter()
                 .any(|it| message.starts_with(it))
@@ -57,7 +57,7 @@ fn nothing_returned(code: &str, has_printed: bool) -> Option<String> {
     let mut words = words(code);
     let is_lost = words.any(|word| matches!(word, "return" | "const" | "let" | "var"));
     (is_lost && !has_printed).then(|| {
-        "Nothing was returned: a script ends with `return` and a value, which begins in the same line."
+        "Nothing was returned: a script ends with `return` and a value, which must start on the same line."
             .to_owned()
     })
 }
@@ -106,12 +106,12 @@ pub fn foreign_character(code: &str, place: &str) -> Option<String> {
         .find(is_foreign)?;
     let shown = match found {
         '\u{200b}'..='\u{200f}' | '\u{2060}'..='\u{206f}' | '\u{ad}' => {
-            "a character that nobody sees".to_owned()
+            "an invisible character".to_owned()
         }
         found => format!("the character {found}"),
     };
     Some(format!(
-        "Line {line} has {shown} (U+{:04X}), which means nothing in code.",
+        "Line {line} has {shown} (U+{:04X}), which is not valid in code.",
         u32::from(found)
     ))
 }
@@ -170,7 +170,7 @@ mod tests {
             (
                 "a\u{200b}b",
                 "job.js:1:2",
-                "Line 1 has a character that nobody sees (U+200B)",
+                "Line 1 has an invisible character (U+200B)",
             ),
         ] {
             let told = foreign_character(code, place).unwrap();

@@ -102,7 +102,7 @@ impl Site {
 
     fn http(&self) -> Result<&Http> {
         let http = self.http.as_ref();
-        http.with_context(|| format!("{} is no address", self.url()))
+        http.with_context(|| format!("{} is not a valid address", self.url()))
     }
 
     fn silent(&self, path: &str) -> String {

@@ -33,20 +33,20 @@ pub(super) fn check(site: &Site) -> Result<()> {
     let mut socket = match tungstenite::client(request, connect(site)?) {
         Ok((socket, _)) => socket,
         Err(HandshakeError::Failure(tungstenite::Error::Http(answer))) => bail!(
-            "the handshake is answered with {}: let the web server pass on Upgrade, Connection and Host",
+            "the WebSocket handshake got status {}: make the web server forward Upgrade, Connection and Host",
             answer.status()
         ),
         Err(HandshakeError::Failure(error)) => return Err(error.into()),
-        Err(HandshakeError::Interrupted(_)) => bail!("the handshake is not answered"),
+        Err(HandshakeError::Interrupted(_)) => bail!("no response to the WebSocket handshake"),
     };
     socket.send(Message::Ping(PING.into()))?;
     for _ in 0..MAX_FRAMES {
-        let frame = socket.read().context("a ping does not come back")?;
+        let frame = socket.read().context("no response to a WebSocket ping")?;
         if matches!(frame, Message::Pong(answer) if answer == PING) {
             return Ok(());
         }
     }
-    bail!("a ping does not come back")
+    bail!("no response to a WebSocket ping")
 }
 
 fn connect(site: &Site) -> Result<Box<dyn Stream>> {

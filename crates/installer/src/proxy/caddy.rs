@@ -192,8 +192,8 @@ fn config(words: &[String]) -> Result<Option<PathBuf>> {
     }
     ensure!(
         config.is_none_or(|config| !config.ends_with(".json")),
-        "this Caddy is configured by JSON, not by a Caddyfile: use --proxy-mode none, and add a route that does \
-         what docs/OPERATIONS.md says of other web servers"
+        "this Caddy is configured by JSON, not by a Caddyfile: use --proxy-mode none, and add a route as \
+         docs/OPERATIONS.md describes for other web servers"
     );
     Ok(config.map(PathBuf::from))
 }
@@ -209,8 +209,8 @@ fn notes(name: &str) -> Vec<String> {
         return Vec::new();
     }
     vec![format!(
-        "{name} cuts the sockets of all workers whenever it is reloaded: they come back within seconds and lose \
-         nothing; Caddy 2.7 and newer keeps them"
+        "{name} closes all worker WebSockets on every reload: workers reconnect within seconds and lose nothing; \
+         Caddy 2.7 and newer keeps them open"
     )]
 }
 

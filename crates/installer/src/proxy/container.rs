@@ -113,13 +113,13 @@ impl Container {
     pub(super) fn named(name: &str) -> Result<Self> {
         let found = Self::inspect(&[name]).with_context(|| {
             format!(
-                "--docker-proxy-container {name} cannot be looked at: `docker ps` lists what runs"
+                "cannot inspect --docker-proxy-container {name}: `docker ps` lists the running containers"
             )
         })?;
         found
             .into_iter()
             .next()
-            .context("docker inspect says nothing")
+            .context("`docker inspect` returned no container")
     }
 
     fn inspect(names: &[&str]) -> Result<Vec<Self>> {
@@ -127,7 +127,7 @@ impl Container {
             .args(["inspect", "--type", "container"])
             .args(names)
             .output()?;
-        serde_json::from_str(&output.stdout).context("cannot understand `docker inspect`")
+        serde_json::from_str(&output.stdout).context("cannot parse the output of `docker inspect`")
     }
 
     /// A variable of its environment.
@@ -209,7 +209,7 @@ impl Container {
             .next();
         let gateway = gateway.with_context(|| {
             format!(
-                "the container {} has no way to this machine: it is in no network with a gateway",
+                "the container {} cannot reach this machine: none of its networks has a gateway",
                 self.name()
             )
         })?;
@@ -265,8 +265,8 @@ impl Container {
     pub(super) fn edit(&self, changes: &mut Changes, path: &Path, text: &[u8]) -> Result<()> {
         let Some(outside) = self.outside(path) else {
             bail!(
-                "{} is inside of the container {}, not mounted from this machine: a change would be lost with \
-                 it. Mount the file or its folder, as in `-v /srv/proxy:{}`",
+                "{} is inside the container {}, not mounted from this machine, so a change would be lost with the \
+                 container. Mount the file or its directory, as in `-v /srv/proxy:{}`",
                 path.display(),
                 self.name(),
                 path.parent().unwrap_or(path).display()

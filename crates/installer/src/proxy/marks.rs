@@ -148,7 +148,9 @@ impl Mark {
             at += line.len();
         }
         if started.is_some() {
-            bail!("the line `{end}` is missing behind `{begin} …`: take out by hand what is ours");
+            bail!(
+                "the line `{end}` is missing after `{begin} …`: remove the cluster's block by hand"
+            );
         }
         Ok(None)
     }

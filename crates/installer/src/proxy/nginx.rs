@@ -70,7 +70,7 @@ impl Nginx {
     /// Its files, by the names that it has for them.
     fn configuration(&self) -> Result<Configuration> {
         let dump = self.run(&["-T"]).output().context(
-            "nginx does not accept its own configuration as it is: mend that first, nothing was changed",
+            "nginx rejects its current configuration: fix that first; nothing was changed",
         )?;
         let files: Vec<PathBuf> = dump
             .stdout
@@ -210,8 +210,8 @@ fn notes(connections: u32) -> Vec<String> {
         return Vec::new();
     }
     vec![format!(
-        "each process of nginx has room for {} workers, all else apart: worker_connections is {connections}, and a \
-         worker takes two. docs/OPERATIONS.md, Sizes, tells how to raise it",
+        "each nginx process can serve at most {} workers: worker_connections is {connections}, and a worker uses \
+         two. See docs/OPERATIONS.md to raise it",
         connections / 2
     )]
 }
@@ -248,8 +248,8 @@ fn choose<'a>(all: &'a [sites::Site], wanted: &Wanted) -> Result<Vec<Answering<'
     let place = format!("{}:{}", first.site.file.display(), first.site.line);
     if let Some(why) = &first.site.turned_away {
         bail!(
-            "nothing can be added to the site of {domain} ({place}): `{why}` answers every request to it. Use \
-             the --domain that it leads to"
+            "cannot add a location to the site of {domain} ({place}): `{why}` answers every request to it. Use the \
+             --domain that it redirects to"
         );
     }
     for it in &chosen {

@@ -35,8 +35,9 @@ impl Owner {
     /// # Errors
     /// Without `/proc`.
     pub(super) fn all() -> Result<Vec<Self>> {
-        let sockets = listening().context("cannot see who listens on this machine")?;
-        let processes = procfs::process::all_processes().context("cannot see what runs here")?;
+        let sockets = listening().context("cannot list the listening sockets of this machine")?;
+        let processes =
+            procfs::process::all_processes().context("cannot list the running processes")?;
         let owners: Vec<Self> = processes
             .filter_map(|process| Self::read(&process.ok()?, &sockets))
             .collect();

@@ -27,7 +27,7 @@ pub(super) fn find(wanted: &Wanted) -> Result<Option<Box<dyn Proxy>>> {
         (Mode::Auto, None) => of_ports().map(Some),
         (Mode::DockerProxy, None) => {
             let container = publishing(Container::all()?).context(
-                "no container publishes port 443 or 80: name that of the proxy with --docker-proxy-container",
+                "no container publishes port 443 or 80: name the proxy's container with --docker-proxy-container",
             )?;
             contained(container).map(Some)
         }
@@ -98,8 +98,8 @@ fn of_ports() -> Result<Box<dyn Proxy>> {
         };
         let Some(container) = container else {
             bail!(
-                "{} (process {}) answers on port {port}, and is neither nginx nor Caddy: use --proxy-mode none, and \
-                 let it do what docs/OPERATIONS.md says of other web servers",
+                "{} (process {}) listens on port {port}, and is neither nginx nor Caddy: use --proxy-mode none, and \
+                 configure it as docs/OPERATIONS.md describes for other web servers",
                 first.name,
                 first.pid
             );
@@ -108,8 +108,8 @@ fn of_ports() -> Result<Box<dyn Proxy>> {
     }
     // Without a process of Docker's, the kernel passes packets on, and nobody is seen to listen.
     let container = publishing(Container::all()?).context(
-        "nobody answers on port 443 or 80: start the web server, or its container, and run this again; nginx and \
-         Caddy can be used. Or set up another by hand, with --proxy-mode none",
+        "nothing listens on port 443 or 80: start nginx or Caddy, or its container, and run this again. For another \
+         web server, use --proxy-mode none and configure it by hand",
     )?;
     contained(container)
 }
@@ -138,8 +138,8 @@ fn contained(container: Container) -> Result<Box<dyn Proxy>> {
     }
     ensure!(
         place.run(&["nginx", "-v"]).succeeds(),
-        "the container {} has neither nginx nor Caddy in it: use --proxy-mode none, and let it do what \
-         docs/OPERATIONS.md says of other web servers",
+        "the container {} has neither nginx nor Caddy in it: use --proxy-mode none, and configure it as \
+         docs/OPERATIONS.md describes for other web servers",
         container.name()
     );
     Ok(Box::new(Nginx::installed(place)))

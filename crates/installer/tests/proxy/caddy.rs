@@ -77,7 +77,7 @@ fn caddy_passes_the_path_on_and_its_site_notices_nothing() {
         let installed = proxy::install(&wanted, &found, &mut Changes::new()).unwrap();
         assert_eq!(installed.address, "127.0.0.1:443".parse().unwrap());
         assert!(
-            installed.notes[0].contains("cuts the sockets"),
+            installed.notes[0].contains("closes all worker WebSockets"),
             "{:?}",
             installed.notes
         );

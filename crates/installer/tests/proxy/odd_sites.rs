@@ -116,7 +116,7 @@ const ODD: [Odd; 19] = [
     Odd {
         http: "server { } include later;",
         files: &[("later", "")],
-        expected: Err("mend that first"),
+        expected: Err("fix that first"),
     },
     alone(
         "server { listen unix:/run/nginx.sock; } server { }",
@@ -139,7 +139,7 @@ fn odd_sites_of_nginx_are_understood_or_refused() {
             );
             write("/etc/nginx/nginx.conf", &main);
             run(&[]);
-            if odd.expected == Err("mend that first") {
+            if odd.expected == Err("fix that first") {
                 write("/etc/nginx/later", "nonsense on;");
             }
             check(odd);
@@ -213,7 +213,7 @@ fn of_two_at_a_port_the_one_that_can_be_configured_is_meant() {
 fn who_owns_the_ports_is_named_if_it_cannot_be_configured() {
     run_on_machine(&nginx::PACKAGES, || {
         let refused = |wanted: &Wanted| format!("{:#}", proxy::find(wanted).unwrap_err());
-        assert!(refused(&wanted(Mode::Auto)).contains("start the web server"));
+        assert!(refused(&wanted(Mode::Auto)).contains("start nginx or Caddy"));
         assert!(refused(&wanted(Mode::HostNginx)).contains("no nginx listens"));
         assert!(refused(&wanted(Mode::DockerProxy)).contains("no container publishes"));
 
@@ -221,7 +221,7 @@ fn who_owns_the_ports_is_named_if_it_cannot_be_configured() {
         let _listener = TcpListener::bind("0.0.0.0:80").unwrap();
         let error = refused(&wanted(Mode::Auto));
         assert!(
-            error.contains("apache2 (process 1) answers on port 80"),
+            error.contains("apache2 (process 1) listens on port 80"),
             "{error}"
         );
         assert_eq!(proxy::find(&wanted(Mode::None)).unwrap(), None);

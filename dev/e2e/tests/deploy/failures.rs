@@ -39,7 +39,7 @@ const FAULTS: [Fault; 10] = [
         cause: "systemctl stop nginx",
         cure: "systemctl start nginx",
         arguments: &[],
-        told: ("web server", "start the web server"),
+        told: ("web server", "start nginx or Caddy"),
     },
     Fault {
         cause: "mv /run/nginx.pid /run/nginx.gone",
@@ -74,7 +74,7 @@ const FAULTS: [Fault; 10] = [
                 echo 'Dir::Cache::archives \"/run/empty\";' > /etc/apt/apt.conf.d/zz-empty",
         cure: "rm /etc/apt/apt.conf.d/zz-empty",
         arguments: &["--install-fail2ban", "1"],
-        told: ("fail2ban", "cannot be installed"),
+        told: ("fail2ban", "cannot install"),
     },
     Fault {
         cause: "printf '[Service]\nExecStart=/bin/true\n' > /etc/systemd/system/cluster-app.service

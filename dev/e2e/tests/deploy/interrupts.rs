@@ -41,7 +41,10 @@ fn check_taken_back(report: &Value) {
         report["ok"] == false && text.contains("interrupted"),
         "{report:#}"
     );
-    assert!(text.contains("the machine is as it was"), "{report:#}");
+    assert!(
+        text.contains("all changes of this run were rolled back"),
+        "{report:#}"
+    );
     assert_eq!(report["leftBehind"], serde_json::json!([]), "{report:#}");
 }
 

@@ -25,7 +25,10 @@ fn the_script_says_what_is_missing_or_takes_a_binary() -> Result<()> {
     );
     let refused = run(&["--domain", "localhost"])?;
     ensure!(
-        !refused.is_ok && refused.stderr.contains("is missing, with which"),
+        !refused.is_ok
+            && refused
+                .stderr
+                .contains("is missing, and is needed to build"),
         "{refused:?}"
     );
     let binary = format!("--binary={}", vps.binary());

@@ -102,7 +102,7 @@ fn a_clone_is_brought_up_to_date_and_built_by_its_owner() -> Result<()> {
         .shell("echo mine > /srv/clone/xtask/Cargo.toml")?;
     let report = deploy(&[])?;
     ensure!(
-        told(&report, "source").contains("changes of its own"),
+        told(&report, "source").contains("has local changes"),
         "{report:#}"
     );
     assert_eq!(current()?, second);

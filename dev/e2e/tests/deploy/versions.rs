@@ -47,7 +47,10 @@ fn an_update_that_is_not_well_is_taken_back_by_itself() -> Result<()> {
     ensure!(report["ok"] == false, "{report:#}");
     let steps = report["steps"].as_array().unwrap();
     let last = steps.last().unwrap();
-    assert_eq!(last["text"], "the version before runs again", "{report:#}");
+    assert_eq!(
+        last["text"], "the previous version is running again",
+        "{report:#}"
+    );
     assert_eq!(api.job(&job)?["status"], "queued");
     assert_eq!(vps.lasting_traces()?, before);
     let status = vps.machine.shell(&format!(

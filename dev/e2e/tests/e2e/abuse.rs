@@ -357,6 +357,6 @@ async fn a_system_without_files_to_spare_makes_newcomers_wait_and_nothing_end() 
     let mut answer = [0; 4096];
     let length = timeout(GONE_WITHIN, newcomer.read(&mut answer)).await??;
     assert!(answer[..length].starts_with(b"HTTP/1.1 200"));
-    assert!(server.log().contains("no connection can be taken"));
+    assert!(server.log().contains("cannot accept connections"));
     Ok(())
 }

@@ -219,7 +219,7 @@ async fn the_words_of_the_key_sign_in() -> Result<()> {
     let page = open(&cluster).await?;
     sign_in(&page, &WORDS.replacen(' ', "s ", 1)).await?;
     let is_told =
-        "document.querySelector('#key-error')?.innerText.startsWith('Not the key: word 1 ')";
+        "document.querySelector('#key-error')?.innerText.startsWith('Invalid key: word 1 ')";
     page.wait_until(is_told).await?;
     sign_in(&page, &WORDS.to_uppercase()).await?;
     go(&page, "devices").await?;

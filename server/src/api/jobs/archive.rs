@@ -78,7 +78,7 @@ impl Question {
             limit,
             after: after
                 .transpose()
-                .map_err(|_| refused("after must be the 'next' of an earlier answer."))?,
+                .map_err(|_| refused("after must be the 'next' value of a previous response."))?,
         })
     }
 
@@ -194,12 +194,12 @@ pub(crate) async fn retry(
             }
             Reopening::NothingFailed => {
                 return Err(ApiError::Conflict(
-                    "Nothing of the job can be tried again: no item or shard of its result has failed.",
+                    "Nothing to retry: no item or shard of this job failed.",
                 ));
             }
             Reopening::DataGone => {
                 return Err(ApiError::Gone(
-                    "The data of the job is deleted; send it again, and submit a new job.",
+                    "The job's data was deleted; upload it again and submit a new job.",
                 ));
             }
             Reopening::Unknown => return Err(ApiError::UnknownJob),

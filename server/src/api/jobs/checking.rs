@@ -9,10 +9,10 @@ use shared::plan::RandomMode;
 use crate::app::App;
 use crate::app::settings::Checking;
 
-const ADVICE: &str = "Anybody may join this cluster: with redundancy 'adaptive' other devices confirm a part of the results.";
-const CHECKED: &str = "As anybody may join this cluster, other devices confirm a part of the results (redundancy 'adaptive').";
-const RANDOM: &str = "The results are not checked, although this server asks for it: with random 'system' nobody can repeat them.";
-const SCRIPT: &str = "The results are not checked, although this server asks for it: only those of POST /api/jobs/run can be.";
+const ADVICE: &str = "Anyone can join this cluster: set redundancy 'adaptive' to have other devices verify a sample of the results.";
+const CHECKED: &str = "Anyone can join this cluster, so other devices verify a sample of the results (redundancy 'adaptive').";
+const RANDOM: &str = "The results are not checked, although this server requires it: with random 'system' they are not reproducible.";
+const SCRIPT: &str = "The results are not checked, although this server requires it: only jobs from POST /api/jobs/run can be verified.";
 
 /// Has the results of a program confirmed where this server requires it. Gives what its owner should know.
 pub(super) fn of_program(app: &App, body: &Value, program: &mut Program) -> Option<&'static str> {

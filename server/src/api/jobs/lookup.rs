@@ -25,7 +25,7 @@ pub(super) async fn check_owner(app: &App, client: &Submitter, job: JobId) -> Re
     }
     match app.store.owner(job).await? {
         Some(owner) if owner != client.owner() => Err(ApiError::Forbidden(
-            "Another key has submitted this job; only that one, or one with the role 'admin', may change it.",
+            "Another key submitted this job; only that key, or one with the role 'admin', may change it.",
         )),
         Some(_) | None => Ok(()),
     }

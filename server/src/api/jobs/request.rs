@@ -21,7 +21,7 @@ pub(crate) async fn request(
     let stored = app.store.job(job).await?.ok_or(ApiError::UnknownJob)?;
     match &stored.spec {
         JobSpec::Add(_) => Err(ApiError::BadRequest(
-            "An addition has no program: its operands are in the state of the job.".into(),
+            "An add job has no program; its operands are in the job's state.".into(),
         )),
         JobSpec::RunJs(run) => Ok(Json(of_script(run))),
         JobSpec::Program(program) => Ok(Json(of_program(program))),

@@ -30,7 +30,8 @@ pub(crate) async fn submit_program(
     let request = ProgramRequest::read(&body, &limits)?;
     if request.language.needs_runtime() && app.pages.runtimes().of(request.language).is_none() {
         return Err(ApiError::BadRequest(
-            "This server was built without Python: build it anew on a machine with Node.js and npm.".into(),
+            "This server was built without Python; rebuild it on a machine with Node.js and npm."
+                .into(),
         ));
     }
     let found = find(&app, &origin.client, &request).await?;
@@ -72,7 +73,7 @@ async fn find(app: &App, client: &ApiClient, request: &ProgramRequest) -> Result
         let view = app.storage.dataset(dataset).await?;
         let view = view.ok_or_else(|| {
             ApiError::BadRequest(format!(
-                "There is no data set {dataset}; send the data to POST /api/datasets first."
+                "Dataset {dataset} was not found; upload the data with POST /api/datasets first."
             ))
         })?;
         found.data = Some((view.items, view.bytes));
@@ -95,16 +96,16 @@ async fn read_program(app: &App, hash: Digest32) -> Result<String, ApiError> {
     });
     let bytes = read.await.map_err(|_| ApiError::Internal)?;
     let bytes = bytes.map_err(|error| {
-        tracing::error!(%hash, %error, "a stored program cannot be read");
+        tracing::error!(%hash, %error, "cannot read a stored program");
         ApiError::Internal
     })?;
     if bytes.len() as u64 > MAX_PROGRAM_BYTES {
         return Err(ApiError::BadRequest(format!(
-            "The program has more than {MAX_PROGRAM_BYTES} bytes; give the job what it reads as 'files'."
+            "The program exceeds {MAX_PROGRAM_BYTES} bytes; pass large data as 'files' instead."
         )));
     }
     let text = String::from_utf8(bytes).map_err(|_| {
-        ApiError::BadRequest("The program is no text in UTF-8; save it as that.".into())
+        ApiError::BadRequest("The program is not valid UTF-8. Save it as UTF-8.".into())
     })?;
     let text = text.strip_prefix('\u{feff}').unwrap_or(&text);
     if text.trim().is_empty() {

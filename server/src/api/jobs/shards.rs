@@ -73,7 +73,7 @@ pub(crate) async fn here(app: &App, job: JobId) -> Result<JobShards, ApiError> {
     let stored = app.store.job(job).await?.ok_or(ApiError::UnknownJob)?;
     let Plan::Sharded(sharding) = stored.spec.plan() else {
         return Err(ApiError::BadRequest(
-            "The job runs as a whole, so it has no shards.".into(),
+            "The job is a single run, so it has no shards.".into(),
         ));
     };
     let progress = &stored.progress;

@@ -66,8 +66,10 @@ pub(crate) fn read_directory(folder: &Path) -> BTreeMap<String, Wheel> {
                 };
                 wheels.insert(name, wheel);
             }
-            Ok(_) => tracing::debug!(path = %path.display(), "a wheel is for another platform"),
-            Err(error) => tracing::warn!(path = %path.display(), %error, "a wheel cannot be read"),
+            Ok(_) => {
+                tracing::debug!(path = %path.display(), "ignoring a wheel for another platform")
+            }
+            Err(error) => tracing::warn!(path = %path.display(), %error, "cannot read a wheel"),
         }
     }
     wheels
@@ -86,13 +88,13 @@ pub(crate) struct Sent {
 pub(crate) fn sent(file: File) -> Result<Sent, String> {
     match read(file) {
         Err(error) if error.kind() == io::ErrorKind::QuotaExceeded => Err(error.to_string()),
-        Err(_) => Err("is no wheel".into()),
+        Err(_) => Err("is not a wheel".into()),
         Ok(wheel) if wheel.fits() => Ok(Sent {
             name: wheel.name,
             needs: wheel.needs,
         }),
         Ok(wheel) => Err(format!(
-            "has {} for {}; workers take wheels for any platform, or for cp3{MINOR_VERSION}-{PLATFORM}",
+            "contains {} for {}; workers need wheels for any platform, or for cp3{MINOR_VERSION}-{PLATFORM}",
             wheel.name,
             wheel.tags.join(", ")
         )),

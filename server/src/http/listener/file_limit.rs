@@ -18,7 +18,7 @@ pub fn raise_file_limit() {
             ..limit
         };
         if let Err(error) = setrlimit(Resource::Nofile, raised) {
-            tracing::debug!(%error, "the file limit stays as it is");
+            tracing::debug!(%error, "cannot raise the open file limit");
         }
     }
 }

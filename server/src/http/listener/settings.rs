@@ -11,17 +11,19 @@ settings! {
     #[derive(Debug, Clone)]
     pub struct ListenerSettings: "Address";
 
-    /// Address to listen on. What conda sets there for compilers does not count.
+    /// Address to listen on. The compiler target that conda puts in this variable is ignored.
     HOST = "0.0.0.0", text("an address or a host name", host) => host: String;
-    /// Port to listen on; 0 takes a free one.
+    /// Port to listen on; 0 picks a free one.
     PORT = "8080", int(0, 65_535) => port: u16;
-    /// Put in front of every path, such as /cluster.
+    /// Prefix of every URL path, such as /cluster.
     BASE_PATH = "", text("a path of letters, digits and . _ ~ - between single slashes, other than /health, /healthz, /readyz, /client.html and /worker.html", base_path) => base_path: String;
-    /// Whose X-Forwarded-For, -Proto and -Host are believed: 1 those of the one proxy through which all requests come, a list those of the proxies in these networks.
+    /// Reverse proxies whose X-Forwarded-For, -Proto and -Host headers are trusted: 1 for a single proxy that all
+    /// requests pass through, or a list of the proxies' networks.
     TRUST_PROXY = "0", text("0, 1, or a list of addresses and networks such as 10.0.0.0/8", ProxyTrust::parse) => trust_proxy: ProxyTrust;
-    /// Strict-Transport-Security: auto sends it on https, off never, anything else is its value.
+    /// Strict-Transport-Security header: auto sends it over https, off never does, and anything else is used as its
+    /// value.
     HSTS = "auto", text("auto, off, or the value of the header", Hsts::parse) => hsts: Hsts;
-    /// Time for open requests to end at a stop, in seconds.
+    /// Time for open requests to finish at shutdown, in seconds.
     SHUTDOWN_GRACE_SEC = "10", int_as(0, 300, |sec| Some(Duration::from_secs(sec))) => shutdown_grace: Duration;
 }
 

@@ -57,11 +57,11 @@ mod tests {
     #[test]
     fn status_and_date_stay_and_the_rest_is_ours() {
         for (status, text) in [
-            ("400 Bad Request", "This is no HTTP/1.1 request."),
+            ("400 Bad Request", "This is not a valid HTTP/1.1 request."),
             ("414 URI Too Long", "The path of the request is too long."),
             (
                 "431 Request Header Fields Too Large",
-                "The head of the request has too many or too large headers.",
+                "The request has too many headers, or they are too large.",
             ),
         ] {
             let date = "date: Thu, 01 Jan 2026 00:00:00 GMT\r\n";

@@ -63,12 +63,12 @@ impl Files {
         let (is_there, fault) = match &self.folder {
             None => (
                 Built::get(PROOF).is_some(),
-                "the pages are not built, as this program is for development: run `cargo xtask wasm`".into(),
+                "the pages are not built, and a development build does not embed them: run `cargo xtask wasm`".into(),
             ),
             Some(folder) => (
                 folder.join(PROOF).is_file(),
                 format!(
-                    "ASSETS_DIR holds no pages: leave it out, or run `cargo xtask wasm` and name its dist/ instead of {}",
+                    "ASSETS_DIR contains no pages: unset it, or run `cargo xtask wasm` and set it to the resulting dist/ instead of {}",
                     folder.display()
                 ),
             ),
@@ -168,7 +168,7 @@ mod tests {
     fn a_folder_without_pages_is_told() {
         let folder = tempfile::tempdir().unwrap();
         let pages = Files::new(Some(folder.path().into()));
-        assert!(pages.fault().unwrap().contains("holds no pages"));
+        assert!(pages.fault().unwrap().contains("contains no pages"));
         std::fs::write(folder.path().join("client.html"), "").unwrap();
         assert_eq!(pages.fault(), None);
     }

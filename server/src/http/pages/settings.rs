@@ -12,9 +12,9 @@ settings! {
     #[derive(Debug, Clone)]
     pub struct PageSettings: "Pages";
 
-    /// What volunteers read of who asks them, beside the address.
+    /// Name shown to volunteers next to the server's address.
     SERVER_NAME = "", text("a line of at most 60 characters", server_name) => server_name: String;
-    /// Serves the pages from this folder instead of those built in.
+    /// Serves the pages from this directory instead of the embedded ones.
     ASSETS_DIR = "", text("a path", optional) => assets_dir: Option<PathBuf>;
 }
 

@@ -9,9 +9,9 @@ settings! {
     #[derive(Debug, Clone)]
     pub struct LogSettings: "Log";
 
-    /// What is logged: error, warn, info, debug, trace, or a filter such as info,server=debug.
+    /// Log level: error, warn, info, debug, trace, or a filter such as info,server=debug.
     LOG_LEVEL = "info", text("a level or a filter such as info,server=debug", filter) => filter: String;
-    /// How it is logged.
+    /// Log format.
     LOG_FORMAT = "text", choice(&["text", "json"], |word| Some(word == "json")) => is_json: bool;
 }
 

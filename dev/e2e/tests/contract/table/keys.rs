@@ -60,12 +60,12 @@ pub(crate) fn of_bytes() -> Stage {
         misspelt(
             "3: with a wrong checksum",
             &format!("{rest} {first_word}"),
-            "Not the key: the words do not fit together: one is wrong or they are in another order",
+            "Invalid key: the words do not fit together: one is wrong or they are in another order",
         ),
         misspelt(
             "3: a word short",
             rest,
-            "Not the key: 11 words; a mnemonic has 12, 15, 18, 21 or 24",
+            "Invalid key: 11 words; a mnemonic has 12, 15, 18, 21 or 24",
         ),
         bearer(
             "other bytes in base64url",
