@@ -5,45 +5,44 @@ use serde::{Deserialize, Serialize};
 use super::JsNumber;
 use crate::ids::WorkerId;
 
-/// The checks of a job; only of one whose answers are compared (addition).
+/// Result verification statistics; present only for jobs whose results are compared.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(rename_all = "camelCase", default)]
 pub struct Checked {
-    /// Shards of which answers were compared.
+    /// Shards whose results were compared.
     pub checked: u64,
-    /// Those of them on which devices that calculate alike differed.
+    /// Compared shards on which devices of the same numeric class disagreed.
     pub differing: u64,
-    /// Two such answers.
+    /// An example of two differing results.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub difference: Option<String>,
-    /// Answers that others have refuted.
+    /// Results that were outvoted.
     pub refuted: u64,
-    /// Workers that gave some.
+    /// Workers that returned outvoted results.
     #[cfg_attr(feature = "schema", schemars(with = "Vec<String>"))]
     pub refuted_workers: Vec<WorkerId>,
-    /// Other answers of theirs that were dropped for it.
+    /// Other results of those workers that were discarded as a consequence.
     pub undone: u64,
-    /// Shards with an answer that waits for others.
+    /// Shards with a result that awaits confirmation.
     pub waiting: u64,
-    /// Of the compared shards, those whose devices shared a network: they may all be one person's.
+    /// Compared shards whose devices shared a network, and so may all belong to one person.
     pub in_one_network: u64,
-    /// The program gives another result each time, so that its checks have ended.
+    /// The program is not reproducible, so verification has stopped.
     pub is_unrepeatable: bool,
-    /// Wrong results that may count all the same, judged by those that were refuted; only where the program can be
-    /// repeated.
+    /// Estimate of undetected wrong results, based on the outvoted ones; only for reproducible programs.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub wrong: Option<WrongResults>,
 }
 
-/// How many results may be wrong.
+/// Estimated number of wrong results.
 #[derive(Debug, Clone, Copy, PartialEq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(rename_all = "camelCase")]
 pub struct WrongResults {
-    /// On average.
+    /// Expected value.
     pub expected: JsNumber,
-    /// In 19 of 20 jobs there are no more.
+    /// Upper bound at 95 % confidence.
     pub at_most: JsNumber,
 }
 

@@ -16,40 +16,39 @@ use crate::wire::{ErrorText, ResultDetails, ResultStatus, ShardResult};
 pub struct RunEnvelope {
     /// The script returned.
     pub ok: bool,
-    /// 0 returned, 1 threw, 124 timed out, 70 the executor broke or the result would not fit.
+    /// 0: returned; 1: threw; 124: timed out; 70: the executor failed or the result was too large.
     pub exit_code: u8,
-    /// Run time on the device in milliseconds; of a run that timed out, its limit.
+    /// Run time on the device in milliseconds; for a run that timed out, the timeout.
     pub duration_ms: u64,
-    /// `null`, `array` or what `typeof` says; `undefined` where nothing was returned, `none` where
-    /// the run failed.
+    /// `null`, `array` or the result of `typeof`; `undefined` if nothing was returned, `none` if the run failed.
     pub return_type: String,
-    /// What was returned, verbatim; `None` where that is null, undefined, or nothing.
+    /// The return value, verbatim; `None` if it is null, undefined or missing.
     pub return_value: Option<Box<RawValue>>,
-    /// As `return_type`, of the args.
+    /// Type of the args, named as in `return_type`.
     pub args_type: String,
     /// The last console lines, `[level] text`.
     pub logs: Vec<String>,
-    /// The lines as one text.
+    /// The console lines as one string.
     pub output: Output,
-    /// What was thrown or went wrong.
+    /// The error, if the run failed.
     pub error: Option<ScriptError>,
-    /// Sentences about truncation.
+    /// Notes about truncation.
     pub notes: Vec<String>,
-    /// Absent where the executor could not tell: after a timeout or its own failure.
+    /// Absent after a timeout or an executor failure.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub stats: Option<RunStats>,
 }
 
-/// What a script threw, or what went wrong with it.
+/// An error thrown by a script, or raised while running it.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct ScriptError {
-    /// The name of an error, such as `TypeError`; absent where something else was thrown (addition).
+    /// The error's name, such as `TypeError`; absent if the thrown value was not an error.
     #[serde(rename = "type", default, skip_serializing_if = "Option::is_none")]
     pub name: Option<String>,
-    /// What it says.
+    /// The error message.
     pub message: String,
-    /// Where, if the engine tells.
+    /// The stack trace, if the engine provides one.
     pub stack: Option<String>,
 }
 
@@ -89,19 +88,19 @@ impl fmt::Display for ScriptError {
     }
 }
 
-/// Console lines as one text.
+/// Console lines as one string.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct Output {
     /// Lines joined by line feeds, at most [`MAX_OUTPUT_CHARS`] UTF-16 units of them.
     pub text: String,
-    /// The lines together are longer.
+    /// Whether the text was truncated.
     pub truncated: bool,
     /// Length of `text` in UTF-8.
     pub bytes: usize,
 }
 
-/// Counts of a run.
+/// Statistics of a run.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(rename_all = "camelCase")]

@@ -5,15 +5,15 @@ use serde::{Deserialize, Serialize};
 use super::IsoTime;
 use crate::ids::Digest32;
 
-/// Answer to an upload.
+/// Response to an upload.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct FileStored {
-    /// SHA-256 of the bytes, which names them.
+    /// SHA-256 of the content, which identifies the file.
     #[serde(with = "super::text")]
     #[cfg_attr(feature = "schema", schemars(with = "String"))]
     pub hash: Digest32,
-    /// How many there are.
+    /// Size in bytes.
     pub bytes: u64,
 }
 
@@ -26,27 +26,27 @@ pub struct FileRow {
     #[serde(with = "super::text")]
     #[cfg_attr(feature = "schema", schemars(with = "String"))]
     pub hash: Digest32,
-    /// How many there are.
+    /// Size in bytes.
     pub bytes: u64,
-    /// When the caller first sent it.
+    /// Time of the caller's first upload.
     pub created_at: IsoTime,
-    /// When it is deleted if nothing uses it; `None` while an unfinished job or a data set needs it.
+    /// Time at which it is deleted if unused; `None` while an unfinished job or a dataset needs it.
     pub expires_at: Option<IsoTime>,
     /// Unfinished jobs that need it.
     pub jobs: u64,
 }
 
-/// A page of the caller's files, the newest first.
+/// A page of the caller's files, newest first.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct FileList {
     /// The files.
     pub files: Vec<FileRow>,
-    /// Where the next page begins (`after`); `None` on the last one.
+    /// Cursor for the next page (`after`); `None` on the last page.
     pub next: Option<String>,
 }
 
-/// Beside `error` where a request names files that are not there: send them, and ask again.
+/// Sent with `error` if a request references files that are not stored: upload them, then retry.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct MissingFiles {

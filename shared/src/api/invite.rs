@@ -4,21 +4,21 @@ use serde::{Deserialize, Serialize};
 
 use super::IsoTime;
 
-/// The body of `POST /api/invites/worker`; what is `None` is left out.
+/// The body of `POST /api/invites/worker`. All fields are optional.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize)]
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(rename_all = "camelCase")]
 pub struct InviteWish {
-    /// Seconds for which it lets workers in, 60 to 86,400.
+    /// Lifetime in seconds, 60 to 86,400.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub ttl_sec: Option<u64>,
-    /// A name for it, up to 64 characters.
+    /// A label, up to 64 characters.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub worker_label: Option<String>,
-    /// How many workers it lets in, up to 10,000.
+    /// Maximum number of workers that may join with it, up to 10,000.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub max_uses: Option<u32>,
-    /// Whether to make none where workers can come in by one that there is.
+    /// Create no invite if a usable one already exists.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub only_if_none: Option<bool>,
 }
@@ -44,23 +44,22 @@ pub struct InviteCreated {
     pub phrase_invite_url: Option<String>,
     /// A picture of the QR code as a data URL.
     pub invite_qr_data_url: Option<String>,
-    /// Until when it holds.
+    /// Expiry time.
     pub expires_at: IsoTime,
-    /// Seconds that it holds.
+    /// Lifetime in seconds.
     pub ttl_sec: u64,
-    /// How many workers it lets in, if that is limited.
+    /// Maximum number of workers that may join with it, if limited.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub max_uses: Option<u32>,
-    /// The links as other devices of the network can open them, where whoever asked knows the
-    /// server under a name that means every device itself (`localhost`).
+    /// Links for other devices on the network, if the caller reached the server by a loopback name such as `localhost`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub network: Option<NetworkLinks>,
-    /// The same for further networks that the server's computer is in, if there are any.
+    /// The same for any other networks of the server's machine.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub other_networks: Vec<NetworkLinks>,
 }
 
-/// Links to an invite, as other devices of the network reach the server.
+/// Invite links for other devices on the network.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(rename_all = "camelCase")]
@@ -90,7 +89,7 @@ impl std::fmt::Debug for InviteCreated {
     }
 }
 
-/// `GET /api/invites`: the newest in front.
+/// `GET /api/invites`, newest first.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct InviteList {
@@ -98,46 +97,46 @@ pub struct InviteList {
     pub invites: Vec<InviteRow>,
 }
 
-/// Whether an invite lets workers in that were not here before, or why not.
+/// Whether an invite admits new workers, or why not.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(rename_all = "lowercase")]
 pub enum InviteState {
-    /// It does.
+    /// It admits new workers.
     Open,
-    /// It has let in as many as it may.
+    /// It has reached its maximum number of uses.
     #[serde(rename = "used up")]
     UsedUp,
-    /// A newer one has taken its place.
+    /// A newer invite has replaced it.
     Replaced,
-    /// Its time is over.
+    /// It has expired.
     Expired,
-    /// An operator has withdrawn it.
+    /// An operator has revoked it.
     Revoked,
 }
 
-/// An invite that the server remembers.
+/// A stored invite.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(rename_all = "camelCase")]
 pub struct InviteRow {
-    /// Its id, which lets nobody in.
+    /// Its id, which is not a credential.
     pub jti: String,
-    /// What its maker called it.
+    /// The label given at creation.
     pub label: Option<String>,
-    /// When it was made.
+    /// Creation time.
     pub issued_at: IsoTime,
-    /// Until when it holds.
+    /// Expiry time.
     pub expires_at: IsoTime,
-    /// How many workers it lets in; `None` for any number.
+    /// Maximum number of workers that may join with it; `None` if unlimited.
     pub max_uses: Option<u32>,
-    /// Workers that it has let in.
+    /// Workers that have joined with it.
     pub uses: u64,
-    /// It lets nobody in any more, nor those who came by it.
+    /// It is revoked, also for the workers that joined with it.
     pub revoked: bool,
-    /// No other was made after it.
+    /// It is the newest invite.
     pub latest: bool,
-    /// What it is good for.
+    /// Whether it admits new workers.
     pub state: InviteState,
     /// A short code that leads to it, if there is one.
     pub short_code: Option<String>,
@@ -161,9 +160,9 @@ impl std::fmt::Debug for InviteRow {
 pub struct InviteRevoked {
     /// Always true.
     pub ok: bool,
-    /// Which invite.
+    /// The invite's id.
     pub jti: String,
-    /// Workers that came by it and were connected.
+    /// Connected workers that had joined with it.
     pub disconnected: u64,
 }
 

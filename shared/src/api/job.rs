@@ -16,18 +16,18 @@ use crate::spec::language::Language;
 use crate::spec::policy::{OnShardError, Policy};
 use crate::task::JobSpec;
 
-/// How far a job is.
+/// Status of a job.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(rename_all = "lowercase")]
 pub enum JobStatus {
-    /// Not with a worker.
+    /// Not assigned to a worker.
     Queued,
-    /// With a worker; a sharded job from the start.
+    /// Assigned to a worker; a sharded job is running from the start.
     Running,
     /// Ended with a result.
     Done,
-    /// Ended without.
+    /// Ended without a result.
     Failed,
 }
 
@@ -49,21 +49,21 @@ impl JobStatus {
     }
 }
 
-/// What its owner wants of a job.
+/// The state that the job's owner has requested.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(rename_all = "lowercase")]
 pub enum ControlState {
-    /// Go on; a job that ended by itself keeps this.
+    /// Keep running; a job that ended by itself keeps this state.
     #[default]
     Running,
-    /// Hand out no shard.
+    /// Assign no shards.
     Paused,
-    /// Stopped; it has failed.
+    /// Cancelled; the job's status is failed.
     Cancelled,
 }
 
-/// Answer to an `add` job.
+/// Response to submitting an `add` job.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(rename_all = "camelCase")]
@@ -72,11 +72,11 @@ pub struct AddCreated {
     #[serde(with = "super::text")]
     #[cfg_attr(feature = "schema", schemars(with = "String"))]
     pub job_id: JobId,
-    /// Queued, or running where a worker was free.
+    /// Queued, or running if a worker was free.
     pub status: JobStatus,
 }
 
-/// Answer to a `run_js` job.
+/// Response to submitting a script or program.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(rename_all = "camelCase")]
@@ -89,13 +89,13 @@ pub struct JobCreated {
     pub status: JobStatus,
     /// Running.
     pub control_state: ControlState,
-    /// What will really happen.
+    /// The execution model actually used.
     pub execution_model: ExecutionModel,
-    /// What the client should know: a downgrade, or an advice.
+    /// A notice for the client, such as a downgrade or advice.
     pub note: Option<String>,
 }
 
-/// Answer to pausing, resuming or cancelling a job.
+/// Response to pausing, resuming or cancelling a job.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(rename_all = "camelCase")]
@@ -106,17 +106,17 @@ pub struct Controlled {
     #[serde(with = "super::text")]
     #[cfg_attr(feature = "schema", schemars(with = "String"))]
     pub job_id: JobId,
-    /// What holds from here on.
+    /// The new control state.
     pub control_state: ControlState,
 }
 
-/// Answer to stopping everything.
+/// Response to cancelling all jobs.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct Stopped {
     /// Always true.
     pub ok: bool,
-    /// Jobs that had not ended.
+    /// Number of jobs that were cancelled.
     pub stopped: u64,
 }
 
@@ -129,50 +129,50 @@ pub struct JobState {
     #[serde(with = "super::text")]
     #[cfg_attr(feature = "schema", schemars(with = "String"))]
     pub job_id: JobId,
-    /// How far it is.
+    /// The job's status.
     pub status: JobStatus,
-    /// What its owner wants of it.
+    /// The state that its owner has requested.
     pub control_state: ControlState,
-    /// How it runs.
+    /// Single or sharded.
     pub execution_model: ExecutionModel,
-    /// What it is.
+    /// The job's parameters.
     pub task: TaskView,
     /// Once it is done: an integer for `add`, a [`RunEnvelope`] for a single run, a
     /// [`ReducedResult`] for a sharded one.
     pub result: Option<Box<RawValue>>,
-    /// Why it failed.
+    /// The reason for its failure.
     pub error: Option<String>,
-    /// What the shards completed so far amount to; only of a sharded job without a result, because
-    /// it has not ended or has failed, and not of `collect` (addition).
+    /// The reduced result of the shards completed so far; only for an unfinished or failed sharded job, and not with
+    /// `collect`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub partial: Option<ReducedResult>,
-    /// Why it cannot go on at the moment (addition).
+    /// The reason why the job is blocked.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub waiting: Option<String>,
-    /// What came of comparing the answers of devices (addition).
+    /// Result verification statistics.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub checks: Option<Box<Checked>>,
-    /// The name of the key that submitted it; `None` for `CLIENT_API_KEY` (addition).
+    /// Name of the key that submitted it; `None` for `CLIENT_API_KEY`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub key: Option<String>,
-    /// When it was accepted; only in lists (addition).
+    /// Submission time; only in lists.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub created_at: Option<IsoTime>,
-    /// When something of it was stored last; only in lists (addition).
+    /// Time of the last stored change; only in lists.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub updated_at: Option<IsoTime>,
-    /// How many workers have contributed, where that is known; only in lists (addition).
+    /// Number of contributing workers, if known; only in lists.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub workers: Option<u64>,
 }
 
-/// Answer to `GET /api/jobs`: the newest first, without results.
+/// Response to `GET /api/jobs`: newest first, without results.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct JobList {
     /// The jobs.
     pub jobs: Vec<JobState>,
-    /// Where to go on (`after`); `None` where there are no more.
+    /// Cursor for the next page (`after`); `None` on the last page.
     pub next: Option<String>,
 }
 
@@ -205,7 +205,7 @@ impl From<ReducedResult> for Box<RawValue> {
     }
 }
 
-/// What a job is.
+/// The kind and parameters of a job.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(tag = "op", rename_all = "snake_case")]
@@ -273,9 +273,9 @@ impl<'de> Visitor<'de> for TaskMembers {
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(rename_all = "camelCase")]
 pub struct RunJsTask {
-    /// How it runs.
+    /// Single or sharded.
     pub execution_model: ExecutionModel,
-    /// What its owner wants of it.
+    /// The state that its owner has requested.
     pub control_state: ControlState,
     /// Time limit of one run in milliseconds; 0 for none.
     pub timeout_ms: u64,
@@ -283,45 +283,45 @@ pub struct RunJsTask {
     pub code_bytes: usize,
     /// The args are not null.
     pub has_args: bool,
-    /// How it is cut; only of sharded jobs.
+    /// Shard sizes; sharded jobs only.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub shard_config: Option<ShardConfig>,
-    /// How it is folded; only of sharded jobs.
+    /// The reducer; sharded jobs only.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub reducer: Option<ReducerView>,
-    /// How far its shards are; only of sharded jobs.
+    /// Shard progress; sharded jobs only.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub shards: Option<ShardCounts>,
-    /// Seed of `Math.random` (addition).
+    /// Seed of `Math.random`.
     #[serde(with = "super::text")]
     #[cfg_attr(feature = "schema", schemars(with = "String"))]
     pub seed: u64,
-    /// What `Math.random` is (addition).
+    /// The source of `Math.random`.
     pub random: RandomMode,
-    /// What it sees of the time follows from what it does; left out where it is false (addition).
+    /// Whether the program's clocks are deterministic; omitted if false.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub deterministic: bool,
-    /// Weight among the jobs, where it is not 1 (addition).
+    /// Scheduling weight; omitted if 1.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub priority: Option<u8>,
-    /// What becomes of shards that fail, where they are not folded (addition).
+    /// Policy for failed shards; omitted if they are passed to the reducer.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub on_shard_error: Option<OnShardError>,
-    /// False where stragglers get no second worker (addition).
+    /// False if speculative execution of stragglers is off.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub speculation: Option<bool>,
-    /// What it is written in; only of `POST /api/jobs/run` (addition).
+    /// The program's language; only for `POST /api/jobs/run`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub language: Option<Language>,
-    /// What people call it (addition).
+    /// Display name.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub name: Option<String>,
-    /// The data set that it works on (addition).
+    /// The input dataset.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub items: Option<String>,
 }
 
-/// How a job is cut.
+/// The division of a job into shards.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(rename_all = "camelCase")]
@@ -344,15 +344,15 @@ impl From<Sharding> for ShardConfig {
     }
 }
 
-/// How far the shards of a job are.
+/// Shard progress of a job.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct ShardCounts {
-    /// All.
+    /// All shards.
     pub total: u64,
-    /// Folded, whatever their envelope says.
+    /// Shards that were reduced, whether or not their run succeeded.
     pub completed: u64,
-    /// Given up.
+    /// Shards that were given up.
     pub failed: u64,
 }
 

@@ -5,16 +5,16 @@ use serde::{Deserialize, Serialize};
 use super::IsoTime;
 use super::choice::names;
 
-/// What a key lets its holder do.
+/// Permissions of an API key.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(rename_all = "lowercase")]
 pub enum KeyRole {
-    /// See everything, and change nothing.
+    /// Read everything, change nothing.
     Read,
-    /// Also submit jobs, and do with those what one likes.
+    /// Also submit jobs and manage one's own.
     Submit,
-    /// Everything; invites, workers and keys are theirs alone.
+    /// Everything, including invites, workers and keys.
     Admin,
 }
 
@@ -31,11 +31,11 @@ names!(
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(rename_all = "camelCase")]
 pub struct KeyRow {
-    /// What people call it.
+    /// The key's name.
     pub name: String,
-    /// What it is good for.
+    /// Its role.
     pub role: KeyRole,
-    /// When it was made.
+    /// Creation time.
     pub created_at: IsoTime,
 }
 
@@ -50,7 +50,7 @@ pub struct KeyWish {
     pub role: Option<KeyRole>,
 }
 
-/// Answer to `GET /api/keys`, in order of their names.
+/// Response to `GET /api/keys`, sorted by name.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct KeyList {
@@ -58,7 +58,7 @@ pub struct KeyList {
     pub keys: Vec<KeyRow>,
 }
 
-/// Answer to `POST /api/keys`: the only time that the key itself is shown.
+/// Response to `POST /api/keys`: the only time that the key itself is shown.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct KeyCreated {

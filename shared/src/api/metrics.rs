@@ -14,104 +14,102 @@ use crate::wire::DeviceFacts;
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct ClusterMetrics {
-    /// When this was so.
+    /// Time of this snapshot.
     pub now: IsoTime,
-    /// Who does what.
+    /// Worker metrics.
     pub workers: WorkersMetrics,
-    /// What there is to do.
+    /// Job and queue metrics.
     pub runtime: RuntimeMetrics,
-    /// How much was done lately (addition).
+    /// Recent throughput.
     #[serde(default)]
     pub activity: Activity,
 }
 
-/// Shards that were completed lately, the latest last.
+/// Recently completed shards per interval, oldest first.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(rename_all = "camelCase")]
 pub struct Activity {
-    /// How long each span is, in milliseconds.
+    /// Length of an interval, in milliseconds.
     pub every_ms: u64,
-    /// How many there were in each span; the last one is not over.
+    /// Shards completed in each interval; the last interval is still open.
     pub completed: Vec<u64>,
 }
 
-/// Who does what. Also the answer to `GET /api/worker/metrics`.
+/// Worker metrics. Also the response to `GET /api/worker/metrics`.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct WorkersMetrics {
-    /// When this was so.
+    /// Time of this snapshot.
     pub now: IsoTime,
-    /// The worker that asks; null for a client, and for a worker that is not known.
+    /// The calling worker; null for a client or an unknown worker.
     #[serde(rename = "self")]
     pub own: Option<WorkerMetrics>,
-    /// Workers that are connected or were, the most hard-working first.
+    /// Current and former workers, the largest contributors first.
     pub workers: Vec<WorkerMetrics>,
-    /// All of them together, also those that are not listed.
+    /// Totals over all workers, including unlisted ones.
     pub totals: WorkerTotals,
 }
 
-/// What a worker is at.
+/// Connection state of a worker.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(rename_all = "lowercase")]
 pub enum WorkerPresence {
     /// Connected, and a slot is free.
     Idle,
-    /// Connected, and none is.
+    /// Connected, and all slots are busy.
     Busy,
     /// Not connected.
     Offline,
 }
 
-/// A worker and what it has done since the server started. A run counts for the worker whose result
-/// was stored, once.
+/// A worker's statistics since the server started. A run counts once, for the worker whose result was stored.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(rename_all = "camelCase")]
 pub struct WorkerMetrics {
     /// Its id.
     pub worker_id: WorkerId,
-    /// Whether it has a socket.
+    /// Whether it is connected.
     pub connected: bool,
-    /// What it is at.
+    /// Idle, busy or offline.
     pub state: WorkerPresence,
-    /// What else there is to say of one that is connected. Workers are told of none but themselves, and not what is
-    /// thought of them.
+    /// Further status of a connected worker. A worker sees only its own, without its reputation.
     #[serde(flatten)]
     pub standing: WorkerStanding,
-    /// Milliseconds since it was heard of.
+    /// Milliseconds since it was last seen.
     pub last_seen_ms: u64,
-    /// Attempts that it holds without result.
+    /// Assigned attempts without a result yet.
     pub in_flight_count: u32,
-    /// Shards that it runs at the same time; of one that has left, those it ran last.
+    /// Shards that it can run concurrently; for an offline worker, the last value.
     pub max_slots: u16,
     /// Slots without an attempt.
     pub available_slots: u16,
     /// True: every worker takes batches.
     pub supports_assign_batch: bool,
-    /// Larger means more work; 0 for one that has left.
+    /// Higher values get more work; 0 for an offline worker.
     pub dispatch_score: JsNumber,
-    /// Processors that its device can lend.
+    /// CPU cores that its device can contribute.
     pub resource_score: JsNumber,
-    /// Units a second over about the last minute.
+    /// Units per second over about the last minute.
     pub throughput_units_per_sec: JsNumber,
-    /// How often it came back.
+    /// Number of reconnects.
     pub reconnects: u64,
-    /// What it has done.
+    /// Its completed work.
     #[serde(flatten)]
     pub work: WorkCounts,
-    /// Mean run time of what it completed, in milliseconds.
+    /// Mean duration of its completed runs, in milliseconds.
     pub avg_duration_ms: JsNumber,
-    /// Its device; null where nothing is known, or nothing is told.
+    /// Its device; null if unknown or withheld.
     pub capabilities: Option<Capabilities>,
-    /// When it came first.
+    /// Time at which it first joined.
     pub first_seen_at: IsoTime,
-    /// When a result of it was stored last.
+    /// Time of its last stored result.
     pub last_job_at: Option<IsoTime>,
 }
 
-/// Work that counts.
+/// Counters of completed and failed work.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(rename_all = "camelCase")]
@@ -120,18 +118,18 @@ pub struct WorkCounts {
     pub completed_jobs: u64,
     /// Of these, additions.
     pub completed_add_jobs: u64,
-    /// Of these, scripts, as a whole or a shard of one.
+    /// Of these, script runs, single or sharded.
     pub completed_run_js_jobs: u64,
     /// Of these, shards.
     pub completed_shards: u64,
-    /// Attempts that failed. A single run that throws has not: that is its result.
+    /// Failed attempts. A single run that throws is not counted: the error is its result.
     pub failed_jobs: u64,
-    /// Of these, attempts at shards: those that did not return, whether or not another followed, and
-    /// those whose result could not be folded.
+    /// Of these, shard attempts: those that did not return, retried or not, and those whose result could not be
+    /// reduced.
     pub failed_shards: u64,
     /// Units of the completed shards.
     pub contributed_units: u64,
-    /// Run time of all that was completed, in milliseconds.
+    /// Total duration of the completed runs, in milliseconds.
     pub total_duration_ms: u64,
 }
 
@@ -140,14 +138,14 @@ pub struct WorkCounts {
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(rename_all = "camelCase")]
 pub struct WorkerTotals {
-    /// Workers that are remembered.
+    /// Workers with statistics.
     pub workers_tracked: usize,
     /// Those of them that are connected.
     pub workers_connected: usize,
-    /// Their slots (addition).
+    /// Slots of the connected workers.
     #[serde(default)]
     pub slots: u64,
-    /// Those of them that are at work (addition).
+    /// Slots in use.
     #[serde(default)]
     pub slots_busy: u64,
     /// As [`WorkCounts::completed_jobs`].
@@ -164,12 +162,12 @@ pub struct WorkerTotals {
     pub total_duration_ms: u64,
 }
 
-/// What a worker said of its device.
+/// Device properties reported by a worker.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(rename_all = "camelCase")]
 pub struct Capabilities {
-    /// Logical processors.
+    /// Logical CPU cores.
     pub hardware_concurrency: Option<u32>,
     /// GiB of memory.
     #[serde(rename = "deviceMemoryGB")]
@@ -182,15 +180,15 @@ pub struct Capabilities {
     pub rtt_ms: Option<JsNumber>,
     /// The user asked for less data.
     pub save_data: Option<bool>,
-    /// The browser's word for the system.
+    /// The platform name reported by the browser.
     pub platform: Option<String>,
     /// `visible` or `hidden`.
     pub visibility: Option<String>,
     /// 0 to 1.
     pub battery_level: Option<JsNumber>,
-    /// On mains.
+    /// Whether it is charging.
     pub charging: Option<bool>,
-    /// When it said so.
+    /// Time of the report.
     pub updated_at: IsoTime,
 }
 
@@ -219,26 +217,26 @@ impl Capabilities {
     }
 }
 
-/// What there is to do.
+/// Job and queue metrics.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(rename_all = "camelCase")]
 pub struct RuntimeMetrics {
-    /// When this was so.
+    /// Time of this snapshot.
     pub now: IsoTime,
-    /// Runs that are with nobody and have no result.
+    /// Runs waiting for a worker.
     pub queue_depth: u64,
-    /// Runs that are with a worker.
+    /// Runs assigned to a worker.
     pub active_assignments: u64,
-    /// How many there are of each kind.
+    /// Job and shard counts.
     pub counters: JobCounters,
-    /// The jobs that changed last, those in front.
+    /// The most recently changed jobs, newest first.
     pub jobs: Vec<JobMetrics>,
     /// Some of the shards that each worker holds.
     pub active_worker_shard_contexts: BTreeMap<WorkerId, Vec<ActiveShard>>,
 }
 
-/// How many jobs and shards there are.
+/// Job and shard counts.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(rename_all = "camelCase")]
@@ -247,27 +245,27 @@ pub struct JobCounters {
     pub total_jobs: u64,
     /// Jobs.
     pub visible_jobs: u64,
-    /// Shards: of jobs that have not ended all, of others those that were completed.
+    /// Shards: all of unfinished jobs, and the completed ones of finished jobs.
     pub hidden_jobs: u64,
-    /// Jobs that are with nobody.
+    /// Jobs waiting for a worker.
     pub queued: u64,
-    /// Jobs that run.
+    /// Running jobs.
     pub running: u64,
     /// Jobs with a result.
     pub done: u64,
-    /// Jobs that ended without, cancelled ones included.
+    /// Jobs that ended without a result, including cancelled ones.
     pub failed: u64,
     /// Jobs that their owner paused.
     pub paused_parents: u64,
     /// Jobs that their owner cancelled.
     pub cancelled_parents: u64,
-    /// Shards that are with nobody and have no result.
+    /// Shards waiting for a worker.
     pub hidden_queued: u64,
-    /// Shards that are with a worker.
+    /// Shards assigned to a worker.
     pub hidden_running: u64,
 }
 
-/// A job in a line.
+/// Summary of a job.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(rename_all = "camelCase")]
@@ -276,31 +274,30 @@ pub struct JobMetrics {
     #[serde(with = "super::text")]
     #[cfg_attr(feature = "schema", schemars(with = "String"))]
     pub job_id: JobId,
-    /// How far it is.
+    /// The job's status.
     pub status: JobStatus,
-    /// What its owner wants of it.
+    /// The state that its owner has requested.
     pub control_state: ControlState,
-    /// What it is.
+    /// The kind of job.
     #[serde(flatten)]
     pub task: TaskBrief,
-    /// What people call it; left out where it has no name (addition).
+    /// Display name; omitted if it has none.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub name: Option<String>,
-    /// How it runs.
+    /// Single or sharded.
     pub execution_model: ExecutionModel,
-    /// Of a job that runs as a whole, the worker that has it or had it last; null where that is not
-    /// known (any more).
+    /// For a single run, its current or last worker; null if unknown.
     pub assigned_worker_id: Option<WorkerId>,
-    /// When it was accepted.
+    /// Submission time.
     pub created_at: IsoTime,
-    /// When it changed last.
+    /// Time of the last change.
     pub updated_at: IsoTime,
-    /// How far its shards are; only of sharded jobs.
+    /// Shard progress; sharded jobs only.
     #[serde(flatten)]
     pub shards: Option<ShardProgress>,
 }
 
-/// What a job is, without its code and args.
+/// The kind of a job, without its code and args.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(tag = "op", rename_all = "snake_case")]
@@ -334,20 +331,20 @@ impl From<&JobSpec> for TaskBrief {
     }
 }
 
-/// How far the shards of a job are.
+/// Shard progress of a job.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(rename_all = "camelCase")]
 pub struct ShardProgress {
-    /// All.
+    /// All shards.
     pub total_shards: u64,
-    /// Folded, whatever their envelope says.
+    /// Shards that were reduced, whether or not their run succeeded.
     pub completed_shards: u64,
     /// Of these, those that did not return.
     pub failed_shards: u64,
 }
 
-/// A shard that is with a worker.
+/// A shard assigned to a worker.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(rename_all = "camelCase")]
@@ -364,11 +361,11 @@ pub struct ActiveShard {
     pub total_shards: u64,
     /// From 1.
     pub attempt: u32,
-    /// What its script is told.
+    /// The context passed to its script.
     pub context: ShardContext,
 }
 
-/// Which part of a job a shard is.
+/// The position of a shard in its job.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(rename_all = "camelCase")]

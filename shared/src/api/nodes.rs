@@ -9,32 +9,32 @@ use super::IsoTime;
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(rename_all = "camelCase")]
 pub struct NodeList {
-    /// The one that answers in front.
+    /// The nodes, starting with the one that responds.
     pub nodes: Vec<NodeRow>,
 }
 
-/// A server.
+/// A node.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(rename_all = "camelCase")]
 pub struct NodeRow {
-    /// Of this start of it.
+    /// Its id, which changes at every start.
     pub id: String,
-    /// Of its machine.
+    /// Its host name.
     pub name: String,
-    /// Where it listens; behind a proxy it may have another address.
+    /// Its listening URL; behind a proxy, the public one may differ.
     pub url: String,
-    /// Its program.
+    /// Its server version.
     pub version: String,
     /// Workers that are connected to it.
     pub workers: u64,
-    /// Their slots together.
+    /// Total slots of those workers.
     pub slots: u64,
-    /// When it started.
+    /// Start time.
     pub started_at: IsoTime,
-    /// For how long the others have not heard of it, in milliseconds; after 5,000 they go on with its work.
+    /// Milliseconds since its last heartbeat; after 5,000, other nodes take over its work.
     pub silent_ms: u64,
-    /// It leaves its devices and shards to the others, and ends; left out where it is false.
+    /// It is handing its workers and shards to other nodes before it exits; omitted if false.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub draining: bool,
 }

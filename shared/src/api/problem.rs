@@ -2,21 +2,21 @@
 
 use serde::{Deserialize, Serialize};
 
-/// The body of every refusal: the text that clients print, and the members of a problem document
-/// (RFC 9457, section 3.1).
+/// The body of every error response: the text that clients print, and the fields of a problem document (RFC 9457,
+/// section 3.1).
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct Problem {
     /// A short sentence; the same as `detail`.
     pub error: String,
-    /// Names the kind of problem.
+    /// Identifies the problem type.
     #[serde(rename = "type")]
     pub kind: String,
-    /// The kind in words.
+    /// A short description of the type.
     pub title: String,
     /// HTTP status.
     pub status: u16,
-    /// What is wrong this time.
+    /// A description of this occurrence.
     pub detail: String,
 }
 

@@ -12,12 +12,12 @@ use serde_json::value::RawValue;
 use super::JsNumber;
 use crate::reduce::{Aggregate, Derived, Parameter, Reducer, ReducerState};
 
-/// A reducer as requests ask for it and answers show it, normalised.
+/// A reducer in normalised form, as in requests and responses.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ReducerView {
-    /// Its name: the member `type`.
+    /// Its name: the field `type`.
     pub name: String,
-    /// The other members.
+    /// The other fields.
     pub parameters: AggregateObject<Parameter>,
 }
 
@@ -133,29 +133,29 @@ impl<'de> Visitor<'de> for AnyParameter {
     }
 }
 
-/// What the shards of a job amount to (`docs/API.md`).
+/// The reduced result of a sharded job (`docs/API.md`).
 #[derive(Debug, Clone, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(rename_all = "camelCase")]
 pub struct ReducedResult {
     /// The reducer.
     pub reducer: ReducerView,
-    /// Numbers, or what the shards returned.
+    /// The reduced numbers, or the collected results.
     pub aggregate: AggregateView,
-    /// Decimal texts of the numbers that an f64 does not hold exactly.
+    /// Decimal strings of the numbers that an f64 cannot represent exactly.
     #[serde(default, skip_serializing_if = "AggregateObject::is_empty")]
     pub aggregate_exact: AggregateObject<String>,
-    /// Shards that were folded.
+    /// Shards that were reduced.
     pub completed_shards: u64,
     /// Shards of the job.
     pub total_shards: u64,
     /// Only for a sum of `hits` and `samples`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub derived: Option<DerivedRatios>,
-    /// Shards that were left out because they failed, the first 1,000 of them (addition).
+    /// The first 1,000 shards that were skipped because they failed.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub skipped_shards: Vec<u64>,
-    /// How many they are (addition).
+    /// Total number of skipped shards.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub skipped_count: Option<u64>,
 }
@@ -244,14 +244,14 @@ fn or_null(number: Option<f64>) -> JsNumber {
     JsNumber(number.unwrap_or(f64::NAN))
 }
 
-/// What the shards of a job amount to.
+/// The aggregate of a job's shards.
 #[derive(Debug, Clone, Serialize)]
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(untagged)]
 pub enum AggregateView {
     /// Numbers by name.
     Numbers(AggregateObject<AggregateValue>),
-    /// The run envelope of each shard, in order of the shards, as the text it came as: `collect`.
+    /// For `collect`: each shard's run envelope, verbatim and in shard order.
     Rows(Vec<Box<RawValue>>),
 }
 
@@ -268,7 +268,7 @@ impl AggregateView {
     }
 }
 
-/// What an aggregate has under one name.
+/// One named value of an aggregate.
 #[derive(Debug, Clone, PartialEq, Serialize)]
 #[serde(untagged)]
 pub enum AggregateValue {
@@ -341,7 +341,7 @@ impl<'de> Visitor<'de> for AnyAggregate {
     }
 }
 
-/// An object whose members keep their order.
+/// An object whose fields keep their order.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct AggregateObject<T>(pub Vec<(String, T)>);
 

@@ -8,38 +8,39 @@ use crate::wire::{ResultStatus, ShardResult};
 /// How results are written.
 pub const RESULT_FORMATS: &str = "ndjson, json, csv, xlsx";
 
-/// A line of results: an item's value, or why it has none; or the end of what is followed.
+/// A line of results: an item's value, its error, or the end marker of a followed stream.
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct ResultLine {
-    /// Of the item or shard, from 0.
+    /// Index of the item or shard, from 0.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub index: Option<u64>,
-    /// In order of their arrival, from 1; only where that order was asked for.
+    /// Position in completion order, from 1; only if that order was requested.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub seq: Option<u64>,
-    /// What job code returned, as it was; `null` for nothing.
+    /// The return value, verbatim; `null` if there was none.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub value: Option<Box<RawValue>>,
-    /// What had to be changed in the value, such as NaN, which JSON does not have.
+    /// Notes on changes made to the value, such as replacing NaN, which JSON lacks.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub notes: Vec<String>,
-    /// Why there is no value.
+    /// The error, if there is no value.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub error: Option<ItemError>,
-    /// The last line of what is followed. Who did not get it reconnects.
+    /// The last line of a followed stream. Reconnect if the stream ends without it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub end: Option<ResultsEnd>,
 }
 
-/// Why an item failed. Lines are those of the user's file.
+/// The error of a failed item. Line numbers refer to the user's file.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct ItemError {
-    /// The class, such as `TypeError`; where the device gave up, `Timeout`, `ExecutorFailed` or `ResultTooLarge`.
+    /// The error class, such as `TypeError`; `Timeout`, `ExecutorFailed` or `ResultTooLarge` if the device aborted the
+    /// run.
     #[serde(rename = "type")]
     pub kind: String,
-    /// Without the class.
+    /// The message, without the class.
     pub message: String,
     /// From 1.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -47,10 +48,10 @@ pub struct ItemError {
     /// From 1.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub column: Option<u32>,
-    /// Where the engine tells.
+    /// The stack trace, if the engine provides one.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub stack: Option<String>,
-    /// How often it was tried.
+    /// Number of attempts.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub attempts: Option<u32>,
 }
@@ -173,7 +174,7 @@ fn is_of_sandbox(line: &str) -> bool {
     line.trim_end_matches(is_of_place).ends_with("sandbox")
 }
 
-/// How a job ended whose results were followed.
+/// The final status of a job whose results were followed.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct ResultsEnd {
@@ -185,7 +186,7 @@ pub struct ResultsEnd {
     pub failed: u64,
 }
 
-/// The member `result` of a job over items that keeps their results.
+/// The `result` field of a dataset job that stores per-item results.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct ItemsResult {
@@ -193,7 +194,7 @@ pub struct ItemsResult {
     pub items: u64,
     /// Those that failed.
     pub failed: u64,
-    /// Where the results are, below the server's address.
+    /// Path of the results, relative to the server's URL.
     pub results: String,
 }
 

@@ -10,27 +10,27 @@ use crate::plan::RandomMode;
 use crate::spec::language::Language;
 use crate::spec::policy::{OnShardError, Priority};
 
-/// How much of what devices return is confirmed by others.
+/// The share of results that other devices verify.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(rename_all = "lowercase")]
 pub enum RedundancyName {
-    /// Nothing: the first answer counts.
+    /// None: the first result counts.
     #[default]
     None,
     /// Every shard.
     Quorum,
-    /// All of devices that have not proved themselves, and a sample of the others'.
+    /// All results of unproven devices, and a sample of the rest.
     Adaptive,
 }
 
-/// A result as `GET /api/jobs/{id}/results` has it in a row.
+/// A known result, in the format of a line of `GET /api/jobs/{id}/results`.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct KnownRow {
     /// Number of the item or shard, from 0.
     pub index: u64,
-    /// What the program returns for it.
+    /// The expected return value.
     pub value: serde_json::Value,
 }
 
@@ -38,7 +38,7 @@ pub struct KnownRow {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct PackageList {
-    /// In the order of their names.
+    /// Sorted by name.
     pub packages: Vec<PackageView>,
 }
 
@@ -46,13 +46,13 @@ pub struct PackageList {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct PackageView {
-    /// As a job asks for it.
+    /// The name to use in a job.
     pub name: String,
-    /// As its wheel says.
+    /// The version from its wheel.
     pub version: String,
 }
 
-/// The body of `POST /api/jobs/run`; what is `None` is left out. One of `code` and `program` is there.
+/// The body of `POST /api/jobs/run`. One of `code` and `program` is required.
 #[derive(Debug, Clone, Default, Serialize)]
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(rename_all = "camelCase")]
@@ -66,7 +66,7 @@ pub struct RunRequest {
     /// The hash of a stored file with the program.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub program: Option<String>,
-    /// What the program gets beside its item.
+    /// Arguments passed to the program along with its item.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub args: Option<Args>,
     /// Stored files by the names under which job code sees them.
@@ -75,19 +75,19 @@ pub struct RunRequest {
     /// Packages for Python: names of those that the server has, or hashes of stored wheels.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub packages: Vec<String>,
-    /// A data set: one shard an item.
+    /// The input dataset, with one shard per item.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub items: Option<String>,
     /// Instead of `items`.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub units: Option<u64>,
-    /// Defaults to a thousandth of them.
+    /// Defaults to a thousandth of `units`.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub units_per_shard: Option<u64>,
     /// Time limit of one run in milliseconds; 0 for none.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub timeout_ms: Option<u64>,
-    /// How results are folded.
+    /// The reducer that combines the results.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub reducer: Option<ReducerView>,
     /// Seed of `Math.random`, in decimal digits.
@@ -96,35 +96,35 @@ pub struct RunRequest {
     /// Whether the seed is used.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub random: Option<RandomMode>,
-    /// Whether clocks, too, follow from what the program does.
+    /// Whether the program's clocks are deterministic too.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub deterministic: Option<bool>,
-    /// Weight beside other jobs.
+    /// Scheduling weight relative to other jobs.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub priority: Option<Priority>,
-    /// What becomes of an item or shard that failed on every try.
+    /// Policy for an item or shard that fails on every attempt.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub on_shard_error: Option<OnShardError>,
     /// Whether stragglers get a second worker.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub speculation: Option<bool>,
-    /// How much of what devices return is confirmed by others.
+    /// The share of results that other devices verify.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub redundancy: Option<RedundancyName>,
-    /// Equal answers that a shard needs with `quorum`, 2 to 5; 2 unless said.
+    /// Matching results that a shard needs with `quorum`, 2 to 5; defaults to 2.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub quorum: Option<u8>,
-    /// The share of answers of trusted devices that is checked with `adaptive`; 0.01 unless said.
+    /// Share of trusted devices' results that `adaptive` verifies; defaults to 0.01.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub check_rate: Option<f64>,
     /// Relative difference up to which two numbers count as equal, such as 1e-9.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub tolerance: Option<f64>,
-    /// Results that you have computed yourself, up to 100. Where results are compared, those of the same shards are held
-    /// to them.
+    /// Up to 100 results that you have computed yourself. If results are compared, those of the same shards must match
+    /// them.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub known_results: Vec<KnownRow>,
-    /// Shown everywhere.
+    /// Display name.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub name: Option<String>,
 }

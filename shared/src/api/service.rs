@@ -22,12 +22,12 @@ pub struct Health {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct AuthCheck {
-    /// True: another key is answered 401.
+    /// Always true: an invalid key gets status 401.
     pub ok: bool,
-    /// What the key is good for; `None` for `CLIENT_API_KEY`, which is for everything (addition).
+    /// The key's role; `None` for `CLIENT_API_KEY`, which has full access.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub role: Option<KeyRole>,
-    /// Its name; `None` for `CLIENT_API_KEY` (addition).
+    /// The key's name; `None` for `CLIENT_API_KEY`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub key: Option<String>,
 }
@@ -39,52 +39,50 @@ pub struct AuthCheck {
 pub struct PublicConfig {
     /// The public key that signs work: SPKI DER, standard base64.
     pub job_signing_public_key_spki_b64: String,
-    /// Its SHA-256 (addition).
+    /// Its SHA-256.
     #[serde(with = "super::text")]
     #[cfg_attr(feature = "schema", schemars(with = "String"))]
     pub job_signing_key_id: Digest32,
-    /// The key before it, while one takes the place of the other (addition).
+    /// The previous public key, during a key rotation.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub previous_job_signing_public_key_spki_b64: Option<String>,
-    /// A JWS by which that one vouches for this one (addition).
+    /// A JWS in which the previous key endorses the current one.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub job_signing_key_announcement: Option<String>,
-    /// Seconds from signing to start at most.
+    /// Maximum seconds between signing an assignment and starting it.
     pub signed_job_ttl_sec: u64,
     /// Limits of scripts.
     pub custom_job_limits: CustomJobLimits,
 }
 
-/// `GET /api/worker/entry` (addition): what keeps a worker from joining, for its page, which a browser
-/// does not tell why a socket was refused.
+/// `GET /api/worker/entry`: the reasons why a worker cannot join. Browsers do not tell a page why a WebSocket was
+/// rejected.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(rename_all = "camelCase")]
 pub struct WorkerEntry {
-    /// Why the invite or session token that was shown lets nobody in; `None` where it does, or none was
-    /// shown.
+    /// The reason why the invite or session token is rejected; `None` if it is valid or none was sent.
     pub refusal: Option<String>,
-    /// No room for another socket of this client at the moment.
+    /// This client has reached the connection limit.
     pub is_full: bool,
 }
 
-/// `GET /api/connection` (addition): how a request reached the server, for whoever sets up the proxies
-/// in front of it.
+/// `GET /api/connection`: how a request reached the server, for setting up reverse proxies.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(rename_all = "camelCase")]
 pub struct Connection {
-    /// Who is at the other end of the server's connection: the client, or the last proxy.
+    /// The TCP peer: the client, or the last proxy.
     pub peer: IpAddr,
-    /// Who limits are counted for: the client as the server believes it.
+    /// The client address as the server sees it, to which limits apply.
     pub client: IpAddr,
-    /// Which proxies the server was told to trust.
+    /// The proxies that the server trusts.
     pub trust_proxy: ProxiesTrusted,
     /// Whether the peer is one of them.
     pub is_peer_trusted: bool,
-    /// The app's root as it stands in invites for this client, without a trailing slash.
+    /// The base URL used in invites for this client, without a trailing slash.
     pub url: String,
-    /// Headers by which proxies tell whom they serve, as they came in, trusted or not.
+    /// The forwarding headers as received, trusted or not.
     pub forwarded: BTreeMap<String, String>,
 }
 
@@ -95,9 +93,9 @@ pub struct Connection {
 pub enum ProxiesTrusted {
     /// None.
     Nobody,
-    /// One, whoever connects.
+    /// One hop: whichever peer connects.
     OneHop,
-    /// Those of some networks.
+    /// Proxies in the configured networks.
     Networks,
 }
 
@@ -116,7 +114,7 @@ pub struct CustomJobLimits {
     pub min_timeout_ms: u64,
     /// Reported, but not a limit of requests.
     pub max_timeout_ms: u64,
-    /// Time limit where a request has none; 0 for none.
+    /// Timeout for requests that set none; 0 for none.
     pub default_timeout_ms: u64,
 }
 

@@ -5,27 +5,26 @@ use serde::{Deserialize, Serialize};
 use super::{IsoTime, JsNumber, ShardCounts};
 use crate::ids::WorkerId;
 
-/// Answer to `GET /api/jobs/:id/shards`. It has the same size however many shards there are.
+/// Response to `GET /api/jobs/:id/shards`. Its size does not grow with the number of shards.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(rename_all = "camelCase")]
 pub struct JobShards {
-    /// When this was so.
+    /// Time of this snapshot.
     pub now: IsoTime,
-    /// When the job was accepted.
+    /// Submission time.
     pub created_at: IsoTime,
-    /// When it ended; null while it has not.
+    /// End time; null while the job is unfinished.
     pub ended_at: Option<IsoTime>,
-    /// How many there are.
+    /// Shard counts.
     pub shards: ShardCounts,
-    /// Those from this one on were given to nobody.
+    /// Shards from this index on have never been assigned.
     pub handed_out: u64,
-    /// Those that workers hold.
+    /// Shards assigned to workers.
     pub in_flight: u64,
-    /// Some that run, those that have run the longest in front.
+    /// Some running shards, longest-running first.
     pub running: Vec<ShardRun>,
-    /// What became of them; null where the server does not know any more: it remembers this of jobs that
-    /// run, and of those that ended last.
+    /// Shard statistics; kept only for running and recently finished jobs, otherwise null.
     pub tally: Option<ShardTally>,
 }
 
@@ -38,39 +37,39 @@ pub struct ShardRun {
     pub shard: u64,
     /// From 1.
     pub attempt: u32,
-    /// Who runs it.
+    /// The worker that runs it.
     pub worker_id: WorkerId,
-    /// For how long at least, in milliseconds.
+    /// Lower bound of its run time so far, in milliseconds.
     pub run_ms: u64,
-    /// A second worker was given it as well, because it takes so long.
+    /// It is a straggler, and was also assigned to a second worker.
     pub doubled: bool,
 }
 
-/// What became of the shards of a job, as far as the server has seen it since it started.
+/// Statistics of a job's shards since the server started.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(rename_all = "camelCase")]
 pub struct ShardTally {
-    /// Where they lie.
+    /// Progress by shard position.
     pub map: ShardMap,
-    /// Workers in the order of their first result, the first 1,000.
+    /// The first 1,000 workers, in the order of their first result.
     pub workers: Vec<ShardWorker>,
-    /// Why shards failed, in the order in which that was seen first.
+    /// Shard errors, in order of first occurrence.
     pub errors: Vec<ShardError>,
-    /// Failed shards beyond what `errors` has room for.
+    /// Failed shards whose errors did not fit in `errors`.
     pub other_errors: u64,
-    /// Completed shards by their run time: first those below a millisecond, then those below 2, 4, 8 and so on.
+    /// Histogram of completed shards by run time: below 1 ms, then below 2, 4, 8 and so on.
     pub run_times: Vec<u64>,
-    /// How far the job was, and what its shards amounted to.
+    /// Progress and partial results over time.
     pub history: ShardHistory,
 }
 
-/// A row of cells for the shards in their order. Each list ends with the last cell that has something.
+/// A row of cells that covers the shards in order. Each list ends with its last non-empty cell.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(rename_all = "camelCase")]
 pub struct ShardMap {
-    /// Neighbours that share a cell: 1 up to 10,000 shards, or else as many as make 4,096 cells at most.
+    /// Adjacent shards per cell: 1 up to 10,000 shards, otherwise enough for at most 4,096 cells.
     pub shards_per_cell: u64,
     /// Completed shards of each cell.
     pub done: Vec<u32>,
@@ -78,17 +77,17 @@ pub struct ShardMap {
     pub failed: Vec<u32>,
     /// Their mean run time in milliseconds.
     pub run_ms: Vec<u32>,
-    /// Who completed them, as places in `workers`, from 1, and 0 for nobody who is known; only where each shard
-    /// has a cell of its own.
+    /// The worker that completed each shard, as a 1-based index into `workers`, or 0 if unknown; only with one shard
+    /// per cell.
     pub worker: Vec<u16>,
 }
 
-/// What a worker did for a job.
+/// A worker's contribution to a job.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(rename_all = "camelCase")]
 pub struct ShardWorker {
-    /// Which.
+    /// The worker's id.
     pub worker_id: WorkerId,
     /// Shards completed.
     pub completed: u64,
@@ -98,40 +97,39 @@ pub struct ShardWorker {
     pub units: u64,
     /// Their run time in milliseconds.
     pub run_ms: u64,
-    /// How long its slots were there for the job, together, in milliseconds: from its first shard to its last result,
-    /// without pauses of more than half a minute. What `run_ms` lacks of it was spent on the way, waiting, or on
-    /// other jobs.
+    /// Total slot time available to the job, in milliseconds: from the worker's first shard to its last result,
+    /// excluding gaps over 30 seconds. The difference from `run_ms` was spent in transit, waiting, or on other jobs.
     #[serde(default)]
     pub slot_ms: u64,
 }
 
-/// Shards that failed for one reason. Texts that differ in their digits alone count as one.
+/// Shards that failed with the same error. Messages that differ only in digits are grouped.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(rename_all = "camelCase")]
 pub struct ShardError {
-    /// What the first of them said.
+    /// The message of the first failure.
     pub message: String,
-    /// How many there are.
+    /// Number of shards.
     pub count: u64,
-    /// The lowest of them.
+    /// The lowest shard index.
     pub first_shard: u64,
-    /// Who ran that.
+    /// The worker that ran that shard.
     pub worker_id: Option<WorkerId>,
 }
 
-/// A job over time: a point every moment, further apart the longer it runs.
+/// Time series of a job's progress. Points are further apart the longer the job runs.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(rename_all = "camelCase")]
 pub struct ShardHistory {
     /// Names of the values.
     pub names: Vec<String>,
-    /// The oldest in front.
+    /// Oldest first.
     pub points: Vec<ShardPoint>,
 }
 
-/// A job at a moment.
+/// One sample of a job's progress.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(rename_all = "camelCase")]
@@ -140,6 +138,6 @@ pub struct ShardPoint {
     pub at_ms: u64,
     /// Completed shards.
     pub completed: u64,
-    /// What they amounted to, in the order of `names`.
+    /// The partial result, in the order of `names`.
     pub values: Vec<JsNumber>,
 }

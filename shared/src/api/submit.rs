@@ -15,8 +15,7 @@ use super::ReducerView;
 use crate::plan::{Plan, RandomMode, Sharding};
 use crate::spec::policy::{OnShardError, Priority};
 
-/// The body of `POST /api/jobs/run-js`. `R` is the reducer: as a client asks for it, or what the
-/// server has understood.
+/// The body of `POST /api/jobs/run-js`. `R` is the reducer, either as requested or as parsed by the server.
 ///
 /// ```
 /// # use shared::{api::{ReducerView, RunJsRequest}, plan::{Plan, Sharding}};
@@ -33,21 +32,20 @@ use crate::spec::policy::{OnShardError, Priority};
 pub struct RunJsRequest<R = ReducerView> {
     /// The body of an async function of `args` and `console`.
     pub code: String,
-    /// What the script gets.
+    /// Arguments passed to the script.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub args: Option<Args>,
     /// Time limit of one run in milliseconds; 0 for none.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub timeout_ms: Option<u64>,
-    /// Once, or in shards: the members `executionModel` and `shardConfig`.
+    /// Single or sharded: the fields `executionModel` and `shardConfig`.
     #[serde(flatten, serialize_with = "plan_members")]
     #[cfg_attr(feature = "schema", schemars(with = "PlanMembers"))]
     pub plan: Option<Plan>,
-    /// How the shards' results are folded.
+    /// The reducer that combines the shards' results.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub reducer: Option<R>,
-    /// False if the job shall wait for slots where there are too few for shards, instead of running
-    /// as a whole.
+    /// If false, a sharded job waits when there are too few slots, instead of becoming a single run.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub allow_downgrade: Option<bool>,
     /// Seed of `Math.random`.
@@ -60,10 +58,10 @@ pub struct RunJsRequest<R = ReducerView> {
     /// Whether the seed is used.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub random: Option<RandomMode>,
-    /// Weight beside other jobs.
+    /// Scheduling weight relative to other jobs.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub priority: Option<Priority>,
-    /// What becomes of a shard that failed on every try.
+    /// Policy for a shard that fails on every attempt.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub on_shard_error: Option<OnShardError>,
     /// Whether a shard that takes far longer than the others gets a second worker.
@@ -136,12 +134,12 @@ impl fmt::Debug for Args {
     }
 }
 
-/// How a job runs.
+/// The execution model of a job.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(rename_all = "lowercase")]
 pub enum ExecutionModel {
-    /// Once, as a whole.
+    /// One run on one worker.
     Single,
     /// In shards.
     Sharded,

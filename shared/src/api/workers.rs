@@ -13,25 +13,25 @@ use crate::wire::DeviceFacts;
 pub struct WorkerList {
     /// Number of workers.
     pub count: usize,
-    /// Their slots together.
+    /// Total slots of these workers.
     pub total_slots: u64,
     /// One row each.
     pub workers: Vec<WorkerRow>,
-    /// Devices that are let in no more, those first that were banned last (addition).
+    /// Banned devices, most recently banned first.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub banned: Vec<BannedWorker>,
 }
 
-/// A device that is let in no more.
+/// A banned device.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(rename_all = "camelCase")]
 pub struct BannedWorker {
-    /// As which it was here last.
+    /// Its last worker id.
     pub worker_id: WorkerId,
-    /// Since when.
+    /// Time of the ban.
     pub banned_at: IsoTime,
-    /// Jobs in which others have refuted it; left out where there are none.
+    /// Jobs in which it was outvoted; omitted if 0.
     #[serde(default, skip_serializing_if = "is_zero")]
     pub refuted: u32,
 }
@@ -51,23 +51,23 @@ impl From<Vec<WorkerRow>> for WorkerList {
     }
 }
 
-/// Whether a worker could take more.
+/// Whether a worker has a free slot.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(rename_all = "lowercase")]
 pub enum WorkerActivity {
     /// A slot is free.
     Idle,
-    /// None is.
+    /// All slots are busy.
     Busy,
 }
 
-/// What a worker does and what is thought of it. Whatever is false, none or not known is left out (addition).
+/// A worker's status and reputation. Fields that are false, zero or unknown are omitted.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(rename_all = "camelCase")]
 pub struct WorkerStanding {
-    /// It gets nothing more.
+    /// It gets no new shards.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub draining: bool,
     /// The job of which it holds the most shards.
@@ -78,13 +78,13 @@ pub struct WorkerStanding {
     )]
     #[cfg_attr(feature = "schema", schemars(with = "Option<String>"))]
     pub current_job_id: Option<JobId>,
-    /// Milliseconds in which it answered the last ping. The first one comes within half a minute.
+    /// Round-trip time of the last ping, in milliseconds. The first ping is sent within 30 seconds.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub round_trip_ms: Option<u32>,
-    /// Jobs in which others have refuted its device, and that count against it.
+    /// Jobs in which its device was outvoted, and which count as strikes.
     #[serde(default, skip_serializing_if = "is_zero")]
     pub refuted: u32,
-    /// Results of its device that others have confirmed, as far as they speak for it.
+    /// Confirmed results that count towards its device's trust.
     #[serde(default, skip_serializing_if = "is_zero")]
     pub confirmed: u32,
 }
@@ -98,22 +98,22 @@ pub struct WorkerRow {
     pub worker_id: WorkerId,
     /// Whether a slot is free.
     pub state: WorkerActivity,
-    /// Milliseconds since it was heard of.
+    /// Milliseconds since it was last seen.
     pub last_seen_ms: u64,
-    /// What else there is to say.
+    /// Status and reputation.
     #[serde(flatten)]
     pub standing: WorkerStanding,
-    /// Attempts that it holds without result.
+    /// Assigned attempts without a result yet.
     pub in_flight_count: u32,
-    /// Shards that it runs at the same time.
+    /// Shards that it can run concurrently.
     pub max_slots: u16,
     /// Slots without an attempt.
     pub available_slots: u16,
     /// True: every worker takes batches.
     pub supports_assign_batch: bool,
-    /// Larger means more work.
+    /// Higher values get more work.
     pub dispatch_score: JsNumber,
-    /// Logical processors, if known.
+    /// Logical CPU cores, if known.
     pub hardware_concurrency: Option<u32>,
     /// GiB of memory, if known.
     #[serde(rename = "deviceMemoryGB")]
@@ -155,18 +155,18 @@ impl WorkerRow {
     }
 }
 
-/// What an operator has ordered of a worker.
+/// A worker's state after an admin action.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(rename_all = "lowercase")]
 pub enum WorkerState {
-    /// It gets nothing more; its session ends with what it runs.
+    /// It gets no new shards; its session ends when the running ones finish.
     Draining,
-    /// Its session is over.
+    /// Its session has ended.
     Disconnected,
-    /// The same, and neither it nor another of its profile is let in again.
+    /// Its session has ended, and no worker of its device may join again.
     Banned,
-    /// It is not banned, or not any more.
+    /// It is not banned.
     Allowed,
 }
 
@@ -177,9 +177,9 @@ pub enum WorkerState {
 pub struct WorkerOrdered {
     /// Always true.
     pub ok: bool,
-    /// Which worker.
+    /// The worker's id.
     pub worker_id: WorkerId,
-    /// What is in force.
+    /// Its new state.
     pub state: WorkerState,
 }
 
