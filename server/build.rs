@@ -1,8 +1,7 @@
-//! Gives the server its pages.
+//! Build script that provides the server's pages.
 //!
-//! A release has them inside, built here from the sources beside it: so `cargo install` makes a whole server, and none
-//! has the pages of another version. A build for development reads `dist/` while it runs, where `cargo xtask wasm` puts
-//! them, and does not wait for them.
+//! A release build compiles and embeds them, so `cargo install` produces a complete server whose pages match its
+//! version. A development build skips that, and reads `dist/` (written by `cargo xtask wasm`) at run time.
 
 use std::env;
 use std::io;

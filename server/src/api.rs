@@ -1,4 +1,4 @@
-//! The HTTP API: one file a resource. Here: what all of them share.
+//! The HTTP API, with one module per resource, and the helpers that they share.
 
 mod body;
 pub(crate) mod connection;

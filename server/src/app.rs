@@ -1,4 +1,4 @@
-//! What every request can reach.
+//! Application state shared by all request handlers.
 
 pub(crate) mod feeds;
 pub(crate) mod settings;

@@ -1,8 +1,8 @@
-//! Configuration: read once into a typed, checked struct; nothing else touches the environment.
+//! Configuration, read once into a typed, validated struct. Nothing else reads the environment.
 //!
-//! Lives here: the list of all parts with settings (`parts`), where texts come from (`sources`), and what is
-//! printed of the settings (`printed`). Not here: the settings, which each part declares itself
-//! (`crate::settings` tells how), and keys (`secrets`), which may have to be made first.
+//! `parts` lists the settings groups, `sources` reads the values, and `printed` generates their documentation. Each
+//! module declares its own settings (see `crate::settings`). Keys are in `secrets`, because they may have to be
+//! generated first.
 
 pub(crate) mod blobs;
 mod parts;

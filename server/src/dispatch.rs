@@ -1,8 +1,8 @@
-//! The one task that owns the scheduler: mailbox in, effects out.
+//! The dispatcher: the single task that owns the scheduler, turning mailbox messages into effects.
 //!
-//! Everyone else holds a [`Dispatch`]. No lock is held across `.await`, because there is none. Lives here:
-//! the handle. Not here: how much may wait (`dispatch/room`), the loop (`dispatch/dispatcher`), who runs
-//! what (`scheduler`), carrying effects out (`dispatch/shell`).
+//! Everything else uses a [`Dispatch`] handle, so there is no lock to hold across `.await`. See `dispatch/capacity` for
+//! backpressure, `dispatch/dispatcher` for the loop, `dispatch/effects` for executing effects, and `scheduler` for the
+//! scheduling decisions.
 
 mod backlog;
 mod capacity;

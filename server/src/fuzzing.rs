@@ -1,7 +1,7 @@
-//! What strangers send, read as a running server reads it: `dev/fuzz/` makes it up.
+//! Fuzzing entry points for `dev/fuzz/`, which parse untrusted input as a running server does.
 //!
-//! Lives here: a function for each kind of bytes. Not here: what `shared` and `datasets` read, which can be called as
-//! it is; nor any rule, for these are where the server itself finds them.
+//! There is one function per kind of input. They contain no rules of their own, but call the server's code. The parsers
+//! of `shared` and `datasets` are fuzzed directly.
 
 use std::net::{IpAddr, Ipv4Addr};
 use std::sync::LazyLock;

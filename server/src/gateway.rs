@@ -1,8 +1,7 @@
-//! The workers' sockets: who may open one, and the task behind each.
+//! The worker gateway: WebSocket upgrade, and one task per connection.
 //!
-//! Lives here: the upgrade. Not here: who may join (`gateway/admission`), what a socket does
-//! (`gateway/connection`), and what is run (`dispatch`). A worker's mistake closes its own socket
-//! and nothing else.
+//! See `gateway/admission` for authentication, `gateway/connection` for the protocol and `dispatch` for assigning work.
+//! A worker's protocol error closes its own connection and affects nothing else.
 
 mod admission;
 mod bye;

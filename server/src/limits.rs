@@ -1,10 +1,10 @@
-//! All that strangers are held to: whoever has no key, and workers that have joined.
+//! Resource limits for untrusted peers: clients without a key, and workers.
 //!
-//! Constants and rules, by subject: `connections`, `requests` and what they bring (`input`), workers'
-//! sockets before their hello (`socket_limits`, `intake`) and after it (`pace`, `sockets`). Not here: carrying
-//! them out, which is for whoever reads from the stranger; bounds of the protocol (`shared::limits`),
-//! which both sides know; and what a client with the key may do, but for what it leaves to other keys
-//! (`shares`, `turns`). `docs/BOUNDS.md` tells what happens at each bound.
+//! Constants and rules are grouped by subject: `connections`, `requests` and their `input`, and worker connections
+//! before the hello (`socket_limits`, `read_budget`) and after it (`pace`, `sockets`). The code that reads from the
+//! peer enforces them. Protocol limits that both sides know are in `shared::limits`. Clients with a key are limited
+//! here only for fairness to other keys (`streams`, `request_queues`). `docs/BOUNDS.md` describes what happens at each
+//! limit.
 
 pub(crate) mod connections;
 mod failures;

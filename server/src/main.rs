@@ -1,4 +1,4 @@
-//! The server as a program: settings in, exit code out.
+//! The `cluster-server` binary: parses settings, runs a command and returns an exit code.
 
 use std::io::{IsTerminal, Write};
 use std::path::{Path, PathBuf};

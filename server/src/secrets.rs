@@ -1,4 +1,4 @@
-//! The server's secrets: given by configuration, or made once and kept in `DATA_DIR/secrets.env`.
+//! The server's secrets: configured, or generated once and stored in `DATA_DIR/secrets.env`.
 
 pub(crate) mod previous_key;
 pub(crate) mod settings;

@@ -1,4 +1,4 @@
-//! Putting the parts together, and taking them apart again.
+//! Server startup and shutdown.
 
 pub(crate) mod banner;
 pub(crate) mod core_dumps;

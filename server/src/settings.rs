@@ -1,21 +1,21 @@
-//! What a setting is, and how a part of the server declares its own.
+//! The settings framework, with which each module declares its own settings.
 //!
-//! A part lists its settings once, with [`settings!`] in its file `settings.rs`. From an entry come the
-//! field that holds the value, the argument of the command line, and the rows of `.env.example` and
+//! A module lists its settings once, with [`settings!`] in its `settings.rs`. Each entry generates the
+//! struct field, the command line argument, and the rows of `.env.example` and
 //! `docs/SETTINGS.md`:
 //!
 //! ```ignore
 //! settings! {
-//!     /// What is asked of workers.
+//!     /// Worker settings.
 //!     #[derive(Debug, Clone)]
 //!     pub struct WorkerSettings: "Workers";
 //!
-//!     /// Time between two pings of a worker, in milliseconds.
+//!     /// Interval between pings to a worker, in milliseconds.
 //!     WS_HEARTBEAT_INTERVAL_MS = "25000", millis(5000, DAY_MS) => ping_interval: Duration;
 //! }
 //! ```
 //!
-//! Not here: the list of all parts, and where values come from (`config`).
+//! `config` lists all groups and reads the values.
 
 mod accepts;
 mod given;

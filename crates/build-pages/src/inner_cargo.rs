@@ -1,4 +1,4 @@
-//! A cargo within another one: it builds the same whatever the outer one was asked for.
+//! Nested cargo invocations, isolated from the outer cargo's flags so that they always build the same thing.
 
 use std::process::Command;
 

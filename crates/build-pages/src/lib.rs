@@ -1,8 +1,8 @@
-//! Has the pages built: for the server's own build, which cannot wait for a chore of this repository, and for
-//! `cargo xtask wasm`.
+//! Launcher for the page build, used by the server's build script (which cannot depend on an xtask) and by `cargo xtask
+//! wasm`.
 //!
-//! Lives here: how a cargo is started that may run within another one. Not here: what is done to the pages
-//! (`page-builder`, which takes long to compile; this has no dependencies, as every build of the server waits for it).
+//! This crate starts a cargo that may run inside another one. The build steps are in `page-builder`, which is slow to
+//! compile; this crate has no dependencies because every server build waits for it.
 
 mod inner_cargo;
 

@@ -1,7 +1,7 @@
-//! The journal of everything that a run changes on the machine, so that it can be taken back.
+//! Undo journal of every change that a run makes to the machine.
 //!
-//! Lives here: writing files so that nobody ever sees half of one, and remembering how it was before. Not
-//! here: what is written. Whoever changes anything beside this journal leaves it behind when a later step fails.
+//! Files are written atomically, and their previous state is recorded. A change made outside this journal is not rolled
+//! back when a later step fails.
 
 use std::fs::{self, File, Permissions};
 use std::io::{self, Write};

@@ -1,7 +1,6 @@
-//! Running other programs: to their end, with a time limit, and with an error that can be read alone.
+//! Subprocess execution with a timeout and self-contained error messages.
 //!
-//! Arguments are shown in errors and reports, so no secret may be among them: that is what
-//! [`Run::input`] is for.
+//! Arguments appear in errors and reports, so they must not contain secrets: pass those with [`Run::input`].
 
 use std::ffi::OsStr;
 use std::io::{self, Read, Write};

@@ -1,5 +1,4 @@
-//! The server's data across versions: a copy before each update, for the version before, which cannot read what
-//! a newer one made of the database.
+//! Database backup before each update. A rollback needs it, because an older version cannot read a migrated database.
 
 use std::path::{Path, PathBuf};
 use std::time::Duration;

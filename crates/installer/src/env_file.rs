@@ -1,7 +1,7 @@
-//! The server's settings: `.env` in the folder of the application.
+//! Editor for the server's `.env` file in the installation directory.
 //!
-//! Lives here: changing some lines of a file and leaving all others as they are. Which names there are
-//! is the server's matter; here are those that an installation decides.
+//! It changes single lines and preserves all others. The server defines the settings; only those that the installer
+//! sets are named here.
 
 use std::path::{Path, PathBuf};
 

@@ -1,7 +1,7 @@
-//! fail2ban: shuts out addresses that try one client key after the other.
+//! fail2ban jail that bans addresses which guess client keys.
 //!
-//! The server slows them down by itself; this spares it the work. It reads what the server says in the journal. Only who
-//! asks for it gets it: behind a CDN that nginx does not know as such, it would shut out everybody at once.
+//! The server already rate-limits them; the jail saves it that work, by reading its log in the journal. It is opt-in:
+//! behind a CDN that nginx is not configured for, it would ban all clients at once.
 
 use std::path::{Path, PathBuf};
 use std::thread;

@@ -1,7 +1,7 @@
-//! ufw: opens what browsers ask, and never shuts out who is logged in by SSH.
+//! Firewall (ufw) rules that open the web ports and never lock out SSH.
 //!
-//! It is left alone unless it is on already, or asked for: a firewall that goes on shuts whatever else this machine
-//! serves. Rules that are there stay as they are.
+//! ufw is left alone unless it is already active or was requested, because enabling it blocks the machine's other
+//! services. Existing rules are preserved.
 
 use std::collections::BTreeSet;
 use std::env;

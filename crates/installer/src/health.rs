@@ -1,7 +1,7 @@
-//! Does the server do what its users need, seen from where they are?
+//! Health checks of an installation from a user's point of view.
 //!
-//! The same checks run twice: directly, and through the web server in front, which has to pass on
-//! upgrades, streams, names and addresses. `cluster doctor` looks at more, from any machine.
+//! The same checks run twice: directly, and through the reverse proxy, which must forward upgrades, streams, host names
+//! and client addresses. `cluster doctor` checks more, from any machine.
 
 mod site;
 mod socket;

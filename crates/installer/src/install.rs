@@ -1,5 +1,4 @@
-//! Installing and updating, which is the same: each step brings the machine to where it should be, and does
-//! nothing if it is there. If one fails, all that was done is taken back.
+//! Installation and update, as one sequence of idempotent steps. If a step fails, all changes are rolled back.
 
 use std::fs;
 use std::net::{SocketAddr, TcpListener};

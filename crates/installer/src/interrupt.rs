@@ -1,7 +1,7 @@
-//! Being told to stop in the middle: Ctrl-C, `kill`, or a terminal that is gone.
+//! Signal handling during a run: Ctrl-C, `kill` and terminal hangup.
 //!
-//! The step that is at work fails then, and all is taken back as after any other fault. Who has lost the line wants
-//! the work done: that stops nothing.
+//! An interrupt fails the current step, and the run is rolled back as after any other error. A hangup stops nothing: an
+//! operator who lost the connection still wants the run to finish.
 
 use std::io;
 use std::sync::atomic::{AtomicBool, Ordering};

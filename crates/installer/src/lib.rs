@@ -1,8 +1,8 @@
-//! Puts the server on a machine that serves other things already, and takes it back.
+//! The installer (`cluster-server deploy`): installs, updates and removes the server on a machine that already serves
+//! other sites.
 //!
-//! `cluster-server deploy` is this crate. All that it changes on the machine goes through [`changes`], all
-//! programs that it runs through [`command`]; so whatever fails, what was done before can be undone.
-//! It depends on nothing of the server but `shared`: it looks at a server from outside, as its users do.
+//! Every change to the machine goes through [`changes`] and every subprocess through [`command`], so any failure can be
+//! rolled back. Of the server's crates it depends only on `shared`: it checks a server from outside, as users do.
 
 mod account;
 pub mod changes;

@@ -1,6 +1,6 @@
-//! What the operator wants: what was typed, else what was typed when this was installed, else a default.
+//! Installer options. Precedence: the command line, then the options saved by the last run, then defaults.
 //!
-//! So an update needs no arguments but `--app-dir`, where that is not the usual one.
+//! An update therefore needs no arguments, except a non-default `--app-dir`.
 
 use std::fs;
 use std::io;

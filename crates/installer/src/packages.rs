@@ -1,4 +1,4 @@
-//! Programs that are needed and missing.
+//! Installation of missing system packages.
 
 use std::time::Duration;
 

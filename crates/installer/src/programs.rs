@@ -1,4 +1,4 @@
-//! The two programs that are installed, and what their files are called.
+//! File names of the two installed binaries.
 
 use std::path::{Path, PathBuf};
 

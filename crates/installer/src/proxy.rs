@@ -1,7 +1,7 @@
-//! The web server that owns the ports 80 and 443: finding it, and putting a location into its configuration.
+//! Reverse proxy integration: finds the web server on ports 80 and 443 and adds a location to its configuration.
 //!
-//! Lives here: what the rest of a deployment asks of it. Nothing but the marked part of its
-//! configuration is ever ours.
+//! This is the interface that the rest of the installer uses. Only the marked block of the configuration is ever
+//! modified.
 
 mod caddy;
 mod container;

@@ -1,6 +1,6 @@
-//! The programs of each version, in a folder of its own, and the links that say which one runs.
+//! Release directories, one per version, and the symlinks that select the running one.
 //!
-//! `current` and `previous` are switched at once, so a stop in between leaves one version or the other.
+//! `current` and `previous` are switched atomically, so an interruption leaves one version or the other.
 
 use std::collections::BTreeSet;
 use std::fs;

@@ -1,4 +1,4 @@
-//! Taking the server away, and going back to the version before.
+//! Uninstallation and rollback.
 
 use std::fs;
 use std::net::SocketAddr;

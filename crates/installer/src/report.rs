@@ -1,6 +1,6 @@
-//! What a run did, for people, for `--json`, and for `deploy-status.txt`.
+//! Report of a run: as text, as `--json`, and in `deploy-status.txt`.
 //!
-//! No secret may be told here: reports are pasted into tickets.
+//! Reports must not contain secrets, because they get pasted into tickets.
 
 use std::fmt::Write as _;
 

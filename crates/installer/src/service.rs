@@ -1,4 +1,4 @@
-//! The systemd service: its unit, and what is told to systemd.
+//! The systemd service: its unit file and the `systemctl` calls.
 
 use std::fs;
 use std::net::IpAddr;

@@ -1,6 +1,6 @@
-//! Where the programs come from: given, built from a clone, or this program itself.
+//! Source of the binaries: a given file, a build from a clone, or this executable.
 //!
-//! A clone belongs to somebody, and so does a Rust toolchain: git and cargo run as the owner of the clone.
+//! git and cargo run as the owner of the clone, because the clone and the Rust toolchain belong to that user.
 
 use std::env;
 use std::fs;

@@ -1,6 +1,6 @@
-//! Man pages and completions of a program, made from the definition of its command line.
+//! Man pages and shell completions, generated from a program's command line definition.
 //!
-//! The files lie as systems look for them below `/usr/share`, `/usr/local/share` and `~/.local/share`.
+//! The files follow the layout of `/usr/share`, `/usr/local/share` and `~/.local/share`.
 
 use std::fs;
 use std::io;

@@ -1,7 +1,7 @@
-//! How keys share what there is only so much of: streams, room for jobs, the disk.
+//! Fair quotas per API key for limited resources: streams, job memory and disk space.
 //!
-//! A key may have seven eighths of what the others leave. So nobody is held to a part while there is plenty, no key takes
-//! the last of it, and nothing has to be set. A key that is the only one may have everything.
+//! A key may use seven eighths of what the other keys leave. So no key is held to a fixed share while there is plenty,
+//! no key can take the last of a resource, and nothing needs configuring. A sole key may use everything.
 
 use std::collections::HashMap;
 use std::sync::{Arc, Mutex, PoisonError};

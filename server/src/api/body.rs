@@ -1,4 +1,4 @@
-//! Request bodies that fit into memory: capped, decoded, then read as JSON.
+//! Buffered request bodies: size-limited, decoded, then parsed as JSON.
 
 use std::io::Read;
 use std::str::FromStr;

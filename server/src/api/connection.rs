@@ -1,6 +1,6 @@
-//! How a request reached us: what whoever sets up the proxies in front needs to see.
+//! Connection diagnostics for setting up reverse proxies.
 //!
-//! Only for who has the key: addresses and headers tell of the operator's network.
+//! They require a key, because addresses and headers reveal the operator's network.
 
 use std::convert::Infallible;
 use std::time::Duration;

@@ -1,4 +1,4 @@
-//! What workers need of the jobs that they run: code and args, items, and the files that job code reads.
+//! Content downloads for workers: a job's code and args, its items, and the files that it reads.
 
 use std::io;
 use std::path::PathBuf;

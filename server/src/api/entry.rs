@@ -1,7 +1,7 @@
-//! Whether a worker would be let in: what its page asks before it offers to start, and when its socket
-//! is refused, of which a browser does not tell why.
+//! Admission pre-check. The worker page calls it before it offers to start, and after a rejected WebSocket, for which
+//! browsers give no reason.
 //!
-//! Not here: letting in (`gateway`), which checks for itself.
+//! `gateway` does the actual admission, with its own checks.
 
 use axum::Json;
 use axum::extract::{Query, State};

@@ -1,4 +1,4 @@
-//! Extractors that prove who calls.
+//! Authentication extractors.
 
 use std::ops::Deref;
 use std::sync::Arc;

@@ -1,4 +1,4 @@
-//! Files that people store for their jobs.
+//! File upload and download routes.
 
 use std::collections::HashMap;
 use std::sync::Arc;

@@ -1,9 +1,9 @@
-//! What changes all the time, as Server-Sent Events (WHATWG HTML, 9.2).
+//! Server-Sent Events (WHATWG HTML, 9.2) for frequently changing state.
 //!
-//! Whoever looks ten times a second would run into the bound on requests, and a room full of people who look once a
-//! second as well. All who follow the same [`Subject`] are told the same: one task looks, and writes the news once for
-//! all of them. It begins with the first follower and ends with the last. Not here: what there is to see (`metrics`,
-//! `jobs/shards`, `jobs/stream`), and the text of the news (`follow/update`).
+//! Polling ten times a second would hit the rate limit, and so would a classroom polling once a second. All subscribers
+//! of a [`Subject`] therefore share one task, which polls and serialises each update once. It starts with the first
+//! subscriber and ends with the last. The sources are `metrics`, `jobs/shards` and `jobs/stream`; `app::updates`
+//! encodes the events.
 
 mod repeated;
 

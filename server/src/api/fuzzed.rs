@@ -1,4 +1,4 @@
-//! Bodies of requests as their routes read them, for `crate::fuzzing`.
+//! Request body parsing as the routes do it, exposed for `crate::fuzzing`.
 
 use axum::http::HeaderMap;
 use axum::response::IntoResponse;

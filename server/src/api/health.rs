@@ -1,4 +1,4 @@
-//! Small answers: is it there, what are its limits, is my key good.
+//! Health, readiness, public configuration and key check routes.
 
 use std::time::Duration;
 

@@ -1,6 +1,6 @@
-//! `Idempotency-Key`: a request that comes again is given its first answer, and makes nothing anew.
+//! `Idempotency-Key` handling: a repeated request gets the stored response and creates nothing.
 //!
-//! Only what was made is answered again. A refusal made nothing, and may be none the next time.
+//! Only successful responses are replayed. A rejected request created nothing, and may succeed next time.
 
 use std::sync::PoisonError;
 

@@ -1,4 +1,4 @@
-//! Making, listing and revoking worker invites.
+//! Routes that create, list and revoke worker invites.
 
 use std::sync::Arc;
 

@@ -1,4 +1,4 @@
-//! Submitting jobs, reading how they stand, and telling them what their owners want.
+//! Job routes: submission, status and control.
 
 mod archive;
 mod checking;

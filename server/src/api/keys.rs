@@ -1,4 +1,4 @@
-//! Named keys: who has which, a new one, and no more of one.
+//! Routes that list, create and revoke named API keys.
 
 use axum::Json;
 use axum::extract::rejection::PathRejection;

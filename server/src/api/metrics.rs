@@ -1,4 +1,4 @@
-//! What the cluster is doing: all of it for clients, for a worker what concerns it.
+//! Cluster metrics routes: the full view for clients, and a restricted one for workers.
 
 use std::collections::{BTreeMap, HashMap};
 

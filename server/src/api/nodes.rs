@@ -1,4 +1,4 @@
-//! The servers that share their jobs.
+//! Route that lists the nodes.
 
 use axum::Json;
 use axum::extract::State;

@@ -1,4 +1,4 @@
-//! Packages for Python programs: which there are, and the wheels that a job gets.
+//! Python packages: the list of available ones, and the resolution of a job's wheels.
 
 pub(crate) mod wheels;
 

@@ -1,4 +1,4 @@
-//! The instruments as monitoring reads them.
+//! Prometheus scrape endpoint.
 
 use axum::extract::{FromRequestParts, State};
 use axum::http::header;

@@ -1,7 +1,7 @@
-//! Large answers stay in memory until they are taken, however slowly: keys share the room for those of clients, and
-//! addresses that for those of workers, and a little for everybody else.
+//! Memory budget for large responses, which stay buffered until a possibly slow peer has read them. Clients share one
+//! budget by key and workers another by address, with a small one for everyone else.
 //!
-//! Not here: answers that are read piece by piece (`stream_room`).
+//! Streamed responses are limited by `stream_permit` instead.
 
 use std::sync::{Arc, OnceLock};
 

@@ -1,4 +1,4 @@
-//! A route of the API with what it says of itself: no route is served that is not described.
+//! Route definitions that carry their own documentation, so that no route is served undocumented.
 
 use axum::handler::Handler;
 use axum::http::Method;

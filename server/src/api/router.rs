@@ -1,4 +1,4 @@
-//! What is served where: the API (`api::routes`), pages, links, and what workers ask for.
+//! The router: API (`api::routes`), pages, invite links and worker endpoints.
 
 use std::sync::Arc;
 

@@ -1,4 +1,4 @@
-//! Every route of the API, in the order in which its description lists them.
+//! The table of API routes, in the order of the API reference.
 
 use serde_json::{Value, json};
 use shared::api::{

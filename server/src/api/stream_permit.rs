@@ -1,4 +1,4 @@
-//! Answers that go on for long: each takes room of its key, and ends with that key.
+//! Permits for long-lived responses. Each counts against its key's quota, and ends when that key is revoked.
 
 use std::task::Poll;
 use std::time::Duration;

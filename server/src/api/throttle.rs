@@ -1,4 +1,4 @@
-//! Holds requests to what their address may ask (`limits`), and tells everybody how they stand.
+//! Rate limiting middleware: applies the per-address `limits` and adds the rate limit headers.
 
 use axum::extract::{Request, State};
 use axum::http::{HeaderName, HeaderValue};

@@ -1,4 +1,4 @@
-//! Bodies that are too large for memory: decoded, and written as they come.
+//! Streaming uploads: bodies too large for memory are decoded and written as they arrive.
 
 use std::io::{self, Write};
 

@@ -1,4 +1,4 @@
-//! Workers: those that are connected, and what an operator may order of them.
+//! Worker routes: the list of connected workers, and admin actions on them.
 
 use axum::Json;
 use axum::extract::rejection::PathRejection;

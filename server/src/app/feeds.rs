@@ -1,4 +1,4 @@
-//! Who looks at what is followed, and tells those who follow it.
+//! Change feeds: one polling task per subject, which broadcasts to its subscribers.
 
 use std::collections::HashMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};

@@ -1,4 +1,4 @@
-//! What clients may submit, and who may read the instruments.
+//! Settings for job limits and the metrics endpoint.
 
 use shared::job::{FanOut, JobLimits};
 use shared::limits::MAX_SAFE_INTEGER;

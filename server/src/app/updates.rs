@@ -1,4 +1,4 @@
-//! What followers are told: all of it to who has just come, and to the others what they do not know yet.
+//! Change feed events: a full snapshot for new subscribers, and only the changes for the others.
 
 use axum::body::Bytes;
 use serde::Serialize;

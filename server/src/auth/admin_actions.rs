@@ -1,9 +1,9 @@
-//! What operators have ordered about invites and workers: held in memory, as the store has it, so that
-//! every hello and every request of a worker is held to it.
+//! Admin actions on invites and workers (revoke, drain, disconnect, ban), cached in memory so that every hello and
+//! worker request is checked against them.
 //!
-//! An order is stored before it is in force. It is remembered longer than any token can hold that it
-//! concerns: the clock alone ends none, as it may be set back and make such a token hold again, so only
-//! of very many those go whose time is up. Bans are remembered for ever. Not here: ending the sessions that are up (`dispatch`).
+//! An action is stored before it takes effect, and is kept longer than any affected token is valid. Time alone never
+//! removes one, because a clock that is set back could make such a token valid again; expired actions are evicted only
+//! when there are very many. Bans are kept forever. `dispatch` ends the live sessions.
 
 use std::collections::{HashMap, HashSet};
 use std::hash::Hash;

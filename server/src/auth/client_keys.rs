@@ -1,4 +1,4 @@
-//! The keys of clients: `CLIENT_API_KEY`, those of before that are still good for a while, and named ones.
+//! Client API keys: `CLIENT_API_KEY`, rotated keys in their grace period, and named keys.
 
 use std::sync::{PoisonError, RwLock};
 

@@ -1,8 +1,7 @@
-//! Worker invites: making and checking them, which one is the newest, and where links lead.
+//! Worker invites: issuing, validation, tracking the newest one, and resolving links.
 //!
-//! Not here: what they look like (`token`, `urls`, `links`), whether one lets somebody in (`admittance`),
-//! answers (`api/invites`), session tokens, which outlive an invite, and what operators order later
-//! (`admin_actions`).
+//! Their formats are in `token`, `urls` and `links`. See also `gateway::admission` (joining), `api::invites` (routes),
+//! `session_token` (tokens that outlive an invite) and `admin_actions` (revocation).
 
 pub(crate) mod links;
 pub(crate) mod settings;

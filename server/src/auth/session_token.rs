@@ -1,9 +1,8 @@
-//! Session tokens: what opens a worker's session again, or a new one after a reload.
+//! Session tokens, which resume a worker's session or open a new one after a page reload.
 //!
-//! `s1.<claims>.<mac>`: postcard and HMAC-SHA256, both base64url without padding, under a key
-//! derived from the invite secret for this purpose alone. They age by the running time (`clock`): a
-//! wall clock that is set ends none and prolongs none. Not here: whether the worker may still
-//! join for other reasons (`gateway::admission`).
+//! The format is `s1.<claims>.<mac>`: postcard and HMAC-SHA256, both in unpadded base64url, under a dedicated key
+//! derived from the invite secret. They expire by the server's running time (`clock`), so setting the wall clock
+//! neither shortens nor extends them. `gateway::admission` makes the other admission checks.
 
 use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD as BASE64URL;

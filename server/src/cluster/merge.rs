@@ -1,4 +1,4 @@
-//! What several servers have seen, as if one had seen it all.
+//! Merging of several nodes' metrics into one view.
 
 use std::collections::BTreeMap;
 use std::collections::btree_map::Entry;

@@ -1,8 +1,7 @@
-//! Keeps what is known of devices for the next start of the server, and for other servers: who has proved itself, and who was refuted.
+//! Persistence and replication of device reputation, for restarts and for other nodes.
 //!
-//! What speaks for them is written once a minute: what is lost of it has to be proved anew. What speaks against one is
-//! written at once, and with its last strike it is banned. Not here: who deserves what (`scheduler`), and what a ban does
-//! (`admin_actions`).
+//! Trust gains are written once a minute; any that are lost must be earned again. Strikes are written immediately, and
+//! the last strike bans the device. `scheduler` computes the reputation, and `admin_actions` enforces bans.
 
 use std::sync::Arc;
 use std::time::Duration;

@@ -1,8 +1,8 @@
-//! Asking the other servers that share the store what only they know: who is connected there, and what those do.
+//! RPC between nodes, for state that only one node has, such as its workers and their activity.
 //!
-//! Questions and answers are letters in the store, so that no server needs a way to another. Whoever is silent is left out
-//! of the answer. Not here: what is answered (`peers/answers`), adding it up (`peers/sums`), and what all servers have to
-//! know for certain (`nodes`).
+//! Requests and responses are messages in the shared database, so nodes need no direct connection. A node that does not
+//! respond is left out. `server::rpc_handler` handles requests and `merge` combines responses. State that every node
+//! must see reliably goes through `server::node_sync` instead.
 
 use std::collections::HashMap;
 use std::sync::atomic::{AtomicU64, Ordering};

@@ -1,4 +1,4 @@
-//! How much people may store, and for how long.
+//! Quota and retention settings for files and datasets.
 
 use std::time::Duration;
 

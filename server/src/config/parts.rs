@@ -1,4 +1,4 @@
-//! All parts of the server that have settings, and what theirs mean together.
+//! The list of all settings groups, and values derived from several of them.
 
 use std::path::PathBuf;
 

@@ -1,4 +1,4 @@
-//! The table of all settings as files: `.env.example` and `docs/SETTINGS.md`.
+//! Generators of `.env.example` and `docs/SETTINGS.md`.
 
 use super::parts::GROUPS;
 

@@ -1,4 +1,4 @@
-//! Where values come from: arguments, then the environment, then `--env-file`, then `./.env`.
+//! Configuration sources, in order of precedence: arguments, the environment, `--env-file`, `./.env`.
 
 use std::ffi::OsString;
 use std::path::{Path, PathBuf};

@@ -1,4 +1,4 @@
-//! Where data is kept, and for how long.
+//! Database location and retention settings.
 
 use std::path::PathBuf;
 use std::time::Duration;

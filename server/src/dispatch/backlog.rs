@@ -1,4 +1,4 @@
-//! What is not stored yet.
+//! Backlog of uncommitted changes.
 
 use shared::ids::JobId;
 

@@ -1,4 +1,4 @@
-//! How much may wait for the dispatching task, and how much may run. Who finds no room is told so.
+//! Backpressure for the dispatcher: limits on queued messages and unfinished jobs, with an error when they are reached.
 
 use std::sync::Arc;
 

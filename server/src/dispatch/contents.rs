@@ -1,5 +1,5 @@
-//! Code and args of the running jobs by their hashes, for the workers that ask for them. Jobs with the same
-//! text share it.
+//! Content-addressed cache of running jobs' code and args, for workers to fetch. Jobs with identical content share one
+//! copy.
 
 use std::collections::BTreeMap;
 use std::collections::btree_map::Entry;

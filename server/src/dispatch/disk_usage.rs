@@ -1,4 +1,4 @@
-//! What stays of a job in the store after its end, about, in bytes.
+//! Estimate of a finished job's size in the database, in bytes.
 
 use postcard::experimental::serialized_size;
 use scheduler::{Delta, JobEnd};

@@ -1,5 +1,5 @@
-//! The loop: one letter, one fate of a delta or one deadline at a time becomes a step of the scheduler,
-//! and its effects are carried out before the next.
+//! The dispatcher loop. Each message, commit outcome or deadline becomes one scheduler step, whose effects are executed
+//! before the next.
 
 use std::collections::BTreeSet;
 

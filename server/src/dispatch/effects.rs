@@ -1,5 +1,5 @@
-//! Carrying the scheduler's effects out: leaves to the signer, frames to sockets, deltas to the
-//! store.
+//! Execution of the scheduler's effects: assignments go to the signer, frames to connections, and deltas to the
+//! database.
 
 use std::sync::Arc;
 use std::time::{Duration, Instant};

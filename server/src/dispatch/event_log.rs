@@ -1,8 +1,8 @@
-//! What happened to sharded jobs lately, for clients that watch shard by shard (`docs/API.md`).
+//! In-memory log of recent events of sharded jobs, for clients that watch shard by shard (`docs/API.md`).
 //!
-//! Results are kept as the scheduler gave them, a batch an entry; nothing is rendered before it is
-//! read. Bounded for each job and altogether; what is gone is told by the numbers of the rest. What is
-//! remembered outlives the job, whose [`EventNumbers`] does not.
+//! Results are kept as the scheduler produced them, one batch per entry, and rendered only when read. The log is
+//! bounded per job and in total; gaps in the sequence numbers show what was evicted. The log outlives its job, unlike
+//! the job's [`EventNumbers`].
 
 use std::collections::{BTreeMap, HashMap, VecDeque};
 

@@ -1,4 +1,4 @@
-//! What the dispatching task is told, and what it answers.
+//! Messages to the dispatcher, and its replies.
 
 use std::sync::Arc;
 use std::time::Duration;

@@ -1,4 +1,4 @@
-//! When something happened.
+//! Event timestamps.
 
 use shared::time::{Millis, UnixMillis};
 use store::clock::Clock;

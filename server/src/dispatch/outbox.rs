@@ -1,4 +1,4 @@
-//! What waits to be sent to one socket: bounded in frames and bytes; who does not take it is closed.
+//! Send queue of one worker connection, bounded in frames and bytes. A connection that does not drain it is closed.
 
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::sync::{Arc, OnceLock};

@@ -1,4 +1,4 @@
-//! A job whose row is stored, on its way to the scheduler.
+//! A stored job on its way to the scheduler.
 
 use scheduler::{Elsewhere, JobKind, JobOutline, Owner, Share};
 use shared::api::Language;

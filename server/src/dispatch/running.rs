@@ -1,8 +1,6 @@
-//! The jobs that have not ended: whatever the server keeps of one is in its [`RunningJob`], and goes
-//! with it.
+//! Unfinished jobs. All server state for a job is in its [`RunningJob`] and is dropped with it.
 //!
-//! Not here: how far they are (`scheduler`), and what is remembered of jobs that have ended
-//! (`stats/jobs`, `event_log`).
+//! Progress is in `scheduler`. Finished jobs are in `stats/jobs` and `event_log`.
 
 use std::collections::HashMap;
 use std::sync::Arc;

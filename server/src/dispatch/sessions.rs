@@ -1,4 +1,4 @@
-//! What is known of each session beside what the scheduler knows: its socket and its device.
+//! Per-session state that the scheduler does not hold: the connection and the device.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;

@@ -1,4 +1,4 @@
-//! How work is handed out, and what is remembered of it.
+//! Scheduling and job event settings.
 
 use shared::limits::MAX_SAFE_INTEGER;
 

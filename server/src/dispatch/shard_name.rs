@@ -1,4 +1,4 @@
-//! Names of shards. A shard is computed from its index and stored nowhere, so its name is, too.
+//! Shard names. Shards are computed from their index and not stored, so their names are too.
 
 use shared::ids::{JobId, ShardIndex};
 use uuid::Uuid;

@@ -1,9 +1,7 @@
-//! What became of the shards of a job: where the completed ones lie, who computed them, how long they took
-//! and why some failed.
+//! Per-job shard statistics: positions of completed shards, their workers, run times and errors.
 //!
-//! Lives here: a few additions for each shard whose result was stored, and one [`ShardStats`] a job. Neighbours
-//! share a cell where there are many, so that it takes the same room however large the job is. Not here: how
-//! far a job is (`scheduler`), and its results (`store`).
+//! Each job has one [`ShardStats`], and each stored result costs a few additions. In large jobs adjacent shards share a
+//! cell, so memory does not grow with the job. Progress is in `scheduler`, and results are in `store`.
 
 mod cells;
 mod errors;

@@ -1,11 +1,10 @@
-//! The signing thread: all leaves that wait go into one tree under one signature.
+//! The signing thread, which signs all queued leaves as one Merkle tree.
 //!
-//! While one signature is computed the next tree fills, so batches grow with the load by themselves.
-//! Large assignments also wait a moment for others ([`Company`]).
-//! Lives here: batching, and putting signed leaves into frames. Not here: what is assigned
-//! (`scheduler`), the raw signature (`keys`).
+//! The next tree fills while one signature is computed, so batches grow with the load. Large assignments also wait
+//! briefly for others ([`Company`]). This module batches leaves and puts them into frames; `scheduler` makes the
+//! assignments and `secrets::signing_key` the signature.
 //!
-//! Whatever must not overtake a leaf on its way to the same worker goes through here too.
+//! Any frame that must not overtake a leaf on its way to the same worker also goes through here.
 
 use std::collections::{BTreeSet, VecDeque};
 use std::sync::Arc;

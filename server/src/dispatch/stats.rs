@@ -1,8 +1,6 @@
-//! The statistics of the cluster: who did what, and what became of the jobs.
+//! Cluster statistics: worker and job statistics combined for `/api/metrics/cluster`.
 //!
-//! Lives here: putting both together into what `/api/metrics/cluster` shows. Looking costs time in
-//! proportion to workers and running jobs, so what was seen is shown again for a short while, however
-//! many ask.
+//! A snapshot costs time proportional to the workers and running jobs, so it is cached briefly for all callers.
 
 mod activity;
 pub(super) mod jobs;

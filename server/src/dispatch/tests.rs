@@ -1,4 +1,4 @@
-//! The handle with a mailbox that nobody reads, and the task as a whole with a store behind it.
+//! Tests of the handle with an unread mailbox, and of the whole dispatcher with a database.
 
 use std::sync::Arc;
 

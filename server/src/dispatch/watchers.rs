@@ -1,4 +1,4 @@
-//! Who wants to know when a running job changes.
+//! Change notifications for running jobs.
 
 use tokio::sync::watch;
 

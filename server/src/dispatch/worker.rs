@@ -1,4 +1,4 @@
-//! What the dispatching task is told of workers and by them, and what it tells of them.
+//! Worker-related types in the dispatcher's messages and replies.
 
 use std::sync::Arc;
 

@@ -1,10 +1,9 @@
-//! Who may join, and under which name.
+//! Worker admission: authentication and worker id assignment.
 //!
-//! Lives here: invites and session tokens as credentials, worker ids that belong to secrets, a name
-//! of its own for each tab. A session token opens its own name. While that is in use, a further name
-//! is a further use of the invite; where none is left, the token takes its name over. So no member of
-//! a group makes more of its invite than the invite allows. Not here: how tokens are made (`invites`, `session_token`), what operators
-//! have ordered (`admin_actions`).
+//! Invites and session tokens are the credentials. Worker ids belong to a device's secret, and each tab gets its own. A
+//! session token opens its own id. While that id is in use, another id counts as another use of the invite; if no use
+//! is left, the token takes its id over. So no member of a group can exceed the invite's limit. Tokens are in
+//! `auth::invites` and `auth::session_token`, bans and revocations in `auth::admin_actions`.
 
 use shared::ids::{Digest32, SessionId, WorkerId};
 use shared::wire::{ByeReason, Credential, Hello, ProtocolVersion};

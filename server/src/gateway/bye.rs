@@ -1,4 +1,4 @@
-//! What a socket is closed with.
+//! The final frames of a worker connection, which carry the close reason.
 
 use axum::extract::ws::{CloseFrame, Utf8Bytes, close_code};
 use shared::wire::{self, ByeReason, ToWorker};

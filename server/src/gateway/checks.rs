@@ -1,4 +1,4 @@
-//! Whether a worker keeps to the protocol: counts, ranges and order of magnitude of what it says.
+//! Validation of worker messages: counts, ranges and magnitudes.
 
 use shared::limits::{
     MAX_ATTEMPTS_PER_LEAF, MAX_ATTEMPTS_PER_MESSAGE, MAX_RANGES_PER_MESSAGE, MAX_SLOTS,

@@ -1,8 +1,7 @@
-//! One socket, from hello to bye.
+//! One worker connection, from hello to bye.
 //!
-//! Everything that comes is checked here before the task that owns the scheduler sees it: sizes,
-//! order, ranges, results, the signatures of tickets. What does not pass ends this socket with a
-//! reason.
+//! All input is validated here before the dispatcher sees it: sizes, order, ranges, results and ticket signatures.
+//! Invalid input closes the connection with a reason.
 
 use std::sync::Arc;
 use std::time::Duration;

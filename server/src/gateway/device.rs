@@ -1,4 +1,4 @@
-//! What a worker says of its device, as far as it can be true and short.
+//! Sanitising of the device properties that a worker reports: plausible values and short strings only.
 
 use shared::wire::DeviceFacts;
 

@@ -1,8 +1,8 @@
-//! The second way in, where a filter lets no WebSocket through: frames to a worker are the body of an answer that stays
-//! open, its own are bodies of requests.
+//! HTTP fallback transport for networks that block WebSockets. Frames to a worker stream in an open response body, and
+//! its own frames arrive in request bodies.
 //!
-//! Each frame has its length in front, as four bytes, the lowest first. One without bytes is a ping, or its answer. The
-//! first frame of an answer is the name under which the worker's come. They must come one request after the other.
+//! Each frame has a four-byte little-endian length prefix. An empty frame is a ping or a pong. The first frame of the
+//! response is the stream name to which the worker posts its frames, one request at a time.
 
 use std::pin::pin;
 use std::sync::Arc;

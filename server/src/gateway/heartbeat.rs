@@ -1,4 +1,4 @@
-//! When to ping a socket, and when to give it up.
+//! Heartbeat timing: when to ping a connection and when to drop it.
 
 use std::time::Duration;
 

@@ -1,7 +1,6 @@
-//! What a device lacks that a script uses, said where the script's author looks: in the error.
+//! Hints about missing browser features, appended to script errors.
 //!
-//! Whoever reads only that something is no function looks for the fault in the script, which runs on other
-//! devices.
+//! Without them, an author who reads "is not a function" would look for a bug in a script that works on other devices.
 
 use shared::wire::{ResultStatus, ShardResult};
 

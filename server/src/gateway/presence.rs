@@ -1,4 +1,4 @@
-//! Which worker ids have a live socket, so that two tabs never share one.
+//! Registry of connected worker ids, so that two tabs never share one.
 
 use std::collections::HashMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};

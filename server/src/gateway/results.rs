@@ -1,7 +1,7 @@
-//! Results as workers send them, made harmless: within the cap, valid JSON of bounded depth.
+//! Sanitising of worker results: size limit, valid JSON and bounded depth.
 //!
-//! A result that is not becomes one that says so. It ends that attempt as an error of the job, as if
-//! the executor had broken, so it can neither wedge the shard nor reach a client.
+//! An invalid result is replaced by an error result. That ends the attempt like an executor failure, so it can neither
+//! block the shard nor reach a client.
 
 use shared::limits::{MAX_ERROR_CHARS, MAX_LOG_LINE_CHARS, MAX_LOG_LINES};
 use shared::reduce::check_value;

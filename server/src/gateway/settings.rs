@@ -1,4 +1,4 @@
-//! What is asked of workers.
+//! Worker settings.
 
 use std::time::Duration;
 

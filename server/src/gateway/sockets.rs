@@ -1,4 +1,4 @@
-//! All workers' sockets together: what each of them needs, and how they are stopped.
+//! State shared by all worker connections, and their shutdown.
 
 use std::ops::Deref;
 use std::sync::Arc;

@@ -1,4 +1,4 @@
-//! Tickets: leaves that workers kept, by which attempts from before a restart are known again.
+//! Tickets: signed assignments that workers keep, to prove their attempts after a server restart.
 
 use scheduler::JobAssignment;
 use shared::envelope::{Envelope, KeyRing};

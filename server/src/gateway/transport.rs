@@ -1,4 +1,4 @@
-//! What carries frames between a worker and its task, whichever way it came.
+//! The frame transport of a worker connection: a WebSocket or the HTTP fallback.
 
 use axum::extract::ws::{Message, WebSocket};
 

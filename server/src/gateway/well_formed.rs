@@ -1,7 +1,7 @@
-//! JSON that every client can read.
+//! Replacement of lone surrogates in JSON, so that every client can parse it.
 //!
-//! JavaScript can cut a character in two, as `"😀".slice(0, 1)` does, and writes the half as `\ud83d`. Strict readers
-//! refuse the whole text for it.
+//! JavaScript can split a surrogate pair, as `"😀".slice(0, 1)` does, and serialises the half as `\ud83d`. Strict
+//! parsers then reject the whole text.
 
 const HALF: &str = "\\ud";
 const REPLACEMENT: &str = "\\ufffd";

@@ -1,4 +1,4 @@
-//! Headers that every answer carries (`docs/API.md`).
+//! Headers added to every response (`docs/API.md`).
 
 use axum::http::{HeaderMap, HeaderName, HeaderValue, header};
 

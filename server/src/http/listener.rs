@@ -1,9 +1,8 @@
-//! The accept loop: who may connect, and what a connection must do in which time.
+//! The accept loop, with connection limits and timeouts.
 //!
-//! Lives here: connections of TCP and HTTP. Not here: what is asked over them (`router`), what a
-//! worker's socket does after its upgrade (`gateway`), and how much an address may ask (`limits`). A
-//! connection that is refused here is closed without a word. At the file limit nobody new is taken
-//! until somebody leaves: what is there goes on.
+//! This module handles TCP and HTTP connections. Routes are in `api::router`, upgraded connections in `gateway`, and
+//! rate limits in `limits`. A rejected connection is closed without a response. At the file descriptor limit, accepting
+//! pauses until a connection closes; open connections continue.
 
 mod file_limit;
 mod hyper_errors;

@@ -1,5 +1,4 @@
-//! What happens to every request, whatever its route: its path is made normal, and it is counted and
-//! logged.
+//! Middleware for all requests: path normalisation, metrics and logging.
 
 use std::sync::Arc;
 use std::time::Instant;

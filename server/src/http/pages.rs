@@ -1,9 +1,9 @@
-//! The pages and what they load: built into the program, or served from a folder.
+//! Static pages and their assets, embedded in the binary or served from a directory.
 //!
-//! Lives here: compression, caching, the base path. Not here: finding files (`pages/files`), which headers hold a
-//! page down (`pages/csp`), and how the files are made and come into the program (`build.rs`). Names under
-//! `/assets` contain a hash of the content, so they are cached for ever; pages are asked for anew each time. Nobody on
-//! the way may change them (`no-transform`): scripts that a CDN has improved do not start.
+//! This module handles compression, caching and the base path. See `pages/files` for file lookup, `pages/csp` for the
+//! security policies and `build.rs` for embedding. Names under `/assets` contain a content hash and are cached forever;
+//! pages are revalidated on every request. Intermediaries must not modify either (`no-transform`), because scripts
+//! rewritten by a CDN do not start.
 
 mod csp;
 mod files;

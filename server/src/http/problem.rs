@@ -1,7 +1,7 @@
-//! Refusals: status, kind and text of each are decided in one place.
+//! API errors: the status, problem type and text of each, in one place.
 //!
-//! Clients print `error`; the members of a problem document (RFC 9457) stand beside it. Where the
-//! contract fixes a text it is word for word here or in the error that is shown.
+//! Clients print `error`; the fields of a problem document (RFC 9457) accompany it. Texts that the contract fixes
+//! appear verbatim here or in the wrapped error.
 
 use std::time::Duration;
 

@@ -1,4 +1,4 @@
-//! Connections of TCP and HTTP: how many there are, and in which time a peer must get on.
+//! TCP and HTTP connection limits and timeouts.
 
 use std::time::Duration;
 

@@ -1,4 +1,4 @@
-//! Attempts at something secret that have failed, on their way to the other servers: an address has so many in all.
+//! Failed key and invite guesses, queued for other nodes so that an address's limit holds across the cluster.
 
 use std::collections::BTreeMap;
 use std::net::IpAddr;

@@ -1,4 +1,4 @@
-//! What a request may bring: its body, and the texts in its path and headers.
+//! Limits on request bodies, and on strings in paths and headers.
 
 use std::ops::RangeInclusive;
 use std::time::Duration;

@@ -1,4 +1,4 @@
-//! How much one socket may send in how much time.
+//! Message and byte rate limits per worker connection.
 
 use std::time::Duration;
 

@@ -1,8 +1,8 @@
-//! How much may be read from a connection whose peer has proved nothing yet.
+//! Read budget for unauthenticated connections.
 //!
-//! Lives here: the meter of a connection, and the reader that obeys it. Not here: who is held to it
-//! (`socket_limits`). A peer has a little of its own, which nobody can take from it; who sends more
-//! draws from what all such peers share, and is cut off when that is used up.
+//! This module has the per-connection meter and the reader that enforces it; `socket_limits` applies it. Each peer has
+//! a small guaranteed allowance. Beyond that it draws on a budget shared by all such peers, and is disconnected when
+//! that runs out.
 
 use std::io::{Error, ErrorKind, Result};
 use std::pin::Pin;

@@ -1,7 +1,7 @@
-//! How many requests of one key are worked on at the same time, where there are other keys.
+//! Limit on concurrent requests per API key, if there are several keys.
 //!
-//! Its further ones wait in a line of their own. So the request of another key finds few before it at the store, the
-//! scheduler and the processors, however many one key sends.
+//! A key's excess requests wait in its own queue. However many one key sends, another key's request therefore finds few
+//! ahead of it at the database, the scheduler and the CPU.
 
 use std::time::Duration;
 

@@ -1,7 +1,7 @@
-//! What one address may ask: requests, wrong keys, guessed links.
+//! Per-address rate limits: requests, wrong keys and guessed invite links.
 //!
-//! A limit on attempts is asked before anything is compared, so that its refusal tells nothing about
-//! what was tried. Loopback is exempt: it is this machine, or a proxy that nobody told us of.
+//! An attempt limit is checked before anything is compared, so a rejection reveals nothing about the guess. Loopback is
+//! exempt: it is this machine, or a proxy that was not configured.
 
 use std::net::IpAddr;
 use std::sync::{Mutex, MutexGuard, PoisonError};

@@ -1,4 +1,4 @@
-//! What operators can change of the bounds on strangers.
+//! Configurable size and rate limits.
 
 use std::time::Duration;
 

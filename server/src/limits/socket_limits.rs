@@ -1,7 +1,7 @@
-//! How many sockets an address may have: few that have not said a valid hello, many that have.
+//! Worker connection limits per address: few before a valid hello, many after it.
 //!
-//! Who has not said it may make us keep little: [`MAX_GREETING`] times [`OWN_BYTES`] and a buffer of
-//! 4 KiB, and [`SHARED_BYTES`], are 64 MiB.
+//! Memory for connections before their hello is bounded: [`MAX_GREETING`] times [`OWN_BYTES`] and a 4 KiB buffer, plus
+//! [`SHARED_BYTES`], is 64 MiB.
 
 use std::net::IpAddr;
 use std::sync::Arc;

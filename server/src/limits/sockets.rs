@@ -1,7 +1,6 @@
-//! What a worker's socket may take once it is open, from its hello to what waits for it.
+//! Limits of an open worker connection, from its hello to its send queue.
 //!
-//! Not here: how many sockets there are (`socket_limits`), how much one sends in a second (`pace`), and what a
-//! message may hold (`shared::limits`).
+//! See `socket_limits` for the number of connections, `pace` for rates and `shared::limits` for message contents.
 
 use std::time::Duration;
 

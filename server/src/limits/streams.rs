@@ -1,4 +1,4 @@
-//! How many clients may follow something at the same time.
+//! Limits on concurrent event streams.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};

@@ -1,7 +1,7 @@
-//! Counting in fixed windows: an address's window begins with its first request.
+//! Fixed-window rate limiter. An address's window starts with its first request.
 //!
-//! Memory is bounded. Addresses beyond what is kept are counted together with their neighbours:
-//! somebody who has many addresses shuts out whoever is near, and hardly anybody else.
+//! Memory is bounded: once the table is full, further addresses are counted by subnet. A peer with many addresses can
+//! thus lock out its neighbours, but hardly anyone else.
 
 use std::collections::HashMap;
 use std::hash::{BuildHasher, RandomState};

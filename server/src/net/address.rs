@@ -1,4 +1,4 @@
-//! Addresses as limits count them.
+//! Address blocks and subnets, as the limits count them.
 
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 

@@ -1,4 +1,4 @@
-//! `Strict-Transport-Security` (RFC 6797): whether browsers are told to come by https alone.
+//! `Strict-Transport-Security` (RFC 6797) policy.
 
 use axum::http::HeaderValue;
 

@@ -1,8 +1,7 @@
-//! Who is at the other end of a request, and what a proxy in front says of it.
+//! Client address, scheme and host of a request, taking trusted proxies into account.
 //!
-//! Headers that proxies write can be written by anybody. They are believed only of a proxy that the
-//! operator trusts, and of `X-Forwarded-For` only what such a proxy added itself. `Forwarded` is
-//! never read.
+//! Anyone can send forwarding headers. They are accepted only from a trusted proxy, and of `X-Forwarded-For` only the
+//! entries that trusted proxies added. `Forwarded` is never used.
 
 use std::collections::BTreeMap;
 use std::convert::Infallible;

@@ -1,7 +1,6 @@
-//! Under which addresses the server can be reached, and from where.
+//! Addresses at which the server is reachable, from this machine and from the local network.
 //!
-//! Not here: which addresses this computer has (`interfaces`), what a proxy says of the address that it is
-//! reached under (`proxy`).
+//! `interfaces` lists this machine's addresses, and `proxy` reads the address that a proxy reports.
 
 mod interfaces;
 

@@ -1,4 +1,4 @@
-//! Secrets as far as they are given.
+//! Settings for secrets.
 
 use crate::secrets::previous_key::PreviousKey;
 use crate::settings::{

@@ -1,7 +1,6 @@
-//! The RSA key that signs assignments: reading, checking, the raw signature.
+//! The RSA key that signs assignments: parsing, validation and raw signing.
 //!
-//! The raw operation is ring, which is constant in time; checking is `shared::envelope`, the
-//! code that workers run.
+//! Signing uses ring, which is constant-time. Verification uses `shared::envelope`, the code that workers run.
 
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD as BASE64;

@@ -1,5 +1,4 @@
-//! What a person at a terminal is shown when the server has started: where to go, with which key,
-//! and, the first time, an invite for the devices around.
+//! Startup banner for terminals: the dashboard URL, the client key and, on first start, an invite for nearby devices.
 
 use std::path::Path;
 

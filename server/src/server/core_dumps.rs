@@ -1,4 +1,4 @@
-//! No copy of the server's memory is written when it crashes, or its watchdog ends it: every secret is in there.
+//! Suppression of core dumps after a crash or a watchdog kill, because the server's memory contains every secret.
 
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 

@@ -1,5 +1,4 @@
-//! `cluster-server health`: whether a server lives on this machine. The image of a container has no other program that
-//! could ask.
+//! `cluster-server health`: a liveness check of the local server. The container image has no other HTTP client.
 
 use std::io::{Read, Write};
 use std::net::{TcpStream, ToSocketAddrs};

@@ -1,8 +1,8 @@
-//! Hearing of the other servers that share the store, and being heard of.
+//! Node heartbeat, and polling for other nodes' changes.
 //!
-//! Each server looks for what has changed, several times a second, and brings its own memory up to date: jobs, orders,
-//! keys, invites, and files. So whatever was asked of one holds everywhere soon. Not here: what there is to hear (`store/nodes`),
-//! and whose the shards of a job are (`scheduler`).
+//! Each node polls several times a second and refreshes its in-memory jobs, admin actions, keys, invites and files, so
+//! a change made at one node soon applies at all. `store` records the changes, and `scheduler` decides which node owns
+//! a job's shards.
 
 use std::sync::Arc;
 use std::time::Duration;

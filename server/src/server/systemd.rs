@@ -1,6 +1,6 @@
-//! What systemd is told, where it has started this server: that it is ready, that it lives, that it stops.
+//! systemd notifications: readiness, watchdog and stopping.
 //!
-//! Without systemd, or with a unit that asks for none of it, nothing is sent.
+//! Nothing is sent without systemd, or if the unit does not ask for them.
 
 use std::time::Duration;
 

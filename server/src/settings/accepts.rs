@@ -1,4 +1,4 @@
-//! What a setting accepts: how it is described, and what becomes of its text.
+//! Setting value types: their descriptions and parsers.
 
 use std::time::Duration;
 

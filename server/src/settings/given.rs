@@ -1,4 +1,4 @@
-//! The texts that were given for settings.
+//! Raw setting values, collected from all sources.
 
 use std::collections::BTreeMap;
 use std::fmt;

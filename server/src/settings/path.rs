@@ -1,4 +1,4 @@
-//! Paths of URLs.
+//! URL path normalisation.
 
 /// A path with a leading and without a trailing slash; empty for the root. `None` for what is none, or
 /// has other characters than may stand in a URL as they are.

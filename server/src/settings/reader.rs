@@ -1,4 +1,4 @@
-//! Turning texts into typed values, with every fault collected.
+//! Parsing of raw settings into typed values, collecting all errors.
 
 use std::fmt;
 

@@ -1,4 +1,4 @@
-//! Texts that are never shown.
+//! Secret strings, which are redacted in all output.
 
 use std::fmt;
 

@@ -1,4 +1,4 @@
-//! A setting as people know it: name, default, accepted values, help.
+//! Setting metadata: name, default, accepted values and help.
 
 /// A setting. As an argument it is spelled `--lower-case`, in the environment as it stands.
 #[derive(Debug, Clone, Copy)]

@@ -1,8 +1,7 @@
-//! The log: one line an event, on standard error, as text or as JSON.
+//! Logging: one line per event on standard error, as text or JSON.
 //!
-//! What other libraries say below `info` is never logged, whatever `LOG_LEVEL` asks for: the one that
-//! reads WebSockets would write whole frames there, and with them invites, session tokens and
-//! results.
+//! Events of other libraries below `info` are never logged, whatever `LOG_LEVEL` says. The WebSocket library would log
+//! whole frames, including invites, session tokens and results.
 
 pub(crate) mod settings;
 

@@ -1,8 +1,8 @@
-//! The one list of all instruments, and how they are read (OpenMetrics text).
+//! Registry of all Prometheus metrics, and their OpenMetrics encoding.
 //!
-//! Lives here: what is counted where it happens, and what is measured when somebody looks. Not here:
-//! who may look (`api/prometheus`), and what clients see (`api/metrics`). Labels come from closed
-//! sets: no name of a worker or job, no path that anybody can choose.
+//! Counters are updated where events occur, and gauges are measured at scrape time. See `api/prometheus` for access
+//! control and `api/metrics` for the client API. Labels come from closed sets: never a worker or job name, or a path
+//! that a client chooses.
 
 use std::fmt::Debug;
 use std::sync::atomic::AtomicU64;

@@ -1,4 +1,4 @@
-//! The contract of the API: shapes, refusals, headers, paths.
+//! Tests of the API contract: shapes, errors, headers and paths.
 
 use serde_json::{Value, json};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};

@@ -1,4 +1,4 @@
-//! Jobs as their owners find them again: who computed them, and what was asked for.
+//! Tests of the job archive: contributors and original requests.
 
 use serde_json::{Value, json};
 

@@ -1,5 +1,4 @@
-//! Backups of a server that works, what is refused in their place, and what a database that is gone
-//! means at start.
+//! Tests of backups of a running server, rejected backup files, and startup with a missing database.
 
 use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};

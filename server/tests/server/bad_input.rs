@@ -1,7 +1,7 @@
-//! Input that no honest client sends, to every route: from one table, against the real program.
+//! Table-driven tests of malformed input to every route, against the real binary.
 //!
-//! Each row is a route with a good request for it; each route gets the same bad paths, methods,
-//! headers and queries, and those that read a body the same bad bodies and some of their own.
+//! Each row is a route with a valid request. Every route gets the same bad paths, methods, headers and queries; routes
+//! that read a body also get common and route-specific bad bodies.
 
 mod bodies;
 mod routes;

@@ -1,4 +1,4 @@
-//! Devices whose answers are compared: who is trusted, who is found out, and what of that outlasts the server.
+//! Tests of result verification: trust, detection of wrong results, and reputation across restarts.
 
 use std::time::Duration;
 

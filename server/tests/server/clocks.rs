@@ -1,6 +1,5 @@
-//! A machine whose clock is set a year ahead and a year back, while the server runs and between two
-//! runs: results are kept as long as they should be, nothing is lost or counted twice, and workers
-//! never take for too old or too new what is signed for them.
+//! Tests with the system clock set a year ahead and a year back, during and between runs. Retention stays correct,
+//! nothing is lost or counted twice, and workers never reject a signed assignment as too old or too new.
 
 use std::fs::File;
 use std::path::PathBuf;

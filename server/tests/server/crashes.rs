@@ -1,4 +1,4 @@
-//! A server that ends badly leaves no secret behind: not in its last words, a backtrace, or a copy of its memory.
+//! Tests that a crash leaks no secret in its output, a backtrace or a core dump.
 
 use std::collections::BTreeMap;
 use std::fs::File;

@@ -1,4 +1,4 @@
-//! Data sets of people's files: `/api/datasets`.
+//! Tests of `/api/datasets`.
 
 use serde_json::{Value, json};
 use shared::ids::Digest32;

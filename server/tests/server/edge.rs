@@ -1,4 +1,4 @@
-//! Connections whose requests cannot be read.
+//! Tests of malformed HTTP requests.
 
 use std::time::Duration;
 

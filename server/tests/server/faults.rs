@@ -1,6 +1,5 @@
-//! What the machine does to a store in the middle of a job: a full disk, a database that another
-//! program holds, a slow one, a damaged one. Nothing that was acknowledged is lost, nothing is counted
-//! twice, and it goes on by itself.
+//! Fault injection during a job: a full disk, and a locked, slow or corrupt database. Nothing acknowledged is lost,
+//! nothing is counted twice, and the server recovers by itself.
 
 use std::fs::File;
 use std::io::Write;

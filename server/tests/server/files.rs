@@ -1,4 +1,4 @@
-//! Files that people send for their jobs: `/api/files`.
+//! Tests of `/api/files`.
 
 use std::io::Write;
 use std::path::Path;

@@ -1,4 +1,4 @@
-//! The way in without a WebSocket, as strangers use it.
+//! Tests of the HTTP fallback transport with unauthenticated clients.
 
 use std::time::Duration;
 

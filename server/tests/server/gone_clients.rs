@@ -1,5 +1,4 @@
-//! Clients that go away before they are answered. What they asked for may or may not have happened; it
-//! never happened by half.
+//! Tests of clients that disconnect before the response. Their request takes effect either completely or not at all.
 
 use std::time::Duration;
 

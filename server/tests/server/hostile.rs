@@ -1,4 +1,4 @@
-//! Frames that no honest worker sends: each ends its own socket and nothing else.
+//! Tests of hostile worker frames: each closes its own connection and affects nothing else.
 
 use futures_util::stream::FuturesUnordered;
 use futures_util::{SinkExt, StreamExt};

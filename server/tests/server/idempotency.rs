@@ -1,4 +1,4 @@
-//! Requests that come again with their `Idempotency-Key`.
+//! Tests of repeated requests with an `Idempotency-Key`.
 
 use serde_json::{Value, json};
 use shared::ids::Digest32;

@@ -1,4 +1,4 @@
-//! Named keys, and what each role may do: `/api/keys`.
+//! Tests of named keys and role permissions: `/api/keys`.
 
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 

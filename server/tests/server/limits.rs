@@ -1,4 +1,4 @@
-//! What one address may ask, and whose word is taken on addresses.
+//! Tests of per-address rate limits and proxy trust.
 
 use std::time::Duration;
 

@@ -1,4 +1,4 @@
-//! The server from the outside: its API, its worker sockets, restarts, and the program itself.
+//! Black-box tests of the server: API, worker connections, restarts and the binary.
 
 #![allow(clippy::unwrap_used, reason = "the helpers of tests, too")]
 

@@ -1,4 +1,4 @@
-//! What the cluster is doing, as clients, workers and guests see it.
+//! Tests of cluster metrics as clients, workers and invite holders see them.
 
 use serde_json::{Value, json};
 use shared::wire::{Disposition, ResultStatus, ShardResult, ToServer};

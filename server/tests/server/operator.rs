@@ -1,5 +1,4 @@
-//! What an operator orders about invites and workers: at once, when a worker comes back, and after
-//! `kill -9`.
+//! Tests of admin actions on invites and workers: immediately, on reconnect, and after `kill -9`.
 
 use rusqlite::Connection;
 use serde_json::{Value, json};

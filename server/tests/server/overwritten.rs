@@ -1,5 +1,5 @@
-//! A sound database that somebody copies over the one that a server works with, in the very same file:
-//! nothing more is acknowledged, and no server starts on the mixture.
+//! Tests of a valid database copied over the live database file: nothing more is acknowledged, and no server starts on
+//! the mixture.
 
 use std::path::Path;
 

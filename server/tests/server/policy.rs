@@ -1,4 +1,4 @@
-//! What becomes of shards that fail whoever runs them, as the job's owner wants it.
+//! Tests of the `onShardError` policies for shards that fail on every worker.
 
 use serde_json::{Value, json};
 use shared::wire::{ResultStatus, ShardResult};

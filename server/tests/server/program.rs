@@ -1,4 +1,4 @@
-//! The program: its commands, its output, its ends.
+//! Tests of the binary: commands, output and exits.
 
 use std::net::TcpListener;
 use std::os::unix::net::UnixDatagram;

@@ -1,4 +1,4 @@
-//! Whether the program says that it can take work, while its disk fails.
+//! Tests of the readiness check while the disk fails.
 
 use std::path::Path;
 

@@ -1,5 +1,5 @@
-//! `kill -9` at chosen moments: what was acknowledged is still there, and what workers still run is
-//! taken back by their tickets.
+//! Tests of `kill -9` at chosen moments: acknowledged data survives, and workers reclaim their running shards with
+//! tickets.
 
 use std::collections::{BTreeMap, BTreeSet};
 

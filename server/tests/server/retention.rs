@@ -1,4 +1,4 @@
-//! Jobs that ended too long ago: gone as if they had never been.
+//! Tests of retention: expired jobs are deleted without a trace.
 
 use rusqlite::Connection;
 use serde_json::json;

@@ -1,8 +1,8 @@
-//! Where secrets may stand, and how they are replaced while devices work.
+//! Tests of secret exposure, and of secret rotation while devices work.
 //!
-//! `dev/e2e/tests/e2e/secrets.rs` looks at what a server says to clumsy requests and real tabs, and every test at the
-//! log of its server. Here is what stays: files, copies, exports, and what lesser keys are told. What a crash leaves is
-//! in `crashes.rs`.
+//! `dev/e2e/tests/e2e/secrets.rs` checks the responses to bad requests and real tabs, and every test checks its
+//! server's log. These tests cover files, backups, exports and responses to less privileged keys. Crashes are in
+//! `crashes.rs`.
 
 use std::fs::File;
 use std::net::TcpListener;

@@ -1,4 +1,4 @@
-//! Who may join, under which name, and how sessions go on.
+//! Tests of worker admission, worker ids and session resumption.
 
 use std::time::Duration;
 

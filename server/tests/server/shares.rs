@@ -1,4 +1,4 @@
-//! What keys share: no key takes the last of it.
+//! Tests of fair quotas: no key can exhaust a shared resource.
 
 use std::time::Duration;
 

@@ -1,4 +1,4 @@
-//! Signals to the program while it has requests, streams and sockets.
+//! Tests of signals while requests, streams and worker connections are open.
 
 use std::time::{Duration, Instant};
 

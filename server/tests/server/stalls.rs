@@ -1,5 +1,5 @@
-//! A server that stands still for a while, as on a machine that sleeps, and knows nothing of it: to its
-//! clock all workers have been silent for too long.
+//! Tests of a server that is suspended without noticing, as on a sleeping machine: by its clock, all workers have timed
+//! out.
 
 use rustix::process::Signal;
 use serde_json::{Value, json};

@@ -1,4 +1,4 @@
-//! A server on a free port, an HTTP client, and a worker that does what a test tells it.
+//! Test support: a server on a free port, an HTTP client and a scripted worker.
 
 mod fake_clock;
 mod http;

@@ -1,4 +1,4 @@
-//! What came of comparing the answers of devices.
+//! Result verification statistics.
 
 use serde::{Deserialize, Serialize};
 

@@ -1,4 +1,4 @@
-//! Choices that have names, in JSON and wherever people type them.
+//! Named enum variants, for JSON and user input.
 
 /// The text is none of the names of a choice.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]

@@ -1,4 +1,4 @@
-//! Files that people store for their jobs: `/api/files`.
+//! Types of `/api/files`.
 
 use serde::{Deserialize, Serialize};
 

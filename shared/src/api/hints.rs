@@ -1,6 +1,6 @@
-//! What the author of a script has probably overlooked, as its code and its run tell together.
+//! Hints about likely mistakes in a script, derived from its code and its run.
 //!
-//! Nothing here changes a result. Whoever adds a hint must be sure that it does not appear where all is well.
+//! Hints never change a result. A new hint must not appear for a correct script.
 
 use super::RunEnvelope;
 use crate::spec::adjust::RAN_AS_A_WHOLE;

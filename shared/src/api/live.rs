@@ -1,7 +1,7 @@
-//! A state as it changes: a snapshot, and then the members that are new.
+//! Incremental state updates: a snapshot, then only the changed fields.
 //!
-//! Lives here: what the events of `GET /api/jobs/:id/stream` carry. Not here: how they are framed
-//! (Server-Sent Events), and how often they come.
+//! These are the payloads of `GET /api/jobs/:id/stream`. The server handles their framing (Server-Sent Events) and
+//! rate.
 
 use std::collections::BTreeMap;
 

@@ -1,4 +1,4 @@
-//! What the cluster is doing and who has done what.
+//! Cluster metrics: workers, jobs and throughput.
 
 use std::collections::BTreeMap;
 

@@ -1,4 +1,4 @@
-//! Servers that share their jobs.
+//! Types of `/api/nodes`.
 
 use serde::{Deserialize, Serialize};
 

@@ -1,4 +1,4 @@
-//! Refusals.
+//! Error response bodies.
 
 use serde::{Deserialize, Serialize};
 

@@ -1,4 +1,4 @@
-//! What came out of a job's items or shards, a line each: `/api/jobs/<id>/results`.
+//! Per-item and per-shard result lines: `/api/jobs/<id>/results`.
 
 use serde::{Deserialize, Serialize};
 use serde_json::value::RawValue;

@@ -1,4 +1,4 @@
-//! JSON schemas of what is written by hand in JSON, for the description of the API. Everything else derives its own.
+//! JSON schemas of the types with hand-written serialisation, for the OpenAPI document. All other types derive theirs.
 
 use std::borrow::Cow;
 

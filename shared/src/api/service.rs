@@ -1,4 +1,4 @@
-//! The server itself: is it there, is my key good, what are its limits.
+//! Types of the health, key check, configuration and connection routes.
 
 use core::net::IpAddr;
 use std::collections::BTreeMap;

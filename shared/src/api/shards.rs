@@ -1,4 +1,4 @@
-//! Where the shards of a job are, who has computed them, and what failed.
+//! Shard progress, workers and errors of a job.
 
 use serde::{Deserialize, Serialize};
 

@@ -1,9 +1,8 @@
-//! What a client sends to have a script run: one type for all who send it, and for the server that
-//! reads it. An addition is sent as its [`Operands`](crate::spec::kinds::Operands).
+//! The script submission request, shared by all clients and the server. An add job is sent as its
+//! [`Operands`](crate::spec::kinds::Operands).
 //!
-//! What may be left out is an `Option`, and left out where it is `None`. Lives here: names and
-//! shapes. Not here: the rules that a request must keep, and what holds for what was left out
-//! (`job`).
+//! Optional fields are `Option`s and are omitted when `None`. This module defines only names and shapes; validation and
+//! defaults are in `job`.
 
 use std::fmt;
 

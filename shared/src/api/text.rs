@@ -1,4 +1,4 @@
-//! Values that are texts in JSON but something else here, for `#[serde(with = …)]`.
+//! Adapters for values that are strings in JSON, for `#[serde(with = …)]`.
 
 use std::fmt::Display;
 use std::str::FromStr;

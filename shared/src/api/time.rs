@@ -1,4 +1,4 @@
-//! Times as clients read them.
+//! ISO 8601 timestamps.
 
 use std::fmt;
 use std::str::FromStr;

@@ -1,4 +1,4 @@
-//! Connected workers, and what is ordered of them.
+//! Connected workers, and admin actions on them.
 
 use serde::{Deserialize, Serialize};
 

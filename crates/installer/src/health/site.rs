@@ -1,7 +1,6 @@
-//! Asking one server at one address, whatever its name resolves to.
+//! HTTP client pinned to one socket address, regardless of DNS.
 //!
-//! Certificates are not checked: it is this machine that answers, and `cluster doctor` says from outside what
-//! browsers think of them.
+//! Certificates are not verified: the peer is this machine, and `cluster doctor` checks them from outside.
 
 use std::io::{BufRead, BufReader};
 use std::net::SocketAddr;

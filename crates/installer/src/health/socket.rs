@@ -1,5 +1,5 @@
-//! A worker's socket, as a page of the server opens it, with a ping that must come back: some proxies answer
-//! 101 and pass nothing on.
+//! WebSocket health check. It connects as the worker page does and requires a pong, because some proxies respond with
+//! 101 and then forward nothing.
 
 use std::io::{Read, Write};
 use std::net::TcpStream;

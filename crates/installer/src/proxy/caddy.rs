@@ -1,7 +1,6 @@
-//! Caddy: its Caddyfile with all that this imports, and the part of a site that is for the server.
+//! Caddy support: reads the Caddyfile with its imports, and adds the server's route to a site.
 //!
-//! Not here: the syntax (`caddy/syntax`), which site answers for a domain (`caddy/sites`), what is done there
-//! (`caddy/route`).
+//! See `caddy/syntax` for parsing, `caddy/sites` for site selection and `caddy/route` for the generated route.
 
 mod route;
 mod sites;

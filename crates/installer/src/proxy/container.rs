@@ -1,4 +1,4 @@
-//! A container of Docker's, as `docker inspect` tells of it: its files on this machine, its ports, and its way back.
+//! A Docker container as `docker inspect` describes it: its mounts, its ports and its route to the host.
 
 use std::collections::BTreeMap;
 use std::fs;

@@ -1,6 +1,7 @@
-//! What a web server answers at a path before that is the cluster's.
+//! Probe for existing content at the base path.
 //!
-//! Its configuration does not tell: there may be a folder of that name, or a page of some application behind it.
+//! The web server's configuration does not reveal it: there may be a directory of that name, or a page of a proxied
+//! application.
 
 use crate::health::Site;
 

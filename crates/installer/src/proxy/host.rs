@@ -1,4 +1,4 @@
-//! Files and sockets of this machine, as proxies name them.
+//! Resolution of a proxy's file patterns and socket addresses on this machine.
 
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
 use std::path::{Path, PathBuf};

@@ -1,7 +1,6 @@
-//! Where a proxy runs: on this machine, or in a container whose configuration is mounted from it.
+//! Location of a proxy: on this machine, or in a container whose configuration is mounted from it.
 //!
-//! Lives here: running a program there, and reaching a file by the name that it has there. So whoever
-//! configures a proxy need not ask where it is.
+//! It runs programs and resolves paths there, so the code that configures a proxy is the same for both.
 
 use std::fs;
 use std::net::SocketAddr;

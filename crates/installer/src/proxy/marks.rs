@@ -1,8 +1,7 @@
-//! Lines of ours in somebody else's file: put in, found again, and taken out so that nothing is left of them.
+//! Marked blocks in the operator's configuration files: inserted, found again, and removed without a trace.
 //!
-//! Lives here: what is true of every configuration with `#` for comments. Everything is done on bytes, as
-//! such files hold whatever their owners wrote. Nothing outside of our two marks is ever touched, so
-//! the owner may edit all the rest meanwhile.
+//! This works for any format with `#` comments. It operates on bytes, because such files can have any encoding. Nothing
+//! outside the two markers is touched, so the operator may edit the rest at any time.
 
 use std::net::SocketAddr;
 

@@ -1,7 +1,7 @@
-//! nginx: its files, as it names them itself, and the location for the server in them.
+//! nginx support: reads the files that nginx itself lists, and adds the server's location to them.
 //!
-//! Not here: its syntax (`nginx/syntax`), who answers for a domain (`nginx/sites`), what the location
-//! does (`nginx/location`).
+//! See `nginx/syntax` for parsing, `nginx/sites` for server block selection and `nginx/location` for the generated
+//! location.
 
 mod location;
 mod sites;

@@ -1,4 +1,4 @@
-//! Who listens on a port of this machine.
+//! Lookup of the processes that listen on this machine's ports.
 
 use std::collections::BTreeSet;
 use std::net::SocketAddr;

@@ -1,4 +1,4 @@
-//! Regular expressions of web servers, which may be meant for a path without having it in them.
+//! Test of whether a web server's regular expression targets a path, even without containing it literally.
 
 use regex::Regex;
 

@@ -1,4 +1,4 @@
-//! Which proxy is meant: the one that was named, or whoever owns the ports that browsers ask.
+//! Proxy discovery: the proxy named in the options, or else the one that listens on port 443 or 80.
 
 use std::path::Path;
 

@@ -1,5 +1,5 @@
-//! A web server in a container. There is no Docker: a program of that name answers as it does, and runs
-//! in the container what it is told to.
+//! Tests with a web server in a container. Docker is mocked: a program of that name responds like it and runs the
+//! commands meant for the container.
 
 use std::net::{TcpListener, TcpStream};
 use std::path::Path;

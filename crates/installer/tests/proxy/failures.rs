@@ -1,4 +1,4 @@
-//! What goes wrong between the first change and the last look is taken back, and the site notices nothing.
+//! Rollback tests: a failure between the first change and the last check is undone without affecting the site.
 
 use std::fs;
 use std::os::unix::fs::PermissionsExt;

@@ -1,4 +1,4 @@
-//! What a folder holds, to be compared.
+//! Directory snapshots for comparison.
 
 use std::collections::BTreeMap;
 use std::fs;

@@ -1,4 +1,4 @@
-//! What a second run finds of the first, and one that only looks.
+//! Tests of repeated runs and dry runs.
 
 use std::fs;
 use std::os::unix::fs::symlink;

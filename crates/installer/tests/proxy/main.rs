@@ -1,7 +1,7 @@
-//! Real web servers with a site that must not notice anything, on machines of their own.
+//! Proxy integration tests: real web servers on isolated machines, with an existing site that must stay unaffected.
 //!
-//! Each test looks at what a server behind them would see, and at what is left afterwards. The server
-//! itself stands behind them in `dev/e2e`. Most are for `cargo xtask deploy-matrix` alone.
+//! Each test checks what an upstream server receives, and what is left after uninstalling. `dev/e2e` tests with the
+//! real server as upstream. Most tests run only in `cargo xtask deploy-matrix`.
 
 #![allow(clippy::unwrap_used, reason = "the helpers of tests, too")]
 

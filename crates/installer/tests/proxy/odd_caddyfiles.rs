@@ -1,4 +1,4 @@
-//! Caddyfiles as people write them. What Caddy accepts must be understood, and left as it was.
+//! Tests with unusual Caddyfiles. Anything that Caddy accepts must be parsed and preserved.
 
 use std::fs;
 use std::path::Path;

@@ -1,4 +1,4 @@
-//! Configurations as people write them. What nginx accepts must be understood, and left as it was.
+//! Tests with unusual nginx configurations. Anything that nginx accepts must be parsed and preserved.
 
 use std::fs;
 use std::net::TcpListener;

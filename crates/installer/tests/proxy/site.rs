@@ -1,4 +1,4 @@
-//! The site of a domain, as its visitors see it, and the part of it that is the server's.
+//! Test fixture: a domain's site as visitors see it, including the server's path.
 
 use std::io::{BufRead, BufReader, Read, Write};
 use std::net::{Ipv4Addr, SocketAddr, TcpStream};

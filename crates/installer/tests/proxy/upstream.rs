@@ -1,4 +1,4 @@
-//! Stands for the server: tells what reached it, and does all that a proxy could spoil.
+//! Mock upstream server: echoes what it receives, and uses every feature that a proxy could break.
 
 use std::io::{BufRead, BufReader, Read, Write};
 use std::net::{TcpListener, TcpStream};

@@ -1,4 +1,4 @@
-//! What workers notice when the operator reloads a Caddy for some other site of his.
+//! Tests of worker connections while the operator reloads Caddy for another site.
 
 use std::fs;
 use std::process::Command;

@@ -1,4 +1,4 @@
-//! Looking at what nobody tells of: again and again, more rarely where there is much to see.
+//! Polling source for state without change notifications. Larger snapshots are polled less often.
 
 use std::time::Duration;
 

@@ -1,4 +1,4 @@
-//! Jobs as their owners keep them: the list, removing one, and trying again what failed of it.
+//! Routes that list, delete and retry jobs.
 
 use std::collections::HashMap;
 

@@ -1,6 +1,6 @@
-//! What `JOB_REDUNDANCY` means for a job: a note, or that others confirm its results.
+//! The `JOB_REDUNDANCY` policy, which adds a note or result verification to a job.
 //!
-//! No job is refused for it. What cannot be checked runs unchecked, and its owner is told.
+//! It never rejects a job. A job that cannot be verified runs unverified, and its owner gets a note.
 
 use serde_json::Value;
 use shared::job::{CheckRule, Program, Redundancy};

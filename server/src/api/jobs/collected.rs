@@ -1,5 +1,4 @@
-//! What a job has collected, put where it belongs: streamed into its state however large it is, and into
-//! the last of its events where it is small.
+//! Output of the `collect` reducer: streamed into the job's state at any size, and included in its last event if small.
 
 use std::pin::pin;
 use std::sync::Arc;

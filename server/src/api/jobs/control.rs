@@ -1,4 +1,4 @@
-//! What an owner may tell jobs: pause, resume, cancel. Answered once it is stored.
+//! Routes that pause, resume and cancel jobs. They respond once the change is stored.
 
 use std::time::Duration;
 

@@ -1,7 +1,7 @@
-//! What happened to a sharded job, event by event (`docs/API.md`).
+//! Event list of a sharded job (`docs/API.md`).
 //!
-//! Lives here: the question, the rendering of what the dispatching task remembers, and the few events
-//! that can be told of a job that it has forgotten. Not here: what is remembered (`dispatch/event_log`).
+//! This module parses the query, renders the events that `dispatch/event_log` retains, and reconstructs the few that it
+//! can for a job whose log is gone.
 
 use std::collections::HashMap;
 use std::str::FromStr;

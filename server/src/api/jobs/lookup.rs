@@ -1,4 +1,4 @@
-//! Where a job is to be read: in the scheduler, or, once it has ended, in the store.
+//! Job lookup: in the scheduler, or in the database once the job has ended.
 
 use axum::extract::Path;
 use axum::extract::rejection::PathRejection;

@@ -1,6 +1,6 @@
-//! Fields of a submission that nothing reads, though somebody probably meant another.
+//! Detection of probably misspelt fields in a submission.
 //!
-//! Others are passed over: programs may send fields of their own.
+//! Other unknown fields are ignored, because programs may send fields of their own.
 
 use serde_json::{Map, Value};
 use shared::env_file::probably_meant;

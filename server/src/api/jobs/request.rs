@@ -1,4 +1,4 @@
-//! What was submitted, as it can be submitted again: to change it, or to see what runs.
+//! Route that returns a job's original request, for inspection or resubmission.
 
 use axum::Json;
 use axum::extract::rejection::PathRejection;

@@ -1,7 +1,7 @@
-//! What came out of the items or shards of a job, a line each, however many there are.
+//! Route for the results of a job's items or shards, one per line, at any size.
 //!
-//! Lives here: the question, and reading the store page by page in step with the job. Not here: what a
-//! line looks like (`results/lines`), and tables (`results/table`).
+//! This module parses the query and pages through the database as the job progresses. Line formats are in
+//! `results/lines`, and tables in `results/table`.
 
 mod lines;
 mod table;

@@ -1,4 +1,4 @@
-//! Taking programs in, with the files and the data set that they name.
+//! Submission of programs, with the files and dataset that they reference.
 
 use std::io::Read;
 

@@ -1,6 +1,4 @@
-//! Where the shards of a job are, who has computed them, and what failed.
-//!
-//! Not here: counting that (`dispatch/tally`).
+//! Route for a job's shard progress, workers and errors, as counted by `dispatch/shard_stats`.
 
 use axum::Json;
 use axum::extract::rejection::PathRejection;

@@ -1,4 +1,4 @@
-//! How a job stands, and what came out of it.
+//! Route for a job's status and result.
 
 use std::sync::Arc;
 

@@ -1,4 +1,4 @@
-//! How a job stands, as clients see it: running ones as the scheduler says, ended ones as stored.
+//! Client view of a job's state: from the scheduler while it runs, from the database afterwards.
 
 use scheduler::{Ending, JobProgress};
 use serde_json::value::{RawValue, to_raw_value};

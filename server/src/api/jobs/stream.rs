@@ -1,7 +1,7 @@
-//! A job's state as it changes, as Server-Sent Events.
+//! Server-Sent Events stream of a job's state.
 //!
-//! The first event is a snapshot, each later one the members that changed. Results are never part
-//! of it, for they may be large: who wants one fetches the job once it has ended.
+//! The first event is a snapshot, and each later one has the changed fields. Results can be large and are never
+//! included: clients fetch the job once it has ended.
 
 use std::time::Duration;
 

@@ -1,4 +1,4 @@
-//! Taking jobs in.
+//! Job submission.
 
 use axum::Json;
 use axum::extract::State;

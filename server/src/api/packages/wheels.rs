@@ -1,8 +1,7 @@
-//! Packages for Python programs: the wheels that an operator has put into `wheels/` of the data folder, and what each
-//! of them says of itself.
+//! Wheels that the operator has put into `wheels/` of the data directory, and their metadata.
 //!
-//! Not here: how a job gets them (`api::packages`). Versions are not compared: who puts a wheel there has
-//! chosen it.
+//! `api::packages` resolves them for jobs. Versions are not compared: the operator chooses the version by supplying the
+//! wheel.
 
 use std::collections::BTreeMap;
 use std::fs::{self, File};

@@ -1,7 +1,6 @@
-//! Short codes and phrases: making them up, and reading what a person typed.
+//! Short codes and phrases for invites: generation, and parsing of user input.
 //!
-//! They are guessable in principle, so looking them up is throttled (`limits`); what they lead to is
-//! kept by the store.
+//! They are guessable in principle, so lookups are rate-limited (`limits`). The database maps them to invites.
 
 use shared::mnemonic;
 use store::{InviteLink, random};

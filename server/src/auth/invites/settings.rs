@@ -1,4 +1,4 @@
-//! What invites are like.
+//! Invite settings.
 
 use crate::settings::{flag, int, settings};
 

@@ -1,4 +1,4 @@
-//! An invite that was just made, and the addresses that lead to it.
+//! A newly issued invite and its URLs.
 
 use shared::qr;
 use shared::time::UnixMillis;

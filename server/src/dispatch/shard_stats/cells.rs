@@ -1,4 +1,4 @@
-//! A row of cells for the shards of a job in their order.
+//! The shard map: a row of cells that covers a job's shards in order.
 
 use range_set_blaze::RangeSetBlaze;
 use shared::api::ShardMap;

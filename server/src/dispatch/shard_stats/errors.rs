@@ -1,4 +1,4 @@
-//! Why shards failed: those that say the same are counted together.
+//! Shard errors, grouped by message.
 
 use shared::api::ShardError;
 use shared::ids::WorkerId;

@@ -1,5 +1,4 @@
-//! A job over time. A point is noted every moment; once there are too many, every second one goes, and they
-//! are noted half as often.
+//! Time series of a job's progress. When it is full, every second point is dropped and the sampling interval doubles.
 
 use shared::api::{JsNumber, ShardHistory, ShardPoint};
 use shared::reduce::{Reducer, ReducerState};

@@ -1,4 +1,4 @@
-//! How long the slots of a device were there for a job.
+//! Slot time that a device had available for a job.
 
 use shared::time::Millis;
 

@@ -1,4 +1,4 @@
-//! How many shards were completed lately, span by span.
+//! Recently completed shards per time interval.
 
 use std::collections::VecDeque;
 

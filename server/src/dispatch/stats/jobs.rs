@@ -1,8 +1,8 @@
-//! What became of the jobs: how many there are, and which changed last.
+//! Job statistics: counts, and the most recently changed jobs.
 //!
-//! Lives here: a line for each of the jobs that ended last, and counts of all that ended. It is read from
-//! the store once, at start, and kept up to date by what the scheduler says. Not here: the running jobs
-//! (`running`), which are put in between when somebody looks.
+//! This holds a summary of each recently finished job, and counts of all finished ones. They are loaded from the
+//! database at startup and then updated from the scheduler's effects. Running jobs (`running`) are merged in when a
+//! snapshot is taken.
 
 use std::collections::VecDeque;
 

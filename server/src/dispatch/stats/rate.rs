@@ -1,4 +1,4 @@
-//! How much is done in a second, lately.
+//! Moving average of a rate per second.
 
 use shared::time::Millis;
 

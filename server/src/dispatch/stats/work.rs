@@ -1,4 +1,4 @@
-//! What was done, counted by its kind.
+//! Counters of completed work, by kind.
 
 use scheduler::Contribution;
 use shared::api::{TaskBrief, WorkCounts, WorkerMetrics, WorkerTotals};

@@ -1,9 +1,7 @@
-//! What each worker has done since the server started, also those that have left.
+//! Per-worker statistics since the server started, including workers that have left.
 //!
-//! Lives here: counting what the scheduler says was stored, and remembering workers. Not here: which
-//! results count (`scheduler`), who is connected at the moment (`sessions`). Workers that are
-//! connected are always remembered; those that have left as long as there is room, the ones that
-//! left last the longest.
+//! It counts the results that `scheduler` reports as stored; `sessions` tracks the connections. Connected workers are
+//! always kept. Departed ones are kept up to a limit, and those that left first are evicted first.
 
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};

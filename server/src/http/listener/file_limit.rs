@@ -1,4 +1,4 @@
-//! How many files the system grants this process, and how many of them are for connections.
+//! The process's file descriptor limit, and the share of it for connections.
 
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 

@@ -1,9 +1,9 @@
-//! What hyper answers by itself, said in our words.
+//! JSON bodies and security headers for hyper's own error responses.
 //!
-//! A head that cannot be read never reaches a route: hyper answers it with a status alone and ends
-//! the connection. Here such an answer gets what every answer has: an `error` text and the security
-//! headers. It is known by coming when no request waits for one. Its sender is read on for a moment,
-//! or the system would tell it that the connection broke instead of what was wrong.
+//! A malformed request head never reaches a route: hyper responds with a bare status and closes the connection. Such a
+//! response is recognised by being written while no request is pending, and gets an `error` text and the security
+//! headers like any other. The connection is then drained briefly; otherwise the peer would see a reset instead of the
+//! error.
 
 use std::io::{IoSlice, Result};
 use std::pin::Pin;

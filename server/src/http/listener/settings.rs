@@ -1,4 +1,4 @@
-//! How the server is reached.
+//! Listener and reverse proxy settings.
 
 use std::time::Duration;
 

@@ -1,6 +1,6 @@
-//! A socket that gives up on a peer which does not take what is written to it.
+//! Socket wrapper with a write timeout for stalled peers.
 //!
-//! Reading has no time limit here: how long to wait for what is known by who reads.
+//! Reads have no timeout here, because only the reader knows how long to wait.
 
 use std::io::{Error, ErrorKind, IoSlice, Result};
 use std::pin::Pin;

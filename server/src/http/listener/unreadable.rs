@@ -1,6 +1,6 @@
-//! The answer to a head that cannot be read.
+//! The response to a malformed request head.
 //!
-//! Lives here: its bytes. Not here: when it is given, and in whose place (`own_words`).
+//! `hyper_errors` decides when to send it.
 
 use axum::http::StatusCode;
 

@@ -1,4 +1,4 @@
-//! What pages may do (`Content-Security-Policy`).
+//! `Content-Security-Policy` headers of the pages.
 
 use axum::http::HeaderValue;
 use base64::Engine;

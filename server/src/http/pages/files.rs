@@ -1,6 +1,6 @@
-//! The files of the pages: built into the program, or in a folder.
+//! Page files, embedded in the binary or read from a directory.
 //!
-//! Anybody may ask for them, and often. So each is unpacked and hashed once, and all answers share its bytes.
+//! Anyone can request them at a high rate, so each is decompressed and hashed once, and all responses share its bytes.
 
 use std::borrow::Cow;
 use std::collections::HashMap;

@@ -1,5 +1,5 @@
-//! What workers load for programs in other languages than JavaScript: packed files beside the pages, named by their
-//! hash in each job that needs one.
+//! Runtime bundles for languages other than JavaScript. They are stored next to the pages, and jobs reference them by
+//! hash.
 
 use axum::body::Bytes;
 use shared::ids::Digest32;

@@ -1,4 +1,4 @@
-//! What volunteers see.
+//! Page settings.
 
 use std::path::PathBuf;
 

@@ -1,6 +1,6 @@
-//! The addresses of this computer, and which of them other devices of the network can reach.
+//! Network interfaces of this machine, and which of them other devices can reach.
 //!
-//! Not here: what the server listens on, and who asks (`reach`).
+//! `reach` combines them with the listening address and the caller.
 
 use std::net::{IpAddr, Ipv4Addr, UdpSocket};
 use std::path::Path;

@@ -1,4 +1,4 @@
-//! What is logged, and how.
+//! Logging settings.
 
 use tracing_subscriber::filter::{LevelFilter, Targets};
 

@@ -1,4 +1,4 @@
-//! Bodies that are not as they should be, and a few that look bad and are not.
+//! Malformed request bodies, and a few valid ones that look malformed.
 
 /// A body and the status that answers it.
 pub(super) struct Body {

@@ -1,4 +1,4 @@
-//! The routes, each with a request that is as it should be.
+//! The routes under test, each with a valid request.
 
 use serde_json::json;
 

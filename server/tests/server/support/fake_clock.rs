@@ -1,4 +1,4 @@
-//! Clocks of a server that a test sets.
+//! Fake server clocks that a test controls.
 
 use std::path::{Path, PathBuf};
 

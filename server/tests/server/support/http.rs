@@ -1,4 +1,4 @@
-//! A client of the API that never takes a refusal for a failure of its own.
+//! Test API client that returns error responses instead of failing on them.
 
 use std::io::{BufRead, BufReader};
 

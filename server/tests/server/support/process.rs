@@ -1,4 +1,4 @@
-//! The program itself, as an operator starts it.
+//! The server binary as a child process.
 
 use std::fs::File;
 use std::io::{BufRead, BufReader};

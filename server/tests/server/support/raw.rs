@@ -1,4 +1,4 @@
-//! Bytes to a server as nobody's client would send them, and what comes back.
+//! Raw TCP client for malformed requests.
 
 use std::time::Duration;
 

@@ -1,4 +1,4 @@
-//! A worker that says what a test tells it to, and checks what it is told with `shared`.
+//! Scripted worker that validates the server's messages with `shared`.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::time::{Duration, Instant};

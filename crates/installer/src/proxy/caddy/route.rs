@@ -1,4 +1,4 @@
-//! What a Caddy does for our part of a domain, in the words that its version knows.
+//! The generated Caddy route, in the syntax that the installed version supports.
 
 use std::net::SocketAddr;
 

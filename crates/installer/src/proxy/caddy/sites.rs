@@ -1,4 +1,4 @@
-//! Which site of a Caddyfile answers for a domain.
+//! Selection of the Caddyfile site that serves a domain.
 
 use std::collections::BTreeMap;
 use std::net::IpAddr;

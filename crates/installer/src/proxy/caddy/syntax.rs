@@ -1,8 +1,6 @@
-//! The syntax of a Caddyfile: lines of words, and blocks between a `{` at the end of a line, or on one of its own,
-//! and a `}`.
+//! Caddyfile parser: lines of words, and blocks from a `{` (at the end of a line or on its own) to a `}`.
 //!
-//! Lives here: what any line looks like. Not here: what one means. Only text that Caddy itself accepts
-//! comes here.
+//! It does not interpret directives, and only receives text that Caddy has accepted.
 
 /// A line with its words, and with its block if it has one.
 #[derive(Debug, Clone, PartialEq, Eq)]

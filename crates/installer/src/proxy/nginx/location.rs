@@ -1,4 +1,4 @@
-//! What an nginx does for our part of a domain.
+//! The generated nginx `location` block.
 
 use std::net::SocketAddr;
 

@@ -1,7 +1,7 @@
-//! Which `server` blocks of an nginx answer for a domain.
+//! Selection of the nginx `server` blocks that serve a domain.
 //!
-//! Lives here: reading blocks as nginx does, whatever files they are spread over, and its rule of who
-//! answers (<https://nginx.org/en/docs/http/request_processing.html>). Not here: what is put into them.
+//! Blocks are read across included files and matched by nginx's own rules
+//! (<https://nginx.org/en/docs/http/request_processing.html>).
 
 use std::collections::BTreeMap;
 use std::net::{Ipv4Addr, SocketAddr};

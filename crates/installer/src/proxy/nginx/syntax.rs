@@ -1,7 +1,7 @@
-//! The syntax of nginx's configuration: directives and blocks, and where in the file they stand.
+//! nginx configuration parser: directives, blocks and their byte offsets.
 //!
-//! Lives here: what any directive looks like. Not here: what one means. Only text that nginx itself
-//! accepts comes here, so what makes no sense is passed over, not reported.
+//! It does not interpret directives. It only receives text that nginx has accepted, so it skips malformed input instead
+//! of reporting it.
 
 /// A directive with its arguments, and with its block if it has one.
 #[derive(Debug, Clone, PartialEq, Eq)]
