@@ -9,7 +9,7 @@ use std::path::{Path, PathBuf};
 
 use build_pages::BuildError;
 
-/// What pages are made of, below the repository.
+/// Source paths of the pages, relative to the repository.
 const SOURCES: [&str; 9] = [
     "Cargo.lock",
     "Cargo.toml",

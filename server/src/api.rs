@@ -37,8 +37,8 @@ use crate::http::problem::ApiError;
 
 pub(crate) use routes::routes;
 
-/// Does what has to come to its end once it is begun, even if the client goes away meanwhile: what is
-/// stored comes into force. So it runs on a task of its own.
+/// Runs work that must finish even if the client disconnects, so that a stored change also takes effect. It runs in its
+/// own task.
 pub(crate) async fn to_its_end<T: Send + 'static>(
     work: impl Future<Output = Result<T, ApiError>> + Send + 'static,
 ) -> Result<T, ApiError> {
@@ -55,7 +55,7 @@ pub(crate) async fn method_not_allowed() -> ApiError {
     ApiError::MethodNotAllowed
 }
 
-/// A handler that panicked; what it said is logged by the panic itself.
+/// Response for a handler that panicked; the panic hook has logged the message.
 pub(crate) fn panicked(_: Box<dyn std::any::Any + Send>) -> Response {
     ApiError::Internal.into_response()
 }

@@ -41,7 +41,7 @@ use crate::telemetry::metrics::Metrics;
 #[derive(Debug, Clone)]
 pub(crate) struct App(Arc<AppParts>);
 
-/// What an [`App`] is made of.
+/// The contents of an [`App`].
 #[derive(Debug)]
 pub(crate) struct AppParts {
     /// In front of every path; empty or `/…`.
@@ -131,7 +131,7 @@ impl App {
 }
 
 impl AppParts {
-    /// The app's root as the sender of a request knows it, without a trailing slash.
+    /// The base URL as the request's sender sees it, without a trailing slash.
     pub(crate) fn url_for(&self, headers: &HeaderMap, caller: Caller) -> String {
         let scheme = proxy::scheme(headers, caller);
         let authority = Authority::of(headers, caller);

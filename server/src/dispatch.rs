@@ -65,7 +65,7 @@ pub(crate) use stats::merit;
 pub(crate) use watchers::Watch;
 pub(crate) use worker::{Join, LiveWorker, Report};
 
-/// A handle to the task.
+/// A handle to the dispatcher task.
 #[derive(Debug, Clone)]
 pub(crate) struct Dispatch {
     letters: mpsc::Sender<Message>,
@@ -74,7 +74,7 @@ pub(crate) struct Dispatch {
     backlog: watch::Receiver<Backlog>,
 }
 
-/// Room for a job, taken in advance.
+/// Capacity reserved for a job.
 #[derive(Debug)]
 pub(crate) struct JobPermit {
     message: mpsc::OwnedPermit<Message>,
@@ -82,7 +82,7 @@ pub(crate) struct JobPermit {
 }
 
 impl JobPermit {
-    /// Hands a job over whose row is stored; how it stands after that.
+    /// Passes a stored job to the dispatcher and returns its status.
     pub(crate) async fn submit(self, job: ReadyJob) -> Option<JobView> {
         let (reply, answer) = oneshot::channel();
         let job = Box::new(job.with_room(self.room));
@@ -92,8 +92,8 @@ impl JobPermit {
 }
 
 impl Dispatch {
-    /// Starts the task with the jobs that go on, and with what became of the others. It ends when the
-    /// last handle is gone.
+    /// Starts the task with the unfinished jobs and the statistics of the finished ones. It ends when the last handle
+    /// is dropped.
     pub(crate) fn start(
         config: SchedulerConfig,
         mut parts: DispatchParts,
@@ -129,8 +129,8 @@ impl Dispatch {
         }
     }
 
-    /// Takes room for a job that is going to be stored, so that it is not stored in vain. Waits for room
-    /// among the letters, as every question does: many workers keep them full.
+    /// Reserves capacity for a job before it is stored, so that it is not stored in vain. Like every request, it waits
+    /// for space in the mailbox, which many workers keep full.
     ///
     /// # Errors
     /// [`Overloaded`].
@@ -160,7 +160,7 @@ impl Dispatch {
         self.ask(|reply| Message::Job(job, reply)).await
     }
 
-    /// Tells of every change of a job that has not ended; `None` for any other.
+    /// Subscribes to the changes of an unfinished job; `None` for any other.
     ///
     /// # Errors
     /// [`Overloaded`].
@@ -168,8 +168,7 @@ impl Dispatch {
         self.ask(|reply| Message::Watch(job, reply)).await
     }
 
-    /// What is remembered of a sharded job's events after `after`, about `limit` of them; `None` where
-    /// nothing is.
+    /// About `limit` retained events of a sharded job after `after`; `None` if none are retained.
     ///
     /// # Errors
     /// [`Overloaded`].
@@ -183,7 +182,7 @@ impl Dispatch {
             .await
     }
 
-    /// Where the shards of a job are, and what became of them.
+    /// A job's shard progress and statistics.
     ///
     /// # Errors
     /// [`Overloaded`].
@@ -191,9 +190,9 @@ impl Dispatch {
         self.ask(|reply| Message::Shards(job, reply)).await
     }
 
-    /// Tells a job what its owner wants. It holds once the delta with the seq that is given back is
-    /// stored ([`JobView::stored_seq`]); `None` for a job that has ended, which does nothing. A job can
-    /// be cancelled once, but paused and resumed without end: not while the store is behind.
+    /// Pauses, resumes or cancels a job. The change is durable once the delta with the returned seq is stored
+    /// ([`JobView::stored_seq`]); `None` for a finished job, which is unaffected. Pausing and resuming can be repeated
+    /// without limit, so they are rejected while the write queue is full.
     ///
     /// # Errors
     /// [`Overloaded`].
@@ -209,7 +208,7 @@ impl Dispatch {
             .await
     }
 
-    /// A job that has ended is not one of those any more: it was removed, or goes on.
+    /// Removes a finished job from the statistics, because it was deleted or reopened.
     ///
     /// # Errors
     /// [`Overloaded`].
@@ -218,17 +217,17 @@ impl Dispatch {
         self.ask(|reply| Message::Forget(ended, reply)).await
     }
 
-    /// There is no room for more results of programs, or there is again.
+    /// Reports that the storage quota for results is reached, or no longer is.
     pub(crate) async fn tell_results_full(&self, no_room: scheduler::QuotaExceeded) {
         let _ = self.letters.send(Message::ResultsFull(no_room)).await;
     }
 
-    /// Whether there is a job of which nothing can be stored, not even its end.
+    /// Whether the database rejects all writes for some job, including its failure.
     pub(crate) fn is_stuck(&self) -> bool {
         self.backlog.borrow().stuck.is_some()
     }
 
-    /// Cancels every job that has not ended, or every one of a key; which these are.
+    /// Cancels all unfinished jobs, or those of one key, and returns them.
     ///
     /// # Errors
     /// [`Overloaded`].
@@ -236,7 +235,7 @@ impl Dispatch {
         self.ask(|reply| Message::CancelAll(owner, reply)).await
     }
 
-    /// What the workers, those within grace included, can run.
+    /// The capacity of the workers, including those in their grace period.
     ///
     /// # Errors
     /// [`Overloaded`].
@@ -263,8 +262,8 @@ impl Dispatch {
         self.ask(|reply| Message::SessionOf(worker, reply)).await
     }
 
-    /// Ends sessions at once, which must be in the orders already: who joins meanwhile is held to
-    /// those. How many of them were connected.
+    /// Ends sessions immediately, and returns how many were connected. The admin action must already be recorded, so
+    /// that it applies to workers that join meanwhile.
     ///
     /// # Errors
     /// [`Overloaded`].
@@ -272,8 +271,7 @@ impl Dispatch {
         self.ask(|reply| Message::Dismiss(whom, reply)).await
     }
 
-    /// Hands out nothing more to a session, and ends it when it holds nothing. It must be in the orders
-    /// already.
+    /// Assigns no more shards to a session, and ends it once it is idle. The admin action must already be recorded.
     ///
     /// # Errors
     /// [`Overloaded`].
@@ -281,7 +279,7 @@ impl Dispatch {
         self.ask(|reply| Message::Drain(session, reply)).await
     }
 
-    /// What was learnt of devices since this was last asked; whoever asks has to store it.
+    /// Takes the reputation changes since the last call; the caller must store them.
     ///
     /// # Errors
     /// [`Overloaded`].
@@ -289,18 +287,18 @@ impl Dispatch {
         self.ask(Message::Reputation).await
     }
 
-    /// A session went on at another server so long ago. It ends here if it has no socket; one that has been silent since is
-    /// closed.
+    /// Reports that a session resumed at another node this long ago. It ends here if it has no connection; a connection
+    /// that has been silent since is closed.
     pub(crate) async fn let_go(&self, session: SessionId, since: Duration) {
         let _ = self.letters.send(Message::LetGo(session, since)).await;
     }
 
-    /// Takes in what another server has learnt of devices.
+    /// Applies another node's reputation changes.
     pub(crate) async fn learn(&self, learnt: Reputation) {
         let _ = self.letters.send(Message::Learn(Box::new(learnt))).await;
     }
 
-    /// Forgets what others have refuted of the device of a secret, by its digest.
+    /// Clears the strikes of the device with this secret digest.
     ///
     /// # Errors
     /// [`Overloaded`].
@@ -309,7 +307,7 @@ impl Dispatch {
             .await
     }
 
-    /// How everything stands, or stood a quarter of a second ago.
+    /// A snapshot of the cluster, at most a quarter of a second old.
     ///
     /// # Errors
     /// [`Overloaded`].
@@ -352,7 +350,7 @@ impl Dispatch {
         answer.await.map_err(|_| Overloaded::Mailbox)
     }
 
-    /// Learns what other servers have changed, as it was `seen`. What has to be found out beside.
+    /// Applies other nodes' changes as they were `seen`. Returns the jobs that need further lookups.
     ///
     /// # Errors
     /// [`Overloaded`].
@@ -365,7 +363,7 @@ impl Dispatch {
             .await
     }
 
-    /// Works on a job that another server was given.
+    /// Starts working on a job that was submitted to another node.
     ///
     /// # Errors
     /// [`Overloaded`].
@@ -374,7 +372,7 @@ impl Dispatch {
         self.send(Message::Adopt(job)).await
     }
 
-    /// A job has ended, by what another server stored.
+    /// Reports that another node has stored a job's end.
     ///
     /// # Errors
     /// [`Overloaded`].
@@ -382,10 +380,10 @@ impl Dispatch {
         self.send(Message::End(job, over)).await
     }
 
-    /// A worker was let in, whose hello came in a frame of `bytes`. Waits for room.
+    /// Adds an admitted worker, whose hello frame had `bytes`. Waits for mailbox capacity.
     ///
     /// # Errors
-    /// [`Overloaded`] after 10 s without room.
+    /// [`Overloaded`] after waiting 10 s.
     pub(crate) async fn join(&self, join: Join, bytes: usize) -> Result<(), Overloaded> {
         let joined = async {
             let room = self.frame_budget.take(bytes).await?;
@@ -394,7 +392,7 @@ impl Dispatch {
         in_time(joined).await
     }
 
-    /// A worker's socket is gone, perhaps because its device had stopped answering.
+    /// Reports that a worker's connection closed, perhaps after a heartbeat timeout.
     pub(crate) async fn closed(&self, session: SessionId, connection: u64, is_silent: bool) {
         let message = Message::Closed {
             session,
@@ -404,7 +402,7 @@ impl Dispatch {
         let _ = self.letters.send(message).await;
     }
 
-    /// A worker has answered a ping after so many milliseconds. Where the task is busy, the next answer will do.
+    /// Records a ping's round-trip time in milliseconds. It is dropped if the task is busy; the next one will do.
     pub(crate) fn note_round_trip(&self, session: SessionId, connection: u64, ms: u32) {
         let message = Message::RoundTrip {
             session,
@@ -414,11 +412,11 @@ impl Dispatch {
         let _ = self.letters.try_send(message);
     }
 
-    /// Passes a report on, which came in a frame of `bytes`. Waits for room; results wait for the
-    /// store as well, or a store that is away would fill the memory with what workers held.
+    /// Forwards a worker's report, whose frame had `bytes`. Waits for mailbox capacity. Results also wait for the
+    /// database, or an outage would fill memory with the workers' results.
     ///
     /// # Errors
-    /// [`Overloaded`] after 10 s without room.
+    /// [`Overloaded`] after waiting 10 s.
     pub(crate) async fn report(
         &self,
         session: SessionId,
@@ -449,7 +447,7 @@ impl Dispatch {
         sent.map_err(|_| Overloaded::Mailbox)
     }
 
-    /// Has each worker go to another server when it holds nothing any more, and hands out nothing until then.
+    /// Drains this node: assigns nothing more, and sends each worker to another node once it is idle.
     pub(crate) async fn leave(&self) {
         let _ = self.letters.send(Message::Leave).await;
     }

@@ -39,7 +39,7 @@ pub fn frame(frame: &[u8]) -> Option<ToServer> {
     gateway::read_frame(frame, MAX_FRAME_BYTES, MAX_RESULT_BYTES)
 }
 
-/// Whether a text opens a session or lets a worker in. Only what was signed here may.
+/// Whether a token opens a session or admits a worker. Only tokens signed here may.
 pub fn is_let_in(token: &str) -> bool {
     SESSIONS.check(token, UnixMillis(0)).is_some() || INVITES.read(token).is_ok()
 }

@@ -22,7 +22,7 @@ use tokio_util::sync::CancellationToken;
 
 /// `SIGXFSZ` of Linux and the BSDs.
 const FILE_SIZE_SIGNAL: i32 = 25;
-/// Between two tries to begin anew.
+/// Delay between restart attempts.
 const PAUSE: Duration = Duration::from_secs(1);
 
 fn main() -> ExitCode {

@@ -25,7 +25,7 @@ pub struct ServerSecrets {
     pub kept_in: Option<PathBuf>,
 }
 
-/// Why there are no secrets. The texts say what to do.
+/// A failure to load the secrets. The messages say what to do.
 #[derive(Debug, thiserror::Error)]
 pub enum SecretsError {
     /// The file cannot be read or written.
@@ -63,8 +63,7 @@ pub enum SecretsError {
 }
 
 impl ServerSecrets {
-    /// Takes what was given; what was not comes from the data folder, where it is made first if
-    /// there is none.
+    /// Completes the configured secrets from the data directory, generating them there if necessary.
     ///
     /// # Errors
     /// [`SecretsError`].

@@ -51,16 +51,16 @@ use crate::secrets::signing_key::{SigningKey, SigningKeyError};
 use crate::settings::Secret;
 use crate::telemetry::metrics::Metrics;
 
-/// Time for sockets to hear that we stop, beyond the grace for requests.
+/// Time for closing worker connections at shutdown, in addition to the grace period for requests.
 const SOCKETS_GRACE: Duration = Duration::from_secs(3);
 
-/// The same where other servers have gone on with the work.
+/// The same if other nodes have taken over this node's work.
 const LOST_GRACE: Duration = Duration::from_millis(300);
 
-/// Time for the store to write what waits, on a disk that is slow.
+/// Time for the database to flush pending writes on a slow disk.
 const STORE_GRACE: Duration = Duration::from_secs(30);
 
-/// Why the server does not start. The texts say what to do.
+/// A startup failure. The messages say what to do.
 #[derive(Debug, thiserror::Error)]
 pub enum StartError {
     /// No key to sign with.
@@ -127,7 +127,7 @@ async fn open_store(
     Ok((Arc::new(store), clock))
 }
 
-/// Why a server has ended.
+/// The reason why a server stopped.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Ended {
     /// It was told to.
@@ -136,7 +136,7 @@ pub enum Ended {
     Lost,
 }
 
-/// A server that is ready: jobs are loaded and connections wait to be taken.
+/// A started server: jobs are loaded, and connections wait to be accepted.
 #[derive(Debug)]
 pub struct Server {
     app: App,
@@ -149,7 +149,7 @@ pub struct Server {
 }
 
 impl Server {
-    /// Checks the keys, opens the store and goes on with unfinished jobs.
+    /// Checks the keys, opens the database and resumes unfinished jobs.
     ///
     /// # Errors
     /// [`StartError`].
@@ -340,8 +340,8 @@ impl Server {
         Some(format!("http://{address}{}", self.app.base_path))
     }
 
-    /// The shortest link of a fresh invite for the devices around, unless one was ever made: another
-    /// would take its place.
+    /// The shortest link of a new invite for nearby devices, unless one was ever issued, which the new one would
+    /// replace.
     ///
     /// # Errors
     /// It cannot be stored.

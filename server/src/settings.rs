@@ -35,8 +35,8 @@ pub(crate) use secret::{MIN_SECRET_BYTES, Secret, any_secret, shown_secret};
 pub(crate) use setting::Group;
 pub use setting::{Kind, Setting};
 
-/// Declares the settings of a part: a struct of their values, which [`Reader`] fills, and its `GROUP`
-/// in the table of all. The sentence above an entry is what people read, too.
+/// Declares a group of settings: a struct of their values, which [`Reader`] fills, and its `GROUP` for the table of all
+/// settings. An entry's doc comment is also its help text.
 macro_rules! settings {
     (
         $(#[$about:meta])+
@@ -61,7 +61,7 @@ macro_rules! settings {
         )+
 
         impl $Part {
-            /// All of them, as people know them.
+            /// The metadata of these settings.
             pub(crate) const GROUP: $crate::settings::Group = $crate::settings::Group {
                 title: $title,
                 settings: &[$($NAME.setting),+],

@@ -2,7 +2,7 @@
 
 use std::process::Command;
 
-/// What it takes over from cargo's variables: where crates come from, and how much may be done at once.
+/// Cargo variables that are inherited: registry sources and parallelism.
 const KEPT: [&str; 7] = [
     "CARGO_BUILD_JOBS",
     "CARGO_HOME",
@@ -13,10 +13,10 @@ const KEPT: [&str; 7] = [
     "CARGO_TERM_",
 ];
 
-/// Those that are not called after cargo and change what compilers do. Clippy is such a wrapper.
+/// Variables without the cargo prefix that affect compilation. Clippy is such a wrapper.
 const OTHERS: [&str; 3] = ["RUSTDOCFLAGS", "RUSTFLAGS", "RUSTC_WORKSPACE_WRAPPER"];
 
-/// A cargo that knows nothing of flags, targets, profiles, features and folders of a cargo that may run around us.
+/// A cargo command that inherits no flags, targets, profiles, features or directories from an outer cargo.
 pub fn inner_cargo() -> Command {
     let program = std::env::var_os("CARGO").unwrap_or_else(|| "cargo".into());
     let mut command = Command::new(program);

@@ -17,12 +17,12 @@ pub use inner_cargo::inner_cargo;
 /// The target that pages are compiled for.
 pub const WASM_TARGET: &str = "wasm32-unknown-unknown";
 
-/// The folder for what the pages are made of, beside those of cargo's profiles.
+/// Directory for the page build, next to cargo's profile directories.
 pub const TARGET: &str = "wasm";
 
 const BUILDER: &str = "page-builder";
 
-/// What is asked of the pages.
+/// Build mode of the pages.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Mode {
     /// To be there soon, of whatever size.
@@ -40,20 +40,20 @@ impl Mode {
         ("within-budget", Self::WithinBudget),
     ];
 
-    /// Its name for the builder.
+    /// Its name on the builder's command line.
     pub fn name(self) -> &'static str {
         let pair = Self::ALL.iter().find(|(_, demand)| *demand == self);
         pair.expect("each demand has a name").0
     }
 
-    /// What goes by this name.
+    /// Parses a mode name.
     pub fn of_name(name: &str) -> Option<Self> {
         let pair = Self::ALL.iter().find(|(known, _)| *known == name);
         pair.map(|(_, demand)| *demand)
     }
 }
 
-/// Which pages are built, and where.
+/// Parameters of a page build.
 #[derive(Debug)]
 pub struct BuildRequest<'a> {
     /// The repository.
@@ -66,7 +66,7 @@ pub struct BuildRequest<'a> {
     pub demand: Mode,
 }
 
-/// Why there are no pages.
+/// A failed page build.
 #[derive(Debug)]
 pub enum BuildError {
     /// The compiler cannot make programs for browsers.
@@ -98,8 +98,8 @@ impl fmt::Display for BuildError {
 
 impl std::error::Error for BuildError {}
 
-/// Builds the pages that a release has inside, and returns their folder. `target` is what the release is built into.
-/// Whoever asks first builds them, and others wait for that.
+/// Builds the pages that a release embeds, and returns their directory. `target` is the release's target directory.
+/// Concurrent callers wait for the first one's build.
 ///
 /// # Errors
 /// See [`BuildError`].
@@ -115,7 +115,7 @@ pub fn for_release(root: &Path, target: &Path) -> Result<PathBuf, BuildError> {
     Ok(dist)
 }
 
-/// Builds the pages, unless they are already what would come out. What the steps say goes to stderr.
+/// Builds the pages unless they are up to date. Output goes to stderr.
 ///
 /// # Errors
 /// See [`BuildError`].
@@ -152,7 +152,7 @@ fn lock(target: &Path) -> io::Result<File> {
     Ok(file)
 }
 
-/// Whether the compiler can make programs for browsers.
+/// Whether the WASM target is installed.
 ///
 /// # Errors
 /// There is no compiler.

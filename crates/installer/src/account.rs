@@ -6,13 +6,13 @@ use crate::changes::Changes;
 use crate::command::Run;
 use crate::options::Options;
 
-/// Marks the users that were made here, so that no other is ever removed.
+/// Marks the users that the installer created, so that no other user is ever removed.
 const COMMENT: &str = "cluster server, made by its installer";
 
 /// Ids of user and group.
 pub(crate) type Owner = (u32, u32);
 
-/// Makes user and group if they are missing. `None` where a dry run did not make them.
+/// Creates the user and group if missing. `None` if a dry run skipped that.
 pub(crate) fn ensure(options: &Options, changes: &mut Changes) -> Result<Option<Owner>> {
     let Options { user, group, .. } = options;
     let has_group = entry("group", group).is_some();
@@ -48,7 +48,7 @@ pub(crate) fn ensure(options: &Options, changes: &mut Changes) -> Result<Option<
     ids(options).map(Some)
 }
 
-/// Removes the user if it was made here, and with it the group of the same name.
+/// Removes the user and its group, if the installer created them.
 pub(crate) fn remove(options: &Options, changes: &mut Changes) -> Result<()> {
     let user = &options.user;
     let fields = entry("passwd", user).unwrap_or_default();
@@ -69,8 +69,7 @@ fn ids(options: &Options) -> Result<Owner> {
     Ok((id("passwd", &options.user)?, id("group", &options.group)?))
 }
 
-/// The fields of a line of `/etc/passwd` or `/etc/group`, or of what takes their place; `key` is a name or
-/// an id.
+/// The fields of a `passwd` or `group` database entry; `key` is a name or an id.
 pub(crate) fn entry(database: &str, key: &str) -> Option<Vec<String>> {
     let found = Run::new("getent").args([database, key]).output().ok()?;
     Some(

@@ -23,7 +23,7 @@ pub struct Changes {
     ways_back: Vec<WayBack>,
 }
 
-/// A moment of a run.
+/// A position in the journal.
 #[derive(Debug, Clone, Copy)]
 pub struct Moment(usize);
 
@@ -53,7 +53,7 @@ struct Before {
     owner: (u32, u32),
 }
 
-/// How a file gets its new content.
+/// Strategy for writing a file.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum How {
     /// By another file in its place.
@@ -68,7 +68,7 @@ impl Changes {
         Self::default()
     }
 
-    /// Keeps a copy of each file that is edited in this folder, for whoever must mend what a power cut has left.
+    /// Keeps a copy of each edited file in this directory, for manual recovery after a power failure.
     #[must_use]
     pub fn keeping_originals_in(self, folder: PathBuf) -> Self {
         Self {
@@ -85,21 +85,21 @@ impl Changes {
         }
     }
 
-    /// Whether nothing is done: then a step must not expect the effects of earlier ones.
+    /// Whether this is a dry run, in which a step must not expect the effects of earlier ones.
     pub fn is_dry(&self) -> bool {
         self.is_dry
     }
 
-    /// Gives a file this content and these permissions (such as `0o644`), whole or not at all. It keeps
-    /// its owner; links are followed. False, with nothing done, if it is like that already.
+    /// Writes a file atomically with these permissions (such as `0o644`). Keeps its owner and follows symlinks. Returns
+    /// false if it is already up to date.
     ///
     /// # Errors
-    /// If it cannot be read or written. It is as it was then.
+    /// If it cannot be read or written. The file is then unchanged.
     pub fn write(&mut self, path: &Path, content: &[u8], mode: u32) -> Result<bool> {
         self.change_file(path, content, Some(mode), How::Whole)
     }
 
-    /// Gives a file that exists other content, with the permissions that it has.
+    /// Replaces the content of an existing file, keeping its permissions.
     ///
     /// # Errors
     /// As [`Self::write`].
@@ -107,8 +107,8 @@ impl Changes {
         self.change_file(path, content, None, How::Whole)
     }
 
-    /// As [`Self::edit`], but within the file itself: a container that has this single file mounted
-    /// would go on seeing the old one otherwise. An end of this program in between leaves half of it.
+    /// Like [`Self::edit`], but keeps the inode, because a container with this single file mounted would otherwise keep
+    /// seeing the old one. Not atomic.
     ///
     /// # Errors
     /// If it cannot be read or written.
@@ -116,7 +116,7 @@ impl Changes {
         self.change_file(path, content, None, How::InPlace)
     }
 
-    /// Copies a file to where none is, whatever its size. False if there is one already.
+    /// Copies a file of any size. Returns false if the destination exists.
     ///
     /// # Errors
     /// If it cannot be copied.
@@ -133,10 +133,10 @@ impl Changes {
         Ok(true)
     }
 
-    /// Lets a link lead to `target`, at once. False if it does already.
+    /// Atomically points a symlink at `target`. Returns false if it already does.
     ///
     /// # Errors
-    /// If it cannot be made.
+    /// If it cannot be created.
     pub fn link(&mut self, path: &Path, target: &Path) -> Result<bool> {
         let before = fs::read_link(path).ok();
         if before.as_deref() == Some(target) {
@@ -152,7 +152,7 @@ impl Changes {
         Ok(true)
     }
 
-    /// Exchanges two files, links or folders of one file system, at once.
+    /// Atomically exchanges two files, symlinks or directories on one file system.
     ///
     /// # Errors
     /// If one of them is missing, or the file system cannot do that.
@@ -167,7 +167,7 @@ impl Changes {
         Ok(())
     }
 
-    /// Makes a file or folder somebody's. False if it is already.
+    /// Changes the owner of a file or directory. Returns false if it already has that owner.
     ///
     /// # Errors
     /// If that is not allowed.
@@ -203,11 +203,11 @@ impl Changes {
         Ok(true)
     }
 
-    /// Makes a folder, and those above it, with these permissions. False if it is there already. To take it
-    /// back is to remove it with all that is in it then.
+    /// Creates a directory and its parents with these permissions. Returns false if it exists. A rollback removes it
+    /// with all its contents.
     ///
     /// # Errors
-    /// If it cannot be made.
+    /// If it cannot be created.
     pub fn make_folder(&mut self, path: &Path, mode: u32) -> Result<bool> {
         let what = format!("created {}", path.display());
         if path.is_dir() || self.is_dry && self.made.contains(&what) {
@@ -238,27 +238,26 @@ impl Changes {
         Ok(())
     }
 
-    /// Lists what was done by other means, and comes back by a command that [`Self::on_undo`] was told, or by
-    /// nothing.
+    /// Records a change made by other means. It is undone by a command passed to [`Self::on_undo`], or not at all.
     pub fn note(&mut self, what: String) {
         self.made.push(what);
     }
 
-    /// Has a command run when everything is taken back, in its turn: after whatever was changed later than
-    /// this call. So a reload of a service is noted before its files are changed. `what` says what it does.
+    /// Registers a rollback command, which runs after all later changes have been undone. So register a service's
+    /// reload before changing its files. `what` describes the command.
     pub fn on_undo(&mut self, what: String, command: Run) {
         if !self.is_dry {
             self.ways_back.push(WayBack::Command(what, command));
         }
     }
 
-    /// A moment to come back to, for [`Self::on_undo_since`].
+    /// The current position in the journal, for [`Self::on_undo_since`].
     pub fn now(&self) -> Moment {
         Moment(self.ways_back.len())
     }
 
-    /// As [`Self::on_undo`], as if it had been noted at that moment: for what must follow the undoing of changes,
-    /// but only if something was done after them.
+    /// Like [`Self::on_undo`], but inserted at `moment`: for a command that must run after some changes are undone, yet
+    /// only became necessary after them.
     pub fn on_undo_since(&mut self, moment: Moment, what: String, command: Run) {
         if !self.is_dry {
             let way_back = WayBack::Command(what, command);
@@ -271,8 +270,7 @@ impl Changes {
         &self.made
     }
 
-    /// Takes everything back, the last change first, and goes on after failures. Returns what could not
-    /// be taken back, and why.
+    /// Rolls back all changes in reverse order, continuing after failures. Returns the failures.
     pub fn undo(self) -> Vec<String> {
         let ways_back = self.ways_back.iter().rev();
         ways_back

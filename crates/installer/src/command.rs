@@ -17,16 +17,16 @@ use crate::interrupt;
 
 /// Long enough for anything but packages and compilers.
 const DEFAULT_LIMIT: Duration = Duration::from_secs(60);
-/// Between two looks at whether a program has ended.
+/// Interval for polling whether a program has exited.
 const LOOK_INTERVAL: Duration = Duration::from_millis(10);
-/// For the last output of a program that has ended. What it left running in the background may hold its
-/// output open for ever.
+/// Time to wait for the remaining output of an exited program, whose background children may keep the pipes open
+/// forever.
 const LAST_WORDS: Duration = Duration::from_millis(200);
 /// Lines of output that an error repeats.
 const LINES_IN_ERROR: usize = 12;
 
-/// A program that will be run, without a shell, in the language C, and with nothing to read. Ctrl-C does not reach it:
-/// half of a change would be worse than the whole of it.
+/// A command, run without a shell, in the C locale and with empty input. Ctrl-C does not reach it, because half a
+/// change is worse than a whole one.
 #[derive(Debug, Clone)]
 pub struct Run {
     words: Vec<String>,
@@ -37,7 +37,7 @@ pub struct Run {
     is_shown: bool,
 }
 
-/// What a program wrote before it ended well.
+/// Output of a successful command.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Output {
     /// To standard output.
@@ -46,7 +46,7 @@ pub struct Output {
     pub stderr: String,
 }
 
-/// Why a program did not do what it should: the command, the reason, and its last lines.
+/// A failed command, with the reason and its last lines of output.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("`{command}` {reason}{}", last_lines(.output))]
 pub struct RunError {
@@ -102,44 +102,44 @@ impl Run {
         self
     }
 
-    /// Runs it there instead of here.
+    /// Sets the working directory.
     #[must_use]
     pub fn in_folder(mut self, folder: &Path) -> Self {
         self.folder = Some(folder.into());
         self
     }
 
-    /// What it can read from its standard input.
+    /// Sets its standard input.
     #[must_use]
     pub fn input(mut self, input: impl Into<Vec<u8>>) -> Self {
         self.input = input.into();
         self
     }
 
-    /// How long it may take, instead of a minute.
+    /// Sets the timeout, which defaults to a minute.
     #[must_use]
     pub fn limit(mut self, limit: Duration) -> Self {
         self.limit = limit;
         self
     }
 
-    /// Shows what it writes on our standard error, too: for what takes minutes, and changes nothing that matters.
-    /// Ctrl-C ends it; a terminal that is gone does not.
+    /// Also shows its output on standard error; for long commands that change nothing important. Ctrl-C ends it, but a
+    /// terminal hangup does not.
     #[must_use]
     pub fn show_output(mut self) -> Self {
         self.is_shown = true;
         self
     }
 
-    /// The command as it would be typed, for people.
+    /// The command line, for display.
     pub fn shown(&self) -> String {
         self.words.join(" ")
     }
 
-    /// Runs it to its end.
+    /// Runs it to completion.
     ///
     /// # Errors
-    /// [`RunError`] if it cannot be started, ends with anything but 0, or takes too long; then it is killed.
+    /// [`RunError`] if it cannot be started, exits with a non-zero status, or times out and is killed.
     pub fn output(&self) -> Result<Output, RunError> {
         let mut child = self
             .command()
@@ -161,7 +161,7 @@ impl Run {
         Err(self.error(reason, output.stdout + &output.stderr))
     }
 
-    /// Whether it can be run and ends well, when nothing else matters.
+    /// Whether it starts and exits successfully.
     pub fn succeeds(&self) -> bool {
         self.output().is_ok()
     }
@@ -230,7 +230,7 @@ impl Run {
     }
 }
 
-/// Reads what a program writes while it runs, and may show it.
+/// Collects a running program's output, and optionally shows it.
 struct Listener {
     heard: Arc<Mutex<Vec<u8>>>,
     thread: JoinHandle<()>,

@@ -12,7 +12,7 @@ use crate::options::Options;
 use crate::release;
 use crate::service::Service;
 
-/// Time for copying a large database.
+/// Timeout for backing up a large database.
 const LIMIT: Duration = Duration::from_secs(3600);
 const FOLDER: &str = "backups";
 const COPY: &str = "before-update.db";
@@ -25,10 +25,10 @@ pub(crate) struct Data<'o> {
 }
 
 impl Data<'_> {
-    /// Copies the database, if there is one yet, with the version that runs, while it runs.
+    /// Backs up the database, if any, using the running version.
     ///
     /// # Errors
-    /// It cannot be copied.
+    /// If the backup fails.
     pub(crate) fn back_up(&self, owner: Owner) -> Result<()> {
         let server = release::server(&self.options.app_dir);
         if !server.is_file() || !self.folder.join("cluster.db").exists() {
@@ -46,8 +46,8 @@ impl Data<'_> {
         Ok(())
     }
 
-    /// Starts the version that is in place. If it cannot read the data, it gets those of before the update; what
-    /// that replaces is kept beside. Says so then.
+    /// Starts the installed version. If that cannot read the database, restores the backup from before the update,
+    /// keeps the replaced database next to it, and returns a note.
     ///
     /// # Errors
     /// It does not start.
@@ -73,8 +73,8 @@ impl Data<'_> {
         found.flatten().max()
     }
 
-    /// Has a database that was replaced put back when everything is taken back to `since`, with the programs that
-    /// are in place then. The service has to be started after it.
+    /// Registers the restoration of a replaced database for a rollback to `since`, using the binaries installed at that
+    /// point. The service must be started afterwards.
     pub(crate) fn restore_on_undo(&self, database: &Path, since: Moment, changes: &mut Changes) {
         let service = Service(&self.options.service);
         let left = format!(

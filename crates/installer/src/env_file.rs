@@ -15,7 +15,7 @@ use shared::{env_file, mnemonic};
 
 /// Keys that are still accepted, and until when.
 const PREVIOUS_KEYS: &str = "CLIENT_API_KEY_PREVIOUS";
-/// How long a key stays good after there is another.
+/// Grace period of a rotated key.
 pub(crate) const GRACE_MS: u64 = 24 * 3600 * 1000;
 const DATA_DIR: &str = "DATA_DIR";
 
@@ -31,7 +31,7 @@ impl std::fmt::Debug for EnvFile {
     }
 }
 
-/// What became of the client key.
+/// The change made to the client key.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum KeyChange {
     /// There was none.
@@ -89,12 +89,12 @@ impl EnvFile {
         }
     }
 
-    /// Where the server keeps its data, seen from the folder of the application.
+    /// The server's data directory, resolved against the installation directory.
     pub(crate) fn data_dir(&self, app_dir: &Path) -> PathBuf {
         app_dir.join(self.get(DATA_DIR).unwrap_or("data"))
     }
 
-    /// Sets the secrets that are missing, and another client key if that is wanted.
+    /// Generates the missing secrets, and rotates the client key if requested.
     pub(crate) fn complete_secrets(&mut self, rotate: bool, now: UnixMillis) -> KeyChange {
         let old_key = self.get(CLIENT_KEY).map(str::to_owned);
         let has_pair = self.get(PRIVATE_KEY).is_some() && self.get(PUBLIC_KEY).is_some();
@@ -122,7 +122,7 @@ impl EnvFile {
         }
     }
 
-    /// The client key and its words, if it has some.
+    /// The client key and its mnemonic, if it has one.
     pub(crate) fn client_key(&self) -> Option<(&str, Option<String>)> {
         let key = self.get(CLIENT_KEY)?;
         Some((key, mnemonic::to_words(key).ok()))

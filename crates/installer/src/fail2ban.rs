@@ -15,7 +15,7 @@ use crate::options::Options;
 use crate::packages;
 use crate::report::Report;
 
-/// Finds the address in the server's line, as text or as JSON (`server/src/auth.rs` writes it).
+/// Extracts the address from the server's log line, in text or JSON format (`server/src/api/extract.rs` writes it).
 const FILTER: &str = "\
 # Made by `cluster-server deploy`.
 [Definition]
@@ -23,8 +23,8 @@ failregex = wrong client key from <ADDR>\\b
 journalmatch = _SYSTEMD_UNIT=%(unit)s
 ";
 
-/// What Debian's jail for SSH reads, which is switched on from the start. Where the journal alone is kept, as on a clean
-/// Debian 12, fail2ban does not run for want of it.
+/// The log that Debian's default SSH jail reads. On a journal-only system, such as a clean Debian 12, fail2ban fails to
+/// start without it.
 const SSH_LOG: &str = "/var/log/auth.log";
 const SSH_JAIL: &str = "\
 # Made by `cluster-server deploy`. It stays when that is uninstalled: without it, fail2ban does not start here.
@@ -33,11 +33,11 @@ backend = systemd
 ";
 const SSH_JAIL_FILE: &str = "/etc/fail2ban/jail.d/sshd-journal.conf";
 
-/// For a jail to be at work.
+/// Timeout for a jail to become active.
 const PATIENCE: Duration = Duration::from_secs(20);
 const LOOK_INTERVAL: Duration = Duration::from_millis(200);
 
-/// Installs filter and jail if that was asked for, and removes them if it was asked not to.
+/// Installs or removes the filter and jail, if the options say so.
 pub(crate) fn install(options: &Options, changes: &mut Changes, report: &mut Report) -> Result<()> {
     match options.fail2ban {
         None => return Ok(()),
@@ -67,7 +67,7 @@ pub(crate) fn install(options: &Options, changes: &mut Changes, report: &mut Rep
     Ok(())
 }
 
-/// Removes both. Other jails go on, as they are.
+/// Removes the filter and jail. Other jails are unaffected.
 pub(crate) fn uninstall(options: &Options, changes: &mut Changes) -> Result<()> {
     let [filter, jail] = files(options);
     if !jail.exists() {

@@ -16,12 +16,12 @@ use crate::report::Report;
 use crate::{packages, proxy};
 
 const WEB_PORTS: [u16; 2] = [80, 443];
-/// Programs that let somebody in.
+/// Process names of SSH servers.
 const SSH_SERVERS: [&str; 2] = ["sshd", "dropbear"];
-/// A file in the folder of the application that says that ufw was off before.
+/// Marker file in the installation directory: ufw was off before the installation.
 pub(crate) const SWITCHED_ON: &str = "switched-ufw-on";
 
-/// Opens the ports, and switches ufw on if that was asked for.
+/// Opens the ports, and enables ufw if requested.
 pub(crate) fn install(options: &Options, changes: &mut Changes, report: &mut Report) -> Result<()> {
     if options.ufw == Some(false) || options.ufw.is_none() && !is_active() {
         return Ok(());
@@ -158,7 +158,7 @@ fn speaks_of(rule: &str, port: u16, protocol: &str) -> bool {
         && words.any(|word| word.trim_end_matches(&ending).split(',').any(has_port))
 }
 
-/// Removes the rules that were added here, and switches ufw off if it was switched on here.
+/// Removes the installer's rules, and disables ufw if the installer enabled it.
 pub(crate) fn uninstall(options: &Options, changes: &mut Changes) -> Result<()> {
     if !packages::is_there("ufw") {
         return Ok(());
@@ -184,7 +184,7 @@ pub(crate) fn uninstall(options: &Options, changes: &mut Changes) -> Result<()> 
     Ok(())
 }
 
-/// Lets the containers of these networks reach the server. Without it, ufw shuts out a web server that runs in one.
+/// Lets containers in these networks reach the server. Otherwise ufw blocks a web server that runs in one.
 pub(crate) fn let_in(
     options: &Options,
     networks: &str,

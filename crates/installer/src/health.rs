@@ -18,20 +18,20 @@ use crate::env_file::EnvFile;
 
 pub(crate) use site::Site;
 
-/// Time in which a server must be well after it was changed.
+/// Timeout for a server to become healthy after a change.
 const PATIENCE: Duration = Duration::from_secs(6);
-/// The server sends them a second apart. What is buffered arrives together.
+/// The server sends its events a second apart; buffered events arrive together.
 const EVENTS_APART: Duration = Duration::from_millis(300);
-/// Stands for an address that somebody else claims to have (RFC 5737).
+/// A spoofed client address, from the documentation range (RFC 5737).
 const FORGED: &str = "203.0.113.7";
 
-/// Between two looks at a server that is not well.
+/// Interval between checks of an unhealthy server.
 const PAUSE: Duration = Duration::from_millis(250);
 
-/// Looks until all is well: after a reload, a web server answers by its old configuration for a moment.
+/// Repeats the checks until they pass, because a web server briefly keeps its old configuration after a reload.
 ///
 /// # Errors
-/// What was wrong at the last look.
+/// The failure of the last check.
 pub(crate) fn wait_for(site: &Site, env: &EnvFile) -> Result<String> {
     let start = Instant::now();
     loop {

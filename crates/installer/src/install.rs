@@ -54,7 +54,7 @@ impl<'r> Installation<'r> {
         }
     }
 
-    /// Does it, or leaves the machine as it was. The settings, if all went well, and what became of the client key.
+    /// Installs, or rolls back on failure. On success, returns the settings and the change to the client key.
     pub(crate) fn run(mut self) -> Option<(EnvFile, KeyChange)> {
         let was_active = Service(&self.options.service).is_active();
         match self.steps() {

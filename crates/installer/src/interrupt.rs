@@ -13,10 +13,10 @@ use signal_hook::flag;
 
 static WANTED: OnceLock<Arc<AtomicBool>> = OnceLock::new();
 
-/// From here on a signal ends no step half way.
+/// Installs signal handlers, so that no signal stops a step halfway.
 ///
 /// # Errors
-/// Those of the system.
+/// If the handlers cannot be installed.
 pub(crate) fn notice() -> io::Result<()> {
     let wanted = WANTED.get_or_init(Arc::default);
     for signal in [SIGINT, SIGTERM] {
@@ -26,13 +26,13 @@ pub(crate) fn notice() -> io::Result<()> {
     Ok(())
 }
 
-/// Whether somebody wants this to end.
+/// Whether an interrupt was received.
 pub(crate) fn is_wanted() -> bool {
     let wanted = WANTED.get();
     wanted.is_some_and(|wanted| wanted.load(Ordering::Relaxed))
 }
 
-/// Fails if somebody does.
+/// Fails if an interrupt was received.
 pub(crate) fn check() -> Result<()> {
     ensure!(!is_wanted(), "interrupted");
     Ok(())

@@ -38,20 +38,20 @@ use report::Report;
 
 pub use options::Typed;
 
-/// The report of the last run, in the folder of the application.
+/// The report of the last run, in the installation directory.
 const STATUS: &str = "deploy-status.txt";
-/// Files of the web server as they were before the last change, in the same folder.
+/// Copies of the web server's files from before the last change, in the same directory.
 const ORIGINALS: &str = "originals";
-/// The step of a report that says what became of the machine after a failure.
+/// Name of the report step that describes the rollback.
 const TAKEN_BACK: &str = "taken back";
 /// Held while a run changes the machine.
 const LOCK: &str = "/run/cluster-deploy.lock";
 
-/// Does what was typed, and says so. False if it failed; then the machine is as it was, or the report says
-/// what is not.
+/// Runs the command and prints its report. Returns false if it failed; the changes are then rolled back, and the report
+/// lists any that could not be.
 ///
 /// # Errors
-/// An option that cannot be, or another run at the same time. Nothing was changed.
+/// An invalid option, or a concurrent run. Nothing was changed.
 pub fn run(typed: &Typed) -> Result<bool> {
     let (options, earlier) = typed.resolve()?;
     let order = &typed.order;

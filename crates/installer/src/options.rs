@@ -15,9 +15,9 @@ use serde_json::{Map, Value};
 
 use crate::proxy;
 
-/// Where everything is kept unless `--app-dir` says otherwise.
+/// Default of `--app-dir`.
 const APP_DIR: &str = "/opt/cluster-app";
-/// The typed options of the last run that went well, in the folder of the application.
+/// The options of the last successful run, in the installation directory.
 pub(crate) const REMEMBERED: &str = "deploy.json";
 
 /// The command line of `cluster-server deploy`.
@@ -34,7 +34,7 @@ pub struct Typed {
     pub(crate) order: Action,
 }
 
-/// What holds until it is typed otherwise. Each is optional, to tell what was typed.
+/// Options that persist across runs. Each is optional, to tell which ones were given.
 #[derive(Debug, Clone, Default, clap::Args, Serialize, Deserialize)]
 #[serde(default)]
 struct Wishes {
@@ -93,7 +93,7 @@ struct Wishes {
     install_fail2ban: Option<bool>,
 }
 
-/// What to do this time.
+/// Options that apply to this run only.
 #[derive(Debug, Clone, clap::Args)]
 pub(crate) struct Action {
     /// Installation directory
@@ -143,7 +143,7 @@ pub(crate) enum SourceMode {
     Remote,
 }
 
-/// What holds.
+/// The effective options.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct Options {
     /// In lower case; empty if there is none, which only `--proxy-mode none` allows.
@@ -169,11 +169,11 @@ pub(crate) struct Options {
     pub ufw: Option<bool>,
     /// `None`: it stays as it is.
     pub fail2ban: Option<bool>,
-    /// To be remembered: JSON for the file of that name.
+    /// The options to save, as JSON.
     pub remembered: String,
 }
 
-/// What is remembered must mean the same wherever the next run is started.
+/// Saved paths must not depend on the next run's working directory.
 fn absolute(text: &str) -> io::Result<PathBuf> {
     std::path::absolute(text)
 }
@@ -183,10 +183,10 @@ fn zero_or_one() -> impl TypedValueParser<Value = bool> {
 }
 
 impl Typed {
-    /// What holds now, and what held when this was installed, if it is.
+    /// The effective options, and those of the existing installation, if any.
     ///
     /// # Errors
-    /// An option that cannot be, with what could.
+    /// An invalid option, with the accepted values.
     pub(crate) fn resolve(&self) -> Result<(Options, Option<Options>)> {
         let app_dir = folder(std::path::absolute(&self.order.app_dir)?)?;
         let Some(remembered) = remembered(&app_dir)? else {
@@ -200,7 +200,7 @@ impl Typed {
         ))
     }
 
-    /// What to tell of flags that do nothing here.
+    /// Notes about ignored flags.
     pub(crate) fn ignored(&self) -> Vec<String> {
         let flags = [
             ("--venv-path", self.order.venv_path.is_some()),
@@ -214,7 +214,7 @@ impl Typed {
 }
 
 impl Options {
-    /// What the web server in front shall do, with where the server is to listen.
+    /// The requested proxy configuration, with the server's listening address.
     pub(crate) fn proxy(&self) -> proxy::Wanted {
         proxy::Wanted {
             domain: self.domain.clone(),
@@ -229,7 +229,7 @@ impl Options {
 }
 
 impl Wishes {
-    /// These, and where nothing was typed those of `earlier`.
+    /// These options, with the missing ones taken from `earlier`.
     fn over(&self, mut earlier: Map<String, Value>) -> Result<Self> {
         if let Value::Object(typed) = serde_json::to_value(self)? {
             earlier.extend(typed.into_iter().filter(|(_, value)| !value.is_null()));
@@ -310,7 +310,7 @@ fn base_path(text: &str) -> Result<String> {
     Ok(format!("/{path}"))
 }
 
-/// A name that systemd, users and groups allow, and that stands in unit files and paths as it is.
+/// Validates a name for systemd, users and groups that needs no escaping in unit files and paths.
 fn name(flag: &str, text: &str) -> Result<String> {
     let is_plain = |byte: u8| byte.is_ascii_alphanumeric() || matches!(byte, b'_' | b'-');
     let begins = text.starts_with(|c: char| c.is_ascii_alphabetic() || c == '_');
@@ -321,7 +321,7 @@ fn name(flag: &str, text: &str) -> Result<String> {
     Ok(text.into())
 }
 
-/// A folder of our own: it is removed at the end.
+/// Validates a dedicated directory, which uninstalling removes.
 fn folder(path: PathBuf) -> Result<PathBuf> {
     let text = path.to_str().unwrap_or_default();
     let is_plain = |c: char| c.is_ascii_alphanumeric() || matches!(c, '/' | '.' | '_' | '-');

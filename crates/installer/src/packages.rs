@@ -8,11 +8,11 @@ use crate::changes::Changes;
 use crate::command::Run;
 
 const LIMIT: Duration = Duration::from_secs(900);
-/// A new machine updates itself in the background, and keeps everybody else from its packages meanwhile.
+/// Waits for the package lock, which a new machine's automatic updates may hold.
 const WAIT_FOR_OTHERS: [&str; 2] = ["-o", "DPkg::Lock::Timeout=300"];
 
-/// Sees to it that a program can be run, and has what else it needs: the first package is its own. False if
-/// all is there.
+/// Installs a program and its dependencies; the first package provides the program. Returns false if nothing was
+/// missing.
 ///
 /// # Errors
 /// It cannot be installed.
@@ -60,7 +60,7 @@ fn is_installed(package: &str) -> bool {
     asked.output().is_ok_and(|said| said.stdout == "installed")
 }
 
-/// Whether there is a program of this name, in the folders of root as well.
+/// Whether a program is on the path, including root's directories.
 pub(crate) fn is_there(program: &str) -> bool {
     let path = std::env::var("PATH").unwrap_or_default();
     let folders = path.split(':').chain(["/usr/sbin", "/sbin"]);

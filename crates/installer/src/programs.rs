@@ -6,7 +6,7 @@ pub(crate) const SERVER: &str = "cluster-server";
 /// The command line client, for `cluster doctor` on this machine.
 pub(crate) const CLIENT: &str = "cluster";
 
-/// What is installed.
+/// The binaries to install.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct Programs {
     pub server: PathBuf,
@@ -15,7 +15,7 @@ pub(crate) struct Programs {
 }
 
 impl Programs {
-    /// A given server, with the client that lies beside it.
+    /// A given server binary, with the client next to it.
     pub(crate) fn beside(server: &Path) -> Self {
         let client = server.with_file_name(CLIENT);
         Self {

@@ -44,7 +44,7 @@ pub enum Mode {
     None,
 }
 
-/// What the proxy shall do.
+/// The requested proxy configuration.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Wanted {
     /// Name of the site, in lower case.
@@ -59,7 +59,7 @@ pub struct Wanted {
     pub docker_container: Option<String>,
     /// `--nginx-site-conf`: the file that has the server block of the domain.
     pub nginx_site_conf: Option<PathBuf>,
-    /// Domain and base path of before, if the installation is changed: its lines for them give way.
+    /// The previous domain and base path, if they change; their block is replaced.
     pub earlier: Option<(String, String)>,
 }
 
@@ -91,10 +91,10 @@ impl Wanted {
 pub struct Found {
     /// Never [`Mode::Auto`].
     pub mode: Mode,
-    /// For people, such as `nginx 1.22.1, /etc/nginx/sites-enabled/shop`.
+    /// Display name, such as `nginx 1.22.1, /etc/nginx/sites-enabled/shop`.
     pub name: String,
-    /// Where the server must listen so that the proxy reaches it, with `Wanted::upstream`'s port: what was
-    /// wanted, or the address that a container has for its host.
+    /// The address at which the proxy reaches the server, with the port of `Wanted::upstream`: the requested address,
+    /// or a container's address for its host.
     pub upstream: SocketAddr,
     /// `TRUST_PROXY` of the server: 1, or the network of the proxy's container.
     pub trust_proxy: String,
@@ -103,19 +103,18 @@ pub struct Found {
 /// A location that works.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Installed {
-    /// Where the proxy listens, seen from this machine: what health checks connect to, whatever the
-    /// name resolves to.
+    /// The proxy's local address, to which health checks connect regardless of DNS.
     pub address: SocketAddr,
     /// Whether it speaks TLS there.
     pub is_tls: bool,
-    /// What the operator should know, such as that a reload of an old Caddy cuts sockets.
+    /// Notes for the operator, such as that reloading an old Caddy closes WebSockets.
     pub notes: Vec<String>,
 }
 
-/// Files by the names that a proxy has for them, with what shall be in them.
+/// File contents, by the paths that the proxy uses.
 type Edits = BTreeMap<PathBuf, Vec<u8>>;
 
-/// How a location comes to be.
+/// The edits that add a location.
 #[derive(Debug)]
 struct Plan {
     /// Empty if everything is there already.
@@ -135,31 +134,31 @@ struct Plan {
 trait Proxy {
     /// Where it runs.
     fn place(&self) -> &ProxyLocation;
-    /// What it is called where it runs on this machine.
+    /// Its `--proxy-mode` when it runs on this machine.
     fn host_mode(&self) -> Mode;
-    /// Its name for people, such as `nginx 1.22.1`.
+    /// Its display name, such as `nginx 1.22.1`.
     fn version(&self) -> Result<String>;
     /// The command that fails if the configuration cannot be used.
     fn check(&self) -> Run;
-    /// The command that puts it in force.
+    /// The command that reloads the configuration.
     fn reload(&self) -> Run;
-    /// Reloads, and waits until nobody is served by the configuration of before.
+    /// Reloads, and waits until the old configuration serves no new requests.
     fn put_in_force(&self, reload: &mut dyn FnMut() -> Result<()>) -> Result<()> {
         reload()
     }
     /// All files that may have lines of ours.
     fn texts(&self) -> Result<Edits>;
-    /// What to write so that it passes requests on to `upstream`.
+    /// Plans the edits that forward requests to `upstream`.
     ///
     /// # Errors
-    /// If nothing of it answers for the domain, or something else is below the path.
+    /// If no site serves the domain, or the path is taken.
     fn plan(&self, wanted: &Wanted, upstream: SocketAddr) -> Result<Plan>;
 }
 
-/// Finds the proxy that answers for the domain; `None` for [`Mode::None`] alone.
+/// Finds the proxy that serves the domain; `None` only for [`Mode::None`].
 ///
 /// # Errors
-/// If nobody listens, or none that can be configured, with who it is and what to do.
+/// If no supported proxy listens. The message names what does, and what to do.
 pub fn find(wanted: &Wanted) -> Result<Option<Found>> {
     let Some(proxy) = search::find(wanted)? else {
         return Ok(None);
@@ -181,7 +180,7 @@ pub fn find(wanted: &Wanted) -> Result<Option<Found>> {
     }))
 }
 
-/// Lines for the same path that lead to another server are those of another installation, which must go on.
+/// Fails if the path leads to another installation's server, which must keep working.
 fn ensure_own(wanted: &Wanted, proxy: &dyn Proxy, upstream: SocketAddr) -> Result<()> {
     let Wanted {
         domain, base_path, ..
@@ -205,7 +204,7 @@ fn ensure_own(wanted: &Wanted, proxy: &dyn Proxy, upstream: SocketAddr) -> Resul
     Ok(())
 }
 
-/// Nothing of the site's own may vanish behind the location.
+/// Fails if the location would hide existing content of the site.
 fn ensure_free(wanted: &Wanted, plan: &Plan) -> Result<()> {
     if plan.is_there {
         return Ok(());
@@ -224,8 +223,8 @@ fn ensure_free(wanted: &Wanted, plan: &Plan) -> Result<()> {
     Ok(())
 }
 
-/// Adds the location for the server, checks the configuration and reloads the proxy. Changes nothing if
-/// it is there already. Whoever calls takes `changes` back if this fails or the server cannot be reached through it.
+/// Adds the server's location, validates the configuration and reloads the proxy. Changes nothing if the location
+/// exists. The caller rolls `changes` back if this fails or the server is unreachable through it.
 ///
 /// # Errors
 /// If the configuration cannot be changed, or is not accepted.
@@ -263,7 +262,7 @@ pub fn install(wanted: &Wanted, found: &Found, changes: &mut Changes) -> Result<
     })
 }
 
-/// Whether browsers trust a name without TLS, as it is always the machine that they run on.
+/// Whether a name always means the local machine, so that browsers trust it without TLS.
 fn is_this_machine(domain: &str) -> bool {
     domain == "localhost" || domain.ends_with(".localhost")
 }
@@ -296,7 +295,7 @@ pub fn uninstall(wanted: &Wanted, changes: &mut Changes) -> Result<bool> {
     unread.filter(|_| !is_found).map_or(Ok(is_found), Err)
 }
 
-/// The files of `after` that are others than before.
+/// The files of `after` that differ from `before`.
 fn changed(before: &Edits, mut after: Edits) -> Edits {
     after.retain(|file, text| before.get(file) != Some(text));
     after
@@ -307,7 +306,7 @@ fn change(proxy: &dyn Proxy, edits: &Edits, changes: &mut Changes) -> Result<()>
     edits.try_for_each(|(file, text)| proxy.place().edit(changes, file, text))
 }
 
-/// Changes files and puts them in force; nothing is done if there are none.
+/// Writes the files and reloads the proxy; does nothing if there are none.
 fn apply(proxy: &dyn Proxy, edits: &Edits, changes: &mut Changes) -> Result<()> {
     if edits.is_empty() {
         return Ok(());
@@ -345,7 +344,7 @@ pub(crate) fn ports_of(names: &[&str]) -> Vec<u16> {
         .collect()
 }
 
-/// Who listens on a port, to be said after what went wrong there; empty if nobody is known.
+/// Describes the process on a port, as a suffix for an error message; empty if unknown.
 pub(crate) fn who_listens(port: u16) -> String {
     let owners = Owner::all().unwrap_or_default();
     let owner = owners.iter().find(|owner| owner.listens_on(port));

@@ -24,7 +24,7 @@ pub(crate) fn server(app_dir: &Path) -> PathBuf {
     app_dir.join(CURRENT).join(SERVER)
 }
 
-/// A version, named by what its server is made of.
+/// A version, named by the digest of its server binary.
 #[derive(Debug)]
 pub(crate) struct Release<'p> {
     programs: &'p Programs,
@@ -73,10 +73,10 @@ impl<'p> Release<'p> {
     }
 }
 
-/// Makes the version before the current one, and the other way round.
+/// Swaps the current and the previous version.
 ///
 /// # Errors
-/// There is none.
+/// If there is no previous version.
 pub(crate) fn swap(app_dir: &Path, changes: &mut Changes) -> Result<()> {
     let (current, previous) = (app_dir.join(CURRENT), app_dir.join(PREVIOUS));
     ensure!(
@@ -87,7 +87,7 @@ pub(crate) fn swap(app_dir: &Path, changes: &mut Changes) -> Result<()> {
     changes.exchange(&current, &previous)
 }
 
-/// Removes versions to which no link leads. A failure is no harm: the next run tries again.
+/// Removes versions that no symlink points to. Failures are ignored: the next run tries again.
 pub(crate) fn prune(app_dir: &Path) {
     let linked = [CURRENT, PREVIOUS].map(|link| app_dir.join(link).canonicalize().ok());
     let linked: BTreeSet<PathBuf> = linked.into_iter().flatten().collect();

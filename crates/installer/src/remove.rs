@@ -18,7 +18,7 @@ use crate::service::Service;
 use crate::{account, fail2ban, firewall, interrupt, proxy, release};
 
 const ENV_FILE: &str = ".env";
-/// What is in the folder of the application beside settings and jobs.
+/// The contents of the installation directory, other than settings and data.
 const PROGRAMS: [&str; 9] = [
     "releases",
     "current",
@@ -30,10 +30,10 @@ const PROGRAMS: [&str; 9] = [
     crate::ORIGINALS,
     crate::STATUS,
 ];
-/// What cannot be brought back.
+/// Files that cannot be recreated.
 const DATA: [&str; 2] = ["data", ENV_FILE];
 
-/// Whether an installation is in a folder, or what one left there.
+/// Whether a directory contains an installation or its remains.
 pub(crate) fn is_installed(app_dir: &Path) -> bool {
     let env = EnvFile::read(&app_dir.join(ENV_FILE));
     app_dir.join(REMEMBERED).is_file()
@@ -41,7 +41,8 @@ pub(crate) fn is_installed(app_dir: &Path) -> bool {
         || env.is_ok_and(|env| env.get(INVITE_SECRET).is_some())
 }
 
-/// Removes all that an installation made, and nothing else. Jobs and secrets only go if `with_data`; they go last.
+/// Removes everything that an installation created, and nothing else. Jobs and secrets are removed last, and only if
+/// `with_data`.
 ///
 /// # Errors
 /// There is no installation, or something cannot be removed.
@@ -128,10 +129,10 @@ fn remove(path: &Path, changes: &mut Changes) -> Result<()> {
     Ok(())
 }
 
-/// Lets the version before run again. A second time, it is the newer one again.
+/// Switches to the previous version. A second rollback returns to the newer one.
 ///
 /// # Errors
-/// There is none, or it is not well. What is then taken back brings the jobs of the newer one back, too.
+/// If there is none, or it is unhealthy. Undoing the rollback also restores the newer database.
 pub(crate) fn rollback(
     options: &Options,
     changes: &mut Changes,
@@ -164,7 +165,7 @@ pub(crate) fn rollback(
     Ok(())
 }
 
-/// After a rollback that failed: the version that ran until now runs again.
+/// Restarts the current version after a failed rollback.
 pub(crate) fn restart(options: &Options) -> Result<()> {
     let env = EnvFile::read(&options.app_dir.join(ENV_FILE))?;
     let folder = env.data_dir(&options.app_dir);

@@ -50,7 +50,7 @@ impl Outcome {
 }
 
 impl Report {
-    /// An empty one. A live one tells each step as it ends.
+    /// An empty report. A live one prints each step as it ends.
     pub(crate) const fn new(order: &'static str, is_dry_run: bool, is_live: bool) -> Self {
         Self {
             is_live,
@@ -63,22 +63,22 @@ impl Report {
         }
     }
 
-    /// A step that ended well.
+    /// Records a successful step.
     pub(crate) fn done(&mut self, name: &'static str, text: impl Into<String>) {
         self.add(name, Outcome::Ok, text.into());
     }
 
-    /// What the operator should know.
+    /// Records a note for the operator.
     pub(crate) fn note(&mut self, name: &'static str, text: impl Into<String>) {
         self.add(name, Outcome::Note, text.into());
     }
 
-    /// What went wrong.
+    /// Records a failed step.
     pub(crate) fn failed(&mut self, name: &'static str, text: impl Into<String>) {
         self.add(name, Outcome::Failed, text.into());
     }
 
-    /// What the journal says at the end: what was changed, or what of it could not be taken back.
+    /// Records the journal's outcome: the changes, or those that could not be rolled back.
     pub(crate) fn close(&mut self, changes: &[String], left_behind: Vec<String>) {
         self.changes = changes.to_vec();
         self.left_behind = left_behind;
@@ -97,7 +97,7 @@ impl Report {
         steps + &self.end()
     }
 
-    /// What comes after the steps.
+    /// The text that follows the steps.
     pub(crate) fn end(&self) -> String {
         let mut text = String::new();
         let title = if self.is_dry_run {

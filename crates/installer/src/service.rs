@@ -13,7 +13,7 @@ use crate::options::Options;
 use crate::release;
 
 const UNITS: &str = "/etc/systemd/system";
-/// Time in which a server is ready, beyond what its unit allows.
+/// Timeout for a start, longer than the unit's own.
 const START_LIMIT: Duration = Duration::from_secs(150);
 
 /// A service by its name.
@@ -21,7 +21,7 @@ const START_LIMIT: Duration = Duration::from_secs(150);
 pub(crate) struct Service<'o>(pub &'o str);
 
 impl Service<'_> {
-    /// Where its unit is.
+    /// Path of its unit file.
     pub(crate) fn unit(self) -> PathBuf {
         Path::new(UNITS).join(format!("{}.service", self.0))
     }
@@ -30,10 +30,10 @@ impl Service<'_> {
         self.systemctl("is-active").succeeds()
     }
 
-    /// Looks whether a unit of this name starts another program than this one.
+    /// Checks that no unit of this name starts another program.
     ///
     /// # Errors
-    /// It does.
+    /// If one does.
     pub(crate) fn check_free(self, program: &Path) -> Result<()> {
         let asked = self
             .systemctl("show")
@@ -51,8 +51,8 @@ impl Service<'_> {
         Ok(())
     }
 
-    /// Whether the process that runs was started from this program. An installation that was killed may have left
-    /// another one at work.
+    /// Whether the running process was started from this binary. A killed installation may have left another one
+    /// running.
     pub(crate) fn runs(self, program: &Path) -> bool {
         let asked = self
             .systemctl("show")
@@ -66,7 +66,7 @@ impl Service<'_> {
         })
     }
 
-    /// Lets systemd read units again, now, and once the files are as they were if all is taken back.
+    /// Reloads systemd's units now, and again after a rollback has restored the files.
     pub(crate) fn reload_units(changes: &mut Changes) {
         changes.on_undo(
             "systemd was not reloaded".into(),
@@ -74,7 +74,7 @@ impl Service<'_> {
         );
     }
 
-    /// Starts it, or starts it anew, and at every start of the machine.
+    /// Starts or restarts it, and enables it at boot.
     pub(crate) fn start(self, changes: &mut Changes) -> Result<()> {
         let name = self.0;
         read_units(changes)?;
@@ -98,7 +98,7 @@ impl Service<'_> {
         Ok(())
     }
 
-    /// Starts it anew and waits until it is ready.
+    /// Restarts it and waits until it is ready.
     pub(crate) fn restart(self) -> Result<()> {
         let restart = self.systemctl("restart").limit(START_LIMIT);
         let started = restart.output();
@@ -107,18 +107,18 @@ impl Service<'_> {
         Ok(())
     }
 
-    /// Ends it until it is started again.
+    /// Stops it.
     pub(crate) fn stop(self) -> Result<()> {
         self.stopping().output()?;
         Ok(())
     }
 
-    /// What does so.
+    /// The command that stops it.
     pub(crate) fn stopping(self) -> Run {
         self.systemctl("stop")
     }
 
-    /// Ends it for good.
+    /// Stops and removes it.
     pub(crate) fn remove(self, changes: &mut Changes) -> Result<()> {
         if !self.unit().exists() {
             return Ok(());
@@ -136,7 +136,7 @@ impl Service<'_> {
         read_units(changes)
     }
 
-    /// Its last words.
+    /// The last lines of its log.
     pub(crate) fn log(self) -> String {
         let journal = Run::new("journalctl").args([
             "--unit",
@@ -172,8 +172,8 @@ pub(crate) fn check_systemd() -> Result<()> {
     Ok(())
 }
 
-/// How a server runs, whoever installed it (`cargo xtask package` has the same lines). What it has no use for is taken
-/// from it: `systemd-analyze security` says what each line is good for.
+/// The unit's runtime and hardening options, shared with `cargo xtask package`. `systemd-analyze security` explains
+/// each line.
 const RUNNING: &str = include_str!("service/running.conf");
 
 pub(crate) fn unit_text(options: &Options, address: IpAddr, data_dir: &Path) -> String {

@@ -21,12 +21,12 @@ use crate::report::Report;
 const BUILD_LIMIT: Duration = Duration::from_secs(3 * 3600);
 /// Time for a clone or a pull.
 const GIT_LIMIT: Duration = Duration::from_secs(600);
-/// Has git learn name and token from the environment: among its arguments everybody could see them.
+/// Credential helper that reads the name and token from the environment, because arguments are visible to all users.
 const CREDENTIALS: &str = r#"!echo "url=$REPOSITORY" #"#;
-/// Where clones are made, in the folder of the application.
+/// Directory for clones, in the installation directory.
 const CLONE: &str = "source";
 
-/// What the options come to.
+/// The resolved source of the binaries.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) enum Source {
     /// These files.
@@ -38,10 +38,10 @@ pub(crate) enum Source {
 }
 
 impl Source {
-    /// Decides by what was typed and what is there.
+    /// Chooses a source from the options and what is available.
     ///
     /// # Errors
-    /// What was typed is not there.
+    /// If the requested source does not exist.
     pub(crate) fn choose(options: &Options, order: &Action) -> Result<Self> {
         if let Some(binary) = &order.binary {
             ensure!(
@@ -83,7 +83,7 @@ impl Source {
         }
     }
 
-    /// For people.
+    /// A description for the report.
     pub(crate) fn shown(&self) -> String {
         match self {
             Self::Given(file) => file.display().to_string(),

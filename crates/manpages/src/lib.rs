@@ -17,12 +17,12 @@ const COMPLETIONS: [(Shell, &str); 3] = [
 ];
 const MAN_PAGES: &str = "man/man1";
 
-/// The name of the command that a program has for this.
+/// Name of the subcommand.
 pub const NAME: &str = "manual";
-/// The name of what it is given.
+/// Name of its argument.
 pub const FOLDER: &str = "folder";
 
-/// That command.
+/// The subcommand's definition.
 pub fn command() -> Command {
     let folder = Arg::new(FOLDER)
         .value_name("FOLDER")
@@ -33,7 +33,7 @@ pub fn command() -> Command {
         .arg(folder)
 }
 
-/// Writes those of `program` below `share`. Returns what to say of it.
+/// Writes the man pages and completions of `program` under `share`. Returns a message for the user.
 ///
 /// # Errors
 /// A file cannot be written.

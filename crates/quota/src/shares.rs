@@ -8,10 +8,10 @@ use std::sync::{Arc, Mutex, PoisonError};
 
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
-/// A key that has rivals leaves one in so many parts of what it could have.
+/// If there are other keys, a key leaves free one part in this many of what is available to it.
 const PARTS: u64 = 8;
 
-/// Who wants some of what keys share. The default is `CLIENT_API_KEY` where there is no other.
+/// A key's claim on a shared resource. The default is `CLIENT_API_KEY` as the only key.
 #[derive(Debug, Clone, Default)]
 pub struct Claim {
     /// The name of the key.
@@ -21,7 +21,7 @@ pub struct Claim {
 }
 
 impl Claim {
-    /// The most that it may have where other keys leave so much.
+    /// Its quota, if other keys leave `left`.
     pub const fn most_of(&self, left: u64) -> u64 {
         match self.has_rivals {
             true => left - left.div_ceil(PARTS),
@@ -30,7 +30,7 @@ impl Claim {
     }
 }
 
-/// Why a key gets no more.
+/// An exceeded quota.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum QuotaError {
     /// There is no more.
@@ -39,7 +39,7 @@ pub enum QuotaError {
     Share,
 }
 
-/// So many of something, for all keys together.
+/// A counted resource that all keys share fairly.
 #[derive(Debug)]
 pub struct FairQuota {
     max: usize,
@@ -55,7 +55,7 @@ impl FairQuota {
         }
     }
 
-    /// Takes so many, until they are dropped.
+    /// Reserves `count` units until the result is dropped.
     ///
     /// # Errors
     /// [`QuotaError`].

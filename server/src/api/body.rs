@@ -16,9 +16,8 @@ use crate::app::App;
 use crate::http::problem::ApiError;
 use crate::limits::input::{BODY_TIMEOUT, CHUNK_TIMEOUT, MAX_BODY_DROPPING, MAX_DROPPED_BYTES};
 
-/// A body as JSON: an object or an array. One of another content type than `application/json`
-/// counts as an empty object, and so does an empty one. But `curl --data` calls everything a form: what begins as JSON
-/// does is read as that.
+/// A JSON body: an object or an array. An empty body, or one that is not `application/json`, counts as an empty object.
+/// As `curl --data` labels everything a form, a form that starts like JSON is parsed as JSON.
 #[derive(Debug)]
 pub(crate) struct JsonBody(pub(super) Value);
 
@@ -32,7 +31,7 @@ impl FromRequest<App> for JsonBody {
     }
 }
 
-/// What a body is said to be.
+/// The declared type of a body.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Kind {
     is_json: bool,
@@ -95,7 +94,7 @@ fn not_text(charset: &'static Charset, bytes: &[u8]) -> String {
     }
 }
 
-/// All of a body, which may have `max` bytes.
+/// Reads a whole body of at most `max` bytes.
 pub(super) async fn read(request: Request, max: usize) -> Result<Vec<u8>, ApiError> {
     let headers = request.headers();
     let announced = announced(headers);
@@ -126,7 +125,7 @@ pub(super) async fn read(request: Request, max: usize) -> Result<Vec<u8>, ApiErr
     }
 }
 
-/// How a body is packed.
+/// The content encoding of a body.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Encoding {
     Identity,
@@ -146,7 +145,7 @@ impl Encoding {
     }
 }
 
-/// The body itself, which may have `max` bytes, too.
+/// Decompresses a body to at most `max` bytes.
 pub(super) fn decoded(bytes: Vec<u8>, encoding: Encoding, max: usize) -> Result<Vec<u8>, ApiError> {
     if encoding == Encoding::Identity {
         return Ok(bytes);
@@ -169,19 +168,19 @@ pub(super) fn not_gzip(error: &std::io::Error) -> ApiError {
     ))
 }
 
-/// Bytes that are going to come, where that is known.
+/// The announced length of the body, if any.
 pub(super) fn announced<T: FromStr>(headers: &HeaderMap) -> Option<T> {
     headers
         .get(header::CONTENT_LENGTH)
         .and_then(|length| length.to_str().ok()?.parse().ok())
 }
 
-/// Whether the body comes only if it is wanted.
+/// Whether the client waits for permission before it sends the body.
 pub(super) fn asks_first(headers: &HeaderMap) -> bool {
     headers.contains_key(header::EXPECT)
 }
 
-/// Takes what is still sent, so that the answer is read; not for long.
+/// Briefly drains the rest of a body, so that the client reads the response.
 pub(super) async fn drop_rest(mut chunks: BodyDataStream) {
     let dropped = async {
         let mut bytes = 0;
@@ -194,7 +193,7 @@ pub(super) async fn drop_rest(mut chunks: BodyDataStream) {
     let _ = tokio::time::timeout(MAX_BODY_DROPPING, dropped).await;
 }
 
-/// What the body is said to be, without parameters such as its charset.
+/// The declared media type, without parameters such as the charset.
 pub(super) fn media_type(headers: &HeaderMap) -> Option<&str> {
     let content_type = headers.get(header::CONTENT_TYPE)?.to_str().ok()?;
     content_type.split(';').next().map(str::trim)

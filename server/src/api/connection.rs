@@ -39,11 +39,11 @@ pub(crate) async fn show(
     })
 }
 
-/// Between the two events of a stream: enough to tell whether the first was held back until the second.
+/// Delay between the two events: long enough to tell whether the first was buffered.
 const SILENCE: Duration = Duration::from_secs(1);
 
-/// `GET /api/connection/stream`: an event at once, and another a second later. A proxy that collects answers
-/// before it passes them on lets both arrive together.
+/// `GET /api/connection/stream`: one event immediately, and another a second later. A buffering proxy delivers both
+/// together.
 pub(crate) async fn stream(
     State(app): State<App>,
     client: ApiClient,

@@ -24,13 +24,13 @@ use crate::app::App;
 use crate::cluster::rpc::Question;
 use crate::http::problem::ApiError;
 
-/// What has a hash never changes.
+/// Content-addressed responses are immutable.
 const FOR_EVER: (header::HeaderName, &str) = (
     header::CACHE_CONTROL,
     "private, max-age=31536000, immutable",
 );
 
-/// What workers unpack before they use it: the runtimes of other languages.
+/// Media type of the runtime bundles of other languages.
 const PACK: &str = "application/x-pack";
 
 /// `GET /api/content/<sha256 in hex>`: the text or the file with this hash.
@@ -75,7 +75,7 @@ pub(crate) async fn show(
     }
 }
 
-/// What a worker gets for a hash.
+/// The content that a hash refers to.
 #[derive(Debug, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub(crate) enum Content {
@@ -85,7 +85,7 @@ pub(crate) enum Content {
     File,
 }
 
-/// What a session may have by what this server has given it.
+/// Content that a session may fetch, according to this node's assignments.
 pub(crate) async fn here(
     app: &App,
     session: SessionId,

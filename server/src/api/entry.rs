@@ -16,11 +16,11 @@ use crate::app::App;
 use crate::auth::invites::{InviteClaims, InviteError, is_invite};
 use crate::net::proxy::Caller;
 
-/// Why a session token lets nobody in.
+/// The reason given for an invalid session token.
 const SESSION_OVER: &str = "unknown_session";
 
-/// `GET /api/worker/entry?worker=<name>`: an invite or a session token is shown in a header. It is
-/// answered 200 whatever comes out: browsers print other answers where people take them for faults.
+/// `GET /api/worker/entry?worker=<name>`, with an invite or session token in a header. The status is always 200,
+/// because browsers log other statuses where people take them for bugs.
 pub(crate) async fn show(
     State(app): State<App>,
     caller: Caller,

@@ -23,7 +23,7 @@ use crate::http::problem::ApiError;
 use crate::limits::RequestPermit;
 use crate::net::proxy::Caller;
 
-/// A client that has a key, and may see everything.
+/// A client with a valid key, which has read access to everything.
 #[derive(Debug, Clone)]
 pub(crate) struct ApiClient {
     holder: Holder,
@@ -60,8 +60,8 @@ impl FromRequestParts<App> for ApiClient {
 }
 
 impl ApiClient {
-    /// Whose files, data sets and jobs the client's are: the name of the key, empty for `CLIENT_API_KEY`. Those who
-    /// share a key share them.
+    /// The owner of the client's files, datasets and jobs: the key's name, or empty for `CLIENT_API_KEY`. Users of one
+    /// key share them.
     pub(crate) fn owner(&self) -> String {
         self.holder.name.clone()
     }
@@ -70,7 +70,7 @@ impl ApiClient {
         self.holder.role
     }
 
-    /// Room for one more stream of its key, until that is dropped.
+    /// Takes a stream permit for its key.
     pub(crate) fn stream(&self, app: &App) -> Result<StreamPermit, Overloaded> {
         let claim = app.client_keys.claim_to_read(self.owner());
         let permit = app.streams.open(&claim).map_err(|lack| match lack {
@@ -87,20 +87,20 @@ impl ApiClient {
         })
     }
 
-    /// Room for a list of the cluster that nobody follows yet.
+    /// Takes a permit for a new cluster metrics feed.
     pub(crate) fn list(&self, app: &App) -> Result<OwnedSemaphorePermit, Overloaded> {
         let claim = app.client_keys.claim_to_read(self.owner());
         app.streams.open_list(&claim).map_err(|_| Overloaded::Lists)
     }
 
-    /// What its files and data sets count for.
+    /// The account that its files and datasets are charged to.
     pub(crate) async fn account(&self, app: &App) -> Result<Account, BlobError> {
         let claim = app.client_keys.claim_to_make(self.owner());
         app.storage.account(claim).await
     }
 }
 
-/// A client that may make something, and do what it likes with that.
+/// A client that may create resources and manage its own.
 #[derive(Debug, Clone)]
 pub(crate) struct Submitter(ApiClient);
 
@@ -119,7 +119,7 @@ impl FromRequestParts<App> for Submitter {
 }
 
 impl Submitter {
-    /// Whether all that others have made is its own as well.
+    /// Whether it may also manage the resources of other keys.
     pub(crate) fn is_admin(&self) -> bool {
         self.role() == KeyRole::Admin
     }
@@ -175,13 +175,13 @@ impl FromRequestParts<App> for SessionWorker {
     }
 }
 
-/// The invite or session token that a worker shows. Our page has a header for it, as a proxy in front may want
-/// `Authorization` for itself.
+/// A worker's invite or session token. The page sends it in its own header, because a proxy may use `Authorization`
+/// itself.
 pub(crate) fn worker_token(headers: &HeaderMap) -> Option<&str> {
     header_text(headers, "x-worker-token").or_else(|| bearer(headers))
 }
 
-/// What a request shows as `Authorization: Bearer`.
+/// The token in `Authorization: Bearer`.
 pub(crate) fn bearer(headers: &HeaderMap) -> Option<&str> {
     let value = header_text(headers, header::AUTHORIZATION.as_str())?;
     let (scheme, token) = value.trim().split_once(' ')?;

@@ -23,7 +23,7 @@ use crate::api::extract::{ApiClient, Submitter};
 use crate::app::App;
 use crate::http::problem::ApiError;
 
-/// Rows of a listing that asks for no number, and at most.
+/// Default and maximum page size.
 const LISTED: (u32, u32) = (100, 1000);
 
 type HashInPath = Result<Path<String>, PathRejection>;
@@ -126,7 +126,7 @@ fn knows(headers: &HeaderMap, tag: &str) -> bool {
     known.is_some_and(|known| known == "*" || known.contains(tag))
 }
 
-/// The stretch of a listing that is asked for: what is no number means the default.
+/// The requested page; invalid numbers mean the default.
 pub(super) fn page(query: &HashMap<String, String>) -> Page {
     const ALL: u64 = i64::MAX as u64;
     let (usual, most) = LISTED;
@@ -160,7 +160,7 @@ pub(crate) async fn remove(
     removed(to_its_end(removal).await?, ApiError::UnknownFile)
 }
 
-/// The answer to who removes something.
+/// The response to a deletion.
 pub(super) fn removed(removal: Removal, unknown: ApiError) -> Result<StatusCode, ApiError> {
     match removal {
         Removal::Unknown => Err(unknown),

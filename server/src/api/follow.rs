@@ -27,21 +27,21 @@ pub(crate) use crate::app::feeds::{Source, Subject};
 pub(crate) use crate::app::updates::Snapshot;
 pub(crate) use repeated::Repeated;
 
-/// Time between comments, by which proxies see that a silent connection is alive.
+/// Interval of keep-alive comments, which stop proxies from closing an idle stream.
 const KEEP_ALIVE: Duration = Duration::from_secs(15);
 const COMMENT: &[u8] = b":\n\n";
 
-/// Whether a client wants events instead of one answer, as every `EventSource` does.
+/// Whether the client asks for an event stream, as every `EventSource` does.
 pub(crate) fn wants_events(headers: &HeaderMap) -> bool {
     let accepted = headers.get(ACCEPT).and_then(|it| it.to_str().ok());
     accepted.is_some_and(|accepted| accepted.contains("text/event-stream"))
 }
 
-/// Tells of a subject until nothing about it changes any more, the client has gone, or the server stops. `open` is
-/// used where nobody follows it yet.
+/// Streams a subject until it is final, the client disconnects or the server stops. `open` is called if it has no
+/// subscribers yet.
 ///
 /// # Errors
-/// Those of `open` and of the first look, and too many streams.
+/// Errors of `open` and of the first poll, or too many streams.
 pub(crate) async fn follow<S: Source>(
     app: &App,
     client: &ApiClient,

@@ -20,7 +20,7 @@ pub const LIMITS: JobLimits = JobLimits {
 /// The same for a body: 6 × (code + args) + 4 KiB.
 const MAX_BODY_BYTES: usize = 6 * (32 + 32) * 1024 + 4096;
 
-/// What a body says.
+/// Parses a body.
 pub(crate) fn body(headers: &HeaderMap, bytes: &[u8]) -> Result<Value, ApiError> {
     if bytes.len() > MAX_BODY_BYTES {
         return Err(ApiError::BodyTooLarge {
@@ -32,7 +32,7 @@ pub(crate) fn body(headers: &HeaderMap, bytes: &[u8]) -> Result<Value, ApiError>
     body::parse(Kind::of(headers), &bytes)
 }
 
-/// The jobs that a body is, for each route that takes some.
+/// Parses a body as each submission route does.
 pub fn jobs(body: &Value) -> Vec<JobSpec> {
     let refused = |refusal: ApiError| drop(refusal.into_response());
     let add = parse_add(body).map_err(|it| refused(it.into()));
@@ -52,7 +52,7 @@ pub fn jobs(body: &Value) -> Vec<JobSpec> {
     [add, script, program].into_iter().flatten().collect()
 }
 
-/// Reads a body as those who want an invite or a named key send it.
+/// Parses a body as a request for an invite and for a named key.
 pub fn admin_actions(body: &Value) {
     let _ = invites::Wish::parse(body);
     let _ = keys::wish(body);

@@ -12,7 +12,7 @@ use crate::app::App;
 use crate::dispatch::Overloaded;
 use crate::http::problem::ApiError;
 
-/// Time in which a store answers that can be worked with.
+/// Timeout for the database in a readiness check.
 const STORE_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// `GET /health`, `GET /healthz`: whether the process answers.
@@ -23,7 +23,7 @@ pub(crate) async fn health(State(app): State<App>) -> Json<Health> {
     })
 }
 
-/// `GET /readyz`: whether work is taken, which needs a store that can be read and written.
+/// `GET /readyz`: whether the server accepts jobs, which needs a readable and writable database.
 pub(crate) async fn ready(State(app): State<App>) -> Result<Json<Health>, ApiError> {
     let answers = async {
         app.store.newest_invite().await?;

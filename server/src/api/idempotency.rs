@@ -19,10 +19,10 @@ use crate::http::problem::ApiError;
 
 const HEADER: &str = "idempotency-key";
 const MAX_KEY_BYTES: usize = 255;
-/// Says that an answer is one of before.
+/// Header that marks a replayed response.
 const REPLAYED: (&str, &str) = ("idempotent-replayed", "true");
 
-/// Taken as long as a request is being answered.
+/// Held while a request is in progress.
 struct InFlight {
     app: App,
     name: IdempotencyKey,
@@ -50,7 +50,7 @@ impl Drop for InFlight {
     }
 }
 
-/// A request that is going to make something. Without a key it is as good as any other.
+/// A request that will create something, with its idempotency key if it has one.
 pub(super) struct Attempt(Option<Named>);
 
 struct Named {
@@ -60,7 +60,7 @@ struct Named {
 }
 
 impl Attempt {
-    /// Looks whether the request has come before. Its body is not looked at, nor waited for.
+    /// Looks up the request's key, without reading or waiting for its body.
     pub(super) fn begin(
         app: &App,
         client: &Submitter,
@@ -83,12 +83,12 @@ impl Attempt {
         }
     }
 
-    /// Whether the hash of the body is going to be asked for.
+    /// Whether the body's hash will be needed.
     pub(super) const fn is_named(&self) -> bool {
         self.0.is_some()
     }
 
-    /// The answer of before, if there is one. `body` is the hash of the decoded body.
+    /// The stored response, if any. `body` is the hash of the decoded body.
     pub(super) fn earlier(&self, body: Digest32) -> Result<Option<Response>, ApiError> {
         let Some(named) = &self.0 else {
             return Ok(None);
@@ -105,7 +105,7 @@ impl Attempt {
         Ok(Some(answer.into_response()))
     }
 
-    /// What is to be stored in one transaction with that which the request makes.
+    /// The idempotency record, to be stored in the same transaction as the created resource.
     pub(super) fn answer(
         &self,
         request: Digest32,
@@ -156,13 +156,13 @@ impl Named {
     }
 }
 
-/// A submission as JSON that has not come before: one that has is answered here.
+/// A new JSON submission. For a repeated one, the extractor replays the response.
 pub(crate) struct Submission {
     pub(super) body: Value,
     pub(super) origin: Origin,
 }
 
-/// Who submits something, and whether that may come again.
+/// The submitter of a request, and its idempotency key.
 pub(crate) struct Origin {
     pub(super) client: Submitter,
     request: Digest32,
@@ -180,7 +180,7 @@ impl Origin {
     }
 }
 
-/// Why nothing is submitted.
+/// The reason why a request submits nothing.
 pub(crate) enum Settled {
     Refused(ApiError),
     Before(Response),

@@ -24,16 +24,16 @@ use crate::http::problem::ApiError;
 use crate::net::proxy::{Authority, Caller};
 use crate::net::reach;
 
-/// Seconds that an invite holds at least and at most.
+/// Minimum and maximum lifetime of an invite, in seconds.
 const TTL_SEC: (u64, u64) = (60, 86_400);
-/// Workers that an invite with a limit lets in at most.
+/// Maximum of `maxUses`.
 const MAX_USES: u64 = 10_000;
 /// Networks that links are given for.
 const MAX_NETWORKS: usize = 8;
 /// Characters of a label.
 const MAX_LABEL_CHARS: usize = 64;
 
-/// `POST /api/invites/worker`. 204 where it is only wanted if there is none, and there is one.
+/// `POST /api/invites/worker`. Responds with 204 if `onlyIfNone` is set and a usable invite exists.
 pub(crate) async fn create(
     State(app): State<App>,
     _: Admin,
@@ -137,7 +137,8 @@ fn row(invite: ListedInvite, is_latest: bool, state: InviteState) -> InviteRow {
     }
 }
 
-/// `DELETE /api/invites/:jti`. One that is no longer kept can still be revoked, as it may still hold.
+/// `DELETE /api/invites/:jti`. An invite that is no longer stored can still be revoked, as its token may still be
+/// valid.
 pub(crate) async fn revoke(
     State(app): State<App>,
     _: Admin,
@@ -161,7 +162,7 @@ pub(crate) async fn revoke(
     .await
 }
 
-/// What the client asks for.
+/// The parsed request.
 #[derive(Debug, PartialEq, Eq)]
 pub(super) struct Wish {
     ttl_sec: Option<u64>,

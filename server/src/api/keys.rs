@@ -15,7 +15,7 @@ use crate::api::extract::Admin;
 use crate::app::App;
 use crate::http::problem::ApiError;
 
-/// Every request compares what it shows with all of them.
+/// Every request's key is compared with all of them.
 const MAX_KEYS: usize = 1000;
 const MAX_NAME_CHARS: usize = 64;
 
@@ -95,7 +95,7 @@ fn row(key: &StoredKey) -> KeyRow {
     }
 }
 
-/// What the body asks for.
+/// Parses the requested name and role.
 pub(super) fn wish(body: &Value) -> Result<(String, KeyRole), ApiError> {
     let refused = |text: &str| ApiError::BadRequest(text.into());
     let name = body["name"].as_str().map(str::trim);

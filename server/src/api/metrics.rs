@@ -18,7 +18,7 @@ use crate::cluster::merge;
 use crate::cluster::rpc::Question;
 use crate::http::problem::ApiError;
 
-/// Workers that a worker is told of.
+/// Maximum other workers shown to a worker.
 const MAX_PEERS: usize = 100;
 
 /// `GET /api/metrics/cluster`; `limit` workers and jobs are listed, or as many as are known.
@@ -101,7 +101,7 @@ pub(crate) async fn worker(
     Ok(Json(seen_by(&asker, &look.cluster.workers)))
 }
 
-/// Who asks as a worker.
+/// The identity of a caller of the worker metrics.
 #[derive(Debug)]
 pub(crate) enum Requester {
     /// One that proved which worker it is, by the token of its session.

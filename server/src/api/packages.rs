@@ -23,7 +23,7 @@ use crate::http::problem::ApiError;
 
 /// Bytes of a wheel that are read at a time.
 const BUFFER_BYTES: usize = 1 << 16;
-/// Packages that a refusal names.
+/// Maximum packages named in an error.
 const MAX_MISSING: usize = 20;
 
 /// `GET /api/packages`
@@ -47,8 +47,7 @@ async fn read(app: &App) -> Result<BTreeMap<String, Wheel>, ApiError> {
     wheels.map_err(|_| ApiError::Internal)
 }
 
-/// The wheels of a job by the names of their files: those that were sent, and those of this server with all that they
-/// need.
+/// A job's wheels by file name: the uploaded ones, and the server's own with their dependencies.
 pub(super) async fn find(
     app: &App,
     client: &ApiClient,

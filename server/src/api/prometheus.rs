@@ -25,9 +25,9 @@ pub(crate) async fn read(State(app): State<App>, _: Monitor) -> Result<Response,
     Ok(([(header::CONTENT_TYPE, metrics::MEDIA_TYPE)], text).into_response())
 }
 
-/// Who may read: the bearer of the token, or, where there is none, this machine itself. A request
-/// that a proxy forwarded comes from somewhere else, whether the proxy is trusted or not; so does one
-/// for a host of another name, which may be a proxy that says nothing, or a name that was rebound.
+/// An authorised scraper: the bearer of the token or, if none is set, this machine. A forwarded request is not local,
+/// whether or not the proxy is trusted. Neither is one for another host name, which may come from a silent proxy or
+/// from DNS rebinding.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Monitor(());
 

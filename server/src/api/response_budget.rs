@@ -24,7 +24,7 @@ const LARGE_BYTES: u64 = 64 * 1024;
 const ROOM_KIB: u32 = 256 * 1024;
 const UNAUTHENTICATED_KIB: usize = 32 * 1024;
 
-/// See the module.
+/// The memory budgets for large responses.
 #[derive(Debug)]
 pub(crate) struct ResponseBudget {
     keys: FairQuota,
@@ -42,7 +42,7 @@ impl Default for ResponseBudget {
     }
 }
 
-/// Who has proved to ask.
+/// The authenticated caller.
 #[derive(Debug)]
 pub(crate) enum Requester {
     Key(Claim),
@@ -52,7 +52,7 @@ pub(crate) enum Requester {
 type Noted = Arc<OnceLock<Requester>>;
 
 impl Requester {
-    /// Has the answer to a request count for it.
+    /// Charges the request's response to this caller.
     pub(crate) fn note(self, request: &Parts) {
         if let Some(noted) = request.extensions.get::<Noted>() {
             noted.get_or_init(|| self);
@@ -60,11 +60,11 @@ impl Requester {
     }
 }
 
-/// In an answer: its bytes are in memory anyway.
+/// Marks a response whose bytes are in memory anyway.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct InMemory;
 
-/// The connection keeps the bytes after it has dropped their body, so the room goes with them.
+/// Response bytes with their reservation, because the connection keeps the bytes after it drops the body.
 struct Counted {
     bytes: Bytes,
     _room: OwnedSemaphorePermit,
@@ -76,7 +76,7 @@ impl AsRef<[u8]> for Counted {
     }
 }
 
-/// Refuses a large answer for which there is no room.
+/// Rejects a large response that exceeds the budget.
 pub(crate) async fn count(
     State(room): State<Arc<ResponseBudget>>,
     mut request: Request,

@@ -12,7 +12,7 @@ use crate::app::App;
 /// Makes the schema of a type.
 pub(crate) type SchemaOf = fn(&mut SchemaGenerator) -> Schema;
 
-/// What is served at a path.
+/// The operations at one path.
 pub(crate) struct Route {
     /// Below the base path, its parameters in braces.
     pub(crate) path: &'static str,
@@ -63,7 +63,7 @@ impl Route {
     }
 }
 
-/// What a request does, what it takes and what it is answered.
+/// Documentation of one operation: summary, input and responses.
 #[derive(Debug, Clone)]
 pub(crate) struct Operation {
     /// In a few words.
@@ -100,7 +100,7 @@ pub(crate) struct Content {
 const JSON: &str = "application/json";
 
 impl Operation {
-    /// For everybody.
+    /// Requires no key.
     pub(crate) const fn open(says: &'static str) -> Self {
         Self {
             says,
@@ -113,7 +113,7 @@ impl Operation {
         }
     }
 
-    /// For who may see.
+    /// Requires the role `read`.
     pub(crate) fn read(says: &'static str) -> Self {
         Self {
             role: Some(KeyRole::Read),
@@ -121,7 +121,7 @@ impl Operation {
         }
     }
 
-    /// For who may have jobs of their own.
+    /// Requires the role `submit`.
     pub(crate) fn submit(says: &'static str) -> Self {
         Self {
             role: Some(KeyRole::Submit),
@@ -167,7 +167,7 @@ impl Operation {
         self
     }
 
-    /// Is answered with JSON.
+    /// Responds with JSON.
     pub(crate) fn gives<T: JsonSchema>(mut self, status: u16) -> Self {
         let content = Content {
             media_type: JSON,
@@ -178,13 +178,13 @@ impl Operation {
         self
     }
 
-    /// Is answered without a body.
+    /// Responds without a body.
     pub(crate) fn gives_nothing(mut self, status: u16) -> Self {
         self.answers.push((status, None));
         self
     }
 
-    /// Is answered with something else than JSON.
+    /// Responds with another media type than JSON.
     pub(crate) fn gives_bytes(mut self, status: u16, media_type: &'static str) -> Self {
         let content = Content {
             media_type,

@@ -16,7 +16,7 @@ use crate::app::App;
 use crate::gateway;
 use crate::http::{middleware, pages, problem};
 
-/// End of the routes whose last part lets workers in.
+/// Suffix of the routes whose last segment is a credential.
 const INVITE_LINK_PARAMETER: &str = "/{invite}";
 
 /// Every route, with the layers around it. Paths must be normalised before ([`middleware::normalise`]).

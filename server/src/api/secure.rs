@@ -11,7 +11,7 @@ use crate::net::hsts::strict_transport;
 use crate::net::proxy::{self, Authority, Caller};
 use crate::net::reach;
 
-/// Adds what an answer does not say itself.
+/// Adds the headers that a response does not set itself.
 pub(crate) async fn secure(
     State(app): State<App>,
     caller: Caller,

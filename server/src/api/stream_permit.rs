@@ -9,7 +9,7 @@ use futures_util::{Stream, TryStreamExt, stream};
 use tokio::sync::OwnedSemaphorePermit;
 use tokio_util::sync::CancellationToken;
 
-/// Room for one, until it is dropped.
+/// A permit for one stream, returned on drop.
 #[derive(Debug)]
 pub(crate) struct StreamPermit {
     pub(crate) _permit: OwnedSemaphorePermit,
@@ -20,7 +20,7 @@ pub(crate) struct StreamPermit {
 }
 
 impl StreamPermit {
-    /// The answer. Without its key it breaks off: half of it must not look whole.
+    /// The response body. It aborts if the key is revoked, so that a partial body does not look complete.
     pub(crate) fn body<E: Into<BoxError> + 'static>(
         self,
         pieces: impl Stream<Item = Result<Bytes, E>> + Send + 'static,

@@ -14,7 +14,7 @@ const REMAINING: HeaderName = HeaderName::from_static("ratelimit-remaining");
 const RESET: HeaderName = HeaderName::from_static("ratelimit-reset");
 const POLICY: HeaderName = HeaderName::from_static("ratelimit-policy");
 
-/// Refuses requests beyond the limit of their path.
+/// Rejects requests that exceed their path's rate limit.
 pub(crate) async fn throttle(
     State(app): State<App>,
     caller: Caller,

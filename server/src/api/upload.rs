@@ -16,7 +16,7 @@ use crate::limits::input::UPLOAD_CHUNK_TIMEOUT;
 
 /// Bytes that are written at once, where so many come.
 const BATCH_BYTES: usize = 1 << 20;
-/// Shorter pieces are copied. Each would keep the whole buffer that it was read into, even for a single byte.
+/// Shorter chunks are copied, because each would keep its whole read buffer alive, even for a single byte.
 const SHORT_BYTES: usize = 16 * 1024;
 
 /// Writes a body to `target`, which is given back.
@@ -35,7 +35,7 @@ pub(super) async fn receive<R: Receive>(request: Request, target: R) -> Result<R
     received
 }
 
-/// Refuses a request whose body was not looked at.
+/// Rejects a request whose body has not been read.
 pub(super) async fn turn_down<T>(request: Request, refusal: ApiError) -> Result<T, ApiError> {
     if !asks_first(request.headers()) {
         drop_rest(request.into_body().into_data_stream()).await;
@@ -79,7 +79,7 @@ async fn next_batch(chunks: &mut BodyDataStream) -> Result<Vec<Bytes>, ApiError>
     Ok(batch)
 }
 
-/// What the body is written through.
+/// The decoder that the body is written through.
 enum Decoder<R: Receive> {
     Plain(R),
     Gzip(Box<MultiGzDecoder<R>>),

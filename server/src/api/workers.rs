@@ -16,7 +16,7 @@ use crate::cluster::rpc::Question;
 use crate::dispatch::LiveWorker;
 use crate::http::problem::ApiError;
 
-/// Banned devices that are listed, the last ones first.
+/// Maximum banned devices listed, most recent first.
 const MAX_BANNED: usize = 1_000;
 
 /// `GET /api/workers`
@@ -51,7 +51,7 @@ pub(crate) async fn here(app: &App) -> Result<Vec<WorkerRow>, ApiError> {
 
 type WorkerPath = Result<Path<String>, PathRejection>;
 
-/// `POST /api/workers/:id/drain`: it gets nothing more, and its session ends with what it runs.
+/// `POST /api/workers/:id/drain`: it gets no new shards, and its session ends when the running ones finish.
 pub(crate) async fn drain(
     State(app): State<App>,
     _: Admin,
@@ -85,7 +85,7 @@ pub(crate) async fn disconnect(
     .await
 }
 
-/// `POST /api/workers/:id/ban`: the same, for every worker of its profile, and never again.
+/// `POST /api/workers/:id/ban`: ends the sessions of all workers of its device, and keeps them from joining again.
 pub(crate) async fn ban(
     State(app): State<App>,
     _: Admin,
@@ -124,7 +124,7 @@ fn named(worker: WorkerPath) -> Result<WorkerId, ApiError> {
     worker.parse().map_err(|_| ApiError::UnknownWorker)
 }
 
-/// The session that a server has of a worker.
+/// A worker's session at one node.
 #[derive(Debug, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub(crate) struct Whereabouts {
@@ -133,7 +133,7 @@ pub(crate) struct Whereabouts {
     is_connected: bool,
 }
 
-/// Of a worker at this server.
+/// Looks up a worker's session at this node.
 pub(crate) async fn whereabouts(
     app: &App,
     worker: &WorkerId,

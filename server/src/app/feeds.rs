@@ -13,7 +13,7 @@ use crate::http::problem::ApiError;
 type Sender = watch::Sender<Arc<Update>>;
 type Receiver = watch::Receiver<Arc<Update>>;
 
-/// The subjects that somebody looks at.
+/// The subjects that have subscribers.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct Feeds {
     senders: Arc<Mutex<HashMap<Subject, Sender>>>,
@@ -22,12 +22,12 @@ pub(crate) struct Feeds {
 }
 
 impl Feeds {
-    /// The news of a subject that others follow already.
+    /// Subscribes to a subject that already has a feed.
     pub(crate) fn join(&self, subject: Subject) -> Option<Receiver> {
         self.lock().get(&subject).map(Sender::subscribe)
     }
 
-    /// Has `source` looked at from here on, after it was `seen` once. Where somebody else was quicker, theirs counts.
+    /// Starts polling `source`, with `seen` as the first snapshot. If another caller started first, its feed is used.
     pub(crate) fn begin<S: Source>(&self, subject: Subject, source: S, seen: Snapshot) -> Receiver {
         let is_final = seen.is_final;
         let (sender, update) = watch::channel(Arc::new(Update::first(seen)));
@@ -54,7 +54,7 @@ impl Feeds {
     }
 }
 
-/// Looks at one subject for all who follow it.
+/// Polls one subject for all its subscribers.
 struct Poller {
     all: Feeds,
     subject: Subject,
@@ -111,7 +111,7 @@ impl Drop for Poller {
     }
 }
 
-/// What can be followed.
+/// The subject of a change feed.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub(crate) enum Subject {
     /// The cluster, with so many rows in its lists.
@@ -122,7 +122,7 @@ pub(crate) enum Subject {
     Shards(JobId),
 }
 
-/// Who can look at a subject.
+/// A source of snapshots of a subject.
 pub(crate) trait Source: Send + 'static {
     fn look(&mut self) -> impl Future<Output = Result<Snapshot, ApiError>> + Send;
 

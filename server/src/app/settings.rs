@@ -12,7 +12,7 @@ use crate::settings::{
 const MIN_RESULT_BYTES: usize = (4096 * 10usize).div_ceil(9);
 
 settings! {
-    /// Limits of jobs.
+    /// Job limits.
     #[derive(Debug, Clone, Copy)]
     pub struct JobSettings: "Jobs";
 
@@ -41,7 +41,7 @@ settings! {
     SHARD_ABSOLUTE_MAX = "9007199254740991", int(100, MAX_SAFE_INTEGER) => max_shards: u64;
 }
 
-/// What is asked of jobs that do not have their results confirmed, where anybody may join.
+/// Verification policy for jobs that do not request it, on a cluster that anyone can join.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Checking {
     Off,
@@ -64,7 +64,7 @@ fn result_bytes(bytes: u64) -> Option<usize> {
 }
 
 impl JobSettings {
-    /// Notes bounds that exclude each other, and fits the default between them.
+    /// Reports contradictory bounds, and clamps the default between them.
     pub(crate) fn check(&mut self, reader: &mut Reader<'_>) {
         let (min, max) = (self.min_timeout_ms, self.max_timeout_ms);
         if min > max {
@@ -76,7 +76,7 @@ impl JobSettings {
         }
     }
 
-    /// What a request is held to.
+    /// The limits for a request.
     pub(crate) const fn limits(&self) -> JobLimits {
         JobLimits {
             max_code_bytes: self.max_code_bytes,
@@ -86,7 +86,7 @@ impl JobSettings {
         }
     }
 
-    /// What is advised on the number of shards.
+    /// The recommended number of shards.
     pub(crate) const fn fan_out(&self) -> FanOut {
         FanOut {
             min_units: self.min_units,
@@ -97,7 +97,7 @@ impl JobSettings {
 }
 
 settings! {
-    /// Where the instruments are, and who may read them.
+    /// Path and token of the metrics endpoint.
     #[derive(Debug, Clone)]
     pub struct MonitorSettings: "Monitoring";
 
@@ -107,7 +107,7 @@ settings! {
     METRICS_TOKEN = "", secret("empty, or at least 16 bytes of printable ASCII", shown_secret) => token: Option<Secret>;
 }
 
-/// First parts of paths below which there is something else.
+/// First path segments that other routes use.
 const TAKEN: [&str; 14] = [
     "api",
     "assets",

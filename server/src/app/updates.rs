@@ -4,7 +4,7 @@ use axum::body::Bytes;
 use serde::Serialize;
 use shared::api::{CHANGE_EVENT, Members, SNAPSHOT_EVENT};
 
-/// What a look has shown.
+/// The result of one poll.
 #[derive(Debug)]
 pub(crate) struct Snapshot {
     body: Payload,
@@ -21,7 +21,7 @@ enum Payload {
 }
 
 impl Snapshot {
-    /// What is told whole each time.
+    /// A snapshot that is always sent whole.
     pub(crate) fn whole(body: &impl Serialize, is_final: bool) -> Self {
         let text = serde_json::to_string(body).expect("a body of the API can be written");
         Self {
@@ -30,7 +30,7 @@ impl Snapshot {
         }
     }
 
-    /// An object of which later only the members are told that have changed.
+    /// A snapshot of an object, of which later updates send only the changed fields.
     pub(crate) fn by_member(body: &impl Serialize, is_final: bool) -> Self {
         Self {
             body: Payload::Members(Members::of(body)),
@@ -38,7 +38,7 @@ impl Snapshot {
         }
     }
 
-    /// About how long it is as text.
+    /// Its approximate serialised size.
     pub(crate) const fn bytes(&self) -> usize {
         match &self.body {
             Payload::Whole(text) => text.len(),
@@ -47,7 +47,7 @@ impl Snapshot {
     }
 }
 
-/// The news of one moment, written once for all who are told.
+/// One update, serialised once for all subscribers.
 #[derive(Debug)]
 pub(crate) struct Update {
     /// Counts those of a subject.
@@ -63,7 +63,7 @@ impl Update {
         Self::new(0, None, seen)
     }
 
-    /// `None` where there is nothing new in what was seen.
+    /// The following update; `None` if nothing changed.
     pub(crate) fn next(&self, seen: Snapshot) -> Option<Self> {
         let change = match (&self.members, &seen.body) {
             (Some(before), Payload::Members(members)) => {
@@ -87,7 +87,7 @@ impl Update {
         }
     }
 
-    /// The event for who was told `before`; `None` where that is all there is to know.
+    /// The event for a subscriber that last received `before`; `None` if it is up to date.
     pub(crate) fn since(&self, before: Option<&Self>) -> Option<Bytes> {
         let known = before.and_then(|before| Some((before, before.members.as_ref()?)));
         let (Some((before, known)), Some(members)) = (known, &self.members) else {

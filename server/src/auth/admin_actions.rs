@@ -17,11 +17,11 @@ use store::{MAX_ADMIN_ACTIONS, Profile, SessionAction, Store, StoreError, Stored
 
 use crate::auth::session_token::SessionClaims;
 
-/// For so long an order has to hold: no session token is made any more that it concerns, and none of
-/// those that were holds longer. An hour more, to be on the safe side.
+/// Time for which an action must be kept: no affected session token is issued after it, and none lives longer. Includes
+/// an hour of margin.
 const KEPT_MS: u64 = (SESSION_TOKEN_TTL_SEC + 3600) * 1000;
 
-/// Standing orders.
+/// The admin actions in effect.
 #[derive(Debug)]
 pub(crate) struct AdminActions {
     clock: Clock,
@@ -29,7 +29,7 @@ pub(crate) struct AdminActions {
     known: Mutex<Known>,
 }
 
-/// Orders that were not known here.
+/// Admin actions that this node had not seen.
 #[derive(Debug)]
 pub(crate) struct NewAdminActions {
     /// Whose sessions are over.
@@ -50,7 +50,7 @@ struct Known {
 }
 
 impl AdminActions {
-    /// Reads what was ordered.
+    /// Loads the stored actions.
     ///
     /// # Errors
     /// [`StoreError`] where it cannot be read.
@@ -63,7 +63,7 @@ impl AdminActions {
         })
     }
 
-    /// Reads again what was ordered, perhaps at another server; what is new of it.
+    /// Reloads the stored actions, which another node may have added to, and returns the new ones.
     ///
     /// # Errors
     /// [`StoreError`] where it cannot be read.
@@ -99,7 +99,7 @@ impl AdminActions {
         Ok(news)
     }
 
-    /// Whether an invite lets nobody in any more.
+    /// Whether an invite is revoked.
     pub(crate) fn is_revoked(&self, jti: &str) -> bool {
         self.known().revoked.contains_key(jti)
     }
@@ -114,12 +114,12 @@ impl AdminActions {
         !self.known().banned_secrets.is_empty()
     }
 
-    /// What is wanted of a session.
+    /// The admin action on a session, if any.
     pub(crate) fn about(&self, session: SessionId) -> Option<SessionAction> {
         self.known().sessions.get(&session).map(|(order, _)| *order)
     }
 
-    /// Whether a session token with these claims holds.
+    /// Whether a session token with these claims is still allowed.
     pub(crate) fn allow(&self, claims: &SessionClaims) -> bool {
         let known = self.known();
         let has_ended = known
@@ -130,11 +130,11 @@ impl AdminActions {
         !has_ended && !is_revoked && !known.banned_workers.contains(&claims.worker)
     }
 
-    /// From here on an invite lets nobody in, nor do the session tokens of those who came by it.
-    /// False for one that is not known where there are too many of these.
+    /// Revokes an invite, and the session tokens of the workers that used it. Returns false for an unknown invite if
+    /// too many of those are already revoked.
     ///
     /// # Errors
-    /// [`StoreError`] where it cannot be stored; it may hold after the next start.
+    /// [`StoreError`] if it cannot be stored; it may still take effect after the next start.
     pub(crate) async fn revoke(&self, jti: &str) -> Result<bool, StoreError> {
         let until = self.end();
         let is_revoked = self.store.revoke_invite(jti.to_owned(), until).await?;
@@ -144,7 +144,7 @@ impl AdminActions {
         Ok(is_revoked)
     }
 
-    /// Orders something of a session.
+    /// Applies an admin action to a session.
     ///
     /// # Errors
     /// As [`Self::revoke`].
@@ -159,8 +159,7 @@ impl AdminActions {
         Ok(())
     }
 
-    /// A session is over that was to be drained. Where this is not stored, it is drained once more
-    /// when it comes back.
+    /// Records that a draining session has ended. If this is not stored, the session is drained again when it returns.
     pub(crate) fn drained(&self, session: SessionId) {
         let until = self.end();
         self.known().note(session, SessionAction::End, until);
@@ -186,7 +185,7 @@ impl AdminActions {
         Ok(banned)
     }
 
-    /// The opposite.
+    /// Lifts a ban.
     ///
     /// # Errors
     /// As [`Self::revoke`].
@@ -276,7 +275,7 @@ impl From<StoredAdminActions> for Known {
     }
 }
 
-/// Whose sessions an operator has ended.
+/// The sessions that an operator has ended.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) enum Dismissed {
     /// This one.

@@ -13,7 +13,7 @@ use tokio_util::sync::{CancellationToken, DropGuard};
 use crate::limits::RequestQueues;
 use crate::secrets::previous_key::PreviousKey;
 
-/// All keys that clients may show.
+/// All accepted client keys.
 #[derive(Debug)]
 pub(crate) struct ClientKeys {
     current: ClientKey,
@@ -25,7 +25,7 @@ pub(crate) struct ClientKeys {
     pub(crate) turns: RequestQueues,
 }
 
-/// A key that operators have made.
+/// A named key.
 #[derive(Debug)]
 struct Named {
     stored: StoredKey,
@@ -40,7 +40,7 @@ impl From<StoredKey> for Named {
     }
 }
 
-/// Who has shown a key.
+/// The identity behind a valid key.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct Holder {
     /// Of the key; empty for `CLIENT_API_KEY`.
@@ -61,7 +61,7 @@ impl ClientKeys {
         }
     }
 
-    /// Puts these in force in place of the named ones.
+    /// Replaces the named keys.
     pub(crate) fn replace(&self, named: Vec<StoredKey>) {
         let mut known = self.named.write().unwrap_or_else(PoisonError::into_inner);
         let mut before = std::mem::take(&mut *known);
@@ -74,7 +74,7 @@ impl ClientKeys {
         }
     }
 
-    /// Is cancelled once there is no key of this name. That without one stays.
+    /// A token that is cancelled when the named key is removed; never for the unnamed key.
     pub(crate) fn removal_of(&self, name: &str) -> CancellationToken {
         let named = self.named.read().unwrap_or_else(PoisonError::into_inner);
         if let Some(key) = named.iter().find(|it| it.stored.name == name) {
@@ -87,12 +87,12 @@ impl ClientKeys {
         token
     }
 
-    /// That of a key to what every key may take.
+    /// A key's claim on resources that all keys share.
     pub(crate) fn claim_to_read(&self, key: String) -> Claim {
         self.claim(key, |_| true)
     }
 
-    /// That of a key to what only those take that may make something.
+    /// A key's claim on resources that only submitting keys share.
     pub(crate) fn claim_to_make(&self, key: String) -> Claim {
         self.claim(key, |named| named.role != KeyRole::Read)
     }
@@ -104,7 +104,7 @@ impl ClientKeys {
         Claim { key, has_rivals }
     }
 
-    /// Whose key `given` is. Each is compared, so that the time it takes tells nothing.
+    /// Looks up the key `given`. All keys are compared, so that timing reveals nothing.
     pub(crate) fn holder(&self, given: &str, now: UnixMillis) -> Option<Holder> {
         let shown = ShownKey::new(given);
         let previous = self.previous.iter();

@@ -28,7 +28,7 @@ pub(crate) use urls::{Issued, WORKER_PAGE};
 /// Invites that are listed.
 const MAX_LISTED: usize = 1_000;
 
-/// What an invite is made for.
+/// Parameters of a new invite.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub(crate) struct InviteTerms {
     /// Seconds that it holds.
@@ -39,7 +39,7 @@ pub(crate) struct InviteTerms {
     pub max_uses: Option<u32>,
 }
 
-/// What an operator decides about invites.
+/// The operator's invite policy.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct InviteRules {
     /// Only the newest lets workers in.
@@ -52,7 +52,7 @@ pub(crate) struct InviteRules {
     pub max_kept: u64,
 }
 
-/// Where a link leads.
+/// The target of an invite link.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) enum Destination {
     /// To this invite.
@@ -63,7 +63,7 @@ pub(crate) enum Destination {
     Unknown,
 }
 
-/// Makes and checks invites.
+/// Issues and validates invites.
 pub(crate) struct Invites {
     key: InviteKey,
     /// Id of our signing key, as invites name it.
@@ -85,7 +85,7 @@ impl std::fmt::Debug for Invites {
 }
 
 impl Invites {
-    /// Reads which invite is the newest.
+    /// Loads the id of the newest invite.
     ///
     /// # Errors
     /// [`StoreError`] where it cannot be read.
@@ -108,7 +108,7 @@ impl Invites {
         })
     }
 
-    /// Reads again which invite is the newest: another server may have made it.
+    /// Reloads the id of the newest invite, which another node may have issued.
     ///
     /// # Errors
     /// [`StoreError`] where it cannot be read.
@@ -119,10 +119,10 @@ impl Invites {
         Ok(())
     }
 
-    /// Makes an invite, which becomes the newest when it is stored.
+    /// Issues an invite, which becomes the newest once stored.
     ///
     /// # Errors
-    /// [`StoreError`] where it cannot be stored; it does not hold then.
+    /// [`StoreError`] if it cannot be stored; it is then not valid.
     pub(crate) async fn issue(
         &self,
         now: UnixMillis,
@@ -132,7 +132,7 @@ impl Invites {
         self.make(now, terms).await
     }
 
-    /// As [`Self::issue`], unless workers can come in by one that there is: the new one might take its place.
+    /// Like [`Self::issue`], unless a usable invite exists, which the new one might replace.
     ///
     /// # Errors
     /// [`StoreError`]
@@ -193,25 +193,25 @@ impl Invites {
         self.newest().is_some()
     }
 
-    /// A worker was let in.
+    /// Records that a worker was admitted.
     pub(crate) fn note_arrival(&self, from: Network) {
         if is_public(from) {
             self.has_public_workers.store(true, Ordering::Relaxed);
         }
     }
 
-    /// Whether workers may be anybody's: the newest invite is for any number of them.
+    /// Whether anyone may join: the newest invite has no use limit.
     pub(crate) fn are_for_anybody(&self) -> bool {
         let newest = self.newest();
         newest.as_ref().is_some_and(|(_, it)| it.max_uses.is_none())
     }
 
-    /// The same, and some have come over the internet.
+    /// Whether anyone may join, and some workers have come over the internet.
     pub(crate) fn let_in_strangers(&self) -> bool {
         self.has_public_workers.load(Ordering::Relaxed) && self.are_for_anybody()
     }
 
-    /// The newest invites, these in front.
+    /// The most recent invites, newest first.
     ///
     /// # Errors
     /// [`StoreError`] where they cannot be read.
@@ -219,7 +219,7 @@ impl Invites {
         self.store.invites(MAX_LISTED).await
     }
 
-    /// Whether an invite that is listed lets newcomers in at `now`.
+    /// Whether a listed invite admits new workers at `now`.
     pub(crate) fn state(&self, invite: &ListedInvite, now: UnixMillis) -> InviteState {
         // What was withdrawn is shown as that, also when its time is over.
         if invite.is_revoked {
@@ -243,8 +243,7 @@ impl Invites {
         }
     }
 
-    /// Where a link leads. An invite that a newer one has replaced is still found: whether it lets
-    /// anybody in is decided when a worker shows it.
+    /// Resolves a link. A replaced invite is still found; its validity is checked when a worker presents it.
     ///
     /// # Errors
     /// [`StoreError`] where it cannot be looked up.
@@ -260,8 +259,7 @@ impl Invites {
         })
     }
 
-    /// The claims of an invite that holds. Whether it has let in as many as it may is found out when a name
-    /// is taken.
+    /// The claims of a valid invite. Its use limit is checked when a worker id is claimed.
     ///
     /// # Errors
     /// [`InviteError`]: the first check that fails.
@@ -279,7 +277,7 @@ impl Invites {
         }
     }
 
-    /// As [`Self::check`], but an invite that another server has made a moment ago holds, too.
+    /// Like [`Self::check`], but also accepts an invite that another node has just issued.
     ///
     /// # Errors
     /// As [`Self::check`].

@@ -18,7 +18,7 @@ use crate::limits::input::MAX_SESSION_TOKEN_BYTES;
 const VERSION: &str = "s1";
 const PURPOSE: &[u8] = b"cluster session token v1";
 
-/// Whom a token speaks for.
+/// The identity in a session token.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct SessionClaims {
     /// The worker id.
@@ -34,7 +34,7 @@ struct Stamped {
     expires_at_sec: u64,
 }
 
-/// Makes and checks session tokens.
+/// Issues and validates session tokens.
 pub(crate) struct SessionTokens {
     mac: Hmac<Sha256>,
     /// That of the secret before, whose tokens still hold.
@@ -56,7 +56,7 @@ impl SessionTokens {
         }
     }
 
-    /// A token that holds for a day of running time.
+    /// Issues a token that is valid for a day of running time.
     pub(crate) fn issue(&self, claims: SessionClaims, now: UnixMillis) -> String {
         let stamped = Stamped {
             claims,

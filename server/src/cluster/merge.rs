@@ -11,7 +11,7 @@ use shared::ids::WorkerId;
 
 use crate::dispatch::{MAX_RUNNING, MAX_TALLIED, merit, same_reason};
 
-/// Adds the workers of other servers, of whom `limit` are listed. Of jobs every server knows.
+/// Adds the workers of other nodes, listing at most `limit`. Every node already knows all jobs.
 pub(crate) fn add_clusters(own: &mut ClusterMetrics, others: Vec<ClusterMetrics>, limit: usize) {
     let mut rows = std::mem::take(&mut own.workers.workers);
     for other in others {
@@ -84,8 +84,8 @@ fn add_worker(sum: &mut WorkerMetrics, mut other: WorkerMetrics) {
     sum.last_job_at = sum.last_job_at.or(other.last_job_at);
 }
 
-/// Adds what another server has seen of the shards of a job. Those that were completed before one of them took the job in
-/// are in the cells of both, and those of a server that is gone in none: how many are `done` is for the store to say.
+/// Adds another node's shard statistics. Shards completed before either node loaded the job are in the cells of both,
+/// and those of a departed node are in neither, so the database decides how many are `done`.
 pub(crate) fn add_shards(own: &mut JobShards, other: JobShards) {
     own.handed_out = own.handed_out.max(other.handed_out);
     if own.ended_at.is_none() {

@@ -17,10 +17,10 @@ use crate::cluster::rpc::Peers;
 use crate::dispatch::Dispatch;
 
 const INTERVAL: Duration = Duration::from_secs(60);
-/// Entries that are written at once: commits of jobs never wait for more than a few milliseconds.
+/// Entries per write, so that job commits never wait more than a few milliseconds.
 const MAX_ENTRIES: usize = 1_000;
 
-/// Whoever keeps it.
+/// The task that stores and replicates reputation.
 #[derive(Debug)]
 pub(crate) struct ReputationKeeper {
     pub store: Arc<dyn Store>,
@@ -32,7 +32,7 @@ pub(crate) struct ReputationKeeper {
 }
 
 impl ReputationKeeper {
-    /// Goes on until `stop`, and writes once more then.
+    /// Runs until `stop`, then writes once more.
     pub(crate) async fn run(self, stop: CancellationToken) {
         let mut unstored = Reputation::default();
         loop {

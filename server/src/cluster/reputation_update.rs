@@ -5,7 +5,7 @@ use serde::{Deserialize, Serialize};
 use shared::api::Language;
 use shared::ids::WorkerId;
 
-/// What has changed of it, as other servers are told. Devices go by their 16 bytes.
+/// Reputation changes as sent to other nodes. Devices are identified by their 16 bytes.
 #[derive(Debug, Serialize, Deserialize)]
 pub(crate) struct ReputationUpdate {
     /// Device, class, language; answers, and their work.

@@ -21,16 +21,16 @@ use tokio::sync::{Notify, Semaphore, mpsc};
 use crate::cluster::reputation_update::ReputationUpdate;
 use crate::limits::Failed;
 
-/// For an answer: enough for a look at either end.
+/// Timeout for a response: enough for one poll at each end.
 const RESPONSE_TIMEOUT: Duration = Duration::from_millis(1_500);
 
-/// A server that has been silent for so long is not waited for, in milliseconds: it has missed a beat.
+/// A node that has been silent for this many milliseconds has missed a heartbeat and is not waited for.
 const MAX_SILENT_MS: u64 = 2_000;
 
-/// Questions that are open at a time; others wait for their turn.
+/// Maximum concurrent requests; further ones queue.
 const MAX_OPEN: usize = 256;
 
-/// What may be asked, with what is answered. A server that does not know a question answers nothing.
+/// The RPC requests, with their response types. A node ignores requests that it does not know.
 #[derive(Debug, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub(crate) enum Question {
@@ -63,7 +63,7 @@ pub(crate) enum Message {
     Stored,
 }
 
-/// The other servers.
+/// The other nodes.
 #[derive(Debug)]
 pub(crate) struct Peers {
     store: Arc<dyn Store>,
@@ -74,7 +74,7 @@ pub(crate) struct Peers {
     stored: Notify,
 }
 
-/// A question whose answers are wanted as long as this lives.
+/// A pending request, which collects responses until it is dropped.
 struct Open<'p> {
     peers: &'p Peers,
     number: u64,
@@ -99,17 +99,17 @@ impl Peers {
         }
     }
 
-    /// These are there.
+    /// Updates the list of other nodes.
     pub(crate) fn note(&self, others: Vec<Node>) {
         *lock(&self.known) = others;
     }
 
-    /// Those that were there a moment ago.
+    /// The other nodes as last seen.
     pub(crate) fn known(&self) -> Vec<Node> {
         lock(&self.known).clone()
     }
 
-    /// What this server's workers can run, with theirs.
+    /// Adds the other nodes' worker capacity to this node's.
     pub(crate) fn with_capacity(&self, own: Capacity) -> Capacity {
         lock(&self.known).iter().fold(own, |sum, node| Capacity {
             workers: sum.workers + node.figures.workers,
@@ -117,7 +117,8 @@ impl Peers {
         })
     }
 
-    /// What those answer that have something to say. At once where there are none.
+    /// Sends a request to all other nodes and collects the non-empty responses. Returns immediately if there are no
+    /// other nodes.
     pub(crate) async fn ask<T: DeserializeOwned>(&self, question: &Question) -> Vec<T> {
         let answers = self.collect(question).await;
         let read = |answer: &RawValue| {
@@ -128,24 +129,24 @@ impl Peers {
         answers.iter().filter_map(|answer| read(answer)).collect()
     }
 
-    /// Tells all what was learnt of devices here.
+    /// Broadcasts this node's reputation changes.
     pub(crate) async fn tell(&self, learnt: ReputationUpdate) {
         self.tell_all(&Message::ReputationUpdate(learnt)).await;
     }
 
-    /// Tells all of attempts that have failed here.
+    /// Broadcasts the failed guesses at this node.
     pub(crate) async fn tell_failed(&self, failed: Vec<Failed>) {
         if !failed.is_empty() {
             self.tell_all(&Message::Failed(failed)).await;
         }
     }
 
-    /// Tells all that files or data sets were added or removed.
+    /// Broadcasts that files or datasets were added or removed.
     pub(crate) async fn tell_stored(&self) {
         self.tell_all(&Message::Stored).await;
     }
 
-    /// Returns once another has told so, since it last returned.
+    /// Waits for such a broadcast from another node since the last call.
     pub(crate) async fn have_stored(&self) {
         self.stored.notified().await;
     }
@@ -174,7 +175,7 @@ impl Peers {
         }
     }
 
-    /// Tells all that a session goes on here, so that none waits for it.
+    /// Broadcasts that a session has resumed at this node, so that no other waits for it.
     pub(crate) fn tell_arrival(self: &Arc<Self>, session: SessionId) {
         if self.listeners() > 0 {
             let peers = Arc::clone(self);

@@ -7,7 +7,7 @@ use store::blobs::BlobLimits;
 use crate::settings::{MIB, int_as, settings, size};
 
 settings! {
-    /// What is kept of files and data sets.
+    /// Quota and retention of files and datasets.
     #[derive(Debug, Clone, Copy)]
     pub struct StorageSettings: "Files and datasets";
 

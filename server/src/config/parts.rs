@@ -18,13 +18,13 @@ use crate::telemetry::logging::settings::LogSettings;
 /// Makes [`Config`] and the table of all settings of one list.
 macro_rules! parts {
     ($($part:ident: $Settings:ty,)+) => {
-        /// Everything that can be set, checked.
+        /// The complete, validated configuration.
         #[derive(Debug, Clone)]
         pub struct Config {
             $(pub $part: $Settings,)+
         }
 
-        /// All settings by part, in the order in which they are shown.
+        /// All settings by group, in display order.
         pub(super) const GROUPS: &[Group] = &[$(<$Settings>::GROUP),+];
 
         impl Config {
@@ -52,10 +52,10 @@ parts! {
 }
 
 impl Config {
-    /// Checks everything that was given and fills in the defaults.
+    /// Validates the given values and fills in the defaults.
     ///
     /// # Errors
-    /// [`SettingErrors`] with all that is wrong.
+    /// [`SettingErrors`] with every invalid setting.
     pub fn new(given: &Given) -> Result<Self, SettingErrors> {
         let mut reader = Reader::new(given);
         let mut config = Self::read(&mut reader);
@@ -81,22 +81,22 @@ pub fn settings() -> impl Iterator<Item = &'static Setting> {
     GROUPS.iter().flat_map(|group| group.settings)
 }
 
-/// The data folder alone (`DATA_DIR`), for commands to which nothing else matters.
+/// Only `DATA_DIR`, for commands that need no other setting.
 pub fn data_dir(given: &Given) -> PathBuf {
     Reader::new(given).read(&DATA_DIR)
 }
 
-/// Where a server with these settings listens (`HOST`, `PORT`).
+/// The listening address (`HOST`, `PORT`).
 ///
 /// # Errors
-/// The port is none.
+/// If the port is invalid.
 pub fn listener(given: &Given) -> Result<(String, u16), SettingErrors> {
     let mut reader = Reader::new(given);
     let listener = (reader.read(&HOST), reader.read(&PORT));
     reader.finish(listener)
 }
 
-/// Where the database is if it is on a server (`DATABASE_URL`) instead of in the data folder.
+/// The PostgreSQL URL (`DATABASE_URL`), if set.
 pub fn database_url(given: &Given) -> Option<String> {
     let url = Reader::new(given).read(&DATABASE_URL);
     url.map(|url| url.reveal().to_owned())

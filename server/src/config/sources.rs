@@ -11,7 +11,7 @@ use crate::config::store::{DATA_DIR, DATABASE_URL};
 use crate::http::listener::settings::{HOST, PORT, is_compilers_target};
 use crate::settings::{Given, Group, Mistyped, Setting, SettingError, SettingErrors};
 
-/// What the command line asks for.
+/// The command given on the command line.
 #[derive(Debug)]
 pub enum Command {
     /// Serve with these values.
@@ -56,7 +56,7 @@ pub enum Command {
     },
 }
 
-/// Why there are no values.
+/// A failure to read the command line or an env file.
 #[derive(Debug, thiserror::Error)]
 pub enum SourceError {
     /// The arguments are not understood, or ask for help or the version.
@@ -90,8 +90,8 @@ const DRAIN: &str = "drain";
 const MIGRATE: &str = "migrate";
 const BACK: &str = "back";
 
-/// Reads the command line and, for serving, everything beside it. `environment` looks a variable
-/// up; `default_env_file` is read if it exists.
+/// Parses the command line and, for serving, the other sources. `environment` looks a variable up; `default_env_file`
+/// is read if it exists.
 ///
 /// # Errors
 /// [`SourceError`].

@@ -6,7 +6,7 @@ use std::time::Duration;
 use crate::settings::{Secret, any_secret, int_as, secret, settings, text, verbatim};
 
 settings! {
-    /// What is kept.
+    /// Database settings.
     #[derive(Debug, Clone)]
     pub struct StoreSettings: "Data";
 

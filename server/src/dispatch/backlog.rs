@@ -11,7 +11,7 @@ pub(super) struct Backlog {
 }
 
 impl Backlog {
-    /// Logs where a job has got stuck since `before`, or is no longer.
+    /// Logs when a job has become stuck or unstuck since `before`.
     pub(super) fn tell_of_stuck(self, before: Self) {
         match (before.stuck, self.stuck) {
             (_, Some(job)) if before.stuck != self.stuck => tracing::error!(

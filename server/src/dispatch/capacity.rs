@@ -12,10 +12,10 @@ use crate::limits::sockets::{MAX_MAILBOX_KIB, MAX_MAILBOX_WAIT};
 
 /// Memory for unfinished jobs, in KiB.
 pub(super) const MAX_JOBS_KIB: usize = 1024 * 1024;
-/// What an unfinished job takes beside its code, its args and what its reducer may take, in KiB.
+/// Memory overhead of an unfinished job besides its code, args and reducer state, in KiB.
 pub(super) const JOB_KIB: usize = 16;
 
-/// There is no room for more.
+/// An exceeded capacity limit.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub(crate) enum Overloaded {
     /// Too much waits to be looked at.
@@ -50,11 +50,11 @@ pub(crate) enum Overloaded {
     Leaving,
 }
 
-/// Room for workers' frames that wait.
+/// Memory budget for queued worker frames.
 #[derive(Debug, Clone)]
 pub(super) struct FrameBudget(Arc<Semaphore>);
 
-/// Room for jobs that have not ended, as one key sees it.
+/// One key's view of the quota for unfinished jobs.
 #[derive(Debug, Clone)]
 pub(super) struct JobQuota {
     shares: Arc<FairQuota>,
@@ -68,7 +68,7 @@ impl Default for FrameBudget {
 }
 
 impl FrameBudget {
-    /// Waits for room; the largest frame that can be does not wait in vain.
+    /// Waits for capacity. Even the largest possible frame fits eventually.
     pub(super) async fn take(&self, bytes: usize) -> Result<OwnedSemaphorePermit, Overloaded> {
         let kib = bytes.div_ceil(1024).clamp(1, MAX_MAILBOX_KIB) as u32;
         let room = Arc::clone(&self.0).acquire_many_owned(kib);
@@ -94,7 +94,7 @@ impl JobQuota {
         })
     }
 
-    /// For a job of before: it counts for its key, also beyond the share of that.
+    /// Charges a resumed job to its key, even beyond the key's quota.
     pub(super) fn take_again(
         &self,
         spec: &JobSpec,
@@ -117,7 +117,7 @@ impl Dispatch {
     }
 }
 
-/// What waits for room does so for a while only.
+/// Applies the timeout to a wait for capacity.
 pub(super) async fn in_time<T>(
     waiting: impl Future<Output = Result<T, Overloaded>>,
 ) -> Result<T, Overloaded> {

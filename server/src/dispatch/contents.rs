@@ -18,8 +18,7 @@ struct Content {
 }
 
 impl Contents {
-    /// Keeps a text until it is released as often as it was kept. One that is kept already takes the place
-    /// of its copy.
+    /// Retains a string until it has been released as many times. A duplicate is replaced by the retained copy.
     pub(super) fn keep(&mut self, text: &mut SharedText, job: JobId) -> Digest32 {
         let hash = Digest32::of(text.as_bytes());
         let content = self.0.entry(hash).or_insert_with(|| Content {

@@ -4,7 +4,7 @@ use postcard::experimental::serialized_size;
 use scheduler::{Delta, JobEnd};
 use shared::job::JobSpec;
 
-/// Its rows beside code, args and results.
+/// Size of a job's rows besides code, args and results.
 const JOB_BYTES: u64 = 512;
 
 pub(super) fn of_job(spec: &JobSpec) -> u64 {

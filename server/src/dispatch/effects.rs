@@ -35,7 +35,7 @@ use crate::dispatch::shard_stats::{EndedTallies, Sample, ShardsSnapshot};
 use crate::dispatch::signer::{Assignment, Signer};
 use crate::telemetry::metrics::Metrics;
 
-/// What the task works with.
+/// The dispatcher's dependencies.
 #[derive(Debug)]
 pub(crate) struct DispatchParts {
     /// Lifetime of an assignment, in milliseconds.
@@ -62,7 +62,7 @@ pub(crate) struct DispatchParts {
     pub runtimes: Runtimes,
 }
 
-/// Fate of a delta: job, seq, whether it is stored.
+/// Commit outcome of a delta: job, seq and result.
 pub(super) type Commit = (JobId, u64, Result<Sharing, StoreError>);
 
 pub(super) struct EffectRunner {
@@ -134,7 +134,7 @@ impl EffectRunner {
         self.event_log.page(job, next_seq, after, limit)
     }
 
-    /// Where the shards of a job are, and what became of them.
+    /// A job's shard progress and statistics.
     pub(super) fn shards(&self, job: JobId, scheduler: &Scheduler) -> ShardsSnapshot {
         let running = self.jobs.get(job);
         let tally = running.and_then(|running| running.tally.as_ref());
@@ -175,7 +175,7 @@ impl EffectRunner {
         }
     }
 
-    /// What a job is, and the name of the key that submitted it.
+    /// A job's specification, and the name of the key that submitted it.
     pub(super) fn submitted(&self, job: JobId) -> Option<(Arc<JobSpec>, Arc<str>)> {
         let running = self.jobs.get(job)?;
         Some((Arc::clone(&running.spec), Arc::clone(&running.owner)))
@@ -225,7 +225,7 @@ impl EffectRunner {
         self.sessions.has_sockets() || self.workers_elsewhere > 0
     }
 
-    /// How many workers the other servers have, and which jobs have ended of late, at any of them.
+    /// Records the other nodes' worker count, and the jobs that recently ended at any node.
     pub(super) fn note_others(&mut self, workers: u64, ended: Vec<EndedJob>) {
         if (self.workers_elsewhere > 0) != (workers > 0) {
             self.jobs.all_changed();
@@ -253,7 +253,7 @@ impl EffectRunner {
         }
     }
 
-    /// Why a worker that was let in is not wanted any more: something was ordered in between.
+    /// The reason to reject an admitted worker because of an admin action since its admission.
     pub(super) fn objection(&self, join: &Join) -> Option<ByeReason> {
         if self.sessions.is_leaving() {
             return Some(ByeReason::ShuttingDown);
@@ -283,7 +283,7 @@ impl EffectRunner {
             .hear(session, connection, self.parts.clock.mono())
     }
 
-    /// Whether a session has a socket. One that has been silent for so long is told to come again.
+    /// Whether a session has a connection. One that has been silent this long is told to reconnect.
     pub(super) fn keeps_socket(&self, session: SessionId, silence: Duration) -> bool {
         let Some(outbox) = self.sessions.outbox(session) else {
             return false;
@@ -324,7 +324,7 @@ impl EffectRunner {
         is_own
     }
 
-    /// The sessions that have to go elsewhere.
+    /// Starts draining, and returns the sessions that must move to other nodes.
     pub(super) fn leave(&mut self) -> Vec<SessionId> {
         self.sessions.leave()
     }

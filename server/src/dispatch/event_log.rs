@@ -27,7 +27,7 @@ pub(crate) struct LoggedEvents {
     pub seq: u64,
     /// When it was stored.
     pub at: UnixMillis,
-    /// What happened.
+    /// The kinds of job event.
     pub event: JobEvent,
 }
 
@@ -66,7 +66,7 @@ pub(crate) struct EventPage {
     pub next_seq: u64,
 }
 
-/// Numbers the events of one running job, whatever is remembered of them.
+/// Assigns a running job's event numbers, regardless of which events are retained.
 #[derive(Debug)]
 pub(super) struct EventNumbers {
     job: JobId,
@@ -95,8 +95,8 @@ struct Ring {
 }
 
 impl EventNumbers {
-    /// Of a job that is taken in; `None` for one that is not sharded, which has no events. One that ran
-    /// before begins with a number that no event had before.
+    /// The numbering for a newly loaded job; `None` if it is not sharded and so has no events. A resumed job starts
+    /// above every earlier number.
     pub(super) fn of(job: &JobOutline) -> Option<Self> {
         job.reducer.as_ref()?;
         let completed = u64::try_from(job.completed.len()).unwrap_or(u64::MAX);

@@ -4,8 +4,8 @@ use scheduler::{BlockedReason, Ending, JobProgress};
 use shared::api::{Checked, ControlState, JobStatus};
 use shared::plan::Plan;
 
-/// Of a job that has not ended. A result that is not stored yet is with nobody, and still its job
-/// runs, as long as there is a worker.
+/// The status of an unfinished job. It counts as running while its result awaits a commit, as long as there is a
+/// worker.
 pub(crate) const fn of_running(
     plan: Plan,
     progress: &JobProgress,
@@ -16,14 +16,13 @@ pub(crate) const fn of_running(
     (status, control_state(progress.is_paused))
 }
 
-/// Of a job that cannot even be ended.
+/// Blocked reason of a job whose writes all fail.
 const STUCK: &str = "the server's database, which rejects all writes for this job";
 
-/// Of a job whose results would not fit.
+/// Blocked reason of a job whose results exceed the storage quota.
 const FULL: &str = "storage space for more results; delete jobs, files or datasets that you do not need, or ask the operator to raise STORAGE_MAX_BYTES";
 
-/// Why a job that has not ended cannot go on, where nobody else can change that for it; as clients
-/// see it.
+/// The reason why an unfinished job is blocked, as shown to clients.
 pub(crate) fn waiting_for(
     progress: &JobProgress,
     checked: Option<&Checked>,
@@ -74,7 +73,7 @@ fn obstacle(progress: &JobProgress, has_workers: bool) -> Option<&'static str> {
     }
 }
 
-/// Of a job that has ended.
+/// The status of a finished job.
 pub(crate) const fn of_ended(ending: Ending) -> (JobStatus, ControlState) {
     match ending {
         Ending::Done => (JobStatus::Done, ControlState::Running),
@@ -83,7 +82,7 @@ pub(crate) const fn of_ended(ending: Ending) -> (JobStatus, ControlState) {
     }
 }
 
-/// Of a job that has not ended.
+/// The control state of an unfinished job.
 pub(crate) const fn control_state(is_paused: bool) -> ControlState {
     if is_paused {
         ControlState::Paused

@@ -19,7 +19,7 @@ use super::worker::{Join, LiveWorker, Report};
 use crate::auth::admin_actions::Dismissed;
 use crate::dispatch::shard_stats::ShardsSnapshot;
 
-/// What the task is told.
+/// A message to the dispatcher.
 pub(super) enum Message {
     Submit(Box<ReadyJob>, oneshot::Sender<JobView>),
     Job(JobId, oneshot::Sender<Option<LiveJob>>),
@@ -85,7 +85,7 @@ pub(crate) struct LiveJob {
     pub workers: Option<u64>,
 }
 
-/// Jobs about which more has to be found out.
+/// Jobs that need further lookups.
 #[derive(Debug, Default)]
 pub(crate) struct Unsettled {
     /// Others were given them.

@@ -8,7 +8,7 @@ use tokio::sync::{Notify, mpsc};
 
 use crate::limits::sockets::{MAX_WAITING_BYTES, MAX_WAITING_FRAMES};
 
-/// What waits.
+/// A queued entry.
 #[derive(Debug)]
 enum Waiting {
     Frame(Vec<u8>),
@@ -16,7 +16,7 @@ enum Waiting {
     Bye(ByeReason),
 }
 
-/// The sending end, held by whoever has something to say to the socket.
+/// The sending end of a connection's queue.
 #[derive(Debug, Clone)]
 pub(crate) struct Outbox {
     frames: mpsc::Sender<Waiting>,
@@ -69,7 +69,7 @@ impl Outbox {
         }
     }
 
-    /// Has the socket closed with this reason when it has taken what waits; nothing counts after that.
+    /// Closes the connection with this reason once the queue is flushed; later messages are ignored.
     pub(crate) fn finish(&self, reason: ByeReason) {
         if self.frames.try_send(Waiting::Bye(reason)).is_ok() {
             self.shared.is_finished.store(true, Ordering::Relaxed);
@@ -78,7 +78,7 @@ impl Outbox {
         }
     }
 
-    /// Has the socket closed with this reason; only the first one counts.
+    /// Closes the connection with this reason; only the first reason counts.
     pub(crate) fn dismiss(&self, reason: ByeReason) {
         let is_finished = self.shared.is_finished.load(Ordering::Relaxed);
         if !is_finished && self.shared.dismissal.set(reason).is_ok() {
@@ -88,7 +88,7 @@ impl Outbox {
 }
 
 impl Outgoing {
-    /// The next frame to send, or why the socket is to be closed, which comes first.
+    /// The next frame to send, or the close reason, which takes priority.
     pub(crate) async fn next(&mut self) -> Result<Vec<u8>, ByeReason> {
         tokio::select! {
             biased;

@@ -9,8 +9,8 @@ use shared::time::UnixMillis;
 use store::{NewJob, OwnPart, UnfinishedJob, shards_between};
 use tokio::sync::OwnedSemaphorePermit;
 
-/// Bytes of items that a worker holds, about: it should neither wait for them nor keep a slow line busy
-/// with what others could compute.
+/// Approximate bytes of items prefetched to a worker: enough that it does not wait, but not so many that a slow link is
+/// busy with items that others could compute.
 const HELD_ITEMS_BYTES: u64 = 2 * 1024 * 1024;
 
 /// A job whose row is stored, ready to run.
@@ -18,7 +18,7 @@ const HELD_ITEMS_BYTES: u64 = 2 * 1024 * 1024;
 pub(crate) struct ReadyJob {
     /// What the scheduler needs.
     pub(super) outline: JobOutline,
-    /// What it is.
+    /// The job's specification.
     pub(super) spec: JobSpec,
     /// The name of the key that submitted it.
     pub(super) owner: String,
@@ -104,12 +104,12 @@ impl ReadyJob {
         &self.spec
     }
 
-    /// A job that another server was given: nobody here has any of it.
+    /// A job submitted to another node; no local worker has any of its shards.
     pub(super) fn adopted(job: UnfinishedJob) -> Self {
         Self::reopened(job)
     }
 
-    /// A job that has ended and goes on with what failed of it: nobody has any of that.
+    /// A finished job that is reopened to retry its failed shards, none of which is assigned.
     pub(crate) fn reopened(job: UnfinishedJob) -> Self {
         let mut ready = Self::resumed(job);
         ready.outline.reclaim = false;

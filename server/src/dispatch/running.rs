@@ -61,7 +61,7 @@ impl RunningJobs {
         }
     }
 
-    /// Takes a job in, with the items of its data set; what the scheduler needs of it comes back.
+    /// Adds a job with its dataset's items, and returns what the scheduler needs.
     pub(super) fn add(&mut self, mut job: ReadyJob, items: Option<Arc<Items>>) -> JobOutline {
         let id = job.outline.job;
         let keep = |text: &mut SharedText| self.contents.keep(text, id);
@@ -142,7 +142,7 @@ impl RunningJobs {
         jobs.iter().enumerate().filter_map(slice).collect()
     }
 
-    /// Tells of every change of a job; `None` for one that has ended.
+    /// Subscribes to a job's changes; `None` if it has ended.
     pub(super) fn watch(&mut self, job: JobId) -> Option<Watch> {
         let watchers = &mut self.jobs.get_mut(&job)?.watchers;
         let watch = watchers.watch();
@@ -159,7 +159,7 @@ impl RunningJobs {
             .for_each(|job| job.watchers.changed());
     }
 
-    /// Ends every watch, and those that are still asked for.
+    /// Closes all current and future watches.
     pub(super) fn close_watches(&mut self) {
         self.is_closed = true;
         self.jobs.values_mut().for_each(|job| job.watchers.close());
@@ -191,7 +191,7 @@ impl RunningJob {
     }
 }
 
-/// A running job as it is listed, but for how far it is.
+/// A running job's summary, without its progress.
 #[derive(Debug, Clone)]
 pub(super) struct Brief {
     pub(super) name: Option<String>,

@@ -46,7 +46,7 @@ struct Socket {
     known_contents: BTreeSet<Digest32>,
 }
 
-/// What the welcome will say.
+/// The contents of the welcome message.
 #[derive(Debug)]
 struct Greeting {
     token: String,
@@ -55,7 +55,8 @@ struct Greeting {
 }
 
 impl Sessions {
-    /// A socket says hello. An earlier one of the same session is closed; whether there was one.
+    /// Attaches a connection after its hello. Closes the session's earlier connection, and returns whether there was
+    /// one.
     pub(super) fn attach(&mut self, join: Join, now: Millis) -> bool {
         if self.is_closing {
             join.outbox.dismiss(ByeReason::ShuttingDown);
@@ -87,7 +88,7 @@ impl Sessions {
         replaced.is_some()
     }
 
-    /// Whether this socket is the session's own, and not one that was replaced.
+    /// Marks the session as seen. Returns false if this connection has been replaced.
     pub(super) fn hear(&mut self, session: SessionId, connection: u64, now: Millis) -> bool {
         let own = self.known.get_mut(&session).filter(|session| {
             session
@@ -98,7 +99,7 @@ impl Sessions {
         own.map(|session| session.last_seen = now).is_some()
     }
 
-    /// What is known of the device of a session; whose it is.
+    /// Records the device properties of a session, and returns its worker.
     pub(super) fn note_device(
         &mut self,
         session: SessionId,
@@ -118,14 +119,14 @@ impl Sessions {
         is_own
     }
 
-    /// The session is over. Its socket, if it still has one, is of no use any more; whose it was.
+    /// Ends a session and discards its connection, if any. Returns its worker.
     pub(super) fn end(&mut self, session: SessionId) -> Option<WorkerId> {
         let ended = self.known.remove(&session)?;
         ended.socket?.outbox.dismiss(ByeReason::Replaced);
         Some(ended.worker)
     }
 
-    /// Closes sockets at once; the sessions, and whether each had one.
+    /// Closes connections immediately. Returns the sessions, and whether each was connected.
     pub(super) fn dismiss(&self, whom: &Dismissed) -> Vec<(SessionId, bool)> {
         let is_meant = |id: &SessionId, session: &Session| match whom {
             Dismissed::Session(meant) => id == meant,
@@ -143,7 +144,7 @@ impl Sessions {
             .collect()
     }
 
-    /// When a session was heard of last.
+    /// The time at which a session was last seen.
     pub(super) fn last_seen(&self, session: SessionId) -> Option<Millis> {
         self.known.get(&session).map(|session| session.last_seen)
     }
@@ -157,7 +158,7 @@ impl Sessions {
         }
     }
 
-    /// What there is to say of a worker that the scheduler knows.
+    /// The status of a worker that the scheduler knows.
     pub(super) fn standing(&self, view: &WorkerView, is_draining: bool) -> WorkerStanding {
         let session = self.known.get(&view.session);
         let socket = session.and_then(|session| session.socket.as_ref());
@@ -170,7 +171,7 @@ impl Sessions {
         }
     }
 
-    /// Sends away whoever comes from here on; those who are here.
+    /// Turns away all later workers, and returns the current sessions.
     pub(super) fn leave(&mut self) -> Vec<SessionId> {
         self.is_leaving = true;
         self.known.keys().copied().collect()
@@ -204,7 +205,7 @@ impl Sessions {
         Some(&self.known.get(&session)?.worker)
     }
 
-    /// The welcome, which is said once a socket, and the challenge to answer after it.
+    /// The welcome, sent once per connection, and the challenge that follows it.
     pub(super) fn welcome(
         &mut self,
         session: SessionId,

@@ -5,7 +5,7 @@ use shared::limits::MAX_SAFE_INTEGER;
 use crate::settings::{MIB, int, int_as, settings};
 
 settings! {
-    /// Times of handing out.
+    /// Scheduling timeouts.
     #[derive(Debug, Clone, Copy)]
     pub struct DispatchSettings: "Scheduling";
 
@@ -25,7 +25,7 @@ settings! {
     #[derive(Debug, Clone, Copy, PartialEq, Eq)]
     pub struct EventSettings: "Job events";
 
-    /// Events of a job that are kept.
+    /// Limits of the job event log.
     JOB_EVENT_BUFFER_SIZE = "4000", int(100, MAX_SAFE_INTEGER) => max_count: usize;
     /// Maximum size of the events kept per job, in bytes.
     JOB_EVENT_BUFFER_MAX_BYTES = "33554432", int(MIB, MAX_SAFE_INTEGER) => max_bytes: usize;

@@ -32,11 +32,11 @@ pub(crate) const MAX_WORKERS: usize = 1_000;
 const RUN_TIMES: usize = 36;
 /// Running shards that are listed.
 pub(crate) const MAX_RUNNING: usize = 100;
-/// Jobs that run and jobs that have ended of which this is remembered: a third of a megabyte each at most.
+/// Maximum running jobs, and maximum finished jobs, with statistics; each takes up to a third of a megabyte.
 const MAX_GOING: usize = 500;
 const MAX_ENDED: usize = 200;
 
-/// What is known of the shards of a job.
+/// A snapshot of a job's shards.
 #[derive(Debug)]
 pub(crate) enum ShardsSnapshot {
     /// It has not ended.
@@ -45,7 +45,7 @@ pub(crate) enum ShardsSnapshot {
     Ended(Option<Box<ShardTally>>),
 }
 
-/// Of a sharded job.
+/// The shard statistics of one job.
 #[derive(Debug)]
 pub(super) struct ShardStats {
     cells: Cells,
@@ -62,8 +62,8 @@ pub(super) struct ShardStats {
 }
 
 impl ShardStats {
-    /// Of a job of which `completed` was computed before; `None` for one without shards, and where too many
-    /// `others` run.
+    /// Statistics for a job that has already `completed` some shards; `None` if it is not sharded, or too many `others`
+    /// have statistics.
     pub(super) fn of(
         plan: Plan,
         completed: &RangeSetBlaze<u64>,
@@ -87,7 +87,7 @@ impl ShardStats {
         })
     }
 
-    /// Results were stored, in the order of who contributed them. `slots` tells how many a worker has.
+    /// Records stored results, ordered by contributor. `slots` returns a worker's slot count.
     pub(super) fn add(
         &mut self,
         contributions: &[Contribution],
@@ -165,7 +165,7 @@ impl ShardStats {
         place
     }
 
-    /// Whether it is time to note how far the job is.
+    /// Whether a progress sample is due.
     pub(super) fn wants_sample(&self, now: UnixMillis) -> bool {
         self.history.wants(now)
     }
@@ -234,7 +234,7 @@ fn run(running: RunningShard) -> ShardRun {
     }
 }
 
-/// Those of the jobs that ended last, so that their owners can see what failed.
+/// Statistics of recently finished jobs, so that their owners can see what failed.
 #[derive(Debug, Default)]
 pub(super) struct EndedTallies(VecDeque<(JobId, Box<ShardStats>)>);
 

@@ -20,24 +20,26 @@ use tokio::sync::mpsc;
 use crate::dispatch::outbox::Outbox;
 use crate::secrets::signing_key::SigningKey;
 
-/// Leaves that may wait. Who sends more waits itself, which holds up the scheduler rather than fill
-/// memory; a leaf is 24 KiB at most.
+/// Queue length in leaves of at most 24 KiB. A full queue blocks the sender, which applies backpressure to the
+/// scheduler instead of filling memory.
 const QUEUE: usize = 256;
 
 const _: () = assert!(QUEUE <= MAX_LEAVES_PER_TREE);
 
-/// Bytes of items that ride along in an assignment at most; more are fetched, so that a slow line is free
-/// for other frames in between.
+/// Maximum bytes of items sent inline with an assignment. Larger ones are fetched separately, so that they do not block
+/// other frames on a slow link.
 const INLINE_ITEMS_BYTES: usize = 256 * 1024;
 
-/// Shards of an assignment that keeps its worker busy for long, which mostly has another such to do before.
+/// Shard count of a large assignment. It keeps its worker busy for long, and the worker usually has another one to
+/// finish first.
 const LARGE_SHARDS: usize = 512;
-/// So many of these share a signature, if they come within the time. One costs as much as the results of a thousand shards.
+/// Large assignments that share a signature if they arrive in time. One signature costs as much as the results of a
+/// thousand shards.
 const COMPANY: usize = 4;
 const PATIENCE: Duration = Duration::from_millis(20);
 const PAUSE: Duration = Duration::from_millis(1);
 
-/// What to send to a worker, in order.
+/// An entry in the ordered queue to a worker.
 #[derive(Debug)]
 enum Item {
     Time(Leaf),
@@ -45,7 +47,7 @@ enum Item {
     Plain(Vec<u8>),
 }
 
-/// Work that is to be signed, with what rides along.
+/// An assignment to sign, with its inline content.
 #[derive(Debug)]
 pub(crate) struct Assignment {
     pub(crate) leaf: Leaf,
@@ -70,7 +72,7 @@ impl Item {
     }
 }
 
-/// Tells whether more large assignments are worth waiting for: one or two workers would only wait for themselves.
+/// Decides whether to wait for more large assignments: one or two workers would only wait for themselves.
 #[derive(Debug, Default)]
 struct Company {
     /// Who got the last ones.
@@ -110,7 +112,7 @@ pub(crate) struct Signer {
 }
 
 impl Signer {
-    /// Starts the thread, which leaves what workers have to fetch with `slices`.
+    /// Starts the thread. It registers the items that workers must fetch with `slices`.
     pub(crate) fn start(key: Arc<SigningKey>, slices: Arc<Slices>) -> Self {
         let (queue, mut waiting) = mpsc::channel(QUEUE);
         std::thread::Builder::new()
@@ -135,7 +137,7 @@ impl Signer {
         self.enqueue(outbox, Item::Time(leaf)).await;
     }
 
-    /// Signs and sends an assignment with what rides along.
+    /// Signs and sends an assignment with its inline content.
     pub(crate) async fn assign(&self, outbox: Outbox, assignment: Assignment) {
         self.enqueue(outbox, Item::Assign(assignment)).await;
     }

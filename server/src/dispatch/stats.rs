@@ -30,12 +30,12 @@ use workers::WorkerStats;
 
 pub(crate) use workers::merit;
 
-/// How long a look is good for, in milliseconds.
+/// Cache lifetime of a snapshot, in milliseconds.
 const LOOK_MS: u64 = 250;
 /// Shards that are shown of each worker.
 const SHARDS_PER_WORKER: usize = 3;
 
-/// How everything stood at a moment.
+/// A snapshot of the cluster.
 #[derive(Debug)]
 pub(crate) struct Look {
     /// As clients see it.
@@ -44,7 +44,7 @@ pub(crate) struct Look {
     pub uncommitted_bytes: u64,
 }
 
-/// Those who know how everything stands at this moment.
+/// The live state from which a snapshot is taken.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Live<'a> {
     pub(super) scheduler: &'a Scheduler,
@@ -76,7 +76,7 @@ impl Stats {
         }
     }
 
-    /// How everything stands, or stood a quarter of a second ago.
+    /// A snapshot of the cluster, at most a quarter of a second old.
     pub(super) fn look(&mut self, live: Live<'_>, at: Moment) -> Arc<Look> {
         if let Some((seen, look)) = &self.look
             && at.mono.since(*seen) < LOOK_MS

@@ -6,7 +6,7 @@ use tokio::sync::watch;
 /// once the job has ended, or the server stops.
 pub(crate) type Watch = watch::Receiver<()>;
 
-/// Those who watch one job; nothing while there are none.
+/// The watchers of one job; allocates nothing while there are none.
 #[derive(Debug, Default)]
 pub(super) struct Watchers(Option<watch::Sender<()>>);
 

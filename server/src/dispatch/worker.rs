@@ -29,7 +29,7 @@ pub(crate) struct LiveWorker {
 }
 
 impl Dismissed {
-    /// What their workers are told.
+    /// The close reason for these workers.
     pub(super) fn reason(&self) -> ByeReason {
         match self {
             Self::Session(_) => session_ended(),
@@ -39,7 +39,7 @@ impl Dismissed {
     }
 }
 
-/// What a worker is told whose session an operator has ended.
+/// The close reason for a session that an operator has ended.
 pub(super) fn session_ended() -> ByeReason {
     ByeReason::Unauthorized("ended_session".into())
 }
@@ -50,7 +50,7 @@ pub(super) fn device_of(secret: Digest32) -> Profile {
     Profile(u128::from_le_bytes(*device))
 }
 
-/// A worker that was let in, and its socket.
+/// An admitted worker and its connection.
 #[derive(Debug)]
 pub(crate) struct Join {
     pub session: SessionId,
@@ -85,7 +85,7 @@ pub(crate) struct Join {
 }
 
 impl Join {
-    /// What tells it from others: tabs of one browser share their secret.
+    /// Its device's identity: tabs of one browser share their secret.
     pub(super) fn voter(&self) -> VoterId {
         VoterId {
             profile: device_of(self.secret),
@@ -123,7 +123,7 @@ pub(crate) enum Report {
 }
 
 impl Report {
-    /// What the scheduler is told.
+    /// Converts it to a scheduler event.
     pub(super) fn into_event(self, session: SessionId) -> Event {
         match self {
             Self::Ticket { nonce, jobs } => Event::TicketProved {

@@ -15,7 +15,7 @@ use super::sockets::Gateway;
 use crate::auth::session_token::SessionClaims;
 use crate::cluster::rpc::Question;
 
-/// Draws of a fresh name before we give up: each fails only if it is taken.
+/// Attempts to generate a fresh worker id; one fails only if the id is taken.
 const MAX_DRAWS: usize = 8;
 const NAME_LETTERS: &[u8] = b"abcdefghijklmnopqrstuvwxyz0123456789";
 const NAME_LENGTH: usize = 6;
@@ -36,14 +36,14 @@ pub(super) struct Admitted {
     pub(super) _claim: Claim,
 }
 
-/// What the credential allows.
+/// The permissions of a credential.
 struct Allowed {
     /// What a further name is a use of.
     invite: EntryInvite,
     by: Means,
 }
 
-/// By which credential.
+/// The kind of credential.
 enum Means {
     Invite,
     /// A session token, which speaks for one worker id only.
@@ -107,7 +107,7 @@ impl Gateway {
         })
     }
 
-    /// A token that holds longer than the one that `me` has; none for a session that is to end.
+    /// A session token with a later expiry; `None` for a session that is to end.
     pub(super) fn renew(&self, me: &Admitted) -> Option<String> {
         let is_to_end = self.admin_actions.about(me.claims.session).is_some();
         (!is_to_end).then(|| self.issue(&me.claims))
@@ -222,7 +222,7 @@ impl Gateway {
         is_allowed.then_some(claims)
     }
 
-    /// Whether a session token would open a new session for a page that was loaded anew.
+    /// Whether a session token would open a new session after a page reload.
     pub(crate) fn opens_again(&self, token: &str, worker: &WorkerId) -> bool {
         let claims = self.session_of(token, worker);
         claims.is_some_and(|claims| self.admin_actions.about(claims.session).is_none())
@@ -288,14 +288,14 @@ impl Gateway {
     }
 }
 
-/// A name that is taken for a session.
+/// A worker id claimed for a session.
 struct Named {
     worker: WorkerId,
     session: SessionId,
     claim: Claim,
 }
 
-/// What became of the wish for a name.
+/// The outcome of requesting a worker id.
 enum Wish {
     Granted(Named),
     /// It belongs to another secret.

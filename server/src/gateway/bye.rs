@@ -12,7 +12,7 @@ pub(super) fn frame(reason: ByeReason) -> Vec<u8> {
     })
 }
 
-/// The same for whoever knows only WebSockets.
+/// The same reason as a WebSocket close frame.
 pub(super) fn close_frame(reason: &ByeReason) -> CloseFrame {
     CloseFrame {
         code: close_code(reason),

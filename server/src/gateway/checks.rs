@@ -9,7 +9,7 @@ use shared::wire::{AttemptRange, Hello, ResultBatch, ToServer};
 use super::results::make_harmless;
 use crate::gateway::missing_features;
 
-/// A worker said what none may say.
+/// A protocol violation by a worker.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) struct Violation;
 
@@ -18,8 +18,8 @@ pub(super) fn hello(hello: &Hello) -> Result<(), Violation> {
     slots(hello.slots)
 }
 
-/// The same for what a worker says once it has joined. Results are made harmless, of `max_result_bytes` at most;
-/// `is_secure` says whether the device opened its page over HTTPS.
+/// Validates a message from a joined worker. Results are sanitised and limited to `max_result_bytes`; `is_secure` says
+/// whether the device opened its page over HTTPS.
 pub(super) fn message(
     message: &mut ToServer,
     is_secure: bool,

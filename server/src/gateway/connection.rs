@@ -28,10 +28,10 @@ use crate::limits::sockets::{BYE_TIMEOUT, HELLO_TIMEOUT, MAX_FRAMES_BEFORE_HELLO
 use crate::limits::{Greeting, Joined, Pace};
 use crate::telemetry::metrics::Direction;
 
-/// Memory that a decoded result takes beside its texts; in a frame it takes a few bytes.
+/// Memory of a decoded result besides its strings; in a frame it takes only a few bytes.
 const ROW_BYTES: usize = size_of::<ResultRow>() + size_of::<ResultDetails>();
 
-/// Why a socket ends.
+/// The reason why a connection ends.
 #[derive(Debug)]
 enum End {
     /// The worker is gone.
@@ -48,7 +48,7 @@ impl From<Violation> for End {
     }
 }
 
-/// Serves one socket to its end.
+/// Serves one connection until it closes.
 pub(super) async fn serve(
     gateway: Arc<Gateway>,
     socket: Transport,

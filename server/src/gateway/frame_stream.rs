@@ -10,18 +10,18 @@ use futures_util::{StreamExt, stream};
 use store::random;
 use tokio::sync::{Semaphore, mpsc};
 
-/// In front of a frame.
+/// Size of a frame's length prefix.
 pub(super) const LENGTH_BYTES: usize = 4;
-/// Frames of a worker that wait to be read, and those that wait to be sent to it.
+/// Queue length in frames, in each direction.
 const WAITING: usize = 2;
-/// Workers that may come this way at the same time. It is meant for the few behind filters.
+/// Maximum concurrent streams. The fallback is meant for the few workers behind filters.
 pub(super) const MAX_OPEN: usize = 1024;
 
-/// Those that are open, by name.
+/// The open streams, by name.
 #[derive(Debug, Clone, Default)]
 pub(super) struct Streams(Arc<Mutex<HashMap<String, Peer>>>);
 
-/// Where the frames of a worker go.
+/// The destination of a worker's incoming frames.
 #[derive(Debug, Clone)]
 pub(super) struct Peer {
     pub(super) frames: mpsc::Sender<Message>,
@@ -30,7 +30,7 @@ pub(super) struct Peer {
     pub(super) turn: Arc<Semaphore>,
 }
 
-/// Keeps a stream open for as long as its answer is.
+/// Keeps a stream registered while its response is open.
 struct Name {
     text: String,
     streams: Streams,
@@ -42,7 +42,7 @@ impl Drop for Name {
     }
 }
 
-/// The server's end of one.
+/// The server's end of a stream.
 #[derive(Debug)]
 pub(super) struct FrameStream {
     incoming: mpsc::Receiver<Message>,
@@ -56,7 +56,7 @@ impl Streams {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// A new one, and the body of its answer; `None` where there are too many.
+    /// Opens a stream and returns it with its response body; `None` if too many are open.
     pub(super) fn open(&self) -> Option<(FrameStream, Body)> {
         let (frames, incoming) = mpsc::channel(WAITING);
         let (outgoing, sent) = mpsc::channel(WAITING);
@@ -116,7 +116,7 @@ impl FrameStream {
         outgoing.send(frame).await.map_err(|_| gone())
     }
 
-    /// The worker was let in, and may send as much as others.
+    /// Lifts the frame size limit that applies before admission.
     pub(super) fn welcome(&self) {
         self.is_welcome.store(true, Ordering::Relaxed);
     }

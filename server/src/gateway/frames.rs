@@ -27,7 +27,7 @@ use crate::net::proxy::Caller;
 
 /// The header that says which protocol the worker speaks, as the handshake of a WebSocket does.
 const PROTOCOL: &str = "x-worker-protocol";
-/// What a frame may have before the worker was let in.
+/// Maximum frame size before the worker is admitted.
 const MAX_FIRST_BYTES: usize = 32 * 1024;
 
 /// `POST <BASE_PATH>/frames`: opens a stream.
@@ -61,8 +61,8 @@ pub(crate) async fn open(
     Ok((headers, body).into_response())
 }
 
-/// `POST <BASE_PATH>/frames/<name>`: frames of a worker. Whoever is refused has to open another stream, as it is unknown
-/// what arrived.
+/// `POST <BASE_PATH>/frames/<name>`: receives a worker's frames. After an error the worker must open a new stream,
+/// because it is unknown which frames arrived.
 pub(crate) async fn receive(
     State(gateway): State<Arc<Gateway>>,
     name: Result<Path<String>, PathRejection>,

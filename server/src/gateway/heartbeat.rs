@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use store::random;
 
-/// Pings and what was heard since.
+/// Ping state of one connection.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Heartbeat {
     /// Between two pings.
@@ -15,7 +15,7 @@ pub(super) struct Heartbeat {
     was_heard: bool,
 }
 
-/// What to do when the time of [`Heartbeat::due`] has come.
+/// The action to take when [`Heartbeat::due`] is called.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Beat {
     /// Ping, and come again after this time.
@@ -36,18 +36,18 @@ impl Heartbeat {
         }
     }
 
-    /// When to come first: spread out, so that the tabs of a classroom are not all pinged at once.
+    /// Delay before the first beat, with jitter so that a classroom's tabs are not all pinged at once.
     pub(super) fn first(&self) -> Duration {
         let interval = u64::try_from(self.interval.as_millis()).unwrap_or(u64::MAX);
         Duration::from_millis(1 + random::below(interval))
     }
 
-    /// Something came.
+    /// Records that something was received.
     pub(super) const fn hear(&mut self) {
         self.was_heard = true;
     }
 
-    /// The time has come.
+    /// Advances the heartbeat when its timer fires.
     pub(super) const fn due(&mut self) -> Beat {
         match (self.is_pinged, self.was_heard) {
             (true, false) => Beat::Dead,

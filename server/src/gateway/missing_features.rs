@@ -4,7 +4,7 @@
 
 use shared::wire::{ResultStatus, ShardResult};
 
-/// What scripts may call, and browsers of some years ago do not have.
+/// Built-ins that browsers of a few years ago lack.
 const RECENT: [&str; 30] = [
     "allSettled",
     "any",
@@ -37,10 +37,10 @@ const RECENT: [&str; 30] = [
     "with",
     "withResolvers",
 ];
-/// How browsers say that something is missing, after its name.
+/// Suffixes of browsers' error messages about a missing name.
 const MISSING: [&str; 2] = [" is not a function", " is not defined"];
 
-/// Adds to an error what it means. `is_secure` says whether the device opened its page over HTTPS.
+/// Appends a hint to an error. `is_secure` says whether the device opened its page over HTTPS.
 pub(super) fn explain(result: &mut ShardResult, is_secure: bool) {
     let details = result.details.as_mut();
     let error = details.and_then(|details| details.error.as_mut());

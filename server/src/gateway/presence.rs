@@ -8,7 +8,7 @@ use shared::ids::{SessionId, WorkerId};
 use store::IsHere;
 use tokio::sync::Notify;
 
-/// A reloaded page may be here before the end of its old socket: this long is waited for that.
+/// Time to wait for the old connection of a reloaded page to close.
 const PATIENCE: Duration = Duration::from_millis(500);
 
 /// The worker ids that have a live socket.
@@ -29,7 +29,7 @@ struct Live {
     connection: u64,
 }
 
-/// A worker id is taken as long as this lives.
+/// Holds a worker id until dropped.
 #[derive(Debug)]
 pub(super) struct Claim {
     shared: Arc<Shared>,
@@ -38,13 +38,13 @@ pub(super) struct Claim {
 }
 
 impl Presence {
-    /// Tells whether a worker is here, whenever it is asked.
+    /// A live predicate for whether a worker is connected.
     pub(crate) fn is_here(&self) -> IsHere {
         let shared = Arc::clone(&self.shared);
         Arc::new(move |worker| shared.lock().contains_key(worker))
     }
 
-    /// Who is here.
+    /// The connected workers.
     pub(super) fn workers(&self) -> Vec<WorkerId> {
         self.shared.lock().keys().cloned().collect()
     }
@@ -91,7 +91,7 @@ impl Presence {
         Some(self.insert(&mut live, worker, session, connection))
     }
 
-    /// Takes `worker` for a socket from whoever has it.
+    /// Claims `worker` for a connection, displacing its current holder.
     pub(super) fn take_over(
         &self,
         worker: &WorkerId,

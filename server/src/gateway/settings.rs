@@ -7,7 +7,7 @@ use shared::limits::{MAX_SAFE_INTEGER, MAX_SLOTS};
 use crate::settings::{DAY_MS, int_as, millis, settings, text};
 
 settings! {
-    /// Which workers may connect, and what is asked of them.
+    /// Worker connection settings.
     #[derive(Debug, Clone)]
     pub struct WorkerSettings: "Workers";
 
@@ -21,7 +21,7 @@ settings! {
     WS_HEARTBEAT_TIMEOUT_MS = "12000", millis(2000, DAY_MS) => ping_timeout: Duration;
 }
 
-/// What the protocol allows of what the operator would.
+/// Clamps the configured slot count to the protocol's limit.
 fn slots(asked: u64) -> Option<u16> {
     Some(u16::try_from(asked).map_or(MAX_SLOTS, |slots| slots.min(MAX_SLOTS)))
 }

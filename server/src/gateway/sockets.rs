@@ -24,12 +24,12 @@ use crate::limits::{RateLimit, SocketLimits};
 use crate::net::proxy::Caller;
 use crate::telemetry::metrics::Metrics;
 
-/// Accuracy with which it is known since when a worker is away.
+/// Interval at which workers' last-seen times are stored.
 const VISIT_INTERVAL: Duration = Duration::from_secs(3600);
-/// Workers that are noted together.
+/// Workers per write.
 const VISITS: usize = 1024;
 
-/// What every socket needs.
+/// State shared by all worker connections.
 #[derive(Debug)]
 pub(crate) struct Gateway {
     pub(super) settings: GatewaySettings,
@@ -67,7 +67,7 @@ pub(crate) struct GatewaySettings {
     pub ping_timeout: Duration,
 }
 
-/// What the gateway works with.
+/// The gateway's dependencies.
 #[derive(Debug)]
 pub(crate) struct GatewayParts {
     pub clock: Clock,
@@ -110,7 +110,7 @@ impl Gateway {
         }
     }
 
-    /// Has the store note who is here, now and then, until it is aborted.
+    /// Periodically stores the last-seen time of connected workers, until aborted.
     pub(crate) async fn note_visits(self: Arc<Self>) {
         loop {
             tokio::time::sleep(VISIT_INTERVAL).await;
@@ -122,17 +122,17 @@ impl Gateway {
         }
     }
 
-    /// Says bye to sockets that have not said hello, and to those that still come.
+    /// Closes connections that have not sent a hello, and all later ones.
     pub(crate) fn stop(&self) {
         self.stopping.cancel();
     }
 
-    /// Opens no more sockets, so that a proxy passes those who come to another server.
+    /// Rejects new connections, so that a load balancer sends them to another node.
     pub(crate) fn leave(&self) {
         self.is_leaving.store(true, Ordering::Relaxed);
     }
 
-    /// Whether it does.
+    /// Whether this node is draining.
     pub(crate) fn is_leaving(&self) -> bool {
         self.is_leaving.load(Ordering::Relaxed)
     }
@@ -148,7 +148,7 @@ impl Gateway {
         self.socket_limits.has_capacity(caller.address)
     }
 
-    /// Numbers sockets, so that a late word about one is not taken for its successor's.
+    /// Numbers connections, so that a late message about one is not applied to its successor.
     pub(super) fn number(&self) -> u64 {
         self.next_connection.fetch_add(1, Ordering::Relaxed)
     }

@@ -7,7 +7,7 @@ use shared::wire::SignedLeaf;
 use crate::auth::session_token::SessionClaims;
 use crate::dispatch::Report;
 
-/// What a ticket proves; `None` for one that is not signed by us for this worker and session.
+/// Verifies a ticket; `None` unless we signed it for this worker and session.
 pub(super) fn prove(ticket: SignedLeaf, keys: &KeyRing, claims: &SessionClaims) -> Option<Report> {
     let verified = Envelope::new(ticket).verify(keys).ok()?;
     let leaf = verified.ticket().ok()?;

@@ -33,7 +33,7 @@ impl Transport {
         }
     }
 
-    /// The worker was let in.
+    /// Notes that the worker was admitted.
     pub(super) fn welcome(&self) {
         match self {
             Self::Socket(_) => {}

@@ -6,7 +6,7 @@
 const HALF: &str = "\\ud";
 const REPLACEMENT: &str = "\\ufffd";
 
-/// Replaces each half of a character in a JSON text. O(n).
+/// Replaces each lone surrogate in a JSON text. O(n).
 pub(super) fn make_well_formed(json: &mut String) {
     if !json.contains(HALF) && !json.contains("\\uD") {
         return;

@@ -30,13 +30,13 @@ const ALWAYS: [(HeaderName, &str); 10] = [
 const DATA_CSP: HeaderValue =
     HeaderValue::from_static("default-src 'none'; base-uri 'none'; frame-ancestors 'none'");
 
-/// Most answers are for the bearer of a key; a cache that is shared may not know `x-client-token`.
+/// Most responses are private to a key, and a shared cache may not know `x-client-token`.
 const NOT_STORED: HeaderValue = HeaderValue::from_static("no-store");
 
-/// A proxy that packed events would collect them first.
+/// A proxy that compressed events would buffer them first.
 const EVENTS: HeaderValue = HeaderValue::from_static("no-store, no-transform");
 
-/// The headers of an answer to something that could not be read, so that nobody knows how it came.
+/// Headers for the response to a malformed request, whose scheme is unknown.
 pub(crate) fn of_unreadable(hsts: &Hsts, base_path: &str) -> HeaderMap {
     let mut headers = HeaderMap::new();
     add(&mut headers, strict_transport(hsts, false, base_path));

@@ -49,9 +49,9 @@ use timed_io::TimedIo;
 
 pub use file_limit::raise_file_limit;
 
-/// Pause when the system has no room for another connection.
+/// Backoff when the system cannot accept another connection.
 const PAUSE: Duration = Duration::from_millis(100);
-/// What connections are held to.
+/// Connection limits and policies.
 #[derive(Debug, Clone)]
 pub(crate) struct Rules {
     /// Connections in all, workers' sockets among them.
@@ -69,7 +69,7 @@ pub(crate) struct Rules {
 }
 
 impl Rules {
-    /// Those of a server: as many connections as the system grants files, but for a reserve.
+    /// The server's rules: as many connections as the file descriptor limit allows, less a reserve.
     pub(crate) fn new(trust: ProxyTrust, base_path: String, hsts: Hsts) -> Self {
         Self {
             max_connections: file_limit::connections(),
@@ -82,8 +82,7 @@ impl Rules {
     }
 }
 
-/// Serves connections until `stop`; then lets the requests that are under way end. Whoever drops
-/// this future cuts those that are left.
+/// Serves connections until `stop`, then lets requests in progress finish. Dropping this future aborts the rest.
 pub(crate) async fn serve(
     listener: TcpListener,
     router: Router,
@@ -147,7 +146,7 @@ fn is_of_one_connection(error: &Error) -> bool {
     )
 }
 
-/// What every connection needs.
+/// State shared by all connections.
 struct Listener {
     router: Router,
     rules: Rules,
@@ -156,7 +155,7 @@ struct Listener {
     rephrase: Arc<Rephrase>,
 }
 
-/// A place among the connections of an address; none is needed for one that is not counted.
+/// A permit of the per-address connection limit; `None` for an exempt address.
 type Admitted = Option<Permit<AddressBlock>>;
 
 impl Listener {

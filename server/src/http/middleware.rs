@@ -47,8 +47,8 @@ fn normal_path(path: &str, base_path: &str) -> String {
     }
 }
 
-/// Refuses a request that does not say in exactly one line whom it is for (RFC 9112, 3.2): of two, a proxy in front may
-/// have gone by the other one.
+/// Rejects a request without exactly one Host header (RFC 9112, 3.2): with two, a proxy may have routed by the other
+/// one.
 pub(crate) async fn ask_for_host(request: Request, next: Next) -> Response {
     let hosts = request.headers().get_all(header::HOST).iter().count();
     let is_old = request.version() < Version::HTTP_11;

@@ -24,13 +24,13 @@ use crate::net::proxy::{Authority, Caller};
 use files::{File, Files};
 use settings::PageSettings;
 
-/// Where a page expects the base path.
+/// Placeholder for the base path.
 const BASE_MARK: &str = "/__BASE__/";
-/// Where the worker page expects who asks, in front of the address.
+/// Placeholder for the server's name, before its address on the worker page.
 const ASKER_MARK: &str = "__ASKER__";
-/// Where the worker page expects why the link that was followed leads nowhere.
+/// Placeholder for the reason why an invite link is invalid.
 const REFUSAL_MARK: &str = "data-refusal=\"\"";
-/// Where a page expects what the server writes.
+/// Placeholder for server-generated content.
 const CONTENT_MARK: &str = "__CONTENT__";
 const HTML: HeaderValue = HeaderValue::from_static("text/html; charset=utf-8");
 const NOT_BUILT: &str =
@@ -150,7 +150,7 @@ pub(crate) async fn asset(
 }
 
 impl Pages {
-    /// Those of a server below `base_path`. The log tells if there are none.
+    /// The pages of a server under `base_path`. Logs if there are none.
     pub(crate) fn new(settings: PageSettings, base_path: String) -> Self {
         let files = Files::new(settings.assets_dir);
         if let Some(fault) = files.fault() {
@@ -164,8 +164,8 @@ impl Pages {
         }
     }
 
-    /// The worker page in the place of `answer`, to a link that leads nowhere for the reason `why`. It takes
-    /// another invitation.
+    /// Replaces `answer` with the worker page for a link that is invalid for the reason `why`. The page accepts another
+    /// invite.
     pub(crate) fn of_dead_link(
         &self,
         caller: Caller,
@@ -198,7 +198,7 @@ impl Pages {
         self.with_content(caller, headers, name, "")
     }
 
-    /// A page with HTML of ours in its place.
+    /// A page with server-generated HTML in its placeholder.
     pub(crate) fn with_content(
         &self,
         caller: Caller,

@@ -23,7 +23,7 @@ use crate::auth::invites::InviteError;
 use crate::dispatch::Overloaded;
 use crate::limits::Exceeded;
 
-/// Every refusal of the API.
+/// Every error of the API.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) enum ApiError {
     /// The body is no JSON.
@@ -130,7 +130,7 @@ struct ErrorResponse {
     hint: Option<String>,
 }
 
-/// Marks an answer whose media type may be that of problem documents.
+/// Marks a response that may use the problem document media type.
 #[derive(Debug, Clone, Copy)]
 struct IsProblem;
 
@@ -404,7 +404,7 @@ impl ApiError {
     }
 }
 
-/// After it, most of what keeps a request from being answered is over.
+/// A delay after which most transient errors have passed.
 const SHORT_PAUSE: Duration = Duration::from_secs(1);
 
 impl ApiError {
@@ -459,12 +459,12 @@ impl IntoResponse for ApiError {
     }
 }
 
-/// Seconds, rounded up, so that who waits them does not come too early.
+/// Seconds, rounded up so that clients do not retry too early.
 pub(crate) fn whole_seconds(duration: Duration) -> u64 {
     duration.as_secs() + u64::from(duration.subsec_nanos() > 0)
 }
 
-/// Names the media type of problem documents to those who ask for it.
+/// Uses the problem document media type for clients that accept it.
 pub(crate) async fn choose_media_type(request: Request, next: Next) -> Response {
     let wants_problem = request
         .headers()

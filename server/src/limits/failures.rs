@@ -5,10 +5,10 @@ use std::net::IpAddr;
 
 use serde::{Deserialize, Serialize};
 
-/// Addresses that are told at once. Further ones count only where they have tried.
+/// Maximum addresses per broadcast. Further ones count only at the node that saw them.
 const MAX_TOLD: usize = 4_096;
 
-/// What is tried.
+/// The kind of secret that was guessed.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub(crate) enum Secret {
@@ -19,7 +19,7 @@ pub(crate) enum Secret {
 /// How often an address has failed.
 pub(crate) type Failed = (Secret, IpAddr, u64);
 
-/// Those that no other server was told of.
+/// Failures not yet broadcast to other nodes.
 #[derive(Debug, Default)]
 pub(super) struct Untold(BTreeMap<(Secret, IpAddr), u64>);
 

@@ -3,19 +3,18 @@
 use std::ops::RangeInclusive;
 use std::time::Duration;
 
-/// Time for all of a body.
+/// Timeout for a whole body.
 pub(crate) const BODY_TIMEOUT: Duration = Duration::from_secs(60);
-/// Time for its next piece.
+/// Timeout for its next chunk.
 pub(crate) const CHUNK_TIMEOUT: Duration = Duration::from_secs(10);
 
-/// Time for the next piece of an upload by somebody with the key, which may take as long as it likes as a
-/// whole.
+/// Timeout for the next chunk of an authenticated upload, which has no overall timeout.
 pub(crate) const UPLOAD_CHUNK_TIMEOUT: Duration = Duration::from_secs(60);
 
-/// Of what is too much, so many bytes are taken and dropped: most clients read no answer before they
-/// have sent all, and would only see that the connection broke.
+/// Bytes of an oversized body that are drained. Most clients read no response before they have sent everything, and
+/// would only see a reset.
 pub(crate) const MAX_DROPPED_BYTES: usize = 8 * 1024 * 1024;
-/// And of a body for this long.
+/// Maximum time spent draining a body.
 pub(crate) const MAX_BODY_DROPPING: Duration = Duration::from_secs(5);
 
 /// Characters of an invite's token.

@@ -6,19 +6,19 @@ use tokio::time::Instant;
 
 use super::windows::RateLimit;
 
-/// Messages of one socket in a second, whatever the operator allows: some ten times what the fastest
-/// native worker sends.
+/// Hard limit on messages per connection and second, whatever is configured: about ten times the rate of the fastest
+/// native worker.
 const MOST_MESSAGES: RateLimit = RateLimit {
     max: 10_000,
     window: Duration::from_secs(1),
 };
-/// Bytes of them: more than a store takes of results.
+/// Hard limit on their bytes: more than the database can store.
 const MOST_BYTES: RateLimit = RateLimit {
     max: 64 * 1024 * 1024,
     window: Duration::from_secs(1),
 };
 
-/// What one socket has sent lately.
+/// Rate limiter of one worker connection.
 #[derive(Debug)]
 pub(crate) struct Pace {
     /// As the operator limits it.
@@ -36,7 +36,7 @@ impl Pace {
         }
     }
 
-    /// Counts a message of so many bytes; whether it may still be taken.
+    /// Counts a message of this size, and returns whether it is within the limits.
     pub(crate) fn allows(&mut self, bytes: usize, now: Instant) -> bool {
         self.messages.takes(1, now)
             && self.most_messages.takes(1, now)
@@ -44,7 +44,7 @@ impl Pace {
     }
 }
 
-/// Counts in fixed windows, the first of which begins with what comes first.
+/// A fixed-window counter whose first window starts with the first event.
 #[derive(Debug)]
 struct Meter {
     limit: RateLimit,

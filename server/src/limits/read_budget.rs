@@ -12,7 +12,7 @@ use std::task::{Context, Poll, ready};
 use tokio::io::{AsyncRead, ReadBuf};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
-/// Bytes that are drawn from the shared ones at a time.
+/// Bytes drawn from the shared budget at a time.
 const DRAUGHT: u32 = 16 * 1024;
 
 /// Bytes that metered connections share.
@@ -26,7 +26,7 @@ impl SharedReadBudget {
     }
 }
 
-/// What may be read from one connection: anything, unless it is metered.
+/// The read budget of one connection; unlimited unless it is metered.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct ReadBudget(Arc<Mutex<Option<Meter>>>);
 
@@ -40,7 +40,7 @@ struct Meter {
 }
 
 impl ReadBudget {
-    /// Lets `own` bytes be read, and what there is of the shared ones.
+    /// Limits reads to `own` bytes plus what the shared budget has left.
     pub(crate) fn meter(&self, own: u32, shared: &SharedReadBudget) {
         *self.lock() = Some(Meter {
             left: own.into(),
@@ -49,12 +49,12 @@ impl ReadBudget {
         });
     }
 
-    /// Lets anything be read, and gives back what was drawn.
+    /// Lifts the limit, and returns what was drawn from the shared budget.
     pub(crate) fn release(&self) {
         *self.lock() = None;
     }
 
-    /// A reader that obeys.
+    /// Wraps a reader to enforce this budget.
     pub(crate) const fn reader<R>(self, inner: R) -> MeteredReader<R> {
         MeteredReader {
             inner,

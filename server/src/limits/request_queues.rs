@@ -8,12 +8,12 @@ use std::time::Duration;
 use quota::{Claim, KeyedSemaphore};
 use tokio::sync::oneshot;
 
-/// Requests of a key that have their turn.
+/// Concurrent requests per key.
 const AT_ONCE: usize = 32;
-/// A request that takes longer goes on without its turn: it waits for something, such as its body or a job's end.
+/// A slower request releases its permit and continues: it is waiting for something, such as its body or a job's end.
 const LONGEST_TURN: Duration = Duration::from_millis(100);
 
-/// The lines of all keys.
+/// The request queues of all keys.
 #[derive(Debug)]
 pub(crate) struct RequestQueues(KeyedSemaphore<String>);
 
@@ -23,14 +23,14 @@ impl Default for RequestQueues {
     }
 }
 
-/// Ends when it is dropped, or after [`LONGEST_TURN`].
+/// Released on drop, or after [`LONGEST_TURN`].
 #[derive(Debug)]
 pub(crate) struct RequestPermit {
     _end: oneshot::Sender<()>,
 }
 
 impl RequestQueues {
-    /// Waits for a turn; a key without rivals needs none.
+    /// Waits for a permit; a sole key needs none.
     pub(crate) async fn take(&self, claim: Claim) -> Option<RequestPermit> {
         if !claim.has_rivals {
             return None;

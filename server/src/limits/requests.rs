@@ -11,23 +11,22 @@ use super::failures::{Failed, Secret, Untold};
 use super::windows::{FixedWindows, RateLimit, RateLimitState, Reservation};
 use crate::net::address::AddressBlock;
 
-/// Wrong keys of one address in a minute. Who mistypes one does not come near; who guesses would
-/// need longer than the universe is old.
+/// Wrong keys per address and minute. Typos stay far below this, and brute force would outlast the universe.
 const WRONG_KEYS: RateLimit = RateLimit {
     max: 30,
     window: Duration::from_secs(60),
 };
-/// Invite links of one address in a minute that lead nowhere. In a class of forty, most mistype one once. The shortest
-/// codes that can be set have four characters, 923,521 of them.
+/// Invalid invite links per address and minute. In a class of forty, most mistype one once. The shortest configurable
+/// codes have four characters, which gives 923,521 codes.
 const DEAD_LINKS: RateLimit = RateLimit {
     max: 120,
     window: Duration::from_secs(60),
 };
-/// Workers fetch contents more often than clients call, many of them behind one address; and a client sends
-/// a folder file by file.
+/// Multiplier for content and file requests: workers fetch more often than clients call, many share an address, and a
+/// client uploads a directory file by file.
 const CONTENT_FACTOR: u64 = 10;
 
-/// All limits on what an address asks.
+/// All per-address request limits.
 #[derive(Debug)]
 pub(crate) struct Limits {
     /// Paths of the API begin with it.
@@ -41,14 +40,14 @@ pub(crate) struct Limits {
     untold: Mutex<Untold>,
 }
 
-/// An address has asked too often.
+/// An exceeded rate limit.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct Exceeded {
     /// When it may come again.
     pub retry_after: Duration,
 }
 
-/// How an address stands after a request.
+/// An address's rate limit state after a request.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Counted {
     /// What it is held to.
@@ -102,7 +101,7 @@ impl Limits {
         }
     }
 
-    /// Begins an attempt at a key; to be done before the key is looked at.
+    /// Begins a key attempt; call it before checking the key.
     ///
     /// # Errors
     /// [`Exceeded`] after too many wrong ones.
@@ -110,15 +109,15 @@ impl Limits {
         Attempt::begin(self, Secret::Key, address)
     }
 
-    /// Begins an attempt at an invite link; to be done before the link is looked up.
+    /// Begins an invite link attempt; call it before the lookup.
     ///
     /// # Errors
-    /// [`Exceeded`] after too many that led nowhere.
+    /// [`Exceeded`] after too many invalid links.
     pub(crate) fn attempt_link(&self, address: IpAddr) -> Result<Attempt<'_>, Exceeded> {
         Attempt::begin(self, Secret::Link, address)
     }
 
-    /// The attempts that have failed here since this was last asked.
+    /// Takes the failed attempts since the last call.
     pub(crate) fn take_failed(&self) -> Vec<Failed> {
         self.untold().take()
     }
@@ -143,8 +142,8 @@ impl Limits {
     }
 }
 
-/// An attempt at something secret that may be looked at. It counts as failed until it is
-/// forgiven: no more are looked at at the same time than may fail.
+/// An attempt to use a secret. It counts as failed until forgiven, so concurrent attempts cannot exceed the failure
+/// limit.
 #[derive(Debug)]
 pub(crate) struct Attempt<'l> {
     limits: &'l Limits,
@@ -165,7 +164,7 @@ impl<'l> Attempt<'l> {
         })
     }
 
-    /// Counts it no more: it has not failed.
+    /// Marks the attempt as successful.
     pub(crate) fn forgive(mut self) {
         if let Some(reservation) = self.reservation.take() {
             self.limits.failures(self.secret).give_back(reservation);

@@ -8,7 +8,7 @@ use super::windows::RateLimit;
 use crate::settings::{DAY_MS, MIB, int, millis, settings, size};
 
 settings! {
-    /// What one address or socket may take.
+    /// Limits per address and per connection.
     #[derive(Debug, Clone, Copy)]
     pub struct LimitSettings: "Limits";
 
@@ -36,7 +36,7 @@ const BODY_SLACK_BYTES: usize = 4 * 1024;
 const JSON_ESCAPE_FACTOR: usize = 6;
 
 impl LimitSettings {
-    /// Calls of one address.
+    /// API rate limit per address.
     pub(crate) const fn api_rate(&self) -> RateLimit {
         RateLimit {
             max: self.api_calls,
@@ -44,7 +44,7 @@ impl LimitSettings {
         }
     }
 
-    /// Messages of one socket.
+    /// Message rate limit per connection.
     pub(crate) const fn message_rate(&self) -> RateLimit {
         RateLimit {
             max: self.messages,
@@ -52,13 +52,13 @@ impl LimitSettings {
         }
     }
 
-    /// Bytes of a body, enough for a submission with so many of code and args.
+    /// Maximum body size, large enough for a submission with `of_job` bytes of code and args.
     pub(crate) fn max_body_bytes(&self, of_job: usize) -> usize {
         let needed = JSON_ESCAPE_FACTOR * of_job + BODY_SLACK_BYTES;
         self.body_bytes.max(needed)
     }
 
-    /// Bytes of a worker's frame, enough for a result of so many.
+    /// Maximum frame size, large enough for a result of `of_result` bytes.
     pub(crate) fn max_frame_bytes(&self, of_result: usize) -> usize {
         let needed = (of_result + FRAME_SLACK_BYTES).max(MIN_FRAME_BYTES);
         self.frame_bytes.max(needed)

@@ -16,22 +16,22 @@ use crate::net::address::{AddressBlock, Neighbourhood};
 
 /// Joined sockets of one address: a school, or all customers behind a provider's shared address.
 const MAX_JOINED_PER_ADDRESS: usize = 1_000;
-/// Sockets of all addresses that have not said a valid hello. Each ends within seconds.
+/// Total connections that have not sent a valid hello. Each times out within seconds.
 const MAX_GREETING: usize = 4_096;
-/// Those of neighbours among them, unless one address may have more.
+/// The same per subnet, unless the per-address limit is higher.
 const MAX_GREETING_NEARBY: usize = MAX_GREETING / 8;
-/// Bytes that each of them may send: any hello but one with many ranges of attempts.
+/// Bytes that each may send: enough for any hello without many attempt ranges.
 const OWN_BYTES: u32 = 8 * 1024;
-/// Bytes that all of them together may send beyond that, for those who come back with much in hand.
+/// Additional bytes that they share, for workers that reconnect with many attempts.
 const SHARED_BYTES: usize = 16 * 1024 * 1024;
 
-/// How long a socket waits for a seat before it is refused. A class that opens its pages together has all joined by
-/// then: a greeting takes some tenths of a second.
+/// Time that a connection waits for a permit before it is rejected. A class that opens its pages together has joined by
+/// then, as a hello takes a few tenths of a second.
 const LONGEST_WAIT: Duration = Duration::from_secs(3);
-/// Between two looks for one.
+/// Polling interval while waiting for a permit.
 const LOOK_INTERVAL: Duration = Duration::from_millis(50);
 
-/// Seats for sockets.
+/// Permits for worker connections.
 #[derive(Debug)]
 pub(crate) struct SocketLimits {
     greeting: KeyedSemaphore<AddressBlock>,
@@ -41,7 +41,7 @@ pub(crate) struct SocketLimits {
     joined: KeyedSemaphore<AddressBlock>,
 }
 
-/// The seat of a socket that has not said a valid hello.
+/// The permit of a connection that has not sent a valid hello.
 #[derive(Debug)]
 pub(crate) struct Greeting {
     address: IpAddr,
@@ -51,8 +51,7 @@ pub(crate) struct Greeting {
     _permit: OwnedSemaphorePermit,
 }
 
-/// The seat of a socket whose worker has joined. Loopback has as many as it likes: it may be a proxy
-/// that nobody told us of.
+/// The permit of a joined worker's connection. Loopback is unlimited, because it may be an unconfigured proxy.
 #[derive(Debug)]
 pub(crate) struct Joined {
     _permit: Option<Permit<AddressBlock>>,
@@ -69,8 +68,7 @@ impl SocketLimits {
         }
     }
 
-    /// A seat for a socket that was just opened; `None` if there is none. What may be read from it
-    /// is metered until it joins.
+    /// Takes a permit for a new connection; `None` at the limit. Its reads are metered until it joins.
     pub(crate) fn enter(&self, address: IpAddr, intake: ReadBudget) -> Option<Greeting> {
         let permit = Arc::clone(&self.all_greeting).try_acquire_owned().ok()?;
         let block = AddressBlock::of(address);
@@ -86,7 +84,7 @@ impl SocketLimits {
         })
     }
 
-    /// As [`SocketLimits::enter`], once there is one; `None` if there is none for a while.
+    /// Like [`SocketLimits::enter`], but waits for a permit; `None` on timeout.
     pub(crate) async fn enter_soon(&self, address: IpAddr, intake: ReadBudget) -> Option<Greeting> {
         let deadline = Instant::now() + LONGEST_WAIT;
         loop {
@@ -98,7 +96,7 @@ impl SocketLimits {
         }
     }
 
-    /// Whether [`SocketLimits::enter`] would give a seat.
+    /// Whether [`SocketLimits::enter`] would succeed.
     pub(crate) fn has_capacity(&self, address: IpAddr) -> bool {
         let block = AddressBlock::of(address);
         self.all_greeting.available_permits() > 0
@@ -106,7 +104,7 @@ impl SocketLimits {
             && self.greeting_nearby.has_capacity(block.neighbourhood())
     }
 
-    /// A seat among the joined, for one that has said a valid hello; `None` if there is none.
+    /// Takes a joined permit for a connection that has sent a valid hello; `None` at the limit.
     pub(crate) fn join(&self, greeting: &Greeting) -> Option<Joined> {
         let address = greeting.address;
         let place = if address.is_loopback() {

@@ -6,27 +6,25 @@ use std::time::Duration;
 
 /// A socket that has not said hello by then is closed.
 pub(crate) const HELLO_TIMEOUT: Duration = Duration::from_secs(10);
-/// Frames of a socket up to its hello, those among them that only keep it alive.
+/// Maximum frames up to the hello, including keep-alive frames.
 pub(crate) const MAX_FRAMES_BEFORE_HELLO: usize = 16;
-/// Time for the last frames of a socket to be taken.
+/// Timeout for sending a connection's last frames.
 pub(crate) const BYE_TIMEOUT: Duration = Duration::from_secs(2);
 
-/// Bytes that every socket keeps to read into, also while nothing comes. Longer frames take several
-/// reads.
+/// Read buffer size of every connection, even an idle one. Longer frames take several reads.
 pub(crate) const READ_BYTES: usize = 2048;
-/// Frames that may wait to be taken by one socket.
+/// Maximum frames in a connection's send queue.
 pub(crate) const MAX_WAITING_FRAMES: usize = 256;
 /// Bytes of them.
 pub(crate) const MAX_WAITING_BYTES: usize = 4 * 1024 * 1024;
 /// Contents that a session is remembered to have; beyond that they are sent again.
 pub(crate) const MAX_KNOWN_CONTENTS: usize = 1024;
 
-/// Letters of all sockets and clients that may wait for the task that owns the scheduler.
+/// Maximum messages in the dispatcher's mailbox, from all workers and clients.
 pub(crate) const MAX_MAILBOX_MESSAGES: usize = 4096;
 /// Workers' frames in them, in KiB.
 pub(crate) const MAX_MAILBOX_KIB: usize = 64 * 1024;
-/// How long a socket waits for room among them before it is closed, and a request before it is
-/// refused.
+/// Time to wait for mailbox capacity before a connection is closed or a request is rejected.
 pub(crate) const MAX_MAILBOX_WAIT: Duration = Duration::from_secs(10);
 
 /// Notes that a result keeps.

@@ -8,10 +8,10 @@ use tokio::sync::OwnedSemaphorePermit;
 
 /// Streams of events that may be open at the same time.
 const MAX_STREAMS: usize = 1024;
-/// Different lists of the cluster that they follow: each is made anew several times a second.
+/// Maximum distinct cluster metrics feeds; each is rebuilt several times a second.
 const MAX_LISTS: usize = 32;
 
-/// Room for streams.
+/// Quotas for event streams.
 #[derive(Debug, Clone)]
 pub(crate) struct Streams {
     room: Arc<FairQuota>,
@@ -30,7 +30,7 @@ impl Default for Streams {
 }
 
 impl Streams {
-    /// Room for one more, until it is dropped.
+    /// Takes a permit for one stream.
     ///
     /// # Errors
     /// [`QuotaError`].
@@ -41,7 +41,7 @@ impl Streams {
         self.room.take(claim, 1)
     }
 
-    /// Room for one more list of the cluster, until it is dropped.
+    /// Takes a permit for one cluster metrics feed.
     ///
     /// # Errors
     /// [`QuotaError`].
@@ -49,7 +49,7 @@ impl Streams {
         self.lists.take(claim, 1)
     }
 
-    /// Opens no more, and has those end that are open.
+    /// Ends the open streams and rejects new ones.
     pub(crate) fn close(&self) {
         self.are_closed.store(true, Ordering::Relaxed);
     }

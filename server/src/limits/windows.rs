@@ -10,12 +10,12 @@ use std::time::{Duration, Instant};
 
 use crate::net::address::AddressBlock;
 
-/// Addresses that are told apart; some 4 MiB.
+/// Addresses tracked individually; about 4 MiB.
 const MAX_BLOCKS: usize = 65_536;
-/// Windows for the neighbourhoods of all others. Which of them share one is not to be foreseen.
+/// Windows for the subnets of all other addresses. Which subnets share one is unpredictable.
 const SHARED_WINDOWS: usize = 4_096;
 
-/// So many in so much time.
+/// A maximum count per time window.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct RateLimit {
     /// How many, at least 1.
@@ -24,7 +24,7 @@ pub(crate) struct RateLimit {
     pub window: Duration,
 }
 
-/// How an address stands.
+/// An address's state in its current window.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct RateLimitState {
     /// What it may do until the window ends.
@@ -40,7 +40,7 @@ pub(crate) struct FixedWindows {
     table: Mutex<Table>,
 }
 
-/// One of what an address may do, until it is known whether it counts.
+/// One counted event, which can still be given back.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Reservation {
     pub(super) block: AddressBlock,
@@ -73,12 +73,12 @@ impl FixedWindows {
         }
     }
 
-    /// What is held to.
+    /// The enforced limit.
     pub(crate) const fn limit(&self) -> RateLimit {
         self.limit
     }
 
-    /// How somebody stands who has done nothing yet.
+    /// The state of an address without any requests.
     pub(crate) const fn fresh(&self) -> RateLimitState {
         RateLimitState {
             remaining: self.limit.max,
@@ -86,7 +86,7 @@ impl FixedWindows {
         }
     }
 
-    /// Counts one; how the address stands after it, and whether it was one too many.
+    /// Counts one event. Returns the address's state, and whether it exceeded the limit.
     pub(crate) fn count(&self, block: AddressBlock, now: Instant) -> (RateLimitState, bool) {
         let mut table = self.lock();
         let window = table.window(block, now, self.limit.window);
@@ -94,17 +94,17 @@ impl FixedWindows {
         (self.of(*window, now), window.count > self.limit.max)
     }
 
-    /// Counts so many that were done elsewhere.
+    /// Counts events from another node.
     pub(crate) fn add(&self, block: AddressBlock, count: u64, now: Instant) {
         let mut table = self.lock();
         let window = table.window(block, now, self.limit.window);
         window.count = window.count.saturating_add(count);
     }
 
-    /// Counts one that may turn out not to count.
+    /// Counts an event that can be given back.
     ///
     /// # Errors
-    /// Time until an address that has none left may come again.
+    /// The time until the address may retry, if it has reached the limit.
     pub(crate) fn reserve(
         &self,
         block: AddressBlock,
@@ -120,7 +120,7 @@ impl FixedWindows {
         Ok(Reservation { block, began })
     }
 
-    /// Takes back what was counted, unless its window is over.
+    /// Uncounts an event, unless its window has ended.
     pub(crate) fn give_back(&self, reservation: Reservation) {
         self.lock().give_back(reservation);
     }

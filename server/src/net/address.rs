@@ -4,16 +4,15 @@ use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 
 use scheduler::Network;
 
-/// Bits of an IPv4 address, and of an IPv6 network, that neighbours have in common.
+/// Subnet prefix lengths for IPv4 and IPv6.
 const NEIGHBOURS_V4: u32 = 24;
 const NEIGHBOURS_V6: u32 = 48;
 
-/// Whom a limit is for: an IPv4 address, or an IPv6 network of 64 bits, which is what one
-/// subscriber has.
+/// The unit of rate limiting: an IPv4 address, or an IPv6 /64, which is one subscriber.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub(crate) struct AddressBlock(IpAddr);
 
-/// What may be one customer's with all it has: an IPv4 network of 24 bits, or an IPv6 network of 48.
+/// The subnet that one customer may control: an IPv4 /24 or an IPv6 /48.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub(crate) struct Neighbourhood(IpAddr);
 
@@ -34,7 +33,7 @@ impl AddressBlock {
         })
     }
 
-    /// Whose workers may all be one person's: an IPv4 address, or all that one customer has of IPv6.
+    /// The network whose workers may all belong to one person: an IPv4 address, or one customer's IPv6 range.
     pub(crate) fn network(self) -> Network {
         let address = match self.0 {
             IpAddr::V4(address) => address.to_ipv6_mapped(),
@@ -43,7 +42,7 @@ impl AddressBlock {
         Network(address.to_bits())
     }
 
-    /// The block and those around it.
+    /// The subnet that contains the block.
     pub(crate) fn neighbourhood(self) -> Neighbourhood {
         Neighbourhood(match self.0 {
             IpAddr::V4(address) => {

@@ -2,7 +2,7 @@
 
 use axum::http::HeaderValue;
 
-/// When `Strict-Transport-Security` is sent.
+/// The `Strict-Transport-Security` policy.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Hsts {
     /// On https.

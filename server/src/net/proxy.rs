@@ -12,10 +12,10 @@ use axum::http::request::Parts;
 use axum::http::{Extensions, HeaderMap, HeaderValue, Uri, header};
 use ipnet::IpNet;
 
-/// Stands for a client whose address its proxy does not tell.
+/// Placeholder for a client whose proxy does not report its address.
 const UNKNOWN: IpAddr = IpAddr::V4(Ipv4Addr::UNSPECIFIED);
 
-/// Which proxies are believed (`TRUST_PROXY`).
+/// The trusted proxies (`TRUST_PROXY`).
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum ProxyTrust {
     /// None.
@@ -93,7 +93,7 @@ fn hop(text: &[u8]) -> Option<IpAddr> {
     address.map(|address: IpAddr| address.to_canonical())
 }
 
-/// Who sent a request, as far as it can be believed.
+/// The sender of a request, according to trusted sources only.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct Caller {
     /// Its address; an IPv4 address is never in IPv6 form.
@@ -104,17 +104,17 @@ pub(crate) struct Caller {
     pub is_proxied: bool,
 }
 
-/// Headers by which a proxy says that a request is not its own.
+/// Headers that mark a request as forwarded.
 const OF_FORWARDED: [&str; 4] = ["forwarded", "via", "x-forwarded-for", "x-real-ip"];
-/// Headers by which a proxy says how the client reached it.
+/// Headers that report the client's host and scheme.
 const OF_ADDRESSED: [&str; 2] = ["x-forwarded-host", "x-forwarded-proto"];
 
-/// Whether a proxy says that a request is not its own.
+/// Whether a request has forwarding headers.
 pub(crate) fn is_forwarded(headers: &HeaderMap) -> bool {
     OF_FORWARDED.iter().any(|name| headers.contains_key(*name))
 }
 
-/// What proxies, or whoever pretends to be one, say in a request: each header's lines in their order.
+/// The forwarding headers of a request, trusted or not, with each header's lines in order.
 pub(crate) fn said_by_proxies(headers: &HeaderMap) -> BTreeMap<String, String> {
     let names = OF_FORWARDED.into_iter().chain(OF_ADDRESSED);
     names
@@ -140,7 +140,7 @@ impl Caller {
         }
     }
 
-    /// The one that was noted for a request.
+    /// The caller stored in a request's extensions.
     pub(crate) fn noted(extensions: &Extensions) -> Self {
         let noted = extensions.get().copied();
         noted.expect("every request is given its caller before it is routed")
@@ -155,8 +155,8 @@ impl<S: Sync> FromRequestParts<S> for Caller {
     }
 }
 
-/// The request with the base path that a proxy has taken off and tells of, as some do by themselves. Without it, a browser
-/// would be sent to and fro between the two.
+/// Restores a base path that a proxy stripped and reported, as some do by default. Without this, a browser would be
+/// caught in a redirect loop.
 pub(crate) fn with_prefix(mut request: Request, caller: Caller, base_path: &str) -> Request {
     let prefix = forwarded(request.headers(), "x-forwarded-prefix", caller);
     let is_ours = prefix.is_some_and(|prefix| {
@@ -184,7 +184,7 @@ pub(crate) fn scheme(headers: &HeaderMap, caller: Caller) -> &'static str {
     }
 }
 
-/// Host and port under which the client knows us, in lower case; empty if it did not say.
+/// Host and port as the client sees them, in lower case; empty if unknown.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct Authority(String);
 

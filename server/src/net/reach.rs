@@ -30,9 +30,8 @@ pub(crate) fn in_network(listener: SocketAddr) -> Vec<SocketAddr> {
         .collect()
 }
 
-/// Where other devices reach a listener whose caller is at this computer and knows it under a name that
-/// does not lead others here. Empty where the caller's name for it will do, and where nothing better is
-/// known.
+/// Network addresses of the listener, for a local caller that uses a name which other devices cannot use. Empty if the
+/// caller's name works for them, or nothing better is known.
 pub(crate) fn beyond_this_computer(
     listener: SocketAddr,
     known_as: &Authority,
@@ -46,8 +45,7 @@ pub(crate) fn beyond_this_computer(
     in_network(listener)
 }
 
-/// Whether a host means the computer of whoever says it. Browsers trust such an origin as they
-/// trust HTTPS.
+/// Whether a host name is a loopback name. Browsers treat such an origin as secure.
 pub(crate) fn is_this_computer(authority: &Authority) -> bool {
     let host = host_of(authority);
     host.parse().map_or_else(

@@ -7,7 +7,7 @@ use shared::time::UnixMillis;
 
 use crate::settings::MIN_SECRET_BYTES;
 
-/// A key that has an end.
+/// A rotated key with its expiry.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct PreviousKey {
     pub(crate) key: ClientKey,
@@ -15,8 +15,8 @@ pub struct PreviousKey {
 }
 
 impl PreviousKey {
-    /// Reads `CLIENT_API_KEY_PREVIOUS`: what `cluster-server deploy` writes when it makes a new key, or
-    /// people with the key itself.
+    /// Parses `CLIENT_API_KEY_PREVIOUS`: digests as `cluster-server deploy` writes them on rotation, or the keys
+    /// themselves.
     pub(crate) fn parse_list(text: &str) -> Option<Vec<Self>> {
         let entries = text
             .split(',')

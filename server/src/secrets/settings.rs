@@ -6,7 +6,7 @@ use crate::settings::{
 };
 
 settings! {
-    /// The secrets that are given; those that are not are made.
+    /// The configured secrets; missing ones are generated.
     #[derive(Debug, Clone)]
     pub struct SecretSettings: "Secrets";
 
@@ -36,7 +36,7 @@ fn is_production(name: &str) -> Option<bool> {
 }
 
 impl SecretSettings {
-    /// Notes what is missing: half a key pair, and in production any secret.
+    /// Reports incomplete key pairs and, in production, any missing secret.
     pub(crate) fn check(&self, reader: &mut Reader<'_>) {
         let private = &JOB_SIGNING_PRIVATE_KEY_B64.setting;
         let public = &JOB_SIGNING_PUBLIC_KEY_B64.setting;
@@ -57,7 +57,7 @@ impl SecretSettings {
     }
 }
 
-/// Whether any half of it is; it is a fault where the other is not.
+/// Whether either key of a pair is set. Reports an error if only one is.
 fn is_pair_given(reader: &mut Reader<'_>, private: &Setting, public: &Setting) -> bool {
     match (reader.is_given(private), reader.is_given(public)) {
         (true, false) => reader.fault(public, together_with(private)),

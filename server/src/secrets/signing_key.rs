@@ -12,7 +12,7 @@ use shared::ids::{Digest32, Nonce};
 use shared::time::UnixMillis;
 use shared::wire::SignedLeaf;
 
-/// Why there is no key to sign with; each says what to do.
+/// An unusable signing key. The messages say what to do.
 #[derive(Debug, thiserror::Error)]
 pub enum SigningKeyError {
     /// The private key cannot be read.
@@ -34,7 +34,7 @@ pub enum SigningKeyError {
     Mismatch,
 }
 
-/// A private key that was seen to match its public half.
+/// A private key that was verified to match its public key.
 #[derive(Debug)]
 pub(crate) struct SigningKey {
     private: RsaKeyPair,
@@ -42,7 +42,7 @@ pub(crate) struct SigningKey {
 }
 
 impl SigningKey {
-    /// Reads both halves, signs a probe with the one and verifies it with the other.
+    /// Parses both keys, and checks them by signing and verifying a probe.
     ///
     /// # Errors
     /// [`SigningKeyError`].
@@ -58,7 +58,7 @@ impl SigningKey {
         Ok(key)
     }
 
-    /// The public half.
+    /// The public key.
     pub(crate) const fn public(&self) -> &VerifyingKey {
         &self.public
     }
@@ -76,7 +76,7 @@ impl SigningKey {
         seal(leaves, self.kid(), |message| self.sign(message)).map_err(|_| SealFailed)
     }
 
-    /// Tells whoever trusts this key to trust `next` instead.
+    /// Endorses `next` as this key's successor.
     pub(crate) fn vouch_for(&self, next: &Self) -> Result<String, SigningKeyError> {
         let announced = announce_key(&next.public, self.kid(), |message| self.sign(message));
         announced.map_err(|_| SigningKeyError::Private)

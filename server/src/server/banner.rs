@@ -5,7 +5,7 @@ use std::path::Path;
 use shared::qr;
 use shared::secrets::Secrets;
 
-/// What the introduction tells.
+/// The contents of the startup banner.
 #[derive(Debug, Clone)]
 pub struct Banner<'a> {
     /// The server as this machine reaches it, with the base path.

@@ -2,11 +2,11 @@
 
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 
-/// Too little for a file. Linux also takes it as the sign not to hand the memory to a program that collects crashes,
-/// which it does at a limit of 0.
+/// Too small for a core file. Linux also treats this value as a request not to pipe the dump to a crash collector,
+/// which it still does at a limit of 0.
 const BYTES: u64 = 1;
 
-/// Lowers the soft limit alone: who wants a dump raises it for the running process (`prlimit --core`).
+/// Lowers only the soft limit, so an operator can raise it for the running process (`prlimit --core`).
 pub fn forbid_core_dumps() {
     let limit = getrlimit(Resource::Core);
     let lowered = Rlimit {

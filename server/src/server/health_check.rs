@@ -12,10 +12,10 @@ const LIMIT: Duration = Duration::from_secs(5);
 const QUESTION: &[u8] = b"GET /healthz HTTP/1.1\r\nhost: localhost\r\nconnection: close\r\n\r\n";
 const WELL: &[u8] = b"HTTP/1.1 200";
 
-/// Asks the server that listens there.
+/// Checks the health of the server at this address.
 ///
 /// # Errors
-/// None answers, or it is not well.
+/// If it does not respond, or is unhealthy.
 pub fn check(host: &str, port: u16) -> Result<()> {
     let failed = || format!("no server responds at {host}:{port} (from HOST and PORT)");
     let answer = ask(host, port).with_context(failed)?;

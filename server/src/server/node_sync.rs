@@ -20,16 +20,16 @@ use crate::config::Config;
 use crate::dispatch::Unsettled;
 use crate::secrets::previous_key::PreviousKey;
 
-/// Between two looks: what was asked of another server holds here after twice that at most.
+/// Polling interval: a change at another node applies here within twice this time.
 const LOOK_INTERVAL: Duration = Duration::from_millis(250);
-/// Between two signs of life of a server that writes nothing.
+/// Heartbeat interval of a node that writes nothing else.
 const BEAT_INTERVAL: Duration = Duration::from_secs(1);
-/// Between two looks at files and data sets where no letter has come, as one may be lost.
+/// Interval for rescanning files and datasets without a notification, in case one was lost.
 const STOCK_INTERVAL: Duration = Duration::from_secs(60);
-/// After such a look, the next waits so many times as long as it took.
+/// After a rescan, the next waits this many times as long as it took.
 const STOCK_RESTS: u32 = 10;
 
-/// What servers that share a store have to be told alike, without telling it.
+/// Fingerprints of the settings that all nodes must share, which do not reveal the values.
 pub(crate) fn common_settings(secrets: &Secrets, config: &Config) -> Vec<CommonSetting> {
     let digest = |text: &str| Digest32::of(text.as_bytes());
     let setting = |name: &str, used, accepted, is_mutual| CommonSetting {
@@ -63,7 +63,7 @@ pub(crate) fn common_settings(secrets: &Secrets, config: &Config) -> Vec<CommonS
     ]
 }
 
-/// Has others hear of a server that is still starting, or stopping: what it has is its own.
+/// Sends heartbeats during startup and shutdown, so that other nodes do not take over this node's work.
 pub(crate) async fn stay_known(store: Arc<dyn Store>) {
     loop {
         let _ = store.beat(NodeFigures::default()).await;
@@ -71,7 +71,8 @@ pub(crate) async fn stay_known(store: Arc<dyn Store>) {
     }
 }
 
-/// Has devices go to other servers, each with what it runs; whoever comes is sent on. Ends when all have gone.
+/// Drains this node: workers move to other nodes with their running shards, and new ones are turned away. Returns when
+/// all have left.
 pub(crate) async fn leave(app: &App) {
     tracing::info!("draining: workers finish their running shards, then move to other nodes");
     app.gateway.leave();
@@ -81,7 +82,7 @@ pub(crate) async fn leave(app: &App) {
     }
 }
 
-/// Goes on as long as it is not dropped. `leave` is cancelled once this server is to leave its work to the others.
+/// Syncs with the other nodes until dropped. Cancels `leave` when this node is asked to drain.
 pub(crate) async fn follow(app: App, url: String, leave: CancellationToken) {
     let mut follower = Follower {
         app: app.clone(),

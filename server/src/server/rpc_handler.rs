@@ -10,13 +10,13 @@ use crate::app::App;
 use crate::cluster::rpc::{Message, Question, written};
 use crate::http::problem::ApiError;
 
-/// Between two looks for letters where the doorbell does not ring.
+/// Polling interval for messages if no notification arrives.
 const LOOK_INTERVAL: Duration = Duration::from_millis(500);
 
-/// After a worker has arrived elsewhere, that server has asked for what it holds within so long.
+/// Time within which the node that a worker moved to has asked for its attempts.
 const HANDOVER: Duration = Duration::from_secs(1);
 
-/// Reads letters and does what they say, as long as it is not dropped.
+/// Handles incoming messages until dropped.
 pub(crate) async fn attend(app: App) {
     let doorbell = app.store.doorbell();
     let mut answering = tokio::task::JoinSet::new();

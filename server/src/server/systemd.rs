@@ -8,20 +8,19 @@ use sd_notify::NotifyState;
 
 use crate::dispatch::Dispatch;
 
-/// Tells that connections are taken.
+/// Notifies systemd that connections are accepted.
 pub(crate) fn ready() {
     tell(&[NotifyState::Ready]);
 }
 
-/// Tells that the end is wanted, and takes so long at most: a unit allows less than an operator may.
+/// Notifies systemd of the shutdown and its maximum duration, because an operator may allow more than the unit does.
 pub(crate) fn stopping(most: Duration) {
     let most = u32::try_from(most.as_micros()).unwrap_or(u32::MAX);
     tell(&[NotifyState::Stopping, NotifyState::ExtendTimeoutUsec(most)]);
 }
 
-/// Tells that the server lives, as often as the unit asks for it (`WatchdogSec`), while the task that
-/// everything goes through answers. A store that cannot be written is no reason to start anew: it heals by itself,
-/// and workers keep their results meanwhile.
+/// Pings the watchdog (`WatchdogSec`) as long as the dispatcher responds. An unwritable database is no reason to
+/// restart: it recovers by itself, and workers keep their results meanwhile.
 pub(crate) async fn keep_watchdog_calm(dispatch: Dispatch) {
     let Some(limit) = sd_notify::watchdog_enabled() else {
         return std::future::pending().await;

@@ -9,7 +9,7 @@ pub(crate) const MIB: u64 = 1024 * 1024;
 /// Milliseconds of a day.
 pub(crate) const DAY_MS: u64 = 24 * 3600 * 1000;
 
-/// Values of type `T`, and the texts that stand for them.
+/// A parser for values of type `T`, with its description.
 pub(crate) struct Accepts<T> {
     pub(super) kind: Kind,
     parse: Parse<T>,
@@ -84,7 +84,7 @@ pub(crate) const fn choice<T>(
     }
 }
 
-/// A text of which `value` makes something; `what` follows "must be".
+/// A string that `value` parses; `what` follows "must be".
 pub(crate) const fn text<T>(what: &'static str, value: fn(&str) -> Option<T>) -> Accepts<T> {
     Accepts {
         kind: Kind::Text(what),

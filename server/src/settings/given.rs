@@ -7,14 +7,14 @@ use shared::env_file::without_quotes;
 
 use super::setting::Setting;
 
-/// The texts that were given, by setting name. An empty text counts as not given.
+/// The raw values by setting name. An empty string counts as unset.
 #[derive(Clone, Default)]
 pub struct Given {
     texts: BTreeMap<&'static str, String>,
     mistyped: Vec<Mistyped>,
 }
 
-/// A name in an env file that is no setting's, but nearly.
+/// A name in an env file that closely resembles a setting.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Mistyped {
     /// The file.
@@ -32,8 +32,8 @@ impl fmt::Debug for Given {
 }
 
 impl Given {
-    /// Sets what is not set yet: sources are added in order of precedence. Quotes around a text do not count, nor does
-    /// the setting's name in front: containers pass on what stands in their files as it is.
+    /// Sets a value unless it is already set; sources are added in order of precedence. Surrounding quotes and a
+    /// leading setting name are stripped, because containers pass env file lines on verbatim.
     pub fn add(&mut self, setting: &Setting, text: &str) {
         let text = without_quotes(text);
         let value = text.strip_prefix(setting.name);

@@ -1,7 +1,7 @@
 //! URL path normalisation.
 
-/// A path with a leading and without a trailing slash; empty for the root. `None` for what is none, or
-/// has other characters than may stand in a URL as they are.
+/// Normalises a path to a leading and no trailing slash; empty for the root. `None` if it is invalid or would need URL
+/// escaping.
 pub(crate) fn normal_path(text: &str) -> Option<String> {
     let path = text.trim_matches('/');
     if path.is_empty() {

@@ -67,7 +67,7 @@ impl fmt::Display for SettingErrors {
 
 impl std::error::Error for SettingErrors {}
 
-/// Reads typed values and remembers what was wrong with them.
+/// Reads typed values and collects their errors.
 #[derive(Debug)]
 pub(crate) struct Reader<'g> {
     given: &'g Given,
@@ -82,10 +82,10 @@ impl<'g> Reader<'g> {
         }
     }
 
-    /// What was read, if all of it was accepted.
+    /// Returns `read` if all values were valid.
     ///
     /// # Errors
-    /// Everything that was not.
+    /// All invalid settings.
     pub(crate) fn finish<T>(self, read: T) -> Result<T, SettingErrors> {
         if self.faults.is_empty() {
             Ok(read)
@@ -94,7 +94,7 @@ impl<'g> Reader<'g> {
         }
     }
 
-    /// The value that was given. The default's stands in for one that is wrong, until [`Self::finish`].
+    /// The parsed value. An invalid one is replaced by the default until [`Self::finish`].
     pub(crate) fn read<T>(&mut self, declared: &Declared<T>) -> T {
         let Declared { setting, accepts } = declared;
         if let Some(text) = self.given.get(setting) {
@@ -112,7 +112,7 @@ impl<'g> Reader<'g> {
         self.given.has(setting)
     }
 
-    /// Notes that a setting's value will not do.
+    /// Records that a setting's value is invalid.
     pub(crate) fn fault(&mut self, setting: &Setting, expected: String) {
         let value = match self.given.get(setting) {
             None => "not set".into(),

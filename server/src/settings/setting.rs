@@ -13,7 +13,7 @@ pub struct Setting {
     pub help: &'static str,
 }
 
-/// The settings of one part.
+/// A group of settings.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Group {
     /// What they are about.
@@ -22,7 +22,7 @@ pub(crate) struct Group {
     pub settings: &'static [Setting],
 }
 
-/// What values a setting accepts.
+/// The kind of values that a setting accepts.
 #[derive(Debug, Clone, Copy)]
 pub enum Kind {
     /// An integer between both, inclusive.

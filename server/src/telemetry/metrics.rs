@@ -27,7 +27,7 @@ const NO_ROUTE: &str = "none";
 
 type Level = Gauge<u64, AtomicU64>;
 
-/// What is counted where it happens.
+/// Metrics that are updated as events occur.
 #[derive(Debug)]
 pub(crate) struct Metrics {
     registry: Registry,
@@ -69,7 +69,7 @@ struct StateLabels {
     state: &'static str,
 }
 
-/// What is measured when somebody looks.
+/// Values that are measured at scrape time.
 #[derive(Debug)]
 pub(crate) struct Measured<'m> {
     /// Workers and jobs.
@@ -116,7 +116,7 @@ impl Default for Metrics {
 }
 
 impl Metrics {
-    /// A frame came or went.
+    /// Counts a received or sent frame.
     pub(crate) fn frame(&self, direction: Direction) {
         match direction {
             Direction::In => self.frames_in.inc(),
@@ -124,7 +124,7 @@ impl Metrics {
         };
     }
 
-    /// A request was answered. `route` is its template, if a route took it.
+    /// Counts a response. `route` is the matched route template, if any.
     pub(crate) fn request(&self, route: Option<&str>, status: u16) {
         let route = route.unwrap_or(NO_ROUTE).to_owned();
         let labels = RequestLabels { route, status };
@@ -151,7 +151,7 @@ impl Metrics {
         self.commits.observe(took.as_secs_f64());
     }
 
-    /// Everything, as text.
+    /// Encodes all metrics as text.
     pub(crate) fn read(&self, measured: &Measured<'_>) -> String {
         let mut text = String::new();
         let written = encode_registry(&mut text, &self.registry)

@@ -47,7 +47,7 @@ pub struct WrongResults {
 }
 
 impl WrongResults {
-    /// To hundredths: nobody could tell more.
+    /// Rounded to hundredths, the limit of the estimate's precision.
     pub fn about(expected: f64, at_most: f64) -> Self {
         let [expected, at_most] =
             [expected, at_most].map(|it| JsNumber((it * 100.0).round() / 100.0));

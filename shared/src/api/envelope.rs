@@ -168,8 +168,8 @@ fn stats(status: ResultStatus, value: Option<&str>, details: &ResultDetails) -> 
     }
 }
 
-/// Whether a value stands for another one, which was too large or has no form in JSON. Job code may return the same by
-/// itself, but then no device has noted anything.
+/// Whether a value is a placeholder for one that was too large or not representable in JSON. Job code may return the
+/// same value itself, but then there is no note from the device.
 pub fn is_preview(value: &str, notes: &[String]) -> bool {
     let begins = |what: &str| {
         let rest = value

@@ -90,8 +90,8 @@ fn defined_function(line: &str) -> Option<&str> {
     is_function.then_some(name)
 }
 
-/// What there is of word processors in the line of a compile error: curly quotes, dashes, and spaces that nobody sees.
-/// `place` is the error's stack.
+/// Finds word processor characters in the line of a compile error: curly quotes, dashes and invisible spaces. `place`
+/// is the error's stack.
 pub fn foreign_character(code: &str, place: &str) -> Option<String> {
     let mut numbers = place
         .strip_prefix("job.js:")?

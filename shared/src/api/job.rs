@@ -357,7 +357,7 @@ pub struct ShardCounts {
 }
 
 impl TaskView {
-    /// What clients may see of a job. `completed` and `failed` count its shards.
+    /// The client view of a job. `completed` and `failed` count its shards.
     pub fn new(spec: &JobSpec, control_state: ControlState, completed: u64, failed: u64) -> Self {
         match spec {
             JobSpec::Add(operands) => Self::Add {

@@ -9,9 +9,9 @@ use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use serde_json::value::{RawValue, to_raw_value};
 
-/// Name of the event that carries every member.
+/// Name of the event that carries all fields.
 pub const SNAPSHOT_EVENT: &str = "snapshot";
-/// Name of the events that carry the members that changed since the event before.
+/// Name of the events that carry the fields changed since the previous event.
 pub const CHANGE_EVENT: &str = "change";
 
 /// Members of a JSON object, each with its whole value as the text it came as.

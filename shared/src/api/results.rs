@@ -5,7 +5,7 @@ use serde_json::value::RawValue;
 
 use crate::wire::{ResultStatus, ShardResult};
 
-/// How results are written.
+/// The supported result formats.
 pub const RESULT_FORMATS: &str = "ndjson, json, csv, xlsx";
 
 /// A line of results: an item's value, its error, or the end marker of a followed stream.
@@ -83,7 +83,7 @@ impl ItemError {
         self.stack.as_deref().and_then(behind_file).is_some()
     }
 
-    /// All of it in a line, with its place.
+    /// A one-line description, with the source position.
     pub fn in_a_line(&self) -> String {
         let place = place(self.line, self.column);
         let place = place.map_or_else(String::new, |place| format!(" in {place}"));

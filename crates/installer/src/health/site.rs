@@ -9,10 +9,10 @@ use std::time::{Duration, Instant};
 use anyhow::{Context, Result, ensure};
 use sdk::{Host, Http, HttpOptions, Reply};
 
-/// Longest wait for one answer.
+/// Timeout for one response.
 pub(super) const PATIENCE: Duration = Duration::from_secs(10);
 
-/// Where users find the server, and where that is on this machine.
+/// The server's public URL, and the local address that serves it.
 #[derive(Debug)]
 pub(crate) struct Site {
     origin: String,
@@ -29,7 +29,7 @@ impl Site {
         Self::new(format!("http://{address}"), base_path, address, true)
     }
 
-    /// The web server in front, asked for a domain.
+    /// The reverse proxy, addressed by a domain.
     pub(crate) fn behind(domain: &str, is_tls: bool, address: SocketAddr, base_path: &str) -> Self {
         let (scheme, usual) = if is_tls { ("https", 443) } else { ("http", 80) };
         let origin = match address.port() {
@@ -77,7 +77,7 @@ impl Site {
         self.is_direct
     }
 
-    /// The answer to a GET below the root.
+    /// Sends a GET request for a path under the root.
     pub(crate) fn get(&self, path: &str, headers: &[(&str, &str)]) -> Result<Reply> {
         let answer = self.http()?.get(path, headers);
         answer.with_context(|| self.silent(path))

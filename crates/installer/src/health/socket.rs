@@ -16,14 +16,14 @@ use tungstenite::{HandshakeError, Message};
 use super::site::{PATIENCE, Site};
 
 const PING: &[u8] = b"deploy";
-/// Frames that may come before the answer to a ping.
+/// Frames that may precede the pong.
 const MAX_FRAMES: usize = 8;
 
-/// What a socket runs over.
+/// The stream under a WebSocket.
 trait Stream: Read + Write {}
 impl<T: Read + Write> Stream for T {}
 
-/// Opens a socket and waits for the answer to a ping.
+/// Opens a WebSocket and waits for a pong.
 pub(super) fn check(site: &Site) -> Result<()> {
     let url = format!("{}/ws/worker", site.url().replacen("http", "ws", 1));
     let mut request = url.into_client_request()?;

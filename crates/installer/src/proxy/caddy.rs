@@ -32,7 +32,7 @@ pub(super) struct Caddy {
 }
 
 impl Caddy {
-    /// The one that is found by its name, with the file that its package brings.
+    /// The Caddy on the path, with its package's default Caddyfile.
     pub(super) fn installed(place: ProxyLocation) -> Self {
         Self {
             place,

@@ -13,10 +13,10 @@ use super::host::{matching, reachable};
 use crate::changes::Changes;
 use crate::command::Run;
 
-/// Links that lead to links, at most.
+/// Maximum length of a symlink chain.
 const MAX_LINKS: usize = 16;
 
-/// What `docker inspect` tells, as far as it matters here.
+/// The relevant fields of `docker inspect`.
 #[derive(Debug, Clone, Deserialize)]
 #[serde(rename_all = "PascalCase")]
 pub(super) struct Container {
@@ -151,7 +151,7 @@ impl Container {
         self.state.pid
     }
 
-    /// What it was started with.
+    /// Its command line.
     pub(super) fn words(&self) -> Vec<String> {
         let program = std::iter::once(&self.path);
         program.chain(&self.args).cloned().collect()
@@ -182,7 +182,7 @@ impl Container {
             })
     }
 
-    /// Where this machine reaches a socket of its.
+    /// The host address of one of its sockets.
     pub(super) fn reached_at(&self, socket: SocketAddr) -> SocketAddr {
         if self.is_in_host_network() {
             return reachable(socket);
@@ -197,7 +197,7 @@ impl Container {
         SocketAddr::new(address.unwrap_or(socket.ip()), socket.port())
     }
 
-    /// Where it reaches a server of this machine that wants to listen at `wanted`.
+    /// The address at which it reaches a host server that wants to listen at `wanted`.
     pub(super) fn upstream(&self, wanted: SocketAddr) -> Result<SocketAddr> {
         if self.is_in_host_network() || !wanted.ip().is_loopback() && !wanted.ip().is_unspecified()
         {
@@ -216,7 +216,7 @@ impl Container {
         Ok(SocketAddr::new(gateway, wanted.port()))
     }
 
-    /// Whom the server must believe that serves it: the networks that it speaks from.
+    /// `TRUST_PROXY` for the server: the networks that the container connects from.
     pub(super) fn trust(&self) -> String {
         if self.is_in_host_network() {
             return "1".into();
@@ -228,7 +228,7 @@ impl Container {
         networks.join(",")
     }
 
-    /// A file, also one that is only in there.
+    /// Reads a file, mounted or not.
     pub(super) fn read(&self, path: &Path) -> Result<Vec<u8>> {
         match self.outside(path) {
             Some(file) => {
@@ -244,7 +244,7 @@ impl Container {
         Ok(cat.output()?.stdout)
     }
 
-    /// The mounted files that a pattern means.
+    /// The mounted files that match a glob pattern.
     pub(super) fn matching(&self, pattern: &Path) -> Vec<PathBuf> {
         let (Some(mount), Some(outside)) = (self.mount(pattern), self.mounted(pattern)) else {
             return Vec::new();
@@ -261,7 +261,7 @@ impl Container {
     /// Changes a mounted file.
     ///
     /// # Errors
-    /// If it is only in there, or another one by now.
+    /// If it is not mounted, or the mount is stale.
     pub(super) fn edit(&self, changes: &mut Changes, path: &Path, text: &[u8]) -> Result<()> {
         let Some(outside) = self.outside(path) else {
             bail!(
@@ -289,8 +289,7 @@ impl Container {
         Ok(())
     }
 
-    /// A file of the container on this machine; `None` if it is only in there. Links are followed as
-    /// they are meant inside.
+    /// The host path of a container file; `None` if it is not mounted. Symlinks are resolved as inside the container.
     pub(super) fn outside(&self, path: &Path) -> Option<PathBuf> {
         let mut inside = path.to_owned();
         for _ in 0..MAX_LINKS {

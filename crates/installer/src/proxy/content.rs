@@ -5,14 +5,14 @@
 
 use crate::health::Site;
 
-/// On the page that nginx has where nobody has put one.
+/// Text of nginx's default page.
 const GREETING: &str = "Welcome to nginx!";
 
-/// Status, place to go to, and text.
+/// Status, redirect target and body.
 type Said = [String; 3];
 
-/// Whether anything answers at a path that does not answer everywhere beside it. Whoever does not answer at all
-/// has nothing there. `site` is that of the whole domain.
+/// Whether a path gets a different response from the paths next to it. No response counts as no content. `site` covers
+/// the whole domain.
 pub(super) fn is_at(site: &Site, base_path: &str) -> bool {
     let (parent, name) = base_path.rsplit_once('/').unwrap_or_default();
     let Some(here) = ask(site, &format!("{base_path}/"), [name, name]) else {

@@ -14,11 +14,11 @@ use super::owners::Owner;
 use crate::changes::Changes;
 use crate::command::Run;
 
-/// What another program must not have of a proxy's environment: what it says is read here, and expected in English;
-/// the sockets of an nginx that was upgraded while it ran; where systemd listens to the proxy.
+/// Variables of a proxy's environment that other programs must not inherit: the locale, as their output is parsed in
+/// English; the sockets of an nginx that was upgraded in place; and systemd's notification socket.
 const NOT_FOR_OTHERS: [&str; 3] = ["LC_ALL", "NGINX", "NOTIFY_SOCKET"];
 
-/// Of a proxy.
+/// The host or container in which a proxy runs.
 #[derive(Debug, Clone)]
 pub(super) enum ProxyLocation {
     /// This machine, with the process if it runs.
@@ -83,7 +83,7 @@ impl ProxyLocation {
         }
     }
 
-    /// The same for all names of a file.
+    /// The canonical path of a file.
     pub(super) fn real(&self, path: &Path) -> PathBuf {
         let real = match self {
             Self::Host(_) => path.canonicalize().ok(),
@@ -92,7 +92,7 @@ impl ProxyLocation {
         real.unwrap_or_else(|| path.to_owned())
     }
 
-    /// The files that a pattern means there.
+    /// The files there that match a glob pattern.
     pub(super) fn matching(&self, pattern: &Path) -> Vec<PathBuf> {
         match self {
             Self::Host(_) => matching(pattern),
@@ -136,7 +136,7 @@ impl ProxyLocation {
         }
     }
 
-    /// Whom the server must believe: `TRUST_PROXY`.
+    /// `TRUST_PROXY` for the server.
     pub(super) fn trust(&self) -> String {
         match self {
             Self::Host(_) => "1".into(),

@@ -12,7 +12,7 @@ use super::Edits;
 /// At the end of the first mark of lines that were put into the middle of a line.
 const SPLIT: &str = " (this was one line)";
 
-/// How the lines of one installation are known: it has one location at most in a file's block.
+/// The marker of one installation's lines. It has at most one location per block.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) struct Mark(String);
 
@@ -23,12 +23,12 @@ struct Marked {
 }
 
 impl Mark {
-    /// That of a location.
+    /// The marker for a location.
     pub(super) fn of(domain: &str, base_path: &str) -> Self {
         Self(format!("cluster at {domain}{base_path}/"))
     }
 
-    /// What every first line of ours begins with.
+    /// The prefix of the opening marker.
     pub(super) fn begin(&self) -> String {
         format!("# BEGIN {}:", self.0)
     }
@@ -52,11 +52,10 @@ impl Mark {
         words.find_map(|word| word.strip_prefix("http://").unwrap_or(word).parse().ok())
     }
 
-    /// The text without our lines: byte for byte what it was before they came, but for what its owner
-    /// has changed since.
+    /// Removes our lines, restoring the original bytes except for the owner's later edits.
     ///
     /// # Errors
-    /// If the last mark is missing: then nobody knows what is ours.
+    /// If the closing marker is missing, so that the block's extent is unknown.
     pub(super) fn take_out(&self, text: &[u8]) -> Result<Vec<u8>> {
         let mut rest = text;
         let mut kept = Vec::with_capacity(text.len());
@@ -82,8 +81,7 @@ impl Mark {
         files.collect()
     }
 
-    /// The text with `lines` at each of these places, which lie behind a `{`: on lines of their own, indented
-    /// and ended like those around them.
+    /// Inserts `lines` at each position, which follows a `{`, with the surrounding indentation and line endings.
     pub(super) fn put_in(&self, text: &[u8], places: &[usize], lines: &str) -> Vec<u8> {
         let mut places = places.to_vec();
         places.sort_unstable();
@@ -155,7 +153,7 @@ impl Mark {
     }
 }
 
-/// Where lines go.
+/// A position at which lines are inserted.
 struct InsertionPoint {
     at: usize,
     /// Something follows in the same line.

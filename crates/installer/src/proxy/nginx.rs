@@ -22,16 +22,16 @@ use super::{Edits, Mode, Plan, Proxy, Wanted, changed};
 use crate::command::Run;
 use crate::proxy::location::ProxyLocation;
 
-/// What a process calls itself that takes connections. One that only finishes what it has adds a few words.
+/// Title of an nginx process that accepts connections. One that is shutting down has a longer title.
 const WORKER: &str = "nginx: worker process";
-/// For those of the old configuration to go. A reload is beside the work of nginx.
+/// Timeout for the old configuration's processes to stop accepting; nginx reloads asynchronously.
 const PATIENCE: Duration = Duration::from_secs(10);
 const LOOK_INTERVAL: Duration = Duration::from_millis(20);
 
-/// `worker_connections` with which nobody has to think of them soon.
+/// A `worker_connections` value that needs no warning.
 const ENOUGH_CONNECTIONS: u32 = 4_000;
 
-/// Before each file in what `nginx -T` writes.
+/// Precedes each file in the output of `nginx -T`.
 const FILE_MARK: &str = "# configuration file ";
 
 /// An nginx, running or not.
@@ -43,7 +43,7 @@ pub(super) struct Nginx {
 }
 
 impl Nginx {
-    /// The one that is found by its name.
+    /// The nginx on the path.
     pub(super) fn installed(place: ProxyLocation) -> Self {
         Self {
             place,

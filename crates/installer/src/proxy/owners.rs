@@ -8,7 +8,7 @@ use anyhow::{Context, Result};
 use procfs::net::{TcpNetEntry, TcpState};
 use procfs::process::{FDTarget, Process};
 
-/// A program that listens.
+/// A listening process.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) struct Owner {
     pub(super) pid: i32,
@@ -29,8 +29,8 @@ pub(super) struct Owner {
 }
 
 impl Owner {
-    /// All that listen. Of a program and the workers that it started it is the program. Without root, those
-    /// of others are missing.
+    /// All listening processes; for a program with worker processes, the parent. Without root, other users' processes
+    /// are missing.
     ///
     /// # Errors
     /// Without `/proc`.

@@ -2,11 +2,11 @@
 
 use regex::Regex;
 
-/// Stands for a path that no pattern means in particular.
+/// An arbitrary path that no pattern targets.
 const ANYTHING: &str = "b7f0c2d9";
 
-/// Whether a pattern is meant for what is below a path: it has the name of it, or matches there and not beside it.
-/// One for everything, such as `\.php$`, is not.
+/// Whether a pattern targets a path: it contains the path, or matches under it but not next to it. A catch-all such as
+/// `\.php$` does not.
 pub(super) fn is_meant_for(pattern: &str, path: &str) -> bool {
     let (parent, name) = path.rsplit_once('/').unwrap_or(("", path));
     let names = Regex::new(&format!(r"(?i)\b{}\b", regex::escape(name)));

@@ -11,13 +11,13 @@ use super::owners::Owner;
 use super::{Mode, Proxy, Wanted};
 use crate::proxy::location::ProxyLocation;
 
-/// Where browsers ask, the first one first.
+/// The web ports, in order of preference.
 const PORTS: [u16; 2] = [443, 80];
 
-/// The proxy that is meant. It runs.
+/// Finds the running proxy to configure.
 ///
 /// # Errors
-/// If it is none that can be configured, or there is none of that kind.
+/// If it is unsupported, or none of the requested kind runs.
 pub(super) fn find(wanted: &Wanted) -> Result<Option<Box<dyn Proxy>>> {
     match (wanted.mode, &wanted.docker_container) {
         (Mode::None, _) => Ok(None),
@@ -36,10 +36,10 @@ pub(super) fn find(wanted: &Wanted) -> Result<Option<Box<dyn Proxy>>> {
     }
 }
 
-/// Every proxy that could have been meant at some time, running or not.
+/// Every proxy that an earlier run could have configured, running or not.
 ///
 /// # Errors
-/// If this machine does not tell what runs on it.
+/// If the processes cannot be listed.
 pub(super) fn all(wanted: &Wanted) -> Result<Vec<Box<dyn Proxy>>> {
     let owners = Owner::all()?;
     let mut all: Vec<Box<dyn Proxy>> = owners

@@ -8,12 +8,12 @@ use super::{Snapshot, Source};
 use crate::http::problem::ApiError;
 use crate::limits::Streams;
 
-/// Time between two looks at least.
+/// Minimum polling interval.
 const PACE: Duration = Duration::from_millis(250);
-/// More of it for what is long, so that a client takes at most so many bytes a second, about.
+/// Slows the polling of large snapshots to about this many bytes per millisecond for a client.
 const BYTES_PER_MS: u64 = 100;
 
-/// Looks until the server stops.
+/// Polls until the server stops.
 #[derive(Debug)]
 pub(crate) struct Repeated<L> {
     look: L,

@@ -19,14 +19,14 @@ use crate::app::App;
 use crate::dispatch::ReadyJob;
 use crate::http::problem::ApiError;
 
-/// Jobs in an answer that asks for no number, and at most.
+/// Default and maximum page size.
 const LIMITS: (usize, usize) = (50, 500);
-/// Jobs that are looked at for one answer: who searches for a rare one is told where to go on.
+/// Maximum jobs scanned per request; a search for a rare job then gets a cursor to continue with.
 const MAX_LOOKED_AT: usize = 10_000;
-/// Jobs that are in memory for it at a time, each with a program of up to 4 MiB.
+/// Jobs loaded at a time, each with a program of up to 4 MiB.
 const READ_AT_ONCE: usize = 20;
 
-/// What is asked for.
+/// The parsed query.
 #[derive(Debug)]
 struct Question {
     status: Option<Wanted>,

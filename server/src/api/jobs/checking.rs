@@ -14,7 +14,7 @@ const CHECKED: &str = "Anyone can join this cluster, so other devices verify a s
 const RANDOM: &str = "The results are not checked, although this server requires it: with random 'system' they are not reproducible.";
 const SCRIPT: &str = "The results are not checked, although this server requires it: only jobs from POST /api/jobs/run can be verified.";
 
-/// Has the results of a program confirmed where this server requires it. Gives what its owner should know.
+/// Enables result verification for a program if this server requires it. Returns a note for its owner.
 pub(super) fn of_program(app: &App, body: &Value, program: &mut Program) -> Option<&'static str> {
     if program.redundancy.rule != CheckRule::None {
         return None;
@@ -37,7 +37,7 @@ pub(super) fn of_program(app: &App, body: &Value, program: &mut Program) -> Opti
     }
 }
 
-/// What the owner of a script should know, which nobody can have confirmed.
+/// The note for the owner of a script, whose results cannot be verified.
 pub(super) fn of_script(app: &App) -> Option<&'static str> {
     let is_required = app.jobs.checking == Checking::Require && app.invites.are_for_anybody();
     is_required.then_some(SCRIPT)

@@ -16,7 +16,7 @@ use store::{Store, StoreError};
 
 use crate::api::stream_permit::StreamPermit;
 
-/// Where the rows go. No text inside the state looks like it: quotes in texts are escaped.
+/// Insertion point of the rows. It cannot occur inside a string, where quotes are escaped.
 const PLACE: &str = r#""aggregate":[]"#;
 
 /// The rows of a job, read page by page.
@@ -26,7 +26,7 @@ pub(super) struct Rows {
     pub(super) run: RunJs,
 }
 
-/// The state, whose result has no rows, with the rows in their place.
+/// Responds with the state, streaming the rows into its empty result.
 pub(super) fn respond(state: &JobState, rows: Rows, room: StreamPermit) -> Response {
     let text = serde_json::to_string(state).expect("a state has no unserialisable part");
     let Some((before, after)) = text.split_once(PLACE) else {
@@ -44,7 +44,7 @@ fn once(text: String) -> impl Stream<Item = Result<Bytes, StoreError>> {
     stream::once(std::future::ready(Ok(text.into())))
 }
 
-/// The result of a job, which has no rows, with those of a list in their place.
+/// Inserts a list of rows into a job's empty result.
 pub(super) fn filled(result: &RawValue, list: &str) -> Box<RawValue> {
     let filled = PLACE.replace("[]", list);
     let text = result.get().replacen(PLACE, &filled, 1);

@@ -15,7 +15,7 @@ use crate::api::extract::Submitter;
 use crate::app::App;
 use crate::http::problem::ApiError;
 
-/// How long a client waits for the store.
+/// Timeout for the change to be stored.
 const PATIENCE: Duration = Duration::from_secs(10);
 
 /// `POST /api/jobs/<id>/pause`

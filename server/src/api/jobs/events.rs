@@ -33,16 +33,16 @@ use crate::dispatch::{
 };
 use crate::http::problem::ApiError;
 
-/// Events in an answer that asks for no number, and at most.
+/// Default and maximum page size.
 const LIMITS: (usize, usize) = (64, 256);
-/// Bytes of an event's result beyond which only its beginning is told.
+/// Results above this size are replaced by a preview in events.
 const MAX_EVENT_BYTES: usize = 2 * 1024 * 1024;
-/// Bytes of the events in one answer; one event is always told.
+/// Maximum size of a page; it always contains at least one event.
 const MAX_PAGE_BYTES: usize = 4 * 1024 * 1024;
 /// Characters of a result that is too large.
 const PREVIEW_CHARS: usize = 2000;
 
-/// The question, as texts: what is no number means the default. Of several the last counts.
+/// The raw query. Invalid numbers mean the default, and the last of repeated parameters wins.
 #[derive(Debug)]
 struct EventsQuery(HashMap<String, String>);
 
@@ -64,7 +64,7 @@ impl EventsQuery {
     }
 }
 
-/// The answer.
+/// A page of events.
 #[derive(Debug, serde::Serialize, schemars::JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub(crate) struct Events {
@@ -167,7 +167,7 @@ fn forgotten(stored: &StoredJob) -> EventPage {
     }
 }
 
-/// Tells the events of one job.
+/// Renders the events of one job.
 struct Teller<'a> {
     stored: &'a StoredJob,
     run: &'a RunJs,

@@ -18,7 +18,7 @@ pub(super) fn job_id(job: Result<Path<String>, PathRejection>) -> Result<JobId, 
     job.parse().map_err(|_| ApiError::UnknownJob)
 }
 
-/// Fails unless a client may do with a job what it likes. A job that nobody knows is nobody's.
+/// Fails unless the client may modify the job. An unknown job has no owner.
 pub(super) async fn check_owner(app: &App, client: &Submitter, job: JobId) -> Result<(), ApiError> {
     if client.is_admin() {
         return Ok(());
@@ -31,7 +31,7 @@ pub(super) async fn check_owner(app: &App, client: &Submitter, job: JobId) -> Re
     }
 }
 
-/// A job as whoever has it knows it.
+/// A job, from the scheduler or the database.
 pub(super) enum Found {
     /// It has not ended.
     Live(LiveJob),
@@ -39,7 +39,7 @@ pub(super) enum Found {
     Stored(Box<StoredJob>),
 }
 
-/// Asks the scheduler first: a job that it does not have any more has ended in the store.
+/// Asks the scheduler first: a job that it no longer has is finished in the database.
 pub(super) async fn find(app: &App, job: JobId) -> Result<Found, ApiError> {
     if let Some(live) = app.dispatch.job(job).await? {
         return Ok(Found::Live(live));
@@ -48,7 +48,7 @@ pub(super) async fn find(app: &App, job: JobId) -> Result<Found, ApiError> {
     Ok(Found::Stored(Box::new(stored)))
 }
 
-/// How a job stands, without its result.
+/// A job's state, without its result.
 pub(super) async fn progress(app: &App, job: JobId) -> Result<JobState, ApiError> {
     Ok(match find(app, job).await? {
         Found::Live(live) => state::of_live(job, &live),

@@ -5,7 +5,7 @@
 use serde_json::{Map, Value};
 use shared::env_file::probably_meant;
 
-/// Of the request itself.
+/// Top-level fields of the request.
 const OF_JOB: &[&str] = &[
     "code",
     "args",
@@ -22,10 +22,10 @@ const OF_JOB: &[&str] = &[
     "redundancy",
     "tolerance",
 ];
-/// Of its `shardConfig`.
+/// Fields of its `shardConfig`.
 const OF_SHARDS: &[&str] = &["totalUnits", "unitsPerShard"];
 
-/// Unknown fields that are looked at: who sends more has a reason for them.
+/// Maximum unknown fields examined; a client that sends more does so on purpose.
 const MOST: usize = 20;
 
 /// A sentence for each; `None` if there are none.

@@ -62,7 +62,7 @@ async fn seen(app: &App, job: JobId) -> Result<JobShards, ApiError> {
     Ok(shards)
 }
 
-/// As this server has seen them.
+/// The shards as this node has seen them.
 pub(crate) async fn here(app: &App, job: JobId) -> Result<JobShards, ApiError> {
     let tally = match app.dispatch.shards(job).await? {
         ShardsSnapshot::Running(shards) => return Ok(*shards),

@@ -14,7 +14,7 @@ use store::{Outcome, Progress, StoredJob};
 
 use crate::dispatch::{LiveJob, job_status};
 
-/// How much of a state is wanted.
+/// The level of detail of a job state.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Detail {
     /// All of it.

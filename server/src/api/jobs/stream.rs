@@ -18,7 +18,7 @@ use crate::app::App;
 use crate::dispatch::Watch;
 use crate::http::problem::ApiError;
 
-/// Time between two looks at least: more of them nobody sees. The end is told at once.
+/// Minimum interval between updates, as faster ones are not noticeable. The end is sent immediately.
 const PACE: Duration = Duration::from_millis(200);
 
 /// `GET /api/jobs/<id>/stream`
@@ -43,7 +43,7 @@ pub(crate) async fn stream(
     follow(&app, &client, Subject::Job(job), open).await
 }
 
-/// A job that is looked at whenever it has changed.
+/// A source that reads a job whenever it changes.
 struct Changes {
     app: App,
     job: JobId,

@@ -62,7 +62,7 @@ async fn adjust(app: &App, spec: &mut JobSpec) -> Result<Option<String>, ApiErro
     Ok(downgrade(run, capacity).or_else(|| advice(run.sharding()?, capacity, app.jobs.fan_out())))
 }
 
-/// Stores a job and hands it over. `tell` makes the answer of its id and how it stands.
+/// Stores a job and passes it to the dispatcher. `tell` builds the response from its id and status.
 pub(super) async fn accept<T: Serialize + Send + 'static>(
     app: &App,
     origin: Origin,
@@ -109,7 +109,7 @@ pub(super) async fn accept<T: Serialize + Send + 'static>(
     .await
 }
 
-/// Has a job run that is stored; how it stands then.
+/// Passes a stored job to the dispatcher and returns its status.
 pub(super) async fn hand_over(
     app: &App,
     permit: JobPermit,

@@ -14,13 +14,13 @@ use zip::ZipArchive;
 const PLATFORM: &str = "pyemscripten_2026_0_wasm32";
 /// Its version, after the 3.
 const MINOR_VERSION: u32 = 14;
-/// Bytes that a wheel may say of itself.
+/// Maximum size of a wheel's metadata.
 const MAX_METADATA: u64 = 1 << 20;
 /// Bytes of a name or tag in it, and how many packages or tags it may name.
 const MAX_NAME_BYTES: usize = 128;
 const MAX_NAMES: usize = 256;
 
-/// A wheel in the folder.
+/// A wheel in the directory.
 #[derive(Debug, Clone)]
 pub(crate) struct Wheel {
     pub(crate) path: PathBuf,
@@ -29,7 +29,7 @@ pub(crate) struct Wheel {
     pub(crate) needs: Vec<(String, bool)>,
 }
 
-/// What a wheel says of itself.
+/// A wheel's metadata.
 #[derive(Debug, Default, PartialEq, Eq)]
 struct Metadata {
     name: String,
@@ -38,7 +38,7 @@ struct Metadata {
     tags: Vec<String>,
 }
 
-/// The wheels of a folder by their normalised names, as far as workers can use them.
+/// The wheels in a directory that workers can use, by normalised name.
 pub(crate) fn read_directory(folder: &Path) -> BTreeMap<String, Wheel> {
     let Ok(entries) = fs::read_dir(folder) else {
         return BTreeMap::new();
@@ -74,7 +74,7 @@ pub(crate) fn read_directory(folder: &Path) -> BTreeMap<String, Wheel> {
     wheels
 }
 
-/// What a wheel that was sent needs.
+/// The name and dependencies of an uploaded wheel.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct Sent {
     /// Normalised.
@@ -83,7 +83,7 @@ pub(crate) struct Sent {
     pub(crate) needs: Vec<(String, bool)>,
 }
 
-/// Reads a wheel that was sent, or says why it is none for workers.
+/// Reads an uploaded wheel, or explains why workers cannot use it.
 pub(crate) fn sent(file: File) -> Result<Sent, String> {
     match read(file) {
         Err(error) if error.kind() == io::ErrorKind::QuotaExceeded => Err(error.to_string()),

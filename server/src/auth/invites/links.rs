@@ -12,7 +12,7 @@ const CODE_ALPHABET: &[u8; 31] = b"abcdefghjkmnpqrstuvwxyz23456789";
 /// Codes and phrases that are tried for one invite. Even if half of all codes are taken, all of
 /// these are once in 65,536 invites.
 const CANDIDATES: usize = 16;
-/// What was typed in fewer words is a code: no phrase is shorter (`settings`).
+/// Input with fewer words is a code, as no phrase is shorter (`settings`).
 const MIN_PHRASE_WORDS: usize = 3;
 
 /// Codes to choose from.
@@ -30,8 +30,7 @@ pub(super) fn phrases(words: usize) -> Vec<String> {
     (0..CANDIDATES).map(|_| phrase()).collect()
 }
 
-/// The code or phrase that was typed, whatever stands between its parts and around them; `None` for what
-/// cannot be one.
+/// Parses a typed code or phrase, ignoring separators; `None` if it cannot be one.
 pub(crate) fn typed(text: &str) -> Option<InviteLink> {
     if text.len() > MAX_TYPED_BYTES {
         return None;
@@ -49,7 +48,7 @@ pub(crate) fn typed(text: &str) -> Option<InviteLink> {
     })
 }
 
-/// Where programs may break a long word, and other signs that nobody sees.
+/// Soft hyphens and other invisible characters.
 const fn is_unseen(c: char) -> bool {
     matches!(
         c,

@@ -3,7 +3,7 @@
 use crate::settings::{flag, int, settings};
 
 settings! {
-    /// How long invites hold, and how their links look.
+    /// Invite lifetime and link format.
     #[derive(Debug, Clone)]
     pub struct InviteSettings: "Invites";
 

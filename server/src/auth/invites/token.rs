@@ -12,7 +12,7 @@ use crate::limits::input::INVITE_TOKEN_CHARS;
 
 pub(super) const TYPE: &str = "worker_invite";
 
-/// What an invite says.
+/// The claims of an invite.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct InviteClaims {
     typ: String,
@@ -39,7 +39,7 @@ fn lenient<'de, D: serde::Deserializer<'de>>(deserializer: D) -> Result<Option<u
     serde_json::Value::deserialize(deserializer).map(|value| value.as_u64())
 }
 
-/// Why somebody is not let in with an invite.
+/// The reason why an invite is rejected.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum InviteError {
     /// Not a token.
@@ -53,7 +53,7 @@ pub(crate) enum InviteError {
 }
 
 impl InviteError {
-    /// The word that clients see.
+    /// The reason code that clients see.
     pub(crate) const fn reason(self) -> &'static str {
         match self {
             Self::Format => "invalid_token_format",
@@ -64,12 +64,12 @@ impl InviteError {
     }
 }
 
-/// Whether a token is of the kind that invites are, and no session's.
+/// Whether a token has the format of an invite, rather than of a session token.
 pub(crate) fn is_invite(token: &str) -> bool {
     token.starts_with("v1.")
 }
 
-/// Signs invites, and knows its own signature.
+/// Signs and verifies invites.
 pub(crate) struct InviteKey {
     current: Hmac<Sha256>,
     /// What it signed with before, which still holds.
@@ -108,7 +108,7 @@ impl InviteKey {
         format!("v1.{payload}.{}", BASE64URL.encode(signature))
     }
 
-    /// What a token says that was signed with this key or the one before.
+    /// The claims of a token signed with this key or the previous one.
     ///
     /// # Errors
     /// [`InviteError`]: the first check that fails.

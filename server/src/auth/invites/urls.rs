@@ -7,7 +7,7 @@ use store::InviteToken;
 /// The worker page below the app's root, up to the token.
 pub(crate) const WORKER_PAGE: &str = "/worker?invite=";
 
-/// An invite that was just made.
+/// A newly issued invite.
 #[derive(Debug, Clone)]
 pub(crate) struct Issued {
     pub token: InviteToken,
@@ -19,7 +19,7 @@ pub(crate) struct Issued {
     pub expires_at: UnixMillis,
 }
 
-/// Addresses that lead to one invite.
+/// The URLs of one invite.
 #[derive(Clone)]
 pub(crate) struct InviteUrls {
     /// The worker page with the token, of which no character needs to be encoded.
@@ -30,7 +30,7 @@ pub(crate) struct InviteUrls {
 }
 
 impl Issued {
-    /// Its addresses; `base` is the app's root as the reader knows it.
+    /// Its URLs; `base` is the base URL as the recipient sees it.
     pub(crate) fn urls(&self, base: &str) -> InviteUrls {
         let url = |path: &str, text: &str| format!("{base}{path}{text}");
         InviteUrls {
@@ -42,14 +42,13 @@ impl Issued {
 }
 
 impl InviteUrls {
-    /// The one with the fewest characters: the fewer, the larger the modules of its QR code.
+    /// The shortest URL, which gives the QR code with the largest modules.
     pub(crate) fn shortest(&self) -> &str {
         let shortest = self.short.as_ref().or(self.phrase.as_ref());
         shortest.unwrap_or(&self.full)
     }
 
-    /// A picture of the QR code of the one that is easiest to check by eye; `None` where it does
-    /// not fit.
+    /// A QR code of the URL that is easiest to check by eye; `None` if it does not fit.
     pub(crate) fn qr_data_url(&self) -> Option<String> {
         let pictured = self.phrase.as_ref().or(self.short.as_ref());
         qr::data_url(pictured.unwrap_or(&self.full)).ok()

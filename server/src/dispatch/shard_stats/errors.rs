@@ -44,14 +44,14 @@ impl Errors {
         }
     }
 
-    /// And how many had no room.
+    /// The grouped errors, and the number of failures that did not fit.
     pub(super) fn view(&self) -> (Vec<ShardError>, u64) {
         let errors = self.reasons.iter().map(|(_, error)| error.clone());
         (errors.collect(), self.others)
     }
 }
 
-/// Whether shards that say this have failed for one reason.
+/// Whether two messages count as the same error.
 pub(crate) fn same_reason(one: &str, other: &str) -> bool {
     without_digits(one) == without_digits(other)
 }

@@ -2,18 +2,18 @@
 
 use shared::time::Millis;
 
-/// Between two shards of a job, a device that gets none for longer was not there for it: the job was paused, or the
-/// device was away. In milliseconds.
+/// A gap between two shards above this many milliseconds does not count as slot time: the job was paused, or the device
+/// was away.
 const AWAY_MS: u64 = 30_000;
 
-/// Of one device.
+/// The slot time of one device.
 #[derive(Debug, Clone, Copy, Default)]
 pub(super) struct Presence {
     /// Up to when it was counted.
     until: Option<Millis>,
 }
 
-/// Results that a device brings at once.
+/// A batch of results from one device.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Brought {
     /// Its slots.
@@ -24,7 +24,7 @@ pub(super) struct Brought {
 }
 
 impl Presence {
-    /// The time of slots, in milliseconds, that passed since the results before.
+    /// Returns the slot time since the previous results, in milliseconds.
     pub(super) fn add(&mut self, now: Millis, brought: Brought) -> u64 {
         let slots = brought.slots.max(1);
         let took = brought.longest_ms.max(brought.run_ms.div_ceil(slots));

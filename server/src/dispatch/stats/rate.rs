@@ -2,7 +2,7 @@
 
 use shared::time::Millis;
 
-/// How fast an average forgets, in milliseconds.
+/// Time constant of the moving average, in milliseconds.
 const RATE_MEMORY_MS: f64 = 60_000.0;
 /// No average is taken over less, in milliseconds.
 const MIN_RATE_MS: f64 = 1_000.0;

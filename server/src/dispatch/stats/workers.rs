@@ -194,7 +194,7 @@ impl WorkerStats {
     }
 }
 
-/// Puts the most hard-working first.
+/// Sort key that puts the largest contributors first.
 pub(crate) const fn merit(row: &WorkerMetrics) -> Reverse<(u64, u64, u64)> {
     let work = &row.work;
     Reverse((

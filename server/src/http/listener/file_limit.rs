@@ -4,10 +4,10 @@ use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 
 use crate::limits::connections::MAX_CONNECTIONS;
 
-/// Files for everything that is no connection: the database and its readers, pages, logs.
+/// File descriptors reserved for the database and its readers, pages and logs.
 const RESERVE: u64 = 64;
 
-/// Asks the system for as many files as it may grant, up to what is of use.
+/// Raises the file descriptor limit as far as is allowed and useful.
 pub fn raise_file_limit() {
     let limit = getrlimit(Resource::Nofile);
     let wanted = MAX_CONNECTIONS + RESERVE;

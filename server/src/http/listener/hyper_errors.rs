@@ -19,7 +19,7 @@ use tokio::time::{Sleep, sleep};
 use crate::limits::connections::MAX_HEAD_DROPPING;
 use crate::limits::input::MAX_DROPPED_BYTES;
 
-/// Whether somebody waits for an answer on a connection.
+/// Tracks whether a connection has a request awaiting its response.
 #[derive(Debug, Clone)]
 pub(super) struct PendingRequests(Arc<Shared>);
 
@@ -41,7 +41,7 @@ impl Default for PendingRequests {
 }
 
 impl PendingRequests {
-    /// A request is there. Its answer is complete when the turn is dropped.
+    /// Registers a request. Its response is complete when the guard is dropped.
     pub(super) fn begin(&self) -> PendingRequest {
         self.0.open.fetch_add(1, Ordering::Relaxed);
         self.0.is_quiet.store(false, Ordering::Relaxed);
@@ -58,12 +58,12 @@ impl PendingRequests {
     }
 }
 
-/// One request that is being answered.
+/// Guard for one request in progress.
 #[derive(Debug)]
 pub(super) struct PendingRequest(PendingRequests);
 
 impl PendingRequest {
-    /// A turn that never ends: the connection belongs to another protocol from here on.
+    /// A guard that is never released, because the connection was upgraded.
     pub(super) fn handed_over(self) -> Self {
         self.0.0.open.fetch_add(1, Ordering::Relaxed);
         self
@@ -76,7 +76,7 @@ impl Drop for PendingRequest {
     }
 }
 
-/// The body of an answer, complete when it is dropped.
+/// A response body, complete when it is dropped.
 #[derive(Debug)]
 pub(super) struct ResponseBody {
     body: Body,
@@ -109,10 +109,10 @@ impl HttpBody for ResponseBody {
     }
 }
 
-/// Makes a whole answer of the head that hyper wrote.
+/// Builds a full response from the head that hyper wrote.
 pub(super) type Rephrase = dyn Fn(&[u8]) -> Vec<u8> + Send + Sync;
 
-/// A socket on which hyper's own answers are replaced.
+/// A socket wrapper that replaces hyper's own responses.
 pub(super) struct OwnWords<S> {
     socket: S,
     turns: PendingRequests,

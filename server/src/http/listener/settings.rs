@@ -7,7 +7,7 @@ use crate::net::proxy::ProxyTrust;
 use crate::settings::{int, int_as, normal_path, settings, text};
 
 settings! {
-    /// Where the server listens, and how it is reached.
+    /// Listening address and reverse proxy settings.
     #[derive(Debug, Clone)]
     pub struct ListenerSettings: "Address";
 
@@ -52,7 +52,7 @@ pub(crate) fn is_compilers_target(text: &str) -> bool {
         && parts.any(is_system)
 }
 
-/// Paths that are at the root whatever is in front of all others.
+/// Paths that are served at the root regardless of the base path.
 const AT_THE_ROOT: [&str; 5] = [
     "/health",
     "/healthz",

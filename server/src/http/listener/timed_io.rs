@@ -12,7 +12,7 @@ use tokio::time::{Sleep, sleep};
 
 use crate::limits::connections::{MIN_TAKEN_BYTES, STALL_TIMEOUT};
 
-/// A socket with its place among all connections.
+/// A socket with its connection permit.
 #[derive(Debug)]
 pub(super) struct TimedIo<S> {
     socket: S,
@@ -20,7 +20,7 @@ pub(super) struct TimedIo<S> {
     _permit: OwnedSemaphorePermit,
 }
 
-/// The peer lets us wait.
+/// A write that is blocked on the peer.
 #[derive(Debug)]
 struct Stall {
     /// Until when.

@@ -11,7 +11,7 @@ use crate::net::hsts::Hsts;
 /// Offset and length of the status in a status line.
 const STATUS: std::ops::Range<usize> = 9..12;
 
-/// What is sent in place of hyper's answer, of which status line and date are kept.
+/// The replacement for hyper's response, keeping its status line and date.
 pub(super) fn answer(hypers: &[u8], hsts: &Hsts, base_path: &str) -> Vec<u8> {
     let status = hypers
         .get(STATUS)

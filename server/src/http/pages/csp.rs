@@ -7,8 +7,8 @@ use sha2::{Digest, Sha256};
 
 use crate::net::proxy::Authority;
 
-/// Policy of the pages of client and volunteer, and of the scripts that they run in workers. Each may make one policy of
-/// Trusted Types, which gives the address of the one worker that it starts.
+/// Policy of the dashboard, the worker page and their Web Workers. Each may create one Trusted Types policy, for the
+/// URL of the one Web Worker that it starts.
 pub(super) fn of_pages(authority: &Authority) -> HeaderValue {
     with_trusted_types("worker", authority)
 }

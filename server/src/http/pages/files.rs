@@ -22,13 +22,13 @@ use shared::ids::Digest32;
 #[exclude = "licences.html"]
 struct Built;
 
-/// Where a build for development has those.
+/// The directory from which a development build reads the pages.
 const READ_WHILE_RUNNING: Option<&str> = match cfg!(debug_assertions) {
     true => Some(env!("CLUSTER_PAGES")),
     false => None,
 };
 
-/// See the module.
+/// The page files, embedded or in a directory.
 #[derive(Debug)]
 pub(super) struct Files {
     /// `ASSETS_DIR`, where a file may change at any time.
@@ -37,7 +37,7 @@ pub(super) struct Files {
     ready: Mutex<HashMap<String, (Option<SystemTime>, File)>>,
 }
 
-/// As it is sent.
+/// A file, ready to send.
 #[derive(Debug, Clone)]
 pub(super) struct File {
     pub(super) bytes: Bytes,
@@ -57,7 +57,7 @@ impl Files {
         Self { folder, ready }
     }
 
-    /// Why there are none, if so.
+    /// The reason why there are no pages, if so.
     pub(super) fn fault(&self) -> Option<String> {
         const PROOF: &str = "client.html";
         let (is_there, fault) = match &self.folder {
@@ -76,8 +76,8 @@ impl Files {
         (!is_there).then_some(fault)
     }
 
-    /// The file as it is. It may be there in its compressed form only, which is unpacked for browsers that do not take
-    /// that, as over plain http.
+    /// Looks up a file. If only its compressed form exists, it is decompressed for browsers that do not accept that
+    /// encoding, as over plain http.
     pub(super) fn get(&self, name: &str) -> Option<File> {
         self.adapted(name, |bytes| bytes)
     }

@@ -7,12 +7,12 @@ use shared::job::{JobFile, Runtimes};
 
 use super::{File, Files, Pages};
 
-/// How their names end.
+/// File extension of runtime bundles.
 pub(super) const EXTENSION: &str = "pack";
 const PYTHON: &str = "python.pack";
 const WASM: &str = "wasm.pack";
 
-/// Those that lie beside the pages.
+/// The runtime bundles next to the pages.
 pub(super) fn runtimes(files: &Files) -> Runtimes {
     let find = |name| {
         let File { bytes, hash } = files.get(name)?;
@@ -28,12 +28,12 @@ pub(super) fn runtimes(files: &Files) -> Runtimes {
 }
 
 impl Pages {
-    /// What runs programs in other languages.
+    /// The runtimes of other languages.
     pub(crate) const fn runtimes(&self) -> Runtimes {
         self.runtimes
     }
 
-    /// The pack with this hash.
+    /// The runtime bundle with this hash.
     pub(crate) fn runtime(&self, hash: Digest32) -> Option<Bytes> {
         let Runtimes { python, wasm } = self.runtimes;
         let mut known = [(python, PYTHON), (wasm, WASM)].into_iter();

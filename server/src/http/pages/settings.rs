@@ -4,11 +4,11 @@ use std::path::PathBuf;
 
 use crate::settings::{optional, settings, text};
 
-/// Characters of the server's name: a line of a phone or two.
+/// Maximum length of the server's name: a line or two on a phone.
 const MAX_NAME_CHARS: usize = 60;
 
 settings! {
-    /// What the pages say, and where they come from.
+    /// Page settings.
     #[derive(Debug, Clone)]
     pub struct PageSettings: "Pages";
 

@@ -8,8 +8,7 @@ use std::path::Path;
 use nix::ifaddrs::getifaddrs;
 use nix::net::if_::InterfaceFlags;
 
-/// Beginnings of the names that systems give to interfaces which lead into a tunnel, or to guests of this
-/// computer.
+/// Name prefixes of tunnel, container and virtual machine interfaces.
 const VIRTUAL: [&str; 29] = [
     "br-",
     "bridge1",
@@ -41,7 +40,7 @@ const VIRTUAL: [&str; 29] = [
     "wg",
     "zt",
 ];
-/// Files that there are in a container.
+/// Files that indicate a container.
 const CONTAINER_MARKS: [&str; 2] = ["/.dockerenv", "/run/.containerenv"];
 
 /// An address of this computer.
@@ -83,7 +82,7 @@ pub(super) fn reachable() -> Vec<IpAddr> {
     }
 }
 
-/// Whether an address is this computer's, but leads only into a tunnel or to its guests.
+/// Whether an address belongs to a local tunnel, container or virtual machine interface.
 pub(super) fn is_virtual(address: IpAddr) -> bool {
     let interfaces = interfaces().unwrap_or_default();
     let own = interfaces

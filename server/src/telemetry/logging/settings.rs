@@ -5,7 +5,7 @@ use tracing_subscriber::filter::{LevelFilter, Targets};
 use crate::settings::{choice, settings, text};
 
 settings! {
-    /// What is logged, and how.
+    /// Logging settings.
     #[derive(Debug, Clone)]
     pub struct LogSettings: "Log";
 
@@ -15,8 +15,8 @@ settings! {
     LOG_FORMAT = "text", choice(&["text", "json"], |word| Some(word == "json")) => is_json: bool;
 }
 
-/// Levels and `target=level`s. A word that is no level would be a target of which everything is
-/// logged, and all else nothing: that is a level mistyped.
+/// Validates levels and `target=level` pairs. A bare word that is not a level is rejected as a typo: it would enable
+/// one target and silence all others.
 fn filter(text: &str) -> Option<String> {
     let is_level = |part: &str| !part.is_empty() && part.parse::<LevelFilter>().is_ok();
     let is_meant = |part: &str| part.contains('=') || is_level(part.trim());

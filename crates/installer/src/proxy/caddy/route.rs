@@ -15,13 +15,13 @@ impl Version {
         Self(numbers.next().unwrap_or(0), numbers.next().unwrap_or(0))
     }
 
-    /// Whether sockets can outlive a reload.
+    /// Whether WebSockets can survive a reload.
     pub(super) fn keeps_sockets(self) -> bool {
         self >= Self(2, 7)
     }
 }
 
-/// What is particular about a site.
+/// Properties of a site that affect the generated route.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Traits<'a> {
     /// The only name that the lines are for, if the site has others.
@@ -30,11 +30,11 @@ pub(super) struct Traits<'a> {
     pub(super) has_policy: bool,
 }
 
-/// The lines for a site.
+/// The route for a site.
 ///
-/// Many sites rewrite all that is no file of theirs, and do so before any `handle`. So the path that was asked
-/// for decides, and is put back. One with `?` or `{` stays rewritten: Caddy would read more than a path
-/// in it.
+/// Many sites rewrite every path that is not one of their files, before any `handle`. So the route matches on the
+/// original path and restores it. A path with `?` or `{` stays rewritten, because Caddy would interpret those
+/// characters.
 pub(super) fn lines(
     base_path: &str,
     upstream: SocketAddr,

@@ -34,7 +34,7 @@ enum Fit {
     Anybody,
 }
 
-/// Directives that answer no request. A site with any other has no room for the whole domain to be ours.
+/// Directives that never handle a request. A site with any other directive cannot give its whole domain to the server.
 const SILENT: [&str; 15] = [
     "bind",
     "encode",
@@ -53,10 +53,10 @@ const SILENT: [&str; 15] = [
     "vars",
 ];
 
-/// Lines with a name, to be imported elsewhere.
+/// Named snippets for `import`.
 type Snippets = BTreeMap<String, Vec<Line>>;
 
-/// Snippets that import others, at most.
+/// Maximum depth of nested snippet imports.
 const MAX_IMPORTS: usize = 8;
 
 /// All sites of these files. `variable` knows the environment of Caddy, which addresses may name.
@@ -119,7 +119,7 @@ fn number(lines: &mut [Line], number: usize) {
     }
 }
 
-/// The site that browsers of a domain meet, and the address by which it is the one.
+/// The site that serves a domain, and its matching address.
 pub(super) fn answering<'a>(sites: &'a [Site], domain: &str) -> Option<(&'a Site, &'a Address)> {
     sites
         .iter()
@@ -165,7 +165,7 @@ impl Site {
         binds.find_map(|line| line.words.get(1)?.parse().ok())
     }
 
-    /// What of this site is below a path already, for people.
+    /// Describes the site's existing use of a path.
     pub(super) fn taken(&self, base_path: &str) -> Option<String> {
         let line = if base_path.is_empty() {
             self.lines.iter().find(|line| !is_silent(line))

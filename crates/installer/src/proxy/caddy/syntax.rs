@@ -46,7 +46,7 @@ pub(super) fn parse(text: &[u8]) -> Vec<Line> {
     all
 }
 
-/// What a file imports beside its sites: names of files, and of snippets.
+/// A file's top-level imports of files and snippets.
 pub(super) fn imports(text: &[u8]) -> Vec<String> {
     let lines = parse(text).into_iter();
     lines

@@ -2,8 +2,8 @@
 
 use std::net::SocketAddr;
 
-/// The lines that stand in each `server` block. One hop is trusted, so everything that is said of the
-/// client is set here, and nothing of what it says itself gets through.
+/// The lines for each `server` block. The server trusts one hop, so all forwarding headers are set here and none of the
+/// client's own get through.
 pub(super) fn lines(base_path: &str, upstream: SocketAddr) -> String {
     format!(
         "\

@@ -12,7 +12,7 @@ use glob::{MatchOptions, Pattern};
 use super::syntax::{self, Directive};
 use crate::proxy::pattern::is_meant_for;
 
-/// `worker_connections` where nothing is said.
+/// nginx's default for `worker_connections`.
 const USUAL_CONNECTIONS: u32 = 512;
 
 /// All files of a configuration, under the names that nginx has for them.
@@ -65,7 +65,7 @@ enum Fit {
     Pattern,
 }
 
-/// A directive and the file that it stands in.
+/// A directive and its file.
 type Placed<'a> = (&'a Path, &'a Directive);
 
 impl Files {
@@ -88,7 +88,7 @@ impl Files {
             .collect()
     }
 
-    /// How many connections each process may have, those to servers behind it included.
+    /// Connection limit per process, including upstream connections.
     pub(super) fn worker_connections(&self) -> u32 {
         let events = self.inside_all("events");
         let mut said = events
@@ -248,7 +248,7 @@ impl Site {
         self.names.iter().filter_map(|name| fit(name, domain)).min()
     }
 
-    /// What else it is called.
+    /// Its other server names.
     pub(super) fn other_names(&self, domain: &str) -> impl Iterator<Item = &str> {
         let names = self.names.iter().map(String::as_str);
         names.filter(move |name| name.contains('.') && !name.eq_ignore_ascii_case(domain))
@@ -264,7 +264,7 @@ impl Site {
         self.listens.iter().find(|it| it.address == address)
     }
 
-    /// What of this site is below a path already, for people.
+    /// Describes the site's existing use of a path.
     pub(super) fn taken(&self, base_path: &str) -> Option<String> {
         let mut locations = self.locations.iter();
         if base_path.is_empty() {
@@ -353,8 +353,7 @@ pub(super) struct Answering<'a> {
     is_named: bool,
 }
 
-/// The blocks that clients of a domain meet, once for each of their sockets: those with TLS if there are any.
-/// Empty if nginx has nothing for this domain.
+/// The blocks that serve a domain, once per socket; only those with TLS if there are any. Empty if none does.
 pub(super) fn answering<'a>(sites: &'a [Site], domain: &str) -> Vec<Answering<'a>> {
     let mut sockets: Vec<SocketAddr> = sites
         .iter()

@@ -13,7 +13,7 @@ pub(super) struct Directive {
     pub(super) line: usize,
 }
 
-/// What stands in braces.
+/// The contents of a pair of braces.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) struct Block {
     /// The byte behind `{`.
