@@ -27,7 +27,7 @@ use crate::auth::admin_actions::AdminActions;
 use crate::auth::client_keys::ClientKeys;
 use crate::auth::invites::Invites;
 use crate::auth::session_token::SessionTokens;
-use crate::cluster::rpc::Peers;
+use crate::cluster::rpc::NodeClient;
 use crate::dispatch::Dispatch;
 use crate::gateway::Gateway;
 use crate::http::pages::Pages;
@@ -89,10 +89,10 @@ pub(crate) struct AppParts {
     /// What they follow.
     pub feeds: Feeds,
     /// The other servers.
-    pub peers: Arc<Peers>,
+    pub node_client: Arc<NodeClient>,
     /// Workers' sockets.
     pub gateway: Arc<Gateway>,
-    pub instruments: Arc<Metrics>,
+    pub metrics: Arc<Metrics>,
     /// Where they are read, below the base path.
     pub metrics_path: String,
     /// Who may read them.

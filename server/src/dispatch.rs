@@ -59,7 +59,7 @@ pub(crate) use event_log::{
     CompletedShards, EventPage, JobEvent, LoggedEvents, first_seq_after_restart,
 };
 pub(crate) use ready::ReadyJob;
-pub(crate) use stats::Look;
+pub(crate) use stats::ClusterSnapshot;
 pub(crate) use stats::jobs::MAX_LISTED;
 pub(crate) use stats::merit;
 pub(crate) use watchers::Watch;
@@ -85,7 +85,7 @@ impl JobPermit {
     /// Passes a stored job to the dispatcher and returns its status.
     pub(crate) async fn submit(self, job: ReadyJob) -> Option<JobView> {
         let (reply, answer) = oneshot::channel();
-        let job = Box::new(job.with_room(self.room));
+        let job = Box::new(job.with_permit(self.room));
         self.message.send(Message::Submit(job, reply));
         answer.await.ok()
     }
@@ -147,7 +147,7 @@ impl Dispatch {
     /// A job of before counts as far as there is room; it was accepted, so it runs in any case.
     fn make_room(&self, job: ReadyJob) -> ReadyJob {
         match self.job_quota.take_again(&job.spec, &job.owner) {
-            Ok(room) => job.with_room(room),
+            Ok(room) => job.with_permit(room),
             Err(_) => job,
         }
     }
@@ -311,8 +311,8 @@ impl Dispatch {
     ///
     /// # Errors
     /// [`Overloaded`].
-    pub(crate) async fn look(&self) -> Result<Arc<Look>, Overloaded> {
-        self.ask(Message::Look).await
+    pub(crate) async fn look(&self) -> Result<Arc<ClusterSnapshot>, Overloaded> {
+        self.ask(Message::ClusterSnapshot).await
     }
 
     /// Code or args of a job that has not ended and that the session was given shards of.

@@ -68,7 +68,7 @@ pub fn request(lines: &str, body: &[u8]) -> Option<Value> {
         );
         assert!(HeaderValue::from_str(&url).is_ok(), "{url:?}");
     }
-    let _ = proxy::said_by_proxies(&headers);
+    let _ = proxy::forwarding_headers(&headers);
     let _ = extract::worker_token(&headers);
     match crate::api::fuzzed::body(&headers, body) {
         Ok(value) => Some(value),

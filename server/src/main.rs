@@ -63,8 +63,8 @@ fn run(command: Command) -> anyhow::Result<()> {
             let (host, port) = config::listener(&given)?;
             health_check::check(&host, port)
         }
-        Command::Manual { folder } => {
-            let said = manpages::write(config::command(), &folder)?;
+        Command::Manual { directory } => {
+            let said = manpages::write(config::command(), &directory)?;
             print(&format!("{said}\n"))
         }
         Command::Deploy(typed) => {

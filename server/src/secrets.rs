@@ -118,11 +118,11 @@ fn checked_key_pair(kept: &Secrets, path: &Path) -> Result<(String, String), Sec
 }
 
 fn kept_or_made(data_dir: &Path) -> Result<(PathBuf, Secrets), SecretsError> {
-    let folder = DataDir(data_dir);
-    let path = folder.secrets();
+    let directory = DataDir(data_dir);
+    let path = directory.secrets();
     let secrets = match kept(&path)? {
         Some(secrets) => secrets,
-        None => made(folder, &path)?,
+        None => made(directory, &path)?,
     };
     Ok((path, secrets))
 }
@@ -143,18 +143,20 @@ fn kept(path: &Path) -> Result<Option<Secrets>, SecretsError> {
 }
 
 /// Makes the secrets, unless another server was quicker: nobody else may use the folder meanwhile.
-fn made(folder: DataDir<'_>, path: &Path) -> Result<Secrets, SecretsError> {
+fn made(directory: DataDir<'_>, path: &Path) -> Result<Secrets, SecretsError> {
     let failed = |cause| SecretsError::File {
         path: path.into(),
         cause,
     };
-    folder.make().map_err(failed)?;
-    let _held = folder.hold()?;
+    directory.make().map_err(failed)?;
+    let _held = directory.hold()?;
     if let Some(secrets) = kept(path)? {
         return Ok(secrets);
     }
     let secrets = generate();
-    folder.write_secrets(&secrets.to_lines()).map_err(failed)?;
+    directory
+        .write_secrets(&secrets.to_lines())
+        .map_err(failed)?;
     Ok(secrets)
 }
 

@@ -36,7 +36,7 @@ use crate::auth::client_keys::ClientKeys;
 use crate::auth::invites::{InviteKey, InviteRules, InviteTerms, Invites};
 use crate::auth::session_token::SessionTokens;
 use crate::cluster::reputation::ReputationKeeper;
-use crate::cluster::rpc::Peers;
+use crate::cluster::rpc::NodeClient;
 use crate::config::Config;
 use crate::config::store::StoreSettings;
 use crate::dispatch::signer::Signer;
@@ -166,7 +166,7 @@ impl Server {
         let presence = Presence::default();
         let (store, clock) = open_store(&config.store, presence.is_here()).await?;
         let mut starting = JoinSet::new();
-        starting.spawn(node_sync::stay_known(Arc::clone(&store)));
+        starting.spawn(node_sync::send_heartbeats(Arc::clone(&store)));
         let common = node_sync::common_settings(secrets, &config);
         if let Some(setting) = store.agree(common).await? {
             return Err(StartError::Disagrees(setting));
@@ -195,7 +195,7 @@ impl Server {
             reclaim_ms: config.dispatch.reclaim_ms,
             ..SchedulerConfig::default()
         };
-        let instruments = Arc::new(Metrics::default());
+        let metrics = Arc::new(Metrics::default());
         let slices = Arc::<Slices>::default();
         let signer = Signer::start(Arc::clone(&key), Arc::clone(&slices));
         let admin_actions = Arc::new(AdminActions::load(Arc::clone(&store), clock).await?);
@@ -212,19 +212,19 @@ impl Server {
                 admin_actions: Arc::clone(&admin_actions),
                 events: config.events,
                 retention: config.store.retention,
-                instruments: Arc::clone(&instruments),
+                metrics: Arc::clone(&metrics),
                 reputation: store.reputation().await?,
                 struck: Arc::clone(&struck),
                 runtimes: pages.runtimes(),
             },
             (unfinished, ended),
         );
-        let peers = Arc::new(Peers::new(Arc::clone(&store)));
+        let node_client = Arc::new(NodeClient::new(Arc::clone(&store)));
         let reputation = ReputationKeeper {
             store: Arc::clone(&store),
             admin_actions: Arc::clone(&admin_actions),
             dispatch: dispatch.clone(),
-            peers: Arc::clone(&peers),
+            node_client: Arc::clone(&node_client),
             struck,
         };
         let previous_secret = config.secrets.previous_invite_secret.as_ref();
@@ -249,10 +249,10 @@ impl Server {
             tokens: Arc::clone(&tokens),
             dispatch: dispatch.clone(),
             signer,
-            instruments: Arc::clone(&instruments),
+            metrics: Arc::clone(&metrics),
             keys: KeyRing::new(key.public().clone()).and(previous.clone()),
             announcement,
-            peers: Arc::clone(&peers),
+            node_client: Arc::clone(&node_client),
             presence,
         };
         let gateway = Gateway::new(gateway_settings(&config), parts);
@@ -299,9 +299,9 @@ impl Server {
             dispatch,
             streams: Default::default(),
             feeds: Default::default(),
-            peers,
+            node_client,
             gateway: Arc::new(gateway),
-            instruments,
+            metrics,
             metrics_path: config.monitor.path,
             metrics_token,
             pages: Arc::new(pages),
@@ -393,7 +393,7 @@ impl Server {
             false => None,
         };
         let lost = store.lost();
-        let watchdog = tokio::spawn(systemd::keep_watchdog_calm(app.dispatch.clone()));
+        let watchdog = tokio::spawn(systemd::ping_watchdog(app.dispatch.clone()));
         let serving = stop.child_token();
         let mut served = tokio::spawn(listener::serve(
             listener,
@@ -423,7 +423,7 @@ impl Server {
             let _ = others.await;
         }
         // What waits to be written is its own until the end.
-        let known = tokio::spawn(node_sync::stay_known(Arc::clone(&store)));
+        let known = tokio::spawn(node_sync::send_heartbeats(Arc::clone(&store)));
         jumps.abort();
         visits.abort();
         room.abort();

@@ -41,7 +41,7 @@ enum WayBack {
     Exchange(PathBuf, PathBuf),
     Owner(PathBuf, (u32, u32)),
     /// Removed with all that is in it.
-    Folder(PathBuf),
+    Directory(PathBuf),
     /// What it does, and the command.
     Command(String, Run),
 }
@@ -70,9 +70,9 @@ impl Changes {
 
     /// Keeps a copy of each edited file in this directory, for manual recovery after a power failure.
     #[must_use]
-    pub fn keeping_originals_in(self, folder: PathBuf) -> Self {
+    pub fn keeping_originals_in(self, directory: PathBuf) -> Self {
         Self {
-            originals: Some(folder),
+            originals: Some(directory),
             ..self
         }
     }
@@ -208,18 +208,18 @@ impl Changes {
     ///
     /// # Errors
     /// If it cannot be created.
-    pub fn make_folder(&mut self, path: &Path, mode: u32) -> Result<bool> {
+    pub fn create_directory(&mut self, path: &Path, mode: u32) -> Result<bool> {
         let what = format!("created {}", path.display());
         if path.is_dir() || self.is_dry && self.made.contains(&what) {
             return Ok(false);
         }
         if let Some(parent) = path.parent() {
-            self.make_folder(parent, 0o755)?;
+            self.create_directory(parent, 0o755)?;
         }
         if !self.is_dry {
             let failed = || format!("cannot create the directory {}", path.display());
             fs::create_dir(path).with_context(failed)?;
-            self.ways_back.push(WayBack::Folder(path.into()));
+            self.ways_back.push(WayBack::Directory(path.into()));
             fs::set_permissions(path, Permissions::from_mode(mode)).with_context(failed)?;
         }
         self.made.push(what);
@@ -317,12 +317,12 @@ impl Changes {
     }
 
     fn keep_original(&mut self, path: &Path, content: &[u8]) -> Result<()> {
-        let Some(folder) = self.originals.clone() else {
+        let Some(directory) = self.originals.clone() else {
             return Ok(());
         };
         let path = path.display().to_string();
-        let copy = folder.join(path.trim_start_matches('/').replace('/', "%"));
-        self.make_folder(&folder, 0o700)?;
+        let copy = directory.join(path.trim_start_matches('/').replace('/', "%"));
+        self.create_directory(&directory, 0o700)?;
         self.write(&copy, content, 0o600).map(|_| ())
     }
 }
@@ -370,7 +370,7 @@ impl WayBack {
             Self::Exchange(one, other) => exchange(one, other),
             Self::Owner(path, (user, group)) => chown(path, Some(*user), Some(*group))
                 .with_context(|| format!("cannot restore the owner of {}", path.display())),
-            Self::Folder(path) => fs::remove_dir_all(path)
+            Self::Directory(path) => fs::remove_dir_all(path)
                 .with_context(|| format!("cannot remove {}", path.display())),
             Self::Command(what, command) => {
                 command.output().with_context(|| what.clone())?;
@@ -416,10 +416,10 @@ impl Before {
 
 /// Makes a link, or replaces one so that there is one at any time.
 fn lead(path: &Path, target: &Path) -> io::Result<()> {
-    let folder = path.parent().unwrap_or(Path::new("."));
+    let directory = path.parent().unwrap_or(Path::new("."));
     let draft = tempfile::Builder::new()
         .prefix(".new-")
-        .make_in(folder, |path| symlink(target, path))?;
+        .make_in(directory, |path| symlink(target, path))?;
     draft.into_temp_path().persist(path)?;
     Ok(())
 }
@@ -431,10 +431,10 @@ fn exchange(one: &Path, other: &Path) -> Result<()> {
 
 /// A copy that is there as a whole or not at all.
 fn copy(from: &Path, to: &Path, mode: u32) -> io::Result<()> {
-    let folder = to.parent().unwrap_or(Path::new("."));
+    let directory = to.parent().unwrap_or(Path::new("."));
     let mut draft = tempfile::Builder::new()
         .prefix(".new-")
-        .tempfile_in(folder)?;
+        .tempfile_in(directory)?;
     io::copy(&mut File::open(from)?, draft.as_file_mut())?;
     draft
         .as_file()
@@ -462,14 +462,14 @@ fn put(
 ) -> io::Result<()> {
     match how {
         How::Whole => {
-            let folder = path.parent().unwrap_or(Path::new("."));
+            let directory = path.parent().unwrap_or(Path::new("."));
             // Its name begins with a dot, so that no `include *.conf` finds it.
             let mut file = tempfile::Builder::new()
                 .prefix(".new-")
-                .tempfile_in(folder)?;
+                .tempfile_in(directory)?;
             fill(file.as_file_mut(), content, mode, owner)?;
             file.persist(path)?;
-            File::open(folder)?.sync_all()
+            File::open(directory)?.sync_all()
         }
         How::InPlace => {
             let mut file = File::options().write(true).truncate(true).open(path)?;
@@ -492,7 +492,7 @@ fn fill(file: &mut File, content: &[u8], mode: u32, owner: Option<(u32, u32)>) -
 mod tests {
     use super::*;
 
-    fn folder() -> tempfile::TempDir {
+    fn directory() -> tempfile::TempDir {
         tempfile::tempdir().unwrap()
     }
 
@@ -502,20 +502,20 @@ mod tests {
 
     #[test]
     fn everything_is_taken_back_in_reverse_order() {
-        let folder = folder();
-        let path = |name: &str| folder.path().join(name);
+        let directory = directory();
+        let path = |name: &str| directory.path().join(name);
         fs::write(path("old"), "before").unwrap();
         fs::set_permissions(path("old"), Permissions::from_mode(0o600)).unwrap();
         fs::write(path("gone"), "still here").unwrap();
 
         let mut changes = Changes::new();
-        let note = format!("cat {0}/old > {0}/seen", folder.path().display());
+        let note = format!("cat {0}/old > {0}/seen", directory.path().display());
         changes.on_undo("look".into(), Run::new("sh").args(["-c", &note]));
         assert!(changes.write(&path("old"), b"after", 0o644).unwrap());
         assert!(changes.edit(&path("old"), b"later").unwrap());
         assert!(changes.edit_in_place(&path("old"), b"last").unwrap());
         assert!(changes.remove(&path("gone")).unwrap());
-        assert!(changes.make_folder(&path("a/b"), 0o700).unwrap());
+        assert!(changes.create_directory(&path("a/b"), 0o700).unwrap());
         assert!(changes.write(&path("a/b/new"), b"new", 0o640).unwrap());
         assert_eq!(mode(&path("old")), 0o644);
         assert_eq!((mode(&path("a/b")), mode(&path("a/b/new"))), (0o700, 0o640));
@@ -545,23 +545,27 @@ mod tests {
 
     #[test]
     fn two_links_are_exchanged_and_back() {
-        let folder = folder();
-        let [one, other] = ["current", "previous"].map(|name| folder.path().join(name));
+        let directory = directory();
+        let [one, other] = ["current", "previous"].map(|name| directory.path().join(name));
         symlink("new", &one).unwrap();
         symlink("old", &other).unwrap();
         let targets = || [&one, &other].map(|link| fs::read_link(link).unwrap());
         let mut changes = Changes::new();
         changes.exchange(&one, &other).unwrap();
         assert_eq!(targets(), ["old", "new"].map(PathBuf::from));
-        assert!(changes.exchange(&one, &folder.path().join("none")).is_err());
+        assert!(
+            changes
+                .exchange(&one, &directory.path().join("none"))
+                .is_err()
+        );
         assert_eq!(changes.undo(), Vec::<String>::new());
         assert_eq!(targets(), ["new", "old"].map(PathBuf::from));
     }
 
     #[test]
     fn what_others_changed_meanwhile_is_not_taken_back() {
-        let folder = folder();
-        let path = |name: &str| folder.path().join(name);
+        let directory = directory();
+        let path = |name: &str| directory.path().join(name);
         fs::write(path("theirs"), "before").unwrap();
         let mut changes = Changes::new();
         changes.edit(&path("theirs"), b"ours").unwrap();
@@ -579,10 +583,10 @@ mod tests {
 
     #[test]
     fn a_copy_of_what_is_edited_is_kept_until_it_is_taken_back() {
-        let folder = folder();
-        let path = folder.path().join("site");
+        let directory = directory();
+        let path = directory.path().join("site");
         fs::write(&path, "before").unwrap();
-        let originals = folder.path().join("originals");
+        let originals = directory.path().join("originals");
         let mut changes = Changes::new().keeping_originals_in(originals.clone());
         changes.edit(&path, b"before").unwrap();
         assert!(!originals.exists(), "nothing was changed");
@@ -597,14 +601,14 @@ mod tests {
 
     #[test]
     fn what_is_so_already_is_no_change() {
-        let folder = folder();
-        let path = folder.path().join("file");
+        let directory = directory();
+        let path = directory.path().join("file");
         let mut changes = Changes::new();
         assert!(changes.write(&path, b"same", 0o644).unwrap());
         assert!(!changes.write(&path, b"same", 0o644).unwrap());
         assert!(!changes.edit(&path, b"same").unwrap());
-        assert!(!changes.remove(&folder.path().join("nothing")).unwrap());
-        assert!(!changes.make_folder(folder.path(), 0o700).unwrap());
+        assert!(!changes.remove(&directory.path().join("nothing")).unwrap());
+        assert!(!changes.create_directory(directory.path(), 0o700).unwrap());
         assert_eq!(changes.kept().len(), 1);
         assert!(
             changes.write(&path, b"same", 0o600).unwrap(),
@@ -614,22 +618,24 @@ mod tests {
 
     #[test]
     fn a_dry_run_lists_and_does_nothing() {
-        let folder = folder();
-        let path = folder.path().join("a/file");
+        let directory = directory();
+        let path = directory.path().join("a/file");
         let mut changes = Changes::dry();
-        changes.make_folder(path.parent().unwrap(), 0o755).unwrap();
+        changes
+            .create_directory(path.parent().unwrap(), 0o755)
+            .unwrap();
         changes.write(&path, b"text", 0o644).unwrap();
         changes.run("failed", &Run::new("false")).unwrap();
         changes.on_undo("fail".into(), Run::new("false"));
         assert_eq!(changes.kept().len(), 3);
         assert_eq!(changes.undo(), Vec::<String>::new());
-        assert_eq!(fs::read_dir(folder.path()).unwrap().count(), 0);
+        assert_eq!(fs::read_dir(directory.path()).unwrap().count(), 0);
     }
 
     #[test]
     fn links_stay_links_and_a_file_in_place_stays_the_same_file() {
-        let folder = folder();
-        let (file, link) = (folder.path().join("file"), folder.path().join("link"));
+        let directory = directory();
+        let (file, link) = (directory.path().join("file"), directory.path().join("link"));
         fs::write(&file, "before").unwrap();
         symlink("file", &link).unwrap();
         let mut changes = Changes::new();
@@ -643,11 +649,11 @@ mod tests {
 
     #[test]
     fn what_is_no_file_is_left_alone() {
-        let folder = folder();
-        let link = folder.path().join("masked.service");
+        let directory = directory();
+        let link = directory.path().join("masked.service");
         symlink("/dev/null", &link).unwrap();
         let mut changes = Changes::new();
-        for path in [link.as_path(), folder.path()] {
+        for path in [link.as_path(), directory.path()] {
             let error = changes.write(path, b"text", 0o644).unwrap_err();
             assert!(
                 format!("{error:#}").contains("not a regular file"),
@@ -661,13 +667,13 @@ mod tests {
 
     #[test]
     fn what_is_noted_later_may_be_for_what_was_before() {
-        let folder = folder();
-        let path = |name: &str| folder.path().join(name);
+        let directory = directory();
+        let path = |name: &str| directory.path().join(name);
         fs::write(path("file"), "before").unwrap();
         let mut changes = Changes::new();
         let moment = changes.now();
         changes.edit(&path("file"), b"after").unwrap();
-        let note = format!("cat {0}/file > {0}/seen", folder.path().display());
+        let note = format!("cat {0}/file > {0}/seen", directory.path().display());
         changes.on_undo_since(moment, "look".into(), Run::new("sh").args(["-c", &note]));
         assert_eq!(changes.undo(), Vec::<String>::new());
         assert_eq!(fs::read_to_string(path("seen")).unwrap(), "before");
@@ -675,8 +681,8 @@ mod tests {
 
     #[test]
     fn what_cannot_be_taken_back_is_told_and_the_rest_is() {
-        let folder = folder();
-        let path = folder.path().join("file");
+        let directory = directory();
+        let path = directory.path().join("file");
         let mut changes = Changes::new();
         changes.write(&path, b"text", 0o644).unwrap();
         changes.on_undo("cannot reload".into(), Run::new("false"));

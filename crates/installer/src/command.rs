@@ -18,10 +18,10 @@ use crate::interrupt;
 /// Long enough for anything but packages and compilers.
 const DEFAULT_LIMIT: Duration = Duration::from_secs(60);
 /// Interval for polling whether a program has exited.
-const LOOK_INTERVAL: Duration = Duration::from_millis(10);
+const POLL_INTERVAL: Duration = Duration::from_millis(10);
 /// Time to wait for the remaining output of an exited program, whose background children may keep the pipes open
 /// forever.
-const LAST_WORDS: Duration = Duration::from_millis(200);
+const OUTPUT_GRACE: Duration = Duration::from_millis(200);
 /// Lines of output that an error repeats.
 const LINES_IN_ERROR: usize = 12;
 
@@ -31,7 +31,7 @@ const LINES_IN_ERROR: usize = 12;
 pub struct Run {
     words: Vec<String>,
     environment: Vec<(String, String)>,
-    folder: Option<PathBuf>,
+    directory: Option<PathBuf>,
     input: Vec<u8>,
     limit: Duration,
     is_shown: bool,
@@ -64,7 +64,7 @@ impl Run {
         Self {
             words: vec![program.as_ref().into()],
             environment: vec![("LC_ALL".into(), "C".into())],
-            folder: None,
+            directory: None,
             input: Vec::new(),
             limit: DEFAULT_LIMIT,
             is_shown: false,
@@ -104,8 +104,8 @@ impl Run {
 
     /// Sets the working directory.
     #[must_use]
-    pub fn in_folder(mut self, folder: &Path) -> Self {
-        self.folder = Some(folder.into());
+    pub fn in_directory(mut self, directory: &Path) -> Self {
+        self.directory = Some(directory.into());
         self
     }
 
@@ -179,8 +179,8 @@ impl Run {
             })
             .stdout(Stdio::piped())
             .stderr(Stdio::piped());
-        if let Some(folder) = &self.folder {
-            command.current_dir(folder);
+        if let Some(directory) = &self.directory {
+            command.current_dir(directory);
         }
         command
     }
@@ -208,7 +208,7 @@ impl Run {
                 let _ = child.wait();
                 return Err(reason);
             }
-            thread::sleep(LOOK_INTERVAL);
+            thread::sleep(POLL_INTERVAL);
         }
     }
 
@@ -257,8 +257,8 @@ impl Listener {
     /// Everything up to the end, or up to now if somebody else holds the stream open.
     fn heard(self) -> String {
         let ended = Instant::now();
-        while !self.thread.is_finished() && ended.elapsed() < LAST_WORDS {
-            thread::sleep(LOOK_INTERVAL);
+        while !self.thread.is_finished() && ended.elapsed() < OUTPUT_GRACE {
+            thread::sleep(POLL_INTERVAL);
         }
         let heard = self.heard.lock().unwrap_or_else(PoisonError::into_inner);
         String::from_utf8_lossy(&heard).into_owned()

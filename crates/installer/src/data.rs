@@ -14,14 +14,14 @@ use crate::service::Service;
 
 /// Timeout for backing up a large database.
 const LIMIT: Duration = Duration::from_secs(3600);
-const FOLDER: &str = "backups";
+const DIRECTORY: &str = "backups";
 const COPY: &str = "before-update.db";
 
 /// The data of an installation.
 #[derive(Debug)]
 pub(crate) struct Data<'o> {
     pub options: &'o Options,
-    pub folder: &'o Path,
+    pub directory: &'o Path,
 }
 
 impl Data<'_> {
@@ -31,14 +31,14 @@ impl Data<'_> {
     /// If the backup fails.
     pub(crate) fn back_up(&self, owner: Owner) -> Result<()> {
         let server = release::server(&self.options.app_dir);
-        if !server.is_file() || !self.folder.join("cluster.db").exists() {
+        if !server.is_file() || !self.directory.join("cluster.db").exists() {
             return Ok(());
         }
-        let folder = self.options.app_dir.join(FOLDER);
+        let directory = self.options.app_dir.join(DIRECTORY);
         // In no journal: when the update is taken back, the copy is needed.
         let mut changes = Changes::new();
-        changes.make_folder(&folder, 0o700)?;
-        changes.give(&folder, owner)?;
+        changes.create_directory(&directory, 0o700)?;
+        changes.give(&directory, owner)?;
         self.server("backup")
             .arg("--force")
             .output()
@@ -68,7 +68,7 @@ impl Data<'_> {
 
     /// The database that was replaced last, if one ever was.
     pub(crate) fn replaced(&self) -> Option<PathBuf> {
-        let pattern = self.folder.join("cluster-replaced-*.db");
+        let pattern = self.directory.join("cluster-replaced-*.db");
         let found = glob::glob(&pattern.to_string_lossy()).ok()?;
         found.flatten().max()
     }
@@ -95,7 +95,7 @@ impl Data<'_> {
     }
 
     fn copy(&self) -> PathBuf {
-        self.options.app_dir.join(FOLDER).join(COPY)
+        self.options.app_dir.join(DIRECTORY).join(COPY)
     }
 
     fn server(&self, order: &str) -> Run {
@@ -105,14 +105,14 @@ impl Data<'_> {
     /// As the system user: a service must not be able to lead root astray with links in its folders.
     fn command(&self, order: &str, file: &Path) -> Run {
         let server = release::server(&self.options.app_dir).display().to_string();
-        let (folder, file) = (
-            self.folder.display().to_string(),
+        let (directory, file) = (
+            self.directory.display().to_string(),
             file.display().to_string(),
         );
         Run::new("runuser")
             .args(["-u", &self.options.user, "--", &server, order])
-            .args(["--data-dir", &folder, &file])
-            .in_folder(Path::new("/"))
+            .args(["--data-dir", &directory, &file])
+            .in_directory(Path::new("/"))
             .limit(LIMIT)
     }
 }

@@ -34,8 +34,8 @@ backend = systemd
 const SSH_JAIL_FILE: &str = "/etc/fail2ban/jail.d/sshd-journal.conf";
 
 /// Timeout for a jail to become active.
-const PATIENCE: Duration = Duration::from_secs(20);
-const LOOK_INTERVAL: Duration = Duration::from_millis(200);
+const TIMEOUT: Duration = Duration::from_secs(20);
+const POLL_INTERVAL: Duration = Duration::from_millis(200);
 
 /// Installs or removes the filter and jail, if the options say so.
 pub(crate) fn install(options: &Options, changes: &mut Changes, report: &mut Report) -> Result<()> {
@@ -89,7 +89,7 @@ fn wait_for(jail: &str) -> Result<()> {
     let start = Instant::now();
     loop {
         match status.output() {
-            Err(_) if start.elapsed() < PATIENCE => thread::sleep(LOOK_INTERVAL),
+            Err(_) if start.elapsed() < TIMEOUT => thread::sleep(POLL_INTERVAL),
             said => {
                 said.context("the fail2ban jail is not active; see `journalctl -u fail2ban`")?;
                 return Ok(());
@@ -99,7 +99,8 @@ fn wait_for(jail: &str) -> Result<()> {
 }
 
 fn files(options: &Options) -> [PathBuf; 2] {
-    let file = |folder: &str| format!("/etc/fail2ban/{folder}/{}.conf", options.service).into();
+    let file =
+        |directory: &str| format!("/etc/fail2ban/{directory}/{}.conf", options.service).into();
     [file("filter.d"), file("jail.d")]
 }
 

@@ -19,7 +19,7 @@ use crate::env_file::EnvFile;
 pub(crate) use site::Site;
 
 /// Timeout for a server to become healthy after a change.
-const PATIENCE: Duration = Duration::from_secs(6);
+const TIMEOUT: Duration = Duration::from_secs(6);
 /// The server sends its events a second apart; buffered events arrive together.
 const EVENTS_APART: Duration = Duration::from_millis(300);
 /// A spoofed client address, from the documentation range (RFC 5737).
@@ -36,7 +36,7 @@ pub(crate) fn wait_for(site: &Site, env: &EnvFile) -> Result<String> {
     let start = Instant::now();
     loop {
         match check(site, env) {
-            Err(_) if start.elapsed() < PATIENCE => thread::sleep(PAUSE),
+            Err(_) if start.elapsed() < TIMEOUT => thread::sleep(PAUSE),
             found => return found,
         }
     }

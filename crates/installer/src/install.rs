@@ -19,7 +19,7 @@ use crate::release::{self, Release};
 use crate::report::Report;
 use crate::service::{self, Service};
 use crate::source::Source;
-use crate::{TAKEN_BACK, fail2ban, firewall, interrupt, packages};
+use crate::{ROLLBACK_STEP, fail2ban, firewall, interrupt, packages};
 
 /// The step that failed, and why.
 type StepError = (&'static str, anyhow::Error);
@@ -80,24 +80,24 @@ impl<'r> Installation<'r> {
         let mut left = self.changes.undo();
         if was_active && self.is_restarted {
             let env = EnvFile::read(&env).map(|env| env.data_dir(&self.options.app_dir));
-            let folder = env.unwrap_or_default();
+            let directory = env.unwrap_or_default();
             let data = Data {
                 options: self.options,
-                folder: &folder,
+                directory: &directory,
             };
             match data.start() {
                 Ok(None) => self
                     .report
-                    .note(TAKEN_BACK, "the previous version is running again"),
+                    .note(ROLLBACK_STEP, "the previous version is running again"),
                 Ok(Some(said)) => self.report.note(
-                    TAKEN_BACK,
+                    ROLLBACK_STEP,
                     format!("the previous version is running again. {said}"),
                 ),
                 Err(error) => left.push(format!("{error:#}")),
             }
         } else if left.is_empty() {
             self.report
-                .note(TAKEN_BACK, "all changes of this run were rolled back");
+                .note(ROLLBACK_STEP, "all changes of this run were rolled back");
         }
         self.report.close(&[], left);
     }
@@ -193,7 +193,7 @@ impl<'r> Installation<'r> {
         env: &EnvFile,
     ) -> Result<()> {
         let app_dir = &self.options.app_dir;
-        self.changes.make_folder(app_dir, 0o755)?;
+        self.changes.create_directory(app_dir, 0o755)?;
         if self.changes.is_dry() {
             self.changes
                 .note(format!("installed programs: {}", source.shown()));
@@ -207,10 +207,10 @@ impl<'r> Installation<'r> {
             return Ok(());
         }
         if let Some(owner) = owner {
-            let folder = env.data_dir(app_dir);
+            let directory = env.data_dir(app_dir);
             let data = Data {
                 options: self.options,
-                folder: &folder,
+                directory: &directory,
             };
             data.back_up(owner)?;
         }
@@ -256,13 +256,13 @@ impl<'r> Installation<'r> {
         let key = env.complete_secrets(self.order.rotate_client_key, now);
         let path = self.env_path();
         self.changes.write(&path, env.text().as_bytes(), 0o600)?;
-        let folder = env.data_dir(&options.app_dir);
-        let is_ours = self.changes.make_folder(&folder, 0o700)? || is_empty(&folder);
+        let directory = env.data_dir(&options.app_dir);
+        let is_ours = self.changes.create_directory(&directory, 0o700)? || is_empty(&directory);
         if let Some(owner) = owner {
             self.changes.give(&path, owner)?;
             // The user of the server can write into its settings any folder, which must not become its own by that.
             if is_ours {
-                self.changes.give(&folder, owner)?;
+                self.changes.give(&directory, owner)?;
             }
         }
         self.report.done(
@@ -372,8 +372,8 @@ impl<'r> Installation<'r> {
     }
 }
 
-fn is_empty(folder: &Path) -> bool {
-    fs::read_dir(folder).is_ok_and(|mut entries| entries.next().is_none())
+fn is_empty(directory: &Path) -> bool {
+    fs::read_dir(directory).is_ok_and(|mut entries| entries.next().is_none())
 }
 
 /// Names the step that an error comes from. Who wants all this to end makes the step fail that was at work.

@@ -43,7 +43,7 @@ const STATUS: &str = "deploy-status.txt";
 /// Copies of the web server's files from before the last change, in the same directory.
 const ORIGINALS: &str = "originals";
 /// Name of the report step that describes the rollback.
-const TAKEN_BACK: &str = "taken back";
+const ROLLBACK_STEP: &str = "taken back";
 /// Held while a run changes the machine.
 const LOCK: &str = "/run/cluster-deploy.lock";
 
@@ -75,7 +75,7 @@ pub fn run(typed: &Typed) -> Result<bool> {
     if !order.dry_run {
         keep(&report, &options);
     }
-    Ok(report.is_well())
+    Ok(report.is_success())
 }
 
 /// Writes the report beside an installation, or into the journal if there is none. What is on the terminal must not
@@ -130,7 +130,7 @@ fn carry_out(
                 left.push(format!("{error:#}"));
             }
             if left.is_empty() && !order.dry_run {
-                report.note(TAKEN_BACK, "all changes of this run were rolled back");
+                report.note(ROLLBACK_STEP, "all changes of this run were rolled back");
             }
             report.close(&[], left);
         }
@@ -152,7 +152,7 @@ fn is_agreed(typed: &Typed, options: &Options, earlier: Option<&Options>) -> boo
     dry.order.dry_run = true;
     let (plan, _) = carry_out(&dry, options, earlier, true);
     say(&plan.end());
-    if !plan.is_well() {
+    if !plan.is_success() {
         return true;
     }
     say("\nGo on? [Y/n] ");

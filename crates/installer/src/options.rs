@@ -29,7 +29,7 @@ pub(crate) const REMEMBERED: &str = "deploy.json";
 )]
 pub struct Typed {
     #[command(flatten)]
-    wishes: Wishes,
+    saved_options: SavedOptions,
     #[command(flatten)]
     pub(crate) order: Action,
 }
@@ -37,7 +37,7 @@ pub struct Typed {
 /// Options that persist across runs. Each is optional, to tell which ones were given.
 #[derive(Debug, Clone, Default, clap::Args, Serialize, Deserialize)]
 #[serde(default)]
-struct Wishes {
+struct SavedOptions {
     /// Public domain of the cluster, such as example.org
     #[arg(long, value_name = "NAME")]
     domain: Option<String>,
@@ -188,14 +188,14 @@ impl Typed {
     /// # Errors
     /// An invalid option, with the accepted values.
     pub(crate) fn resolve(&self) -> Result<(Options, Option<Options>)> {
-        let app_dir = folder(std::path::absolute(&self.order.app_dir)?)?;
+        let app_dir = directory(std::path::absolute(&self.order.app_dir)?)?;
         let Some(remembered) = remembered(&app_dir)? else {
-            return Ok((self.wishes.clone().resolve(app_dir)?, None));
+            return Ok((self.saved_options.clone().resolve(app_dir)?, None));
         };
-        let wishes = self.wishes.over(remembered.clone())?;
-        let earlier: Wishes = serde_json::from_value(Value::Object(remembered))?;
+        let saved_options = self.saved_options.over(remembered.clone())?;
+        let earlier: SavedOptions = serde_json::from_value(Value::Object(remembered))?;
         Ok((
-            wishes.resolve(app_dir.clone())?,
+            saved_options.resolve(app_dir.clone())?,
             Some(earlier.resolve(app_dir)?),
         ))
     }
@@ -228,7 +228,7 @@ impl Options {
     }
 }
 
-impl Wishes {
+impl SavedOptions {
     /// These options, with the missing ones taken from `earlier`.
     fn over(&self, mut earlier: Map<String, Value>) -> Result<Self> {
         if let Value::Object(typed) = serde_json::to_value(self)? {
@@ -322,7 +322,7 @@ fn name(flag: &str, text: &str) -> Result<String> {
 }
 
 /// Validates a dedicated directory, which uninstalling removes.
-fn folder(path: PathBuf) -> Result<PathBuf> {
+fn directory(path: PathBuf) -> Result<PathBuf> {
     let text = path.to_str().unwrap_or_default();
     let is_plain = |c: char| c.is_ascii_alphanumeric() || matches!(c, '/' | '.' | '_' | '-');
     ensure!(
@@ -392,8 +392,8 @@ mod tests {
 
     #[test]
     fn what_is_not_typed_is_as_it_was_typed_before() {
-        let folder = tempfile::tempdir().unwrap();
-        let app_dir = folder.path().join("app");
+        let directory = tempfile::tempdir().unwrap();
+        let app_dir = directory.path().join("app");
         fs::create_dir(&app_dir).unwrap();
         let app_dir = format!("--app-dir={}", app_dir.display());
         let words = [

@@ -65,6 +65,6 @@ pub(crate) fn is_there(program: &str) -> bool {
     let path = std::env::var("PATH").unwrap_or_default();
     let folders = path.split(':').chain(["/usr/sbin", "/sbin"]);
     folders
-        .map(|folder| std::path::Path::new(folder).join(program))
+        .map(|directory| std::path::Path::new(directory).join(program))
         .any(|file| file.is_file())
 }

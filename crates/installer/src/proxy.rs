@@ -143,7 +143,7 @@ trait Proxy {
     /// The command that reloads the configuration.
     fn reload(&self) -> Run;
     /// Reloads, and waits until the old configuration serves no new requests.
-    fn put_in_force(&self, reload: &mut dyn FnMut() -> Result<()>) -> Result<()> {
+    fn activate(&self, reload: &mut dyn FnMut() -> Result<()>) -> Result<()> {
         reload()
     }
     /// All files that may have lines of ours.
@@ -325,7 +325,7 @@ fn apply(proxy: &dyn Proxy, edits: &Edits, changes: &mut Changes) -> Result<()> 
         if is_dry {
             reload()?;
         } else {
-            proxy.put_in_force(&mut reload)?;
+            proxy.activate(&mut reload)?;
         }
         changes.on_undo_since(before, format!("cannot reload {name}"), proxy.reload());
     }

@@ -29,7 +29,7 @@ pub(crate) fn server(app_dir: &Path) -> PathBuf {
 pub(crate) struct Release<'p> {
     programs: &'p Programs,
     /// Seen from the folder of the application.
-    folder: PathBuf,
+    directory: PathBuf,
 }
 
 impl<'p> Release<'p> {
@@ -42,13 +42,13 @@ impl<'p> Release<'p> {
         let name = &Digest32::of(&content).to_string()[..DIGITS];
         Ok(Self {
             programs,
-            folder: Path::new(RELEASES).join(name),
+            directory: Path::new(RELEASES).join(name),
         })
     }
 
     /// Whether it is the one that runs.
     pub(crate) fn is_current(&self, app_dir: &Path) -> bool {
-        fs::read_link(app_dir.join(CURRENT)).is_ok_and(|current| current == self.folder)
+        fs::read_link(app_dir.join(CURRENT)).is_ok_and(|current| current == self.directory)
     }
 
     /// Puts it in place and makes it the current one.
@@ -56,19 +56,19 @@ impl<'p> Release<'p> {
     /// # Errors
     /// If it cannot be copied, or does not run on this machine.
     pub(crate) fn install(&self, app_dir: &Path, changes: &mut Changes) -> Result<()> {
-        let folder = app_dir.join(&self.folder);
-        changes.make_folder(&folder, 0o755)?;
-        changes.copy(&self.programs.server, &folder.join(SERVER), 0o755)?;
+        let directory = app_dir.join(&self.directory);
+        changes.create_directory(&directory, 0o755)?;
+        changes.copy(&self.programs.server, &directory.join(SERVER), 0o755)?;
         if let Some(client) = &self.programs.client {
-            changes.copy(client, &folder.join(CLIENT), 0o755)?;
+            changes.copy(client, &directory.join(CLIENT), 0o755)?;
         }
-        check(&folder.join(SERVER))?;
+        check(&directory.join(SERVER))?;
         if let Ok(current) = fs::read_link(app_dir.join(CURRENT))
-            && current != self.folder
+            && current != self.directory
         {
             changes.link(&app_dir.join(PREVIOUS), &current)?;
         }
-        changes.link(&app_dir.join(CURRENT), &self.folder)?;
+        changes.link(&app_dir.join(CURRENT), &self.directory)?;
         Ok(())
     }
 }

@@ -82,15 +82,15 @@ pub(crate) fn uninstall(
     } else if !changes.is_dry() {
         // Only if nothing else is in it.
         let _ = fs::remove_dir(app_dir);
-        for folder in [app_dir, &jobs]
+        for directory in [app_dir, &jobs]
             .into_iter()
-            .filter(|folder| folder.exists())
+            .filter(|directory| directory.exists())
         {
             report.note(
                 "data",
                 format!(
                     "{} was kept, because it may contain other files",
-                    folder.display()
+                    directory.display()
                 ),
             );
         }
@@ -139,10 +139,10 @@ pub(crate) fn rollback(
     report: &mut Report,
 ) -> Result<()> {
     let env = EnvFile::read(&options.app_dir.join(ENV_FILE))?;
-    let folder = env.data_dir(&options.app_dir);
+    let directory = env.data_dir(&options.app_dir);
     let data = Data {
         options,
-        folder: &folder,
+        directory: &directory,
     };
     let (start, replaced) = (changes.now(), data.replaced());
     release::swap(&options.app_dir, changes)?;
@@ -168,10 +168,10 @@ pub(crate) fn rollback(
 /// Restarts the current version after a failed rollback.
 pub(crate) fn restart(options: &Options) -> Result<()> {
     let env = EnvFile::read(&options.app_dir.join(ENV_FILE))?;
-    let folder = env.data_dir(&options.app_dir);
+    let directory = env.data_dir(&options.app_dir);
     Data {
         options,
-        folder: &folder,
+        directory: &directory,
     }
     .start()
     .map(|_| ())
@@ -190,8 +190,8 @@ mod tests {
 
     #[test]
     fn only_a_folder_with_something_of_ours_is_an_installation() {
-        let folder = tempfile::tempdir().unwrap();
-        let app_dir = folder.path();
+        let directory = tempfile::tempdir().unwrap();
+        let app_dir = directory.path();
         fs::write(app_dir.join(ENV_FILE), "PORT=80\n").unwrap();
         assert!(!is_installed(app_dir), "the settings of another program");
         fs::write(app_dir.join(ENV_FILE), format!("{INVITE_SECRET}=a\n")).unwrap();

@@ -85,7 +85,7 @@ impl Report {
     }
 
     /// Whether nothing failed.
-    pub(crate) fn is_well(&self) -> bool {
+    pub(crate) fn is_success(&self) -> bool {
         self.steps
             .iter()
             .all(|step| step.outcome != Outcome::Failed)
@@ -110,7 +110,7 @@ impl Report {
         if let Some(url) = self
             .url
             .as_ref()
-            .filter(|_| self.is_well() && !self.is_dry_run)
+            .filter(|_| self.is_success() && !self.is_dry_run)
         {
             let _ = writeln!(text, "\nThe cluster is at {url}");
         }
@@ -120,7 +120,7 @@ impl Report {
     /// The whole of it as JSON.
     pub(crate) fn to_json(&self) -> String {
         let mut value = serde_json::to_value(self).expect("texts and flags");
-        value["ok"] = self.is_well().into();
+        value["ok"] = self.is_success().into();
         format!("{value:#}\n")
     }
 

@@ -184,7 +184,7 @@ pub(crate) fn unit_text(options: &Options, address: IpAddr, data_dir: &Path) -> 
         app_dir,
         ..
     } = options;
-    let (folder, data) = (app_dir.display(), data_dir.display());
+    let (directory, data) = (app_dir.display(), data_dir.display());
     let server = release::server(app_dir);
     let server = server.display();
     let home = if is_in_home(app_dir) || is_in_home(data_dir) {
@@ -202,7 +202,7 @@ pub(crate) fn unit_text(options: &Options, address: IpAddr, data_dir: &Path) -> 
 # Made by `cluster-server deploy`, which writes it anew. Changes belong into `systemctl edit {service}`.
 [Unit]
 Description=Cluster server
-Documentation=file://{folder}/deploy-status.txt
+Documentation=file://{directory}/deploy-status.txt
 Wants=network-online.target
 # Where the web server runs in a container, Docker makes the network that this listens in.
 After=network-online.target docker.service
@@ -212,8 +212,8 @@ StartLimitIntervalSec=0
 [Service]
 User={user}
 Group={group}
-WorkingDirectory={folder}
-ExecStart={server} --env-file {folder}/.env
+WorkingDirectory={directory}
+ExecStart={server} --env-file {directory}/.env
 SyslogIdentifier={service}
 ReadWritePaths={data}
 ProtectHome={home}
@@ -242,8 +242,8 @@ mod tests {
 
     #[test]
     fn systemd_accepts_the_unit_and_finds_little_that_is_exposed() {
-        let folder = tempfile::tempdir().unwrap();
-        let app_dir = folder.path().join("app");
+        let directory = tempfile::tempdir().unwrap();
+        let app_dir = directory.path().join("app");
         let server = release::server(&app_dir);
         fs::create_dir_all(server.parent().unwrap()).unwrap();
         fs::copy("/bin/true", &server).unwrap();
@@ -257,7 +257,7 @@ mod tests {
         let typed = Typed::from_arg_matches(&command.get_matches_from(words)).unwrap();
         let (options, _) = typed.resolve().unwrap();
         for host in ["127.0.0.1", "172.17.0.1"] {
-            let unit = folder.path().join("cluster-app.service");
+            let unit = directory.path().join("cluster-app.service");
             let text = unit_text(&options, host.parse().unwrap(), &app_dir.join("data"));
             fs::write(&unit, text).unwrap();
             let unit = unit.to_str().unwrap();

@@ -52,7 +52,10 @@ impl Source {
             return Ok(Self::Given(std::path::absolute(binary)?));
         }
         let me = env::current_exe().context("cannot find this program's executable")?;
-        let around = me.ancestors().nth(3).filter(|folder| is_clone(folder));
+        let around = me
+            .ancestors()
+            .nth(3)
+            .filter(|directory| is_clone(directory));
         let is_repository_typed = options.repo_url.is_some() || options.repo_branch.is_some();
         let is_remote = match options.source_mode {
             SourceMode::Remote => true,
@@ -87,7 +90,7 @@ impl Source {
     pub(crate) fn shown(&self) -> String {
         match self {
             Self::Given(file) => file.display().to_string(),
-            Self::Clone(folder) => format!("built from {}", folder.display()),
+            Self::Clone(directory) => format!("built from {}", directory.display()),
             Self::Repository(url) => format!("built from {}", without_user(url)),
         }
     }
@@ -105,36 +108,36 @@ impl Source {
     ) -> Result<Programs> {
         match self {
             Self::Given(server) => Ok(Programs::beside(server)),
-            Self::Clone(folder) => {
+            Self::Clone(directory) => {
                 if order.pull_local_source {
-                    let said = pull(folder)?;
+                    let said = pull(directory)?;
                     report.note("source", said);
                 }
-                build(folder)
+                build(directory)
             }
             Self::Repository(url) => {
-                let folder = options.app_dir.join(CLONE);
-                fetch(url, options.repo_branch.as_deref(), &folder, changes)?;
-                build(&folder)
+                let directory = options.app_dir.join(CLONE);
+                fetch(url, options.repo_branch.as_deref(), &directory, changes)?;
+                build(&directory)
             }
         }
     }
 }
 
 /// Checks for two files that every release has had in the same place.
-fn is_clone(folder: &Path) -> bool {
+fn is_clone(directory: &Path) -> bool {
     ["server/Cargo.toml", "deploy/setup_vps.sh"]
         .iter()
-        .all(|file| folder.join(file).is_file())
+        .all(|file| directory.join(file).is_file())
 }
 
-fn build(folder: &Path) -> Result<Programs> {
-    let cargo = as_owner(folder, "cargo")?;
+fn build(directory: &Path) -> Result<Programs> {
+    let cargo = as_owner(directory, "cargo")?;
     ensure!(
         cargo.clone().arg("--version").succeeds(),
         "Rust is missing, and is needed to build {}: install it for the owner of that directory \
          (https://rustup.rs), or build elsewhere and pass --binary FILE",
-        folder.display()
+        directory.display()
     );
     cargo
         .args(["xtask", "build"])
@@ -143,13 +146,13 @@ fn build(folder: &Path) -> Result<Programs> {
         .output()
         .context("the build failed; it needs at least 2 GB of memory. On a smaller machine, build elsewhere and pass --binary FILE")?;
     Ok(Programs::beside(
-        &folder.join("target/release").join(SERVER),
+        &directory.join("target/release").join(SERVER),
     ))
 }
 
 /// Brings a clone up to date where that loses nothing; says what came of it.
-fn pull(folder: &Path) -> Result<String> {
-    let git = || as_owner(folder, "git").map(|git| git.limit(GIT_LIMIT));
+fn pull(directory: &Path) -> Result<String> {
+    let git = || as_owner(directory, "git").map(|git| git.limit(GIT_LIMIT));
     let is_changed = |changes: String| !changes.trim().is_empty();
     let status = git()?
         .args(["status", "--porcelain", "--untracked-files=no"])
@@ -157,7 +160,7 @@ fn pull(folder: &Path) -> Result<String> {
     if is_changed(status.stdout) {
         return Ok(format!(
             "{} has local changes: built without pulling",
-            folder.display()
+            directory.display()
         ));
     }
     if !git()?
@@ -166,18 +169,22 @@ fn pull(folder: &Path) -> Result<String> {
     {
         return Ok(format!(
             "{} has no upstream branch: built without pulling",
-            folder.display()
+            directory.display()
         ));
     }
     git()?.args(["pull", "--ff-only", "--quiet"]).output().context(
         "the clone cannot be fast-forwarded; merge by hand, or build it as it is with --pull-local-source 0",
     )?;
     let head = git()?.args(["log", "-1", "--format=%h %s"]).output()?;
-    Ok(format!("{} is at {}", folder.display(), head.stdout.trim()))
+    Ok(format!(
+        "{} is at {}",
+        directory.display(),
+        head.stdout.trim()
+    ))
 }
 
 /// A clone of our own, which is made to be what the repository has.
-fn fetch(url: &str, branch: Option<&str>, folder: &Path, changes: &mut Changes) -> Result<()> {
+fn fetch(url: &str, branch: Option<&str>, directory: &Path, changes: &mut Changes) -> Result<()> {
     let shown = without_user(url);
     let git = |words: &[&str]| {
         let git = Run::new("git").args(words).limit(GIT_LIMIT);
@@ -190,9 +197,9 @@ fn fetch(url: &str, branch: Option<&str>, folder: &Path, changes: &mut Changes) 
         git.output()
             .with_context(|| format!("cannot fetch {shown}; check --repo-url and --repo-branch"))
     };
-    let path = folder.display().to_string();
-    if !is_clone(folder) {
-        changes.make_folder(folder, 0o755)?;
+    let path = directory.display().to_string();
+    if !is_clone(directory) {
+        changes.create_directory(directory, 0o755)?;
         git(&["init", "--quiet", &path])?;
     }
     git(&[
@@ -225,12 +232,12 @@ fn origin(clone: &Path) -> Option<String> {
 }
 
 /// A program that runs in a folder as its owner, with the toolchain that the owner has.
-fn as_owner(folder: &Path, program: &str) -> Result<Run> {
-    let failed = || format!("cannot read {}", folder.display());
-    let owner = fs::metadata(folder).with_context(failed)?.uid();
+fn as_owner(directory: &Path, program: &str) -> Result<Run> {
+    let failed = || format!("cannot read {}", directory.display());
+    let owner = fs::metadata(directory).with_context(failed)?.uid();
     let entry = account::entry("passwd", &owner.to_string());
-    let entry =
-        entry.with_context(|| format!("the owner of {} is not a known user", folder.display()))?;
+    let entry = entry
+        .with_context(|| format!("the owner of {} is not a known user", directory.display()))?;
     let [name, home] = [0, 5].map(|field| entry.get(field).map_or("", String::as_str));
     let path = env::var("PATH").unwrap_or_default();
     let run = if owner == rustix::process::geteuid().as_raw() {
@@ -238,7 +245,7 @@ fn as_owner(folder: &Path, program: &str) -> Result<Run> {
     } else {
         Run::new("runuser").args(["-u", name, "--", program])
     };
-    let run = run.in_folder(folder).env("HOME", home);
+    let run = run.in_directory(directory).env("HOME", home);
     Ok(run.env("PATH", &format!("{home}/.cargo/bin:{path}")))
 }
 

@@ -16,7 +16,7 @@ use shared::api::{Connection, ProxiesTrusted};
 use crate::api::extract::ApiClient;
 use crate::app::App;
 use crate::http::problem::ApiError;
-use crate::net::proxy::{Caller, ProxyTrust, said_by_proxies};
+use crate::net::proxy::{Caller, ProxyTrust, forwarding_headers};
 
 /// `GET /api/connection`
 pub(crate) async fn show(
@@ -35,7 +35,7 @@ pub(crate) async fn show(
         },
         is_peer_trusted: caller.is_proxied,
         url: app.url_for(&headers, caller),
-        forwarded: said_by_proxies(&headers),
+        forwarded: forwarding_headers(&headers),
     })
 }
 

@@ -21,11 +21,11 @@ use tower_http::services::ServeFile;
 use crate::api::extract::SessionWorker;
 use crate::api::response_budget::InMemory;
 use crate::app::App;
-use crate::cluster::rpc::Question;
+use crate::cluster::rpc::RpcRequest;
 use crate::http::problem::ApiError;
 
 /// Content-addressed responses are immutable.
-const FOR_EVER: (header::HeaderName, &str) = (
+const IMMUTABLE: (header::HeaderName, &str) = (
     header::CACHE_CONTROL,
     "private, max-age=31536000, immutable",
 );
@@ -44,7 +44,7 @@ pub(crate) async fn show(
     let hash: Digest32 = hash.parse().map_err(|_| ApiError::UnknownContent)?;
     if let Some(pack) = app.pages.runtime(hash) {
         return Ok((
-            [(header::CONTENT_TYPE, PACK), FOR_EVER],
+            [(header::CONTENT_TYPE, PACK), IMMUTABLE],
             Extension(InMemory),
             pack,
         )
@@ -56,7 +56,11 @@ pub(crate) async fn show(
         }
         Some(content) => Some(content),
         // A proxy may have passed the worker's socket to another server.
-        None => app.peers.ask(&Question::Content(session, hash)).await.pop(),
+        None => app
+            .node_client
+            .ask(&RpcRequest::Content(session, hash))
+            .await
+            .pop(),
     };
     match content.ok_or(ApiError::UnknownContent)? {
         Content::Text(text) => Ok(respond(text)),
@@ -104,7 +108,7 @@ pub(crate) async fn here(
 
 fn respond(text: impl AsRef<[u8]> + Send + 'static) -> Response {
     let content_type = (header::CONTENT_TYPE, "text/plain; charset=utf-8");
-    ([content_type, FOR_EVER], Bytes::from_owner(text)).into_response()
+    ([content_type, IMMUTABLE], Bytes::from_owner(text)).into_response()
 }
 
 async fn serve(file: PathBuf, request: Request) -> Result<Response, ApiError> {
@@ -114,7 +118,7 @@ async fn serve(file: PathBuf, request: Request) -> Result<Response, ApiError> {
         return Err(ApiError::UnknownContent);
     }
     let content_type = (header::CONTENT_TYPE, "application/octet-stream");
-    Ok(([content_type, FOR_EVER], served).into_response())
+    Ok(([content_type, IMMUTABLE], served).into_response())
 }
 
 fn unreadable(hash: Digest32, error: &io::Error) -> ApiError {

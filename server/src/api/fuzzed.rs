@@ -54,6 +54,6 @@ pub fn jobs(body: &Value) -> Vec<JobSpec> {
 
 /// Parses a body as a request for an invite and for a named key.
 pub fn admin_actions(body: &Value) {
-    let _ = invites::Wish::parse(body);
+    let _ = invites::InviteParams::parse(body);
     let _ = keys::wish(body);
 }

@@ -41,7 +41,7 @@ pub(crate) async fn create(
     headers: HeaderMap,
     JsonBody(body): JsonBody,
 ) -> Result<Response, ApiError> {
-    let wish = Wish::parse(&body)?;
+    let wish = InviteParams::parse(&body)?;
     let ttl_sec = wish.ttl_sec.unwrap_or(app.invite_ttl_sec);
     let terms = InviteTerms {
         ttl_sec,
@@ -164,7 +164,7 @@ pub(crate) async fn revoke(
 
 /// The parsed request.
 #[derive(Debug, PartialEq, Eq)]
-pub(super) struct Wish {
+pub(super) struct InviteParams {
     ttl_sec: Option<u64>,
     label: Option<String>,
     max_uses: Option<u32>,
@@ -172,7 +172,7 @@ pub(super) struct Wish {
     is_only_if_none: bool,
 }
 
-impl Wish {
+impl InviteParams {
     pub(super) fn parse(body: &Value) -> Result<Self, ApiError> {
         let bad = |text: &str| ApiError::BadRequest(text.into());
         let fields = body
@@ -246,10 +246,15 @@ mod tests {
             (json!(3600), 3600),
             (json!(1e9), 86_400),
         ] {
-            let wish = Wish::parse(&json!({"ttlSec": ttl})).unwrap();
+            let wish = InviteParams::parse(&json!({"ttlSec": ttl})).unwrap();
             assert_eq!(wish.ttl_sec, Some(expected));
         }
-        assert_eq!(Wish::parse(&json!({"ttlSec": null})).unwrap().ttl_sec, None);
+        assert_eq!(
+            InviteParams::parse(&json!({"ttlSec": null}))
+                .unwrap()
+                .ttl_sec,
+            None
+        );
     }
 
     #[test]
@@ -259,7 +264,7 @@ mod tests {
             (json!(1), Some(1)),
             (json!(10_000), Some(10_000)),
         ] {
-            let wish = Wish::parse(&json!({"maxUses": uses})).unwrap();
+            let wish = InviteParams::parse(&json!({"maxUses": uses})).unwrap();
             assert_eq!(wish.max_uses, expected);
         }
     }
@@ -301,7 +306,7 @@ mod tests {
             ),
         ] {
             assert_eq!(
-                Wish::parse(&body),
+                InviteParams::parse(&body),
                 Err(ApiError::BadRequest(text.into())),
                 "{body}"
             );

@@ -15,11 +15,11 @@ use crate::api::follow::{Repeated, Snapshot, Subject, follow, wants_events};
 use crate::app::App;
 use crate::auth::invites::is_invite;
 use crate::cluster::merge;
-use crate::cluster::rpc::Question;
+use crate::cluster::rpc::RpcRequest;
 use crate::http::problem::ApiError;
 
 /// Maximum other workers shown to a worker.
-const MAX_PEERS: usize = 100;
+const MAX_OTHER_WORKERS: usize = 100;
 
 /// `GET /api/metrics/cluster`; `limit` workers and jobs are listed, or as many as are known.
 pub(crate) async fn cluster(
@@ -55,7 +55,7 @@ pub(crate) async fn cluster(
 /// With the workers of all servers.
 async fn everywhere(app: &App, limit: Option<usize>) -> Result<ClusterMetrics, ApiError> {
     let most = limit.unwrap_or(usize::MAX);
-    let others = app.peers.ask(&Question::Cluster(most)).await;
+    let others = app.node_client.ask(&RpcRequest::Cluster(most)).await;
     let look = app.dispatch.look().await?;
     let mut cluster = match limit {
         None => look.cluster.clone(),
@@ -159,7 +159,7 @@ fn seen_by(asker: &Requester, all: &WorkersMetrics) -> WorkersMetrics {
         workers: all
             .workers
             .iter()
-            .take(MAX_PEERS)
+            .take(MAX_OTHER_WORKERS)
             .map(without_device)
             .collect(),
         totals: all.totals,

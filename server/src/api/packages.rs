@@ -42,8 +42,8 @@ pub(crate) async fn list(
 }
 
 async fn read(app: &App) -> Result<BTreeMap<String, Wheel>, ApiError> {
-    let folder = app.wheels.clone();
-    let wheels = tokio::task::spawn_blocking(move || wheels::read_directory(&folder)).await;
+    let directory = app.wheels.clone();
+    let wheels = tokio::task::spawn_blocking(move || wheels::read_directory(&directory)).await;
     wheels.map_err(|_| ApiError::Internal)
 }
 

@@ -16,9 +16,9 @@ use crate::telemetry::metrics::Measured;
 /// `GET <METRICS_PATH>`
 pub(crate) async fn read(State(app): State<App>, _: Monitor) -> Result<Response, ApiError> {
     let look = app.dispatch.look().await?;
-    let text = app.instruments.read(&Measured {
+    let text = app.metrics.read(&Measured {
         cluster: &look.cluster,
-        others: &app.peers.known(),
+        others: &app.node_client.known(),
         uncommitted_bytes: look.uncommitted_bytes,
         resident_bytes: metrics::resident_bytes(),
     });

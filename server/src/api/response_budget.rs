@@ -21,7 +21,7 @@ use crate::net::proxy::Caller;
 /// Shorter ones are not counted: the kernel takes them at once.
 const LARGE_BYTES: u64 = 64 * 1024;
 /// For clients, and as much for workers, in KiB.
-const ROOM_KIB: u32 = 256 * 1024;
+const BUDGET_KIB: u32 = 256 * 1024;
 const UNAUTHENTICATED_KIB: usize = 32 * 1024;
 
 /// The memory budgets for large responses.
@@ -35,8 +35,8 @@ pub(crate) struct ResponseBudget {
 impl Default for ResponseBudget {
     fn default() -> Self {
         Self {
-            keys: FairQuota::new(ROOM_KIB as usize),
-            workers: FairQuota::new(ROOM_KIB as usize),
+            keys: FairQuota::new(BUDGET_KIB as usize),
+            workers: FairQuota::new(BUDGET_KIB as usize),
             strangers: FairQuota::new(UNAUTHENTICATED_KIB),
         }
     }
@@ -92,7 +92,7 @@ pub(crate) async fn count(
         return Response::from_parts(head, body);
     };
     // The largest fits where little else is under way.
-    let kib = (length / 1024).min(u64::from(ROOM_KIB / 2)) as u32;
+    let kib = (length / 1024).min(u64::from(BUDGET_KIB / 2)) as u32;
     let of_address = Claim {
         key: format!("{:?}", AddressBlock::of(caller.address)),
         has_rivals: true,

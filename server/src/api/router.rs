@@ -73,11 +73,11 @@ pub(crate) fn router(app: App) -> Router {
         .layer(DefaultBodyLimit::disable())
         .layer(from_fn_with_state(app.clone(), throttle::throttle))
         .layer(CatchPanicLayer::custom(api::panicked))
-        .layer(from_fn(middleware::ask_for_host))
+        .layer(from_fn(middleware::require_host))
         .layer(from_fn(problem::choose_media_type))
         .layer(from_fn_with_state(app.clone(), super::secure::secure))
         .layer(from_fn_with_state(
-            Arc::clone(&app.instruments),
+            Arc::clone(&app.metrics),
             middleware::log,
         ))
         .with_state(app)

@@ -12,7 +12,7 @@ use super::to_its_end;
 use crate::api::extract::{Admin, ApiClient};
 use crate::app::App;
 use crate::auth::admin_actions::Dismissed;
-use crate::cluster::rpc::Question;
+use crate::cluster::rpc::RpcRequest;
 use crate::dispatch::LiveWorker;
 use crate::http::problem::ApiError;
 
@@ -25,7 +25,7 @@ pub(crate) async fn list(
     _: ApiClient,
 ) -> Result<Json<WorkerList>, ApiError> {
     let mut rows = here(&app).await?;
-    let others: Vec<Vec<WorkerRow>> = app.peers.ask(&Question::Workers).await;
+    let others: Vec<Vec<WorkerRow>> = app.node_client.ask(&RpcRequest::Workers).await;
     rows.extend(others.into_iter().flatten());
     rows.sort_by(|one, other| one.worker_id.cmp(&other.worker_id));
     let banned = match app.admin_actions.has_bans() {
@@ -127,20 +127,20 @@ fn named(worker: WorkerPath) -> Result<WorkerId, ApiError> {
 /// A worker's session at one node.
 #[derive(Debug, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
-pub(crate) struct Whereabouts {
+pub(crate) struct WorkerLocation {
     session: SessionId,
     /// Otherwise it is within grace.
     is_connected: bool,
 }
 
 /// Looks up a worker's session at this node.
-pub(crate) async fn whereabouts(
+pub(crate) async fn locate_worker(
     app: &App,
     worker: &WorkerId,
-) -> Result<Option<Whereabouts>, ApiError> {
+) -> Result<Option<WorkerLocation>, ApiError> {
     let session = app.dispatch.session_of(worker.clone()).await?;
     let is_connected = app.gateway.presence.is_here()(worker);
-    Ok(session.map(|session| Whereabouts {
+    Ok(session.map(|session| WorkerLocation {
         session,
         is_connected,
     }))
@@ -148,8 +148,11 @@ pub(crate) async fn whereabouts(
 
 /// The session of a worker that is connected or within grace, at any server.
 async fn session_of(app: &App, worker: &WorkerId) -> Result<SessionId, ApiError> {
-    let mut found: Vec<Whereabouts> = app.peers.ask(&Question::Session(worker.clone())).await;
-    found.extend(whereabouts(app, worker).await?);
+    let mut found: Vec<WorkerLocation> = app
+        .node_client
+        .ask(&RpcRequest::Session(worker.clone()))
+        .await;
+    found.extend(locate_worker(app, worker).await?);
     if let Some(latest) = found.iter().max_by_key(|it| it.is_connected) {
         return Ok(latest.session);
     }

@@ -13,7 +13,7 @@ use tokio::sync::Notify;
 use tokio_util::sync::CancellationToken;
 
 use crate::auth::admin_actions::{AdminActions, Dismissed};
-use crate::cluster::rpc::Peers;
+use crate::cluster::rpc::NodeClient;
 use crate::dispatch::Dispatch;
 
 const INTERVAL: Duration = Duration::from_secs(60);
@@ -26,7 +26,7 @@ pub(crate) struct ReputationKeeper {
     pub store: Arc<dyn Store>,
     pub admin_actions: Arc<AdminActions>,
     pub dispatch: Dispatch,
-    pub peers: Arc<Peers>,
+    pub node_client: Arc<NodeClient>,
     /// Others have refuted a device.
     pub struck: Arc<Notify>,
 }
@@ -65,7 +65,7 @@ impl ReputationKeeper {
                 unstored.update(part);
                 return;
             }
-            self.peers.tell(part.into()).await;
+            self.node_client.tell(part.into()).await;
         }
     }
 

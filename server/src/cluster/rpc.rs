@@ -33,14 +33,14 @@ const MAX_OPEN: usize = 256;
 /// The RPC requests, with their response types. A node ignores requests that it does not know.
 #[derive(Debug, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
-pub(crate) enum Question {
+pub(crate) enum RpcRequest {
     /// `Vec<WorkerRow>`.
     Workers,
     /// `ClusterMetrics`, with so many workers and no jobs.
     Cluster(usize),
     /// `JobShards`.
     Shards(JobId),
-    /// `Whereabouts`.
+    /// `WorkerLocation`.
     Session(WorkerId),
     /// `bool`: whether a tab works under this name.
     IsTaken(WorkerId),
@@ -51,7 +51,7 @@ pub(crate) enum Question {
 #[derive(Debug, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub(crate) enum Message {
-    Question(u64, Box<RawValue>),
+    RpcRequest(u64, Box<RawValue>),
     Answer(u64, Box<RawValue>),
     #[serde(rename = "learnt")]
     ReputationUpdate(ReputationUpdate),
@@ -65,7 +65,7 @@ pub(crate) enum Message {
 
 /// The other nodes.
 #[derive(Debug)]
-pub(crate) struct Peers {
+pub(crate) struct NodeClient {
     store: Arc<dyn Store>,
     known: Mutex<Vec<Node>>,
     open: Mutex<HashMap<u64, mpsc::UnboundedSender<Box<RawValue>>>>,
@@ -76,17 +76,17 @@ pub(crate) struct Peers {
 
 /// A pending request, which collects responses until it is dropped.
 struct Open<'p> {
-    peers: &'p Peers,
+    node_client: &'p NodeClient,
     number: u64,
 }
 
 impl Drop for Open<'_> {
     fn drop(&mut self) {
-        lock(&self.peers.open).remove(&self.number);
+        lock(&self.node_client.open).remove(&self.number);
     }
 }
 
-impl Peers {
+impl NodeClient {
     /// None is known yet.
     pub(crate) fn new(store: Arc<dyn Store>) -> Self {
         Self {
@@ -119,7 +119,7 @@ impl Peers {
 
     /// Sends a request to all other nodes and collects the non-empty responses. Returns immediately if there are no
     /// other nodes.
-    pub(crate) async fn ask<T: DeserializeOwned>(&self, question: &Question) -> Vec<T> {
+    pub(crate) async fn ask<T: DeserializeOwned>(&self, question: &RpcRequest) -> Vec<T> {
         let answers = self.collect(question).await;
         let read = |answer: &RawValue| {
             serde_json::from_str::<Option<T>>(answer.get())
@@ -135,23 +135,23 @@ impl Peers {
     }
 
     /// Broadcasts the failed guesses at this node.
-    pub(crate) async fn tell_failed(&self, failed: Vec<Failed>) {
+    pub(crate) async fn broadcast_failures(&self, failed: Vec<Failed>) {
         if !failed.is_empty() {
             self.tell_all(&Message::Failed(failed)).await;
         }
     }
 
     /// Broadcasts that files or datasets were added or removed.
-    pub(crate) async fn tell_stored(&self) {
+    pub(crate) async fn broadcast_storage_change(&self) {
         self.tell_all(&Message::Stored).await;
     }
 
     /// Waits for such a broadcast from another node since the last call.
-    pub(crate) async fn have_stored(&self) {
+    pub(crate) async fn storage_changed(&self) {
         self.stored.notified().await;
     }
 
-    /// Wakes [`Self::have_stored`].
+    /// Wakes [`Self::storage_changed`].
     pub(crate) fn note_stored(&self) {
         self.stored.notify_one();
     }
@@ -176,14 +176,14 @@ impl Peers {
     }
 
     /// Broadcasts that a session has resumed at this node, so that no other waits for it.
-    pub(crate) fn tell_arrival(self: &Arc<Self>, session: SessionId) {
+    pub(crate) fn broadcast_arrival(self: &Arc<Self>, session: SessionId) {
         if self.listeners() > 0 {
-            let peers = Arc::clone(self);
-            tokio::spawn(async move { peers.send(None, &Message::Arrived(session)).await });
+            let node_client = Arc::clone(self);
+            tokio::spawn(async move { node_client.send(None, &Message::Arrived(session)).await });
         }
     }
 
-    async fn collect(&self, question: &Question) -> Vec<Box<RawValue>> {
+    async fn collect(&self, question: &RpcRequest) -> Vec<Box<RawValue>> {
         let (expected, mut answers) = (self.listeners(), Vec::new());
         if expected == 0 {
             return answers;
@@ -194,10 +194,10 @@ impl Peers {
             let (sender, mut receiver) = mpsc::unbounded_channel();
             lock(&self.open).insert(number, sender);
             let _open = Open {
-                peers: self,
+                node_client: self,
                 number,
             };
-            self.send(None, &Message::Question(number, written(question)))
+            self.send(None, &Message::RpcRequest(number, written(question)))
                 .await;
             while answers.len() < expected
                 && let Some(answer) = receiver.recv().await

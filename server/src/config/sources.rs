@@ -25,7 +25,7 @@ pub enum Command {
     /// Write man pages and completions.
     Manual {
         /// Below this one.
-        folder: PathBuf,
+        directory: PathBuf,
     },
     /// Set this server up on the machine, or take it away.
     Deploy(Box<installer::Typed>),
@@ -104,7 +104,7 @@ pub fn parse_args(
     let given = |matches: &ArgMatches, typed: &[&Setting]| {
         given(matches, typed, &environment, default_env_file)
     };
-    let folder = [&DATA_DIR.setting];
+    let directory = [&DATA_DIR.setting];
     let shared = [&DATA_DIR.setting, &DATABASE_URL.setting];
     match matches.subcommand() {
         Some((GEN_SECRETS, _)) => Ok(Command::GenSecrets),
@@ -114,7 +114,7 @@ pub fn parse_args(
             &[&HOST.setting, &PORT.setting],
         )?)),
         Some((manpages::NAME, matches)) => Ok(Command::Manual {
-            folder: matches
+            directory: matches
                 .get_one::<String>(manpages::FOLDER)
                 .map(PathBuf::from)
                 .expect("it is required"),
@@ -124,12 +124,12 @@ pub fn parse_args(
             Ok(Command::Deploy(Box::new(typed)))
         }
         Some((BACKUP, matches)) => Ok(Command::Backup {
-            given: given(matches, &folder)?,
+            given: given(matches, &directory)?,
             file: file(matches),
             force: matches.get_flag(FORCE),
         }),
         Some((RESTORE, matches)) => Ok(Command::Restore {
-            given: given(matches, &folder)?,
+            given: given(matches, &directory)?,
             file: file(matches),
         }),
         Some((DRAIN, matches)) => Ok(Command::Drain(given(matches, &shared)?)),
@@ -170,7 +170,7 @@ fn add_environment(
     read: &[&Setting],
     environment: impl Fn(&str) -> Option<OsString>,
 ) -> Result<(), SourceError> {
-    let mut faults = Vec::new();
+    let mut errors = Vec::new();
     for setting in read {
         if given.has(setting) {
             continue;
@@ -178,14 +178,14 @@ fn add_environment(
         match environment(setting.name).map(OsString::into_string) {
             Some(Ok(text)) if setting.name == HOST.setting.name && is_compilers_target(&text) => {}
             Some(Ok(text)) => given.add(setting, &text),
-            Some(Err(_)) => faults.push(not_text(setting)),
+            Some(Err(_)) => errors.push(not_text(setting)),
             None => {}
         }
     }
-    if faults.is_empty() {
+    if errors.is_empty() {
         Ok(())
     } else {
-        Err(SourceError::Environment(SettingErrors(faults)))
+        Err(SourceError::Environment(SettingErrors(errors)))
     }
 }
 

@@ -22,9 +22,9 @@ fn config(values: &[(&str, &str)]) -> Config {
     Config::new(&given(values)).unwrap()
 }
 
-fn faults(values: &[(&str, &str)]) -> Vec<String> {
-    let SettingErrors(faults) = Config::new(&given(values)).unwrap_err();
-    faults.iter().map(SettingError::to_string).collect()
+fn errors(values: &[(&str, &str)]) -> Vec<String> {
+    let SettingErrors(errors) = Config::new(&given(values)).unwrap_err();
+    errors.iter().map(SettingError::to_string).collect()
 }
 
 fn serve(args: &[&str], environment: &[(&str, &str)], env_file: &Path) -> Config {
@@ -62,8 +62,8 @@ fn a_server_has_a_name_of_one_line_or_none() {
     let named = config(&[("SERVER_NAME", &longest)]);
     assert_eq!(named.pages.server_name, longest);
     for wrong in ["x".repeat(61), "two\nlines".into()] {
-        let faults = faults(&[("SERVER_NAME", &wrong)]);
-        assert!(faults[0].contains("at most 60 characters"), "{faults:?}");
+        let errors = errors(&[("SERVER_NAME", &wrong)]);
+        assert!(errors[0].contains("at most 60 characters"), "{errors:?}");
     }
 }
 
@@ -75,11 +75,11 @@ fn numbers_are_taken_at_both_ends_of_their_range_and_refused_beyond() {
         };
         for value in [min, max] {
             let value = value.to_string();
-            if let Err(SettingErrors(faults)) = Config::new(&given(&[(setting.name, &value)])) {
+            if let Err(SettingErrors(errors)) = Config::new(&given(&[(setting.name, &value)])) {
                 assert!(
-                    faults.iter().all(|fault| fault.name != setting.name
+                    errors.iter().all(|fault| fault.name != setting.name
                         || fault.expected.contains("CUSTOM_JOB_MAX_TIMEOUT_MS")),
-                    "{faults:?}"
+                    "{errors:?}"
                 );
             }
         }
@@ -92,19 +92,19 @@ fn numbers_are_taken_at_both_ends_of_their_range_and_refused_beyond() {
             &"x".into(),
             &format!("+{max}"),
         ]) {
-            let faults = faults(&[(setting.name, value)]);
+            let errors = errors(&[(setting.name, value)]);
             let expected = format!(
                 "{} is {value:?}, must be an integer from {min} to {max}",
                 setting.name
             );
-            assert!(faults.contains(&expected), "{faults:?}");
+            assert!(errors.contains(&expected), "{errors:?}");
         }
     }
 }
 
 #[test]
 fn all_faults_are_reported_together() {
-    let faults = faults(&[
+    let errors = errors(&[
         ("PORT", "70000"),
         ("WORKER_INVITE_REQUIRE_LATEST", "maybe"),
         ("REQUEST_BODY_LIMIT", "12 apples"),
@@ -113,13 +113,13 @@ fn all_faults_are_reported_together() {
         ("ALLOWED_ORIGINS", "pages.example"),
         ("LOG_LEVEL", "server=loud"),
     ]);
-    assert_eq!(faults.len(), 7, "{faults:#?}");
-    assert!(faults.contains(&"PORT is \"70000\", must be an integer from 0 to 65535".into()));
+    assert_eq!(errors.len(), 7, "{errors:#?}");
+    assert!(errors.contains(&"PORT is \"70000\", must be an integer from 0 to 65535".into()));
 }
 
 #[test]
 fn secrets_are_mandatory_in_production_and_never_shown() {
-    let all = faults(&[("NODE_ENV", "production")]);
+    let all = errors(&[("NODE_ENV", "production")]);
     for name in [
         "CLIENT_API_KEY is not set",
         "WORKER_INVITE_SECRET is not set",
@@ -128,7 +128,7 @@ fn secrets_are_mandatory_in_production_and_never_shown() {
     ] {
         assert!(all.iter().any(|fault| fault.starts_with(name)), "{all:?}");
     }
-    let short = faults(&[("CLIENT_API_KEY", "hunter2")]);
+    let short = errors(&[("CLIENT_API_KEY", "hunter2")]);
     assert_eq!(
         short,
         ["CLIENT_API_KEY is [redacted], must be a key of at least 16 bytes of printable ASCII"]
@@ -142,9 +142,9 @@ fn secrets_are_mandatory_in_production_and_never_shown() {
 
 #[test]
 fn half_a_key_pair_is_refused() {
-    let faults = faults(&[("JOB_SIGNING_PUBLIC_KEY_B64", "MIIB")]);
+    let errors = errors(&[("JOB_SIGNING_PUBLIC_KEY_B64", "MIIB")]);
     assert_eq!(
-        faults,
+        errors,
         [
             "JOB_SIGNING_PRIVATE_KEY_B64 is not set, must be set together with JOB_SIGNING_PUBLIC_KEY_B64"
         ]
@@ -177,10 +177,10 @@ fn base_paths_are_none_of_the_paths_that_are_always_at_the_root() {
         "/client.html",
         "/Worker.HTML",
     ] {
-        let faults = faults(&[("BASE_PATH", taken)]);
+        let errors = errors(&[("BASE_PATH", taken)]);
         let expected = format!("BASE_PATH is {taken:?}, must be a path of ");
-        assert!(faults[0].starts_with(&expected), "{faults:?}");
-        assert!(faults[0].contains("/worker.html"), "{faults:?}");
+        assert!(errors[0].starts_with(&expected), "{errors:?}");
+        assert!(errors[0].contains("/worker.html"), "{errors:?}");
     }
     for free in ["/health/x", "/x/health", "/healthy", "/client"] {
         assert_eq!(config(&[("BASE_PATH", free)]).edge.base_path, free);
@@ -190,8 +190,8 @@ fn base_paths_are_none_of_the_paths_that_are_always_at_the_root() {
 #[test]
 fn production_is_meant_in_any_letter_case() {
     for text in ["production", "Production", "PRODUCTION"] {
-        let faults = faults(&[("NODE_ENV", text)]);
-        assert_eq!(faults.len(), 4, "{text}: {faults:?}");
+        let errors = errors(&[("NODE_ENV", text)]);
+        assert_eq!(errors.len(), 4, "{text}: {errors:?}");
     }
     assert!(!config(&[("NODE_ENV", "test")]).secrets.is_production);
 }
@@ -204,11 +204,11 @@ fn what_a_header_cannot_carry_is_no_key() {
             "hunter2\thunter2hunter2",
             "hunter2hunter2\u{7f}x",
         ] {
-            let faults = faults(&[(name, text)]);
+            let errors = errors(&[(name, text)]);
             assert!(
-                faults[0].starts_with(&format!("{name} is [redacted], must be "))
-                    && faults[0].ends_with("16 bytes of printable ASCII"),
-                "{faults:?}"
+                errors[0].starts_with(&format!("{name} is [redacted], must be "))
+                    && errors[0].ends_with("16 bytes of printable ASCII"),
+                "{errors:?}"
             );
         }
         config(&[(name, "~ !hunter2 hunter2~")]);
@@ -293,7 +293,7 @@ fn proxies_are_none_one_or_those_of_a_list() {
             "TRUST_PROXY is {wrong:?}, must be 0, 1, or a list of addresses and networks such as \
              10.0.0.0/8"
         );
-        assert_eq!(faults(&[("TRUST_PROXY", wrong)]), [expected]);
+        assert_eq!(errors(&[("TRUST_PROXY", wrong)]), [expected]);
     }
 }
 
@@ -426,7 +426,7 @@ fn a_log_level_is_a_level_or_a_filter_and_no_other_word() {
     }
     for wrong in ["nonsense", "server", "info,server", "server=loud", "info,"] {
         assert_eq!(
-            faults(&[("LOG_LEVEL", wrong)]),
+            errors(&[("LOG_LEVEL", wrong)]),
             [format!(
                 "LOG_LEVEL is {wrong:?}, must be a level or a filter such as info,server=debug"
             )]
@@ -505,7 +505,7 @@ fn instruments_have_a_path_of_their_own() {
         "/metrics.html",
         "/a b",
     ] {
-        let faults = faults(&[("METRICS_PATH", taken)]);
-        assert!(faults[0].starts_with("METRICS_PATH is "), "{faults:?}");
+        let errors = errors(&[("METRICS_PATH", taken)]);
+        assert!(errors[0].starts_with("METRICS_PATH is "), "{errors:?}");
     }
 }

@@ -12,7 +12,7 @@ pub(super) struct Backlog {
 
 impl Backlog {
     /// Logs when a job has become stuck or unstuck since `before`.
-    pub(super) fn tell_of_stuck(self, before: Self) {
+    pub(super) fn log_stuck_change(self, before: Self) {
         match (before.stuck, self.stuck) {
             (_, Some(job)) if before.stuck != self.stuck => tracing::error!(
                 job.id = %job,

@@ -70,7 +70,7 @@ impl Dispatcher {
         let before = *self.backlog.borrow();
         if backlog != before {
             self.backlog.send_replace(backlog);
-            backlog.tell_of_stuck(before);
+            backlog.log_stuck_change(before);
         }
     }
 
@@ -132,7 +132,7 @@ impl Dispatcher {
             Message::Workers(reply) => {
                 let _ = reply.send(self.shell.worker_rows(&self.scheduler.workers()));
             }
-            Message::Look(reply) => {
+            Message::ClusterSnapshot(reply) => {
                 let _ = reply.send(self.shell.look(&self.scheduler));
             }
             Message::Content(hash, session, reply) => {

@@ -24,14 +24,14 @@ use super::moment::Moment;
 use super::ready::ReadyJob;
 use super::running::RunningJobs;
 use super::sessions::Sessions;
-use super::stats::{Live, Look, Stats};
+use super::stats::{ClusterSnapshot, Live, Stats};
 use super::watchers::Watch;
 use super::worker::{Join, LiveWorker, session_ended};
 use crate::auth::admin_actions::{AdminActions, Dismissed};
 use crate::dispatch::disk_usage;
 use crate::dispatch::running::Brief;
 use crate::dispatch::settings::EventSettings;
-use crate::dispatch::shard_stats::{EndedTallies, Sample, ShardsSnapshot};
+use crate::dispatch::shard_stats::{EndedShardStats, Sample, ShardsSnapshot};
 use crate::dispatch::signer::{Assignment, Signer};
 use crate::telemetry::metrics::Metrics;
 
@@ -53,7 +53,7 @@ pub(crate) struct DispatchParts {
     pub events: EventSettings,
     /// For how long ended jobs are kept; `None` for ever.
     pub retention: Option<Duration>,
-    pub instruments: Arc<Metrics>,
+    pub metrics: Arc<Metrics>,
     /// What is known of devices.
     pub reputation: Reputation,
     /// Told when others have refuted one.
@@ -72,7 +72,7 @@ pub(super) struct EffectRunner {
     sessions: Sessions,
     stats: Stats,
     event_log: EventLog,
-    tallies: EndedTallies,
+    tallies: EndedShardStats,
     /// Workers of other servers that share the jobs.
     workers_elsewhere: u64,
 }
@@ -89,7 +89,7 @@ impl EffectRunner {
             sessions: Sessions::default(),
             stats: Stats::open(ended, parts.retention),
             event_log: EventLog::new(parts.events),
-            tallies: EndedTallies::default(),
+            tallies: EndedShardStats::default(),
             workers_elsewhere: 0,
             parts,
         }
@@ -205,7 +205,7 @@ impl EffectRunner {
             .rows(views, self.parts.clock.mono(), is_draining)
     }
 
-    pub(super) fn look(&mut self, scheduler: &Scheduler) -> Arc<Look> {
+    pub(super) fn look(&mut self, scheduler: &Scheduler) -> Arc<ClusterSnapshot> {
         let now = self.now();
         let live = Live {
             scheduler,
@@ -544,10 +544,10 @@ impl EffectRunner {
         let (job, seq) = (delta.job, delta.seq);
         let commits = self.commits.clone();
         self.count_on_disk(job, disk_usage::of_delta(&delta));
-        let (instruments, began) = (Arc::clone(&self.parts.instruments), Instant::now());
+        let (metrics, began) = (Arc::clone(&self.parts.metrics), Instant::now());
         let done = Box::new(move |stored: Result<Sharing, _>| {
             match &stored {
-                Ok(_) => instruments.commit(began.elapsed()),
+                Ok(_) => metrics.commit(began.elapsed()),
                 Err(error) => {
                     tracing::debug!(job.id = %job, seq, "cannot store a job update: {error}");
                 }

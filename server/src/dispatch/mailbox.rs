@@ -13,7 +13,7 @@ use tokio::sync::{OwnedSemaphorePermit, oneshot};
 
 use super::event_log::EventPage;
 use super::ready::ReadyJob;
-use super::stats::Look;
+use super::stats::ClusterSnapshot;
 use super::watchers::Watch;
 use super::worker::{Join, LiveWorker, Report};
 use crate::auth::admin_actions::Dismissed;
@@ -30,7 +30,7 @@ pub(super) enum Message {
     CancelAll(Option<String>, oneshot::Sender<Vec<JobId>>),
     Forget(Box<StoredJob>, oneshot::Sender<()>),
     Workers(oneshot::Sender<Vec<LiveWorker>>),
-    Look(oneshot::Sender<Arc<Look>>),
+    ClusterSnapshot(oneshot::Sender<Arc<ClusterSnapshot>>),
     Capacity(oneshot::Sender<Capacity>),
     Content(Digest32, SessionId, oneshot::Sender<Option<SharedText>>),
     WorksOn(SessionId, Vec<JobId>, oneshot::Sender<bool>),

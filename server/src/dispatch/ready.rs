@@ -32,7 +32,7 @@ pub(crate) struct ReadyJob {
 
 impl ReadyJob {
     /// Counts against the bound on unfinished jobs until it ends.
-    pub(super) fn with_room(self, room: OwnedSemaphorePermit) -> Self {
+    pub(super) fn with_permit(self, room: OwnedSemaphorePermit) -> Self {
         Self {
             room: Some(room),
             ..self

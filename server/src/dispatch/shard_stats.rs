@@ -21,7 +21,7 @@ use shared::time::{Millis, UnixMillis};
 use cells::Cells;
 use errors::Errors;
 use history::History;
-use presence::{Brought, Presence};
+use presence::{Presence, ReportedResults};
 
 pub(crate) use errors::same_reason;
 pub(super) use history::Sample;
@@ -33,7 +33,7 @@ const RUN_TIMES: usize = 36;
 /// Running shards that are listed.
 pub(crate) const MAX_RUNNING: usize = 100;
 /// Maximum running jobs, and maximum finished jobs, with statistics; each takes up to a third of a megabyte.
-const MAX_GOING: usize = 500;
+const MAX_RUNNING_JOBS: usize = 500;
 const MAX_ENDED: usize = 200;
 
 /// A snapshot of a job's shards.
@@ -71,7 +71,7 @@ impl ShardStats {
         others: usize,
     ) -> Option<Self> {
         let total = match plan {
-            Plan::Sharded(sharding) if others < MAX_GOING => sharding.total_shards(),
+            Plan::Sharded(sharding) if others < MAX_RUNNING_JOBS => sharding.total_shards(),
             Plan::Single | Plan::Sharded(_) => return None,
         };
         Some(Self {
@@ -119,7 +119,7 @@ impl ShardStats {
             if let Some((row, presence)) = self.workers.get_mut(at).zip(self.presences.get_mut(at))
                 && completed > 0
             {
-                let brought = Brought {
+                let brought = ReportedResults {
                     slots: slots(&own.worker).into(),
                     run_ms: own.run_us / 1_000,
                     longest_ms,
@@ -236,9 +236,9 @@ fn run(running: RunningShard) -> ShardRun {
 
 /// Statistics of recently finished jobs, so that their owners can see what failed.
 #[derive(Debug, Default)]
-pub(super) struct EndedTallies(VecDeque<(JobId, Box<ShardStats>)>);
+pub(super) struct EndedShardStats(VecDeque<(JobId, Box<ShardStats>)>);
 
-impl EndedTallies {
+impl EndedShardStats {
     /// A job has ended with so many shards completed.
     pub(super) fn add(
         &mut self,
@@ -333,9 +333,9 @@ mod tests {
     fn of_too_many_jobs_nothing_is_remembered_and_of_ended_ones_the_last() {
         let plan = Plan::Sharded(Sharding::new(9, 1).unwrap());
         let of = |others| ShardStats::of(plan, &RangeSetBlaze::new(), UnixMillis(0), others);
-        assert!(of(MAX_GOING - 1).is_some() && of(MAX_GOING).is_none());
+        assert!(of(MAX_RUNNING_JOBS - 1).is_some() && of(MAX_RUNNING_JOBS).is_none());
         let job = |number: usize| JobId::from_random([number as u8; 16]);
-        let mut ended = EndedTallies::default();
+        let mut ended = EndedShardStats::default();
         for number in 0..=MAX_ENDED {
             ended.add(job(number), Box::new(tally(9)), 9, UnixMillis(1));
         }

@@ -1,7 +1,7 @@
 //! The signing thread, which signs all queued leaves as one Merkle tree.
 //!
 //! The next tree fills while one signature is computed, so batches grow with the load. Large assignments also wait
-//! briefly for others ([`Company`]). This module batches leaves and puts them into frames; `scheduler` makes the
+//! briefly for others ([`BatchHeuristic`]). This module batches leaves and puts them into frames; `scheduler` makes the
 //! assignments and `secrets::signing_key` the signature.
 //!
 //! Any frame that must not overtake a leaf on its way to the same worker also goes through here.
@@ -35,8 +35,8 @@ const INLINE_ITEMS_BYTES: usize = 256 * 1024;
 const LARGE_SHARDS: usize = 512;
 /// Large assignments that share a signature if they arrive in time. One signature costs as much as the results of a
 /// thousand shards.
-const COMPANY: usize = 4;
-const PATIENCE: Duration = Duration::from_millis(20);
+const LARGE_BATCH: usize = 4;
+const BATCH_WAIT: Duration = Duration::from_millis(20);
 const PAUSE: Duration = Duration::from_millis(1);
 
 /// An entry in the ordered queue to a worker.
@@ -74,23 +74,23 @@ impl Item {
 
 /// Decides whether to wait for more large assignments: one or two workers would only wait for themselves.
 #[derive(Debug, Default)]
-struct Company {
+struct BatchHeuristic {
     /// Who got the last ones.
     recent: VecDeque<SessionId>,
 }
 
-impl Company {
+impl BatchHeuristic {
     /// Adds to a batch of large assignments what comes soon.
     fn wait_for(
         &mut self,
         batch: &mut Vec<(Outbox, Item)>,
         waiting: &mut mpsc::Receiver<(Outbox, Item)>,
     ) {
-        let until = Instant::now() + PATIENCE;
+        let until = Instant::now() + BATCH_WAIT;
         // One for each worker at most, so that they have the other to do.
         let wanted = match self.recent.iter().collect::<BTreeSet<_>>().len() {
             ..=2 => 0,
-            workers => workers.min(COMPANY),
+            workers => workers.min(LARGE_BATCH),
         };
         let is_large = |(_, item): &(Outbox, Item)| item.of_large().is_some();
         while batch.len() < wanted && batch.iter().all(is_large) && Instant::now() < until {
@@ -101,7 +101,7 @@ impl Company {
         self.recent
             .extend(batch.iter().filter_map(|(_, item)| item.of_large()));
         self.recent
-            .drain(..self.recent.len().saturating_sub(2 * COMPANY));
+            .drain(..self.recent.len().saturating_sub(2 * LARGE_BATCH));
     }
 }
 
@@ -119,7 +119,7 @@ impl Signer {
             .name("signer".into())
             .spawn(move || {
                 let mut batch = Vec::with_capacity(QUEUE);
-                let mut company = Company::default();
+                let mut company = BatchHeuristic::default();
                 while waiting.blocking_recv_many(&mut batch, QUEUE) > 0 {
                     company.wait_for(&mut batch, &mut waiting);
                     let batch = std::mem::take(&mut batch).into_iter();

@@ -31,13 +31,13 @@ use workers::WorkerStats;
 pub(crate) use workers::merit;
 
 /// Cache lifetime of a snapshot, in milliseconds.
-const LOOK_MS: u64 = 250;
+const SNAPSHOT_TTL_MS: u64 = 250;
 /// Shards that are shown of each worker.
 const SHARDS_PER_WORKER: usize = 3;
 
 /// A snapshot of the cluster.
 #[derive(Debug)]
-pub(crate) struct Look {
+pub(crate) struct ClusterSnapshot {
     /// As clients see it.
     pub cluster: ClusterMetrics,
     /// Memory of all changes that are not stored yet, in bytes.
@@ -62,7 +62,7 @@ pub(super) struct Stats {
     pub(super) activity: RecentActivity,
     /// For how long ended jobs are kept, in milliseconds; `None` for ever.
     retention_ms: Option<u64>,
-    look: Option<(Millis, Arc<Look>)>,
+    look: Option<(Millis, Arc<ClusterSnapshot>)>,
 }
 
 impl Stats {
@@ -77,9 +77,9 @@ impl Stats {
     }
 
     /// A snapshot of the cluster, at most a quarter of a second old.
-    pub(super) fn look(&mut self, live: Live<'_>, at: Moment) -> Arc<Look> {
+    pub(super) fn look(&mut self, live: Live<'_>, at: Moment) -> Arc<ClusterSnapshot> {
         if let Some((seen, look)) = &self.look
-            && at.mono.since(*seen) < LOOK_MS
+            && at.mono.since(*seen) < SNAPSHOT_TTL_MS
         {
             return Arc::clone(look);
         }
@@ -92,7 +92,7 @@ impl Stats {
                 .standing(view, order == Some(SessionAction::Drain))
         };
         let now = IsoTime(at.wall);
-        let look = Arc::new(Look {
+        let look = Arc::new(ClusterSnapshot {
             cluster: ClusterMetrics {
                 now,
                 workers: self.workers.report(&views, last_seen, standing, at),

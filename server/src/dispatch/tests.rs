@@ -209,7 +209,7 @@ async fn fixture() -> Fixture {
             max_bytes: 1 << 20,
         },
         retention: None,
-        instruments: Arc::default(),
+        metrics: Arc::default(),
         reputation: Default::default(),
         struck: Arc::default(),
         runtimes: Runtimes::default(),

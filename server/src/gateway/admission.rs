@@ -13,7 +13,7 @@ use store::{Admission, Entry, EntryInvite, SessionAction, StoreError, random};
 use super::presence::Claim;
 use super::sockets::Gateway;
 use crate::auth::session_token::SessionClaims;
-use crate::cluster::rpc::Question;
+use crate::cluster::rpc::RpcRequest;
 
 /// Attempts to generate a fresh worker id; one fails only if the id is taken.
 const MAX_DRAWS: usize = 8;
@@ -40,11 +40,11 @@ pub(super) struct Admitted {
 struct Allowed {
     /// What a further name is a use of.
     invite: EntryInvite,
-    by: Means,
+    by: CredentialKind,
 }
 
 /// The kind of credential.
-enum Means {
+enum CredentialKind {
     Invite,
     /// A session token, which speaks for one worker id only.
     Token {
@@ -55,23 +55,23 @@ enum Means {
 impl Allowed {
     const fn resume(&self) -> Option<SessionId> {
         match self.by {
-            Means::Invite => None,
-            Means::Token { resume } => resume,
+            CredentialKind::Invite => None,
+            CredentialKind::Token { resume } => resume,
         }
     }
 
     const fn is_bound_to_id(&self) -> bool {
         match self.by {
-            Means::Invite => false,
-            Means::Token { .. } => true,
+            CredentialKind::Invite => false,
+            CredentialKind::Token { .. } => true,
         }
     }
 
     /// What the name that was asked for is a use of.
     fn invite_of_wish(&self) -> Option<EntryInvite> {
         match self.by {
-            Means::Invite => Some(self.invite.clone()),
-            Means::Token { .. } => None,
+            CredentialKind::Invite => Some(self.invite.clone()),
+            CredentialKind::Token { .. } => None,
         }
     }
 }
@@ -145,17 +145,19 @@ impl Gateway {
         };
         // Another tab of the same browser may have the name at another server.
         let is_further_tab = allowed.is_bound_to_id() && allowed.resume().is_none();
-        let question = Question::IsTaken(entry.worker.clone());
-        let wish = match is_further_tab && self.peers.ask(&question).await.contains(&true) {
-            true => self.refusal(&entry).await?.unwrap_or(Wish::Live),
+        let question = RpcRequest::IsTaken(entry.worker.clone());
+        let wish = match is_further_tab && self.node_client.ask(&question).await.contains(&true) {
+            true => self.refusal(&entry).await?.unwrap_or(NameOutcome::Live),
             false => self.claim(entry.clone(), session, connection).await?,
         };
         let is_live = match wish {
-            Wish::Granted(named) => return Ok(named),
-            Wish::UsedUp => return Err(used_up()),
-            Wish::Foreign if allowed.is_bound_to_id() => return Err(ByeReason::ForeignWorkerId),
-            Wish::Foreign => false,
-            Wish::Live => true,
+            NameOutcome::Granted(named) => return Ok(named),
+            NameOutcome::UsedUp => return Err(used_up()),
+            NameOutcome::Foreign if allowed.is_bound_to_id() => {
+                return Err(ByeReason::ForeignWorkerId);
+            }
+            NameOutcome::Foreign => false,
+            NameOutcome::Live => true,
         };
         let further = Entry {
             invite: Some(allowed.invite.clone()),
@@ -194,7 +196,7 @@ impl Gateway {
                         jti: claims.jti,
                         is_limited: claims.max_uses.is_some(),
                     },
-                    by: Means::Invite,
+                    by: CredentialKind::Invite,
                 })
             }
             Credential::Session { token, resume } => {
@@ -208,7 +210,7 @@ impl Gateway {
                         jti: claims.invite,
                         is_limited: true,
                     },
-                    by: Means::Token {
+                    by: CredentialKind::Token {
                         resume: resume.then_some(claims.session),
                     },
                 })
@@ -235,24 +237,24 @@ impl Gateway {
         entry: Entry,
         session: SessionId,
         connection: u64,
-    ) -> Result<Wish, ByeReason> {
+    ) -> Result<NameOutcome, ByeReason> {
         let outlook = self.store.check_entry(entry.clone()).await;
         let outlook = outlook.map_err(|error| store_failed(&error))?;
-        if let Some(refused) = Wish::refused(outlook) {
+        if let Some(refused) = NameOutcome::refused(outlook) {
             return Ok(refused);
         }
         let worker = entry.worker.clone();
         let Some(claim) = self.presence.claim(&worker, session, connection).await else {
-            return Ok(Wish::Live);
+            return Ok(NameOutcome::Live);
         };
         if outlook == Admission::Open {
             let admitted = self.store.admit_worker(entry).await;
             let admitted = admitted.map_err(|error| store_failed(&error))?;
-            if let Some(refused) = Wish::refused(admitted) {
+            if let Some(refused) = NameOutcome::refused(admitted) {
                 return Ok(refused);
             }
         }
-        Ok(Wish::Granted(Named {
+        Ok(NameOutcome::Granted(Named {
             worker,
             session,
             claim,
@@ -260,10 +262,10 @@ impl Gateway {
     }
 
     /// Why a name is not to be had, whoever uses it.
-    async fn refusal(&self, entry: &Entry) -> Result<Option<Wish>, ByeReason> {
+    async fn refusal(&self, entry: &Entry) -> Result<Option<NameOutcome>, ByeReason> {
         let outlook = self.store.check_entry(entry.clone()).await;
         outlook
-            .map(Wish::refused)
+            .map(NameOutcome::refused)
             .map_err(|error| store_failed(&error))
     }
 
@@ -279,9 +281,9 @@ impl Gateway {
                 ..entry.clone()
             };
             match self.claim(entry, draw_session(), connection).await? {
-                Wish::Granted(named) => return Ok(Some(named)),
-                Wish::UsedUp => return Ok(None),
-                Wish::Foreign | Wish::Live => {}
+                NameOutcome::Granted(named) => return Ok(Some(named)),
+                NameOutcome::UsedUp => return Ok(None),
+                NameOutcome::Foreign | NameOutcome::Live => {}
             }
         }
         Err(ByeReason::Full)
@@ -296,7 +298,7 @@ struct Named {
 }
 
 /// The outcome of requesting a worker id.
-enum Wish {
+enum NameOutcome {
     Granted(Named),
     /// It belongs to another secret.
     Foreign,
@@ -306,7 +308,7 @@ enum Wish {
     UsedUp,
 }
 
-impl Wish {
+impl NameOutcome {
     const fn refused(admission: Admission) -> Option<Self> {
         match admission {
             Admission::Noted | Admission::Open => None,

@@ -184,7 +184,9 @@ impl Connection {
         let joined = self.gateway.dispatch.join(join, bytes).await;
         joined.map_err(|_| End::Bye(ByeReason::Full))?;
         if admitted.resumes {
-            self.gateway.peers.tell_arrival(admitted.claims.session);
+            self.gateway
+                .node_client
+                .broadcast_arrival(admitted.claims.session);
         }
         self.gateway.invites.note_arrival(self.network);
         Ok(())
@@ -198,7 +200,7 @@ impl Connection {
             let step = tokio::select! {
                 next = self.outgoing.next() => match next {
                     Ok(frame) => {
-                        self.gateway.instruments.frame(Direction::Out);
+                        self.gateway.metrics.frame(Direction::Out);
                         self.send(Message::Binary(frame.into())).await
                     }
                     Err(reason) => Err(End::Bye(reason)),
@@ -269,7 +271,7 @@ impl Connection {
             ToServer::Refused(refused) => {
                 for refusal in &refused {
                     let attempts = refusal.range.map_or(1, |range| range.count);
-                    self.gateway.instruments.refusal(refusal.reason, attempts);
+                    self.gateway.metrics.refusal(refusal.reason, attempts);
                 }
                 Report::Refused(refused)
             }
@@ -353,7 +355,7 @@ impl Connection {
         }
         match message {
             Some(Ok(Message::Binary(frame))) => {
-                self.gateway.instruments.frame(Direction::In);
+                self.gateway.metrics.frame(Direction::In);
                 let most = self.gateway.settings.limits.max_frame_bytes as usize;
                 let message = wire::decode(&frame, most).map_err(|_| Violation)?;
                 Ok(Some(message))
@@ -368,7 +370,7 @@ impl Connection {
 
     async fn say_bye(&mut self, reason: ByeReason) {
         tracing::debug!(?reason, "worker connection closed");
-        self.gateway.instruments.bye(&reason);
+        self.gateway.metrics.bye(&reason);
         let close = bye::close_frame(&reason);
         let bye = bye::frame(reason);
         let last_words = async {

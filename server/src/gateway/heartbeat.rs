@@ -69,29 +69,29 @@ mod tests {
     use super::*;
 
     const INTERVAL: Duration = Duration::from_secs(25);
-    const PATIENCE: Duration = Duration::from_secs(12);
+    const TIMEOUT: Duration = Duration::from_secs(12);
 
     #[test]
     fn a_worker_that_answers_is_pinged_once_an_interval() {
-        let mut heartbeat = Heartbeat::new(INTERVAL, PATIENCE);
+        let mut heartbeat = Heartbeat::new(INTERVAL, TIMEOUT);
         for _ in 0..3 {
-            assert_eq!(heartbeat.due(), Beat::Ping(PATIENCE));
+            assert_eq!(heartbeat.due(), Beat::Ping(TIMEOUT));
             heartbeat.hear();
-            assert_eq!(heartbeat.due(), Beat::Rest(INTERVAL - PATIENCE));
+            assert_eq!(heartbeat.due(), Beat::Rest(INTERVAL - TIMEOUT));
         }
     }
 
     #[test]
     fn what_was_heard_before_a_ping_is_no_answer_to_it() {
-        let mut heartbeat = Heartbeat::new(INTERVAL, PATIENCE);
+        let mut heartbeat = Heartbeat::new(INTERVAL, TIMEOUT);
         heartbeat.hear();
-        assert_eq!(heartbeat.due(), Beat::Ping(PATIENCE));
+        assert_eq!(heartbeat.due(), Beat::Ping(TIMEOUT));
         assert_eq!(heartbeat.due(), Beat::Dead);
     }
 
     #[test]
     fn the_first_ping_comes_within_one_interval() {
-        let heartbeat = Heartbeat::new(INTERVAL, PATIENCE);
+        let heartbeat = Heartbeat::new(INTERVAL, TIMEOUT);
         assert!((0..100).all(|_| heartbeat.first() <= INTERVAL));
     }
 }

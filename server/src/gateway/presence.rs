@@ -9,7 +9,7 @@ use store::IsHere;
 use tokio::sync::Notify;
 
 /// Time to wait for the old connection of a reloaded page to close.
-const PATIENCE: Duration = Duration::from_millis(500);
+const RELOAD_WAIT: Duration = Duration::from_millis(500);
 
 /// The worker ids that have a live socket.
 #[derive(Debug, Clone, Default)]
@@ -80,7 +80,7 @@ impl Presence {
                 freed.await;
             }
         };
-        tokio::time::timeout(PATIENCE, done).await.ok()
+        tokio::time::timeout(RELOAD_WAIT, done).await.ok()
     }
 
     fn try_claim(&self, worker: &WorkerId, session: SessionId, connection: u64) -> Option<Claim> {

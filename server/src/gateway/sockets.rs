@@ -16,7 +16,7 @@ use super::presence::Presence;
 use crate::auth::admin_actions::AdminActions;
 use crate::auth::invites::Invites;
 use crate::auth::session_token::SessionTokens;
-use crate::cluster::rpc::Peers;
+use crate::cluster::rpc::NodeClient;
 use crate::dispatch::Dispatch;
 use crate::dispatch::signer::Signer;
 use crate::gateway::frame_stream::Streams;
@@ -83,13 +83,13 @@ pub(crate) struct GatewayParts {
     pub dispatch: Dispatch,
     /// Who signs times.
     pub signer: Signer,
-    pub instruments: Arc<Metrics>,
+    pub metrics: Arc<Metrics>,
     /// Our own keys, to check tickets.
     pub keys: KeyRing,
     /// Tells workers that trust the key of before which one signs.
     pub announcement: Option<String>,
     /// Who is at other servers.
-    pub peers: Arc<Peers>,
+    pub node_client: Arc<NodeClient>,
     /// Who is here.
     pub presence: Presence,
 }

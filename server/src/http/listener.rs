@@ -33,7 +33,7 @@ use tokio_util::task::TaskTracker;
 use tower::ServiceExt;
 
 use crate::http::listener::hyper_errors::{
-    OwnWords, PendingRequest, PendingRequests, Rephrase, ResponseBody,
+    ErrorRewriter, PendingRequest, PendingRequests, Rephrase, ResponseBody,
 };
 use crate::http::middleware;
 use crate::limits::ReadBudget;
@@ -174,7 +174,7 @@ impl Listener {
     /// and loopback may be one that nobody told us of.
     fn admit(&self, peer: IpAddr, per_address: &KeyedSemaphore<AddressBlock>) -> Option<Admitted> {
         let peer = peer.to_canonical();
-        if peer.is_loopback() || self.rules.trust.believes(peer) {
+        if peer.is_loopback() || self.rules.trust.trusts(peer) {
             return Some(None);
         }
         per_address.try_acquire(AddressBlock::of(peer)).map(Some)
@@ -215,7 +215,7 @@ impl Listener {
         let (reader, writer) = socket.into_split();
         let socket = tokio::io::join(intake.clone().reader(reader), writer);
         let socket = TimedIo::new(socket, permit);
-        let socket = OwnWords::new(socket, turns.clone(), Arc::clone(&self.rephrase));
+        let socket = ErrorRewriter::new(socket, turns.clone(), Arc::clone(&self.rephrase));
         let connection = http1::Builder::new()
             .timer(TokioTimer::new())
             .header_read_timeout(self.rules.head_timeout)

@@ -49,7 +49,7 @@ fn normal_path(path: &str, base_path: &str) -> String {
 
 /// Rejects a request without exactly one Host header (RFC 9112, 3.2): with two, a proxy may have routed by the other
 /// one.
-pub(crate) async fn ask_for_host(request: Request, next: Next) -> Response {
+pub(crate) async fn require_host(request: Request, next: Next) -> Response {
     let hosts = request.headers().get_all(header::HOST).iter().count();
     let is_old = request.version() < Version::HTTP_11;
     if hosts == 1 || hosts == 0 && is_old {
@@ -62,7 +62,7 @@ pub(crate) async fn ask_for_host(request: Request, next: Next) -> Response {
 
 /// Counts each request, and logs one line of it: method, path, status, time.
 pub(crate) async fn log(
-    State(instruments): State<Arc<Metrics>>,
+    State(metrics): State<Arc<Metrics>>,
     request: Request,
     next: Next,
 ) -> Response {
@@ -73,7 +73,7 @@ pub(crate) async fn log(
     let path = shown_path(route, request.uri().path());
     let response = next.run(request).await;
     let status = response.status().as_u16();
-    instruments.request(route, status);
+    metrics.request(route, status);
     tracing::debug!(
         method,
         path,

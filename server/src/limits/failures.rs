@@ -6,7 +6,7 @@ use std::net::IpAddr;
 use serde::{Deserialize, Serialize};
 
 /// Maximum addresses per broadcast. Further ones count only at the node that saw them.
-const MAX_TOLD: usize = 4_096;
+const MAX_BROADCAST: usize = 4_096;
 
 /// The kind of secret that was guessed.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
@@ -21,11 +21,11 @@ pub(crate) type Failed = (Secret, IpAddr, u64);
 
 /// Failures not yet broadcast to other nodes.
 #[derive(Debug, Default)]
-pub(super) struct Untold(BTreeMap<(Secret, IpAddr), u64>);
+pub(super) struct PendingFailures(BTreeMap<(Secret, IpAddr), u64>);
 
-impl Untold {
+impl PendingFailures {
     pub(super) fn add(&mut self, secret: Secret, address: IpAddr) {
-        if self.0.len() < MAX_TOLD || self.0.contains_key(&(secret, address)) {
+        if self.0.len() < MAX_BROADCAST || self.0.contains_key(&(secret, address)) {
             *self.0.entry((secret, address)).or_default() += 1;
         }
     }

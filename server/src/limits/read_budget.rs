@@ -13,7 +13,7 @@ use tokio::io::{AsyncRead, ReadBuf};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
 /// Bytes drawn from the shared budget at a time.
-const DRAUGHT: u32 = 16 * 1024;
+const DRAW_BYTES: u32 = 16 * 1024;
 
 /// Bytes that metered connections share.
 #[derive(Debug, Clone)]
@@ -82,10 +82,10 @@ impl Meter {
     fn allows_more(&mut self) -> bool {
         while self.left <= 0 {
             let semaphore = Arc::clone(&self.shared.0);
-            let Ok(drawn) = semaphore.try_acquire_many_owned(DRAUGHT) else {
+            let Ok(drawn) = semaphore.try_acquire_many_owned(DRAW_BYTES) else {
                 return false;
             };
-            self.left += i64::from(DRAUGHT);
+            self.left += i64::from(DRAW_BYTES);
             match &mut self.drawn {
                 Some(before) => before.merge(drawn),
                 None => self.drawn = Some(drawn),
@@ -146,27 +146,27 @@ mod tests {
 
     #[tokio::test]
     async fn who_uses_up_what_is_shared_leaves_others_what_is_their_own() {
-        let shared = SharedReadBudget::new(2 * DRAUGHT as usize);
+        let shared = SharedReadBudget::new(2 * DRAW_BYTES as usize);
         let [greedy, modest] = [(); 2].map(|()| ReadBudget::default());
         greedy.meter(OWN, &shared);
         modest.meter(OWN, &shared);
-        assert_eq!(readable(&greedy).await, (OWN + 2 * DRAUGHT) as usize);
+        assert_eq!(readable(&greedy).await, (OWN + 2 * DRAW_BYTES) as usize);
         assert_eq!(readable(&modest).await, OWN as usize);
     }
 
     #[tokio::test]
     async fn what_was_drawn_is_shared_again_when_its_connection_is_released_or_gone() {
-        let shared = SharedReadBudget::new(DRAUGHT as usize);
+        let shared = SharedReadBudget::new(DRAW_BYTES as usize);
         let intakes = [(); 3].map(|()| ReadBudget::default());
         for intake in &intakes {
             intake.meter(OWN, &shared);
         }
         let [first, second, third] = intakes;
-        assert_eq!(readable(&first).await, (OWN + DRAUGHT) as usize);
+        assert_eq!(readable(&first).await, (OWN + DRAW_BYTES) as usize);
         first.release();
-        assert_eq!(readable(&second).await, (OWN + DRAUGHT) as usize);
+        assert_eq!(readable(&second).await, (OWN + DRAW_BYTES) as usize);
         drop(second);
-        assert_eq!(readable(&third).await, (OWN + DRAUGHT) as usize);
+        assert_eq!(readable(&third).await, (OWN + DRAW_BYTES) as usize);
     }
 
     #[tokio::test]

@@ -11,7 +11,7 @@ use tokio::sync::oneshot;
 /// Concurrent requests per key.
 const AT_ONCE: usize = 32;
 /// A slower request releases its permit and continues: it is waiting for something, such as its body or a job's end.
-const LONGEST_TURN: Duration = Duration::from_millis(100);
+const MAX_PERMIT_TIME: Duration = Duration::from_millis(100);
 
 /// The request queues of all keys.
 #[derive(Debug)]
@@ -23,7 +23,7 @@ impl Default for RequestQueues {
     }
 }
 
-/// Released on drop, or after [`LONGEST_TURN`].
+/// Released on drop, or after [`MAX_PERMIT_TIME`].
 #[derive(Debug)]
 pub(crate) struct RequestPermit {
     _end: oneshot::Sender<()>,
@@ -38,7 +38,7 @@ impl RequestQueues {
         let permit = self.0.acquire(claim.key).await;
         let (end, ended) = oneshot::channel();
         tokio::spawn(async move {
-            let _ = tokio::time::timeout(LONGEST_TURN, ended).await;
+            let _ = tokio::time::timeout(MAX_PERMIT_TIME, ended).await;
             drop(permit);
         });
         Some(RequestPermit { _end: end })
@@ -69,7 +69,7 @@ mod tests {
         held.push(take("ada").await);
         assert_eq!(began.elapsed(), Duration::ZERO);
         take("ada").await;
-        assert_eq!(began.elapsed(), LONGEST_TURN);
+        assert_eq!(began.elapsed(), MAX_PERMIT_TIME);
         assert!(turns.take(Claim::default()).await.is_none());
     }
 }

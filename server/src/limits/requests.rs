@@ -7,7 +7,7 @@ use std::net::IpAddr;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 
-use super::failures::{Failed, Secret, Untold};
+use super::failures::{Failed, PendingFailures, Secret};
 use super::windows::{FixedWindows, RateLimit, RateLimitState, Reservation};
 use crate::net::address::AddressBlock;
 
@@ -37,7 +37,7 @@ pub(crate) struct Limits {
     contents: FixedWindows,
     wrong_keys: FixedWindows,
     dead_links: FixedWindows,
-    untold: Mutex<Untold>,
+    pending_failures: Mutex<PendingFailures>,
 }
 
 /// An exceeded rate limit.
@@ -72,7 +72,7 @@ impl Limits {
             contents: FixedWindows::new(contents),
             wrong_keys: FixedWindows::new(WRONG_KEYS),
             dead_links: FixedWindows::new(DEAD_LINKS),
-            untold: Mutex::default(),
+            pending_failures: Mutex::default(),
         }
     }
 
@@ -119,7 +119,7 @@ impl Limits {
 
     /// Takes the failed attempts since the last call.
     pub(crate) fn take_failed(&self) -> Vec<Failed> {
-        self.untold().take()
+        self.pending_failures().take()
     }
 
     /// Counts attempts that have failed at another server.
@@ -137,8 +137,10 @@ impl Limits {
         }
     }
 
-    fn untold(&self) -> MutexGuard<'_, Untold> {
-        self.untold.lock().unwrap_or_else(PoisonError::into_inner)
+    fn pending_failures(&self) -> MutexGuard<'_, PendingFailures> {
+        self.pending_failures
+            .lock()
+            .unwrap_or_else(PoisonError::into_inner)
     }
 }
 
@@ -176,7 +178,7 @@ impl Drop for Attempt<'_> {
     fn drop(&mut self) {
         if let Some(reservation) = self.reservation {
             let address = reservation.block.first();
-            self.limits.untold().add(self.secret, address);
+            self.limits.pending_failures().add(self.secret, address);
         }
     }
 }

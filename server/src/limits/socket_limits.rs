@@ -12,7 +12,7 @@ use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tokio::time::{Instant, sleep};
 
 use crate::limits::read_budget::{ReadBudget, SharedReadBudget};
-use crate::net::address::{AddressBlock, Neighbourhood};
+use crate::net::address::{AddressBlock, Subnet};
 
 /// Joined sockets of one address: a school, or all customers behind a provider's shared address.
 const MAX_JOINED_PER_ADDRESS: usize = 1_000;
@@ -29,13 +29,13 @@ const SHARED_BYTES: usize = 16 * 1024 * 1024;
 /// then, as a hello takes a few tenths of a second.
 const LONGEST_WAIT: Duration = Duration::from_secs(3);
 /// Polling interval while waiting for a permit.
-const LOOK_INTERVAL: Duration = Duration::from_millis(50);
+const POLL_INTERVAL: Duration = Duration::from_millis(50);
 
 /// Permits for worker connections.
 #[derive(Debug)]
 pub(crate) struct SocketLimits {
     greeting: KeyedSemaphore<AddressBlock>,
-    greeting_nearby: KeyedSemaphore<Neighbourhood>,
+    greeting_nearby: KeyedSemaphore<Subnet>,
     all_greeting: Arc<Semaphore>,
     shared_intake: SharedReadBudget,
     joined: KeyedSemaphore<AddressBlock>,
@@ -47,7 +47,7 @@ pub(crate) struct Greeting {
     address: IpAddr,
     intake: ReadBudget,
     _permit: Permit<AddressBlock>,
-    _nearby_permit: Permit<Neighbourhood>,
+    _nearby_permit: Permit<Subnet>,
     _permit: OwnedSemaphorePermit,
 }
 
@@ -73,7 +73,7 @@ impl SocketLimits {
         let permit = Arc::clone(&self.all_greeting).try_acquire_owned().ok()?;
         let block = AddressBlock::of(address);
         let place = self.greeting.try_acquire(block)?;
-        let nearby_permit = self.greeting_nearby.try_acquire(block.neighbourhood())?;
+        let nearby_permit = self.greeting_nearby.try_acquire(block.subnet())?;
         intake.meter(OWN_BYTES, &self.shared_intake);
         Some(Greeting {
             address,
@@ -92,7 +92,7 @@ impl SocketLimits {
             if socket_permit.is_some() || Instant::now() >= deadline {
                 return socket_permit;
             }
-            sleep(LOOK_INTERVAL).await;
+            sleep(POLL_INTERVAL).await;
         }
     }
 
@@ -101,7 +101,7 @@ impl SocketLimits {
         let block = AddressBlock::of(address);
         self.all_greeting.available_permits() > 0
             && self.greeting.has_capacity(block)
-            && self.greeting_nearby.has_capacity(block.neighbourhood())
+            && self.greeting_nearby.has_capacity(block.subnet())
     }
 
     /// Takes a joined permit for a connection that has sent a valid hello; `None` at the limit.

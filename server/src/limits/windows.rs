@@ -180,7 +180,7 @@ impl Table {
 
     /// Of an address and its neighbours.
     fn shared_window(&mut self, block: AddressBlock) -> &mut Option<Window> {
-        let hash = self.hasher.hash_one(block.neighbourhood());
+        let hash = self.hasher.hash_one(block.subnet());
         let index = (hash % SHARED_WINDOWS as u64) as usize;
         &mut self.shared[index]
     }

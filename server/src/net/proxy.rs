@@ -43,7 +43,7 @@ impl ProxyTrust {
     }
 
     /// Whether this address is that of a trusted proxy.
-    pub(crate) fn believes(&self, address: IpAddr) -> bool {
+    pub(crate) fn trusts(&self, address: IpAddr) -> bool {
         match self {
             Self::Nobody => false,
             Self::OneHop => true,
@@ -60,7 +60,7 @@ impl ProxyTrust {
         };
         let mut client = peer;
         for hop in forwarded_for(headers).take(most) {
-            if !self.believes(client) {
+            if !self.trusts(client) {
                 break;
             }
             client = hop.unwrap_or(UNKNOWN);
@@ -115,7 +115,7 @@ pub(crate) fn is_forwarded(headers: &HeaderMap) -> bool {
 }
 
 /// The forwarding headers of a request, trusted or not, with each header's lines in order.
-pub(crate) fn said_by_proxies(headers: &HeaderMap) -> BTreeMap<String, String> {
+pub(crate) fn forwarding_headers(headers: &HeaderMap) -> BTreeMap<String, String> {
     let names = OF_FORWARDED.into_iter().chain(OF_ADDRESSED);
     names
         .filter(|name| headers.contains_key(*name))
@@ -136,7 +136,7 @@ impl Caller {
         Self {
             address: trust.client(peer, headers),
             peer,
-            is_proxied: trust.believes(peer),
+            is_proxied: trust.trusts(peer),
         }
     }
 
@@ -289,7 +289,7 @@ mod tests {
             ("192.0.2.8", false),
             ("2001:db8::1", false),
         ] {
-            assert_eq!(networks.believes(address(text)), is_believed, "{text}");
+            assert_eq!(networks.trusts(address(text)), is_believed, "{text}");
         }
         for wrong in ["true", "2", "10.0.0.0/33", "10.0.0.1, proxy.example"] {
             assert_eq!(ProxyTrust::parse(wrong), None, "{wrong}");

@@ -21,13 +21,13 @@ use crate::dispatch::Unsettled;
 use crate::secrets::previous_key::PreviousKey;
 
 /// Polling interval: a change at another node applies here within twice this time.
-const LOOK_INTERVAL: Duration = Duration::from_millis(250);
+const POLL_INTERVAL: Duration = Duration::from_millis(250);
 /// Heartbeat interval of a node that writes nothing else.
 const BEAT_INTERVAL: Duration = Duration::from_secs(1);
 /// Interval for rescanning files and datasets without a notification, in case one was lost.
-const STOCK_INTERVAL: Duration = Duration::from_secs(60);
+const RESCAN_INTERVAL: Duration = Duration::from_secs(60);
 /// After a rescan, the next waits this many times as long as it took.
-const STOCK_RESTS: u32 = 10;
+const RESCAN_BACKOFF: u32 = 10;
 
 /// Fingerprints of the settings that all nodes must share, which do not reveal the values.
 pub(crate) fn common_settings(secrets: &Secrets, config: &Config) -> Vec<CommonSetting> {
@@ -64,7 +64,7 @@ pub(crate) fn common_settings(secrets: &Secrets, config: &Config) -> Vec<CommonS
 }
 
 /// Sends heartbeats during startup and shutdown, so that other nodes do not take over this node's work.
-pub(crate) async fn stay_known(store: Arc<dyn Store>) {
+pub(crate) async fn send_heartbeats(store: Arc<dyn Store>) {
     loop {
         let _ = store.beat(NodeFigures::default()).await;
         tokio::time::sleep(BEAT_INTERVAL).await;
@@ -78,7 +78,7 @@ pub(crate) async fn leave(app: &App) {
     app.gateway.leave();
     app.dispatch.leave().await;
     while app.dispatch.capacity().await.is_ok_and(|it| it.workers > 0) {
-        tokio::time::sleep(LOOK_INTERVAL).await;
+        tokio::time::sleep(POLL_INTERVAL).await;
     }
 }
 
@@ -98,34 +98,34 @@ pub(crate) async fn follow(app: App, url: String, leave: CancellationToken) {
             if let Err(error) = follower.look().await {
                 tracing::debug!(%error, "cannot poll for other nodes' changes");
             }
-            tokio::time::sleep(LOOK_INTERVAL).await;
+            tokio::time::sleep(POLL_INTERVAL).await;
         }
     };
     // Letters are looked for first, as the first look has others expect answers.
     tokio::join!(
-        super::rpc_handler::attend(app.clone()),
+        super::rpc_handler::handle_messages(app.clone()),
         looks,
-        follow_stock(&app)
+        sync_storage(&app)
     );
 }
 
 /// Keeps up with the files and data sets of all.
-async fn follow_stock(app: &App) {
+async fn sync_storage(app: &App) {
     loop {
         let began = Instant::now();
         if let Err(error) = app.storage.take_stock().await {
             tracing::debug!(%error, "cannot account for the uploads of other nodes");
         }
         tokio::time::sleep(
-            LOOK_INTERVAL
-                .max(STOCK_RESTS * began.elapsed())
-                .min(STOCK_INTERVAL),
+            POLL_INTERVAL
+                .max(RESCAN_BACKOFF * began.elapsed())
+                .min(RESCAN_INTERVAL),
         )
         .await;
         tokio::select! {
-            () = app.storage.changed() => app.peers.tell_stored().await,
-            () = app.peers.have_stored() => {}
-            () = tokio::time::sleep(STOCK_INTERVAL) => {}
+            () = app.storage.changed() => app.node_client.broadcast_storage_change().await,
+            () = app.node_client.storage_changed() => {}
+            () = tokio::time::sleep(RESCAN_INTERVAL) => {}
         }
     }
 }
@@ -150,9 +150,9 @@ impl Follower {
         }
         let seen = self.app.clock.mono();
         let news = self.app.store.news(self.mark).await?;
-        self.app.peers.note(news.others.clone());
+        self.app.node_client.note(news.others.clone());
         let failed = self.app.limits.take_failed();
-        self.app.peers.tell_failed(failed).await;
+        self.app.node_client.broadcast_failures(failed).await;
         if news.is_draining {
             self.leave.cancel();
         }

@@ -7,17 +7,17 @@ use store::nodes::{MessageCursor, NodeId};
 
 use crate::api::{contents, jobs, metrics, workers};
 use crate::app::App;
-use crate::cluster::rpc::{Message, Question, written};
+use crate::cluster::rpc::{Message, RpcRequest, written};
 use crate::http::problem::ApiError;
 
 /// Polling interval for messages if no notification arrives.
-const LOOK_INTERVAL: Duration = Duration::from_millis(500);
+const POLL_INTERVAL: Duration = Duration::from_millis(500);
 
 /// Time within which the node that a worker moved to has asked for its attempts.
 const HANDOVER: Duration = Duration::from_secs(1);
 
 /// Handles incoming messages until dropped.
-pub(crate) async fn attend(app: App) {
+pub(crate) async fn handle_messages(app: App) {
     let doorbell = app.store.doorbell();
     let mut answering = tokio::task::JoinSet::new();
     let mut mark = MessageCursor::default();
@@ -32,23 +32,23 @@ pub(crate) async fn attend(app: App) {
             }
         }
         while answering.try_join_next().is_some() {}
-        let _ = tokio::time::timeout(LOOK_INTERVAL, doorbell.notified()).await;
+        let _ = tokio::time::timeout(POLL_INTERVAL, doorbell.notified()).await;
     }
 }
 
 async fn read(app: App, from: NodeId, message: Message) {
     match message {
-        Message::Question(number, question) => {
+        Message::RpcRequest(number, question) => {
             let answer = match serde_json::from_str(question.get()) {
                 Ok(question) => answer(&app, question).await.ok(),
                 Err(_) => None,
             };
-            app.peers.respond(from, number, answer).await;
+            app.node_client.respond(from, number, answer).await;
         }
-        Message::Answer(number, answer) => app.peers.deliver(number, answer),
+        Message::Answer(number, answer) => app.node_client.deliver(number, answer),
         Message::ReputationUpdate(learnt) => app.dispatch.learn(learnt.into()).await,
         Message::Failed(failed) => app.limits.count_failed(&failed),
-        Message::Stored => app.peers.note_stored(),
+        Message::Stored => app.node_client.note_stored(),
         // Once for a socket whose end was not noticed, and once for the session.
         Message::Arrived(session) => {
             for _ in 0..2 {
@@ -59,18 +59,18 @@ async fn read(app: App, from: NodeId, message: Message) {
     }
 }
 
-async fn answer(app: &App, question: Question) -> Result<Box<RawValue>, ApiError> {
+async fn answer(app: &App, question: RpcRequest) -> Result<Box<RawValue>, ApiError> {
     Ok(match question {
-        Question::Workers => written(&workers::here(app).await?),
-        Question::Cluster(limit) => {
+        RpcRequest::Workers => written(&workers::here(app).await?),
+        RpcRequest::Cluster(limit) => {
             let look = app.dispatch.look().await?;
             let mut cluster = metrics::beginning(&look.cluster, limit);
             cluster.runtime.jobs.clear();
             written(&cluster)
         }
-        Question::Shards(job) => written(&jobs::shards::here(app, job).await?),
-        Question::Session(worker) => written(&workers::whereabouts(app, &worker).await?),
-        Question::IsTaken(worker) => written(&app.gateway.presence.is_taken(&worker).await),
-        Question::Content(session, hash) => written(&contents::here(app, session, hash).await?),
+        RpcRequest::Shards(job) => written(&jobs::shards::here(app, job).await?),
+        RpcRequest::Session(worker) => written(&workers::locate_worker(app, &worker).await?),
+        RpcRequest::IsTaken(worker) => written(&app.gateway.presence.is_taken(&worker).await),
+        RpcRequest::Content(session, hash) => written(&contents::here(app, session, hash).await?),
     })
 }

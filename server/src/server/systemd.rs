@@ -21,7 +21,7 @@ pub(crate) fn stopping(most: Duration) {
 
 /// Pings the watchdog (`WatchdogSec`) as long as the dispatcher responds. An unwritable database is no reason to
 /// restart: it recovers by itself, and workers keep their results meanwhile.
-pub(crate) async fn keep_watchdog_calm(dispatch: Dispatch) {
+pub(crate) async fn ping_watchdog(dispatch: Dispatch) {
     let Some(limit) = sd_notify::watchdog_enabled() else {
         return std::future::pending().await;
     };

@@ -71,14 +71,14 @@ impl std::error::Error for SettingErrors {}
 #[derive(Debug)]
 pub(crate) struct Reader<'g> {
     given: &'g Given,
-    faults: Vec<SettingError>,
+    errors: Vec<SettingError>,
 }
 
 impl<'g> Reader<'g> {
     pub(crate) const fn new(given: &'g Given) -> Self {
         Self {
             given,
-            faults: Vec::new(),
+            errors: Vec::new(),
         }
     }
 
@@ -87,10 +87,10 @@ impl<'g> Reader<'g> {
     /// # Errors
     /// All invalid settings.
     pub(crate) fn finish<T>(self, read: T) -> Result<T, SettingErrors> {
-        if self.faults.is_empty() {
+        if self.errors.is_empty() {
             Ok(read)
         } else {
-            Err(SettingErrors(self.faults))
+            Err(SettingErrors(self.errors))
         }
     }
 
@@ -119,7 +119,7 @@ impl<'g> Reader<'g> {
             Some(_) if setting.is_secret() => "[redacted]".into(),
             Some(text) => format!("{text:?}"),
         };
-        self.faults.push(SettingError {
+        self.errors.push(SettingError {
             name: setting.name,
             value,
             expected,

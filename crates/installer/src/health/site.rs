@@ -10,7 +10,7 @@ use anyhow::{Context, Result, ensure};
 use sdk::{Host, Http, HttpOptions, Reply};
 
 /// Timeout for one response.
-pub(super) const PATIENCE: Duration = Duration::from_secs(10);
+pub(super) const TIMEOUT: Duration = Duration::from_secs(10);
 
 /// The server's public URL, and the local address that serves it.
 #[derive(Debug)]
@@ -41,7 +41,7 @@ impl Site {
 
     fn new(origin: String, base_path: &str, address: SocketAddr, is_direct: bool) -> Self {
         let manner = HttpOptions {
-            limit: PATIENCE,
+            limit: TIMEOUT,
             follows_redirects: false,
             address: Some(address),
             ..HttpOptions::default()
@@ -86,7 +86,7 @@ impl Site {
     /// The time between the first two events of a stream.
     pub(super) fn time_between_events(&self, path: &str, bearer: &str) -> Result<Duration> {
         let headers = [("authorization", bearer)];
-        let answer = self.http()?.open(path, &headers, PATIENCE, PATIENCE);
+        let answer = self.http()?.open(path, &headers, TIMEOUT, TIMEOUT);
         let answer = answer.with_context(|| self.silent(path))?;
         ensure!(answer.status() == 200, "status {}", answer.status());
         let lines = BufReader::new(answer.into_body().into_reader()).lines();

@@ -13,7 +13,7 @@ use tungstenite::client::IntoClientRequest;
 use tungstenite::http::header::{ORIGIN, SEC_WEBSOCKET_PROTOCOL};
 use tungstenite::{HandshakeError, Message};
 
-use super::site::{PATIENCE, Site};
+use super::site::{Site, TIMEOUT};
 
 const PING: &[u8] = b"deploy";
 /// Frames that may precede the pong.
@@ -50,9 +50,9 @@ pub(super) fn check(site: &Site) -> Result<()> {
 }
 
 fn connect(site: &Site) -> Result<Box<dyn Stream>> {
-    let tcp = TcpStream::connect_timeout(&site.address(), PATIENCE)?;
-    tcp.set_read_timeout(Some(PATIENCE))?;
-    tcp.set_write_timeout(Some(PATIENCE))?;
+    let tcp = TcpStream::connect_timeout(&site.address(), TIMEOUT)?;
+    tcp.set_read_timeout(Some(TIMEOUT))?;
+    tcp.set_write_timeout(Some(TIMEOUT))?;
     let Some(authority) = site.origin().strip_prefix("https://") else {
         return Ok(Box::new(tcp));
     };

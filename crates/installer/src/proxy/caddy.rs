@@ -51,7 +51,7 @@ impl Caddy {
         Ok(Self {
             place: ProxyLocation::Host(Some(Box::new(owner.clone()))),
             program: program.to_string_lossy().into(),
-            config: owner.folder.join(config),
+            config: owner.directory.join(config),
         })
     }
 
@@ -167,9 +167,9 @@ impl Proxy for Caddy {
                 continue;
             }
             let text = self.place.read(&file)?;
-            let folder = file.parent().unwrap_or(Path::new("/"));
+            let directory = file.parent().unwrap_or(Path::new("/"));
             for pattern in syntax::imports(&text) {
-                waiting.extend(self.place.matching(&folder.join(pattern)));
+                waiting.extend(self.place.matching(&directory.join(pattern)));
             }
             texts.insert(file, text);
         }

@@ -363,8 +363,8 @@ mod tests {
 
     #[test]
     fn links_are_followed_as_the_container_follows_them() {
-        let folder = tempfile::tempdir().unwrap();
-        let source = folder.path();
+        let directory = tempfile::tempdir().unwrap();
+        let source = directory.path();
         fs::create_dir_all(source.join("on")).unwrap();
         fs::write(source.join("shop"), "").unwrap();
         for (name, target) in [

@@ -25,8 +25,8 @@ use crate::proxy::location::ProxyLocation;
 /// Title of an nginx process that accepts connections. One that is shutting down has a longer title.
 const WORKER: &str = "nginx: worker process";
 /// Timeout for the old configuration's processes to stop accepting; nginx reloads asynchronously.
-const PATIENCE: Duration = Duration::from_secs(10);
-const LOOK_INTERVAL: Duration = Duration::from_millis(20);
+const TIMEOUT: Duration = Duration::from_secs(10);
+const POLL_INTERVAL: Duration = Duration::from_millis(20);
 
 /// A `worker_connections` value that needs no warning.
 const ENOUGH_CONNECTIONS: u32 = 4_000;
@@ -126,7 +126,7 @@ impl Proxy for Nginx {
     }
 
     /// For a moment, the workers of before go on to take connections.
-    fn put_in_force(&self, reload: &mut dyn FnMut() -> Result<()>) -> Result<()> {
+    fn activate(&self, reload: &mut dyn FnMut() -> Result<()>) -> Result<()> {
         let Some(program) = self.place.process() else {
             return reload();
         };
@@ -134,8 +134,8 @@ impl Proxy for Nginx {
         reload()?;
         let start = Instant::now();
         let is_old = |pid: &i32| before.contains(pid);
-        while owners::workers(program, WORKER).iter().any(is_old) && start.elapsed() < PATIENCE {
-            thread::sleep(LOOK_INTERVAL);
+        while owners::workers(program, WORKER).iter().any(is_old) && start.elapsed() < TIMEOUT {
+            thread::sleep(POLL_INTERVAL);
         }
         Ok(())
     }

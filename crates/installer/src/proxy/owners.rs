@@ -18,7 +18,7 @@ pub(super) struct Owner {
     pub(super) words: Vec<String>,
     /// The file that it was started from, if that is still there.
     pub(super) program: Option<PathBuf>,
-    pub(super) folder: PathBuf,
+    pub(super) directory: PathBuf,
     pub(super) environment: Vec<(String, String)>,
     /// Its user and group.
     pub(super) user: (u32, u32),
@@ -85,7 +85,7 @@ impl Owner {
             name: stat.comm,
             words: process.cmdline().ok()?,
             program: process.exe().ok().filter(|path| path.exists()),
-            folder: process.cwd().unwrap_or_default(),
+            directory: process.cwd().unwrap_or_default(),
             environment: environment
                 .into_iter()
                 .filter_map(|(name, value)| {

@@ -28,7 +28,7 @@ const READ_AT_ONCE: usize = 20;
 
 /// The parsed query.
 #[derive(Debug)]
-struct Question {
+struct ListQuery {
     status: Option<Wanted>,
     /// In lower case.
     text: Option<String>,
@@ -44,7 +44,7 @@ enum Wanted {
     Unfinished,
 }
 
-impl Question {
+impl ListQuery {
     fn read(query: &HashMap<String, String>) -> Result<Self, ApiError> {
         let refused = |text: &str| ApiError::BadRequest(text.into());
         let status = match query.get("status").map(String::as_str) {
@@ -101,7 +101,7 @@ pub(crate) async fn list(
     _: ApiClient,
     Query(query): Query<HashMap<String, String>>,
 ) -> Result<Json<JobList>, ApiError> {
-    let question = Question::read(&query)?;
+    let question = ListQuery::read(&query)?;
     let (mut jobs, mut after, mut looked_at) = (Vec::new(), question.after, 0);
     loop {
         let most = question.limit.min(READ_AT_ONCE);

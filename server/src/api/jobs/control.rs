@@ -16,7 +16,7 @@ use crate::app::App;
 use crate::http::problem::ApiError;
 
 /// Timeout for the change to be stored.
-const PATIENCE: Duration = Duration::from_secs(10);
+const TIMEOUT: Duration = Duration::from_secs(10);
 
 /// `POST /api/jobs/<id>/pause`
 pub(crate) async fn pause(
@@ -118,7 +118,7 @@ async fn order(
 /// What a job shows meanwhile says nothing of the order: it may be as wanted because another order
 /// that came before is not stored yet.
 async fn settled(app: &App, job: JobId, seq: u64) -> Result<Option<JobState>, ApiError> {
-    let reached = tokio::time::timeout(PATIENCE, reached(app, job, seq)).await;
+    let reached = tokio::time::timeout(TIMEOUT, reached(app, job, seq)).await;
     if reached.unwrap_or(Err(StoreError::Slow.into()))? {
         return Ok(None);
     }

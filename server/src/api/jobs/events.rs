@@ -102,7 +102,7 @@ pub(crate) async fn events(
         None => state::of_stored(&stored, Detail::WithoutResult),
     };
     let page = remembered.unwrap_or_else(|| forgotten(&stored));
-    let teller = Teller {
+    let teller = EventRenderer {
         stored: &stored,
         run,
         sharding,
@@ -168,7 +168,7 @@ fn forgotten(stored: &StoredJob) -> EventPage {
 }
 
 /// Renders the events of one job.
-struct Teller<'a> {
+struct EventRenderer<'a> {
     stored: &'a StoredJob,
     run: &'a RunJs,
     sharding: Sharding,
@@ -176,7 +176,7 @@ struct Teller<'a> {
     collected: Option<String>,
 }
 
-impl Teller<'_> {
+impl EventRenderer<'_> {
     /// The events after `after`, and whether there are more.
     fn tell(&self, page: &EventPage, after: u64, limit: usize) -> (Vec<Map<String, Value>>, bool) {
         let from = page.first_seq.max(after.saturating_add(1));

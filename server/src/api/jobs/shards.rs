@@ -15,7 +15,7 @@ use crate::api::extract::ApiClient;
 use crate::api::follow::{Repeated, Snapshot, Subject, follow, wants_events};
 use crate::app::App;
 use crate::cluster::merge;
-use crate::cluster::rpc::Question;
+use crate::cluster::rpc::RpcRequest;
 use crate::dispatch::{ShardsSnapshot, done_cells};
 use crate::http::problem::ApiError;
 
@@ -48,7 +48,7 @@ async fn seen(app: &App, job: JobId) -> Result<JobShards, ApiError> {
     if !app.store.may_be_shared() {
         return Ok(shards);
     }
-    for other in app.peers.ask(&Question::Shards(job)).await {
+    for other in app.node_client.ask(&RpcRequest::Shards(job)).await {
         merge::add_shards(&mut shards, other);
     }
     let total = shards.shards.total;

@@ -58,7 +58,9 @@ async fn adjust(app: &App, spec: &mut JobSpec) -> Result<Option<String>, ApiErro
     let Some(run) = spec.script_mut() else {
         return Ok(None);
     };
-    let capacity = app.peers.with_capacity(app.dispatch.capacity().await?);
+    let capacity = app
+        .node_client
+        .with_capacity(app.dispatch.capacity().await?);
     Ok(downgrade(run, capacity).or_else(|| advice(run.sharding()?, capacity, app.jobs.fan_out())))
 }
 

@@ -39,8 +39,8 @@ struct Metadata {
 }
 
 /// The wheels in a directory that workers can use, by normalised name.
-pub(crate) fn read_directory(folder: &Path) -> BTreeMap<String, Wheel> {
-    let Ok(entries) = fs::read_dir(folder) else {
+pub(crate) fn read_directory(directory: &Path) -> BTreeMap<String, Wheel> {
+    let Ok(entries) = fs::read_dir(directory) else {
         return BTreeMap::new();
     };
     let mut wheels = BTreeMap::new();

@@ -15,7 +15,7 @@ pub(super) struct Presence {
 
 /// A batch of results from one device.
 #[derive(Debug, Clone, Copy)]
-pub(super) struct Brought {
+pub(super) struct ReportedResults {
     /// Its slots.
     pub(super) slots: u64,
     /// Their run time together, and that of the longest, in milliseconds.
@@ -25,7 +25,7 @@ pub(super) struct Brought {
 
 impl Presence {
     /// Returns the slot time since the previous results, in milliseconds.
-    pub(super) fn add(&mut self, now: Millis, brought: Brought) -> u64 {
+    pub(super) fn add(&mut self, now: Millis, brought: ReportedResults) -> u64 {
         let slots = brought.slots.max(1);
         let took = brought.longest_ms.max(brought.run_ms.div_ceil(slots));
         let begun = Millis(now.0.saturating_sub(took));
@@ -49,7 +49,7 @@ mod tests {
             let slots = 2;
             presence.add(
                 Millis(at),
-                Brought {
+                ReportedResults {
                     slots,
                     run_ms,
                     longest_ms,

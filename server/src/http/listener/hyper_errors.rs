@@ -113,7 +113,7 @@ impl HttpBody for ResponseBody {
 pub(super) type Rephrase = dyn Fn(&[u8]) -> Vec<u8> + Send + Sync;
 
 /// A socket wrapper that replaces hyper's own responses.
-pub(super) struct OwnWords<S> {
+pub(super) struct ErrorRewriter<S> {
     socket: S,
     turns: PendingRequests,
     rephrase: Arc<Rephrase>,
@@ -123,7 +123,7 @@ pub(super) struct OwnWords<S> {
     dropping: Option<(Pin<Box<Sleep>>, usize)>,
 }
 
-impl<S: AsyncWrite + Unpin> OwnWords<S> {
+impl<S: AsyncWrite + Unpin> ErrorRewriter<S> {
     pub(super) fn new(socket: S, turns: PendingRequests, rephrase: Arc<Rephrase>) -> Self {
         Self {
             socket,
@@ -153,7 +153,7 @@ impl<S: AsyncWrite + Unpin> OwnWords<S> {
     }
 }
 
-impl<S: AsyncRead + Unpin> OwnWords<S> {
+impl<S: AsyncRead + Unpin> ErrorRewriter<S> {
     /// Reads and drops until the sender ends or has sent enough.
     fn poll_drop_rest(&mut self, context: &mut Context<'_>) -> Poll<()> {
         let (limit, dropped) = self
@@ -171,7 +171,7 @@ impl<S: AsyncRead + Unpin> OwnWords<S> {
     }
 }
 
-impl<S: AsyncWrite + AsyncRead + Unpin> AsyncWrite for OwnWords<S> {
+impl<S: AsyncWrite + AsyncRead + Unpin> AsyncWrite for ErrorRewriter<S> {
     fn poll_write(
         mut self: Pin<&mut Self>,
         context: &mut Context<'_>,
@@ -218,7 +218,7 @@ impl<S: AsyncWrite + AsyncRead + Unpin> AsyncWrite for OwnWords<S> {
     }
 }
 
-impl<S: AsyncRead + Unpin> AsyncRead for OwnWords<S> {
+impl<S: AsyncRead + Unpin> AsyncRead for ErrorRewriter<S> {
     fn poll_read(
         mut self: Pin<&mut Self>,
         context: &mut Context<'_>,

@@ -132,8 +132,8 @@ impl Files {
 
     /// The files that a pattern means, relative to the folder of the main one.
     fn included(&self, pattern: &str) -> impl Iterator<Item = (&Path, &[Directive])> {
-        let folder = self.main.parent().unwrap_or(Path::new("/"));
-        let path = folder.join(pattern);
+        let directory = self.main.parent().unwrap_or(Path::new("/"));
+        let path = directory.join(pattern);
         let pattern = Pattern::new(&path.to_string_lossy()).ok();
         let options = MatchOptions {
             case_sensitive: true,
