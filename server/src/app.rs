@@ -48,11 +48,11 @@ pub(crate) struct AppParts {
     pub base_path: String,
     /// `Strict-Transport-Security`.
     pub hsts: Hsts,
-    /// Whose headers are believed.
+    /// The proxies whose headers are trusted.
     pub trust_proxy: ProxyTrust,
     /// Bytes of a request body.
     pub max_body_bytes: usize,
-    /// What one address may ask.
+    /// Per-address rate limits.
     pub limits: Limits,
     /// Limits of jobs.
     pub jobs: JobSettings,
@@ -65,20 +65,20 @@ pub(crate) struct AppParts {
     /// Lifetime of an invite that names none, in seconds.
     pub invite_ttl_sec: u64,
     pub clock: Clock,
-    /// What clients prove themselves with.
+    /// The accepted client keys.
     pub client_keys: ClientKeys,
     /// Idempotency keys of the requests in progress.
     pub under_way: Mutex<HashSet<IdempotencyKey>>,
-    /// Where we listen.
+    /// The listening address.
     pub listener: SocketAddr,
     pub invites: Arc<Invites>,
-    /// What operators have ordered.
+    /// Bans, drains and revocations.
     pub admin_actions: Arc<AdminActions>,
     /// Session tokens.
     pub tokens: Arc<SessionTokens>,
     /// Durable jobs.
     pub store: Arc<dyn Store>,
-    /// Files and data sets.
+    /// Files and datasets.
     pub storage: Arc<BlobStore>,
     /// Items that workers have to fetch.
     pub slices: Arc<Slices>,
@@ -86,21 +86,21 @@ pub(crate) struct AppParts {
     pub dispatch: Dispatch,
     /// Clients that follow something.
     pub streams: Streams,
-    /// What they follow.
+    /// The change feeds that streams subscribe to.
     pub feeds: Feeds,
-    /// The other servers.
+    /// RPC client for the other nodes.
     pub node_client: Arc<NodeClient>,
     /// Workers' sockets.
     pub gateway: Arc<Gateway>,
     pub metrics: Arc<Metrics>,
-    /// Where they are read, below the base path.
+    /// Path of the metrics endpoint, under the base path.
     pub metrics_path: String,
-    /// Who may read them.
+    /// Bearer token for the metrics endpoint.
     pub metrics_token: Option<ClientKey>,
     pub pages: Arc<Pages>,
     /// Rendered on the first request for it.
     pub api_docs: LazyLock<ApiDocs, Box<dyn FnOnce() -> ApiDocs + Send>>,
-    /// Where an operator puts packages for Python.
+    /// Directory of the operator's Python wheels.
     pub wheels: PathBuf,
 }
 

@@ -144,7 +144,7 @@ impl Dispatch {
         Ok(JobPermit { message, room })
     }
 
-    /// A job of before counts as far as there is room; it was accepted, so it runs in any case.
+    /// Charges a resumed job to the quota as far as possible. It was accepted earlier, so it runs in any case.
     fn make_room(&self, job: ReadyJob) -> ReadyJob {
         match self.job_quota.take_again(&job.spec, &job.owner) {
             Ok(room) => job.with_permit(room),

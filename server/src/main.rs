@@ -46,7 +46,7 @@ fn main() -> ExitCode {
     }
 }
 
-/// One line a fault, so that each can be read alone.
+/// Prints one line per error, so that each can be read alone.
 fn fail(text: &str) -> ExitCode {
     let mut stderr = std::io::stderr().lock();
     for line in text.lines() {
@@ -99,7 +99,7 @@ fn needed_url(given: &Given) -> anyhow::Result<String> {
     )
 }
 
-/// The data folder, if the database is in it.
+/// The data directory, if it contains the database.
 fn own_data_dir(given: &Given) -> anyhow::Result<PathBuf> {
     anyhow::ensure!(
         database_url(given).is_none(),
@@ -161,7 +161,7 @@ async fn listen(config: &Config) -> anyhow::Result<TcpListener> {
     })
 }
 
-/// The first signal stops in order, a second one at once.
+/// The first signal shuts down gracefully, a second one immediately.
 fn stop_at_signal(
     stop: CancellationToken,
 ) -> anyhow::Result<impl Future<Output = ()> + Send + 'static> {

@@ -19,7 +19,7 @@ use settings::SecretSettings;
 /// All secrets, and where they come from.
 #[derive(Debug, Clone)]
 pub struct ServerSecrets {
-    /// What they are.
+    /// The secrets.
     pub secrets: Secrets,
     /// The file that some of them come from, if any.
     pub kept_in: Option<PathBuf>,
@@ -33,9 +33,9 @@ pub enum SecretsError {
         "cannot use {path}: {cause}; check its permissions, or set the secrets by configuration"
     )]
     File {
-        /// Which file.
+        /// The file's path.
         path: PathBuf,
-        /// What went wrong.
+        /// The underlying error.
         cause: std::io::Error,
     },
     /// The file lacks a secret.
@@ -44,17 +44,17 @@ pub enum SecretsError {
          secrets"
     )]
     Missing {
-        /// Which file.
+        /// The file's path.
         path: PathBuf,
-        /// Which secret.
+        /// The secret's name.
         name: &'static str,
     },
     /// The keys in the file are none, or do not match.
     #[error("in {path}: {cause}, or remove the file to regenerate all secrets")]
     Key {
-        /// Which file.
+        /// The file's path.
         path: PathBuf,
-        /// What is wrong with them.
+        /// The underlying error.
         cause: SigningKeyError,
     },
     /// Another server may be about to make them.
@@ -142,7 +142,7 @@ fn kept(path: &Path) -> Result<Option<Secrets>, SecretsError> {
     }
 }
 
-/// Makes the secrets, unless another server was quicker: nobody else may use the folder meanwhile.
+/// Generates the secrets under the directory lock, unless another server already has.
 fn made(directory: DataDir<'_>, path: &Path) -> Result<Secrets, SecretsError> {
     let failed = |cause| SecretsError::File {
         path: path.into(),

@@ -77,12 +77,12 @@ pub enum StartError {
     /// No database on a server.
     #[error(transparent)]
     Postgres(#[from] postgres::OpenError),
-    /// What is in the database cannot be read.
+    /// The database's contents cannot be read.
     #[error(
         "the database cannot be read: {0}; restore a backup, or set DATA_DIR to another directory"
     )]
     Read(#[from] StoreError),
-    /// The other servers of the database were told something else.
+    /// A setting differs from that of the other nodes.
     #[error(
         "{0} differs from that of the other nodes that share the database. Give all nodes the same value, or a database each; to rotate a secret, follow docs/SCALING.md"
     )]
@@ -130,9 +130,9 @@ async fn open_store(
 /// The reason why a server stopped.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Ended {
-    /// It was told to.
+    /// It was asked to stop.
     Stopped,
-    /// It was away for so long that other servers have gone on with its work: it has to begin anew.
+    /// It timed out and other nodes took over its work, so it must restart.
     Lost,
 }
 

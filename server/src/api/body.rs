@@ -82,7 +82,7 @@ pub(super) fn parse(kind: Kind, bytes: &[u8]) -> Result<Value, ApiError> {
     }
 }
 
-/// Why bytes are no text.
+/// Describes why bytes are invalid in a charset.
 fn not_text(charset: &'static Charset, bytes: &[u8]) -> String {
     let name = charset.name();
     match str::from_utf8(bytes) {

@@ -154,7 +154,7 @@ impl FromRequestParts<App> for Admin {
 /// A worker that has a session, or had one within a day.
 #[derive(Debug, Clone)]
 pub(crate) struct SessionWorker {
-    /// Which one.
+    /// The worker's id.
     pub worker: WorkerId,
     pub session: SessionId,
 }

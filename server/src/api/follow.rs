@@ -70,7 +70,7 @@ pub(crate) async fn follow<S: Source>(
 /// One client.
 struct Follower {
     update: watch::Receiver<Arc<Update>>,
-    /// What it knows.
+    /// The last update that it received.
     told: Option<Arc<Update>>,
 }
 

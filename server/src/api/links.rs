@@ -26,7 +26,7 @@ pub(crate) async fn open(
     for_people(&app, caller, &headers, answer)
 }
 
-/// Who reads pages is told by one why a link leads nowhere; programs get the plain answer.
+/// Explains an invalid link with a page for browsers; programs get the plain response.
 fn for_people(app: &App, caller: Caller, headers: &HeaderMap, answer: Response) -> Response {
     let why = match answer.status() {
         StatusCode::GONE => "expired_token",

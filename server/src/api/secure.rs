@@ -32,7 +32,7 @@ pub(crate) async fn secure(
     response
 }
 
-/// Whether a browser goes where this answer leads: a page, or the way to one.
+/// Whether a response is a navigation: a page, or a redirect.
 fn is_navigation(status: StatusCode, headers: &HeaderMap) -> bool {
     let kind = headers.get(header::CONTENT_TYPE);
     status.is_redirection() || kind.is_some_and(|kind| kind.as_bytes().starts_with(b"text/html"))

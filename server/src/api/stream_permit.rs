@@ -15,7 +15,7 @@ pub(crate) struct StreamPermit {
     pub(crate) _permit: OwnedSemaphorePermit,
     /// Cancelled once the key is removed.
     pub(crate) removal: CancellationToken,
-    /// How long a key that was replaced is still good.
+    /// Remaining validity of a rotated key.
     pub(crate) ends_in: Option<Duration>,
 }
 
@@ -40,7 +40,7 @@ impl StreamPermit {
         }))
     }
 
-    /// Keeps the room until the key is good no more.
+    /// Holds the permit until the key expires or is revoked.
     async fn end(self) {
         let removed = self.removal.cancelled();
         match self.ends_in {

@@ -130,7 +130,7 @@ impl<R: Receive> Decoder<R> {
     }
 }
 
-/// What is received into has errors of its own; all others are the decoder's.
+/// Tells the target's own errors from the decoder's.
 fn refusal(error: io::Error) -> ApiError {
     match error.downcast::<BlobError>() {
         Ok(error) => error.into(),

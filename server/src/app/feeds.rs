@@ -116,9 +116,9 @@ impl Drop for Poller {
 pub(crate) enum Subject {
     /// The cluster, with so many rows in its lists.
     Cluster(usize),
-    /// How a job stands.
+    /// A job's state.
     Job(JobId),
-    /// Where its shards are.
+    /// A job's shards.
     Shards(JobId),
 }
 

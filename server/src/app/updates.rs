@@ -53,7 +53,7 @@ pub(crate) struct Update {
     /// Counts those of a subject.
     number: u64,
     snapshot: Bytes,
-    /// For who knows the news before; `None` where that is told the whole.
+    /// The event for subscribers that have the previous update; `None` if they get the full snapshot.
     change: Option<Bytes>,
     members: Option<Members>,
 }

@@ -32,7 +32,7 @@ pub(crate) struct AdminActions {
 /// Admin actions that this node had not seen.
 #[derive(Debug)]
 pub(crate) struct NewAdminActions {
-    /// Whose sessions are over.
+    /// The sessions to end.
     pub(crate) dismissed: Vec<Dismissed>,
     /// Those that get nothing more.
     pub(crate) draining: Vec<SessionId>,
@@ -44,8 +44,7 @@ struct Known {
     sessions: HashMap<SessionId, (SessionAction, UnixMillis)>,
     banned_workers: HashSet<WorkerId>,
     banned_secrets: HashSet<Digest32>,
-    /// The last change of each since the start: answers of the store may come in another order than they
-    /// were stored in.
+    /// The latest change of each since startup, because database replies can arrive out of commit order.
     bans: HashMap<Digest32, u64>,
 }
 
@@ -206,7 +205,7 @@ impl AdminActions {
     }
 }
 
-/// After one more: of too many orders the one that ends first goes, as in the store.
+/// Evicts the action that expires first if there are too many, as the database does.
 fn forget_excess<K: Clone + Eq + Hash, V>(
     admin_actions: &mut HashMap<K, V>,
     end: fn(&V) -> UnixMillis,

@@ -21,7 +21,7 @@ pub(crate) struct ClientKeys {
     named: RwLock<Vec<Named>>,
     /// Held by who changes the stored ones and puts that in force.
     pub(crate) changes: Mutex<()>,
-    /// What their requests wait for.
+    /// Per-key request queues.
     pub(crate) turns: RequestQueues,
 }
 

@@ -33,9 +33,9 @@ const MAX_LISTED: usize = 1_000;
 pub(crate) struct InviteTerms {
     /// Seconds that it holds.
     pub ttl_sec: u64,
-    /// What its maker calls it.
+    /// The label given at creation.
     pub label: Option<String>,
-    /// How many workers it lets in; `None` for any number.
+    /// Maximum workers that may join; `None` if unlimited.
     pub max_uses: Option<u32>,
 }
 

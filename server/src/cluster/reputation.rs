@@ -27,7 +27,7 @@ pub(crate) struct ReputationKeeper {
     pub admin_actions: Arc<AdminActions>,
     pub dispatch: Dispatch,
     pub node_client: Arc<NodeClient>,
-    /// Others have refuted a device.
+    /// Notified when a device is outvoted.
     pub struck: Arc<Notify>,
 }
 
@@ -56,7 +56,7 @@ impl ReputationKeeper {
         }
     }
 
-    /// What cannot be stored is kept for the next time.
+    /// Changes that cannot be stored are kept for the next attempt.
     async fn write(&self, unstored: &mut Reputation) {
         while !unstored.is_empty() {
             let part = unstored.split_off(MAX_ENTRIES);

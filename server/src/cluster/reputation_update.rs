@@ -8,9 +8,9 @@ use shared::ids::WorkerId;
 /// Reputation changes as sent to other nodes. Devices are identified by their 16 bytes.
 #[derive(Debug, Serialize, Deserialize)]
 pub(crate) struct ReputationUpdate {
-    /// Device, class, language; answers, and their work.
+    /// Device, class, language; results, and their work.
     proofs: Vec<([u8; 16], u64, Language, u32, u64)>,
-    /// Device; strikes, answers confirmed since, and as which it was refuted.
+    /// Device; strikes, results confirmed since, and the worker id under which it was outvoted.
     strikes: Vec<([u8; 16], u32, u32, Option<WorkerId>)>,
 }
 

@@ -59,7 +59,7 @@ pub(crate) enum Message {
     Arrived(SessionId),
     /// Wrong keys and dead links that the sender was given.
     Failed(Vec<Failed>),
-    /// Files or data sets were added or removed through the sender.
+    /// Files or datasets were added or removed through the sender.
     Stored,
 }
 
@@ -209,13 +209,13 @@ impl NodeClient {
         answers
     }
 
-    /// How many will answer.
+    /// The number of nodes expected to respond.
     fn listeners(&self) -> usize {
         let listens = |node: &&Node| node.figures.answers && node.silent_ms < MAX_SILENT_MS;
         lock(&self.known).iter().filter(listens).count()
     }
 
-    /// A letter that cannot be stored is one that is not answered.
+    /// A message that cannot be stored simply gets no response.
     async fn send(&self, to: Option<NodeId>, message: &Message) {
         let body = written(message).get().as_bytes().to_vec();
         if let Err(error) = self.store.send_message(to, body).await {

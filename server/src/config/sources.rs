@@ -29,25 +29,25 @@ pub enum Command {
     },
     /// Set this server up on the machine, or take it away.
     Deploy(Box<installer::Typed>),
-    /// Copy the database of the data folder to a file.
+    /// Back up the database of the data directory to a file.
     Backup {
-        /// Values, of which the data folder alone counts.
+        /// The settings, of which only the data directory is used.
         given: Given,
-        /// Where to.
+        /// The destination.
         file: PathBuf,
         /// A file that is there already is replaced.
         force: bool,
     },
-    /// Put a copy in the place of the database of the data folder.
+    /// Restore the database of the data directory from a backup.
     Restore {
-        /// Values, of which the data folder alone counts.
+        /// The settings, of which only the data directory is used.
         given: Given,
-        /// Where from.
+        /// The backup file.
         file: PathBuf,
     },
-    /// Have the server of the data folder leave its work to those that share its database.
+    /// Drain the node that uses the data directory.
     Drain(Given),
-    /// Move the database of the data folder into that of `DATABASE_URL`.
+    /// Migrate the database of the data directory to `DATABASE_URL`.
     Migrate {
         /// Values, of which these two alone count.
         given: Given,
@@ -70,9 +70,9 @@ pub enum SourceError {
         "cannot read {path}: {cause}; check that it exists, is readable and contains NAME=value lines"
     )]
     EnvFile {
-        /// Which file.
+        /// The file's path.
         path: String,
-        /// What went wrong.
+        /// The underlying error.
         cause: String,
     },
 }
@@ -164,7 +164,7 @@ fn given(
     Ok(given)
 }
 
-/// What the environment sets of `read`. A value that counts and is no text must not be passed over.
+/// Adds the environment's values for `read`. A value that would apply but is not UTF-8 is an error, not skipped.
 fn add_environment(
     given: &mut Given,
     read: &[&Setting],
@@ -326,7 +326,7 @@ fn of_data_dir(name: &'static str, file: &'static str) -> clap::Command {
         .arg(argument(&DATA_DIR.setting))
 }
 
-/// For commands on a data folder whose server keeps its database elsewhere, or is to.
+/// Arguments of the commands that use both the data directory and a PostgreSQL database.
 fn of_shared_database() -> [Arg; 3] {
     [
         env_file(),

@@ -24,7 +24,7 @@ pub(crate) enum Overloaded {
     /// Too many jobs have not ended.
     #[error("too many unfinished jobs")]
     Jobs,
-    /// The rest of their room is for other keys.
+    /// The key has used its share; the rest is reserved for other keys.
     #[error("too many unfinished jobs for this key")]
     OwnJobs,
     /// Too many clients follow a job.

@@ -74,7 +74,7 @@ impl Dispatcher {
         }
     }
 
-    /// Which sessions are drained.
+    /// Returns the sessions that are drained.
     async fn step_once(&mut self, event: Event) -> Vec<SessionId> {
         let mut drained = Vec::new();
         for effect in self.scheduler.step(self.clock.mono(), event) {
@@ -261,7 +261,7 @@ impl Dispatcher {
         })
     }
 
-    /// How many of those whose sessions end were connected.
+    /// Ends sessions, and returns how many were connected.
     async fn dismiss(&mut self, whom: &Dismissed) -> u64 {
         let mut connected = 0;
         for (session, was_connected) in self.shell.dismiss(whom) {
@@ -313,7 +313,7 @@ impl Dispatcher {
         }
     }
 
-    /// What the worker runs is not to blame if it is not heard of again.
+    /// Marks a worker as suspended, so that losing it is not blamed on its shards.
     async fn note_dozing(&mut self, session: SessionId) {
         let is_dozing = true;
         let event = Event::WorkerSuspended { session, is_dozing };

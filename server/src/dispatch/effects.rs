@@ -45,20 +45,20 @@ pub(crate) struct DispatchParts {
     pub store: Arc<dyn Store>,
     /// Data sets.
     pub storage: Arc<BlobStore>,
-    /// Who signs.
+    /// Signs assignments.
     pub signer: Signer,
-    /// What operators have ordered.
+    /// Bans, drains and revocations.
     pub admin_actions: Arc<AdminActions>,
     /// Events that are kept.
     pub events: EventSettings,
     /// For how long ended jobs are kept; `None` for ever.
     pub retention: Option<Duration>,
     pub metrics: Arc<Metrics>,
-    /// What is known of devices.
+    /// The stored device reputation.
     pub reputation: Reputation,
-    /// Told when others have refuted one.
+    /// Notified when a device is outvoted.
     pub struck: Arc<Notify>,
-    /// What runs programs in other languages.
+    /// The runtimes of other languages.
     pub runtimes: Runtimes,
 }
 
@@ -73,7 +73,7 @@ pub(super) struct EffectRunner {
     stats: Stats,
     event_log: EventLog,
     tallies: EndedShardStats,
-    /// Workers of other servers that share the jobs.
+    /// Workers connected to other nodes.
     workers_elsewhere: u64,
 }
 
@@ -163,7 +163,7 @@ impl EffectRunner {
         }
     }
 
-    /// What a job amounts to in the end is told by its last delta alone.
+    /// Only a job's last delta has its final result.
     fn note_end(&mut self, delta: &Delta) {
         let running = self.jobs.get_mut(delta.job);
         let running = running.filter(|_| delta.end.is_some());

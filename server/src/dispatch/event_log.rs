@@ -25,7 +25,7 @@ const CONTRIBUTION_BYTES: usize = 96;
 pub(crate) struct LoggedEvents {
     /// Number of its first event.
     pub seq: u64,
-    /// When it was stored.
+    /// Commit time.
     pub at: UnixMillis,
     /// The kinds of job event.
     pub event: JobEvent,
@@ -49,7 +49,7 @@ pub(crate) enum JobEvent {
 pub(crate) struct CompletedShards {
     /// Their results.
     pub results: ShardResults,
-    /// Who completed how many of them, in the same order.
+    /// Workers and their shard counts, in the same order.
     pub by: Vec<(WorkerId, u64)>,
     /// Shards of the job that were completed before, and those that had failed.
     pub before: (u64, u64),

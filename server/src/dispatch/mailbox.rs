@@ -54,7 +54,7 @@ pub(super) enum Message {
         /// Its device had stopped answering.
         is_silent: bool,
     },
-    /// What other servers have changed, and when that was looked at.
+    /// Other nodes' changes, and the time of the poll.
     Hear(Box<ChangeFeed>, Millis, oneshot::Sender<Unsettled>),
     /// A job that another server was given.
     Adopt(Box<ReadyJob>),
@@ -73,15 +73,15 @@ pub(super) enum Message {
 /// A job that the scheduler has.
 #[derive(Debug, Clone)]
 pub(crate) struct LiveJob {
-    /// What it is.
+    /// The job's specification.
     pub spec: Arc<JobSpec>,
     /// The name of the key that submitted it.
     pub owner: Arc<str>,
-    /// How far it is.
+    /// Its progress.
     pub view: JobView,
     /// A worker is connected.
     pub has_workers: bool,
-    /// How many have contributed; `None` where that is not counted.
+    /// Number of contributing workers; `None` if not counted.
     pub workers: Option<u64>,
 }
 

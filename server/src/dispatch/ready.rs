@@ -16,15 +16,15 @@ const HELD_ITEMS_BYTES: u64 = 2 * 1024 * 1024;
 /// A job whose row is stored, ready to run.
 #[derive(Debug)]
 pub(crate) struct ReadyJob {
-    /// What the scheduler needs.
+    /// The scheduler's view of the job.
     pub(super) outline: JobOutline,
     /// The job's specification.
     pub(super) spec: JobSpec,
     /// The name of the key that submitted it.
     pub(super) owner: String,
-    /// When it was accepted.
+    /// Submission time.
     pub(super) created_at: UnixMillis,
-    /// When something of it was stored last.
+    /// Time of the last stored change.
     pub(super) updated_at: UnixMillis,
     /// Kept as long as the job is in memory.
     pub(super) room: Option<OwnedSemaphorePermit>,

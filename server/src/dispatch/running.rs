@@ -27,7 +27,7 @@ pub(super) struct RunningJobs {
     jobs: HashMap<JobId, RunningJob>,
     contents: Contents,
     runtimes: Runtimes,
-    /// Nobody is told of changes any more.
+    /// Change notifications have ended.
     is_closed: bool,
 }
 
@@ -35,18 +35,18 @@ pub(super) struct RunningJobs {
 pub(super) struct RunningJob {
     pub(super) spec: Arc<JobSpec>,
     pub(super) owner: Arc<str>,
-    /// What is signed of it.
+    /// The signed description of the job.
     task: Task,
-    /// What its shards work on.
+    /// Its input dataset.
     items: Option<Arc<Items>>,
     created_at: UnixMillis,
-    /// When something of it was stored last.
+    /// Time of the last stored change.
     updated_at: UnixMillis,
-    /// Whose result was stored last.
+    /// The worker whose result was stored last.
     pub(super) last_worker: Option<WorkerId>,
     /// Numbers its events; `None` for a job that is not sharded, which has none.
     pub(super) events: Option<EventNumbers>,
-    /// What became of its shards; `None` where it has none.
+    /// Shard statistics; `None` if it has no shards.
     pub(super) tally: Option<Box<ShardStats>>,
     watchers: Watchers,
     _room: Option<OwnedSemaphorePermit>,
@@ -198,7 +198,7 @@ pub(super) struct Brief {
     pub(super) task: TaskBrief,
     pub(super) plan: Plan,
     pub(super) created_at: UnixMillis,
-    /// When something of it was stored last.
+    /// Time of the last stored change.
     pub(super) updated_at: UnixMillis,
 }
 

@@ -19,7 +19,7 @@ pub(super) struct Sessions {
     known: BTreeMap<SessionId, Session>,
     /// Sockets that come from here on are closed at once.
     is_closing: bool,
-    /// Those that hold nothing go to other servers.
+    /// This node is draining: idle sessions move to other nodes.
     is_leaving: bool,
 }
 
@@ -41,7 +41,7 @@ struct Socket {
     connection: u64,
     outbox: Outbox,
     greeting: Option<Greeting>,
-    /// Between the last ping and its answer, in milliseconds.
+    /// Round-trip time of the last ping, in milliseconds.
     round_trip_ms: Option<u32>,
     known_contents: BTreeSet<Digest32>,
 }

@@ -56,7 +56,7 @@ pub(super) struct ShardStats {
     errors: Errors,
     run_times: Vec<u64>,
     history: History,
-    /// What the shards amount to in the end, once that is under way.
+    /// The final sample, once the last delta is being committed.
     end: Option<Sample>,
     created_at: UnixMillis,
 }

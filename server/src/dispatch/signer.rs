@@ -75,7 +75,7 @@ impl Item {
 /// Decides whether to wait for more large assignments: one or two workers would only wait for themselves.
 #[derive(Debug, Default)]
 struct BatchHeuristic {
-    /// Who got the last ones.
+    /// Recipients of the most recent large assignments.
     recent: VecDeque<SessionId>,
 }
 
@@ -153,8 +153,8 @@ impl Signer {
     }
 }
 
-/// Puts the items of an assignment into it. `None` where they cannot be read: the worker never hears of
-/// these shards, and others get them when its lease on them ends.
+/// Adds its items to an assignment. `None` if they cannot be read: the worker never receives these shards, and they are
+/// reassigned when its lease ends.
 fn stocked(item: Item, slices: &Slices) -> Option<Item> {
     let Item::Assign(mut assignment) = item else {
         return Some(item);

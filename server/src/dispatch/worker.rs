@@ -20,11 +20,11 @@ pub(crate) struct LiveWorker {
     pub slots: u16,
     /// Attempts assigned and without result.
     pub in_flight: u32,
-    /// Milliseconds since it was heard last.
+    /// Milliseconds since it was last seen.
     pub last_seen_ms: u64,
-    /// What else there is to say of it.
+    /// Its status and reputation.
     pub standing: WorkerStanding,
-    /// What is known of its device.
+    /// Its device properties.
     pub device: Arc<DeviceFacts>,
 }
 
@@ -58,7 +58,7 @@ pub(crate) struct Join {
     pub worker: WorkerId,
     /// Number of the socket.
     pub connection: u64,
-    /// Where it comes from.
+    /// Its network.
     pub network: Network,
     /// It goes on with a session that it had.
     pub resumes: bool,
@@ -66,9 +66,9 @@ pub(crate) struct Join {
     pub slots: u16,
     /// Attempts that it is willing to hold.
     pub credit: u32,
-    /// What it holds.
+    /// The attempts that it holds.
     pub held: Vec<Held>,
-    /// What is known of its device.
+    /// Its device properties.
     pub device: Arc<DeviceFacts>,
     /// To be answered with the time.
     pub challenge: Nonce,
@@ -78,9 +78,9 @@ pub(crate) struct Join {
     pub invite: String,
     /// Of its secret.
     pub secret: Digest32,
-    /// What it is told.
+    /// The limits sent to it.
     pub limits: WorkerLimits,
-    /// Where to send to it.
+    /// Its send queue.
     pub outbox: Outbox,
 }
 
@@ -102,23 +102,23 @@ pub(crate) enum Report {
     Ticket {
         /// Of the leaf.
         nonce: Nonce,
-        /// What it assigned.
+        /// The assignments in the ticket.
         jobs: Vec<JobAssignment>,
     },
     Results(Vec<ResultBatch>),
     /// Attempts that it is willing to hold.
     Credit(u32),
-    /// What it holds.
+    /// The attempts that it holds.
     Beat(Vec<Held>),
-    /// What it does not run.
+    /// The attempts that it rejects.
     Refused(Vec<Refused>),
     /// It leaves for good.
     Leave,
     /// Shards at the same time, from here on.
     Slots(u16),
-    /// What is known of its device, from here on.
+    /// Updated device properties.
     Device(Arc<DeviceFacts>),
-    /// How it calculates.
+    /// Its numeric class.
     Arithmetic(u64),
 }
 

@@ -28,7 +28,7 @@ pub(super) struct Admitted {
     pub(super) claims: SessionClaims,
     /// Whether it goes on with a session that it had.
     pub(super) resumes: bool,
-    /// What opens the session again.
+    /// The token that resumes the session.
     pub(super) token: String,
     /// Of its secret.
     pub(super) secret: Digest32,
@@ -38,7 +38,7 @@ pub(super) struct Admitted {
 
 /// The permissions of a credential.
 struct Allowed {
-    /// What a further name is a use of.
+    /// The invite that an additional worker id counts against.
     invite: EntryInvite,
     by: CredentialKind,
 }
@@ -67,7 +67,7 @@ impl Allowed {
         }
     }
 
-    /// What the name that was asked for is a use of.
+    /// The invite that the requested worker id counts against.
     fn invite_of_wish(&self) -> Option<EntryInvite> {
         match self.by {
             CredentialKind::Invite => Some(self.invite.clone()),
@@ -117,7 +117,7 @@ impl Gateway {
         self.tokens.issue(claims.clone(), self.clock.running())
     }
 
-    /// A session that is being drained gets a token once more: the order is to outlive that, too.
+    /// Extends a drain when its session gets a new token, which the drain must outlive.
     async fn prolong_drain(&self, session: SessionId) -> Result<(), ByeReason> {
         if self.admin_actions.about(session) != Some(SessionAction::Drain) {
             return Ok(());
@@ -261,7 +261,7 @@ impl Gateway {
         }))
     }
 
-    /// Why a name is not to be had, whoever uses it.
+    /// The reason why a worker id is unavailable, whether or not it is in use.
     async fn refusal(&self, entry: &Entry) -> Result<Option<NameOutcome>, ByeReason> {
         let outlook = self.store.check_entry(entry.clone()).await;
         outlook

@@ -20,7 +20,7 @@ pub(super) fn close_frame(reason: &ByeReason) -> CloseFrame {
     }
 }
 
-/// When a worker may come back; jittered where many may be told at once.
+/// Delay before a worker may reconnect, with jitter if many may be closed at once.
 fn retry_after_ms(reason: &ByeReason) -> Option<u32> {
     let around = |ms: u32| ms + random::below(u64::from(ms)) as u32;
     match reason {

@@ -36,7 +36,7 @@ const ROW_BYTES: usize = size_of::<ResultRow>() + size_of::<ResultDetails>();
 enum End {
     /// The worker is gone.
     Gone,
-    /// It does not answer: its device sleeps, is switched off or out of reach.
+    /// Heartbeat timeout: its device is asleep, off or unreachable.
     Silent,
     /// We close it.
     Bye(ByeReason),
@@ -101,7 +101,7 @@ struct Connection {
     outbox: Outbox,
     outgoing: Outgoing,
     heartbeat: Heartbeat,
-    /// When the ping was sent that was not answered yet.
+    /// Send time of the unanswered ping.
     pinged: Option<Instant>,
     /// That may still come: each costs a verification.
     tickets: usize,
@@ -109,7 +109,7 @@ struct Connection {
 }
 
 impl Connection {
-    /// Waits for hello and lets the worker in. Its first seat is free for another then.
+    /// Waits for the hello and admits the worker, which frees its pre-hello permit.
     async fn greet(&mut self, socket_permit: Greeting) -> Result<(Admitted, Joined), End> {
         let gateway = Arc::clone(&self.gateway);
         let first = tokio::select! {

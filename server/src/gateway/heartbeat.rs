@@ -9,7 +9,7 @@ use store::random;
 pub(super) struct Heartbeat {
     /// Between two pings.
     interval: Duration,
-    /// For the answer.
+    /// Timeout for the pong.
     patience: Duration,
     is_pinged: bool,
     was_heard: bool,
@@ -22,7 +22,7 @@ pub(super) enum Beat {
     Ping(Duration),
     /// Come again after this time.
     Rest(Duration),
-    /// Nothing was heard since the last ping.
+    /// Nothing was received since the last ping.
     Dead,
 }
 

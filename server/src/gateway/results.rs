@@ -49,7 +49,7 @@ fn text_bytes(result: &ShardResult) -> usize {
     value + details
 }
 
-/// What is cut off is freed: empty lines take a byte each in a frame and 24 in memory.
+/// Frees the truncated part: an empty line takes one byte in a frame but 24 in memory.
 fn cut(details: &mut ResultDetails) {
     let superfluous = details.logs.len().saturating_sub(MAX_LOG_LINES);
     details.logs.drain(..superfluous);

@@ -39,7 +39,7 @@ pub(crate) struct Gateway {
     next_connection: AtomicU64,
     pub(super) tasks: TaskTracker,
     pub(super) stopping: CancellationToken,
-    /// Workers belong to other servers from here on.
+    /// This node is draining, and workers must go to other nodes.
     is_leaving: AtomicBool,
 }
 
@@ -53,7 +53,7 @@ impl Deref for Gateway {
 
 #[derive(Debug, Clone)]
 pub(crate) struct GatewaySettings {
-    /// What workers are told.
+    /// The limits sent to workers.
     pub limits: WorkerLimits,
     /// Foreign origins that may connect, in lower case.
     pub allowed_origins: Vec<String>,
@@ -63,7 +63,7 @@ pub(crate) struct GatewaySettings {
     pub message_rate: RateLimit,
     /// Time between pings.
     pub ping_interval: Duration,
-    /// Time for the answer, and for a frame to be taken.
+    /// Timeout for a pong, and for sending a frame.
     pub ping_timeout: Duration,
 }
 
@@ -73,24 +73,24 @@ pub(crate) struct GatewayParts {
     pub clock: Clock,
     /// Worker identities.
     pub store: Arc<dyn Store>,
-    /// Who was invited.
+    /// Validates invites.
     pub invites: Arc<Invites>,
-    /// Who shall not be here.
+    /// Bans, drains and revocations.
     pub admin_actions: Arc<AdminActions>,
-    /// Who was here before.
+    /// Issues and validates session tokens.
     pub tokens: Arc<SessionTokens>,
-    /// Who owns the scheduler.
+    /// Handle to the dispatcher.
     pub dispatch: Dispatch,
-    /// Who signs times.
+    /// Signs time leaves.
     pub signer: Signer,
     pub metrics: Arc<Metrics>,
     /// Our own keys, to check tickets.
     pub keys: KeyRing,
     /// Tells workers that trust the key of before which one signs.
     pub announcement: Option<String>,
-    /// Who is at other servers.
+    /// RPC client for the other nodes.
     pub node_client: Arc<NodeClient>,
-    /// Who is here.
+    /// The connected worker ids.
     pub presence: Presence,
 }
 

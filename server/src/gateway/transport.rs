@@ -13,7 +13,7 @@ use crate::gateway::frame_stream::FrameStream;
 pub(super) enum Transport {
     /// As usual.
     Socket(WebSocket),
-    /// Where no WebSocket passes.
+    /// The HTTP fallback, for networks that block WebSockets.
     Frames(FrameStream),
 }
 

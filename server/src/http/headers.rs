@@ -65,7 +65,7 @@ pub(crate) fn add(headers: &mut HeaderMap, hsts: Option<HeaderValue>) {
     }
 }
 
-/// Whether the answer's own policy takes the server's origin away from it, as the sandbox's does.
+/// Whether the response's own policy gives it an opaque origin, as the sandbox's does.
 fn is_of_opaque_origin(headers: &HeaderMap) -> bool {
     let policy = headers.get(header::CONTENT_SECURITY_POLICY);
     policy.is_some_and(|policy| policy.as_bytes().starts_with(b"sandbox "))

@@ -60,7 +60,7 @@ pub(crate) struct Rules {
     pub max_per_address: usize,
     /// Time for the head of a request.
     pub head_timeout: Duration,
-    /// Whose connections carry those of others.
+    /// The trusted proxies, whose connections carry many clients.
     pub trust: ProxyTrust,
     /// In front of every path.
     pub base_path: String,
@@ -170,8 +170,8 @@ impl Listener {
         }
     }
 
-    /// `None` for an address that has too many connections. A proxy has those of all its clients,
-    /// and loopback may be one that nobody told us of.
+    /// `None` if the address has too many connections. Proxies are exempt because they carry all their clients', and so
+    /// is loopback, which may be an unconfigured proxy.
     fn admit(&self, peer: IpAddr, per_address: &KeyedSemaphore<AddressBlock>) -> Option<Admitted> {
         let peer = peer.to_canonical();
         if peer.is_loopback() || self.rules.trust.trusts(peer) {
@@ -250,7 +250,7 @@ impl Listener {
     }
 }
 
-/// An answer that ends its turn with its last byte, or never if it changes the protocol.
+/// Holds the request guard until the response's last byte, or forever after a protocol upgrade.
 fn in_turn(response: Response, turn: PendingRequest) -> axum::http::Response<ResponseBody> {
     if response.status() == StatusCode::SWITCHING_PROTOCOLS {
         return response.map(|body| ResponseBody::new(body, turn.handed_over()));

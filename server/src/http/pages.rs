@@ -43,7 +43,7 @@ pub(crate) struct Pages {
     runtimes: Runtimes,
     /// In front of every path; empty or `/…`.
     base_path: String,
-    /// What its operator calls the server.
+    /// The server's display name.
     server_name: String,
 }
 

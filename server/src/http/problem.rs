@@ -38,7 +38,7 @@ pub(crate) enum ApiError {
     Conflict(&'static str),
     /// It was there once; the text says what to take instead.
     Gone(&'static str),
-    /// A job cannot be told so; the text is a word of the contract.
+    /// A job cannot be paused, resumed or cancelled; the text is a code from the contract.
     Control(&'static str),
     /// Not a worker's handshake.
     NotAWorkerSocket,
@@ -48,7 +48,7 @@ pub(crate) enum ApiError {
     MistypedKey(MnemonicError),
     /// No invite, or one that does not hold.
     UnauthorizedInvite(InviteError),
-    /// No or a wrong token of the instruments.
+    /// A missing or wrong metrics token.
     UnauthorizedMonitor,
     /// No or a wrong session token.
     UnauthorizedWorker,
@@ -64,13 +64,13 @@ pub(crate) enum ApiError {
     UnknownContent,
     /// The caller has no such file.
     UnknownFile,
-    /// The caller has no such data set.
+    /// The caller has no such dataset.
     UnknownDataset,
-    /// A file or data set cannot go yet; the text says why.
+    /// A file or dataset is still in use; the text gives details.
     Needed(String),
     /// A request names files that are not there.
     MissingFiles(Vec<Digest32>),
-    /// No room for more files and data sets.
+    /// The storage quota is reached.
     Exhausted(Exhausted),
     /// A request with the same `Idempotency-Key` is being answered.
     UnderWay,
@@ -99,7 +99,7 @@ pub(crate) enum ApiError {
     BodyTooSlow,
     /// The caller asks too often.
     TooManyRequests {
-        /// When to come again.
+        /// Delay before a retry.
         retry_after: Duration,
     },
     /// The caller has too many sockets that have not said hello.
@@ -114,7 +114,7 @@ pub(crate) enum ApiError {
     HeadTooLarge,
     /// The path of a request is longer than allowed.
     PathTooLong,
-    /// Our fault.
+    /// A bug in the server.
     Internal,
 }
 
@@ -125,7 +125,7 @@ struct ErrorResponse {
     problem: Problem,
     #[serde(flatten)]
     missing: Option<MissingFiles>,
-    /// What a person can do about it, where that is known.
+    /// Advice for the user, if there is any.
     #[serde(skip_serializing_if = "Option::is_none")]
     hint: Option<String>,
 }
@@ -408,7 +408,7 @@ impl ApiError {
 const SHORT_PAUSE: Duration = Duration::from_secs(1);
 
 impl ApiError {
-    /// When to ask again, where that may help.
+    /// The `Retry-After` delay, if a retry may help.
     fn pause(&self) -> Option<Duration> {
         if let Self::TooManyRequests { retry_after } = self {
             return Some(*retry_after);

@@ -43,16 +43,16 @@ pub(crate) struct Limits {
 /// An exceeded rate limit.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct Exceeded {
-    /// When it may come again.
+    /// Delay before a retry.
     pub retry_after: Duration,
 }
 
 /// An address's rate limit state after a request.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Counted {
-    /// What it is held to.
+    /// The applicable limit.
     pub limit: RateLimit,
-    /// What it has left.
+    /// Its remaining allowance.
     pub standing: RateLimitState,
     /// The request was one too many.
     pub is_over: bool,
@@ -183,7 +183,7 @@ impl Drop for Attempt<'_> {
     }
 }
 
-/// Whom requests of an address count for; nobody if it is exempt.
+/// The block that an address's requests count against; `None` if it is exempt.
 fn counted(address: IpAddr) -> Option<AddressBlock> {
     (!address.is_loopback()).then(|| AddressBlock::of(address))
 }

@@ -12,7 +12,7 @@ use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tokio::time::{Instant, sleep};
 
 use crate::limits::read_budget::{ReadBudget, SharedReadBudget};
-use crate::net::address::{AddressBlock, Subnet};
+use crate::net::address::{AddressBlock, Neighbourhood};
 
 /// Joined sockets of one address: a school, or all customers behind a provider's shared address.
 const MAX_JOINED_PER_ADDRESS: usize = 1_000;
@@ -35,7 +35,7 @@ const POLL_INTERVAL: Duration = Duration::from_millis(50);
 #[derive(Debug)]
 pub(crate) struct SocketLimits {
     greeting: KeyedSemaphore<AddressBlock>,
-    greeting_nearby: KeyedSemaphore<Subnet>,
+    greeting_nearby: KeyedSemaphore<Neighbourhood>,
     all_greeting: Arc<Semaphore>,
     shared_intake: SharedReadBudget,
     joined: KeyedSemaphore<AddressBlock>,
@@ -47,7 +47,7 @@ pub(crate) struct Greeting {
     address: IpAddr,
     intake: ReadBudget,
     _permit: Permit<AddressBlock>,
-    _nearby_permit: Permit<Subnet>,
+    _nearby_permit: Permit<Neighbourhood>,
     _permit: OwnedSemaphorePermit,
 }
 
@@ -73,7 +73,7 @@ impl SocketLimits {
         let permit = Arc::clone(&self.all_greeting).try_acquire_owned().ok()?;
         let block = AddressBlock::of(address);
         let place = self.greeting.try_acquire(block)?;
-        let nearby_permit = self.greeting_nearby.try_acquire(block.subnet())?;
+        let nearby_permit = self.greeting_nearby.try_acquire(block.neighbourhood())?;
         intake.meter(OWN_BYTES, &self.shared_intake);
         Some(Greeting {
             address,
@@ -101,7 +101,7 @@ impl SocketLimits {
         let block = AddressBlock::of(address);
         self.all_greeting.available_permits() > 0
             && self.greeting.has_capacity(block)
-            && self.greeting_nearby.has_capacity(block.subnet())
+            && self.greeting_nearby.has_capacity(block.neighbourhood())
     }
 
     /// Takes a joined permit for a connection that has sent a valid hello; `None` at the limit.

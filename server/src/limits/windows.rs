@@ -18,7 +18,7 @@ const SHARED_WINDOWS: usize = 4_096;
 /// A maximum count per time window.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct RateLimit {
-    /// How many, at least 1.
+    /// The maximum count, at least 1.
     pub max: u64,
     /// In which time.
     pub window: Duration,
@@ -27,7 +27,7 @@ pub(crate) struct RateLimit {
 /// An address's state in its current window.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct RateLimitState {
-    /// What it may do until the window ends.
+    /// Remaining allowance in this window.
     pub remaining: u64,
     /// Time until then.
     pub reset: Duration,
@@ -51,11 +51,11 @@ pub(crate) struct Reservation {
 #[derive(Debug)]
 struct Table {
     windows: HashMap<AddressBlock, Window>,
-    /// Of addresses for which there was no room, by neighbourhood.
+    /// Windows by subnet, for addresses that did not fit in the table.
     shared: Box<[Option<Window>]>,
     /// Keyed by chance, once a process.
     hasher: RandomState,
-    /// When it is worth to look for windows that are over.
+    /// The next time to sweep expired windows.
     next_sweep: Option<Instant>,
 }
 
@@ -180,7 +180,7 @@ impl Table {
 
     /// Of an address and its neighbours.
     fn shared_window(&mut self, block: AddressBlock) -> &mut Option<Window> {
-        let hash = self.hasher.hash_one(block.subnet());
+        let hash = self.hasher.hash_one(block.neighbourhood());
         let index = (hash % SHARED_WINDOWS as u64) as usize;
         &mut self.shared[index]
     }

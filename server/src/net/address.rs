@@ -14,7 +14,7 @@ pub(crate) struct AddressBlock(IpAddr);
 
 /// The subnet that one customer may control: an IPv4 /24 or an IPv6 /48.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
-pub(crate) struct Subnet(IpAddr);
+pub(crate) struct Neighbourhood(IpAddr);
 
 impl AddressBlock {
     /// Its first address.
@@ -43,8 +43,8 @@ impl AddressBlock {
     }
 
     /// The subnet that contains the block.
-    pub(crate) fn subnet(self) -> Subnet {
-        Subnet(match self.0 {
+    pub(crate) fn neighbourhood(self) -> Neighbourhood {
+        Neighbourhood(match self.0 {
             IpAddr::V4(address) => {
                 let network = address.to_bits() & (u32::MAX << (32 - NEIGHBOURS_V4));
                 Ipv4Addr::from_bits(network).into()
@@ -114,7 +114,7 @@ mod tests {
 
     #[test]
     fn neighbours_are_an_ipv4_network_of_24_bits_or_an_ipv6_network_of_48() {
-        let around = |text: &str| AddressBlock::of(text.parse().unwrap()).subnet();
+        let around = |text: &str| AddressBlock::of(text.parse().unwrap()).neighbourhood();
         assert_eq!(around("192.0.2.1"), around("192.0.2.255"));
         assert_ne!(around("192.0.2.1"), around("192.0.3.1"));
         assert_eq!(around("2001:db8:1:2::1"), around("2001:db8:1:ffff::9"));

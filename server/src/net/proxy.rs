@@ -98,7 +98,7 @@ fn hop(text: &[u8]) -> Option<IpAddr> {
 pub(crate) struct Caller {
     /// Its address; an IPv4 address is never in IPv6 form.
     pub address: IpAddr,
-    /// Who is at the other end of the connection: the caller, or the last proxy.
+    /// The TCP peer: the caller, or the last proxy.
     pub peer: IpAddr,
     /// The request comes from a proxy whose headers are believed.
     pub is_proxied: bool,

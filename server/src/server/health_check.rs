@@ -26,7 +26,7 @@ pub fn check(host: &str, port: u16) -> Result<()> {
     Ok(())
 }
 
-/// As much of the answer as tells the status.
+/// Reads the response up to its status code.
 fn ask(host: &str, port: u16) -> Result<[u8; WELL.len()]> {
     let mut addresses = (host, port).to_socket_addrs()?;
     let address = reach::local(addresses.next().context("the host name does not resolve")?);

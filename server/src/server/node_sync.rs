@@ -109,7 +109,7 @@ pub(crate) async fn follow(app: App, url: String, leave: CancellationToken) {
     );
 }
 
-/// Keeps up with the files and data sets of all.
+/// Tracks the files and datasets of all nodes.
 async fn sync_storage(app: &App) {
     loop {
         let began = Instant::now();
@@ -135,9 +135,9 @@ struct Follower {
     url: String,
     leave: CancellationToken,
     mark: Mark,
-    /// Of the orders, keys and invites that are known here.
+    /// Versions of the admin actions, keys and invites that this node has loaded.
     numbers: Option<[u64; 3]>,
-    /// Jobs that had ended at the last look, although their end had not been heard of here.
+    /// Jobs that had ended at the last poll, although this node had not received their end.
     gone: Vec<JobId>,
     beaten: Option<Instant>,
 }
@@ -228,7 +228,7 @@ impl Follower {
     }
 }
 
-/// How a job ended; `None` where it has not after all.
+/// A job's ending; `None` if it has not ended after all.
 fn over(stored: Option<&StoredJob>) -> Option<SharedJobEnd> {
     let removed = SharedJobEnd {
         ending: Ending::Cancelled,

@@ -34,7 +34,7 @@ pub(crate) async fn ping_watchdog(dispatch: Dispatch) {
     }
 }
 
-/// Thrice in the time within which systemd wants to hear of us.
+/// Three pings per watchdog interval.
 fn pace(limit: Duration) -> Duration {
     (limit / 3).max(Duration::from_millis(1))
 }

@@ -38,9 +38,9 @@ impl<T> Declared<T> {
 pub struct SettingError {
     /// Name of the setting.
     pub name: &'static str,
-    /// What was given, or what it is; secrets are not shown.
+    /// The given value or a description of it; secrets are redacted.
     pub value: String,
-    /// What would be accepted.
+    /// A description of the accepted values.
     pub expected: String,
 }
 

@@ -7,16 +7,16 @@ pub struct Setting {
     pub name: &'static str,
     /// Value that holds when none is given, as it would be written; empty for none.
     pub default: &'static str,
-    /// What is accepted.
+    /// The accepted values.
     pub kind: Kind,
-    /// What it does, in one line.
+    /// One line of help.
     pub help: &'static str,
 }
 
 /// A group of settings.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Group {
-    /// What they are about.
+    /// The group's heading.
     pub title: &'static str,
     /// In the order in which they are shown.
     pub settings: &'static [Setting],

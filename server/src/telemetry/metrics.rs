@@ -74,11 +74,11 @@ struct StateLabels {
 pub(crate) struct Measured<'m> {
     /// Workers and jobs.
     pub(crate) cluster: &'m ClusterMetrics,
-    /// The other servers that share the jobs.
+    /// The other nodes.
     pub(crate) others: &'m [Node],
     /// Bytes of changes that are not stored yet.
     pub(crate) uncommitted_bytes: u64,
-    /// Memory of the process, where it can be told.
+    /// Resident memory of the process, if known.
     pub(crate) resident_bytes: Option<u64>,
 }
 

@@ -292,7 +292,7 @@ pub struct JobMetrics {
     pub created_at: IsoTime,
     /// Time of the last change.
     pub updated_at: IsoTime,
-    /// Shard progress; sharded jobs only.
+    /// How far its shards are; only of sharded jobs.
     #[serde(flatten)]
     pub shards: Option<ShardProgress>,
 }

@@ -66,8 +66,8 @@ impl Rows {
         Ok(Some(String::from_utf8(text).expect("JSON is UTF-8")))
     }
 
-    /// The rows in order of their shards, with commas between them. Ends with an error, and thereby
-    /// the connection, where the store can no longer be read: half a result must not look whole.
+    /// The rows in shard order, separated by commas. If the database becomes unreadable, the stream fails and aborts
+    /// the connection, so that a partial result does not look complete.
     fn into_json(self) -> impl Stream<Item = Result<Bytes, StoreError>> {
         stream::try_unfold((self, Some(ShardIndex(0))), async |(rows, from)| {
             let Some(from) = from else {

@@ -113,10 +113,10 @@ async fn order(
     Err(ApiError::Control("terminal"))
 }
 
-/// Waits until the delta `seq` of a job is stored, or the job has ended; then how it did.
+/// Waits until a job's delta `seq` is stored or the job has ended, and returns the outcome.
 ///
-/// What a job shows meanwhile says nothing of the order: it may be as wanted because another order
-/// that came before is not stored yet.
+/// The job's visible state proves nothing about this request: it may match because an earlier request is not stored
+/// yet.
 async fn settled(app: &App, job: JobId, seq: u64) -> Result<Option<JobState>, ApiError> {
     let reached = tokio::time::timeout(TIMEOUT, reached(app, job, seq)).await;
     if reached.unwrap_or(Err(StoreError::Slow.into()))? {

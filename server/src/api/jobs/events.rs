@@ -124,7 +124,7 @@ pub(crate) async fn events(
     }))
 }
 
-/// What the event that tells of the end has to tell beside the state.
+/// The collected results to include in the final event.
 async fn collected_by(
     app: &App,
     stored: &StoredJob,
@@ -147,7 +147,7 @@ fn not_sharded() -> ApiError {
     ApiError::BadRequest("Live events are only available for sharded jobs.".into())
 }
 
-/// How a job began and ended, which is all that is known of one that is not in memory.
+/// The start and end events of a job whose event log is no longer in memory.
 fn forgotten(stored: &StoredJob) -> EventPage {
     let started = LoggedEvents {
         seq: 1,
@@ -172,7 +172,7 @@ struct EventRenderer<'a> {
     stored: &'a StoredJob,
     run: &'a RunJs,
     sharding: Sharding,
-    /// What the job has collected, as a JSON list; `None` where that is too large, or not told.
+    /// The job's collected results as a JSON list; `None` if too large or not included.
     collected: Option<String>,
 }
 
@@ -279,7 +279,7 @@ impl EventRenderer<'_> {
         (body, Some(self.value_of(result)))
     }
 
-    /// What was returned; the whole envelope where nothing was.
+    /// The return value, or the whole envelope if there is none.
     fn value_of(&self, result: &ShardResult) -> Box<RawValue> {
         let value = result.value.clone().map(RawValue::from_string);
         match value {

@@ -268,8 +268,8 @@ struct Reader {
 }
 
 impl Reader {
-    /// The next piece of the answer; `None` after its end. An error ends the connection: half of the
-    /// results must not look whole.
+    /// The next chunk of the response; `None` after its end. An error aborts the connection, so that partial results do
+    /// not look complete.
     async fn piece(mut self) -> Result<Option<(Bytes, Self)>, StoreError> {
         loop {
             if self.stage == Stage::Over {
@@ -344,7 +344,7 @@ impl Reader {
         Ok(single.into_iter().map(arrival).collect())
     }
 
-    /// Writes those rows whose turn it is; whether there were any.
+    /// Writes the rows that are next in order, and returns whether there were any.
     fn write(&mut self, rows: &[Arrival], has_ended: bool, text: &mut Vec<u8>) -> bool {
         let first = self.next;
         for row in rows {

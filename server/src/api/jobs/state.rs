@@ -124,7 +124,7 @@ fn items_result(stored: &StoredJob) -> Box<RawValue> {
     to_raw_value(&result).expect("numbers and a text can be written")
 }
 
-/// What was computed before a job ended early was paid for; its owner may want to see it.
+/// Adds the partial result of a job that ended early, which its owner may still want.
 fn without_result(state: &mut JobState, stored: &StoredJob, error: &str) {
     let Progress {
         completed,
@@ -175,13 +175,13 @@ fn single(spec: &JobSpec, result: &ShardResult) -> Box<RawValue> {
     envelope.into()
 }
 
-/// What the shards of a job without its result amount to; `None` for one that keeps them all.
+/// The partial result of a job; `None` for one that collects all results.
 fn partial(spec: &JobSpec, folded: &ReducerState, completed: u64) -> Option<ReducedResult> {
     let reducer = spec.reducer().filter(|reducer| !reducer.keeps_rows())?;
     Some(reduced(reducer, spec.plan(), folded, completed))
 }
 
-/// What the completed shards amount to.
+/// The reduced result of the completed shards.
 fn reduced(reducer: &Reducer, plan: Plan, folded: &ReducerState, completed: u64) -> ReducedResult {
     ReducedResult::new(reducer, folded, completed, plan.total_shards())
 }

@@ -53,7 +53,7 @@ struct Changes {
     has_changed: bool,
     /// The job has ended, or the server stops.
     has_ended: bool,
-    /// When it may be looked at again.
+    /// The earliest time of the next poll.
     paced: Instant,
 }
 

@@ -18,19 +18,19 @@ pub(crate) struct InviteClaims {
     typ: String,
     /// Its id.
     pub jti: String,
-    /// When it was made, in Unix seconds.
+    /// Issue time, in Unix seconds.
     #[serde(default)]
     pub iat: u64,
     /// Until when it holds, in Unix seconds; `None` for anything that is no such number.
     #[serde(default, deserialize_with = "lenient")]
     pub exp: Option<u64>,
-    /// What its maker called it, 64 characters at most.
+    /// The label given at creation, up to 64 characters.
     #[serde(default)]
     pub label: Option<String>,
     /// The key that assignments will be signed with, so that a worker notices another one.
     #[serde(default)]
     pub kid: Option<String>,
-    /// How many workers it lets in; `None` for any number.
+    /// Maximum workers that may join; `None` if unlimited.
     #[serde(default, rename = "maxUses", skip_serializing_if = "Option::is_none")]
     pub max_uses: Option<u32>,
 }
@@ -72,7 +72,7 @@ pub(crate) fn is_invite(token: &str) -> bool {
 /// Signs and verifies invites.
 pub(crate) struct InviteKey {
     current: Hmac<Sha256>,
-    /// What it signed with before, which still holds.
+    /// The previous key, whose signatures stay valid.
     previous: Option<Hmac<Sha256>>,
 }
 

@@ -22,7 +22,7 @@ pub(super) struct Cells {
     shards_per_cell: u64,
     /// Up to the last one that has something: shards are begun in their order.
     cells: Vec<Cell>,
-    /// Who completed the shard of a cell; empty where several share one.
+    /// The worker that completed each cell's shard; empty if shards share cells.
     workers: Vec<u16>,
 }
 

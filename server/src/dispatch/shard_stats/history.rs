@@ -18,7 +18,7 @@ pub(super) struct History {
     points: Vec<ShardPoint>,
 }
 
-/// How far a job is at a moment.
+/// A job's progress at one moment.
 #[derive(Debug)]
 pub(in crate::dispatch) struct Sample {
     completed: u64,
@@ -26,7 +26,7 @@ pub(in crate::dispatch) struct Sample {
 }
 
 impl Sample {
-    /// What the shards amount to, if that is numbers.
+    /// Samples the partial result, if it is numeric.
     pub(in crate::dispatch) fn of(
         reducer: Option<&Reducer>,
         state: &ReducerState,

@@ -37,7 +37,7 @@ struct Ended {
     kept_from: UnixMillis,
 }
 
-/// What there is to do, as [`JobStats::report`] gathers it.
+/// Job metrics, as [`JobStats::report`] gathers them.
 #[derive(Debug, Default)]
 pub(in crate::dispatch) struct JobReport {
     pub(in crate::dispatch) queue_depth: u64,
@@ -104,8 +104,7 @@ impl JobStats {
         }
     }
 
-    /// How all jobs stand: those that run, and those that have ended. `holder` says which worker has a job
-    /// that runs as a whole.
+    /// Metrics of running and finished jobs. `holder` returns the worker of a single run.
     pub(in crate::dispatch) fn report<'a>(
         &self,
         running: impl Iterator<Item = (JobId, Brief, JobProgress)>,

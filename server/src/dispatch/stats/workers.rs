@@ -28,7 +28,7 @@ const MAX_WORKERS: usize = 4096;
 pub(in crate::dispatch) struct WorkerStats {
     most: usize,
     workers: BTreeMap<WorkerId, Worker>,
-    /// Those without a socket, by the time they were heard of last.
+    /// Offline workers, by last-seen time.
     offline: BTreeSet<(Millis, WorkerId)>,
     total: Work,
 }
@@ -97,7 +97,7 @@ impl WorkerStats {
         self.forget_oldest();
     }
 
-    /// What is known of its device has changed.
+    /// Updates a worker's device properties.
     pub(in crate::dispatch) fn note_device(
         &mut self,
         worker: &WorkerId,
@@ -116,7 +116,7 @@ impl WorkerStats {
         }
     }
 
-    /// How many slots a worker lends, or lent last.
+    /// A worker's current or last slot count.
     pub(in crate::dispatch) fn slots(&self, worker: &WorkerId) -> u16 {
         self.workers.get(worker).map_or(1, |row| row.slots)
     }
@@ -161,8 +161,8 @@ impl WorkerStats {
         }
     }
 
-    /// Everybody, the most hard-working first. `last_seen` says when a session was heard of last, `standing` what else
-    /// there is to say of it.
+    /// All workers, the largest contributors first. `last_seen` returns a session's last-seen time, and `standing` its
+    /// status.
     pub(in crate::dispatch) fn report(
         &self,
         views: &[WorkerView],

@@ -25,9 +25,9 @@ pub(super) struct PendingRequests(Arc<Shared>);
 
 #[derive(Debug)]
 struct Shared {
-    /// Requests whose answer is not complete.
+    /// Requests whose response is not complete.
     open: AtomicUsize,
-    /// No request waits, and all answers are sent.
+    /// No request is pending, and all responses are sent.
     is_quiet: AtomicBool,
 }
 
@@ -117,7 +117,7 @@ pub(super) struct ErrorRewriter<S> {
     socket: S,
     turns: PendingRequests,
     rephrase: Arc<Rephrase>,
-    /// What is said in place of hyper's answer, as far as it is not sent.
+    /// The unsent part of the replacement for hyper's response.
     unsent: Option<Bytes>,
     /// Time to read on for, once all is sent.
     dropping: Option<(Pin<Box<Sleep>>, usize)>,

@@ -25,7 +25,7 @@ pub(super) struct TimedIo<S> {
 struct Stall {
     /// Until when.
     limit: Pin<Box<Sleep>>,
-    /// What it has taken since.
+    /// Bytes that the peer has read since then.
     taken_bytes: usize,
 }
 
@@ -47,7 +47,7 @@ impl<S> TimedIo<S> {
         }
     }
 
-    /// What comes of a write that the socket did not take yet.
+    /// Handles a write that the socket has not accepted yet.
     fn wait(&mut self, context: &mut Context<'_>) -> Poll<Result<usize>> {
         let stall = self.stall.get_or_insert_with(|| Stall {
             limit: Box::pin(sleep(STALL_TIMEOUT)),

@@ -130,7 +130,7 @@ fn is_spelt_so(path: &Path) -> bool {
     entries.any(|entry| path.file_name() == Some(&entry.file_name()))
 }
 
-/// Whether a name stays inside the folder.
+/// Whether a name stays inside the directory.
 fn is_plain(name: &str) -> bool {
     name.split('/').all(|segment| {
         !segment.is_empty()

@@ -129,8 +129,7 @@ fn is_guest() -> bool {
     is_wsl || CONTAINER_MARKS.iter().any(|mark| Path::new(mark).exists())
 }
 
-/// Which of our addresses the system would use towards the internet. Nothing is sent: "connecting"
-/// a UDP socket only chooses a route.
+/// The local address of the default route. Nothing is sent: "connecting" a UDP socket only chooses a route.
 fn outward_address() -> Option<Ipv4Addr> {
     const DOCUMENTATION: (Ipv4Addr, u16) = (Ipv4Addr::new(192, 0, 2, 1), 9);
     let socket = UdpSocket::bind((Ipv4Addr::UNSPECIFIED, 0)).ok()?;
