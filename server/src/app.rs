@@ -1,4 +1,4 @@
-//! What every request can reach.
+//! Application state shared by all request handlers.
 
 pub(crate) mod feeds;
 pub(crate) mod settings;
@@ -27,7 +27,7 @@ use crate::auth::admin_actions::AdminActions;
 use crate::auth::client_keys::ClientKeys;
 use crate::auth::invites::Invites;
 use crate::auth::session_token::SessionTokens;
-use crate::cluster::rpc::Peers;
+use crate::cluster::rpc::NodeClient;
 use crate::dispatch::Dispatch;
 use crate::gateway::Gateway;
 use crate::http::pages::Pages;
@@ -41,18 +41,18 @@ use crate::telemetry::metrics::Metrics;
 #[derive(Debug, Clone)]
 pub(crate) struct App(Arc<AppParts>);
 
-/// What an [`App`] is made of.
+/// The contents of an [`App`].
 #[derive(Debug)]
 pub(crate) struct AppParts {
     /// In front of every path; empty or `/…`.
     pub base_path: String,
     /// `Strict-Transport-Security`.
     pub hsts: Hsts,
-    /// Whose headers are believed.
+    /// The proxies whose headers are trusted.
     pub trust_proxy: ProxyTrust,
     /// Bytes of a request body.
     pub max_body_bytes: usize,
-    /// What one address may ask.
+    /// Per-address rate limits.
     pub limits: Limits,
     /// Limits of jobs.
     pub jobs: JobSettings,
@@ -65,20 +65,20 @@ pub(crate) struct AppParts {
     /// Lifetime of an invite that names none, in seconds.
     pub invite_ttl_sec: u64,
     pub clock: Clock,
-    /// What clients prove themselves with.
+    /// The accepted client keys.
     pub client_keys: ClientKeys,
     /// Idempotency keys of the requests in progress.
     pub under_way: Mutex<HashSet<IdempotencyKey>>,
-    /// Where we listen.
+    /// The listening address.
     pub listener: SocketAddr,
     pub invites: Arc<Invites>,
-    /// What operators have ordered.
+    /// Bans, drains and revocations.
     pub admin_actions: Arc<AdminActions>,
     /// Session tokens.
     pub tokens: Arc<SessionTokens>,
     /// Durable jobs.
     pub store: Arc<dyn Store>,
-    /// Files and data sets.
+    /// Files and datasets.
     pub storage: Arc<BlobStore>,
     /// Items that workers have to fetch.
     pub slices: Arc<Slices>,
@@ -86,21 +86,21 @@ pub(crate) struct AppParts {
     pub dispatch: Dispatch,
     /// Clients that follow something.
     pub streams: Streams,
-    /// What they follow.
+    /// The change feeds that streams subscribe to.
     pub feeds: Feeds,
-    /// The other servers.
-    pub peers: Arc<Peers>,
+    /// RPC client for the other nodes.
+    pub node_client: Arc<NodeClient>,
     /// Workers' sockets.
     pub gateway: Arc<Gateway>,
-    pub instruments: Arc<Metrics>,
-    /// Where they are read, below the base path.
+    pub metrics: Arc<Metrics>,
+    /// Path of the metrics endpoint, under the base path.
     pub metrics_path: String,
-    /// Who may read them.
+    /// Bearer token for the metrics endpoint.
     pub metrics_token: Option<ClientKey>,
     pub pages: Arc<Pages>,
     /// Rendered on the first request for it.
     pub api_docs: LazyLock<ApiDocs, Box<dyn FnOnce() -> ApiDocs + Send>>,
-    /// Where an operator puts packages for Python.
+    /// Directory of the operator's Python wheels.
     pub wheels: PathBuf,
 }
 
@@ -131,7 +131,7 @@ impl App {
 }
 
 impl AppParts {
-    /// The app's root as the sender of a request knows it, without a trailing slash.
+    /// The base URL as the request's sender sees it, without a trailing slash.
     pub(crate) fn url_for(&self, headers: &HeaderMap, caller: Caller) -> String {
         let scheme = proxy::scheme(headers, caller);
         let authority = Authority::of(headers, caller);

@@ -1,7 +1,7 @@
-//! What strangers send, read as a running server reads it: `dev/fuzz/` makes it up.
+//! Fuzzing entry points for `dev/fuzz/`, which parse untrusted input as a running server does.
 //!
-//! Lives here: a function for each kind of bytes. Not here: what `shared` and `datasets` read, which can be called as
-//! it is; nor any rule, for these are where the server itself finds them.
+//! There is one function per kind of input. They contain no rules of their own, but call the server's code. The parsers
+//! of `shared` and `datasets` are fuzzed directly.
 
 use std::net::{IpAddr, Ipv4Addr};
 use std::sync::LazyLock;
@@ -39,7 +39,7 @@ pub fn frame(frame: &[u8]) -> Option<ToServer> {
     gateway::read_frame(frame, MAX_FRAME_BYTES, MAX_RESULT_BYTES)
 }
 
-/// Whether a text opens a session or lets a worker in. Only what was signed here may.
+/// Whether a token opens a session or admits a worker. Only tokens signed here may.
 pub fn is_let_in(token: &str) -> bool {
     SESSIONS.check(token, UnixMillis(0)).is_some() || INVITES.read(token).is_ok()
 }
@@ -68,7 +68,7 @@ pub fn request(lines: &str, body: &[u8]) -> Option<Value> {
         );
         assert!(HeaderValue::from_str(&url).is_ok(), "{url:?}");
     }
-    let _ = proxy::said_by_proxies(&headers);
+    let _ = proxy::forwarding_headers(&headers);
     let _ = extract::worker_token(&headers);
     match crate::api::fuzzed::body(&headers, body) {
         Ok(value) => Some(value),

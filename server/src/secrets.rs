@@ -1,4 +1,4 @@
-//! The server's secrets: given by configuration, or made once and kept in `DATA_DIR/secrets.env`.
+//! The server's secrets: configured, or generated once and stored in `DATA_DIR/secrets.env`.
 
 pub(crate) mod previous_key;
 pub(crate) mod settings;
@@ -19,13 +19,13 @@ use settings::SecretSettings;
 /// All secrets, and where they come from.
 #[derive(Debug, Clone)]
 pub struct ServerSecrets {
-    /// What they are.
+    /// The secrets.
     pub secrets: Secrets,
     /// The file that some of them come from, if any.
     pub kept_in: Option<PathBuf>,
 }
 
-/// Why there are no secrets. The texts say what to do.
+/// A failure to load the secrets. The messages say what to do.
 #[derive(Debug, thiserror::Error)]
 pub enum SecretsError {
     /// The file cannot be read or written.
@@ -33,28 +33,28 @@ pub enum SecretsError {
         "cannot use {path}: {cause}; check its permissions, or set the secrets by configuration"
     )]
     File {
-        /// Which file.
+        /// The file's path.
         path: PathBuf,
-        /// What went wrong.
+        /// The underlying error.
         cause: std::io::Error,
     },
     /// The file lacks a secret.
     #[error(
-        "{path} has no {name} of {MIN_SECRET_BYTES} bytes or more; add it, or remove the file to \
-         have all secrets made anew"
+        "{path} has no {name} of {MIN_SECRET_BYTES} bytes or more; add it, or remove the file to regenerate all \
+         secrets"
     )]
     Missing {
-        /// Which file.
+        /// The file's path.
         path: PathBuf,
-        /// Which secret.
+        /// The secret's name.
         name: &'static str,
     },
     /// The keys in the file are none, or do not match.
-    #[error("in {path}: {cause}, or remove the file to have all secrets made anew")]
+    #[error("in {path}: {cause}, or remove the file to regenerate all secrets")]
     Key {
-        /// Which file.
+        /// The file's path.
         path: PathBuf,
-        /// What is wrong with them.
+        /// The underlying error.
         cause: SigningKeyError,
     },
     /// Another server may be about to make them.
@@ -63,8 +63,7 @@ pub enum SecretsError {
 }
 
 impl ServerSecrets {
-    /// Takes what was given; what was not comes from the data folder, where it is made first if
-    /// there is none.
+    /// Completes the configured secrets from the data directory, generating them there if necessary.
     ///
     /// # Errors
     /// [`SecretsError`].
@@ -119,11 +118,11 @@ fn checked_key_pair(kept: &Secrets, path: &Path) -> Result<(String, String), Sec
 }
 
 fn kept_or_made(data_dir: &Path) -> Result<(PathBuf, Secrets), SecretsError> {
-    let folder = DataDir(data_dir);
-    let path = folder.secrets();
+    let directory = DataDir(data_dir);
+    let path = directory.secrets();
     let secrets = match kept(&path)? {
         Some(secrets) => secrets,
-        None => made(folder, &path)?,
+        None => made(directory, &path)?,
     };
     Ok((path, secrets))
 }
@@ -138,24 +137,26 @@ fn kept(path: &Path) -> Result<Option<Secrets>, SecretsError> {
     match std::fs::read_to_string(path) {
         Ok(text) => parse(&text, path).map(Some),
         Err(error) if error.kind() != ErrorKind::NotFound => Err(failed(error)),
-        Err(_) if path.is_symlink() => Err(failed(Error::other("it links to nothing"))),
+        Err(_) if path.is_symlink() => Err(failed(Error::other("it is a dangling symlink"))),
         Err(_) => Ok(None),
     }
 }
 
-/// Makes the secrets, unless another server was quicker: nobody else may use the folder meanwhile.
-fn made(folder: DataDir<'_>, path: &Path) -> Result<Secrets, SecretsError> {
+/// Generates the secrets under the directory lock, unless another server already has.
+fn made(directory: DataDir<'_>, path: &Path) -> Result<Secrets, SecretsError> {
     let failed = |cause| SecretsError::File {
         path: path.into(),
         cause,
     };
-    folder.make().map_err(failed)?;
-    let _held = folder.hold()?;
+    directory.make().map_err(failed)?;
+    let _held = directory.hold()?;
     if let Some(secrets) = kept(path)? {
         return Ok(secrets);
     }
     let secrets = generate();
-    folder.write_secrets(&secrets.to_lines()).map_err(failed)?;
+    directory
+        .write_secrets(&secrets.to_lines())
+        .map_err(failed)?;
     Ok(secrets)
 }
 

@@ -1,4 +1,4 @@
-//! Putting the parts together, and taking them apart again.
+//! Server startup and shutdown.
 
 pub(crate) mod banner;
 pub(crate) mod core_dumps;
@@ -36,7 +36,7 @@ use crate::auth::client_keys::ClientKeys;
 use crate::auth::invites::{InviteKey, InviteRules, InviteTerms, Invites};
 use crate::auth::session_token::SessionTokens;
 use crate::cluster::reputation::ReputationKeeper;
-use crate::cluster::rpc::Peers;
+use crate::cluster::rpc::NodeClient;
 use crate::config::Config;
 use crate::config::store::StoreSettings;
 use crate::dispatch::signer::Signer;
@@ -51,16 +51,16 @@ use crate::secrets::signing_key::{SigningKey, SigningKeyError};
 use crate::settings::Secret;
 use crate::telemetry::metrics::Metrics;
 
-/// Time for sockets to hear that we stop, beyond the grace for requests.
+/// Time for closing worker connections at shutdown, in addition to the grace period for requests.
 const SOCKETS_GRACE: Duration = Duration::from_secs(3);
 
-/// The same where other servers have gone on with the work.
+/// The same if other nodes have taken over this node's work.
 const LOST_GRACE: Duration = Duration::from_millis(300);
 
-/// Time for the store to write what waits, on a disk that is slow.
+/// Time for the database to flush pending writes on a slow disk.
 const STORE_GRACE: Duration = Duration::from_secs(30);
 
-/// Why the server does not start. The texts say what to do.
+/// A startup failure. The messages say what to do.
 #[derive(Debug, thiserror::Error)]
 pub enum StartError {
     /// No key to sign with.
@@ -68,7 +68,7 @@ pub enum StartError {
     SigningKey(#[from] SigningKeyError),
     /// The one before it is none.
     #[error(
-        "JOB_SIGNING_PRIVATE_KEY_B64_PREVIOUS and JOB_SIGNING_PUBLIC_KEY_B64_PREVIOUS are no pair of keys; give them what the two settings without _PREVIOUS had before, or remove both"
+        "JOB_SIGNING_PRIVATE_KEY_B64_PREVIOUS and JOB_SIGNING_PUBLIC_KEY_B64_PREVIOUS are not a key pair; set them to the former values of the two settings without _PREVIOUS, or remove both"
     )]
     PreviousKey,
     /// No database.
@@ -77,14 +77,14 @@ pub enum StartError {
     /// No database on a server.
     #[error(transparent)]
     Postgres(#[from] postgres::OpenError),
-    /// What is in the database cannot be read.
+    /// The database's contents cannot be read.
     #[error(
-        "the database cannot be read: {0}; restore a backup, or set DATA_DIR to another folder"
+        "the database cannot be read: {0}; restore a backup, or set DATA_DIR to another directory"
     )]
     Read(#[from] StoreError),
-    /// The other servers of the database were told something else.
+    /// A setting differs from that of the other nodes.
     #[error(
-        "{0} differs from that of the other servers that share the database. Give all of them the same value, or a database each; to replace a secret, follow docs/SCALING.md step by step"
+        "{0} differs from that of the other nodes that share the database. Give all nodes the same value, or a database each; to rotate a secret, follow docs/SCALING.md"
     )]
     Disagrees(String),
     /// The listener has no address.
@@ -127,16 +127,16 @@ async fn open_store(
     Ok((Arc::new(store), clock))
 }
 
-/// Why a server has ended.
+/// The reason why a server stopped.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Ended {
-    /// It was told to.
+    /// It was asked to stop.
     Stopped,
-    /// It was away for so long that other servers have gone on with its work: it has to begin anew.
+    /// It timed out and other nodes took over its work, so it must restart.
     Lost,
 }
 
-/// A server that is ready: jobs are loaded and connections wait to be taken.
+/// A started server: jobs are loaded, and connections wait to be accepted.
 #[derive(Debug)]
 pub struct Server {
     app: App,
@@ -149,7 +149,7 @@ pub struct Server {
 }
 
 impl Server {
-    /// Checks the keys, opens the store and goes on with unfinished jobs.
+    /// Checks the keys, opens the database and resumes unfinished jobs.
     ///
     /// # Errors
     /// [`StartError`].
@@ -166,7 +166,7 @@ impl Server {
         let presence = Presence::default();
         let (store, clock) = open_store(&config.store, presence.is_here()).await?;
         let mut starting = JoinSet::new();
-        starting.spawn(node_sync::stay_known(Arc::clone(&store)));
+        starting.spawn(node_sync::send_heartbeats(Arc::clone(&store)));
         let common = node_sync::common_settings(secrets, &config);
         if let Some(setting) = store.agree(common).await? {
             return Err(StartError::Disagrees(setting));
@@ -195,7 +195,7 @@ impl Server {
             reclaim_ms: config.dispatch.reclaim_ms,
             ..SchedulerConfig::default()
         };
-        let instruments = Arc::new(Metrics::default());
+        let metrics = Arc::new(Metrics::default());
         let slices = Arc::<Slices>::default();
         let signer = Signer::start(Arc::clone(&key), Arc::clone(&slices));
         let admin_actions = Arc::new(AdminActions::load(Arc::clone(&store), clock).await?);
@@ -212,19 +212,19 @@ impl Server {
                 admin_actions: Arc::clone(&admin_actions),
                 events: config.events,
                 retention: config.store.retention,
-                instruments: Arc::clone(&instruments),
+                metrics: Arc::clone(&metrics),
                 reputation: store.reputation().await?,
                 struck: Arc::clone(&struck),
                 runtimes: pages.runtimes(),
             },
             (unfinished, ended),
         );
-        let peers = Arc::new(Peers::new(Arc::clone(&store)));
+        let node_client = Arc::new(NodeClient::new(Arc::clone(&store)));
         let reputation = ReputationKeeper {
             store: Arc::clone(&store),
             admin_actions: Arc::clone(&admin_actions),
             dispatch: dispatch.clone(),
-            peers: Arc::clone(&peers),
+            node_client: Arc::clone(&node_client),
             struck,
         };
         let previous_secret = config.secrets.previous_invite_secret.as_ref();
@@ -249,10 +249,10 @@ impl Server {
             tokens: Arc::clone(&tokens),
             dispatch: dispatch.clone(),
             signer,
-            instruments: Arc::clone(&instruments),
+            metrics: Arc::clone(&metrics),
             keys: KeyRing::new(key.public().clone()).and(previous.clone()),
             announcement,
-            peers: Arc::clone(&peers),
+            node_client: Arc::clone(&node_client),
             presence,
         };
         let gateway = Gateway::new(gateway_settings(&config), parts);
@@ -299,9 +299,9 @@ impl Server {
             dispatch,
             streams: Default::default(),
             feeds: Default::default(),
-            peers,
+            node_client,
             gateway: Arc::new(gateway),
-            instruments,
+            metrics,
             metrics_path: config.monitor.path,
             metrics_token,
             pages: Arc::new(pages),
@@ -340,8 +340,8 @@ impl Server {
         Some(format!("http://{address}{}", self.app.base_path))
     }
 
-    /// The shortest link of a fresh invite for the devices around, unless one was ever made: another
-    /// would take its place.
+    /// The shortest link of a new invite for nearby devices, unless one was ever issued, which the new one would
+    /// replace.
     ///
     /// # Errors
     /// It cannot be stored.
@@ -393,7 +393,7 @@ impl Server {
             false => None,
         };
         let lost = store.lost();
-        let watchdog = tokio::spawn(systemd::keep_watchdog_calm(app.dispatch.clone()));
+        let watchdog = tokio::spawn(systemd::ping_watchdog(app.dispatch.clone()));
         let serving = stop.child_token();
         let mut served = tokio::spawn(listener::serve(
             listener,
@@ -411,7 +411,7 @@ impl Server {
             () = stop.cancelled() => {}
             () = lost.cancelled() => {}
             _ = &mut served => anyhow::bail!("the accept loop has ended; see the log"),
-            _ = &mut dispatch_task => anyhow::bail!("the dispatching task has ended; see the log"),
+            _ = &mut dispatch_task => anyhow::bail!("the dispatcher task has ended; see the log"),
             () = left => {}
         }
         tracing::info!("stopping");
@@ -423,7 +423,7 @@ impl Server {
             let _ = others.await;
         }
         // What waits to be written is its own until the end.
-        let known = tokio::spawn(node_sync::stay_known(Arc::clone(&store)));
+        let known = tokio::spawn(node_sync::send_heartbeats(Arc::clone(&store)));
         jumps.abort();
         visits.abort();
         room.abort();

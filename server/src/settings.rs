@@ -1,21 +1,21 @@
-//! What a setting is, and how a part of the server declares its own.
+//! The settings framework, with which each module declares its own settings.
 //!
-//! A part lists its settings once, with [`settings!`] in its file `settings.rs`. From an entry come the
-//! field that holds the value, the argument of the command line, and the rows of `.env.example` and
+//! A module lists its settings once, with [`settings!`] in its `settings.rs`. Each entry generates the
+//! struct field, the command line argument, and the rows of `.env.example` and
 //! `docs/SETTINGS.md`:
 //!
 //! ```ignore
 //! settings! {
-//!     /// What is asked of workers.
+//!     /// Worker settings.
 //!     #[derive(Debug, Clone)]
 //!     pub struct WorkerSettings: "Workers";
 //!
-//!     /// Time between two pings of a worker, in milliseconds.
+//!     /// Interval between pings to a worker, in milliseconds.
 //!     WS_HEARTBEAT_INTERVAL_MS = "25000", millis(5000, DAY_MS) => ping_interval: Duration;
 //! }
 //! ```
 //!
-//! Not here: the list of all parts, and where values come from (`config`).
+//! `config` lists all groups and reads the values.
 
 mod accepts;
 mod given;
@@ -35,8 +35,8 @@ pub(crate) use secret::{MIN_SECRET_BYTES, Secret, any_secret, shown_secret};
 pub(crate) use setting::Group;
 pub use setting::{Kind, Setting};
 
-/// Declares the settings of a part: a struct of their values, which [`Reader`] fills, and its `GROUP`
-/// in the table of all. The sentence above an entry is what people read, too.
+/// Declares a group of settings: a struct of their values, which [`Reader`] fills, and its `GROUP` for the table of all
+/// settings. An entry's doc comment is also its help text.
 macro_rules! settings {
     (
         $(#[$about:meta])+
@@ -61,7 +61,7 @@ macro_rules! settings {
         )+
 
         impl $Part {
-            /// All of them, as people know them.
+            /// The metadata of these settings.
             pub(crate) const GROUP: $crate::settings::Group = $crate::settings::Group {
                 title: $title,
                 settings: &[$($NAME.setting),+],

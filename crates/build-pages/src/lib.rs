@@ -1,8 +1,8 @@
-//! Has the pages built: for the server's own build, which cannot wait for a chore of this repository, and for
-//! `cargo xtask wasm`.
+//! Launcher for the page build, used by the server's build script (which cannot depend on an xtask) and by `cargo xtask
+//! wasm`.
 //!
-//! Lives here: how a cargo is started that may run within another one. Not here: what is done to the pages
-//! (`page-builder`, which takes long to compile; this has no dependencies, as every build of the server waits for it).
+//! This crate starts a cargo that may run inside another one. The build steps are in `page-builder`, which is slow to
+//! compile; this crate has no dependencies because every server build waits for it.
 
 mod inner_cargo;
 
@@ -17,12 +17,12 @@ pub use inner_cargo::inner_cargo;
 /// The target that pages are compiled for.
 pub const WASM_TARGET: &str = "wasm32-unknown-unknown";
 
-/// The folder for what the pages are made of, beside those of cargo's profiles.
+/// Directory for the page build, next to cargo's profile directories.
 pub const TARGET: &str = "wasm";
 
 const BUILDER: &str = "page-builder";
 
-/// What is asked of the pages.
+/// Build mode of the pages.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Mode {
     /// To be there soon, of whatever size.
@@ -40,20 +40,20 @@ impl Mode {
         ("within-budget", Self::WithinBudget),
     ];
 
-    /// Its name for the builder.
+    /// Its name on the builder's command line.
     pub fn name(self) -> &'static str {
         let pair = Self::ALL.iter().find(|(_, demand)| *demand == self);
         pair.expect("each demand has a name").0
     }
 
-    /// What goes by this name.
+    /// Parses a mode name.
     pub fn of_name(name: &str) -> Option<Self> {
         let pair = Self::ALL.iter().find(|(known, _)| *known == name);
         pair.map(|(_, demand)| *demand)
     }
 }
 
-/// Which pages are built, and where.
+/// Parameters of a page build.
 #[derive(Debug)]
 pub struct BuildRequest<'a> {
     /// The repository.
@@ -66,7 +66,7 @@ pub struct BuildRequest<'a> {
     pub demand: Mode,
 }
 
-/// Why there are no pages.
+/// A failed page build.
 #[derive(Debug)]
 pub enum BuildError {
     /// The compiler cannot make programs for browsers.
@@ -84,10 +84,13 @@ impl fmt::Display for BuildError {
         match self {
             Self::NoTarget => write!(
                 f,
-                "the pages need the Rust target {WASM_TARGET}, which is missing: `rustup target add {WASM_TARGET}`"
+                "the Rust target {WASM_TARGET} is required to build the pages; run `rustup target add {WASM_TARGET}`"
             ),
             Self::Start(program, error) => write!(f, "cannot start {program}: {error}"),
-            Self::Folder(error) => write!(f, "cannot write what the pages are made of: {error}"),
+            Self::Folder(error) => write!(
+                f,
+                "cannot write the list of the pages' source files: {error}"
+            ),
             Self::Step(step, status) => write!(f, "{step} failed ({status})"),
         }
     }
@@ -95,8 +98,8 @@ impl fmt::Display for BuildError {
 
 impl std::error::Error for BuildError {}
 
-/// Builds the pages that a release has inside, and returns their folder. `target` is what the release is built into.
-/// Whoever asks first builds them, and others wait for that.
+/// Builds the pages that a release embeds, and returns their directory. `target` is the release's target directory.
+/// Concurrent callers wait for the first one's build.
 ///
 /// # Errors
 /// See [`BuildError`].
@@ -112,7 +115,7 @@ pub fn for_release(root: &Path, target: &Path) -> Result<PathBuf, BuildError> {
     Ok(dist)
 }
 
-/// Builds the pages, unless they are already what would come out. What the steps say goes to stderr.
+/// Builds the pages unless they are up to date. Output goes to stderr.
 ///
 /// # Errors
 /// See [`BuildError`].
@@ -130,11 +133,7 @@ pub fn build(order: &BuildRequest<'_>) -> Result<(), BuildError> {
         .arg(order.target)
         // Nobody looks into it with a debugger, and everybody waits for it.
         .env("CARGO_PROFILE_DEV_DEBUG", "0");
-    run(
-        "compiling the builder of the pages",
-        order.root,
-        &mut compile,
-    )?;
+    run("compiling the page builder", order.root, &mut compile)?;
     // Not by `cargo run`, which would keep the outer cargo's jobs from the compilers of the pages.
     let folder = order.target.join(host).join("debug");
     let mut build = Command::new(folder.join(BUILDER));
@@ -153,7 +152,7 @@ fn lock(target: &Path) -> io::Result<File> {
     Ok(file)
 }
 
-/// Whether the compiler can make programs for browsers.
+/// Whether the WASM target is installed.
 ///
 /// # Errors
 /// There is no compiler.

@@ -1,7 +1,7 @@
-//! The journal of everything that a run changes on the machine, so that it can be taken back.
+//! Undo journal of every change that a run makes to the machine.
 //!
-//! Lives here: writing files so that nobody ever sees half of one, and remembering how it was before. Not
-//! here: what is written. Whoever changes anything beside this journal leaves it behind when a later step fails.
+//! Files are written atomically, and their previous state is recorded. A change made outside this journal is not rolled
+//! back when a later step fails.
 
 use std::fs::{self, File, Permissions};
 use std::io::{self, Write};
@@ -23,7 +23,7 @@ pub struct Changes {
     ways_back: Vec<WayBack>,
 }
 
-/// A moment of a run.
+/// A position in the journal.
 #[derive(Debug, Clone, Copy)]
 pub struct Moment(usize);
 
@@ -41,7 +41,7 @@ enum WayBack {
     Exchange(PathBuf, PathBuf),
     Owner(PathBuf, (u32, u32)),
     /// Removed with all that is in it.
-    Folder(PathBuf),
+    Directory(PathBuf),
     /// What it does, and the command.
     Command(String, Run),
 }
@@ -53,7 +53,7 @@ struct Before {
     owner: (u32, u32),
 }
 
-/// How a file gets its new content.
+/// Strategy for writing a file.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum How {
     /// By another file in its place.
@@ -68,11 +68,11 @@ impl Changes {
         Self::default()
     }
 
-    /// Keeps a copy of each file that is edited in this folder, for whoever must mend what a power cut has left.
+    /// Keeps a copy of each edited file in this directory, for manual recovery after a power failure.
     #[must_use]
-    pub fn keeping_originals_in(self, folder: PathBuf) -> Self {
+    pub fn keeping_originals_in(self, directory: PathBuf) -> Self {
         Self {
-            originals: Some(folder),
+            originals: Some(directory),
             ..self
         }
     }
@@ -85,21 +85,21 @@ impl Changes {
         }
     }
 
-    /// Whether nothing is done: then a step must not expect the effects of earlier ones.
+    /// Whether this is a dry run, in which a step must not expect the effects of earlier ones.
     pub fn is_dry(&self) -> bool {
         self.is_dry
     }
 
-    /// Gives a file this content and these permissions (such as `0o644`), whole or not at all. It keeps
-    /// its owner; links are followed. False, with nothing done, if it is like that already.
+    /// Writes a file atomically with these permissions (such as `0o644`). Keeps its owner and follows symlinks. Returns
+    /// false if it is already up to date.
     ///
     /// # Errors
-    /// If it cannot be read or written. It is as it was then.
+    /// If it cannot be read or written. The file is then unchanged.
     pub fn write(&mut self, path: &Path, content: &[u8], mode: u32) -> Result<bool> {
         self.change_file(path, content, Some(mode), How::Whole)
     }
 
-    /// Gives a file that exists other content, with the permissions that it has.
+    /// Replaces the content of an existing file, keeping its permissions.
     ///
     /// # Errors
     /// As [`Self::write`].
@@ -107,8 +107,8 @@ impl Changes {
         self.change_file(path, content, None, How::Whole)
     }
 
-    /// As [`Self::edit`], but within the file itself: a container that has this single file mounted
-    /// would go on seeing the old one otherwise. An end of this program in between leaves half of it.
+    /// Like [`Self::edit`], but keeps the inode, because a container with this single file mounted would otherwise keep
+    /// seeing the old one. Not atomic.
     ///
     /// # Errors
     /// If it cannot be read or written.
@@ -116,7 +116,7 @@ impl Changes {
         self.change_file(path, content, None, How::InPlace)
     }
 
-    /// Copies a file to where none is, whatever its size. False if there is one already.
+    /// Copies a file of any size. Returns false if the destination exists.
     ///
     /// # Errors
     /// If it cannot be copied.
@@ -133,10 +133,10 @@ impl Changes {
         Ok(true)
     }
 
-    /// Lets a link lead to `target`, at once. False if it does already.
+    /// Atomically points a symlink at `target`. Returns false if it already does.
     ///
     /// # Errors
-    /// If it cannot be made.
+    /// If it cannot be created.
     pub fn link(&mut self, path: &Path, target: &Path) -> Result<bool> {
         let before = fs::read_link(path).ok();
         if before.as_deref() == Some(target) {
@@ -144,7 +144,7 @@ impl Changes {
         }
         if !self.is_dry {
             lead(path, target)
-                .with_context(|| format!("cannot make the link {}", path.display()))?;
+                .with_context(|| format!("cannot create the symlink {}", path.display()))?;
             self.ways_back.push(WayBack::Link(path.into(), before));
         }
         let (path, target) = (path.display(), target.display());
@@ -152,7 +152,7 @@ impl Changes {
         Ok(true)
     }
 
-    /// Exchanges two files, links or folders of one file system, at once.
+    /// Atomically exchanges two files, symlinks or directories on one file system.
     ///
     /// # Errors
     /// If one of them is missing, or the file system cannot do that.
@@ -167,7 +167,7 @@ impl Changes {
         Ok(())
     }
 
-    /// Makes a file or folder somebody's. False if it is already.
+    /// Changes the owner of a file or directory. Returns false if it already has that owner.
     ///
     /// # Errors
     /// If that is not allowed.
@@ -203,23 +203,23 @@ impl Changes {
         Ok(true)
     }
 
-    /// Makes a folder, and those above it, with these permissions. False if it is there already. To take it
-    /// back is to remove it with all that is in it then.
+    /// Creates a directory and its parents with these permissions. Returns false if it exists. A rollback removes it
+    /// with all its contents.
     ///
     /// # Errors
-    /// If it cannot be made.
-    pub fn make_folder(&mut self, path: &Path, mode: u32) -> Result<bool> {
-        let what = format!("made {}", path.display());
+    /// If it cannot be created.
+    pub fn create_directory(&mut self, path: &Path, mode: u32) -> Result<bool> {
+        let what = format!("created {}", path.display());
         if path.is_dir() || self.is_dry && self.made.contains(&what) {
             return Ok(false);
         }
         if let Some(parent) = path.parent() {
-            self.make_folder(parent, 0o755)?;
+            self.create_directory(parent, 0o755)?;
         }
         if !self.is_dry {
-            let failed = || format!("cannot make the folder {}", path.display());
+            let failed = || format!("cannot create the directory {}", path.display());
             fs::create_dir(path).with_context(failed)?;
-            self.ways_back.push(WayBack::Folder(path.into()));
+            self.ways_back.push(WayBack::Directory(path.into()));
             fs::set_permissions(path, Permissions::from_mode(mode)).with_context(failed)?;
         }
         self.made.push(what);
@@ -238,27 +238,26 @@ impl Changes {
         Ok(())
     }
 
-    /// Lists what was done by other means, and comes back by a command that [`Self::on_undo`] was told, or by
-    /// nothing.
+    /// Records a change made by other means. It is undone by a command passed to [`Self::on_undo`], or not at all.
     pub fn note(&mut self, what: String) {
         self.made.push(what);
     }
 
-    /// Has a command run when everything is taken back, in its turn: after whatever was changed later than
-    /// this call. So a reload of a service is noted before its files are changed. `what` says what it does.
+    /// Registers a rollback command, which runs after all later changes have been undone. So register a service's
+    /// reload before changing its files. `what` describes the command.
     pub fn on_undo(&mut self, what: String, command: Run) {
         if !self.is_dry {
             self.ways_back.push(WayBack::Command(what, command));
         }
     }
 
-    /// A moment to come back to, for [`Self::on_undo_since`].
+    /// The current position in the journal, for [`Self::on_undo_since`].
     pub fn now(&self) -> Moment {
         Moment(self.ways_back.len())
     }
 
-    /// As [`Self::on_undo`], as if it had been noted at that moment: for what must follow the undoing of changes,
-    /// but only if something was done after them.
+    /// Like [`Self::on_undo`], but inserted at `moment`: for a command that must run after some changes are undone, yet
+    /// only became necessary after them.
     pub fn on_undo_since(&mut self, moment: Moment, what: String, command: Run) {
         if !self.is_dry {
             let way_back = WayBack::Command(what, command);
@@ -271,8 +270,7 @@ impl Changes {
         &self.made
     }
 
-    /// Takes everything back, the last change first, and goes on after failures. Returns what could not
-    /// be taken back, and why.
+    /// Rolls back all changes in reverse order, continuing after failures. Returns the failures.
     pub fn undo(self) -> Vec<String> {
         let ways_back = self.ways_back.iter().rev();
         ways_back
@@ -319,12 +317,12 @@ impl Changes {
     }
 
     fn keep_original(&mut self, path: &Path, content: &[u8]) -> Result<()> {
-        let Some(folder) = self.originals.clone() else {
+        let Some(directory) = self.originals.clone() else {
             return Ok(());
         };
         let path = path.display().to_string();
-        let copy = folder.join(path.trim_start_matches('/').replace('/', "%"));
-        self.make_folder(&folder, 0o700)?;
+        let copy = directory.join(path.trim_start_matches('/').replace('/', "%"));
+        self.create_directory(&directory, 0o700)?;
         self.write(&copy, content, 0o600).map(|_| ())
     }
 }
@@ -345,7 +343,7 @@ impl WayBack {
                 given: Some(given),
                 ..
             } if fs::read(path).is_ok_and(|found| found != *given) => bail!(
-                "{} was changed by somebody else meanwhile and stays as it is",
+                "{} was modified by another process, so it was not restored",
                 path.display()
             ),
             Self::File {
@@ -362,16 +360,17 @@ impl WayBack {
                 ..
             } => before
                 .put_back(path)
-                .with_context(|| format!("cannot put {} back as it was", path.display())),
-            Self::Link(path, Some(target)) => lead(path, target)
-                .with_context(|| format!("cannot put {} back as it was", path.display())),
+                .with_context(|| format!("cannot restore {}", path.display())),
+            Self::Link(path, Some(target)) => {
+                lead(path, target).with_context(|| format!("cannot restore {}", path.display()))
+            }
             Self::Link(path, None) => {
                 fs::remove_file(path).with_context(|| format!("cannot remove {}", path.display()))
             }
             Self::Exchange(one, other) => exchange(one, other),
             Self::Owner(path, (user, group)) => chown(path, Some(*user), Some(*group))
-                .with_context(|| format!("cannot give {} back", path.display())),
-            Self::Folder(path) => fs::remove_dir_all(path)
+                .with_context(|| format!("cannot restore the owner of {}", path.display())),
+            Self::Directory(path) => fs::remove_dir_all(path)
                 .with_context(|| format!("cannot remove {}", path.display())),
             Self::Command(what, command) => {
                 command.output().with_context(|| what.clone())?;
@@ -388,7 +387,7 @@ impl Before {
             let metadata = fs::metadata(path)?;
             if !metadata.is_file() {
                 // A masked unit leads to /dev/null, which the whole machine needs.
-                return Err(io::Error::other("it is no regular file"));
+                return Err(io::Error::other("not a regular file"));
             }
             Ok(Self {
                 content: fs::read(path)?,
@@ -417,10 +416,10 @@ impl Before {
 
 /// Makes a link, or replaces one so that there is one at any time.
 fn lead(path: &Path, target: &Path) -> io::Result<()> {
-    let folder = path.parent().unwrap_or(Path::new("."));
+    let directory = path.parent().unwrap_or(Path::new("."));
     let draft = tempfile::Builder::new()
         .prefix(".new-")
-        .make_in(folder, |path| symlink(target, path))?;
+        .make_in(directory, |path| symlink(target, path))?;
     draft.into_temp_path().persist(path)?;
     Ok(())
 }
@@ -432,10 +431,10 @@ fn exchange(one: &Path, other: &Path) -> Result<()> {
 
 /// A copy that is there as a whole or not at all.
 fn copy(from: &Path, to: &Path, mode: u32) -> io::Result<()> {
-    let folder = to.parent().unwrap_or(Path::new("."));
+    let directory = to.parent().unwrap_or(Path::new("."));
     let mut draft = tempfile::Builder::new()
         .prefix(".new-")
-        .tempfile_in(folder)?;
+        .tempfile_in(directory)?;
     io::copy(&mut File::open(from)?, draft.as_file_mut())?;
     draft
         .as_file()
@@ -463,14 +462,14 @@ fn put(
 ) -> io::Result<()> {
     match how {
         How::Whole => {
-            let folder = path.parent().unwrap_or(Path::new("."));
+            let directory = path.parent().unwrap_or(Path::new("."));
             // Its name begins with a dot, so that no `include *.conf` finds it.
             let mut file = tempfile::Builder::new()
                 .prefix(".new-")
-                .tempfile_in(folder)?;
+                .tempfile_in(directory)?;
             fill(file.as_file_mut(), content, mode, owner)?;
             file.persist(path)?;
-            File::open(folder)?.sync_all()
+            File::open(directory)?.sync_all()
         }
         How::InPlace => {
             let mut file = File::options().write(true).truncate(true).open(path)?;
@@ -493,7 +492,7 @@ fn fill(file: &mut File, content: &[u8], mode: u32, owner: Option<(u32, u32)>) -
 mod tests {
     use super::*;
 
-    fn folder() -> tempfile::TempDir {
+    fn directory() -> tempfile::TempDir {
         tempfile::tempdir().unwrap()
     }
 
@@ -503,20 +502,20 @@ mod tests {
 
     #[test]
     fn everything_is_taken_back_in_reverse_order() {
-        let folder = folder();
-        let path = |name: &str| folder.path().join(name);
+        let directory = directory();
+        let path = |name: &str| directory.path().join(name);
         fs::write(path("old"), "before").unwrap();
         fs::set_permissions(path("old"), Permissions::from_mode(0o600)).unwrap();
         fs::write(path("gone"), "still here").unwrap();
 
         let mut changes = Changes::new();
-        let note = format!("cat {0}/old > {0}/seen", folder.path().display());
+        let note = format!("cat {0}/old > {0}/seen", directory.path().display());
         changes.on_undo("look".into(), Run::new("sh").args(["-c", &note]));
         assert!(changes.write(&path("old"), b"after", 0o644).unwrap());
         assert!(changes.edit(&path("old"), b"later").unwrap());
         assert!(changes.edit_in_place(&path("old"), b"last").unwrap());
         assert!(changes.remove(&path("gone")).unwrap());
-        assert!(changes.make_folder(&path("a/b"), 0o700).unwrap());
+        assert!(changes.create_directory(&path("a/b"), 0o700).unwrap());
         assert!(changes.write(&path("a/b/new"), b"new", 0o640).unwrap());
         assert_eq!(mode(&path("old")), 0o644);
         assert_eq!((mode(&path("a/b")), mode(&path("a/b/new"))), (0o700, 0o640));
@@ -546,23 +545,27 @@ mod tests {
 
     #[test]
     fn two_links_are_exchanged_and_back() {
-        let folder = folder();
-        let [one, other] = ["current", "previous"].map(|name| folder.path().join(name));
+        let directory = directory();
+        let [one, other] = ["current", "previous"].map(|name| directory.path().join(name));
         symlink("new", &one).unwrap();
         symlink("old", &other).unwrap();
         let targets = || [&one, &other].map(|link| fs::read_link(link).unwrap());
         let mut changes = Changes::new();
         changes.exchange(&one, &other).unwrap();
         assert_eq!(targets(), ["old", "new"].map(PathBuf::from));
-        assert!(changes.exchange(&one, &folder.path().join("none")).is_err());
+        assert!(
+            changes
+                .exchange(&one, &directory.path().join("none"))
+                .is_err()
+        );
         assert_eq!(changes.undo(), Vec::<String>::new());
         assert_eq!(targets(), ["new", "old"].map(PathBuf::from));
     }
 
     #[test]
     fn what_others_changed_meanwhile_is_not_taken_back() {
-        let folder = folder();
-        let path = |name: &str| folder.path().join(name);
+        let directory = directory();
+        let path = |name: &str| directory.path().join(name);
         fs::write(path("theirs"), "before").unwrap();
         let mut changes = Changes::new();
         changes.edit(&path("theirs"), b"ours").unwrap();
@@ -570,7 +573,7 @@ mod tests {
         fs::write(path("theirs"), "ours, and a certificate").unwrap();
         let left = changes.undo();
         assert_eq!(left.len(), 1);
-        assert!(left[0].contains("somebody else"), "{left:?}");
+        assert!(left[0].contains("another process"), "{left:?}");
         assert_eq!(
             fs::read_to_string(path("theirs")).unwrap(),
             "ours, and a certificate"
@@ -580,10 +583,10 @@ mod tests {
 
     #[test]
     fn a_copy_of_what_is_edited_is_kept_until_it_is_taken_back() {
-        let folder = folder();
-        let path = folder.path().join("site");
+        let directory = directory();
+        let path = directory.path().join("site");
         fs::write(&path, "before").unwrap();
-        let originals = folder.path().join("originals");
+        let originals = directory.path().join("originals");
         let mut changes = Changes::new().keeping_originals_in(originals.clone());
         changes.edit(&path, b"before").unwrap();
         assert!(!originals.exists(), "nothing was changed");
@@ -598,14 +601,14 @@ mod tests {
 
     #[test]
     fn what_is_so_already_is_no_change() {
-        let folder = folder();
-        let path = folder.path().join("file");
+        let directory = directory();
+        let path = directory.path().join("file");
         let mut changes = Changes::new();
         assert!(changes.write(&path, b"same", 0o644).unwrap());
         assert!(!changes.write(&path, b"same", 0o644).unwrap());
         assert!(!changes.edit(&path, b"same").unwrap());
-        assert!(!changes.remove(&folder.path().join("nothing")).unwrap());
-        assert!(!changes.make_folder(folder.path(), 0o700).unwrap());
+        assert!(!changes.remove(&directory.path().join("nothing")).unwrap());
+        assert!(!changes.create_directory(directory.path(), 0o700).unwrap());
         assert_eq!(changes.kept().len(), 1);
         assert!(
             changes.write(&path, b"same", 0o600).unwrap(),
@@ -615,22 +618,24 @@ mod tests {
 
     #[test]
     fn a_dry_run_lists_and_does_nothing() {
-        let folder = folder();
-        let path = folder.path().join("a/file");
+        let directory = directory();
+        let path = directory.path().join("a/file");
         let mut changes = Changes::dry();
-        changes.make_folder(path.parent().unwrap(), 0o755).unwrap();
+        changes
+            .create_directory(path.parent().unwrap(), 0o755)
+            .unwrap();
         changes.write(&path, b"text", 0o644).unwrap();
         changes.run("failed", &Run::new("false")).unwrap();
         changes.on_undo("fail".into(), Run::new("false"));
         assert_eq!(changes.kept().len(), 3);
         assert_eq!(changes.undo(), Vec::<String>::new());
-        assert_eq!(fs::read_dir(folder.path()).unwrap().count(), 0);
+        assert_eq!(fs::read_dir(directory.path()).unwrap().count(), 0);
     }
 
     #[test]
     fn links_stay_links_and_a_file_in_place_stays_the_same_file() {
-        let folder = folder();
-        let (file, link) = (folder.path().join("file"), folder.path().join("link"));
+        let directory = directory();
+        let (file, link) = (directory.path().join("file"), directory.path().join("link"));
         fs::write(&file, "before").unwrap();
         symlink("file", &link).unwrap();
         let mut changes = Changes::new();
@@ -644,14 +649,14 @@ mod tests {
 
     #[test]
     fn what_is_no_file_is_left_alone() {
-        let folder = folder();
-        let link = folder.path().join("masked.service");
+        let directory = directory();
+        let link = directory.path().join("masked.service");
         symlink("/dev/null", &link).unwrap();
         let mut changes = Changes::new();
-        for path in [link.as_path(), folder.path()] {
+        for path in [link.as_path(), directory.path()] {
             let error = changes.write(path, b"text", 0o644).unwrap_err();
             assert!(
-                format!("{error:#}").contains("no regular file"),
+                format!("{error:#}").contains("not a regular file"),
                 "{error:#}"
             );
         }
@@ -662,13 +667,13 @@ mod tests {
 
     #[test]
     fn what_is_noted_later_may_be_for_what_was_before() {
-        let folder = folder();
-        let path = |name: &str| folder.path().join(name);
+        let directory = directory();
+        let path = |name: &str| directory.path().join(name);
         fs::write(path("file"), "before").unwrap();
         let mut changes = Changes::new();
         let moment = changes.now();
         changes.edit(&path("file"), b"after").unwrap();
-        let note = format!("cat {0}/file > {0}/seen", folder.path().display());
+        let note = format!("cat {0}/file > {0}/seen", directory.path().display());
         changes.on_undo_since(moment, "look".into(), Run::new("sh").args(["-c", &note]));
         assert_eq!(changes.undo(), Vec::<String>::new());
         assert_eq!(fs::read_to_string(path("seen")).unwrap(), "before");
@@ -676,8 +681,8 @@ mod tests {
 
     #[test]
     fn what_cannot_be_taken_back_is_told_and_the_rest_is() {
-        let folder = folder();
-        let path = folder.path().join("file");
+        let directory = directory();
+        let path = directory.path().join("file");
         let mut changes = Changes::new();
         changes.write(&path, b"text", 0o644).unwrap();
         changes.on_undo("cannot reload".into(), Run::new("false"));

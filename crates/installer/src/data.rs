@@ -1,5 +1,4 @@
-//! The server's data across versions: a copy before each update, for the version before, which cannot read what
-//! a newer one made of the database.
+//! Database backup before each update. A rollback needs it, because an older version cannot read a migrated database.
 
 use std::path::{Path, PathBuf};
 use std::time::Duration;
@@ -13,42 +12,42 @@ use crate::options::Options;
 use crate::release;
 use crate::service::Service;
 
-/// Time for copying a large database.
+/// Timeout for backing up a large database.
 const LIMIT: Duration = Duration::from_secs(3600);
-const FOLDER: &str = "backups";
+const DIRECTORY: &str = "backups";
 const COPY: &str = "before-update.db";
 
 /// The data of an installation.
 #[derive(Debug)]
 pub(crate) struct Data<'o> {
     pub options: &'o Options,
-    pub folder: &'o Path,
+    pub directory: &'o Path,
 }
 
 impl Data<'_> {
-    /// Copies the database, if there is one yet, with the version that runs, while it runs.
+    /// Backs up the database, if any, using the running version.
     ///
     /// # Errors
-    /// It cannot be copied.
+    /// If the backup fails.
     pub(crate) fn back_up(&self, owner: Owner) -> Result<()> {
         let server = release::server(&self.options.app_dir);
-        if !server.is_file() || !self.folder.join("cluster.db").exists() {
+        if !server.is_file() || !self.directory.join("cluster.db").exists() {
             return Ok(());
         }
-        let folder = self.options.app_dir.join(FOLDER);
+        let directory = self.options.app_dir.join(DIRECTORY);
         // In no journal: when the update is taken back, the copy is needed.
         let mut changes = Changes::new();
-        changes.make_folder(&folder, 0o700)?;
-        changes.give(&folder, owner)?;
+        changes.create_directory(&directory, 0o700)?;
+        changes.give(&directory, owner)?;
         self.server("backup")
             .arg("--force")
             .output()
-            .context("the jobs cannot be saved before the update; nothing was changed")?;
+            .context("cannot back up the database before the update; nothing was changed")?;
         Ok(())
     }
 
-    /// Starts the version that is in place. If it cannot read the data, it gets those of before the update; what
-    /// that replaces is kept beside. Says so then.
+    /// Starts the installed version. If that cannot read the database, restores the backup from before the update,
+    /// keeps the replaced database next to it, and returns a note.
     ///
     /// # Errors
     /// It does not start.
@@ -69,16 +68,19 @@ impl Data<'_> {
 
     /// The database that was replaced last, if one ever was.
     pub(crate) fn replaced(&self) -> Option<PathBuf> {
-        let pattern = self.folder.join("cluster-replaced-*.db");
+        let pattern = self.directory.join("cluster-replaced-*.db");
         let found = glob::glob(&pattern.to_string_lossy()).ok()?;
         found.flatten().max()
     }
 
-    /// Has a database that was replaced put back when everything is taken back to `since`, with the programs that
-    /// are in place then. The service has to be started after it.
+    /// Registers the restoration of a replaced database for a rollback to `since`, using the binaries installed at that
+    /// point. The service must be started afterwards.
     pub(crate) fn restore_on_undo(&self, database: &Path, since: Moment, changes: &mut Changes) {
         let service = Service(&self.options.service);
-        let left = format!("the newer jobs are not back, but in {}", database.display());
+        let left = format!(
+            "the newer database was not restored; it is in {}",
+            database.display()
+        );
         changes.on_undo_since(since, left.clone(), service.stopping());
         changes.on_undo_since(since, left, self.command("restore", database));
     }
@@ -93,7 +95,7 @@ impl Data<'_> {
     }
 
     fn copy(&self) -> PathBuf {
-        self.options.app_dir.join(FOLDER).join(COPY)
+        self.options.app_dir.join(DIRECTORY).join(COPY)
     }
 
     fn server(&self, order: &str) -> Run {
@@ -103,14 +105,14 @@ impl Data<'_> {
     /// As the system user: a service must not be able to lead root astray with links in its folders.
     fn command(&self, order: &str, file: &Path) -> Run {
         let server = release::server(&self.options.app_dir).display().to_string();
-        let (folder, file) = (
-            self.folder.display().to_string(),
+        let (directory, file) = (
+            self.directory.display().to_string(),
             file.display().to_string(),
         );
         Run::new("runuser")
             .args(["-u", &self.options.user, "--", &server, order])
-            .args(["--data-dir", &folder, &file])
-            .in_folder(Path::new("/"))
+            .args(["--data-dir", &directory, &file])
+            .in_directory(Path::new("/"))
             .limit(LIMIT)
     }
 }

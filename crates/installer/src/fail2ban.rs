@@ -1,7 +1,7 @@
-//! fail2ban: shuts out addresses that try one client key after the other.
+//! fail2ban jail that bans addresses which guess client keys.
 //!
-//! The server slows them down by itself; this spares it the work. It reads what the server says in the journal. Only who
-//! asks for it gets it: behind a CDN that nginx does not know as such, it would shut out everybody at once.
+//! The server already rate-limits them; the jail saves it that work, by reading its log in the journal. It is opt-in:
+//! behind a CDN that nginx is not configured for, it would ban all clients at once.
 
 use std::path::{Path, PathBuf};
 use std::thread;
@@ -15,7 +15,7 @@ use crate::options::Options;
 use crate::packages;
 use crate::report::Report;
 
-/// Finds the address in the server's line, as text or as JSON (`server/src/auth.rs` writes it).
+/// Extracts the address from the server's log line, in text or JSON format (`server/src/api/extract.rs` writes it).
 const FILTER: &str = "\
 # Made by `cluster-server deploy`.
 [Definition]
@@ -23,8 +23,8 @@ failregex = wrong client key from <ADDR>\\b
 journalmatch = _SYSTEMD_UNIT=%(unit)s
 ";
 
-/// What Debian's jail for SSH reads, which is switched on from the start. Where the journal alone is kept, as on a clean
-/// Debian 12, fail2ban does not run for want of it.
+/// The log that Debian's default SSH jail reads. On a journal-only system, such as a clean Debian 12, fail2ban fails to
+/// start without it.
 const SSH_LOG: &str = "/var/log/auth.log";
 const SSH_JAIL: &str = "\
 # Made by `cluster-server deploy`. It stays when that is uninstalled: without it, fail2ban does not start here.
@@ -33,11 +33,11 @@ backend = systemd
 ";
 const SSH_JAIL_FILE: &str = "/etc/fail2ban/jail.d/sshd-journal.conf";
 
-/// For a jail to be at work.
-const PATIENCE: Duration = Duration::from_secs(20);
-const LOOK_INTERVAL: Duration = Duration::from_millis(200);
+/// Timeout for a jail to become active.
+const TIMEOUT: Duration = Duration::from_secs(20);
+const POLL_INTERVAL: Duration = Duration::from_millis(200);
 
-/// Installs filter and jail if that was asked for, and removes them if it was asked not to.
+/// Installs or removes the filter and jail, if the options say so.
 pub(crate) fn install(options: &Options, changes: &mut Changes, report: &mut Report) -> Result<()> {
     match options.fail2ban {
         None => return Ok(()),
@@ -45,14 +45,14 @@ pub(crate) fn install(options: &Options, changes: &mut Changes, report: &mut Rep
         Some(true) => {}
     }
     packages::ensure("fail2ban-client", &["fail2ban", "python3-systemd"], changes)?;
-    changes.on_undo("fail2ban was not told".into(), reload());
+    changes.on_undo("fail2ban was not reloaded".into(), reload());
     let [filter, jail] = files(options);
     let mut is_new = changes.write(&filter, FILTER.as_bytes(), 0o644)?;
     if !Path::new(SSH_LOG).exists() {
         is_new |= changes.write(Path::new(SSH_JAIL_FILE), SSH_JAIL.as_bytes(), 0o644)?;
     }
     if changes.write(&jail, jail_text(options).as_bytes(), 0o644)? || is_new {
-        changes.run("had fail2ban read its jails again", &reload())?;
+        changes.run("reloaded fail2ban", &reload())?;
     }
     if !changes.is_dry() {
         wait_for(&options.service)?;
@@ -60,27 +60,27 @@ pub(crate) fn install(options: &Options, changes: &mut Changes, report: &mut Rep
     report.done(
         "fail2ban",
         format!(
-            "the jail {} shuts out who tries client keys",
+            "the jail {} bans addresses that guess client keys",
             options.service
         ),
     );
     Ok(())
 }
 
-/// Removes both. Other jails go on, as they are.
+/// Removes the filter and jail. Other jails are unaffected.
 pub(crate) fn uninstall(options: &Options, changes: &mut Changes) -> Result<()> {
     let [filter, jail] = files(options);
     if !jail.exists() {
         return Ok(());
     }
-    changes.on_undo("fail2ban was not told".into(), reload());
+    changes.on_undo("fail2ban was not reloaded".into(), reload());
     changes.remove(&jail)?;
     changes.remove(&filter)?;
     let jail = &options.service;
     if !client("status", jail).succeeds() {
         return Ok(());
     }
-    changes.run(&format!("ended the jail {jail}"), &client("stop", jail))
+    changes.run(&format!("removed the jail {jail}"), &client("stop", jail))
 }
 
 /// Waits until a jail is at work. systemd does not wait for fail2ban, which ends if it finds fault with any jail.
@@ -89,11 +89,9 @@ fn wait_for(jail: &str) -> Result<()> {
     let start = Instant::now();
     loop {
         match status.output() {
-            Err(_) if start.elapsed() < PATIENCE => thread::sleep(LOOK_INTERVAL),
+            Err(_) if start.elapsed() < TIMEOUT => thread::sleep(POLL_INTERVAL),
             said => {
-                said.context(
-                    "fail2ban has no such jail at work; `journalctl -u fail2ban` says why",
-                )?;
+                said.context("the fail2ban jail is not active; see `journalctl -u fail2ban`")?;
                 return Ok(());
             }
         }
@@ -101,7 +99,8 @@ fn wait_for(jail: &str) -> Result<()> {
 }
 
 fn files(options: &Options) -> [PathBuf; 2] {
-    let file = |folder: &str| format!("/etc/fail2ban/{folder}/{}.conf", options.service).into();
+    let file =
+        |directory: &str| format!("/etc/fail2ban/{directory}/{}.conf", options.service).into();
     [file("filter.d"), file("jail.d")]
 }
 

@@ -1,7 +1,7 @@
-//! ufw: opens what browsers ask, and never shuts out who is logged in by SSH.
+//! Firewall (ufw) rules that open the web ports and never lock out SSH.
 //!
-//! It is left alone unless it is on already, or asked for: a firewall that goes on shuts whatever else this machine
-//! serves. Rules that are there stay as they are.
+//! ufw is left alone unless it is already active or was requested, because enabling it blocks the machine's other
+//! services. Existing rules are preserved.
 
 use std::collections::BTreeSet;
 use std::env;
@@ -16,12 +16,12 @@ use crate::report::Report;
 use crate::{packages, proxy};
 
 const WEB_PORTS: [u16; 2] = [80, 443];
-/// Programs that let somebody in.
+/// Process names of SSH servers.
 const SSH_SERVERS: [&str; 2] = ["sshd", "dropbear"];
-/// A file in the folder of the application that says that ufw was off before.
+/// Marker file in the installation directory: ufw was off before the installation.
 pub(crate) const SWITCHED_ON: &str = "switched-ufw-on";
 
-/// Opens the ports, and switches ufw on if that was asked for.
+/// Opens the ports, and enables ufw if requested.
 pub(crate) fn install(options: &Options, changes: &mut Changes, report: &mut Report) -> Result<()> {
     if options.ufw == Some(false) || options.ufw.is_none() && !is_active() {
         return Ok(());
@@ -36,8 +36,8 @@ pub(crate) fn install(options: &Options, changes: &mut Changes, report: &mut Rep
     if ports.is_empty() {
         report.note(
             "firewall",
-            "ufw stays off: nobody is seen to listen for SSH, so it could shut you out. Allow the port by which you \
-             come in (`ufw allow PORT/tcp`), then `ufw enable`",
+            "ufw stays off: no SSH listener was found, so enabling it could lock you out. Allow your SSH port (`ufw \
+             allow PORT/tcp`), then run `ufw enable`",
         );
         return Ok(());
     }
@@ -50,7 +50,7 @@ pub(crate) fn install(options: &Options, changes: &mut Changes, report: &mut Rep
     if let Some(rule) = rules.lines().find(shuts_out) {
         report.note(
             "firewall",
-            format!("ufw stays off: its rule `{rule}` would shut you out. Delete that, then run this again"),
+            format!("ufw stays off: its rule `{rule}` would lock you out. Delete the rule, then run this again"),
         );
         return Ok(());
     }
@@ -73,7 +73,7 @@ fn switch_on(options: &Options, changes: &mut Changes, report: &mut Report) -> R
     changes.run("switched ufw on", &ufw(&["--force", "enable"]))?;
     report.done(
         "firewall",
-        "ufw is on; SSH and the ports 80 and 443 have rules, all else is shut",
+        "ufw is on; SSH and ports 80 and 443 have rules, all other ports are closed",
     );
     Ok(())
 }
@@ -93,8 +93,7 @@ fn name_what_is_shut(rules: &str, ssh: &BTreeSet<u16>, report: &mut Report) {
         report.note(
             "firewall",
             format!(
-                "programs of this machine listen on {}, too, which nobody reaches now: `ufw allow PORT` opens what is \
-                 needed",
+                "other programs listen on {}, which ufw now blocks: open the ports you need with `ufw allow PORT`",
                 shut.join(", ")
             ),
         );
@@ -159,7 +158,7 @@ fn speaks_of(rule: &str, port: u16, protocol: &str) -> bool {
         && words.any(|word| word.trim_end_matches(&ending).split(',').any(has_port))
 }
 
-/// Removes the rules that were added here, and switches ufw off if it was switched on here.
+/// Removes the installer's rules, and disables ufw if the installer enabled it.
 pub(crate) fn uninstall(options: &Options, changes: &mut Changes) -> Result<()> {
     if !packages::is_there("ufw") {
         return Ok(());
@@ -176,7 +175,7 @@ pub(crate) fn uninstall(options: &Options, changes: &mut Changes) -> Result<()> 
             .and_then(|line| line.split_once(&ours));
         let Some((rule, _)) = rule else { continue };
         let words: Vec<&str> = rule.split(' ').collect();
-        changes.on_undo(format!("`{rule}` is gone from ufw"), ufw(&words));
+        changes.on_undo(format!("removed `{rule}` from ufw"), ufw(&words));
         changes.run(
             &format!("removed `{rule}` from ufw"),
             &ufw(&[&["delete"], &*words].concat()),
@@ -185,7 +184,7 @@ pub(crate) fn uninstall(options: &Options, changes: &mut Changes) -> Result<()> 
     Ok(())
 }
 
-/// Lets the containers of these networks reach the server. Without it, ufw shuts out a web server that runs in one.
+/// Lets containers in these networks reach the server. Otherwise ufw blocks a web server that runs in one.
 pub(crate) fn let_in(
     options: &Options,
     networks: &str,

@@ -1,5 +1,4 @@
-//! Installing and updating, which is the same: each step brings the machine to where it should be, and does
-//! nothing if it is there. If one fails, all that was done is taken back.
+//! Installation and update, as one sequence of idempotent steps. If a step fails, all changes are rolled back.
 
 use std::fs;
 use std::net::{SocketAddr, TcpListener};
@@ -20,7 +19,7 @@ use crate::release::{self, Release};
 use crate::report::Report;
 use crate::service::{self, Service};
 use crate::source::Source;
-use crate::{TAKEN_BACK, fail2ban, firewall, interrupt, packages};
+use crate::{ROLLBACK_STEP, fail2ban, firewall, interrupt, packages};
 
 /// The step that failed, and why.
 type StepError = (&'static str, anyhow::Error);
@@ -55,7 +54,7 @@ impl<'r> Installation<'r> {
         }
     }
 
-    /// Does it, or leaves the machine as it was. The settings, if all went well, and what became of the client key.
+    /// Installs, or rolls back on failure. On success, returns the settings and the change to the client key.
     pub(crate) fn run(mut self) -> Option<(EnvFile, KeyChange)> {
         let was_active = Service(&self.options.service).is_active();
         match self.steps() {
@@ -81,23 +80,24 @@ impl<'r> Installation<'r> {
         let mut left = self.changes.undo();
         if was_active && self.is_restarted {
             let env = EnvFile::read(&env).map(|env| env.data_dir(&self.options.app_dir));
-            let folder = env.unwrap_or_default();
+            let directory = env.unwrap_or_default();
             let data = Data {
                 options: self.options,
-                folder: &folder,
+                directory: &directory,
             };
             match data.start() {
                 Ok(None) => self
                     .report
-                    .note(TAKEN_BACK, "the version before runs again"),
-                Ok(Some(said)) => self
-                    .report
-                    .note(TAKEN_BACK, format!("the version before runs again. {said}")),
+                    .note(ROLLBACK_STEP, "the previous version is running again"),
+                Ok(Some(said)) => self.report.note(
+                    ROLLBACK_STEP,
+                    format!("the previous version is running again. {said}"),
+                ),
                 Err(error) => left.push(format!("{error:#}")),
             }
         } else if left.is_empty() {
             self.report
-                .note(TAKEN_BACK, "the machine is as it was before this run");
+                .note(ROLLBACK_STEP, "all changes of this run were rolled back");
         }
         self.report.close(&[], left);
     }
@@ -142,7 +142,7 @@ impl<'r> Installation<'r> {
         let options = self.options;
         ensure!(
             !options.domain.is_empty() || options.proxy_mode == proxy::Mode::None,
-            "--domain is missing: the name under which this machine is reached, such as --domain example.org"
+            "--domain is missing: give this machine's public host name, such as --domain example.org"
         );
         service::check_systemd()?;
         if let Some(earlier) = self.earlier {
@@ -160,7 +160,7 @@ impl<'r> Installation<'r> {
         if !service.is_active() {
             TcpListener::bind(address).with_context(|| {
                 format!(
-                    "{address} cannot be listened on: choose a free port with --app-port{}",
+                    "cannot listen on {address}: choose a free port with --app-port{}",
                     proxy::who_listens(options.port)
                 )
             })?;
@@ -181,7 +181,7 @@ impl<'r> Installation<'r> {
         let found = proxy::find(&self.wanted())?;
         if let Some(found) = &found {
             self.report
-                .done("web server", format!("{} is in front", found.name));
+                .done("web server", format!("found {}", found.name));
         }
         Ok(found)
     }
@@ -193,7 +193,7 @@ impl<'r> Installation<'r> {
         env: &EnvFile,
     ) -> Result<()> {
         let app_dir = &self.options.app_dir;
-        self.changes.make_folder(app_dir, 0o755)?;
+        self.changes.create_directory(app_dir, 0o755)?;
         if self.changes.is_dry() {
             self.changes
                 .note(format!("installed programs: {}", source.shown()));
@@ -207,10 +207,10 @@ impl<'r> Installation<'r> {
             return Ok(());
         }
         if let Some(owner) = owner {
-            let folder = env.data_dir(app_dir);
+            let directory = env.data_dir(app_dir);
             let data = Data {
                 options: self.options,
-                folder: &folder,
+                directory: &directory,
             };
             data.back_up(owner)?;
         }
@@ -256,23 +256,23 @@ impl<'r> Installation<'r> {
         let key = env.complete_secrets(self.order.rotate_client_key, now);
         let path = self.env_path();
         self.changes.write(&path, env.text().as_bytes(), 0o600)?;
-        let folder = env.data_dir(&options.app_dir);
-        let is_ours = self.changes.make_folder(&folder, 0o700)? || is_empty(&folder);
+        let directory = env.data_dir(&options.app_dir);
+        let is_ours = self.changes.create_directory(&directory, 0o700)? || is_empty(&directory);
         if let Some(owner) = owner {
             self.changes.give(&path, owner)?;
             // The user of the server can write into its settings any folder, which must not become its own by that.
             if is_ours {
-                self.changes.give(&folder, owner)?;
+                self.changes.give(&directory, owner)?;
             }
         }
         self.report.done(
             "settings",
             match key {
-                KeyChange::Made => "made all secrets".into(),
+                KeyChange::Made => "generated all secrets".into(),
                 KeyChange::Kept => "kept all secrets".into(),
                 KeyChange::Rotated(until) => {
                     format!(
-                        "made a new client key; the old one is good for {} hours, until {until}",
+                        "generated a new client key; the old one stays valid for {} hours, until {until}",
                         GRACE_MS / 3_600_000
                     )
                 }
@@ -305,8 +305,10 @@ impl<'r> Installation<'r> {
             .write(&service.unit(), unit.as_bytes(), 0o644)?;
         let program = release::server(&self.options.app_dir);
         if self.changes.kept().is_empty() && service.is_active() && service.runs(&program) {
-            self.report
-                .done("service", format!("{} runs as it is", service.0));
+            self.report.done(
+                "service",
+                format!("{} is running and needs no restart", service.0),
+            );
             return Ok(());
         }
         self.is_restarted = owner.is_some();
@@ -370,8 +372,8 @@ impl<'r> Installation<'r> {
     }
 }
 
-fn is_empty(folder: &Path) -> bool {
-    fs::read_dir(folder).is_ok_and(|mut entries| entries.next().is_none())
+fn is_empty(directory: &Path) -> bool {
+    fs::read_dir(directory).is_ok_and(|mut entries| entries.next().is_none())
 }
 
 /// Names the step that an error comes from. Who wants all this to end makes the step fail that was at work.

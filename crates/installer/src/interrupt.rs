@@ -1,7 +1,7 @@
-//! Being told to stop in the middle: Ctrl-C, `kill`, or a terminal that is gone.
+//! Signal handling during a run: Ctrl-C, `kill` and terminal hangup.
 //!
-//! The step that is at work fails then, and all is taken back as after any other fault. Who has lost the line wants
-//! the work done: that stops nothing.
+//! An interrupt fails the current step, and the run is rolled back as after any other error. A hangup stops nothing: an
+//! operator who lost the connection still wants the run to finish.
 
 use std::io;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -13,10 +13,10 @@ use signal_hook::flag;
 
 static WANTED: OnceLock<Arc<AtomicBool>> = OnceLock::new();
 
-/// From here on a signal ends no step half way.
+/// Installs signal handlers, so that no signal stops a step halfway.
 ///
 /// # Errors
-/// Those of the system.
+/// If the handlers cannot be installed.
 pub(crate) fn notice() -> io::Result<()> {
     let wanted = WANTED.get_or_init(Arc::default);
     for signal in [SIGINT, SIGTERM] {
@@ -26,13 +26,13 @@ pub(crate) fn notice() -> io::Result<()> {
     Ok(())
 }
 
-/// Whether somebody wants this to end.
+/// Whether an interrupt was received.
 pub(crate) fn is_wanted() -> bool {
     let wanted = WANTED.get();
     wanted.is_some_and(|wanted| wanted.load(Ordering::Relaxed))
 }
 
-/// Fails if somebody does.
+/// Fails if an interrupt was received.
 pub(crate) fn check() -> Result<()> {
     ensure!(!is_wanted(), "interrupted");
     Ok(())

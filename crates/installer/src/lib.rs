@@ -1,8 +1,8 @@
-//! Puts the server on a machine that serves other things already, and takes it back.
+//! The installer (`cluster-server deploy`): installs, updates and removes the server on a machine that already serves
+//! other sites.
 //!
-//! `cluster-server deploy` is this crate. All that it changes on the machine goes through [`changes`], all
-//! programs that it runs through [`command`]; so whatever fails, what was done before can be undone.
-//! It depends on nothing of the server but `shared`: it looks at a server from outside, as its users do.
+//! Every change to the machine goes through [`changes`] and every subprocess through [`command`], so any failure can be
+//! rolled back. Of the server's crates it depends only on `shared`: it checks a server from outside, as users do.
 
 mod account;
 pub mod changes;
@@ -38,20 +38,20 @@ use report::Report;
 
 pub use options::Typed;
 
-/// The report of the last run, in the folder of the application.
+/// The report of the last run, in the installation directory.
 const STATUS: &str = "deploy-status.txt";
-/// Files of the web server as they were before the last change, in the same folder.
+/// Copies of the web server's files from before the last change, in the same directory.
 const ORIGINALS: &str = "originals";
-/// The step of a report that says what became of the machine after a failure.
-const TAKEN_BACK: &str = "taken back";
+/// Name of the report step that describes the rollback.
+const ROLLBACK_STEP: &str = "taken back";
 /// Held while a run changes the machine.
 const LOCK: &str = "/run/cluster-deploy.lock";
 
-/// Does what was typed, and says so. False if it failed; then the machine is as it was, or the report says
-/// what is not.
+/// Runs the command and prints its report. Returns false if it failed; the changes are then rolled back, and the report
+/// lists any that could not be.
 ///
 /// # Errors
-/// An option that cannot be, or another run at the same time. Nothing was changed.
+/// An invalid option, or a concurrent run. Nothing was changed.
 pub fn run(typed: &Typed) -> Result<bool> {
     let (options, earlier) = typed.resolve()?;
     let order = &typed.order;
@@ -75,7 +75,7 @@ pub fn run(typed: &Typed) -> Result<bool> {
     if !order.dry_run {
         keep(&report, &options);
     }
-    Ok(report.is_well())
+    Ok(report.is_success())
 }
 
 /// Writes the report beside an installation, or into the journal if there is none. What is on the terminal must not
@@ -89,7 +89,7 @@ fn keep(report: &Report, options: &Options) {
     }
     let status = options.app_dir.join(STATUS);
     if let Err(error) = Changes::new().write(&status, text.as_bytes(), 0o644) {
-        complain(&format!("this report is not kept: {error:#}\n"));
+        complain(&format!("cannot save this report: {error:#}\n"));
     }
 }
 
@@ -130,7 +130,7 @@ fn carry_out(
                 left.push(format!("{error:#}"));
             }
             if left.is_empty() && !order.dry_run {
-                report.note(TAKEN_BACK, "the machine is as it was before this run");
+                report.note(ROLLBACK_STEP, "all changes of this run were rolled back");
             }
             report.close(&[], left);
         }
@@ -152,7 +152,7 @@ fn is_agreed(typed: &Typed, options: &Options, earlier: Option<&Options>) -> boo
     dry.order.dry_run = true;
     let (plan, _) = carry_out(&dry, options, earlier, true);
     say(&plan.end());
-    if !plan.is_well() {
+    if !plan.is_success() {
         return true;
     }
     say("\nGo on? [Y/n] ");
@@ -165,11 +165,11 @@ fn is_agreed(typed: &Typed, options: &Options, earlier: Option<&Options>) -> boo
 fn lock() -> Result<File> {
     ensure!(
         rustix::process::geteuid().is_root(),
-        "only root can set up a service: run this with sudo, or look at what it would do with --dry-run"
+        "only root can set up a service: run this with sudo, or preview the changes with --dry-run"
     );
     let file = File::create(LOCK).with_context(|| format!("cannot write {LOCK}"))?;
     file.try_lock()
-        .context("another `cluster-server deploy` is at work: wait for its end")?;
+        .context("another `cluster-server deploy` is running: wait for it to finish")?;
     Ok(file)
 }
 
@@ -186,7 +186,7 @@ fn show_key(env: &EnvFile, change: KeyChange, options: &Options) {
     } else {
         let path = options.app_dir.join(".env");
         let hint = format!(
-            "The client key is shown at a terminal alone: sudo grep CLIENT_API_KEY {}\n",
+            "The client key is only printed to a terminal. To read it: sudo grep CLIENT_API_KEY {}\n",
             path.display()
         );
         complain(&hint);

@@ -1,6 +1,6 @@
-//! What the operator wants: what was typed, else what was typed when this was installed, else a default.
+//! Installer options. Precedence: the command line, then the options saved by the last run, then defaults.
 //!
-//! So an update needs no arguments but `--app-dir`, where that is not the usual one.
+//! An update therefore needs no arguments, except a non-default `--app-dir`.
 
 use std::fs;
 use std::io;
@@ -15,118 +15,118 @@ use serde_json::{Map, Value};
 
 use crate::proxy;
 
-/// Where everything is kept unless `--app-dir` says otherwise.
+/// Default of `--app-dir`.
 const APP_DIR: &str = "/opt/cluster-app";
-/// The typed options of the last run that went well, in the folder of the application.
+/// The options of the last successful run, in the installation directory.
 pub(crate) const REMEMBERED: &str = "deploy.json";
 
 /// The command line of `cluster-server deploy`.
 #[derive(Debug, Clone, clap::Args)]
 #[command(
-    about = "Puts this server on a VPS, under a domain that may serve other things already",
-    after_help = "Run it again to update. What is not typed stays as it was typed before; what fails is \
-                  taken back. docs/OPERATIONS.md tells all of it."
+    about = "Installs this server on a VPS, under a domain that may already serve other sites",
+    after_help = "Run it again to update. Omitted options keep their previous values, and a failed run is rolled \
+                  back. See docs/OPERATIONS.md."
 )]
 pub struct Typed {
     #[command(flatten)]
-    wishes: Wishes,
+    saved_options: SavedOptions,
     #[command(flatten)]
     pub(crate) order: Action,
 }
 
-/// What holds until it is typed otherwise. Each is optional, to tell what was typed.
+/// Options that persist across runs. Each is optional, to tell which ones were given.
 #[derive(Debug, Clone, Default, clap::Args, Serialize, Deserialize)]
 #[serde(default)]
-struct Wishes {
-    /// Domain under which the cluster is reached, such as example.org
+struct SavedOptions {
+    /// Public domain of the cluster, such as example.org
     #[arg(long, value_name = "NAME")]
     domain: Option<String>,
-    /// Path below the domain; / for all of it [default: /cluster]
+    /// Path under the domain; / for the whole domain [default: /cluster]
     #[arg(long, value_name = "PATH")]
     base_path: Option<String>,
-    /// System user that the server runs as; made if missing [default: cluster]
+    /// System user that the server runs as; created if missing [default: cluster]
     #[arg(long, value_name = "NAME")]
     app_user: Option<String>,
-    /// Its group [default: that of the same name]
+    /// Group of that user [default: the group of the same name]
     #[arg(long, value_name = "NAME")]
     app_group: Option<String>,
-    /// Where the programs come from: local builds a clone that is here, remote clones first; auto builds
-    /// --source-dir, or else --repo-url or --repo-branch, or else the clone that this program was started from,
-    /// or else takes this program itself [default: auto]
+    /// Source of the binaries: local builds an existing clone, remote clones first; auto builds the first available of
+    /// --source-dir, --repo-url or --repo-branch, and the clone that this program was started from, and otherwise
+    /// installs this program itself [default: auto]
     #[arg(long, value_name = "MODE")]
     source_mode: Option<SourceMode>,
     /// The clone to build
     #[arg(long, value_name = "FOLDER", value_parser = absolute)]
     source_dir: Option<PathBuf>,
-    /// Repository to clone [default: that of the clone that is here]
+    /// Repository to clone [default: the origin of the local clone]
     #[arg(long, value_name = "URL")]
     repo_url: Option<String>,
-    /// Branch of it [default: the repository's own]
+    /// Branch to clone [default: the repository's default branch]
     #[arg(long, value_name = "NAME")]
     repo_branch: Option<String>,
-    /// Web server that passes requests on [default: auto, whoever owns the ports 80 and 443]
+    /// Web server to configure as the reverse proxy [default: auto, the one that listens on ports 80 and 443]
     #[arg(long, value_name = "MODE")]
     proxy_mode: Option<proxy::Mode>,
     /// The container of the web server, if it runs in one
     #[arg(long, value_name = "NAME")]
     docker_proxy_container: Option<String>,
-    /// Words of an invite's phrase, 3 to 8 [default: 8]
+    /// Number of words in an invite phrase, 3 to 8 [default: 8]
     #[arg(long, value_name = "COUNT", value_parser = clap::value_parser!(u8).range(3..=8))]
     worker_invite_phrase_words: Option<u8>,
     /// Name of the systemd service [default: cluster-app]
     #[arg(long, value_name = "NAME")]
     service_name: Option<String>,
-    /// Port that the server listens on, for the web server alone [default: 18080]
+    /// Port that the server listens on, behind the web server [default: 18080]
     #[arg(long, value_name = "PORT", value_parser = clap::value_parser!(u16).range(1..))]
     app_port: Option<u16>,
-    /// Address that it listens on [default: 127.0.0.1]
+    /// Address that the server listens on [default: 127.0.0.1]
     #[arg(long, value_name = "ADDRESS")]
     app_host: Option<IpAddr>,
-    /// The file of nginx that has the domain's server block, if it is not found
+    /// The nginx file with the domain's server block, if it is not found automatically
     #[arg(long, value_name = "FILE", value_parser = absolute)]
     nginx_site_conf: Option<PathBuf>,
-    /// Opens ports 80 and 443 in ufw, and switches it on; SSH stays open [default: only where it is on]
+    /// Opens ports 80 and 443 in ufw and enables it; SSH stays open [default: only if ufw is already active]
     #[arg(long, value_name = "0|1", value_parser = zero_or_one())]
     enable_ufw: Option<bool>,
-    /// Has fail2ban shut out addresses that try client keys; not behind a CDN [default: 0]
+    /// Sets up fail2ban to ban addresses that guess client keys; do not use behind a CDN [default: 0]
     #[arg(long, value_name = "0|1", value_parser = zero_or_one())]
     install_fail2ban: Option<bool>,
 }
 
-/// What to do this time.
+/// Options that apply to this run only.
 #[derive(Debug, Clone, clap::Args)]
 pub(crate) struct Action {
-    /// Where everything is kept
+    /// Installation directory
     #[arg(long, value_name = "FOLDER", default_value = APP_DIR)]
     pub app_dir: PathBuf,
-    /// Installs this binary of cluster-server, with the cluster beside it, and builds nothing
+    /// Installs this cluster-server binary, and the cluster binary next to it, instead of building
     #[arg(long, value_name = "FILE")]
     pub binary: Option<PathBuf>,
-    /// Brings the clone up to date first, if it has no changes of its own
+    /// Pulls the clone first, if it has no local changes
     #[arg(long, value_name = "0|1", default_value = "1", action = ArgAction::Set, value_parser = zero_or_one())]
     pub pull_local_source: bool,
-    /// Makes a new client key; the old one stays good for another day
+    /// Generates a new client key; the old one stays valid for another day
     #[arg(long, value_name = "0|1", default_value = "1", action = ArgAction::Set, value_parser = zero_or_one())]
     pub rotate_client_key: bool,
-    /// Lists what would be done, and does nothing
+    /// Lists the changes without making them
     #[arg(long)]
     pub dry_run: bool,
-    /// Asks nothing; with --uninstall it also deletes jobs and keys
+    /// Skips confirmations; with --uninstall it also deletes jobs and keys
     #[arg(long, short)]
     pub yes: bool,
-    /// Reports as JSON
+    /// Prints the report as JSON
     #[arg(long)]
     pub json: bool,
-    /// Takes everything away again
+    /// Removes the installation
     #[arg(long, conflicts_with = "rollback")]
     pub uninstall: bool,
-    /// Goes back to the version before
+    /// Rolls back to the previous version
     #[arg(long)]
     pub rollback: bool,
-    /// Of the old installer; there is no Python here
+    /// Ignored; accepted for compatibility with the old installer
     #[arg(long, value_name = "FOLDER")]
     venv_path: Option<PathBuf>,
-    /// Of the old installer; there is no Python here
+    /// Ignored; accepted for compatibility with the old installer
     #[arg(long, num_args = 0..=1, value_name = "0|1")]
     skip_venv: Option<Option<String>>,
 }
@@ -135,15 +135,15 @@ pub(crate) struct Action {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, clap::ValueEnum, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub(crate) enum SourceMode {
-    /// Whatever is at hand.
+    /// The first available source.
     Auto,
     /// A clone on this machine.
     Local,
-    /// A repository elsewhere.
+    /// A remote repository.
     Remote,
 }
 
-/// What holds.
+/// The effective options.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct Options {
     /// In lower case; empty if there is none, which only `--proxy-mode none` allows.
@@ -169,11 +169,11 @@ pub(crate) struct Options {
     pub ufw: Option<bool>,
     /// `None`: it stays as it is.
     pub fail2ban: Option<bool>,
-    /// To be remembered: JSON for the file of that name.
+    /// The options to save, as JSON.
     pub remembered: String,
 }
 
-/// What is remembered must mean the same wherever the next run is started.
+/// Saved paths must not depend on the next run's working directory.
 fn absolute(text: &str) -> io::Result<PathBuf> {
     std::path::absolute(text)
 }
@@ -183,24 +183,24 @@ fn zero_or_one() -> impl TypedValueParser<Value = bool> {
 }
 
 impl Typed {
-    /// What holds now, and what held when this was installed, if it is.
+    /// The effective options, and those of the existing installation, if any.
     ///
     /// # Errors
-    /// An option that cannot be, with what could.
+    /// An invalid option, with the accepted values.
     pub(crate) fn resolve(&self) -> Result<(Options, Option<Options>)> {
-        let app_dir = folder(std::path::absolute(&self.order.app_dir)?)?;
+        let app_dir = directory(std::path::absolute(&self.order.app_dir)?)?;
         let Some(remembered) = remembered(&app_dir)? else {
-            return Ok((self.wishes.clone().resolve(app_dir)?, None));
+            return Ok((self.saved_options.clone().resolve(app_dir)?, None));
         };
-        let wishes = self.wishes.over(remembered.clone())?;
-        let earlier: Wishes = serde_json::from_value(Value::Object(remembered))?;
+        let saved_options = self.saved_options.over(remembered.clone())?;
+        let earlier: SavedOptions = serde_json::from_value(Value::Object(remembered))?;
         Ok((
-            wishes.resolve(app_dir.clone())?,
+            saved_options.resolve(app_dir.clone())?,
             Some(earlier.resolve(app_dir)?),
         ))
     }
 
-    /// What to tell of flags that do nothing here.
+    /// Notes about ignored flags.
     pub(crate) fn ignored(&self) -> Vec<String> {
         let flags = [
             ("--venv-path", self.order.venv_path.is_some()),
@@ -208,13 +208,13 @@ impl Typed {
         ];
         let typed = flags.iter().filter(|(_, is_typed)| *is_typed);
         typed
-            .map(|(flag, _)| format!("{flag} does nothing: there is no Python here"))
+            .map(|(flag, _)| format!("{flag} is ignored: the server does not use Python"))
             .collect()
     }
 }
 
 impl Options {
-    /// What the web server in front shall do, with where the server is to listen.
+    /// The requested proxy configuration, with the server's listening address.
     pub(crate) fn proxy(&self) -> proxy::Wanted {
         proxy::Wanted {
             domain: self.domain.clone(),
@@ -228,8 +228,8 @@ impl Options {
     }
 }
 
-impl Wishes {
-    /// These, and where nothing was typed those of `earlier`.
+impl SavedOptions {
+    /// These options, with the missing ones taken from `earlier`.
     fn over(&self, mut earlier: Map<String, Value>) -> Result<Self> {
         if let Value::Object(typed) = serde_json::to_value(self)? {
             earlier.extend(typed.into_iter().filter(|(_, value)| !value.is_null()));
@@ -270,7 +270,7 @@ fn remembered(app_dir: &Path) -> Result<Option<Map<String, Value>>> {
     match fs::read(&path) {
         Ok(text) => serde_json::from_slice(&text).map(Some).with_context(|| {
             format!(
-                "{} cannot be read; remove it and type all options again",
+                "cannot parse {}; remove it and pass all options again",
                 path.display()
             )
         }),
@@ -289,7 +289,7 @@ fn domain(text: &str) -> Result<String> {
     };
     ensure!(
         name.is_empty() || name.split('.').all(is_label),
-        "--domain {text} is no domain: write the name alone, such as example.org, and the path as --base-path"
+        "--domain {text} is not a valid domain: give only the host name, such as example.org, and pass the path as --base-path"
     );
     Ok(name)
 }
@@ -305,29 +305,29 @@ fn base_path(text: &str) -> Result<String> {
     }
     ensure!(
         path.split('/').all(is_segment),
-        "--base-path {text} is no path of letters, digits and . _ ~ -, such as /cluster"
+        "--base-path {text} is invalid: use letters, digits and . _ ~ -, such as /cluster"
     );
     Ok(format!("/{path}"))
 }
 
-/// A name that systemd, users and groups allow, and that stands in unit files and paths as it is.
+/// Validates a name for systemd, users and groups that needs no escaping in unit files and paths.
 fn name(flag: &str, text: &str) -> Result<String> {
     let is_plain = |byte: u8| byte.is_ascii_alphanumeric() || matches!(byte, b'_' | b'-');
     let begins = text.starts_with(|c: char| c.is_ascii_alphabetic() || c == '_');
     ensure!(
         begins && text.len() <= 32 && text.bytes().all(is_plain),
-        "{flag} {text} is no name of up to 32 letters, digits, _ and - that begins with a letter"
+        "{flag} {text} is invalid: use up to 32 letters, digits, _ and -, starting with a letter"
     );
     Ok(text.into())
 }
 
-/// A folder of our own: it is removed at the end.
-fn folder(path: PathBuf) -> Result<PathBuf> {
+/// Validates a dedicated directory, which uninstalling removes.
+fn directory(path: PathBuf) -> Result<PathBuf> {
     let text = path.to_str().unwrap_or_default();
     let is_plain = |c: char| c.is_ascii_alphanumeric() || matches!(c, '/' | '.' | '_' | '-');
     ensure!(
         path.components().count() > 2 && text.chars().all(is_plain) && !text.contains(".."),
-        "--app-dir {} cannot be used: name a folder for this alone, without spaces, such as {APP_DIR}",
+        "--app-dir {} cannot be used: give a dedicated directory without spaces, such as {APP_DIR}",
         path.display()
     );
     Ok(path)
@@ -392,8 +392,8 @@ mod tests {
 
     #[test]
     fn what_is_not_typed_is_as_it_was_typed_before() {
-        let folder = tempfile::tempdir().unwrap();
-        let app_dir = folder.path().join("app");
+        let directory = tempfile::tempdir().unwrap();
+        let app_dir = directory.path().join("app");
         fs::create_dir(&app_dir).unwrap();
         let app_dir = format!("--app-dir={}", app_dir.display());
         let words = [

@@ -1,6 +1,6 @@
-//! The programs of each version, in a folder of its own, and the links that say which one runs.
+//! Release directories, one per version, and the symlinks that select the running one.
 //!
-//! `current` and `previous` are switched at once, so a stop in between leaves one version or the other.
+//! `current` and `previous` are switched atomically, so an interruption leaves one version or the other.
 
 use std::collections::BTreeSet;
 use std::fs;
@@ -24,12 +24,12 @@ pub(crate) fn server(app_dir: &Path) -> PathBuf {
     app_dir.join(CURRENT).join(SERVER)
 }
 
-/// A version, named by what its server is made of.
+/// A version, named by the digest of its server binary.
 #[derive(Debug)]
 pub(crate) struct Release<'p> {
     programs: &'p Programs,
     /// Seen from the folder of the application.
-    folder: PathBuf,
+    directory: PathBuf,
 }
 
 impl<'p> Release<'p> {
@@ -42,13 +42,13 @@ impl<'p> Release<'p> {
         let name = &Digest32::of(&content).to_string()[..DIGITS];
         Ok(Self {
             programs,
-            folder: Path::new(RELEASES).join(name),
+            directory: Path::new(RELEASES).join(name),
         })
     }
 
     /// Whether it is the one that runs.
     pub(crate) fn is_current(&self, app_dir: &Path) -> bool {
-        fs::read_link(app_dir.join(CURRENT)).is_ok_and(|current| current == self.folder)
+        fs::read_link(app_dir.join(CURRENT)).is_ok_and(|current| current == self.directory)
     }
 
     /// Puts it in place and makes it the current one.
@@ -56,38 +56,38 @@ impl<'p> Release<'p> {
     /// # Errors
     /// If it cannot be copied, or does not run on this machine.
     pub(crate) fn install(&self, app_dir: &Path, changes: &mut Changes) -> Result<()> {
-        let folder = app_dir.join(&self.folder);
-        changes.make_folder(&folder, 0o755)?;
-        changes.copy(&self.programs.server, &folder.join(SERVER), 0o755)?;
+        let directory = app_dir.join(&self.directory);
+        changes.create_directory(&directory, 0o755)?;
+        changes.copy(&self.programs.server, &directory.join(SERVER), 0o755)?;
         if let Some(client) = &self.programs.client {
-            changes.copy(client, &folder.join(CLIENT), 0o755)?;
+            changes.copy(client, &directory.join(CLIENT), 0o755)?;
         }
-        check(&folder.join(SERVER))?;
+        check(&directory.join(SERVER))?;
         if let Ok(current) = fs::read_link(app_dir.join(CURRENT))
-            && current != self.folder
+            && current != self.directory
         {
             changes.link(&app_dir.join(PREVIOUS), &current)?;
         }
-        changes.link(&app_dir.join(CURRENT), &self.folder)?;
+        changes.link(&app_dir.join(CURRENT), &self.directory)?;
         Ok(())
     }
 }
 
-/// Makes the version before the current one, and the other way round.
+/// Swaps the current and the previous version.
 ///
 /// # Errors
-/// There is none.
+/// If there is no previous version.
 pub(crate) fn swap(app_dir: &Path, changes: &mut Changes) -> Result<()> {
     let (current, previous) = (app_dir.join(CURRENT), app_dir.join(PREVIOUS));
     ensure!(
         previous.join(SERVER).is_file(),
-        "there is no version before this one to go back to"
+        "there is no previous version to roll back to"
     );
     ensure!(current.is_symlink(), "nothing is installed");
     changes.exchange(&current, &previous)
 }
 
-/// Removes versions to which no link leads. A failure is no harm: the next run tries again.
+/// Removes versions that no symlink points to. Failures are ignored: the next run tries again.
 pub(crate) fn prune(app_dir: &Path) {
     let linked = [CURRENT, PREVIOUS].map(|link| app_dir.join(link).canonicalize().ok());
     let linked: BTreeSet<PathBuf> = linked.into_iter().flatten().collect();
@@ -110,7 +110,7 @@ fn check(server: &Path) -> Result<()> {
         .context("the binary does not run on this machine; build it here, or for this system")?;
     ensure!(
         said.stdout.starts_with(SERVER),
-        "the binary is no cluster-server: it calls itself {:?}",
+        "the binary is not cluster-server: it identifies as {:?}",
         said.stdout.trim()
     );
     Ok(())

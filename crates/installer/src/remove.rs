@@ -1,4 +1,4 @@
-//! Taking the server away, and going back to the version before.
+//! Uninstallation and rollback.
 
 use std::fs;
 use std::net::SocketAddr;
@@ -18,7 +18,7 @@ use crate::service::Service;
 use crate::{account, fail2ban, firewall, interrupt, proxy, release};
 
 const ENV_FILE: &str = ".env";
-/// What is in the folder of the application beside settings and jobs.
+/// The contents of the installation directory, other than settings and data.
 const PROGRAMS: [&str; 9] = [
     "releases",
     "current",
@@ -30,10 +30,10 @@ const PROGRAMS: [&str; 9] = [
     crate::ORIGINALS,
     crate::STATUS,
 ];
-/// What cannot be brought back.
+/// Files that cannot be recreated.
 const DATA: [&str; 2] = ["data", ENV_FILE];
 
-/// Whether an installation is in a folder, or what one left there.
+/// Whether a directory contains an installation or its remains.
 pub(crate) fn is_installed(app_dir: &Path) -> bool {
     let env = EnvFile::read(&app_dir.join(ENV_FILE));
     app_dir.join(REMEMBERED).is_file()
@@ -41,7 +41,8 @@ pub(crate) fn is_installed(app_dir: &Path) -> bool {
         || env.is_ok_and(|env| env.get(INVITE_SECRET).is_some())
 }
 
-/// Removes all that an installation made, and nothing else. Jobs and secrets only go if `with_data`; they go last.
+/// Removes everything that an installation created, and nothing else. Jobs and secrets are removed last, and only if
+/// `with_data`.
 ///
 /// # Errors
 /// There is no installation, or something cannot be removed.
@@ -54,7 +55,7 @@ pub(crate) fn uninstall(
     let app_dir = &options.app_dir;
     ensure!(
         is_installed(app_dir),
-        "nothing is installed in {}: name the folder of the installation as --app-dir",
+        "nothing is installed in {}: pass the installation directory as --app-dir",
         app_dir.display()
     );
     let env = EnvFile::read(&app_dir.join(ENV_FILE));
@@ -65,7 +66,7 @@ pub(crate) fn uninstall(
     Service(&options.service).remove(changes)?;
     // The last moment to change one's mind: what follows cannot be taken back.
     interrupt::check()?;
-    report.done("service", format!("{} is gone", options.service));
+    report.done("service", format!("removed {}", options.service));
     if with_data {
         account::remove(options, changes)?;
     }
@@ -75,19 +76,22 @@ pub(crate) fn uninstall(
     }
     if !with_data {
         report.note("data", format!(
-            "jobs and secrets are still in {0}, and another installation there goes on with them; `rm -r {0}` deletes them",
+            "jobs and secrets are still in {0}, and a new installation there will reuse them; `rm -r {0}` deletes them",
             app_dir.display()
         ));
     } else if !changes.is_dry() {
         // Only if nothing else is in it.
         let _ = fs::remove_dir(app_dir);
-        for folder in [app_dir, &jobs]
+        for directory in [app_dir, &jobs]
             .into_iter()
-            .filter(|folder| folder.exists())
+            .filter(|directory| directory.exists())
         {
             report.note(
                 "data",
-                format!("{} stays, as it may have files of others", folder.display()),
+                format!(
+                    "{} was kept, because it may contain other files",
+                    directory.display()
+                ),
             );
         }
     }
@@ -97,15 +101,12 @@ pub(crate) fn uninstall(
 fn disconnect_proxy(options: &Options, changes: &mut Changes, report: &mut Report) -> Result<()> {
     let name = "web server";
     if proxy::uninstall(&options.proxy(), changes)? {
-        report.done(
-            name,
-            "nothing of the cluster is in its configuration any more",
-        );
+        report.done(name, "removed the cluster from its configuration");
     } else if options.proxy_mode != Mode::None {
         report.note(
             name,
-            "none that runs has lines of the cluster in its configuration; if one in a container that is stopped \
-             has, take out what is between `# BEGIN cluster` and `# END cluster`",
+            "no running web server has the cluster in its configuration; if one in a stopped container does, remove \
+             the lines from `# BEGIN cluster` to `# END cluster`",
         );
     }
     Ok(())
@@ -128,20 +129,20 @@ fn remove(path: &Path, changes: &mut Changes) -> Result<()> {
     Ok(())
 }
 
-/// Lets the version before run again. A second time, it is the newer one again.
+/// Switches to the previous version. A second rollback returns to the newer one.
 ///
 /// # Errors
-/// There is none, or it is not well. What is then taken back brings the jobs of the newer one back, too.
+/// If there is none, or it is unhealthy. Undoing the rollback also restores the newer database.
 pub(crate) fn rollback(
     options: &Options,
     changes: &mut Changes,
     report: &mut Report,
 ) -> Result<()> {
     let env = EnvFile::read(&options.app_dir.join(ENV_FILE))?;
-    let folder = env.data_dir(&options.app_dir);
+    let directory = env.data_dir(&options.app_dir);
     let data = Data {
         options,
-        folder: &folder,
+        directory: &directory,
     };
     let (start, replaced) = (changes.now(), data.replaced());
     release::swap(&options.app_dir, changes)?;
@@ -164,13 +165,13 @@ pub(crate) fn rollback(
     Ok(())
 }
 
-/// After a rollback that failed: the version that ran until now runs again.
+/// Restarts the current version after a failed rollback.
 pub(crate) fn restart(options: &Options) -> Result<()> {
     let env = EnvFile::read(&options.app_dir.join(ENV_FILE))?;
-    let folder = env.data_dir(&options.app_dir);
+    let directory = env.data_dir(&options.app_dir);
     Data {
         options,
-        folder: &folder,
+        directory: &directory,
     }
     .start()
     .map(|_| ())
@@ -189,8 +190,8 @@ mod tests {
 
     #[test]
     fn only_a_folder_with_something_of_ours_is_an_installation() {
-        let folder = tempfile::tempdir().unwrap();
-        let app_dir = folder.path();
+        let directory = tempfile::tempdir().unwrap();
+        let app_dir = directory.path();
         fs::write(app_dir.join(ENV_FILE), "PORT=80\n").unwrap();
         assert!(!is_installed(app_dir), "the settings of another program");
         fs::write(app_dir.join(ENV_FILE), format!("{INVITE_SECRET}=a\n")).unwrap();

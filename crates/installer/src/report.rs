@@ -1,6 +1,6 @@
-//! What a run did, for people, for `--json`, and for `deploy-status.txt`.
+//! Report of a run: as text, as `--json`, and in `deploy-status.txt`.
 //!
-//! No secret may be told here: reports are pasted into tickets.
+//! Reports must not contain secrets, because they get pasted into tickets.
 
 use std::fmt::Write as _;
 
@@ -50,7 +50,7 @@ impl Outcome {
 }
 
 impl Report {
-    /// An empty one. A live one tells each step as it ends.
+    /// An empty report. A live one prints each step as it ends.
     pub(crate) const fn new(order: &'static str, is_dry_run: bool, is_live: bool) -> Self {
         Self {
             is_live,
@@ -63,29 +63,29 @@ impl Report {
         }
     }
 
-    /// A step that ended well.
+    /// Records a successful step.
     pub(crate) fn done(&mut self, name: &'static str, text: impl Into<String>) {
         self.add(name, Outcome::Ok, text.into());
     }
 
-    /// What the operator should know.
+    /// Records a note for the operator.
     pub(crate) fn note(&mut self, name: &'static str, text: impl Into<String>) {
         self.add(name, Outcome::Note, text.into());
     }
 
-    /// What went wrong.
+    /// Records a failed step.
     pub(crate) fn failed(&mut self, name: &'static str, text: impl Into<String>) {
         self.add(name, Outcome::Failed, text.into());
     }
 
-    /// What the journal says at the end: what was changed, or what of it could not be taken back.
+    /// Records the journal's outcome: the changes, or those that could not be rolled back.
     pub(crate) fn close(&mut self, changes: &[String], left_behind: Vec<String>) {
         self.changes = changes.to_vec();
         self.left_behind = left_behind;
     }
 
     /// Whether nothing failed.
-    pub(crate) fn is_well(&self) -> bool {
+    pub(crate) fn is_success(&self) -> bool {
         self.steps
             .iter()
             .all(|step| step.outcome != Outcome::Failed)
@@ -97,7 +97,7 @@ impl Report {
         steps + &self.end()
     }
 
-    /// What comes after the steps.
+    /// The text that follows the steps.
     pub(crate) fn end(&self) -> String {
         let mut text = String::new();
         let title = if self.is_dry_run {
@@ -106,11 +106,11 @@ impl Report {
             "Changed"
         };
         list(&mut text, title, &self.changes);
-        list(&mut text, "Could not be taken back", &self.left_behind);
+        list(&mut text, "Could not be rolled back", &self.left_behind);
         if let Some(url) = self
             .url
             .as_ref()
-            .filter(|_| self.is_well() && !self.is_dry_run)
+            .filter(|_| self.is_success() && !self.is_dry_run)
         {
             let _ = writeln!(text, "\nThe cluster is at {url}");
         }
@@ -120,7 +120,7 @@ impl Report {
     /// The whole of it as JSON.
     pub(crate) fn to_json(&self) -> String {
         let mut value = serde_json::to_value(self).expect("texts and flags");
-        value["ok"] = self.is_well().into();
+        value["ok"] = self.is_success().into();
         format!("{value:#}\n")
     }
 
@@ -173,7 +173,7 @@ mod tests {
             report.to_text(),
             "ok      user           cluster is there\n\
              FAILED  proxy          `nginx -t` ended with exit status: 1\n                         no good\n\
-             \nChanged:\n  wrote a\n\nCould not be taken back:\n  cannot remove b\n"
+             \nChanged:\n  wrote a\n\nCould not be rolled back:\n  cannot remove b\n"
         );
         let json: serde_json::Value = serde_json::from_str(&report.to_json()).unwrap();
         assert_eq!(

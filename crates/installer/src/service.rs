@@ -1,4 +1,4 @@
-//! The systemd service: its unit, and what is told to systemd.
+//! The systemd service: its unit file and the `systemctl` calls.
 
 use std::fs;
 use std::net::IpAddr;
@@ -13,7 +13,7 @@ use crate::options::Options;
 use crate::release;
 
 const UNITS: &str = "/etc/systemd/system";
-/// Time in which a server is ready, beyond what its unit allows.
+/// Timeout for a start, longer than the unit's own.
 const START_LIMIT: Duration = Duration::from_secs(150);
 
 /// A service by its name.
@@ -21,7 +21,7 @@ const START_LIMIT: Duration = Duration::from_secs(150);
 pub(crate) struct Service<'o>(pub &'o str);
 
 impl Service<'_> {
-    /// Where its unit is.
+    /// Path of its unit file.
     pub(crate) fn unit(self) -> PathBuf {
         Path::new(UNITS).join(format!("{}.service", self.0))
     }
@@ -30,10 +30,10 @@ impl Service<'_> {
         self.systemctl("is-active").succeeds()
     }
 
-    /// Looks whether a unit of this name starts another program than this one.
+    /// Checks that no unit of this name starts another program.
     ///
     /// # Errors
-    /// It does.
+    /// If one does.
     pub(crate) fn check_free(self, program: &Path) -> Result<()> {
         let asked = self
             .systemctl("show")
@@ -51,8 +51,8 @@ impl Service<'_> {
         Ok(())
     }
 
-    /// Whether the process that runs was started from this program. An installation that was killed may have left
-    /// another one at work.
+    /// Whether the running process was started from this binary. A killed installation may have left another one
+    /// running.
     pub(crate) fn runs(self, program: &Path) -> bool {
         let asked = self
             .systemctl("show")
@@ -66,25 +66,25 @@ impl Service<'_> {
         })
     }
 
-    /// Lets systemd read units again, now, and once the files are as they were if all is taken back.
+    /// Reloads systemd's units now, and again after a rollback has restored the files.
     pub(crate) fn reload_units(changes: &mut Changes) {
         changes.on_undo(
-            "systemd was not told".into(),
+            "systemd was not reloaded".into(),
             Run::new("systemctl").arg("daemon-reload"),
         );
     }
 
-    /// Starts it, or starts it anew, and at every start of the machine.
+    /// Starts or restarts it, and enables it at boot.
     pub(crate) fn start(self, changes: &mut Changes) -> Result<()> {
         let name = self.0;
         read_units(changes)?;
         if !self.systemctl("is-enabled").succeeds() {
             changes.on_undo(
-                format!("{name} still starts with the machine"),
+                format!("{name} is still enabled at boot"),
                 self.systemctl("disable"),
             );
             changes.run(
-                &format!("{name} starts with the machine"),
+                &format!("enabled {name} at boot"),
                 &self.systemctl("enable"),
             )?;
         }
@@ -98,26 +98,27 @@ impl Service<'_> {
         Ok(())
     }
 
-    /// Starts it anew and waits until it is ready.
+    /// Restarts it and waits until it is ready.
     pub(crate) fn restart(self) -> Result<()> {
         let restart = self.systemctl("restart").limit(START_LIMIT);
         let started = restart.output();
-        started.with_context(|| format!("{} does not start; it says:\n{}", self.0, self.log()))?;
+        started
+            .with_context(|| format!("{} does not start; its log says:\n{}", self.0, self.log()))?;
         Ok(())
     }
 
-    /// Ends it until it is started again.
+    /// Stops it.
     pub(crate) fn stop(self) -> Result<()> {
         self.stopping().output()?;
         Ok(())
     }
 
-    /// What does so.
+    /// The command that stops it.
     pub(crate) fn stopping(self) -> Run {
         self.systemctl("stop")
     }
 
-    /// Ends it for good.
+    /// Stops and removes it.
     pub(crate) fn remove(self, changes: &mut Changes) -> Result<()> {
         if !self.unit().exists() {
             return Ok(());
@@ -135,7 +136,7 @@ impl Service<'_> {
         read_units(changes)
     }
 
-    /// Its last words.
+    /// The last lines of its log.
     pub(crate) fn log(self) -> String {
         let journal = Run::new("journalctl").args([
             "--unit",
@@ -166,13 +167,13 @@ fn read_units(changes: &Changes) -> Result<()> {
 pub(crate) fn check_systemd() -> Result<()> {
     ensure!(
         Run::new("systemctl").arg("list-units").succeeds(),
-        "this machine is not run by systemd: start cluster-server by other means, or use deploy/compose.yaml"
+        "this machine does not use systemd: start cluster-server by other means, or use deploy/compose.yaml"
     );
     Ok(())
 }
 
-/// How a server runs, whoever installed it (`cargo xtask package` has the same lines). What it has no use for is taken
-/// from it: `systemd-analyze security` says what each line is good for.
+/// The unit's runtime and hardening options, shared with `cargo xtask package`. `systemd-analyze security` explains
+/// each line.
 const RUNNING: &str = include_str!("service/running.conf");
 
 pub(crate) fn unit_text(options: &Options, address: IpAddr, data_dir: &Path) -> String {
@@ -183,7 +184,7 @@ pub(crate) fn unit_text(options: &Options, address: IpAddr, data_dir: &Path) -> 
         app_dir,
         ..
     } = options;
-    let (folder, data) = (app_dir.display(), data_dir.display());
+    let (directory, data) = (app_dir.display(), data_dir.display());
     let server = release::server(app_dir);
     let server = server.display();
     let home = if is_in_home(app_dir) || is_in_home(data_dir) {
@@ -201,7 +202,7 @@ pub(crate) fn unit_text(options: &Options, address: IpAddr, data_dir: &Path) -> 
 # Made by `cluster-server deploy`, which writes it anew. Changes belong into `systemctl edit {service}`.
 [Unit]
 Description=Cluster server
-Documentation=file://{folder}/deploy-status.txt
+Documentation=file://{directory}/deploy-status.txt
 Wants=network-online.target
 # Where the web server runs in a container, Docker makes the network that this listens in.
 After=network-online.target docker.service
@@ -211,8 +212,8 @@ StartLimitIntervalSec=0
 [Service]
 User={user}
 Group={group}
-WorkingDirectory={folder}
-ExecStart={server} --env-file {folder}/.env
+WorkingDirectory={directory}
+ExecStart={server} --env-file {directory}/.env
 SyslogIdentifier={service}
 ReadWritePaths={data}
 ProtectHome={home}
@@ -241,8 +242,8 @@ mod tests {
 
     #[test]
     fn systemd_accepts_the_unit_and_finds_little_that_is_exposed() {
-        let folder = tempfile::tempdir().unwrap();
-        let app_dir = folder.path().join("app");
+        let directory = tempfile::tempdir().unwrap();
+        let app_dir = directory.path().join("app");
         let server = release::server(&app_dir);
         fs::create_dir_all(server.parent().unwrap()).unwrap();
         fs::copy("/bin/true", &server).unwrap();
@@ -256,7 +257,7 @@ mod tests {
         let typed = Typed::from_arg_matches(&command.get_matches_from(words)).unwrap();
         let (options, _) = typed.resolve().unwrap();
         for host in ["127.0.0.1", "172.17.0.1"] {
-            let unit = folder.path().join("cluster-app.service");
+            let unit = directory.path().join("cluster-app.service");
             let text = unit_text(&options, host.parse().unwrap(), &app_dir.join("data"));
             fs::write(&unit, text).unwrap();
             let unit = unit.to_str().unwrap();

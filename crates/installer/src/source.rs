@@ -1,6 +1,6 @@
-//! Where the programs come from: given, built from a clone, or this program itself.
+//! Source of the binaries: a given file, a build from a clone, or this executable.
 //!
-//! A clone belongs to somebody, and so does a Rust toolchain: git and cargo run as the owner of the clone.
+//! git and cargo run as the owner of the clone, because the clone and the Rust toolchain belong to that user.
 
 use std::env;
 use std::fs;
@@ -21,12 +21,12 @@ use crate::report::Report;
 const BUILD_LIMIT: Duration = Duration::from_secs(3 * 3600);
 /// Time for a clone or a pull.
 const GIT_LIMIT: Duration = Duration::from_secs(600);
-/// Has git learn name and token from the environment: among its arguments everybody could see them.
+/// Credential helper that reads the name and token from the environment, because arguments are visible to all users.
 const CREDENTIALS: &str = r#"!echo "url=$REPOSITORY" #"#;
-/// Where clones are made, in the folder of the application.
+/// Directory for clones, in the installation directory.
 const CLONE: &str = "source";
 
-/// What the options come to.
+/// The resolved source of the binaries.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) enum Source {
     /// These files.
@@ -38,17 +38,24 @@ pub(crate) enum Source {
 }
 
 impl Source {
-    /// Decides by what was typed and what is there.
+    /// Chooses a source from the options and what is available.
     ///
     /// # Errors
-    /// What was typed is not there.
+    /// If the requested source does not exist.
     pub(crate) fn choose(options: &Options, order: &Action) -> Result<Self> {
         if let Some(binary) = &order.binary {
-            ensure!(binary.is_file(), "--binary {} is no file", binary.display());
+            ensure!(
+                binary.is_file(),
+                "--binary {} is not a file",
+                binary.display()
+            );
             return Ok(Self::Given(std::path::absolute(binary)?));
         }
-        let me = env::current_exe().context("cannot find this program's own file")?;
-        let around = me.ancestors().nth(3).filter(|folder| is_clone(folder));
+        let me = env::current_exe().context("cannot find this program's executable")?;
+        let around = me
+            .ancestors()
+            .nth(3)
+            .filter(|directory| is_clone(directory));
         let is_repository_typed = options.repo_url.is_some() || options.repo_branch.is_some();
         let is_remote = match options.source_mode {
             SourceMode::Remote => true,
@@ -59,31 +66,31 @@ impl Source {
         if is_remote {
             let url = options.repo_url.clone();
             let url = url.or_else(|| clone.and_then(|clone| origin(&clone)));
-            return Ok(Self::Repository(url.context(
-                "which repository is to be cloned? Name it as --repo-url URL",
-            )?));
+            return Ok(Self::Repository(
+                url.context("no repository to clone: pass --repo-url URL")?,
+            ));
         }
         match clone {
             Some(clone) => {
                 ensure!(
                     is_clone(&clone),
-                    "{} is no clone of this project: name its folder as --source-dir",
+                    "{} is not a clone of this project: pass the clone's directory as --source-dir",
                     clone.display()
                 );
                 Ok(Self::Clone(clone))
             }
             None if options.source_mode == SourceMode::Local => {
-                bail!("--source-mode local needs the folder of a clone: --source-dir FOLDER")
+                bail!("--source-mode local needs the directory of a clone: pass it as --source-dir")
             }
             None => Ok(Self::Given(me)),
         }
     }
 
-    /// For people.
+    /// A description for the report.
     pub(crate) fn shown(&self) -> String {
         match self {
             Self::Given(file) => file.display().to_string(),
-            Self::Clone(folder) => format!("built from {}", folder.display()),
+            Self::Clone(directory) => format!("built from {}", directory.display()),
             Self::Repository(url) => format!("built from {}", without_user(url)),
         }
     }
@@ -101,59 +108,59 @@ impl Source {
     ) -> Result<Programs> {
         match self {
             Self::Given(server) => Ok(Programs::beside(server)),
-            Self::Clone(folder) => {
+            Self::Clone(directory) => {
                 if order.pull_local_source {
-                    let said = pull(folder)?;
+                    let said = pull(directory)?;
                     report.note("source", said);
                 }
-                build(folder)
+                build(directory)
             }
             Self::Repository(url) => {
-                let folder = options.app_dir.join(CLONE);
-                fetch(url, options.repo_branch.as_deref(), &folder, changes)?;
-                build(&folder)
+                let directory = options.app_dir.join(CLONE);
+                fetch(url, options.repo_branch.as_deref(), &directory, changes)?;
+                build(&directory)
             }
         }
     }
 }
 
 /// Checks for two files that every release has had in the same place.
-fn is_clone(folder: &Path) -> bool {
+fn is_clone(directory: &Path) -> bool {
     ["server/Cargo.toml", "deploy/setup_vps.sh"]
         .iter()
-        .all(|file| folder.join(file).is_file())
+        .all(|file| directory.join(file).is_file())
 }
 
-fn build(folder: &Path) -> Result<Programs> {
-    let cargo = as_owner(folder, "cargo")?;
+fn build(directory: &Path) -> Result<Programs> {
+    let cargo = as_owner(directory, "cargo")?;
     ensure!(
         cargo.clone().arg("--version").succeeds(),
-        "Rust is missing, with which {} is built: install it for the owner of that folder \
-         (https://rustup.rs), or build elsewhere and give the result as --binary FILE",
-        folder.display()
+        "Rust is missing, and is needed to build {}: install it for the owner of that directory \
+         (https://rustup.rs), or build elsewhere and pass --binary FILE",
+        directory.display()
     );
     cargo
         .args(["xtask", "build"])
         .limit(BUILD_LIMIT)
         .show_output()
         .output()
-        .context("the build failed; a machine with less than 2 GB of memory cannot: build elsewhere and give --binary FILE")?;
+        .context("the build failed; it needs at least 2 GB of memory. On a smaller machine, build elsewhere and pass --binary FILE")?;
     Ok(Programs::beside(
-        &folder.join("target/release").join(SERVER),
+        &directory.join("target/release").join(SERVER),
     ))
 }
 
 /// Brings a clone up to date where that loses nothing; says what came of it.
-fn pull(folder: &Path) -> Result<String> {
-    let git = || as_owner(folder, "git").map(|git| git.limit(GIT_LIMIT));
+fn pull(directory: &Path) -> Result<String> {
+    let git = || as_owner(directory, "git").map(|git| git.limit(GIT_LIMIT));
     let is_changed = |changes: String| !changes.trim().is_empty();
     let status = git()?
         .args(["status", "--porcelain", "--untracked-files=no"])
         .output()?;
     if is_changed(status.stdout) {
         return Ok(format!(
-            "{} has changes of its own: built as it is, not brought up to date",
-            folder.display()
+            "{} has local changes: built without pulling",
+            directory.display()
         ));
     }
     if !git()?
@@ -161,19 +168,23 @@ fn pull(folder: &Path) -> Result<String> {
         .succeeds()
     {
         return Ok(format!(
-            "{} follows no branch elsewhere: built as it is",
-            folder.display()
+            "{} has no upstream branch: built without pulling",
+            directory.display()
         ));
     }
     git()?.args(["pull", "--ff-only", "--quiet"]).output().context(
-        "the clone cannot be brought up to date without a merge; do that by hand, or build it as it is with --pull-local-source 0",
+        "the clone cannot be fast-forwarded; merge by hand, or build it as it is with --pull-local-source 0",
     )?;
     let head = git()?.args(["log", "-1", "--format=%h %s"]).output()?;
-    Ok(format!("{} is at {}", folder.display(), head.stdout.trim()))
+    Ok(format!(
+        "{} is at {}",
+        directory.display(),
+        head.stdout.trim()
+    ))
 }
 
 /// A clone of our own, which is made to be what the repository has.
-fn fetch(url: &str, branch: Option<&str>, folder: &Path, changes: &mut Changes) -> Result<()> {
+fn fetch(url: &str, branch: Option<&str>, directory: &Path, changes: &mut Changes) -> Result<()> {
     let shown = without_user(url);
     let git = |words: &[&str]| {
         let git = Run::new("git").args(words).limit(GIT_LIMIT);
@@ -184,11 +195,11 @@ fn fetch(url: &str, branch: Option<&str>, folder: &Path, changes: &mut Changes) 
             .env("GIT_CONFIG_VALUE_0", CREDENTIALS)
             .env("GIT_TERMINAL_PROMPT", "0");
         git.output()
-            .with_context(|| format!("cannot get {shown}; check --repo-url and --repo-branch"))
+            .with_context(|| format!("cannot fetch {shown}; check --repo-url and --repo-branch"))
     };
-    let path = folder.display().to_string();
-    if !is_clone(folder) {
-        changes.make_folder(folder, 0o755)?;
+    let path = directory.display().to_string();
+    if !is_clone(directory) {
+        changes.create_directory(directory, 0o755)?;
         git(&["init", "--quiet", &path])?;
     }
     git(&[
@@ -221,12 +232,12 @@ fn origin(clone: &Path) -> Option<String> {
 }
 
 /// A program that runs in a folder as its owner, with the toolchain that the owner has.
-fn as_owner(folder: &Path, program: &str) -> Result<Run> {
-    let failed = || format!("cannot read {}", folder.display());
-    let owner = fs::metadata(folder).with_context(failed)?.uid();
+fn as_owner(directory: &Path, program: &str) -> Result<Run> {
+    let failed = || format!("cannot read {}", directory.display());
+    let owner = fs::metadata(directory).with_context(failed)?.uid();
     let entry = account::entry("passwd", &owner.to_string());
-    let entry =
-        entry.with_context(|| format!("{} belongs to nobody known here", folder.display()))?;
+    let entry = entry
+        .with_context(|| format!("the owner of {} is not a known user", directory.display()))?;
     let [name, home] = [0, 5].map(|field| entry.get(field).map_or("", String::as_str));
     let path = env::var("PATH").unwrap_or_default();
     let run = if owner == rustix::process::geteuid().as_raw() {
@@ -234,7 +245,7 @@ fn as_owner(folder: &Path, program: &str) -> Result<Run> {
     } else {
         Run::new("runuser").args(["-u", name, "--", program])
     };
-    let run = run.in_folder(folder).env("HOME", home);
+    let run = run.in_directory(directory).env("HOME", home);
     Ok(run.env("PATH", &format!("{home}/.cargo/bin:{path}")))
 }
 

@@ -1,6 +1,6 @@
-//! Man pages and completions of a program, made from the definition of its command line.
+//! Man pages and shell completions, generated from a program's command line definition.
 //!
-//! The files lie as systems look for them below `/usr/share`, `/usr/local/share` and `~/.local/share`.
+//! The files follow the layout of `/usr/share`, `/usr/local/share` and `~/.local/share`.
 
 use std::fs;
 use std::io;
@@ -17,23 +17,23 @@ const COMPLETIONS: [(Shell, &str); 3] = [
 ];
 const MAN_PAGES: &str = "man/man1";
 
-/// The name of the command that a program has for this.
+/// Name of the subcommand.
 pub const NAME: &str = "manual";
-/// The name of what it is given.
+/// Name of its argument.
 pub const FOLDER: &str = "folder";
 
-/// That command.
+/// The subcommand's definition.
 pub fn command() -> Command {
     let folder = Arg::new(FOLDER)
         .value_name("FOLDER")
         .required(true)
-        .help("Where the system looks for them: ~/.local/share, or /usr/local/share for all users");
+        .help("Target directory: ~/.local/share, or /usr/local/share for all users");
     Command::new(NAME)
         .about("Writes man pages, and completions for bash, fish and zsh")
         .arg(folder)
 }
 
-/// Writes those of `program` below `share`. Returns what to say of it.
+/// Writes the man pages and completions of `program` under `share`. Returns a message for the user.
 ///
 /// # Errors
 /// A file cannot be written.
@@ -56,7 +56,7 @@ pub fn write(mut program: Command, share: &Path) -> io::Result<String> {
 
 fn made(share: &Path, folder: &str) -> io::Result<PathBuf> {
     let folder = share.join(folder);
-    let failed = |error| io::Error::other(format!("cannot make {}: {error}", folder.display()));
+    let failed = |error| io::Error::other(format!("cannot create {}: {error}", folder.display()));
     fs::create_dir_all(&folder).map_err(failed)?;
     Ok(folder)
 }

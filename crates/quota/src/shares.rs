@@ -1,17 +1,17 @@
-//! How keys share what there is only so much of: streams, room for jobs, the disk.
+//! Fair quotas per API key for limited resources: streams, job memory and disk space.
 //!
-//! A key may have seven eighths of what the others leave. So nobody is held to a part while there is plenty, no key takes
-//! the last of it, and nothing has to be set. A key that is the only one may have everything.
+//! A key may use seven eighths of what the other keys leave. So no key is held to a fixed share while there is plenty,
+//! no key can take the last of a resource, and nothing needs configuring. A sole key may use everything.
 
 use std::collections::HashMap;
 use std::sync::{Arc, Mutex, PoisonError};
 
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
-/// A key that has rivals leaves one in so many parts of what it could have.
+/// If there are other keys, a key leaves free one part in this many of what is available to it.
 const PARTS: u64 = 8;
 
-/// Who wants some of what keys share. The default is `CLIENT_API_KEY` where there is no other.
+/// A key's claim on a shared resource. The default is `CLIENT_API_KEY` as the only key.
 #[derive(Debug, Clone, Default)]
 pub struct Claim {
     /// The name of the key.
@@ -21,7 +21,7 @@ pub struct Claim {
 }
 
 impl Claim {
-    /// The most that it may have where other keys leave so much.
+    /// Its quota, if other keys leave `left`.
     pub const fn most_of(&self, left: u64) -> u64 {
         match self.has_rivals {
             true => left - left.div_ceil(PARTS),
@@ -30,7 +30,7 @@ impl Claim {
     }
 }
 
-/// Why a key gets no more.
+/// An exceeded quota.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum QuotaError {
     /// There is no more.
@@ -39,7 +39,7 @@ pub enum QuotaError {
     Share,
 }
 
-/// So many of something, for all keys together.
+/// A counted resource that all keys share fairly.
 #[derive(Debug)]
 pub struct FairQuota {
     max: usize,
@@ -55,7 +55,7 @@ impl FairQuota {
         }
     }
 
-    /// Takes so many, until they are dropped.
+    /// Reserves `count` units until the result is dropped.
     ///
     /// # Errors
     /// [`QuotaError`].

@@ -1,6 +1,6 @@
-//! How a request reached us: what whoever sets up the proxies in front needs to see.
+//! Connection diagnostics for setting up reverse proxies.
 //!
-//! Only for who has the key: addresses and headers tell of the operator's network.
+//! They require a key, because addresses and headers reveal the operator's network.
 
 use std::convert::Infallible;
 use std::time::Duration;
@@ -16,7 +16,7 @@ use shared::api::{Connection, ProxiesTrusted};
 use crate::api::extract::ApiClient;
 use crate::app::App;
 use crate::http::problem::ApiError;
-use crate::net::proxy::{Caller, ProxyTrust, said_by_proxies};
+use crate::net::proxy::{Caller, ProxyTrust, forwarding_headers};
 
 /// `GET /api/connection`
 pub(crate) async fn show(
@@ -35,15 +35,15 @@ pub(crate) async fn show(
         },
         is_peer_trusted: caller.is_proxied,
         url: app.url_for(&headers, caller),
-        forwarded: said_by_proxies(&headers),
+        forwarded: forwarding_headers(&headers),
     })
 }
 
-/// Between the two events of a stream: enough to tell whether the first was held back until the second.
+/// Delay between the two events: long enough to tell whether the first was buffered.
 const SILENCE: Duration = Duration::from_secs(1);
 
-/// `GET /api/connection/stream`: an event at once, and another a second later. A proxy that collects answers
-/// before it passes them on lets both arrive together.
+/// `GET /api/connection/stream`: one event immediately, and another a second later. A buffering proxy delivers both
+/// together.
 pub(crate) async fn stream(
     State(app): State<App>,
     client: ApiClient,

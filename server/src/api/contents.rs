@@ -1,4 +1,4 @@
-//! What workers need of the jobs that they run: code and args, items, and the files that job code reads.
+//! Content downloads for workers: a job's code and args, its items, and the files that it reads.
 
 use std::io;
 use std::path::PathBuf;
@@ -21,16 +21,16 @@ use tower_http::services::ServeFile;
 use crate::api::extract::SessionWorker;
 use crate::api::response_budget::InMemory;
 use crate::app::App;
-use crate::cluster::rpc::Question;
+use crate::cluster::rpc::RpcRequest;
 use crate::http::problem::ApiError;
 
-/// What has a hash never changes.
-const FOR_EVER: (header::HeaderName, &str) = (
+/// Content-addressed responses are immutable.
+const IMMUTABLE: (header::HeaderName, &str) = (
     header::CACHE_CONTROL,
     "private, max-age=31536000, immutable",
 );
 
-/// What workers unpack before they use it: the runtimes of other languages.
+/// Media type of the runtime bundles of other languages.
 const PACK: &str = "application/x-pack";
 
 /// `GET /api/content/<sha256 in hex>`: the text or the file with this hash.
@@ -44,7 +44,7 @@ pub(crate) async fn show(
     let hash: Digest32 = hash.parse().map_err(|_| ApiError::UnknownContent)?;
     if let Some(pack) = app.pages.runtime(hash) {
         return Ok((
-            [(header::CONTENT_TYPE, PACK), FOR_EVER],
+            [(header::CONTENT_TYPE, PACK), IMMUTABLE],
             Extension(InMemory),
             pack,
         )
@@ -56,7 +56,11 @@ pub(crate) async fn show(
         }
         Some(content) => Some(content),
         // A proxy may have passed the worker's socket to another server.
-        None => app.peers.ask(&Question::Content(session, hash)).await.pop(),
+        None => app
+            .node_client
+            .ask(&RpcRequest::Content(session, hash))
+            .await
+            .pop(),
     };
     match content.ok_or(ApiError::UnknownContent)? {
         Content::Text(text) => Ok(respond(text)),
@@ -75,7 +79,7 @@ pub(crate) async fn show(
     }
 }
 
-/// What a worker gets for a hash.
+/// The content that a hash refers to.
 #[derive(Debug, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub(crate) enum Content {
@@ -85,7 +89,7 @@ pub(crate) enum Content {
     File,
 }
 
-/// What a session may have by what this server has given it.
+/// Content that a session may fetch, according to this node's assignments.
 pub(crate) async fn here(
     app: &App,
     session: SessionId,
@@ -104,7 +108,7 @@ pub(crate) async fn here(
 
 fn respond(text: impl AsRef<[u8]> + Send + 'static) -> Response {
     let content_type = (header::CONTENT_TYPE, "text/plain; charset=utf-8");
-    ([content_type, FOR_EVER], Bytes::from_owner(text)).into_response()
+    ([content_type, IMMUTABLE], Bytes::from_owner(text)).into_response()
 }
 
 async fn serve(file: PathBuf, request: Request) -> Result<Response, ApiError> {
@@ -114,10 +118,10 @@ async fn serve(file: PathBuf, request: Request) -> Result<Response, ApiError> {
         return Err(ApiError::UnknownContent);
     }
     let content_type = (header::CONTENT_TYPE, "application/octet-stream");
-    Ok(([content_type, FOR_EVER], served).into_response())
+    Ok(([content_type, IMMUTABLE], served).into_response())
 }
 
 fn unreadable(hash: Digest32, error: &io::Error) -> ApiError {
-    tracing::error!(%hash, %error, "items cannot be read");
+    tracing::error!(%hash, %error, "cannot read dataset items");
     ApiError::Internal
 }

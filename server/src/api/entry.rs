@@ -1,7 +1,7 @@
-//! Whether a worker would be let in: what its page asks before it offers to start, and when its socket
-//! is refused, of which a browser does not tell why.
+//! Admission pre-check. The worker page calls it before it offers to start, and after a rejected WebSocket, for which
+//! browsers give no reason.
 //!
-//! Not here: letting in (`gateway`), which checks for itself.
+//! `gateway` does the actual admission, with its own checks.
 
 use axum::Json;
 use axum::extract::{Query, State};
@@ -16,11 +16,11 @@ use crate::app::App;
 use crate::auth::invites::{InviteClaims, InviteError, is_invite};
 use crate::net::proxy::Caller;
 
-/// Why a session token lets nobody in.
+/// The reason given for an invalid session token.
 const SESSION_OVER: &str = "unknown_session";
 
-/// `GET /api/worker/entry?worker=<name>`: an invite or a session token is shown in a header. It is
-/// answered 200 whatever comes out: browsers print other answers where people take them for faults.
+/// `GET /api/worker/entry?worker=<name>`, with an invite or session token in a header. The status is always 200,
+/// because browsers log other statuses where people take them for bugs.
 pub(crate) async fn show(
     State(app): State<App>,
     caller: Caller,

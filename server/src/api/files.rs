@@ -1,4 +1,4 @@
-//! Files that people store for their jobs.
+//! File upload and download routes.
 
 use std::collections::HashMap;
 use std::sync::Arc;
@@ -23,7 +23,7 @@ use crate::api::extract::{ApiClient, Submitter};
 use crate::app::App;
 use crate::http::problem::ApiError;
 
-/// Rows of a listing that asks for no number, and at most.
+/// Default and maximum page size.
 const LISTED: (u32, u32) = (100, 1000);
 
 type HashInPath = Result<Path<String>, PathRejection>;
@@ -66,7 +66,7 @@ async fn store(
     let hash = received.hash;
     if let Some(announced) = announced.filter(|announced| *announced != hash) {
         return Err(ApiError::BadRequest(format!(
-            "The bytes that came have the SHA-256 {hash}, not {announced}; nothing was stored, send them again."
+            "The uploaded bytes have the SHA-256 {hash}, not {announced}. Nothing was stored; upload the file again."
         )));
     }
     if let Some(answer) = attempt.earlier(hash)? {
@@ -126,7 +126,7 @@ fn knows(headers: &HeaderMap, tag: &str) -> bool {
     known.is_some_and(|known| known == "*" || known.contains(tag))
 }
 
-/// The stretch of a listing that is asked for: what is no number means the default.
+/// The requested page; invalid numbers mean the default.
 pub(super) fn page(query: &HashMap<String, String>) -> Page {
     const ALL: u64 = i64::MAX as u64;
     let (usual, most) = LISTED;
@@ -160,16 +160,16 @@ pub(crate) async fn remove(
     removed(to_its_end(removal).await?, ApiError::UnknownFile)
 }
 
-/// The answer to who removes something.
+/// The response to a deletion.
 pub(super) fn removed(removal: Removal, unknown: ApiError) -> Result<StatusCode, ApiError> {
     match removal {
         Removal::Unknown => Err(unknown),
         Removal::Shared | Removal::Last => Ok(StatusCode::NO_CONTENT),
         Removal::Needed { jobs: 0, datasets } => Err(ApiError::Needed(format!(
-            "Items of {datasets} data sets need it; delete those first."
+            "The file is used by {datasets} datasets; delete those first."
         ))),
         Removal::Needed { jobs, .. } => Err(ApiError::Needed(format!(
-            "{jobs} unfinished jobs need it; wait for their end, or cancel them."
+            "The file is used by {jobs} unfinished jobs; wait for them to end, or cancel them."
         ))),
     }
 }

@@ -1,9 +1,9 @@
-//! What changes all the time, as Server-Sent Events (WHATWG HTML, 9.2).
+//! Server-Sent Events (WHATWG HTML, 9.2) for frequently changing state.
 //!
-//! Whoever looks ten times a second would run into the bound on requests, and a room full of people who look once a
-//! second as well. All who follow the same [`Subject`] are told the same: one task looks, and writes the news once for
-//! all of them. It begins with the first follower and ends with the last. Not here: what there is to see (`metrics`,
-//! `jobs/shards`, `jobs/stream`), and the text of the news (`follow/update`).
+//! Polling ten times a second would hit the rate limit, and so would a classroom polling once a second. All subscribers
+//! of a [`Subject`] therefore share one task, which polls and serialises each update once. It starts with the first
+//! subscriber and ends with the last. The sources are `metrics`, `jobs/shards` and `jobs/stream`; `app::updates`
+//! encodes the events.
 
 mod repeated;
 
@@ -27,21 +27,21 @@ pub(crate) use crate::app::feeds::{Source, Subject};
 pub(crate) use crate::app::updates::Snapshot;
 pub(crate) use repeated::Repeated;
 
-/// Time between comments, by which proxies see that a silent connection is alive.
+/// Interval of keep-alive comments, which stop proxies from closing an idle stream.
 const KEEP_ALIVE: Duration = Duration::from_secs(15);
 const COMMENT: &[u8] = b":\n\n";
 
-/// Whether a client wants events instead of one answer, as every `EventSource` does.
+/// Whether the client asks for an event stream, as every `EventSource` does.
 pub(crate) fn wants_events(headers: &HeaderMap) -> bool {
     let accepted = headers.get(ACCEPT).and_then(|it| it.to_str().ok());
     accepted.is_some_and(|accepted| accepted.contains("text/event-stream"))
 }
 
-/// Tells of a subject until nothing about it changes any more, the client has gone, or the server stops. `open` is
-/// used where nobody follows it yet.
+/// Streams a subject until it is final, the client disconnects or the server stops. `open` is called if it has no
+/// subscribers yet.
 ///
 /// # Errors
-/// Those of `open` and of the first look, and too many streams.
+/// Errors of `open` and of the first poll, or too many streams.
 pub(crate) async fn follow<S: Source>(
     app: &App,
     client: &ApiClient,
@@ -70,7 +70,7 @@ pub(crate) async fn follow<S: Source>(
 /// One client.
 struct Follower {
     update: watch::Receiver<Arc<Update>>,
-    /// What it knows.
+    /// The last update that it received.
     told: Option<Arc<Update>>,
 }
 

@@ -1,4 +1,4 @@
-//! Making, listing and revoking worker invites.
+//! Routes that create, list and revoke worker invites.
 
 use std::sync::Arc;
 
@@ -24,16 +24,16 @@ use crate::http::problem::ApiError;
 use crate::net::proxy::{Authority, Caller};
 use crate::net::reach;
 
-/// Seconds that an invite holds at least and at most.
+/// Minimum and maximum lifetime of an invite, in seconds.
 const TTL_SEC: (u64, u64) = (60, 86_400);
-/// Workers that an invite with a limit lets in at most.
+/// Maximum of `maxUses`.
 const MAX_USES: u64 = 10_000;
 /// Networks that links are given for.
 const MAX_NETWORKS: usize = 8;
 /// Characters of a label.
 const MAX_LABEL_CHARS: usize = 64;
 
-/// `POST /api/invites/worker`. 204 where it is only wanted if there is none, and there is one.
+/// `POST /api/invites/worker`. Responds with 204 if `onlyIfNone` is set and a usable invite exists.
 pub(crate) async fn create(
     State(app): State<App>,
     _: Admin,
@@ -41,7 +41,7 @@ pub(crate) async fn create(
     headers: HeaderMap,
     JsonBody(body): JsonBody,
 ) -> Result<Response, ApiError> {
-    let wish = Wish::parse(&body)?;
+    let wish = InviteParams::parse(&body)?;
     let ttl_sec = wish.ttl_sec.unwrap_or(app.invite_ttl_sec);
     let terms = InviteTerms {
         ttl_sec,
@@ -137,7 +137,8 @@ fn row(invite: ListedInvite, is_latest: bool, state: InviteState) -> InviteRow {
     }
 }
 
-/// `DELETE /api/invites/:jti`. One that is no longer kept can still be revoked, as it may still hold.
+/// `DELETE /api/invites/:jti`. An invite that is no longer stored can still be revoked, as its token may still be
+/// valid.
 pub(crate) async fn revoke(
     State(app): State<App>,
     _: Admin,
@@ -151,7 +152,7 @@ pub(crate) async fn revoke(
             return Err(ApiError::UnknownInvite);
         }
         let disconnected = app.dispatch.dismiss(Dismissed::Invite(jti.clone())).await?;
-        tracing::info!(invite.id = jti, disconnected, "an invite is revoked");
+        tracing::info!(invite.id = jti, disconnected, "invite revoked");
         Ok(Json(InviteRevoked {
             ok: true,
             jti,
@@ -161,9 +162,9 @@ pub(crate) async fn revoke(
     .await
 }
 
-/// What the client asks for.
+/// The parsed request.
 #[derive(Debug, PartialEq, Eq)]
-pub(super) struct Wish {
+pub(super) struct InviteParams {
     ttl_sec: Option<u64>,
     label: Option<String>,
     max_uses: Option<u32>,
@@ -171,7 +172,7 @@ pub(super) struct Wish {
     is_only_if_none: bool,
 }
 
-impl Wish {
+impl InviteParams {
     pub(super) fn parse(body: &Value) -> Result<Self, ApiError> {
         let bad = |text: &str| ApiError::BadRequest(text.into());
         let fields = body
@@ -245,10 +246,15 @@ mod tests {
             (json!(3600), 3600),
             (json!(1e9), 86_400),
         ] {
-            let wish = Wish::parse(&json!({"ttlSec": ttl})).unwrap();
+            let wish = InviteParams::parse(&json!({"ttlSec": ttl})).unwrap();
             assert_eq!(wish.ttl_sec, Some(expected));
         }
-        assert_eq!(Wish::parse(&json!({"ttlSec": null})).unwrap().ttl_sec, None);
+        assert_eq!(
+            InviteParams::parse(&json!({"ttlSec": null}))
+                .unwrap()
+                .ttl_sec,
+            None
+        );
     }
 
     #[test]
@@ -258,7 +264,7 @@ mod tests {
             (json!(1), Some(1)),
             (json!(10_000), Some(10_000)),
         ] {
-            let wish = Wish::parse(&json!({"maxUses": uses})).unwrap();
+            let wish = InviteParams::parse(&json!({"maxUses": uses})).unwrap();
             assert_eq!(wish.max_uses, expected);
         }
     }
@@ -300,7 +306,7 @@ mod tests {
             ),
         ] {
             assert_eq!(
-                Wish::parse(&body),
+                InviteParams::parse(&body),
                 Err(ApiError::BadRequest(text.into())),
                 "{body}"
             );

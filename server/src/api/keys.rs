@@ -1,4 +1,4 @@
-//! Named keys: who has which, a new one, and no more of one.
+//! Routes that list, create and revoke named API keys.
 
 use axum::Json;
 use axum::extract::rejection::PathRejection;
@@ -15,7 +15,7 @@ use crate::api::extract::Admin;
 use crate::app::App;
 use crate::http::problem::ApiError;
 
-/// Every request compares what it shows with all of them.
+/// Every request's key is compared with all of them.
 const MAX_KEYS: usize = 1000;
 const MAX_NAME_CHARS: usize = 64;
 
@@ -49,12 +49,12 @@ pub(crate) async fn create(
         let _alone = app.client_keys.changes.lock().await;
         if app.store.keys().await?.len() >= MAX_KEYS {
             return Err(ApiError::Conflict(
-                "There are 1,000 keys already; remove one that nobody uses.",
+                "The limit of 1,000 keys is reached; remove an unused key first.",
             ));
         }
         if !app.store.add_key(stored).await? {
             return Err(ApiError::Conflict(
-                "There is a key of this name; remove it first, or take another name.",
+                "A key with this name already exists; remove it first, or choose another name.",
             ));
         }
         put_in_force(&app).await?;
@@ -95,7 +95,7 @@ fn row(key: &StoredKey) -> KeyRow {
     }
 }
 
-/// What the body asks for.
+/// Parses the requested name and role.
 pub(super) fn wish(body: &Value) -> Result<(String, KeyRole), ApiError> {
     let refused = |text: &str| ApiError::BadRequest(text.into());
     let name = body["name"].as_str().map(str::trim);

@@ -1,4 +1,4 @@
-//! What the cluster is doing: all of it for clients, for a worker what concerns it.
+//! Cluster metrics routes: the full view for clients, and a restricted one for workers.
 
 use std::collections::{BTreeMap, HashMap};
 
@@ -15,11 +15,11 @@ use crate::api::follow::{Repeated, Snapshot, Subject, follow, wants_events};
 use crate::app::App;
 use crate::auth::invites::is_invite;
 use crate::cluster::merge;
-use crate::cluster::rpc::Question;
+use crate::cluster::rpc::RpcRequest;
 use crate::http::problem::ApiError;
 
-/// Workers that a worker is told of.
-const MAX_PEERS: usize = 100;
+/// Maximum other workers shown to a worker.
+const MAX_OTHER_WORKERS: usize = 100;
 
 /// `GET /api/metrics/cluster`; `limit` workers and jobs are listed, or as many as are known.
 pub(crate) async fn cluster(
@@ -55,7 +55,7 @@ pub(crate) async fn cluster(
 /// With the workers of all servers.
 async fn everywhere(app: &App, limit: Option<usize>) -> Result<ClusterMetrics, ApiError> {
     let most = limit.unwrap_or(usize::MAX);
-    let others = app.peers.ask(&Question::Cluster(most)).await;
+    let others = app.node_client.ask(&RpcRequest::Cluster(most)).await;
     let look = app.dispatch.look().await?;
     let mut cluster = match limit {
         None => look.cluster.clone(),
@@ -101,7 +101,7 @@ pub(crate) async fn worker(
     Ok(Json(seen_by(&asker, &look.cluster.workers)))
 }
 
-/// Who asks as a worker.
+/// The identity of a caller of the worker metrics.
 #[derive(Debug)]
 pub(crate) enum Requester {
     /// One that proved which worker it is, by the token of its session.
@@ -159,7 +159,7 @@ fn seen_by(asker: &Requester, all: &WorkersMetrics) -> WorkersMetrics {
         workers: all
             .workers
             .iter()
-            .take(MAX_PEERS)
+            .take(MAX_OTHER_WORKERS)
             .map(without_device)
             .collect(),
         totals: all.totals,

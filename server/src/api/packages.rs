@@ -1,4 +1,4 @@
-//! Packages for Python programs: which there are, and the wheels that a job gets.
+//! Python packages: the list of available ones, and the resolution of a job's wheels.
 
 pub(crate) mod wheels;
 
@@ -23,7 +23,7 @@ use crate::http::problem::ApiError;
 
 /// Bytes of a wheel that are read at a time.
 const BUFFER_BYTES: usize = 1 << 16;
-/// Packages that a refusal names.
+/// Maximum packages named in an error.
 const MAX_MISSING: usize = 20;
 
 /// `GET /api/packages`
@@ -42,13 +42,12 @@ pub(crate) async fn list(
 }
 
 async fn read(app: &App) -> Result<BTreeMap<String, Wheel>, ApiError> {
-    let folder = app.wheels.clone();
-    let wheels = tokio::task::spawn_blocking(move || wheels::read_directory(&folder)).await;
+    let directory = app.wheels.clone();
+    let wheels = tokio::task::spawn_blocking(move || wheels::read_directory(&directory)).await;
     wheels.map_err(|_| ApiError::Internal)
 }
 
-/// The wheels of a job by the names of their files: those that were sent, and those of this server with all that they
-/// need.
+/// A job's wheels by file name: the uploaded ones, and the server's own with their dependencies.
 pub(super) async fn find(
     app: &App,
     client: &ApiClient,
@@ -125,8 +124,8 @@ fn with_needs<'w>(
     let missing: Vec<String> = missing.into_iter().collect();
     let known: Vec<&str> = wheels.keys().map(String::as_str).collect();
     Err(ApiError::BadRequest(format!(
-        "This server has no package {}; it has {}. Send a wheel (--package FILE.whl, or POST /api/files and name its hash), or have the \
-         operator put it into the folder 'wheels' beside the database.",
+        "This server has no package {}; it has {}. Upload a wheel (--package FILE.whl, or POST /api/files and name \
+         its hash), or ask the operator to put it in the 'wheels' directory of DATA_DIR.",
         missing.join(", "),
         if known.is_empty() {
             "none".into()

@@ -1,4 +1,4 @@
-//! The instruments as monitoring reads them.
+//! Prometheus scrape endpoint.
 
 use axum::extract::{FromRequestParts, State};
 use axum::http::header;
@@ -16,18 +16,18 @@ use crate::telemetry::metrics::Measured;
 /// `GET <METRICS_PATH>`
 pub(crate) async fn read(State(app): State<App>, _: Monitor) -> Result<Response, ApiError> {
     let look = app.dispatch.look().await?;
-    let text = app.instruments.read(&Measured {
+    let text = app.metrics.read(&Measured {
         cluster: &look.cluster,
-        others: &app.peers.known(),
+        others: &app.node_client.known(),
         uncommitted_bytes: look.uncommitted_bytes,
         resident_bytes: metrics::resident_bytes(),
     });
     Ok(([(header::CONTENT_TYPE, metrics::MEDIA_TYPE)], text).into_response())
 }
 
-/// Who may read: the bearer of the token, or, where there is none, this machine itself. A request
-/// that a proxy forwarded comes from somewhere else, whether the proxy is trusted or not; so does one
-/// for a host of another name, which may be a proxy that says nothing, or a name that was rebound.
+/// An authorised scraper: the bearer of the token or, if none is set, this machine. A forwarded request is not local,
+/// whether or not the proxy is trusted. Neither is one for another host name, which may come from a silent proxy or
+/// from DNS rebinding.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Monitor(());
 

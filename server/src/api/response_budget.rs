@@ -1,7 +1,7 @@
-//! Large answers stay in memory until they are taken, however slowly: keys share the room for those of clients, and
-//! addresses that for those of workers, and a little for everybody else.
+//! Memory budget for large responses, which stay buffered until a possibly slow peer has read them. Clients share one
+//! budget by key and workers another by address, with a small one for everyone else.
 //!
-//! Not here: answers that are read piece by piece (`stream_room`).
+//! Streamed responses are limited by `stream_permit` instead.
 
 use std::sync::{Arc, OnceLock};
 
@@ -21,10 +21,10 @@ use crate::net::proxy::Caller;
 /// Shorter ones are not counted: the kernel takes them at once.
 const LARGE_BYTES: u64 = 64 * 1024;
 /// For clients, and as much for workers, in KiB.
-const ROOM_KIB: u32 = 256 * 1024;
+const BUDGET_KIB: u32 = 256 * 1024;
 const UNAUTHENTICATED_KIB: usize = 32 * 1024;
 
-/// See the module.
+/// The memory budgets for large responses.
 #[derive(Debug)]
 pub(crate) struct ResponseBudget {
     keys: FairQuota,
@@ -35,14 +35,14 @@ pub(crate) struct ResponseBudget {
 impl Default for ResponseBudget {
     fn default() -> Self {
         Self {
-            keys: FairQuota::new(ROOM_KIB as usize),
-            workers: FairQuota::new(ROOM_KIB as usize),
+            keys: FairQuota::new(BUDGET_KIB as usize),
+            workers: FairQuota::new(BUDGET_KIB as usize),
             strangers: FairQuota::new(UNAUTHENTICATED_KIB),
         }
     }
 }
 
-/// Who has proved to ask.
+/// The authenticated caller.
 #[derive(Debug)]
 pub(crate) enum Requester {
     Key(Claim),
@@ -52,7 +52,7 @@ pub(crate) enum Requester {
 type Noted = Arc<OnceLock<Requester>>;
 
 impl Requester {
-    /// Has the answer to a request count for it.
+    /// Charges the request's response to this caller.
     pub(crate) fn note(self, request: &Parts) {
         if let Some(noted) = request.extensions.get::<Noted>() {
             noted.get_or_init(|| self);
@@ -60,11 +60,11 @@ impl Requester {
     }
 }
 
-/// In an answer: its bytes are in memory anyway.
+/// Marks a response whose bytes are in memory anyway.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct InMemory;
 
-/// The connection keeps the bytes after it has dropped their body, so the room goes with them.
+/// Response bytes with their reservation, because the connection keeps the bytes after it drops the body.
 struct Counted {
     bytes: Bytes,
     _room: OwnedSemaphorePermit,
@@ -76,7 +76,7 @@ impl AsRef<[u8]> for Counted {
     }
 }
 
-/// Refuses a large answer for which there is no room.
+/// Rejects a large response that exceeds the budget.
 pub(crate) async fn count(
     State(room): State<Arc<ResponseBudget>>,
     mut request: Request,
@@ -92,7 +92,7 @@ pub(crate) async fn count(
         return Response::from_parts(head, body);
     };
     // The largest fits where little else is under way.
-    let kib = (length / 1024).min(u64::from(ROOM_KIB / 2)) as u32;
+    let kib = (length / 1024).min(u64::from(BUDGET_KIB / 2)) as u32;
     let of_address = Claim {
         key: format!("{:?}", AddressBlock::of(caller.address)),
         has_rivals: true,

@@ -1,4 +1,4 @@
-//! What is served where: the API (`api::routes`), pages, links, and what workers ask for.
+//! The router: API (`api::routes`), pages, invite links and worker endpoints.
 
 use std::sync::Arc;
 
@@ -16,7 +16,7 @@ use crate::app::App;
 use crate::gateway;
 use crate::http::{middleware, pages, problem};
 
-/// End of the routes whose last part lets workers in.
+/// Suffix of the routes whose last segment is a credential.
 const INVITE_LINK_PARAMETER: &str = "/{invite}";
 
 /// Every route, with the layers around it. Paths must be normalised before ([`middleware::normalise`]).
@@ -73,11 +73,11 @@ pub(crate) fn router(app: App) -> Router {
         .layer(DefaultBodyLimit::disable())
         .layer(from_fn_with_state(app.clone(), throttle::throttle))
         .layer(CatchPanicLayer::custom(api::panicked))
-        .layer(from_fn(middleware::ask_for_host))
+        .layer(from_fn(middleware::require_host))
         .layer(from_fn(problem::choose_media_type))
         .layer(from_fn_with_state(app.clone(), super::secure::secure))
         .layer(from_fn_with_state(
-            Arc::clone(&app.instruments),
+            Arc::clone(&app.metrics),
             middleware::log,
         ))
         .with_state(app)

@@ -11,7 +11,7 @@ use crate::net::hsts::strict_transport;
 use crate::net::proxy::{self, Authority, Caller};
 use crate::net::reach;
 
-/// Adds what an answer does not say itself.
+/// Adds the headers that a response does not set itself.
 pub(crate) async fn secure(
     State(app): State<App>,
     caller: Caller,
@@ -32,7 +32,7 @@ pub(crate) async fn secure(
     response
 }
 
-/// Whether a browser goes where this answer leads: a page, or the way to one.
+/// Whether a response is a navigation: a page, or a redirect.
 fn is_navigation(status: StatusCode, headers: &HeaderMap) -> bool {
     let kind = headers.get(header::CONTENT_TYPE);
     status.is_redirection() || kind.is_some_and(|kind| kind.as_bytes().starts_with(b"text/html"))

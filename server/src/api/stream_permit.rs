@@ -1,4 +1,4 @@
-//! Answers that go on for long: each takes room of its key, and ends with that key.
+//! Permits for long-lived responses. Each counts against its key's quota, and ends when that key is revoked.
 
 use std::task::Poll;
 use std::time::Duration;
@@ -9,18 +9,18 @@ use futures_util::{Stream, TryStreamExt, stream};
 use tokio::sync::OwnedSemaphorePermit;
 use tokio_util::sync::CancellationToken;
 
-/// Room for one, until it is dropped.
+/// A permit for one stream, returned on drop.
 #[derive(Debug)]
 pub(crate) struct StreamPermit {
     pub(crate) _permit: OwnedSemaphorePermit,
     /// Cancelled once the key is removed.
     pub(crate) removal: CancellationToken,
-    /// How long a key that was replaced is still good.
+    /// Remaining validity of a rotated key.
     pub(crate) ends_in: Option<Duration>,
 }
 
 impl StreamPermit {
-    /// The answer. Without its key it breaks off: half of it must not look whole.
+    /// The response body. It aborts if the key is revoked, so that a partial body does not look complete.
     pub(crate) fn body<E: Into<BoxError> + 'static>(
         self,
         pieces: impl Stream<Item = Result<Bytes, E>> + Send + 'static,
@@ -34,13 +34,13 @@ impl StreamPermit {
             }
             is_over = ended.as_mut().poll(context).is_ready();
             match is_over {
-                true => Poll::Ready(Some(Err(BoxError::from("the key is good no more")))),
+                true => Poll::Ready(Some(Err(BoxError::from("the API key is no longer valid")))),
                 false => pieces.as_mut().poll_next(context),
             }
         }))
     }
 
-    /// Keeps the room until the key is good no more.
+    /// Holds the permit until the key expires or is revoked.
     async fn end(self) {
         let removed = self.removal.cancelled();
         match self.ends_in {

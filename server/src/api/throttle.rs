@@ -1,4 +1,4 @@
-//! Holds requests to what their address may ask (`limits`), and tells everybody how they stand.
+//! Rate limiting middleware: applies the per-address `limits` and adds the rate limit headers.
 
 use axum::extract::{Request, State};
 use axum::http::{HeaderName, HeaderValue};
@@ -14,7 +14,7 @@ const REMAINING: HeaderName = HeaderName::from_static("ratelimit-remaining");
 const RESET: HeaderName = HeaderName::from_static("ratelimit-reset");
 const POLICY: HeaderName = HeaderName::from_static("ratelimit-policy");
 
-/// Refuses requests beyond the limit of their path.
+/// Rejects requests that exceed their path's rate limit.
 pub(crate) async fn throttle(
     State(app): State<App>,
     caller: Caller,

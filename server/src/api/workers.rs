@@ -1,4 +1,4 @@
-//! Workers: those that are connected, and what an operator may order of them.
+//! Worker routes: the list of connected workers, and admin actions on them.
 
 use axum::Json;
 use axum::extract::rejection::PathRejection;
@@ -12,11 +12,11 @@ use super::to_its_end;
 use crate::api::extract::{Admin, ApiClient};
 use crate::app::App;
 use crate::auth::admin_actions::Dismissed;
-use crate::cluster::rpc::Question;
+use crate::cluster::rpc::RpcRequest;
 use crate::dispatch::LiveWorker;
 use crate::http::problem::ApiError;
 
-/// Banned devices that are listed, the last ones first.
+/// Maximum banned devices listed, most recent first.
 const MAX_BANNED: usize = 1_000;
 
 /// `GET /api/workers`
@@ -25,7 +25,7 @@ pub(crate) async fn list(
     _: ApiClient,
 ) -> Result<Json<WorkerList>, ApiError> {
     let mut rows = here(&app).await?;
-    let others: Vec<Vec<WorkerRow>> = app.peers.ask(&Question::Workers).await;
+    let others: Vec<Vec<WorkerRow>> = app.node_client.ask(&RpcRequest::Workers).await;
     rows.extend(others.into_iter().flatten());
     rows.sort_by(|one, other| one.worker_id.cmp(&other.worker_id));
     let banned = match app.admin_actions.has_bans() {
@@ -51,7 +51,7 @@ pub(crate) async fn here(app: &App) -> Result<Vec<WorkerRow>, ApiError> {
 
 type WorkerPath = Result<Path<String>, PathRejection>;
 
-/// `POST /api/workers/:id/drain`: it gets nothing more, and its session ends with what it runs.
+/// `POST /api/workers/:id/drain`: it gets no new shards, and its session ends when the running ones finish.
 pub(crate) async fn drain(
     State(app): State<App>,
     _: Admin,
@@ -85,7 +85,7 @@ pub(crate) async fn disconnect(
     .await
 }
 
-/// `POST /api/workers/:id/ban`: the same, for every worker of its profile, and never again.
+/// `POST /api/workers/:id/ban`: ends the sessions of all workers of its device, and keeps them from joining again.
 pub(crate) async fn ban(
     State(app): State<App>,
     _: Admin,
@@ -124,23 +124,23 @@ fn named(worker: WorkerPath) -> Result<WorkerId, ApiError> {
     worker.parse().map_err(|_| ApiError::UnknownWorker)
 }
 
-/// The session that a server has of a worker.
+/// A worker's session at one node.
 #[derive(Debug, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
-pub(crate) struct Whereabouts {
+pub(crate) struct WorkerLocation {
     session: SessionId,
     /// Otherwise it is within grace.
     is_connected: bool,
 }
 
-/// Of a worker at this server.
-pub(crate) async fn whereabouts(
+/// Looks up a worker's session at this node.
+pub(crate) async fn locate_worker(
     app: &App,
     worker: &WorkerId,
-) -> Result<Option<Whereabouts>, ApiError> {
+) -> Result<Option<WorkerLocation>, ApiError> {
     let session = app.dispatch.session_of(worker.clone()).await?;
     let is_connected = app.gateway.presence.is_here()(worker);
-    Ok(session.map(|session| Whereabouts {
+    Ok(session.map(|session| WorkerLocation {
         session,
         is_connected,
     }))
@@ -148,8 +148,11 @@ pub(crate) async fn whereabouts(
 
 /// The session of a worker that is connected or within grace, at any server.
 async fn session_of(app: &App, worker: &WorkerId) -> Result<SessionId, ApiError> {
-    let mut found: Vec<Whereabouts> = app.peers.ask(&Question::Session(worker.clone())).await;
-    found.extend(whereabouts(app, worker).await?);
+    let mut found: Vec<WorkerLocation> = app
+        .node_client
+        .ask(&RpcRequest::Session(worker.clone()))
+        .await;
+    found.extend(locate_worker(app, worker).await?);
     if let Some(latest) = found.iter().max_by_key(|it| it.is_connected) {
         return Ok(latest.session);
     }
@@ -161,7 +164,7 @@ async fn session_of(app: &App, worker: &WorkerId) -> Result<SessionId, ApiError>
 }
 
 fn ordered(worker_id: WorkerId, state: WorkerState) -> Json<WorkerOrdered> {
-    tracing::info!(worker.id = %worker_id, ?state, "an order for a worker holds");
+    tracing::info!(worker.id = %worker_id, ?state, "worker state changed");
     Json(WorkerOrdered {
         ok: true,
         worker_id,

@@ -1,8 +1,7 @@
-//! Keeps what is known of devices for the next start of the server, and for other servers: who has proved itself, and who was refuted.
+//! Persistence and replication of device reputation, for restarts and for other nodes.
 //!
-//! What speaks for them is written once a minute: what is lost of it has to be proved anew. What speaks against one is
-//! written at once, and with its last strike it is banned. Not here: who deserves what (`scheduler`), and what a ban does
-//! (`admin_actions`).
+//! Trust gains are written once a minute; any that are lost must be earned again. Strikes are written immediately, and
+//! the last strike bans the device. `scheduler` computes the reputation, and `admin_actions` enforces bans.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -14,26 +13,26 @@ use tokio::sync::Notify;
 use tokio_util::sync::CancellationToken;
 
 use crate::auth::admin_actions::{AdminActions, Dismissed};
-use crate::cluster::rpc::Peers;
+use crate::cluster::rpc::NodeClient;
 use crate::dispatch::Dispatch;
 
 const INTERVAL: Duration = Duration::from_secs(60);
-/// Entries that are written at once: commits of jobs never wait for more than a few milliseconds.
+/// Entries per write, so that job commits never wait more than a few milliseconds.
 const MAX_ENTRIES: usize = 1_000;
 
-/// Whoever keeps it.
+/// The task that stores and replicates reputation.
 #[derive(Debug)]
 pub(crate) struct ReputationKeeper {
     pub store: Arc<dyn Store>,
     pub admin_actions: Arc<AdminActions>,
     pub dispatch: Dispatch,
-    pub peers: Arc<Peers>,
-    /// Others have refuted a device.
+    pub node_client: Arc<NodeClient>,
+    /// Notified when a device is outvoted.
     pub struck: Arc<Notify>,
 }
 
 impl ReputationKeeper {
-    /// Goes on until `stop`, and writes once more then.
+    /// Runs until `stop`, then writes once more.
     pub(crate) async fn run(self, stop: CancellationToken) {
         let mut unstored = Reputation::default();
         loop {
@@ -57,30 +56,30 @@ impl ReputationKeeper {
         }
     }
 
-    /// What cannot be stored is kept for the next time.
+    /// Changes that cannot be stored are kept for the next attempt.
     async fn write(&self, unstored: &mut Reputation) {
         while !unstored.is_empty() {
             let part = unstored.split_off(MAX_ENTRIES);
             if let Err(error) = self.store.note_reputation(part.clone()).await {
-                tracing::debug!(%error, "what is known of devices cannot be stored");
+                tracing::debug!(%error, "cannot store device reputation");
                 unstored.update(part);
                 return;
             }
-            self.peers.tell(part.into()).await;
+            self.node_client.tell(part.into()).await;
         }
     }
 
     async fn ban(&self, worker: WorkerId) {
         match self.admin_actions.ban(worker.clone()).await {
             Ok(Some(profile)) => {
-                tracing::warn!(worker.id = %worker, "a worker is banned: others have refuted it again and again");
+                tracing::warn!(worker.id = %worker, "worker banned: its results were repeatedly outvoted");
                 let _ = self
                     .dispatch
                     .dismiss(Dismissed::Profile(profile.secret))
                     .await;
             }
             Ok(None) => {}
-            Err(error) => tracing::warn!(worker.id = %worker, %error, "a worker cannot be banned"),
+            Err(error) => tracing::warn!(worker.id = %worker, %error, "cannot ban a worker"),
         }
     }
 }

@@ -1,8 +1,8 @@
-//! Asking the other servers that share the store what only they know: who is connected there, and what those do.
+//! RPC between nodes, for state that only one node has, such as its workers and their activity.
 //!
-//! Questions and answers are letters in the store, so that no server needs a way to another. Whoever is silent is left out
-//! of the answer. Not here: what is answered (`peers/answers`), adding it up (`peers/sums`), and what all servers have to
-//! know for certain (`nodes`).
+//! Requests and responses are messages in the shared database, so nodes need no direct connection. A node that does not
+//! respond is left out. `server::rpc_handler` handles requests and `merge` combines responses. State that every node
+//! must see reliably goes through `server::node_sync` instead.
 
 use std::collections::HashMap;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -21,26 +21,26 @@ use tokio::sync::{Notify, Semaphore, mpsc};
 use crate::cluster::reputation_update::ReputationUpdate;
 use crate::limits::Failed;
 
-/// For an answer: enough for a look at either end.
+/// Timeout for a response: enough for one poll at each end.
 const RESPONSE_TIMEOUT: Duration = Duration::from_millis(1_500);
 
-/// A server that has been silent for so long is not waited for, in milliseconds: it has missed a beat.
+/// A node that has been silent for this many milliseconds has missed a heartbeat and is not waited for.
 const MAX_SILENT_MS: u64 = 2_000;
 
-/// Questions that are open at a time; others wait for their turn.
+/// Maximum concurrent requests; further ones queue.
 const MAX_OPEN: usize = 256;
 
-/// What may be asked, with what is answered. A server that does not know a question answers nothing.
+/// The RPC requests, with their response types. A node ignores requests that it does not know.
 #[derive(Debug, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
-pub(crate) enum Question {
+pub(crate) enum RpcRequest {
     /// `Vec<WorkerRow>`.
     Workers,
     /// `ClusterMetrics`, with so many workers and no jobs.
     Cluster(usize),
     /// `JobShards`.
     Shards(JobId),
-    /// `Whereabouts`.
+    /// `WorkerLocation`.
     Session(WorkerId),
     /// `bool`: whether a tab works under this name.
     IsTaken(WorkerId),
@@ -51,7 +51,7 @@ pub(crate) enum Question {
 #[derive(Debug, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub(crate) enum Message {
-    Question(u64, Box<RawValue>),
+    RpcRequest(u64, Box<RawValue>),
     Answer(u64, Box<RawValue>),
     #[serde(rename = "learnt")]
     ReputationUpdate(ReputationUpdate),
@@ -59,13 +59,13 @@ pub(crate) enum Message {
     Arrived(SessionId),
     /// Wrong keys and dead links that the sender was given.
     Failed(Vec<Failed>),
-    /// Files or data sets were added or removed through the sender.
+    /// Files or datasets were added or removed through the sender.
     Stored,
 }
 
-/// The other servers.
+/// The other nodes.
 #[derive(Debug)]
-pub(crate) struct Peers {
+pub(crate) struct NodeClient {
     store: Arc<dyn Store>,
     known: Mutex<Vec<Node>>,
     open: Mutex<HashMap<u64, mpsc::UnboundedSender<Box<RawValue>>>>,
@@ -74,19 +74,19 @@ pub(crate) struct Peers {
     stored: Notify,
 }
 
-/// A question whose answers are wanted as long as this lives.
+/// A pending request, which collects responses until it is dropped.
 struct Open<'p> {
-    peers: &'p Peers,
+    node_client: &'p NodeClient,
     number: u64,
 }
 
 impl Drop for Open<'_> {
     fn drop(&mut self) {
-        lock(&self.peers.open).remove(&self.number);
+        lock(&self.node_client.open).remove(&self.number);
     }
 }
 
-impl Peers {
+impl NodeClient {
     /// None is known yet.
     pub(crate) fn new(store: Arc<dyn Store>) -> Self {
         Self {
@@ -99,17 +99,17 @@ impl Peers {
         }
     }
 
-    /// These are there.
+    /// Updates the list of other nodes.
     pub(crate) fn note(&self, others: Vec<Node>) {
         *lock(&self.known) = others;
     }
 
-    /// Those that were there a moment ago.
+    /// The other nodes as last seen.
     pub(crate) fn known(&self) -> Vec<Node> {
         lock(&self.known).clone()
     }
 
-    /// What this server's workers can run, with theirs.
+    /// Adds the other nodes' worker capacity to this node's.
     pub(crate) fn with_capacity(&self, own: Capacity) -> Capacity {
         lock(&self.known).iter().fold(own, |sum, node| Capacity {
             workers: sum.workers + node.figures.workers,
@@ -117,8 +117,9 @@ impl Peers {
         })
     }
 
-    /// What those answer that have something to say. At once where there are none.
-    pub(crate) async fn ask<T: DeserializeOwned>(&self, question: &Question) -> Vec<T> {
+    /// Sends a request to all other nodes and collects the non-empty responses. Returns immediately if there are no
+    /// other nodes.
+    pub(crate) async fn ask<T: DeserializeOwned>(&self, question: &RpcRequest) -> Vec<T> {
         let answers = self.collect(question).await;
         let read = |answer: &RawValue| {
             serde_json::from_str::<Option<T>>(answer.get())
@@ -128,29 +129,29 @@ impl Peers {
         answers.iter().filter_map(|answer| read(answer)).collect()
     }
 
-    /// Tells all what was learnt of devices here.
+    /// Broadcasts this node's reputation changes.
     pub(crate) async fn tell(&self, learnt: ReputationUpdate) {
         self.tell_all(&Message::ReputationUpdate(learnt)).await;
     }
 
-    /// Tells all of attempts that have failed here.
-    pub(crate) async fn tell_failed(&self, failed: Vec<Failed>) {
+    /// Broadcasts the failed guesses at this node.
+    pub(crate) async fn broadcast_failures(&self, failed: Vec<Failed>) {
         if !failed.is_empty() {
             self.tell_all(&Message::Failed(failed)).await;
         }
     }
 
-    /// Tells all that files or data sets were added or removed.
-    pub(crate) async fn tell_stored(&self) {
+    /// Broadcasts that files or datasets were added or removed.
+    pub(crate) async fn broadcast_storage_change(&self) {
         self.tell_all(&Message::Stored).await;
     }
 
-    /// Returns once another has told so, since it last returned.
-    pub(crate) async fn have_stored(&self) {
+    /// Waits for such a broadcast from another node since the last call.
+    pub(crate) async fn storage_changed(&self) {
         self.stored.notified().await;
     }
 
-    /// Wakes [`Self::have_stored`].
+    /// Wakes [`Self::storage_changed`].
     pub(crate) fn note_stored(&self) {
         self.stored.notify_one();
     }
@@ -174,15 +175,15 @@ impl Peers {
         }
     }
 
-    /// Tells all that a session goes on here, so that none waits for it.
-    pub(crate) fn tell_arrival(self: &Arc<Self>, session: SessionId) {
+    /// Broadcasts that a session has resumed at this node, so that no other waits for it.
+    pub(crate) fn broadcast_arrival(self: &Arc<Self>, session: SessionId) {
         if self.listeners() > 0 {
-            let peers = Arc::clone(self);
-            tokio::spawn(async move { peers.send(None, &Message::Arrived(session)).await });
+            let node_client = Arc::clone(self);
+            tokio::spawn(async move { node_client.send(None, &Message::Arrived(session)).await });
         }
     }
 
-    async fn collect(&self, question: &Question) -> Vec<Box<RawValue>> {
+    async fn collect(&self, question: &RpcRequest) -> Vec<Box<RawValue>> {
         let (expected, mut answers) = (self.listeners(), Vec::new());
         if expected == 0 {
             return answers;
@@ -193,10 +194,10 @@ impl Peers {
             let (sender, mut receiver) = mpsc::unbounded_channel();
             lock(&self.open).insert(number, sender);
             let _open = Open {
-                peers: self,
+                node_client: self,
                 number,
             };
-            self.send(None, &Message::Question(number, written(question)))
+            self.send(None, &Message::RpcRequest(number, written(question)))
                 .await;
             while answers.len() < expected
                 && let Some(answer) = receiver.recv().await
@@ -208,17 +209,17 @@ impl Peers {
         answers
     }
 
-    /// How many will answer.
+    /// The number of nodes expected to respond.
     fn listeners(&self) -> usize {
         let listens = |node: &&Node| node.figures.answers && node.silent_ms < MAX_SILENT_MS;
         lock(&self.known).iter().filter(listens).count()
     }
 
-    /// A letter that cannot be stored is one that is not answered.
+    /// A message that cannot be stored simply gets no response.
     async fn send(&self, to: Option<NodeId>, message: &Message) {
         let body = written(message).get().as_bytes().to_vec();
         if let Err(error) = self.store.send_message(to, body).await {
-            tracing::debug!(%error, "a letter to other servers is not sent");
+            tracing::debug!(%error, "cannot send a message to other nodes");
         }
     }
 }

@@ -1,4 +1,4 @@
-//! Where values come from: arguments, then the environment, then `--env-file`, then `./.env`.
+//! Configuration sources, in order of precedence: arguments, the environment, `--env-file`, `./.env`.
 
 use std::ffi::OsString;
 use std::path::{Path, PathBuf};
@@ -11,7 +11,7 @@ use crate::config::store::{DATA_DIR, DATABASE_URL};
 use crate::http::listener::settings::{HOST, PORT, is_compilers_target};
 use crate::settings::{Given, Group, Mistyped, Setting, SettingError, SettingErrors};
 
-/// What the command line asks for.
+/// The command given on the command line.
 #[derive(Debug)]
 pub enum Command {
     /// Serve with these values.
@@ -25,29 +25,29 @@ pub enum Command {
     /// Write man pages and completions.
     Manual {
         /// Below this one.
-        folder: PathBuf,
+        directory: PathBuf,
     },
     /// Set this server up on the machine, or take it away.
     Deploy(Box<installer::Typed>),
-    /// Copy the database of the data folder to a file.
+    /// Back up the database of the data directory to a file.
     Backup {
-        /// Values, of which the data folder alone counts.
+        /// The settings, of which only the data directory is used.
         given: Given,
-        /// Where to.
+        /// The destination.
         file: PathBuf,
         /// A file that is there already is replaced.
         force: bool,
     },
-    /// Put a copy in the place of the database of the data folder.
+    /// Restore the database of the data directory from a backup.
     Restore {
-        /// Values, of which the data folder alone counts.
+        /// The settings, of which only the data directory is used.
         given: Given,
-        /// Where from.
+        /// The backup file.
         file: PathBuf,
     },
-    /// Have the server of the data folder leave its work to those that share its database.
+    /// Drain the node that uses the data directory.
     Drain(Given),
-    /// Move the database of the data folder into that of `DATABASE_URL`.
+    /// Migrate the database of the data directory to `DATABASE_URL`.
     Migrate {
         /// Values, of which these two alone count.
         given: Given,
@@ -56,7 +56,7 @@ pub enum Command {
     },
 }
 
-/// Why there are no values.
+/// A failure to read the command line or an env file.
 #[derive(Debug, thiserror::Error)]
 pub enum SourceError {
     /// The arguments are not understood, or ask for help or the version.
@@ -67,12 +67,12 @@ pub enum SourceError {
     Environment(SettingErrors),
     /// A file of settings cannot be read.
     #[error(
-        "cannot read {path}: {cause}; check that it exists, may be read and holds NAME=value lines"
+        "cannot read {path}: {cause}; check that it exists, is readable and contains NAME=value lines"
     )]
     EnvFile {
-        /// Which file.
+        /// The file's path.
         path: String,
-        /// What went wrong.
+        /// The underlying error.
         cause: String,
     },
 }
@@ -90,8 +90,8 @@ const DRAIN: &str = "drain";
 const MIGRATE: &str = "migrate";
 const BACK: &str = "back";
 
-/// Reads the command line and, for serving, everything beside it. `environment` looks a variable
-/// up; `default_env_file` is read if it exists.
+/// Parses the command line and, for serving, the other sources. `environment` looks a variable up; `default_env_file`
+/// is read if it exists.
 ///
 /// # Errors
 /// [`SourceError`].
@@ -104,7 +104,7 @@ pub fn parse_args(
     let given = |matches: &ArgMatches, typed: &[&Setting]| {
         given(matches, typed, &environment, default_env_file)
     };
-    let folder = [&DATA_DIR.setting];
+    let directory = [&DATA_DIR.setting];
     let shared = [&DATA_DIR.setting, &DATABASE_URL.setting];
     match matches.subcommand() {
         Some((GEN_SECRETS, _)) => Ok(Command::GenSecrets),
@@ -114,7 +114,7 @@ pub fn parse_args(
             &[&HOST.setting, &PORT.setting],
         )?)),
         Some((manpages::NAME, matches)) => Ok(Command::Manual {
-            folder: matches
+            directory: matches
                 .get_one::<String>(manpages::FOLDER)
                 .map(PathBuf::from)
                 .expect("it is required"),
@@ -124,12 +124,12 @@ pub fn parse_args(
             Ok(Command::Deploy(Box::new(typed)))
         }
         Some((BACKUP, matches)) => Ok(Command::Backup {
-            given: given(matches, &folder)?,
+            given: given(matches, &directory)?,
             file: file(matches),
             force: matches.get_flag(FORCE),
         }),
         Some((RESTORE, matches)) => Ok(Command::Restore {
-            given: given(matches, &folder)?,
+            given: given(matches, &directory)?,
             file: file(matches),
         }),
         Some((DRAIN, matches)) => Ok(Command::Drain(given(matches, &shared)?)),
@@ -164,13 +164,13 @@ fn given(
     Ok(given)
 }
 
-/// What the environment sets of `read`. A value that counts and is no text must not be passed over.
+/// Adds the environment's values for `read`. A value that would apply but is not UTF-8 is an error, not skipped.
 fn add_environment(
     given: &mut Given,
     read: &[&Setting],
     environment: impl Fn(&str) -> Option<OsString>,
 ) -> Result<(), SourceError> {
-    let mut faults = Vec::new();
+    let mut errors = Vec::new();
     for setting in read {
         if given.has(setting) {
             continue;
@@ -178,14 +178,14 @@ fn add_environment(
         match environment(setting.name).map(OsString::into_string) {
             Some(Ok(text)) if setting.name == HOST.setting.name && is_compilers_target(&text) => {}
             Some(Ok(text)) => given.add(setting, &text),
-            Some(Err(_)) => faults.push(not_text(setting)),
+            Some(Err(_)) => errors.push(not_text(setting)),
             None => {}
         }
     }
-    if faults.is_empty() {
+    if errors.is_empty() {
         Ok(())
     } else {
-        Err(SourceError::Environment(SettingErrors(faults)))
+        Err(SourceError::Environment(SettingErrors(errors)))
     }
 }
 
@@ -253,10 +253,10 @@ fn mistyped(name: &str, path: &str) -> Option<Mistyped> {
 pub fn command() -> clap::Command {
     clap::Command::new("cluster-server")
         .version(env!("CARGO_PKG_VERSION"))
-        .about("Serves the cluster: API, pages and worker sockets")
+        .about("Serves the cluster: API, pages and worker connections")
         .after_help(
-            "Every setting can also be given as an environment variable or in a file. Arguments \
-             come first, then the environment, then --env-file, then ./.env.",
+            "Every setting can also be given as an environment variable or in a file. Precedence: arguments, then \
+             the environment, then --env-file, then ./.env.",
         )
         .arg(env_file())
         .args(GROUPS.iter().flat_map(arguments))
@@ -264,14 +264,14 @@ pub fn command() -> clap::Command {
         .args_conflicts_with_subcommands(true)
         .subcommand(
             clap::Command::new(GEN_SECRETS)
-                .about("Prints fresh secrets as five lines for an env file"),
+                .about("Prints new secrets as five lines for an env file"),
         )
         .subcommand(
             clap::Command::new(ENV_EXAMPLE).about("Prints a commented env file of all settings"),
         )
         .subcommand(
             clap::Command::new(HEALTH)
-                .about("Fails if no server answers on this machine, as a container's health check")
+                .about("Checks that a server responds on this machine; for container health checks")
                 .args([
                     env_file(),
                     argument(&HOST.setting),
@@ -282,33 +282,33 @@ pub fn command() -> clap::Command {
         .subcommand(installer::Typed::augment_args(clap::Command::new(DEPLOY)))
         .subcommand(
             of_data_dir(BACKUP, "The file to write")
-                .about("Copies the database to a file, also while a server runs; secrets are not in it")
+                .about("Backs up the database to a file, even while a server runs; secrets are not included")
                 .arg(
                     Arg::new(FORCE)
                         .long(FORCE)
                         .action(ArgAction::SetTrue)
-                        .help("Replaces the file if it is there already"),
+                        .help("Overwrites the file if it exists"),
                 ),
         )
         .subcommand(
-            of_data_dir(RESTORE, "A file that backup wrote")
-                .about("Puts a backup in the place of the database, which is kept beside it"),
+            of_data_dir(RESTORE, "A file written by the backup command")
+                .about("Restores the database from a backup, and keeps the replaced database next to it"),
         )
         .subcommand(
             clap::Command::new(DRAIN)
-                .about("Has this machine's server leave its devices and shards to the others that share its database, and ends it")
+                .about("Drains this machine's node: hands its workers and shards to the other nodes, then stops it")
                 .args(of_shared_database()),
         )
         .subcommand(
             clap::Command::new(MIGRATE)
-                .about("Moves the database of a stopped server into the empty PostgreSQL database of DATABASE_URL")
+                .about("Migrates the database of a stopped server to the empty PostgreSQL database at DATABASE_URL")
                 .args(of_shared_database())
                 .arg(
                     Arg::new(BACK)
                         .long(BACK)
                         .value_name("FILE")
                         .value_parser(value_parser!(PathBuf))
-                        .help("Writes what is in DATABASE_URL to a file that restore takes"),
+                        .help("Exports the database at DATABASE_URL to a file for the restore command"),
                 ),
         )
 }
@@ -326,7 +326,7 @@ fn of_data_dir(name: &'static str, file: &'static str) -> clap::Command {
         .arg(argument(&DATA_DIR.setting))
 }
 
-/// For commands on a data folder whose server keeps its database elsewhere, or is to.
+/// Arguments of the commands that use both the data directory and a PostgreSQL database.
 fn of_shared_database() -> [Arg; 3] {
     [
         env_file(),
@@ -339,7 +339,7 @@ fn env_file() -> Arg {
     Arg::new(ENV_FILE)
         .long(ENV_FILE)
         .value_name("PATH")
-        .help("File of NAME=value lines; ./.env is read as well if it is there")
+        .help("File of NAME=value lines; ./.env is also read if it exists")
 }
 
 fn arguments(group: &Group) -> impl Iterator<Item = Arg> {

@@ -1,4 +1,4 @@
-//! What is not stored yet.
+//! Backlog of uncommitted changes.
 
 use shared::ids::JobId;
 
@@ -11,15 +11,15 @@ pub(super) struct Backlog {
 }
 
 impl Backlog {
-    /// Logs where a job has got stuck since `before`, or is no longer.
-    pub(super) fn tell_of_stuck(self, before: Self) {
+    /// Logs when a job has become stuck or unstuck since `before`.
+    pub(super) fn log_stuck_change(self, before: Self) {
         match (before.stuck, self.stuck) {
             (_, Some(job)) if before.stuck != self.stuck => tracing::error!(
                 job.id = %job,
-                "nothing of a job can be stored, not even its end; it is tried again, and other jobs go on"
+                "the database rejects all writes for a job, including its failure; retrying while other jobs continue"
             ),
             (Some(job), None) => {
-                tracing::warn!(job.id = %job, "what was refused of a job is stored");
+                tracing::warn!(job.id = %job, "the rejected writes of a job are now stored");
             }
             (_, Some(_)) | (None, None) => {}
         }

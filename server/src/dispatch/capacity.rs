@@ -1,4 +1,4 @@
-//! How much may wait for the dispatching task, and how much may run. Who finds no room is told so.
+//! Backpressure for the dispatcher: limits on queued messages and unfinished jobs, with an error when they are reached.
 
 use std::sync::Arc;
 
@@ -12,20 +12,20 @@ use crate::limits::sockets::{MAX_MAILBOX_KIB, MAX_MAILBOX_WAIT};
 
 /// Memory for unfinished jobs, in KiB.
 pub(super) const MAX_JOBS_KIB: usize = 1024 * 1024;
-/// What an unfinished job takes beside its code, its args and what its reducer may take, in KiB.
+/// Memory overhead of an unfinished job besides its code, args and reducer state, in KiB.
 pub(super) const JOB_KIB: usize = 16;
 
-/// There is no room for more.
+/// An exceeded capacity limit.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub(crate) enum Overloaded {
     /// Too much waits to be looked at.
     #[error("the server is overloaded")]
     Mailbox,
     /// Too many jobs have not ended.
-    #[error("too many jobs have not ended yet")]
+    #[error("too many unfinished jobs")]
     Jobs,
-    /// The rest of their room is for other keys.
-    #[error("too many jobs of this key have not ended yet")]
+    /// The key has used its share; the rest is reserved for other keys.
+    #[error("too many unfinished jobs for this key")]
     OwnJobs,
     /// Too many clients follow a job.
     #[error("too many streams are open")]
@@ -34,27 +34,27 @@ pub(crate) enum Overloaded {
     #[error("too many streams of this key are open")]
     OwnStreams,
     /// Each `limit` is a list of its own.
-    #[error("the cluster is followed with too many different limits")]
+    #[error("too many metrics streams with different limits are open")]
     Lists,
     /// They wait to be taken.
-    #[error("too many large answers are under way")]
+    #[error("too many large responses are in progress")]
     Answers,
     /// The same, of a request that has changed something.
-    #[error("too many large answers are under way; what was sent may have been accepted")]
+    #[error("too many large responses are in progress; the request may have been accepted")]
     AnswersOfChange,
     /// Too much waits to be stored.
-    #[error("the store is behind")]
+    #[error("the database write queue is full")]
     Store,
     /// Other servers take the devices of this one.
-    #[error("this server leaves its devices to the others")]
+    #[error("this node is draining")]
     Leaving,
 }
 
-/// Room for workers' frames that wait.
+/// Memory budget for queued worker frames.
 #[derive(Debug, Clone)]
 pub(super) struct FrameBudget(Arc<Semaphore>);
 
-/// Room for jobs that have not ended, as one key sees it.
+/// One key's view of the quota for unfinished jobs.
 #[derive(Debug, Clone)]
 pub(super) struct JobQuota {
     shares: Arc<FairQuota>,
@@ -68,7 +68,7 @@ impl Default for FrameBudget {
 }
 
 impl FrameBudget {
-    /// Waits for room; the largest frame that can be does not wait in vain.
+    /// Waits for capacity. Even the largest possible frame fits eventually.
     pub(super) async fn take(&self, bytes: usize) -> Result<OwnedSemaphorePermit, Overloaded> {
         let kib = bytes.div_ceil(1024).clamp(1, MAX_MAILBOX_KIB) as u32;
         let room = Arc::clone(&self.0).acquire_many_owned(kib);
@@ -94,7 +94,7 @@ impl JobQuota {
         })
     }
 
-    /// For a job of before: it counts for its key, also beyond the share of that.
+    /// Charges a resumed job to its key, even beyond the key's quota.
     pub(super) fn take_again(
         &self,
         spec: &JobSpec,
@@ -117,7 +117,7 @@ impl Dispatch {
     }
 }
 
-/// What waits for room does so for a while only.
+/// Applies the timeout to a wait for capacity.
 pub(super) async fn in_time<T>(
     waiting: impl Future<Output = Result<T, Overloaded>>,
 ) -> Result<T, Overloaded> {

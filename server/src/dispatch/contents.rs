@@ -1,5 +1,5 @@
-//! Code and args of the running jobs by their hashes, for the workers that ask for them. Jobs with the same
-//! text share it.
+//! Content-addressed cache of running jobs' code and args, for workers to fetch. Jobs with identical content share one
+//! copy.
 
 use std::collections::BTreeMap;
 use std::collections::btree_map::Entry;
@@ -18,8 +18,7 @@ struct Content {
 }
 
 impl Contents {
-    /// Keeps a text until it is released as often as it was kept. One that is kept already takes the place
-    /// of its copy.
+    /// Retains a string until it has been released as many times. A duplicate is replaced by the retained copy.
     pub(super) fn keep(&mut self, text: &mut SharedText, job: JobId) -> Digest32 {
         let hash = Digest32::of(text.as_bytes());
         let content = self.0.entry(hash).or_insert_with(|| Content {

@@ -1,10 +1,10 @@
-//! What stays of a job in the store after its end, about, in bytes.
+//! Estimate of a finished job's size in the database, in bytes.
 
 use postcard::experimental::serialized_size;
 use scheduler::{Delta, JobEnd};
 use shared::job::JobSpec;
 
-/// Its rows beside code, args and results.
+/// Size of a job's rows besides code, args and results.
 const JOB_BYTES: u64 = 512;
 
 pub(super) fn of_job(spec: &JobSpec) -> u64 {

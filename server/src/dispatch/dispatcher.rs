@@ -1,5 +1,5 @@
-//! The loop: one letter, one fate of a delta or one deadline at a time becomes a step of the scheduler,
-//! and its effects are carried out before the next.
+//! The dispatcher loop. Each message, commit outcome or deadline becomes one scheduler step, whose effects are executed
+//! before the next.
 
 use std::collections::BTreeSet;
 
@@ -70,11 +70,11 @@ impl Dispatcher {
         let before = *self.backlog.borrow();
         if backlog != before {
             self.backlog.send_replace(backlog);
-            backlog.tell_of_stuck(before);
+            backlog.log_stuck_change(before);
         }
     }
 
-    /// Which sessions are drained.
+    /// Returns the sessions that are drained.
     async fn step_once(&mut self, event: Event) -> Vec<SessionId> {
         let mut drained = Vec::new();
         for effect in self.scheduler.step(self.clock.mono(), event) {
@@ -132,7 +132,7 @@ impl Dispatcher {
             Message::Workers(reply) => {
                 let _ = reply.send(self.shell.worker_rows(&self.scheduler.workers()));
             }
-            Message::Look(reply) => {
+            Message::ClusterSnapshot(reply) => {
                 let _ = reply.send(self.shell.look(&self.scheduler));
             }
             Message::Content(hash, session, reply) => {
@@ -261,7 +261,7 @@ impl Dispatcher {
         })
     }
 
-    /// How many of those whose sessions end were connected.
+    /// Ends sessions, and returns how many were connected.
     async fn dismiss(&mut self, whom: &Dismissed) -> u64 {
         let mut connected = 0;
         for (session, was_connected) in self.shell.dismiss(whom) {
@@ -313,7 +313,7 @@ impl Dispatcher {
         }
     }
 
-    /// What the worker runs is not to blame if it is not heard of again.
+    /// Marks a worker as suspended, so that losing it is not blamed on its shards.
     async fn note_dozing(&mut self, session: SessionId) {
         let is_dozing = true;
         let event = Event::WorkerSuspended { session, is_dozing };

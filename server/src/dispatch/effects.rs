@@ -1,5 +1,5 @@
-//! Carrying the scheduler's effects out: leaves to the signer, frames to sockets, deltas to the
-//! store.
+//! Execution of the scheduler's effects: assignments go to the signer, frames to connections, and deltas to the
+//! database.
 
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -24,18 +24,18 @@ use super::moment::Moment;
 use super::ready::ReadyJob;
 use super::running::RunningJobs;
 use super::sessions::Sessions;
-use super::stats::{Live, Look, Stats};
+use super::stats::{ClusterSnapshot, Live, Stats};
 use super::watchers::Watch;
 use super::worker::{Join, LiveWorker, session_ended};
 use crate::auth::admin_actions::{AdminActions, Dismissed};
 use crate::dispatch::disk_usage;
 use crate::dispatch::running::Brief;
 use crate::dispatch::settings::EventSettings;
-use crate::dispatch::shard_stats::{EndedTallies, Sample, ShardsSnapshot};
+use crate::dispatch::shard_stats::{EndedShardStats, Sample, ShardsSnapshot};
 use crate::dispatch::signer::{Assignment, Signer};
 use crate::telemetry::metrics::Metrics;
 
-/// What the task works with.
+/// The dispatcher's dependencies.
 #[derive(Debug)]
 pub(crate) struct DispatchParts {
     /// Lifetime of an assignment, in milliseconds.
@@ -45,24 +45,24 @@ pub(crate) struct DispatchParts {
     pub store: Arc<dyn Store>,
     /// Data sets.
     pub storage: Arc<BlobStore>,
-    /// Who signs.
+    /// Signs assignments.
     pub signer: Signer,
-    /// What operators have ordered.
+    /// Bans, drains and revocations.
     pub admin_actions: Arc<AdminActions>,
     /// Events that are kept.
     pub events: EventSettings,
     /// For how long ended jobs are kept; `None` for ever.
     pub retention: Option<Duration>,
-    pub instruments: Arc<Metrics>,
-    /// What is known of devices.
+    pub metrics: Arc<Metrics>,
+    /// The stored device reputation.
     pub reputation: Reputation,
-    /// Told when others have refuted one.
+    /// Notified when a device is outvoted.
     pub struck: Arc<Notify>,
-    /// What runs programs in other languages.
+    /// The runtimes of other languages.
     pub runtimes: Runtimes,
 }
 
-/// Fate of a delta: job, seq, whether it is stored.
+/// Commit outcome of a delta: job, seq and result.
 pub(super) type Commit = (JobId, u64, Result<Sharing, StoreError>);
 
 pub(super) struct EffectRunner {
@@ -72,8 +72,8 @@ pub(super) struct EffectRunner {
     sessions: Sessions,
     stats: Stats,
     event_log: EventLog,
-    tallies: EndedTallies,
-    /// Workers of other servers that share the jobs.
+    tallies: EndedShardStats,
+    /// Workers connected to other nodes.
     workers_elsewhere: u64,
 }
 
@@ -89,7 +89,7 @@ impl EffectRunner {
             sessions: Sessions::default(),
             stats: Stats::open(ended, parts.retention),
             event_log: EventLog::new(parts.events),
-            tallies: EndedTallies::default(),
+            tallies: EndedShardStats::default(),
             workers_elsewhere: 0,
             parts,
         }
@@ -124,7 +124,7 @@ impl EffectRunner {
         let dataset = spec.program()?.data?.dataset;
         let opened = self.parts.storage.items(dataset);
         opened
-            .inspect_err(|error| tracing::error!(%dataset, %error, "a data set cannot be read"))
+            .inspect_err(|error| tracing::error!(%dataset, %error, "cannot read a dataset"))
             .ok()
     }
 
@@ -134,7 +134,7 @@ impl EffectRunner {
         self.event_log.page(job, next_seq, after, limit)
     }
 
-    /// Where the shards of a job are, and what became of them.
+    /// A job's shard progress and statistics.
     pub(super) fn shards(&self, job: JobId, scheduler: &Scheduler) -> ShardsSnapshot {
         let running = self.jobs.get(job);
         let tally = running.and_then(|running| running.tally.as_ref());
@@ -163,7 +163,7 @@ impl EffectRunner {
         }
     }
 
-    /// What a job amounts to in the end is told by its last delta alone.
+    /// Only a job's last delta has its final result.
     fn note_end(&mut self, delta: &Delta) {
         let running = self.jobs.get_mut(delta.job);
         let running = running.filter(|_| delta.end.is_some());
@@ -175,7 +175,7 @@ impl EffectRunner {
         }
     }
 
-    /// What a job is, and the name of the key that submitted it.
+    /// A job's specification, and the name of the key that submitted it.
     pub(super) fn submitted(&self, job: JobId) -> Option<(Arc<JobSpec>, Arc<str>)> {
         let running = self.jobs.get(job)?;
         Some((Arc::clone(&running.spec), Arc::clone(&running.owner)))
@@ -205,7 +205,7 @@ impl EffectRunner {
             .rows(views, self.parts.clock.mono(), is_draining)
     }
 
-    pub(super) fn look(&mut self, scheduler: &Scheduler) -> Arc<Look> {
+    pub(super) fn look(&mut self, scheduler: &Scheduler) -> Arc<ClusterSnapshot> {
         let now = self.now();
         let live = Live {
             scheduler,
@@ -225,7 +225,7 @@ impl EffectRunner {
         self.sessions.has_sockets() || self.workers_elsewhere > 0
     }
 
-    /// How many workers the other servers have, and which jobs have ended of late, at any of them.
+    /// Records the other nodes' worker count, and the jobs that recently ended at any node.
     pub(super) fn note_others(&mut self, workers: u64, ended: Vec<EndedJob>) {
         if (self.workers_elsewhere > 0) != (workers > 0) {
             self.jobs.all_changed();
@@ -253,7 +253,7 @@ impl EffectRunner {
         }
     }
 
-    /// Why a worker that was let in is not wanted any more: something was ordered in between.
+    /// The reason to reject an admitted worker because of an admin action since its admission.
     pub(super) fn objection(&self, join: &Join) -> Option<ByeReason> {
         if self.sessions.is_leaving() {
             return Some(ByeReason::ShuttingDown);
@@ -283,7 +283,7 @@ impl EffectRunner {
             .hear(session, connection, self.parts.clock.mono())
     }
 
-    /// Whether a session has a socket. One that has been silent for so long is told to come again.
+    /// Whether a session has a connection. One that has been silent this long is told to reconnect.
     pub(super) fn keeps_socket(&self, session: SessionId, silence: Duration) -> bool {
         let Some(outbox) = self.sessions.outbox(session) else {
             return false;
@@ -324,7 +324,7 @@ impl EffectRunner {
         is_own
     }
 
-    /// The sessions that have to go elsewhere.
+    /// Starts draining, and returns the sessions that must move to other nodes.
     pub(super) fn leave(&mut self) -> Vec<SessionId> {
         self.sessions.leave()
     }
@@ -389,7 +389,7 @@ impl EffectRunner {
                 }
             }
             Effect::Struck { worker, strikes } => {
-                tracing::warn!(worker.id = %worker, strikes, "others have refuted a worker");
+                tracing::warn!(worker.id = %worker, strikes, "a worker was outvoted");
                 self.parts.struck.notify_one();
             }
             Effect::Drained { session } => {
@@ -443,7 +443,7 @@ impl EffectRunner {
             let noted = self.parts.store.note_workers(id, tally.worker_count());
             tokio::spawn(async move {
                 if let Err(error) = noted.await {
-                    tracing::debug!(job.id = %id, "who computed a job is not stored: {error}");
+                    tracing::debug!(job.id = %id, "cannot store a job's contributors: {error}");
                 }
             });
             self.tallies.add(id, tally, completed, now.wall);
@@ -493,7 +493,7 @@ impl EffectRunner {
             return;
         };
         let Some(jobs) = self.jobs.leaf_jobs(jobs) else {
-            tracing::error!("an assignment names a job that is not known");
+            tracing::error!("an assignment refers to an unknown job");
             return;
         };
         let contents = self.inline_contents(session, &jobs);
@@ -544,12 +544,12 @@ impl EffectRunner {
         let (job, seq) = (delta.job, delta.seq);
         let commits = self.commits.clone();
         self.count_on_disk(job, disk_usage::of_delta(&delta));
-        let (instruments, began) = (Arc::clone(&self.parts.instruments), Instant::now());
+        let (metrics, began) = (Arc::clone(&self.parts.metrics), Instant::now());
         let done = Box::new(move |stored: Result<Sharing, _>| {
             match &stored {
-                Ok(_) => instruments.commit(began.elapsed()),
+                Ok(_) => metrics.commit(began.elapsed()),
                 Err(error) => {
-                    tracing::debug!(job.id = %job, seq, "a delta is not stored: {error}");
+                    tracing::debug!(job.id = %job, seq, "cannot store a job update: {error}");
                 }
             }
             let _ = commits.send((job, seq, stored));

@@ -1,8 +1,8 @@
-//! What happened to sharded jobs lately, for clients that watch shard by shard (`docs/API.md`).
+//! In-memory log of recent events of sharded jobs, for clients that watch shard by shard (`docs/API.md`).
 //!
-//! Results are kept as the scheduler gave them, a batch an entry; nothing is rendered before it is
-//! read. Bounded for each job and altogether; what is gone is told by the numbers of the rest. What is
-//! remembered outlives the job, whose [`EventNumbers`] does not.
+//! Results are kept as the scheduler produced them, one batch per entry, and rendered only when read. The log is
+//! bounded per job and in total; gaps in the sequence numbers show what was evicted. The log outlives its job, unlike
+//! the job's [`EventNumbers`].
 
 use std::collections::{BTreeMap, HashMap, VecDeque};
 
@@ -25,9 +25,9 @@ const CONTRIBUTION_BYTES: usize = 96;
 pub(crate) struct LoggedEvents {
     /// Number of its first event.
     pub seq: u64,
-    /// When it was stored.
+    /// Commit time.
     pub at: UnixMillis,
-    /// What happened.
+    /// The kinds of job event.
     pub event: JobEvent,
 }
 
@@ -49,7 +49,7 @@ pub(crate) enum JobEvent {
 pub(crate) struct CompletedShards {
     /// Their results.
     pub results: ShardResults,
-    /// Who completed how many of them, in the same order.
+    /// Workers and their shard counts, in the same order.
     pub by: Vec<(WorkerId, u64)>,
     /// Shards of the job that were completed before, and those that had failed.
     pub before: (u64, u64),
@@ -66,7 +66,7 @@ pub(crate) struct EventPage {
     pub next_seq: u64,
 }
 
-/// Numbers the events of one running job, whatever is remembered of them.
+/// Assigns a running job's event numbers, regardless of which events are retained.
 #[derive(Debug)]
 pub(super) struct EventNumbers {
     job: JobId,
@@ -95,8 +95,8 @@ struct Ring {
 }
 
 impl EventNumbers {
-    /// Of a job that is taken in; `None` for one that is not sharded, which has no events. One that ran
-    /// before begins with a number that no event had before.
+    /// The numbering for a newly loaded job; `None` if it is not sharded and so has no events. A resumed job starts
+    /// above every earlier number.
     pub(super) fn of(job: &JobOutline) -> Option<Self> {
         job.reducer.as_ref()?;
         let completed = u64::try_from(job.completed.len()).unwrap_or(u64::MAX);

@@ -1,4 +1,4 @@
-//! What the dispatching task is told, and what it answers.
+//! Messages to the dispatcher, and its replies.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -13,13 +13,13 @@ use tokio::sync::{OwnedSemaphorePermit, oneshot};
 
 use super::event_log::EventPage;
 use super::ready::ReadyJob;
-use super::stats::Look;
+use super::stats::ClusterSnapshot;
 use super::watchers::Watch;
 use super::worker::{Join, LiveWorker, Report};
 use crate::auth::admin_actions::Dismissed;
 use crate::dispatch::shard_stats::ShardsSnapshot;
 
-/// What the task is told.
+/// A message to the dispatcher.
 pub(super) enum Message {
     Submit(Box<ReadyJob>, oneshot::Sender<JobView>),
     Job(JobId, oneshot::Sender<Option<LiveJob>>),
@@ -30,7 +30,7 @@ pub(super) enum Message {
     CancelAll(Option<String>, oneshot::Sender<Vec<JobId>>),
     Forget(Box<StoredJob>, oneshot::Sender<()>),
     Workers(oneshot::Sender<Vec<LiveWorker>>),
-    Look(oneshot::Sender<Arc<Look>>),
+    ClusterSnapshot(oneshot::Sender<Arc<ClusterSnapshot>>),
     Capacity(oneshot::Sender<Capacity>),
     Content(Digest32, SessionId, oneshot::Sender<Option<SharedText>>),
     WorksOn(SessionId, Vec<JobId>, oneshot::Sender<bool>),
@@ -54,7 +54,7 @@ pub(super) enum Message {
         /// Its device had stopped answering.
         is_silent: bool,
     },
-    /// What other servers have changed, and when that was looked at.
+    /// Other nodes' changes, and the time of the poll.
     Hear(Box<ChangeFeed>, Millis, oneshot::Sender<Unsettled>),
     /// A job that another server was given.
     Adopt(Box<ReadyJob>),
@@ -73,19 +73,19 @@ pub(super) enum Message {
 /// A job that the scheduler has.
 #[derive(Debug, Clone)]
 pub(crate) struct LiveJob {
-    /// What it is.
+    /// The job's specification.
     pub spec: Arc<JobSpec>,
     /// The name of the key that submitted it.
     pub owner: Arc<str>,
-    /// How far it is.
+    /// Its progress.
     pub view: JobView,
     /// A worker is connected.
     pub has_workers: bool,
-    /// How many have contributed; `None` where that is not counted.
+    /// Number of contributing workers; `None` if not counted.
     pub workers: Option<u64>,
 }
 
-/// Jobs about which more has to be found out.
+/// Jobs that need further lookups.
 #[derive(Debug, Default)]
 pub(crate) struct Unsettled {
     /// Others were given them.

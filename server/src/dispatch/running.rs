@@ -1,8 +1,6 @@
-//! The jobs that have not ended: whatever the server keeps of one is in its [`RunningJob`], and goes
-//! with it.
+//! Unfinished jobs. All server state for a job is in its [`RunningJob`] and is dropped with it.
 //!
-//! Not here: how far they are (`scheduler`), and what is remembered of jobs that have ended
-//! (`stats/jobs`, `event_log`).
+//! Progress is in `scheduler`. Finished jobs are in `stats/jobs` and `event_log`.
 
 use std::collections::HashMap;
 use std::sync::Arc;
@@ -29,7 +27,7 @@ pub(super) struct RunningJobs {
     jobs: HashMap<JobId, RunningJob>,
     contents: Contents,
     runtimes: Runtimes,
-    /// Nobody is told of changes any more.
+    /// Change notifications have ended.
     is_closed: bool,
 }
 
@@ -37,18 +35,18 @@ pub(super) struct RunningJobs {
 pub(super) struct RunningJob {
     pub(super) spec: Arc<JobSpec>,
     pub(super) owner: Arc<str>,
-    /// What is signed of it.
+    /// The signed description of the job.
     task: Task,
-    /// What its shards work on.
+    /// Its input dataset.
     items: Option<Arc<Items>>,
     created_at: UnixMillis,
-    /// When something of it was stored last.
+    /// Time of the last stored change.
     updated_at: UnixMillis,
-    /// Whose result was stored last.
+    /// The worker whose result was stored last.
     pub(super) last_worker: Option<WorkerId>,
     /// Numbers its events; `None` for a job that is not sharded, which has none.
     pub(super) events: Option<EventNumbers>,
-    /// What became of its shards; `None` where it has none.
+    /// Shard statistics; `None` if it has no shards.
     pub(super) tally: Option<Box<ShardStats>>,
     watchers: Watchers,
     _room: Option<OwnedSemaphorePermit>,
@@ -63,7 +61,7 @@ impl RunningJobs {
         }
     }
 
-    /// Takes a job in, with the items of its data set; what the scheduler needs of it comes back.
+    /// Adds a job with its dataset's items, and returns what the scheduler needs.
     pub(super) fn add(&mut self, mut job: ReadyJob, items: Option<Arc<Items>>) -> JobOutline {
         let id = job.outline.job;
         let keep = |text: &mut SharedText| self.contents.keep(text, id);
@@ -144,7 +142,7 @@ impl RunningJobs {
         jobs.iter().enumerate().filter_map(slice).collect()
     }
 
-    /// Tells of every change of a job; `None` for one that has ended.
+    /// Subscribes to a job's changes; `None` if it has ended.
     pub(super) fn watch(&mut self, job: JobId) -> Option<Watch> {
         let watchers = &mut self.jobs.get_mut(&job)?.watchers;
         let watch = watchers.watch();
@@ -161,7 +159,7 @@ impl RunningJobs {
             .for_each(|job| job.watchers.changed());
     }
 
-    /// Ends every watch, and those that are still asked for.
+    /// Closes all current and future watches.
     pub(super) fn close_watches(&mut self) {
         self.is_closed = true;
         self.jobs.values_mut().for_each(|job| job.watchers.close());
@@ -193,14 +191,14 @@ impl RunningJob {
     }
 }
 
-/// A running job as it is listed, but for how far it is.
+/// A running job's summary, without its progress.
 #[derive(Debug, Clone)]
 pub(super) struct Brief {
     pub(super) name: Option<String>,
     pub(super) task: TaskBrief,
     pub(super) plan: Plan,
     pub(super) created_at: UnixMillis,
-    /// When something of it was stored last.
+    /// Time of the last stored change.
     pub(super) updated_at: UnixMillis,
 }
 

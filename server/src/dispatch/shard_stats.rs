@@ -1,9 +1,7 @@
-//! What became of the shards of a job: where the completed ones lie, who computed them, how long they took
-//! and why some failed.
+//! Per-job shard statistics: positions of completed shards, their workers, run times and errors.
 //!
-//! Lives here: a few additions for each shard whose result was stored, and one [`ShardStats`] a job. Neighbours
-//! share a cell where there are many, so that it takes the same room however large the job is. Not here: how
-//! far a job is (`scheduler`), and its results (`store`).
+//! Each job has one [`ShardStats`], and each stored result costs a few additions. In large jobs adjacent shards share a
+//! cell, so memory does not grow with the job. Progress is in `scheduler`, and results are in `store`.
 
 mod cells;
 mod errors;
@@ -23,7 +21,7 @@ use shared::time::{Millis, UnixMillis};
 use cells::Cells;
 use errors::Errors;
 use history::History;
-use presence::{Brought, Presence};
+use presence::{Presence, ReportedResults};
 
 pub(crate) use errors::same_reason;
 pub(super) use history::Sample;
@@ -34,11 +32,11 @@ pub(crate) const MAX_WORKERS: usize = 1_000;
 const RUN_TIMES: usize = 36;
 /// Running shards that are listed.
 pub(crate) const MAX_RUNNING: usize = 100;
-/// Jobs that run and jobs that have ended of which this is remembered: a third of a megabyte each at most.
-const MAX_GOING: usize = 500;
+/// Maximum running jobs, and maximum finished jobs, with statistics; each takes up to a third of a megabyte.
+const MAX_RUNNING_JOBS: usize = 500;
 const MAX_ENDED: usize = 200;
 
-/// What is known of the shards of a job.
+/// A snapshot of a job's shards.
 #[derive(Debug)]
 pub(crate) enum ShardsSnapshot {
     /// It has not ended.
@@ -47,7 +45,7 @@ pub(crate) enum ShardsSnapshot {
     Ended(Option<Box<ShardTally>>),
 }
 
-/// Of a sharded job.
+/// The shard statistics of one job.
 #[derive(Debug)]
 pub(super) struct ShardStats {
     cells: Cells,
@@ -58,14 +56,14 @@ pub(super) struct ShardStats {
     errors: Errors,
     run_times: Vec<u64>,
     history: History,
-    /// What the shards amount to in the end, once that is under way.
+    /// The final sample, once the last delta is being committed.
     end: Option<Sample>,
     created_at: UnixMillis,
 }
 
 impl ShardStats {
-    /// Of a job of which `completed` was computed before; `None` for one without shards, and where too many
-    /// `others` run.
+    /// Statistics for a job that has already `completed` some shards; `None` if it is not sharded, or too many `others`
+    /// have statistics.
     pub(super) fn of(
         plan: Plan,
         completed: &RangeSetBlaze<u64>,
@@ -73,7 +71,7 @@ impl ShardStats {
         others: usize,
     ) -> Option<Self> {
         let total = match plan {
-            Plan::Sharded(sharding) if others < MAX_GOING => sharding.total_shards(),
+            Plan::Sharded(sharding) if others < MAX_RUNNING_JOBS => sharding.total_shards(),
             Plan::Single | Plan::Sharded(_) => return None,
         };
         Some(Self {
@@ -89,7 +87,7 @@ impl ShardStats {
         })
     }
 
-    /// Results were stored, in the order of who contributed them. `slots` tells how many a worker has.
+    /// Records stored results, ordered by contributor. `slots` returns a worker's slot count.
     pub(super) fn add(
         &mut self,
         contributions: &[Contribution],
@@ -121,7 +119,7 @@ impl ShardStats {
             if let Some((row, presence)) = self.workers.get_mut(at).zip(self.presences.get_mut(at))
                 && completed > 0
             {
-                let brought = Brought {
+                let brought = ReportedResults {
                     slots: slots(&own.worker).into(),
                     run_ms: own.run_us / 1_000,
                     longest_ms,
@@ -167,7 +165,7 @@ impl ShardStats {
         place
     }
 
-    /// Whether it is time to note how far the job is.
+    /// Whether a progress sample is due.
     pub(super) fn wants_sample(&self, now: UnixMillis) -> bool {
         self.history.wants(now)
     }
@@ -236,11 +234,11 @@ fn run(running: RunningShard) -> ShardRun {
     }
 }
 
-/// Those of the jobs that ended last, so that their owners can see what failed.
+/// Statistics of recently finished jobs, so that their owners can see what failed.
 #[derive(Debug, Default)]
-pub(super) struct EndedTallies(VecDeque<(JobId, Box<ShardStats>)>);
+pub(super) struct EndedShardStats(VecDeque<(JobId, Box<ShardStats>)>);
 
-impl EndedTallies {
+impl EndedShardStats {
     /// A job has ended with so many shards completed.
     pub(super) fn add(
         &mut self,
@@ -335,9 +333,9 @@ mod tests {
     fn of_too_many_jobs_nothing_is_remembered_and_of_ended_ones_the_last() {
         let plan = Plan::Sharded(Sharding::new(9, 1).unwrap());
         let of = |others| ShardStats::of(plan, &RangeSetBlaze::new(), UnixMillis(0), others);
-        assert!(of(MAX_GOING - 1).is_some() && of(MAX_GOING).is_none());
+        assert!(of(MAX_RUNNING_JOBS - 1).is_some() && of(MAX_RUNNING_JOBS).is_none());
         let job = |number: usize| JobId::from_random([number as u8; 16]);
-        let mut ended = EndedTallies::default();
+        let mut ended = EndedShardStats::default();
         for number in 0..=MAX_ENDED {
             ended.add(job(number), Box::new(tally(9)), 9, UnixMillis(1));
         }

@@ -1,11 +1,10 @@
-//! The signing thread: all leaves that wait go into one tree under one signature.
+//! The signing thread, which signs all queued leaves as one Merkle tree.
 //!
-//! While one signature is computed the next tree fills, so batches grow with the load by themselves.
-//! Large assignments also wait a moment for others ([`Company`]).
-//! Lives here: batching, and putting signed leaves into frames. Not here: what is assigned
-//! (`scheduler`), the raw signature (`keys`).
+//! The next tree fills while one signature is computed, so batches grow with the load. Large assignments also wait
+//! briefly for others ([`BatchHeuristic`]). This module batches leaves and puts them into frames; `scheduler` makes the
+//! assignments and `secrets::signing_key` the signature.
 //!
-//! Whatever must not overtake a leaf on its way to the same worker goes through here too.
+//! Any frame that must not overtake a leaf on its way to the same worker also goes through here.
 
 use std::collections::{BTreeSet, VecDeque};
 use std::sync::Arc;
@@ -21,24 +20,26 @@ use tokio::sync::mpsc;
 use crate::dispatch::outbox::Outbox;
 use crate::secrets::signing_key::SigningKey;
 
-/// Leaves that may wait. Who sends more waits itself, which holds up the scheduler rather than fill
-/// memory; a leaf is 24 KiB at most.
+/// Queue length in leaves of at most 24 KiB. A full queue blocks the sender, which applies backpressure to the
+/// scheduler instead of filling memory.
 const QUEUE: usize = 256;
 
 const _: () = assert!(QUEUE <= MAX_LEAVES_PER_TREE);
 
-/// Bytes of items that ride along in an assignment at most; more are fetched, so that a slow line is free
-/// for other frames in between.
+/// Maximum bytes of items sent inline with an assignment. Larger ones are fetched separately, so that they do not block
+/// other frames on a slow link.
 const INLINE_ITEMS_BYTES: usize = 256 * 1024;
 
-/// Shards of an assignment that keeps its worker busy for long, which mostly has another such to do before.
+/// Shard count of a large assignment. It keeps its worker busy for long, and the worker usually has another one to
+/// finish first.
 const LARGE_SHARDS: usize = 512;
-/// So many of these share a signature, if they come within the time. One costs as much as the results of a thousand shards.
-const COMPANY: usize = 4;
-const PATIENCE: Duration = Duration::from_millis(20);
+/// Large assignments that share a signature if they arrive in time. One signature costs as much as the results of a
+/// thousand shards.
+const LARGE_BATCH: usize = 4;
+const BATCH_WAIT: Duration = Duration::from_millis(20);
 const PAUSE: Duration = Duration::from_millis(1);
 
-/// What to send to a worker, in order.
+/// An entry in the ordered queue to a worker.
 #[derive(Debug)]
 enum Item {
     Time(Leaf),
@@ -46,7 +47,7 @@ enum Item {
     Plain(Vec<u8>),
 }
 
-/// Work that is to be signed, with what rides along.
+/// An assignment to sign, with its inline content.
 #[derive(Debug)]
 pub(crate) struct Assignment {
     pub(crate) leaf: Leaf,
@@ -71,25 +72,25 @@ impl Item {
     }
 }
 
-/// Tells whether more large assignments are worth waiting for: one or two workers would only wait for themselves.
+/// Decides whether to wait for more large assignments: one or two workers would only wait for themselves.
 #[derive(Debug, Default)]
-struct Company {
-    /// Who got the last ones.
+struct BatchHeuristic {
+    /// Recipients of the most recent large assignments.
     recent: VecDeque<SessionId>,
 }
 
-impl Company {
+impl BatchHeuristic {
     /// Adds to a batch of large assignments what comes soon.
     fn wait_for(
         &mut self,
         batch: &mut Vec<(Outbox, Item)>,
         waiting: &mut mpsc::Receiver<(Outbox, Item)>,
     ) {
-        let until = Instant::now() + PATIENCE;
+        let until = Instant::now() + BATCH_WAIT;
         // One for each worker at most, so that they have the other to do.
         let wanted = match self.recent.iter().collect::<BTreeSet<_>>().len() {
             ..=2 => 0,
-            workers => workers.min(COMPANY),
+            workers => workers.min(LARGE_BATCH),
         };
         let is_large = |(_, item): &(Outbox, Item)| item.of_large().is_some();
         while batch.len() < wanted && batch.iter().all(is_large) && Instant::now() < until {
@@ -100,7 +101,7 @@ impl Company {
         self.recent
             .extend(batch.iter().filter_map(|(_, item)| item.of_large()));
         self.recent
-            .drain(..self.recent.len().saturating_sub(2 * COMPANY));
+            .drain(..self.recent.len().saturating_sub(2 * LARGE_BATCH));
     }
 }
 
@@ -111,14 +112,14 @@ pub(crate) struct Signer {
 }
 
 impl Signer {
-    /// Starts the thread, which leaves what workers have to fetch with `slices`.
+    /// Starts the thread. It registers the items that workers must fetch with `slices`.
     pub(crate) fn start(key: Arc<SigningKey>, slices: Arc<Slices>) -> Self {
         let (queue, mut waiting) = mpsc::channel(QUEUE);
         std::thread::Builder::new()
             .name("signer".into())
             .spawn(move || {
                 let mut batch = Vec::with_capacity(QUEUE);
-                let mut company = Company::default();
+                let mut company = BatchHeuristic::default();
                 while waiting.blocking_recv_many(&mut batch, QUEUE) > 0 {
                     company.wait_for(&mut batch, &mut waiting);
                     let batch = std::mem::take(&mut batch).into_iter();
@@ -136,7 +137,7 @@ impl Signer {
         self.enqueue(outbox, Item::Time(leaf)).await;
     }
 
-    /// Signs and sends an assignment with what rides along.
+    /// Signs and sends an assignment with its inline content.
     pub(crate) async fn assign(&self, outbox: Outbox, assignment: Assignment) {
         self.enqueue(outbox, Item::Assign(assignment)).await;
     }
@@ -152,8 +153,8 @@ impl Signer {
     }
 }
 
-/// Puts the items of an assignment into it. `None` where they cannot be read: the worker never hears of
-/// these shards, and others get them when its lease on them ends.
+/// Adds its items to an assignment. `None` if they cannot be read: the worker never receives these shards, and they are
+/// reassigned when its lease ends.
 fn stocked(item: Item, slices: &Slices) -> Option<Item> {
     let Item::Assign(mut assignment) = item else {
         return Some(item);
@@ -162,7 +163,7 @@ fn stocked(item: Item, slices: &Slices) -> Option<Item> {
         let text = match slice.read() {
             Ok(text) => text,
             Err(error) => {
-                tracing::error!(%error, "the items of an assignment cannot be read");
+                tracing::error!(%error, "cannot read the items of an assignment");
                 return None;
             }
         };

@@ -1,8 +1,6 @@
-//! The statistics of the cluster: who did what, and what became of the jobs.
+//! Cluster statistics: worker and job statistics combined for `/api/metrics/cluster`.
 //!
-//! Lives here: putting both together into what `/api/metrics/cluster` shows. Looking costs time in
-//! proportion to workers and running jobs, so what was seen is shown again for a short while, however
-//! many ask.
+//! A snapshot costs time proportional to the workers and running jobs, so it is cached briefly for all callers.
 
 mod activity;
 pub(super) mod jobs;
@@ -32,21 +30,21 @@ use workers::WorkerStats;
 
 pub(crate) use workers::merit;
 
-/// How long a look is good for, in milliseconds.
-const LOOK_MS: u64 = 250;
+/// Cache lifetime of a snapshot, in milliseconds.
+const SNAPSHOT_TTL_MS: u64 = 250;
 /// Shards that are shown of each worker.
 const SHARDS_PER_WORKER: usize = 3;
 
-/// How everything stood at a moment.
+/// A snapshot of the cluster.
 #[derive(Debug)]
-pub(crate) struct Look {
+pub(crate) struct ClusterSnapshot {
     /// As clients see it.
     pub cluster: ClusterMetrics,
     /// Memory of all changes that are not stored yet, in bytes.
     pub uncommitted_bytes: u64,
 }
 
-/// Those who know how everything stands at this moment.
+/// The live state from which a snapshot is taken.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Live<'a> {
     pub(super) scheduler: &'a Scheduler,
@@ -64,7 +62,7 @@ pub(super) struct Stats {
     pub(super) activity: RecentActivity,
     /// For how long ended jobs are kept, in milliseconds; `None` for ever.
     retention_ms: Option<u64>,
-    look: Option<(Millis, Arc<Look>)>,
+    look: Option<(Millis, Arc<ClusterSnapshot>)>,
 }
 
 impl Stats {
@@ -78,10 +76,10 @@ impl Stats {
         }
     }
 
-    /// How everything stands, or stood a quarter of a second ago.
-    pub(super) fn look(&mut self, live: Live<'_>, at: Moment) -> Arc<Look> {
+    /// A snapshot of the cluster, at most a quarter of a second old.
+    pub(super) fn look(&mut self, live: Live<'_>, at: Moment) -> Arc<ClusterSnapshot> {
         if let Some((seen, look)) = &self.look
-            && at.mono.since(*seen) < LOOK_MS
+            && at.mono.since(*seen) < SNAPSHOT_TTL_MS
         {
             return Arc::clone(look);
         }
@@ -94,7 +92,7 @@ impl Stats {
                 .standing(view, order == Some(SessionAction::Drain))
         };
         let now = IsoTime(at.wall);
-        let look = Arc::new(Look {
+        let look = Arc::new(ClusterSnapshot {
             cluster: ClusterMetrics {
                 now,
                 workers: self.workers.report(&views, last_seen, standing, at),

@@ -1,4 +1,4 @@
-//! The handle with a mailbox that nobody reads, and the task as a whole with a store behind it.
+//! Tests of the handle with an unread mailbox, and of the whole dispatcher with a database.
 
 use std::sync::Arc;
 
@@ -209,7 +209,7 @@ async fn fixture() -> Fixture {
             max_bytes: 1 << 20,
         },
         retention: None,
-        instruments: Arc::default(),
+        metrics: Arc::default(),
         reputation: Default::default(),
         struck: Arc::default(),
         runtimes: Runtimes::default(),

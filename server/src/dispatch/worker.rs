@@ -1,4 +1,4 @@
-//! What the dispatching task is told of workers and by them, and what it tells of them.
+//! Worker-related types in the dispatcher's messages and replies.
 
 use std::sync::Arc;
 
@@ -20,16 +20,16 @@ pub(crate) struct LiveWorker {
     pub slots: u16,
     /// Attempts assigned and without result.
     pub in_flight: u32,
-    /// Milliseconds since it was heard last.
+    /// Milliseconds since it was last seen.
     pub last_seen_ms: u64,
-    /// What else there is to say of it.
+    /// Its status and reputation.
     pub standing: WorkerStanding,
-    /// What is known of its device.
+    /// Its device properties.
     pub device: Arc<DeviceFacts>,
 }
 
 impl Dismissed {
-    /// What their workers are told.
+    /// The close reason for these workers.
     pub(super) fn reason(&self) -> ByeReason {
         match self {
             Self::Session(_) => session_ended(),
@@ -39,7 +39,7 @@ impl Dismissed {
     }
 }
 
-/// What a worker is told whose session an operator has ended.
+/// The close reason for a session that an operator has ended.
 pub(super) fn session_ended() -> ByeReason {
     ByeReason::Unauthorized("ended_session".into())
 }
@@ -50,7 +50,7 @@ pub(super) fn device_of(secret: Digest32) -> Profile {
     Profile(u128::from_le_bytes(*device))
 }
 
-/// A worker that was let in, and its socket.
+/// An admitted worker and its connection.
 #[derive(Debug)]
 pub(crate) struct Join {
     pub session: SessionId,
@@ -58,7 +58,7 @@ pub(crate) struct Join {
     pub worker: WorkerId,
     /// Number of the socket.
     pub connection: u64,
-    /// Where it comes from.
+    /// Its network.
     pub network: Network,
     /// It goes on with a session that it had.
     pub resumes: bool,
@@ -66,9 +66,9 @@ pub(crate) struct Join {
     pub slots: u16,
     /// Attempts that it is willing to hold.
     pub credit: u32,
-    /// What it holds.
+    /// The attempts that it holds.
     pub held: Vec<Held>,
-    /// What is known of its device.
+    /// Its device properties.
     pub device: Arc<DeviceFacts>,
     /// To be answered with the time.
     pub challenge: Nonce,
@@ -78,14 +78,14 @@ pub(crate) struct Join {
     pub invite: String,
     /// Of its secret.
     pub secret: Digest32,
-    /// What it is told.
+    /// The limits sent to it.
     pub limits: WorkerLimits,
-    /// Where to send to it.
+    /// Its send queue.
     pub outbox: Outbox,
 }
 
 impl Join {
-    /// What tells it from others: tabs of one browser share their secret.
+    /// Its device's identity: tabs of one browser share their secret.
     pub(super) fn voter(&self) -> VoterId {
         VoterId {
             profile: device_of(self.secret),
@@ -102,28 +102,28 @@ pub(crate) enum Report {
     Ticket {
         /// Of the leaf.
         nonce: Nonce,
-        /// What it assigned.
+        /// The assignments in the ticket.
         jobs: Vec<JobAssignment>,
     },
     Results(Vec<ResultBatch>),
     /// Attempts that it is willing to hold.
     Credit(u32),
-    /// What it holds.
+    /// The attempts that it holds.
     Beat(Vec<Held>),
-    /// What it does not run.
+    /// The attempts that it rejects.
     Refused(Vec<Refused>),
     /// It leaves for good.
     Leave,
     /// Shards at the same time, from here on.
     Slots(u16),
-    /// What is known of its device, from here on.
+    /// Updated device properties.
     Device(Arc<DeviceFacts>),
-    /// How it calculates.
+    /// Its numeric class.
     Arithmetic(u64),
 }
 
 impl Report {
-    /// What the scheduler is told.
+    /// Converts it to a scheduler event.
     pub(super) fn into_event(self, session: SessionId) -> Event {
         match self {
             Self::Ticket { nonce, jobs } => Event::TicketProved {

@@ -1,10 +1,9 @@
-//! Who may join, and under which name.
+//! Worker admission: authentication and worker id assignment.
 //!
-//! Lives here: invites and session tokens as credentials, worker ids that belong to secrets, a name
-//! of its own for each tab. A session token opens its own name. While that is in use, a further name
-//! is a further use of the invite; where none is left, the token takes its name over. So no member of
-//! a group makes more of its invite than the invite allows. Not here: how tokens are made (`invites`, `session_token`), what operators
-//! have ordered (`admin_actions`).
+//! Invites and session tokens are the credentials. Worker ids belong to a device's secret, and each tab gets its own. A
+//! session token opens its own id. While that id is in use, another id counts as another use of the invite; if no use
+//! is left, the token takes its id over. So no member of a group can exceed the invite's limit. Tokens are in
+//! `auth::invites` and `auth::session_token`, bans and revocations in `auth::admin_actions`.
 
 use shared::ids::{Digest32, SessionId, WorkerId};
 use shared::wire::{ByeReason, Credential, Hello, ProtocolVersion};
@@ -14,9 +13,9 @@ use store::{Admission, Entry, EntryInvite, SessionAction, StoreError, random};
 use super::presence::Claim;
 use super::sockets::Gateway;
 use crate::auth::session_token::SessionClaims;
-use crate::cluster::rpc::Question;
+use crate::cluster::rpc::RpcRequest;
 
-/// Draws of a fresh name before we give up: each fails only if it is taken.
+/// Attempts to generate a fresh worker id; one fails only if the id is taken.
 const MAX_DRAWS: usize = 8;
 const NAME_LETTERS: &[u8] = b"abcdefghijklmnopqrstuvwxyz0123456789";
 const NAME_LENGTH: usize = 6;
@@ -29,7 +28,7 @@ pub(super) struct Admitted {
     pub(super) claims: SessionClaims,
     /// Whether it goes on with a session that it had.
     pub(super) resumes: bool,
-    /// What opens the session again.
+    /// The token that resumes the session.
     pub(super) token: String,
     /// Of its secret.
     pub(super) secret: Digest32,
@@ -37,15 +36,15 @@ pub(super) struct Admitted {
     pub(super) _claim: Claim,
 }
 
-/// What the credential allows.
+/// The permissions of a credential.
 struct Allowed {
-    /// What a further name is a use of.
+    /// The invite that an additional worker id counts against.
     invite: EntryInvite,
-    by: Means,
+    by: CredentialKind,
 }
 
-/// By which credential.
-enum Means {
+/// The kind of credential.
+enum CredentialKind {
     Invite,
     /// A session token, which speaks for one worker id only.
     Token {
@@ -56,23 +55,23 @@ enum Means {
 impl Allowed {
     const fn resume(&self) -> Option<SessionId> {
         match self.by {
-            Means::Invite => None,
-            Means::Token { resume } => resume,
+            CredentialKind::Invite => None,
+            CredentialKind::Token { resume } => resume,
         }
     }
 
     const fn is_bound_to_id(&self) -> bool {
         match self.by {
-            Means::Invite => false,
-            Means::Token { .. } => true,
+            CredentialKind::Invite => false,
+            CredentialKind::Token { .. } => true,
         }
     }
 
-    /// What the name that was asked for is a use of.
+    /// The invite that the requested worker id counts against.
     fn invite_of_wish(&self) -> Option<EntryInvite> {
         match self.by {
-            Means::Invite => Some(self.invite.clone()),
-            Means::Token { .. } => None,
+            CredentialKind::Invite => Some(self.invite.clone()),
+            CredentialKind::Token { .. } => None,
         }
     }
 }
@@ -108,7 +107,7 @@ impl Gateway {
         })
     }
 
-    /// A token that holds longer than the one that `me` has; none for a session that is to end.
+    /// A session token with a later expiry; `None` for a session that is to end.
     pub(super) fn renew(&self, me: &Admitted) -> Option<String> {
         let is_to_end = self.admin_actions.about(me.claims.session).is_some();
         (!is_to_end).then(|| self.issue(&me.claims))
@@ -118,7 +117,7 @@ impl Gateway {
         self.tokens.issue(claims.clone(), self.clock.running())
     }
 
-    /// A session that is being drained gets a token once more: the order is to outlive that, too.
+    /// Extends a drain when its session gets a new token, which the drain must outlive.
     async fn prolong_drain(&self, session: SessionId) -> Result<(), ByeReason> {
         if self.admin_actions.about(session) != Some(SessionAction::Drain) {
             return Ok(());
@@ -146,17 +145,19 @@ impl Gateway {
         };
         // Another tab of the same browser may have the name at another server.
         let is_further_tab = allowed.is_bound_to_id() && allowed.resume().is_none();
-        let question = Question::IsTaken(entry.worker.clone());
-        let wish = match is_further_tab && self.peers.ask(&question).await.contains(&true) {
-            true => self.refusal(&entry).await?.unwrap_or(Wish::Live),
+        let question = RpcRequest::IsTaken(entry.worker.clone());
+        let wish = match is_further_tab && self.node_client.ask(&question).await.contains(&true) {
+            true => self.refusal(&entry).await?.unwrap_or(NameOutcome::Live),
             false => self.claim(entry.clone(), session, connection).await?,
         };
         let is_live = match wish {
-            Wish::Granted(named) => return Ok(named),
-            Wish::UsedUp => return Err(used_up()),
-            Wish::Foreign if allowed.is_bound_to_id() => return Err(ByeReason::ForeignWorkerId),
-            Wish::Foreign => false,
-            Wish::Live => true,
+            NameOutcome::Granted(named) => return Ok(named),
+            NameOutcome::UsedUp => return Err(used_up()),
+            NameOutcome::Foreign if allowed.is_bound_to_id() => {
+                return Err(ByeReason::ForeignWorkerId);
+            }
+            NameOutcome::Foreign => false,
+            NameOutcome::Live => true,
         };
         let further = Entry {
             invite: Some(allowed.invite.clone()),
@@ -195,7 +196,7 @@ impl Gateway {
                         jti: claims.jti,
                         is_limited: claims.max_uses.is_some(),
                     },
-                    by: Means::Invite,
+                    by: CredentialKind::Invite,
                 })
             }
             Credential::Session { token, resume } => {
@@ -209,7 +210,7 @@ impl Gateway {
                         jti: claims.invite,
                         is_limited: true,
                     },
-                    by: Means::Token {
+                    by: CredentialKind::Token {
                         resume: resume.then_some(claims.session),
                     },
                 })
@@ -223,7 +224,7 @@ impl Gateway {
         is_allowed.then_some(claims)
     }
 
-    /// Whether a session token would open a new session for a page that was loaded anew.
+    /// Whether a session token would open a new session after a page reload.
     pub(crate) fn opens_again(&self, token: &str, worker: &WorkerId) -> bool {
         let claims = self.session_of(token, worker);
         claims.is_some_and(|claims| self.admin_actions.about(claims.session).is_none())
@@ -236,35 +237,35 @@ impl Gateway {
         entry: Entry,
         session: SessionId,
         connection: u64,
-    ) -> Result<Wish, ByeReason> {
+    ) -> Result<NameOutcome, ByeReason> {
         let outlook = self.store.check_entry(entry.clone()).await;
         let outlook = outlook.map_err(|error| store_failed(&error))?;
-        if let Some(refused) = Wish::refused(outlook) {
+        if let Some(refused) = NameOutcome::refused(outlook) {
             return Ok(refused);
         }
         let worker = entry.worker.clone();
         let Some(claim) = self.presence.claim(&worker, session, connection).await else {
-            return Ok(Wish::Live);
+            return Ok(NameOutcome::Live);
         };
         if outlook == Admission::Open {
             let admitted = self.store.admit_worker(entry).await;
             let admitted = admitted.map_err(|error| store_failed(&error))?;
-            if let Some(refused) = Wish::refused(admitted) {
+            if let Some(refused) = NameOutcome::refused(admitted) {
                 return Ok(refused);
             }
         }
-        Ok(Wish::Granted(Named {
+        Ok(NameOutcome::Granted(Named {
             worker,
             session,
             claim,
         }))
     }
 
-    /// Why a name is not to be had, whoever uses it.
-    async fn refusal(&self, entry: &Entry) -> Result<Option<Wish>, ByeReason> {
+    /// The reason why a worker id is unavailable, whether or not it is in use.
+    async fn refusal(&self, entry: &Entry) -> Result<Option<NameOutcome>, ByeReason> {
         let outlook = self.store.check_entry(entry.clone()).await;
         outlook
-            .map(Wish::refused)
+            .map(NameOutcome::refused)
             .map_err(|error| store_failed(&error))
     }
 
@@ -280,24 +281,24 @@ impl Gateway {
                 ..entry.clone()
             };
             match self.claim(entry, draw_session(), connection).await? {
-                Wish::Granted(named) => return Ok(Some(named)),
-                Wish::UsedUp => return Ok(None),
-                Wish::Foreign | Wish::Live => {}
+                NameOutcome::Granted(named) => return Ok(Some(named)),
+                NameOutcome::UsedUp => return Ok(None),
+                NameOutcome::Foreign | NameOutcome::Live => {}
             }
         }
         Err(ByeReason::Full)
     }
 }
 
-/// A name that is taken for a session.
+/// A worker id claimed for a session.
 struct Named {
     worker: WorkerId,
     session: SessionId,
     claim: Claim,
 }
 
-/// What became of the wish for a name.
-enum Wish {
+/// The outcome of requesting a worker id.
+enum NameOutcome {
     Granted(Named),
     /// It belongs to another secret.
     Foreign,
@@ -307,7 +308,7 @@ enum Wish {
     UsedUp,
 }
 
-impl Wish {
+impl NameOutcome {
     const fn refused(admission: Admission) -> Option<Self> {
         match admission {
             Admission::Noted | Admission::Open => None,
@@ -323,7 +324,7 @@ fn used_up() -> ByeReason {
 
 /// Nobody can be let in whose name cannot be stored; it may come back later.
 fn store_failed(error: &StoreError) -> ByeReason {
-    tracing::warn!("a worker cannot join: {error}");
+    tracing::warn!("cannot admit a worker: {error}");
     ByeReason::Full
 }
 

@@ -1,4 +1,4 @@
-//! What a socket is closed with.
+//! The final frames of a worker connection, which carry the close reason.
 
 use axum::extract::ws::{CloseFrame, Utf8Bytes, close_code};
 use shared::wire::{self, ByeReason, ToWorker};
@@ -12,7 +12,7 @@ pub(super) fn frame(reason: ByeReason) -> Vec<u8> {
     })
 }
 
-/// The same for whoever knows only WebSockets.
+/// The same reason as a WebSocket close frame.
 pub(super) fn close_frame(reason: &ByeReason) -> CloseFrame {
     CloseFrame {
         code: close_code(reason),
@@ -20,7 +20,7 @@ pub(super) fn close_frame(reason: &ByeReason) -> CloseFrame {
     }
 }
 
-/// When a worker may come back; jittered where many may be told at once.
+/// Delay before a worker may reconnect, with jitter if many may be closed at once.
 fn retry_after_ms(reason: &ByeReason) -> Option<u32> {
     let around = |ms: u32| ms + random::below(u64::from(ms)) as u32;
     match reason {

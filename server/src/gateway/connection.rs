@@ -1,8 +1,7 @@
-//! One socket, from hello to bye.
+//! One worker connection, from hello to bye.
 //!
-//! Everything that comes is checked here before the task that owns the scheduler sees it: sizes,
-//! order, ranges, results, the signatures of tickets. What does not pass ends this socket with a
-//! reason.
+//! All input is validated here before the dispatcher sees it: sizes, order, ranges, results and ticket signatures.
+//! Invalid input closes the connection with a reason.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -29,15 +28,15 @@ use crate::limits::sockets::{BYE_TIMEOUT, HELLO_TIMEOUT, MAX_FRAMES_BEFORE_HELLO
 use crate::limits::{Greeting, Joined, Pace};
 use crate::telemetry::metrics::Direction;
 
-/// Memory that a decoded result takes beside its texts; in a frame it takes a few bytes.
+/// Memory of a decoded result besides its strings; in a frame it takes only a few bytes.
 const ROW_BYTES: usize = size_of::<ResultRow>() + size_of::<ResultDetails>();
 
-/// Why a socket ends.
+/// The reason why a connection ends.
 #[derive(Debug)]
 enum End {
     /// The worker is gone.
     Gone,
-    /// It does not answer: its device sleeps, is switched off or out of reach.
+    /// Heartbeat timeout: its device is asleep, off or unreachable.
     Silent,
     /// We close it.
     Bye(ByeReason),
@@ -49,7 +48,7 @@ impl From<Violation> for End {
     }
 }
 
-/// Serves one socket to its end.
+/// Serves one connection until it closes.
 pub(super) async fn serve(
     gateway: Arc<Gateway>,
     socket: Transport,
@@ -102,7 +101,7 @@ struct Connection {
     outbox: Outbox,
     outgoing: Outgoing,
     heartbeat: Heartbeat,
-    /// When the ping was sent that was not answered yet.
+    /// Send time of the unanswered ping.
     pinged: Option<Instant>,
     /// That may still come: each costs a verification.
     tickets: usize,
@@ -110,7 +109,7 @@ struct Connection {
 }
 
 impl Connection {
-    /// Waits for hello and lets the worker in. Its first seat is free for another then.
+    /// Waits for the hello and admits the worker, which frees its pre-hello permit.
     async fn greet(&mut self, socket_permit: Greeting) -> Result<(Admitted, Joined), End> {
         let gateway = Arc::clone(&self.gateway);
         let first = tokio::select! {
@@ -160,7 +159,7 @@ impl Connection {
             worker.id = %admitted.claims.worker,
             resumes = admitted.resumes,
             self_test = ?hello.self_test,
-            "a worker joins"
+            "worker joined"
         );
         let join = Join {
             session: admitted.claims.session,
@@ -185,7 +184,9 @@ impl Connection {
         let joined = self.gateway.dispatch.join(join, bytes).await;
         joined.map_err(|_| End::Bye(ByeReason::Full))?;
         if admitted.resumes {
-            self.gateway.peers.tell_arrival(admitted.claims.session);
+            self.gateway
+                .node_client
+                .broadcast_arrival(admitted.claims.session);
         }
         self.gateway.invites.note_arrival(self.network);
         Ok(())
@@ -199,7 +200,7 @@ impl Connection {
             let step = tokio::select! {
                 next = self.outgoing.next() => match next {
                     Ok(frame) => {
-                        self.gateway.instruments.frame(Direction::Out);
+                        self.gateway.metrics.frame(Direction::Out);
                         self.send(Message::Binary(frame.into())).await
                     }
                     Err(reason) => Err(End::Bye(reason)),
@@ -270,7 +271,7 @@ impl Connection {
             ToServer::Refused(refused) => {
                 for refusal in &refused {
                     let attempts = refusal.range.map_or(1, |range| range.count);
-                    self.gateway.instruments.refusal(refusal.reason, attempts);
+                    self.gateway.metrics.refusal(refusal.reason, attempts);
                 }
                 Report::Refused(refused)
             }
@@ -337,7 +338,7 @@ impl Connection {
             }
         }
         if idle > 0 {
-            tracing::warn!(worker.id = %me.claims.worker, count = idle, "a ticket proves nothing");
+            tracing::warn!(worker.id = %me.claims.worker, count = idle, "ignoring an invalid ticket");
         }
         Ok(())
     }
@@ -354,7 +355,7 @@ impl Connection {
         }
         match message {
             Some(Ok(Message::Binary(frame))) => {
-                self.gateway.instruments.frame(Direction::In);
+                self.gateway.metrics.frame(Direction::In);
                 let most = self.gateway.settings.limits.max_frame_bytes as usize;
                 let message = wire::decode(&frame, most).map_err(|_| Violation)?;
                 Ok(Some(message))
@@ -368,8 +369,8 @@ impl Connection {
     }
 
     async fn say_bye(&mut self, reason: ByeReason) {
-        tracing::debug!(?reason, "a socket is closed");
-        self.gateway.instruments.bye(&reason);
+        tracing::debug!(?reason, "worker connection closed");
+        self.gateway.metrics.bye(&reason);
         let close = bye::close_frame(&reason);
         let bye = bye::frame(reason);
         let last_words = async {

@@ -1,8 +1,8 @@
-//! The second way in, where a filter lets no WebSocket through: frames to a worker are the body of an answer that stays
-//! open, its own are bodies of requests.
+//! HTTP fallback transport for networks that block WebSockets. Frames to a worker stream in an open response body, and
+//! its own frames arrive in request bodies.
 //!
-//! Each frame has its length in front, as four bytes, the lowest first. One without bytes is a ping, or its answer. The
-//! first frame of an answer is the name under which the worker's come. They must come one request after the other.
+//! Each frame has a four-byte little-endian length prefix. An empty frame is a ping or a pong. The first frame of the
+//! response is the stream name to which the worker posts its frames, one request at a time.
 
 use std::pin::pin;
 use std::sync::Arc;
@@ -27,7 +27,7 @@ use crate::net::proxy::Caller;
 
 /// The header that says which protocol the worker speaks, as the handshake of a WebSocket does.
 const PROTOCOL: &str = "x-worker-protocol";
-/// What a frame may have before the worker was let in.
+/// Maximum frame size before the worker is admitted.
 const MAX_FIRST_BYTES: usize = 32 * 1024;
 
 /// `POST <BASE_PATH>/frames`: opens a stream.
@@ -61,8 +61,8 @@ pub(crate) async fn open(
     Ok((headers, body).into_response())
 }
 
-/// `POST <BASE_PATH>/frames/<name>`: frames of a worker. Whoever is refused has to open another stream, as it is unknown
-/// what arrived.
+/// `POST <BASE_PATH>/frames/<name>`: receives a worker's frames. After an error the worker must open a new stream,
+/// because it is unknown which frames arrived.
 pub(crate) async fn receive(
     State(gateway): State<Arc<Gateway>>,
     name: Result<Path<String>, PathRejection>,
@@ -72,7 +72,7 @@ pub(crate) async fn receive(
     let peer = peer.ok_or(ApiError::NotFound)?;
     let _turn = peer.turn.try_acquire().map_err(|_| {
         ApiError::Conflict(
-            "Frames of this stream are being received; send one request after the other.",
+            "Another request is already sending frames on this stream; send one request at a time.",
         )
     })?;
     // It has as much time as its stream, which ends without a hello or without answers to its pings.
@@ -100,7 +100,7 @@ pub(crate) async fn receive(
     }
     match rest.is_empty() {
         true => Ok(StatusCode::NO_CONTENT),
-        false => Err(ApiError::BadRequest("The last frame is cut off.".into())),
+        false => Err(ApiError::BadRequest("The last frame is truncated.".into())),
     }
 }
 

@@ -1,28 +1,28 @@
-//! When to ping a socket, and when to give it up.
+//! Heartbeat timing: when to ping a connection and when to drop it.
 
 use std::time::Duration;
 
 use store::random;
 
-/// Pings and what was heard since.
+/// Ping state of one connection.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Heartbeat {
     /// Between two pings.
     interval: Duration,
-    /// For the answer.
+    /// Timeout for the pong.
     patience: Duration,
     is_pinged: bool,
     was_heard: bool,
 }
 
-/// What to do when the time of [`Heartbeat::due`] has come.
+/// The action to take when [`Heartbeat::due`] is called.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Beat {
     /// Ping, and come again after this time.
     Ping(Duration),
     /// Come again after this time.
     Rest(Duration),
-    /// Nothing was heard since the last ping.
+    /// Nothing was received since the last ping.
     Dead,
 }
 
@@ -36,18 +36,18 @@ impl Heartbeat {
         }
     }
 
-    /// When to come first: spread out, so that the tabs of a classroom are not all pinged at once.
+    /// Delay before the first beat, with jitter so that a classroom's tabs are not all pinged at once.
     pub(super) fn first(&self) -> Duration {
         let interval = u64::try_from(self.interval.as_millis()).unwrap_or(u64::MAX);
         Duration::from_millis(1 + random::below(interval))
     }
 
-    /// Something came.
+    /// Records that something was received.
     pub(super) const fn hear(&mut self) {
         self.was_heard = true;
     }
 
-    /// The time has come.
+    /// Advances the heartbeat when its timer fires.
     pub(super) const fn due(&mut self) -> Beat {
         match (self.is_pinged, self.was_heard) {
             (true, false) => Beat::Dead,
@@ -69,29 +69,29 @@ mod tests {
     use super::*;
 
     const INTERVAL: Duration = Duration::from_secs(25);
-    const PATIENCE: Duration = Duration::from_secs(12);
+    const TIMEOUT: Duration = Duration::from_secs(12);
 
     #[test]
     fn a_worker_that_answers_is_pinged_once_an_interval() {
-        let mut heartbeat = Heartbeat::new(INTERVAL, PATIENCE);
+        let mut heartbeat = Heartbeat::new(INTERVAL, TIMEOUT);
         for _ in 0..3 {
-            assert_eq!(heartbeat.due(), Beat::Ping(PATIENCE));
+            assert_eq!(heartbeat.due(), Beat::Ping(TIMEOUT));
             heartbeat.hear();
-            assert_eq!(heartbeat.due(), Beat::Rest(INTERVAL - PATIENCE));
+            assert_eq!(heartbeat.due(), Beat::Rest(INTERVAL - TIMEOUT));
         }
     }
 
     #[test]
     fn what_was_heard_before_a_ping_is_no_answer_to_it() {
-        let mut heartbeat = Heartbeat::new(INTERVAL, PATIENCE);
+        let mut heartbeat = Heartbeat::new(INTERVAL, TIMEOUT);
         heartbeat.hear();
-        assert_eq!(heartbeat.due(), Beat::Ping(PATIENCE));
+        assert_eq!(heartbeat.due(), Beat::Ping(TIMEOUT));
         assert_eq!(heartbeat.due(), Beat::Dead);
     }
 
     #[test]
     fn the_first_ping_comes_within_one_interval() {
-        let heartbeat = Heartbeat::new(INTERVAL, PATIENCE);
+        let heartbeat = Heartbeat::new(INTERVAL, TIMEOUT);
         assert!((0..100).all(|_| heartbeat.first() <= INTERVAL));
     }
 }

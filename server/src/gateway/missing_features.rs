@@ -1,11 +1,10 @@
-//! What a device lacks that a script uses, said where the script's author looks: in the error.
+//! Hints about missing browser features, appended to script errors.
 //!
-//! Whoever reads only that something is no function looks for the fault in the script, which runs on other
-//! devices.
+//! Without them, an author who reads "is not a function" would look for a bug in a script that works on other devices.
 
 use shared::wire::{ResultStatus, ShardResult};
 
-/// What scripts may call, and browsers of some years ago do not have.
+/// Built-ins that browsers of a few years ago lack.
 const RECENT: [&str; 30] = [
     "allSettled",
     "any",
@@ -38,10 +37,10 @@ const RECENT: [&str; 30] = [
     "with",
     "withResolvers",
 ];
-/// How browsers say that something is missing, after its name.
+/// Suffixes of browsers' error messages about a missing name.
 const MISSING: [&str; 2] = [" is not a function", " is not defined"];
 
-/// Adds to an error what it means. `is_secure` says whether the device opened its page over HTTPS.
+/// Appends a hint to an error. `is_secure` says whether the device opened its page over HTTPS.
 pub(super) fn explain(result: &mut ShardResult, is_secure: bool) {
     let details = result.details.as_mut();
     let error = details.and_then(|details| details.error.as_mut());
@@ -50,12 +49,12 @@ pub(super) fn explain(result: &mut ShardResult, is_secure: bool) {
     };
     match missing(&error.message) {
         Some("randomUUID") if !is_secure => {
-            error.message += " (it is missing on this device, which opened its page over plain http; \
-                              crypto.getRandomValues is there)";
+            error.message += " (unavailable on this device, which opened the page over plain http; \
+                              crypto.getRandomValues is available)";
         }
         Some(name) if RECENT.contains(&name) => {
             let hint =
-                format!(" (only recent browsers have {name}; that of this device may be older)");
+                format!(" (only recent browsers have {name}; this device's browser may be older)");
             error.message += &hint;
         }
         Some(_) | None => {}

@@ -1,4 +1,4 @@
-//! All workers' sockets together: what each of them needs, and how they are stopped.
+//! State shared by all worker connections, and their shutdown.
 
 use std::ops::Deref;
 use std::sync::Arc;
@@ -16,7 +16,7 @@ use super::presence::Presence;
 use crate::auth::admin_actions::AdminActions;
 use crate::auth::invites::Invites;
 use crate::auth::session_token::SessionTokens;
-use crate::cluster::rpc::Peers;
+use crate::cluster::rpc::NodeClient;
 use crate::dispatch::Dispatch;
 use crate::dispatch::signer::Signer;
 use crate::gateway::frame_stream::Streams;
@@ -24,12 +24,12 @@ use crate::limits::{RateLimit, SocketLimits};
 use crate::net::proxy::Caller;
 use crate::telemetry::metrics::Metrics;
 
-/// Accuracy with which it is known since when a worker is away.
+/// Interval at which workers' last-seen times are stored.
 const VISIT_INTERVAL: Duration = Duration::from_secs(3600);
-/// Workers that are noted together.
+/// Workers per write.
 const VISITS: usize = 1024;
 
-/// What every socket needs.
+/// State shared by all worker connections.
 #[derive(Debug)]
 pub(crate) struct Gateway {
     pub(super) settings: GatewaySettings,
@@ -39,7 +39,7 @@ pub(crate) struct Gateway {
     next_connection: AtomicU64,
     pub(super) tasks: TaskTracker,
     pub(super) stopping: CancellationToken,
-    /// Workers belong to other servers from here on.
+    /// This node is draining, and workers must go to other nodes.
     is_leaving: AtomicBool,
 }
 
@@ -53,7 +53,7 @@ impl Deref for Gateway {
 
 #[derive(Debug, Clone)]
 pub(crate) struct GatewaySettings {
-    /// What workers are told.
+    /// The limits sent to workers.
     pub limits: WorkerLimits,
     /// Foreign origins that may connect, in lower case.
     pub allowed_origins: Vec<String>,
@@ -63,34 +63,34 @@ pub(crate) struct GatewaySettings {
     pub message_rate: RateLimit,
     /// Time between pings.
     pub ping_interval: Duration,
-    /// Time for the answer, and for a frame to be taken.
+    /// Timeout for a pong, and for sending a frame.
     pub ping_timeout: Duration,
 }
 
-/// What the gateway works with.
+/// The gateway's dependencies.
 #[derive(Debug)]
 pub(crate) struct GatewayParts {
     pub clock: Clock,
     /// Worker identities.
     pub store: Arc<dyn Store>,
-    /// Who was invited.
+    /// Validates invites.
     pub invites: Arc<Invites>,
-    /// Who shall not be here.
+    /// Bans, drains and revocations.
     pub admin_actions: Arc<AdminActions>,
-    /// Who was here before.
+    /// Issues and validates session tokens.
     pub tokens: Arc<SessionTokens>,
-    /// Who owns the scheduler.
+    /// Handle to the dispatcher.
     pub dispatch: Dispatch,
-    /// Who signs times.
+    /// Signs time leaves.
     pub signer: Signer,
-    pub instruments: Arc<Metrics>,
+    pub metrics: Arc<Metrics>,
     /// Our own keys, to check tickets.
     pub keys: KeyRing,
     /// Tells workers that trust the key of before which one signs.
     pub announcement: Option<String>,
-    /// Who is at other servers.
-    pub peers: Arc<Peers>,
-    /// Who is here.
+    /// RPC client for the other nodes.
+    pub node_client: Arc<NodeClient>,
+    /// The connected worker ids.
     pub presence: Presence,
 }
 
@@ -110,29 +110,29 @@ impl Gateway {
         }
     }
 
-    /// Has the store note who is here, now and then, until it is aborted.
+    /// Periodically stores the last-seen time of connected workers, until aborted.
     pub(crate) async fn note_visits(self: Arc<Self>) {
         loop {
             tokio::time::sleep(VISIT_INTERVAL).await;
             for workers in self.presence.workers().chunks(VISITS) {
                 if let Err(error) = self.store.note_visits(workers.to_vec()).await {
-                    tracing::debug!("who is here is not noted: {error}");
+                    tracing::debug!("cannot record worker presence: {error}");
                 }
             }
         }
     }
 
-    /// Says bye to sockets that have not said hello, and to those that still come.
+    /// Closes connections that have not sent a hello, and all later ones.
     pub(crate) fn stop(&self) {
         self.stopping.cancel();
     }
 
-    /// Opens no more sockets, so that a proxy passes those who come to another server.
+    /// Rejects new connections, so that a load balancer sends them to another node.
     pub(crate) fn leave(&self) {
         self.is_leaving.store(true, Ordering::Relaxed);
     }
 
-    /// Whether it does.
+    /// Whether this node is draining.
     pub(crate) fn is_leaving(&self) -> bool {
         self.is_leaving.load(Ordering::Relaxed)
     }
@@ -148,7 +148,7 @@ impl Gateway {
         self.socket_limits.has_capacity(caller.address)
     }
 
-    /// Numbers sockets, so that a late word about one is not taken for its successor's.
+    /// Numbers connections, so that a late message about one is not applied to its successor.
     pub(super) fn number(&self) -> u64 {
         self.next_connection.fetch_add(1, Ordering::Relaxed)
     }

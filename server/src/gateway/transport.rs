@@ -1,4 +1,4 @@
-//! What carries frames between a worker and its task, whichever way it came.
+//! The frame transport of a worker connection: a WebSocket or the HTTP fallback.
 
 use axum::extract::ws::{Message, WebSocket};
 
@@ -13,7 +13,7 @@ use crate::gateway::frame_stream::FrameStream;
 pub(super) enum Transport {
     /// As usual.
     Socket(WebSocket),
-    /// Where no WebSocket passes.
+    /// The HTTP fallback, for networks that block WebSockets.
     Frames(FrameStream),
 }
 
@@ -33,7 +33,7 @@ impl Transport {
         }
     }
 
-    /// The worker was let in.
+    /// Notes that the worker was admitted.
     pub(super) fn welcome(&self) {
         match self {
             Self::Socket(_) => {}

@@ -1,12 +1,12 @@
-//! JSON that every client can read.
+//! Replacement of lone surrogates in JSON, so that every client can parse it.
 //!
-//! JavaScript can cut a character in two, as `"😀".slice(0, 1)` does, and writes the half as `\ud83d`. Strict readers
-//! refuse the whole text for it.
+//! JavaScript can split a surrogate pair, as `"😀".slice(0, 1)` does, and serialises the half as `\ud83d`. Strict
+//! parsers then reject the whole text.
 
 const HALF: &str = "\\ud";
 const REPLACEMENT: &str = "\\ufffd";
 
-/// Replaces each half of a character in a JSON text. O(n).
+/// Replaces each lone surrogate in a JSON text. O(n).
 pub(super) fn make_well_formed(json: &mut String) {
     if !json.contains(HALF) && !json.contains("\\uD") {
         return;

@@ -1,9 +1,8 @@
-//! The accept loop: who may connect, and what a connection must do in which time.
+//! The accept loop, with connection limits and timeouts.
 //!
-//! Lives here: connections of TCP and HTTP. Not here: what is asked over them (`router`), what a
-//! worker's socket does after its upgrade (`gateway`), and how much an address may ask (`limits`). A
-//! connection that is refused here is closed without a word. At the file limit nobody new is taken
-//! until somebody leaves: what is there goes on.
+//! This module handles TCP and HTTP connections. Routes are in `api::router`, upgraded connections in `gateway`, and
+//! rate limits in `limits`. A rejected connection is closed without a response. At the file descriptor limit, accepting
+//! pauses until a connection closes; open connections continue.
 
 mod file_limit;
 mod hyper_errors;
@@ -34,7 +33,7 @@ use tokio_util::task::TaskTracker;
 use tower::ServiceExt;
 
 use crate::http::listener::hyper_errors::{
-    OwnWords, PendingRequest, PendingRequests, Rephrase, ResponseBody,
+    ErrorRewriter, PendingRequest, PendingRequests, Rephrase, ResponseBody,
 };
 use crate::http::middleware;
 use crate::limits::ReadBudget;
@@ -50,9 +49,9 @@ use timed_io::TimedIo;
 
 pub use file_limit::raise_file_limit;
 
-/// Pause when the system has no room for another connection.
+/// Backoff when the system cannot accept another connection.
 const PAUSE: Duration = Duration::from_millis(100);
-/// What connections are held to.
+/// Connection limits and policies.
 #[derive(Debug, Clone)]
 pub(crate) struct Rules {
     /// Connections in all, workers' sockets among them.
@@ -61,7 +60,7 @@ pub(crate) struct Rules {
     pub max_per_address: usize,
     /// Time for the head of a request.
     pub head_timeout: Duration,
-    /// Whose connections carry those of others.
+    /// The trusted proxies, whose connections carry many clients.
     pub trust: ProxyTrust,
     /// In front of every path.
     pub base_path: String,
@@ -70,7 +69,7 @@ pub(crate) struct Rules {
 }
 
 impl Rules {
-    /// Those of a server: as many connections as the system grants files, but for a reserve.
+    /// The server's rules: as many connections as the file descriptor limit allows, less a reserve.
     pub(crate) fn new(trust: ProxyTrust, base_path: String, hsts: Hsts) -> Self {
         Self {
             max_connections: file_limit::connections(),
@@ -83,8 +82,7 @@ impl Rules {
     }
 }
 
-/// Serves connections until `stop`; then lets the requests that are under way end. Whoever drops
-/// this future cuts those that are left.
+/// Serves connections until `stop`, then lets requests in progress finish. Dropping this future aborts the rest.
 pub(crate) async fn serve(
     listener: TcpListener,
     router: Router,
@@ -92,7 +90,7 @@ pub(crate) async fn serve(
     stop: CancellationToken,
 ) {
     if let Err(error) = rustix::net::listen(&listener, BACKLOG) {
-        tracing::debug!(%error, "fewer connections may wait");
+        tracing::debug!(%error, "cannot raise the listen backlog");
     }
     let cut = CancellationToken::new();
     let _cut_when_dropped = cut.clone().drop_guard();
@@ -109,7 +107,7 @@ pub(crate) async fn serve(
                 Some(place) => {
                     tasks.spawn(Arc::clone(&edge).attend(socket, peer, place, permit));
                 }
-                None => tracing::debug!(%peer, "an address has too many connections"),
+                None => tracing::debug!(%peer, "connection limit reached for an address"),
             }
         }
     };
@@ -131,7 +129,7 @@ async fn accept(listener: &TcpListener) -> (TcpStream, SocketAddr) {
             Err(error) if is_of_one_connection(&error) => {}
             Err(error) => {
                 if !is_told {
-                    tracing::warn!(%error, "no connection can be taken for the moment");
+                    tracing::warn!(%error, "cannot accept connections at the moment");
                     is_told = true;
                 }
                 tokio::time::sleep(PAUSE).await;
@@ -148,7 +146,7 @@ fn is_of_one_connection(error: &Error) -> bool {
     )
 }
 
-/// What every connection needs.
+/// State shared by all connections.
 struct Listener {
     router: Router,
     rules: Rules,
@@ -157,7 +155,7 @@ struct Listener {
     rephrase: Arc<Rephrase>,
 }
 
-/// A place among the connections of an address; none is needed for one that is not counted.
+/// A permit of the per-address connection limit; `None` for an exempt address.
 type Admitted = Option<Permit<AddressBlock>>;
 
 impl Listener {
@@ -172,11 +170,11 @@ impl Listener {
         }
     }
 
-    /// `None` for an address that has too many connections. A proxy has those of all its clients,
-    /// and loopback may be one that nobody told us of.
+    /// `None` if the address has too many connections. Proxies are exempt because they carry all their clients', and so
+    /// is loopback, which may be an unconfigured proxy.
     fn admit(&self, peer: IpAddr, per_address: &KeyedSemaphore<AddressBlock>) -> Option<Admitted> {
         let peer = peer.to_canonical();
-        if peer.is_loopback() || self.rules.trust.believes(peer) {
+        if peer.is_loopback() || self.rules.trust.trusts(peer) {
             return Some(None);
         }
         per_address.try_acquire(AddressBlock::of(peer)).map(Some)
@@ -192,7 +190,7 @@ impl Listener {
         permit: OwnedSemaphorePermit,
     ) {
         if let Err(error) = prepare(&socket) {
-            tracing::debug!(%error, "a socket keeps the system's settings");
+            tracing::debug!(%error, "cannot set socket options");
         }
         let mut first = [0];
         let has_spoken = tokio::select! {
@@ -217,7 +215,7 @@ impl Listener {
         let (reader, writer) = socket.into_split();
         let socket = tokio::io::join(intake.clone().reader(reader), writer);
         let socket = TimedIo::new(socket, permit);
-        let socket = OwnWords::new(socket, turns.clone(), Arc::clone(&self.rephrase));
+        let socket = ErrorRewriter::new(socket, turns.clone(), Arc::clone(&self.rephrase));
         let connection = http1::Builder::new()
             .timer(TokioTimer::new())
             .header_read_timeout(self.rules.head_timeout)
@@ -237,7 +235,7 @@ impl Listener {
             }
         };
         if let Err(error) = served {
-            tracing::debug!(%peer, %error, "a connection broke");
+            tracing::debug!(%peer, %error, "connection error");
         }
     }
 
@@ -252,7 +250,7 @@ impl Listener {
     }
 }
 
-/// An answer that ends its turn with its last byte, or never if it changes the protocol.
+/// Holds the request guard until the response's last byte, or forever after a protocol upgrade.
 fn in_turn(response: Response, turn: PendingRequest) -> axum::http::Response<ResponseBody> {
     if response.status() == StatusCode::SWITCHING_PROTOCOLS {
         return response.map(|body| ResponseBody::new(body, turn.handed_over()));

@@ -1,5 +1,4 @@
-//! What happens to every request, whatever its route: its path is made normal, and it is counted and
-//! logged.
+//! Middleware for all requests: path normalisation, metrics and logging.
 
 use std::sync::Arc;
 use std::time::Instant;
@@ -48,9 +47,9 @@ fn normal_path(path: &str, base_path: &str) -> String {
     }
 }
 
-/// Refuses a request that does not say in exactly one line whom it is for (RFC 9112, 3.2): of two, a proxy in front may
-/// have gone by the other one.
-pub(crate) async fn ask_for_host(request: Request, next: Next) -> Response {
+/// Rejects a request without exactly one Host header (RFC 9112, 3.2): with two, a proxy may have routed by the other
+/// one.
+pub(crate) async fn require_host(request: Request, next: Next) -> Response {
     let hosts = request.headers().get_all(header::HOST).iter().count();
     let is_old = request.version() < Version::HTTP_11;
     if hosts == 1 || hosts == 0 && is_old {
@@ -63,7 +62,7 @@ pub(crate) async fn ask_for_host(request: Request, next: Next) -> Response {
 
 /// Counts each request, and logs one line of it: method, path, status, time.
 pub(crate) async fn log(
-    State(instruments): State<Arc<Metrics>>,
+    State(metrics): State<Arc<Metrics>>,
     request: Request,
     next: Next,
 ) -> Response {
@@ -74,7 +73,7 @@ pub(crate) async fn log(
     let path = shown_path(route, request.uri().path());
     let response = next.run(request).await;
     let status = response.status().as_u16();
-    instruments.request(route, status);
+    metrics.request(route, status);
     tracing::debug!(
         method,
         path,

@@ -1,7 +1,7 @@
-//! Refusals: status, kind and text of each are decided in one place.
+//! API errors: the status, problem type and text of each, in one place.
 //!
-//! Clients print `error`; the members of a problem document (RFC 9457) stand beside it. Where the
-//! contract fixes a text it is word for word here or in the error that is shown.
+//! Clients print `error`; the fields of a problem document (RFC 9457) accompany it. Texts that the contract fixes
+//! appear verbatim here or in the wrapped error.
 
 use std::time::Duration;
 
@@ -23,7 +23,7 @@ use crate::auth::invites::InviteError;
 use crate::dispatch::Overloaded;
 use crate::limits::Exceeded;
 
-/// Every refusal of the API.
+/// Every error of the API.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) enum ApiError {
     /// The body is no JSON.
@@ -38,7 +38,7 @@ pub(crate) enum ApiError {
     Conflict(&'static str),
     /// It was there once; the text says what to take instead.
     Gone(&'static str),
-    /// A job cannot be told so; the text is a word of the contract.
+    /// A job cannot be paused, resumed or cancelled; the text is a code from the contract.
     Control(&'static str),
     /// Not a worker's handshake.
     NotAWorkerSocket,
@@ -48,7 +48,7 @@ pub(crate) enum ApiError {
     MistypedKey(MnemonicError),
     /// No invite, or one that does not hold.
     UnauthorizedInvite(InviteError),
-    /// No or a wrong token of the instruments.
+    /// A missing or wrong metrics token.
     UnauthorizedMonitor,
     /// No or a wrong session token.
     UnauthorizedWorker,
@@ -64,13 +64,13 @@ pub(crate) enum ApiError {
     UnknownContent,
     /// The caller has no such file.
     UnknownFile,
-    /// The caller has no such data set.
+    /// The caller has no such dataset.
     UnknownDataset,
-    /// A file or data set cannot go yet; the text says why.
+    /// A file or dataset is still in use; the text gives details.
     Needed(String),
     /// A request names files that are not there.
     MissingFiles(Vec<Digest32>),
-    /// No room for more files and data sets.
+    /// The storage quota is reached.
     Exhausted(Exhausted),
     /// A request with the same `Idempotency-Key` is being answered.
     UnderWay,
@@ -99,7 +99,7 @@ pub(crate) enum ApiError {
     BodyTooSlow,
     /// The caller asks too often.
     TooManyRequests {
-        /// When to come again.
+        /// Delay before a retry.
         retry_after: Duration,
     },
     /// The caller has too many sockets that have not said hello.
@@ -114,7 +114,7 @@ pub(crate) enum ApiError {
     HeadTooLarge,
     /// The path of a request is longer than allowed.
     PathTooLong,
-    /// Our fault.
+    /// A bug in the server.
     Internal,
 }
 
@@ -125,12 +125,12 @@ struct ErrorResponse {
     problem: Problem,
     #[serde(flatten)]
     missing: Option<MissingFiles>,
-    /// What a person can do about it, where that is known.
+    /// Advice for the user, if there is any.
     #[serde(skip_serializing_if = "Option::is_none")]
     hint: Option<String>,
 }
 
-/// Marks an answer whose media type may be that of problem documents.
+/// Marks a response that may use the problem document media type.
 #[derive(Debug, Clone, Copy)]
 struct IsProblem;
 
@@ -177,7 +177,7 @@ impl ApiError {
             Self::Control(why) => (
                 StatusCode::BAD_REQUEST,
                 "urn:cluster:problem:job-control",
-                "The job cannot be told so",
+                "Cannot pause, resume or cancel this job",
                 why.into(),
             ),
             Self::NotAWorkerSocket => (
@@ -185,7 +185,7 @@ impl ApiError {
                 "urn:cluster:problem:not-a-worker-socket",
                 "Not a worker socket",
                 format!(
-                    "This is a WebSocket of the subprotocol {}.",
+                    "This endpoint requires a WebSocket with the subprotocol {}.",
                     shared::wire::SUBPROTOCOL
                 ),
             ),
@@ -222,7 +222,7 @@ impl ApiError {
             Self::ForeignOrigin => (
                 StatusCode::FORBIDDEN,
                 "urn:cluster:problem:foreign-origin",
-                "Foreign origin",
+                "Origin not allowed",
                 "This origin is not allowed; the operator can add it to ALLOWED_ORIGINS.".into(),
             ),
             Self::NotFound => (
@@ -252,13 +252,13 @@ impl ApiError {
             Self::UnknownDataset => (
                 StatusCode::NOT_FOUND,
                 "urn:cluster:problem:unknown-dataset",
-                "Unknown data set",
-                "Data set not found.".into(),
+                "Unknown dataset",
+                "Dataset not found.".into(),
             ),
             Self::Needed(text) => (
                 StatusCode::CONFLICT,
                 "urn:cluster:problem:needed",
-                "Still needed",
+                "Still in use",
                 text,
             ),
             Self::MissingFiles(missing) => (
@@ -266,7 +266,7 @@ impl ApiError {
                 "urn:cluster:problem:missing-files",
                 "Missing files",
                 format!(
-                    "{} of the files that this names are not stored: send them, then ask again.",
+                    "{} of the referenced files are not stored; upload them, then retry.",
                     missing.len()
                 ),
             ),
@@ -279,21 +279,21 @@ impl ApiError {
             Self::UnderWay => (
                 StatusCode::CONFLICT,
                 "urn:cluster:problem:under-way",
-                "Under way",
-                "A request with this Idempotency-Key is being answered; ask again in a moment.".into(),
+                "Request in progress",
+                "A request with this Idempotency-Key is still in progress; retry in a moment.".into(),
             ),
             Self::OtherRequest => (
                 StatusCode::UNPROCESSABLE_ENTITY,
                 "urn:cluster:problem:other-request",
-                "Another request",
-                "Another request had this Idempotency-Key; take a new one for each thing that you want."
+                "Idempotency key reused",
+                "This Idempotency-Key was used for a different request; use a new key for each request."
                     .into(),
             ),
             Self::UnknownKey => (
                 StatusCode::NOT_FOUND,
                 "urn:cluster:problem:unknown-key",
                 "Unknown key",
-                "There is no key of this name.".into(),
+                "No key has this name.".into(),
             ),
             Self::UnknownInvite => (
                 StatusCode::NOT_FOUND,
@@ -306,7 +306,7 @@ impl ApiError {
                 "urn:cluster:problem:worker-away",
                 "Worker not connected",
                 format!(
-                    "Worker {worker} is not connected, so there is nothing to end. Ban it to keep it away."
+                    "Worker {worker} is not connected, so it has no session to end. Ban it to keep it from joining."
                 ),
             ),
             Self::UnknownWorker => (
@@ -343,7 +343,7 @@ impl ApiError {
                 StatusCode::REQUEST_TIMEOUT,
                 "urn:cluster:problem:body-too-slow",
                 "Body too slow",
-                "Body came too slowly.".into(),
+                "The request body arrived too slowly.".into(),
             ),
             Self::TooManyRequests { .. } => (
                 StatusCode::TOO_MANY_REQUESTS,
@@ -367,19 +367,19 @@ impl ApiError {
                 StatusCode::SERVICE_UNAVAILABLE,
                 "urn:cluster:problem:store-unavailable",
                 "Store unavailable",
-                format!("The server cannot use its store: {error}."),
+                format!("The server cannot use its database: {error}."),
             ),
             Self::UnreadableHead => (
                 StatusCode::BAD_REQUEST,
                 "urn:cluster:problem:unreadable-head",
-                "Unreadable head",
-                "This is no HTTP/1.1 request.".into(),
+                "Malformed request",
+                "This is not a valid HTTP/1.1 request.".into(),
             ),
             Self::HeadTooLarge => (
                 StatusCode::REQUEST_HEADER_FIELDS_TOO_LARGE,
                 "urn:cluster:problem:head-too-large",
-                "Head too large",
-                "The head of the request has too many or too large headers.".into(),
+                "Request headers too large",
+                "The request has too many headers, or they are too large.".into(),
             ),
             Self::PathTooLong => (
                 StatusCode::URI_TOO_LONG,
@@ -391,7 +391,7 @@ impl ApiError {
                 StatusCode::INTERNAL_SERVER_ERROR,
                 "urn:cluster:problem:internal",
                 "Internal error",
-                "The server made a mistake; its log says more.".into(),
+                "Internal server error; see the server log.".into(),
             ),
         };
         Problem {
@@ -404,11 +404,11 @@ impl ApiError {
     }
 }
 
-/// After it, most of what keeps a request from being answered is over.
+/// A delay after which most transient errors have passed.
 const SHORT_PAUSE: Duration = Duration::from_secs(1);
 
 impl ApiError {
-    /// When to ask again, where that may help.
+    /// The `Retry-After` delay, if a retry may help.
     fn pause(&self) -> Option<Duration> {
         if let Self::TooManyRequests { retry_after } = self {
             return Some(*retry_after);
@@ -431,7 +431,7 @@ impl IntoResponse for ApiError {
             None
         };
         let hint = if let Self::MistypedKey(slip) = &self {
-            Some(format!("Not the key: {slip}"))
+            Some(format!("Invalid key: {slip}"))
         } else {
             None
         };
@@ -459,12 +459,12 @@ impl IntoResponse for ApiError {
     }
 }
 
-/// Seconds, rounded up, so that who waits them does not come too early.
+/// Seconds, rounded up so that clients do not retry too early.
 pub(crate) fn whole_seconds(duration: Duration) -> u64 {
     duration.as_secs() + u64::from(duration.subsec_nanos() > 0)
 }
 
-/// Names the media type of problem documents to those who ask for it.
+/// Uses the problem document media type for clients that accept it.
 pub(crate) async fn choose_media_type(request: Request, next: Next) -> Response {
     let wants_problem = request
         .headers()
@@ -508,17 +508,17 @@ impl From<BlobError> for ApiError {
             BlobError::Exhausted(why) => Self::Exhausted(why),
             BlobError::Missing(missing) => Self::MissingFiles(missing),
             BlobError::TooManyFiles { max } => Self::BadRequest(format!(
-                "The items name more than {max} files; make several data sets of them."
+                "The items reference more than {max} files; split them into several datasets."
             )),
             BlobError::Item { number, cause } => Self::BadRequest(format!(
-                "Item {number} has \"$file\" and cannot be searched for files: {cause}. Write huge numbers as text, and nest less deeply."
+                "Item {number} has \"$file\" but cannot be scanned for files: {cause}. Write very large numbers as strings, and nest less deeply."
             )),
             BlobError::Dataset(error) if error.is_too_large() => Self::TooLarge(error.to_string()),
             BlobError::Dataset(error) => Self::BadRequest(error.to_string()),
             BlobError::Store(error) => Self::Store(error),
             BlobError::Io(error) if has_no_room(&error) => Self::Exhausted(Exhausted::Disk),
             BlobError::Io(error) => {
-                tracing::error!(%error, "files and data sets cannot be read or written");
+                tracing::error!(%error, "cannot read or write files and datasets");
                 Self::Store(StoreError::Disk)
             }
         }

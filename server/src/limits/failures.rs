@@ -1,14 +1,14 @@
-//! Attempts at something secret that have failed, on their way to the other servers: an address has so many in all.
+//! Failed key and invite guesses, queued for other nodes so that an address's limit holds across the cluster.
 
 use std::collections::BTreeMap;
 use std::net::IpAddr;
 
 use serde::{Deserialize, Serialize};
 
-/// Addresses that are told at once. Further ones count only where they have tried.
-const MAX_TOLD: usize = 4_096;
+/// Maximum addresses per broadcast. Further ones count only at the node that saw them.
+const MAX_BROADCAST: usize = 4_096;
 
-/// What is tried.
+/// The kind of secret that was guessed.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub(crate) enum Secret {
@@ -19,13 +19,13 @@ pub(crate) enum Secret {
 /// How often an address has failed.
 pub(crate) type Failed = (Secret, IpAddr, u64);
 
-/// Those that no other server was told of.
+/// Failures not yet broadcast to other nodes.
 #[derive(Debug, Default)]
-pub(super) struct Untold(BTreeMap<(Secret, IpAddr), u64>);
+pub(super) struct PendingFailures(BTreeMap<(Secret, IpAddr), u64>);
 
-impl Untold {
+impl PendingFailures {
     pub(super) fn add(&mut self, secret: Secret, address: IpAddr) {
-        if self.0.len() < MAX_TOLD || self.0.contains_key(&(secret, address)) {
+        if self.0.len() < MAX_BROADCAST || self.0.contains_key(&(secret, address)) {
             *self.0.entry((secret, address)).or_default() += 1;
         }
     }

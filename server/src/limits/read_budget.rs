@@ -1,8 +1,8 @@
-//! How much may be read from a connection whose peer has proved nothing yet.
+//! Read budget for unauthenticated connections.
 //!
-//! Lives here: the meter of a connection, and the reader that obeys it. Not here: who is held to it
-//! (`socket_limits`). A peer has a little of its own, which nobody can take from it; who sends more
-//! draws from what all such peers share, and is cut off when that is used up.
+//! This module has the per-connection meter and the reader that enforces it; `socket_limits` applies it. Each peer has
+//! a small guaranteed allowance. Beyond that it draws on a budget shared by all such peers, and is disconnected when
+//! that runs out.
 
 use std::io::{Error, ErrorKind, Result};
 use std::pin::Pin;
@@ -12,8 +12,8 @@ use std::task::{Context, Poll, ready};
 use tokio::io::{AsyncRead, ReadBuf};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
-/// Bytes that are drawn from the shared ones at a time.
-const DRAUGHT: u32 = 16 * 1024;
+/// Bytes drawn from the shared budget at a time.
+const DRAW_BYTES: u32 = 16 * 1024;
 
 /// Bytes that metered connections share.
 #[derive(Debug, Clone)]
@@ -26,7 +26,7 @@ impl SharedReadBudget {
     }
 }
 
-/// What may be read from one connection: anything, unless it is metered.
+/// The read budget of one connection; unlimited unless it is metered.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct ReadBudget(Arc<Mutex<Option<Meter>>>);
 
@@ -40,7 +40,7 @@ struct Meter {
 }
 
 impl ReadBudget {
-    /// Lets `own` bytes be read, and what there is of the shared ones.
+    /// Limits reads to `own` bytes plus what the shared budget has left.
     pub(crate) fn meter(&self, own: u32, shared: &SharedReadBudget) {
         *self.lock() = Some(Meter {
             left: own.into(),
@@ -49,12 +49,12 @@ impl ReadBudget {
         });
     }
 
-    /// Lets anything be read, and gives back what was drawn.
+    /// Lifts the limit, and returns what was drawn from the shared budget.
     pub(crate) fn release(&self) {
         *self.lock() = None;
     }
 
-    /// A reader that obeys.
+    /// Wraps a reader to enforce this budget.
     pub(crate) const fn reader<R>(self, inner: R) -> MeteredReader<R> {
         MeteredReader {
             inner,
@@ -82,10 +82,10 @@ impl Meter {
     fn allows_more(&mut self) -> bool {
         while self.left <= 0 {
             let semaphore = Arc::clone(&self.shared.0);
-            let Ok(drawn) = semaphore.try_acquire_many_owned(DRAUGHT) else {
+            let Ok(drawn) = semaphore.try_acquire_many_owned(DRAW_BYTES) else {
                 return false;
             };
-            self.left += i64::from(DRAUGHT);
+            self.left += i64::from(DRAW_BYTES);
             match &mut self.drawn {
                 Some(before) => before.merge(drawn),
                 None => self.drawn = Some(drawn),
@@ -146,27 +146,27 @@ mod tests {
 
     #[tokio::test]
     async fn who_uses_up_what_is_shared_leaves_others_what_is_their_own() {
-        let shared = SharedReadBudget::new(2 * DRAUGHT as usize);
+        let shared = SharedReadBudget::new(2 * DRAW_BYTES as usize);
         let [greedy, modest] = [(); 2].map(|()| ReadBudget::default());
         greedy.meter(OWN, &shared);
         modest.meter(OWN, &shared);
-        assert_eq!(readable(&greedy).await, (OWN + 2 * DRAUGHT) as usize);
+        assert_eq!(readable(&greedy).await, (OWN + 2 * DRAW_BYTES) as usize);
         assert_eq!(readable(&modest).await, OWN as usize);
     }
 
     #[tokio::test]
     async fn what_was_drawn_is_shared_again_when_its_connection_is_released_or_gone() {
-        let shared = SharedReadBudget::new(DRAUGHT as usize);
+        let shared = SharedReadBudget::new(DRAW_BYTES as usize);
         let intakes = [(); 3].map(|()| ReadBudget::default());
         for intake in &intakes {
             intake.meter(OWN, &shared);
         }
         let [first, second, third] = intakes;
-        assert_eq!(readable(&first).await, (OWN + DRAUGHT) as usize);
+        assert_eq!(readable(&first).await, (OWN + DRAW_BYTES) as usize);
         first.release();
-        assert_eq!(readable(&second).await, (OWN + DRAUGHT) as usize);
+        assert_eq!(readable(&second).await, (OWN + DRAW_BYTES) as usize);
         drop(second);
-        assert_eq!(readable(&third).await, (OWN + DRAUGHT) as usize);
+        assert_eq!(readable(&third).await, (OWN + DRAW_BYTES) as usize);
     }
 
     #[tokio::test]

@@ -1,19 +1,19 @@
-//! How many requests of one key are worked on at the same time, where there are other keys.
+//! Limit on concurrent requests per API key, if there are several keys.
 //!
-//! Its further ones wait in a line of their own. So the request of another key finds few before it at the store, the
-//! scheduler and the processors, however many one key sends.
+//! A key's excess requests wait in its own queue. However many one key sends, another key's request therefore finds few
+//! ahead of it at the database, the scheduler and the CPU.
 
 use std::time::Duration;
 
 use quota::{Claim, KeyedSemaphore};
 use tokio::sync::oneshot;
 
-/// Requests of a key that have their turn.
+/// Concurrent requests per key.
 const AT_ONCE: usize = 32;
-/// A request that takes longer goes on without its turn: it waits for something, such as its body or a job's end.
-const LONGEST_TURN: Duration = Duration::from_millis(100);
+/// A slower request releases its permit and continues: it is waiting for something, such as its body or a job's end.
+const MAX_PERMIT_TIME: Duration = Duration::from_millis(100);
 
-/// The lines of all keys.
+/// The request queues of all keys.
 #[derive(Debug)]
 pub(crate) struct RequestQueues(KeyedSemaphore<String>);
 
@@ -23,14 +23,14 @@ impl Default for RequestQueues {
     }
 }
 
-/// Ends when it is dropped, or after [`LONGEST_TURN`].
+/// Released on drop, or after [`MAX_PERMIT_TIME`].
 #[derive(Debug)]
 pub(crate) struct RequestPermit {
     _end: oneshot::Sender<()>,
 }
 
 impl RequestQueues {
-    /// Waits for a turn; a key without rivals needs none.
+    /// Waits for a permit; a sole key needs none.
     pub(crate) async fn take(&self, claim: Claim) -> Option<RequestPermit> {
         if !claim.has_rivals {
             return None;
@@ -38,7 +38,7 @@ impl RequestQueues {
         let permit = self.0.acquire(claim.key).await;
         let (end, ended) = oneshot::channel();
         tokio::spawn(async move {
-            let _ = tokio::time::timeout(LONGEST_TURN, ended).await;
+            let _ = tokio::time::timeout(MAX_PERMIT_TIME, ended).await;
             drop(permit);
         });
         Some(RequestPermit { _end: end })
@@ -69,7 +69,7 @@ mod tests {
         held.push(take("ada").await);
         assert_eq!(began.elapsed(), Duration::ZERO);
         take("ada").await;
-        assert_eq!(began.elapsed(), LONGEST_TURN);
+        assert_eq!(began.elapsed(), MAX_PERMIT_TIME);
         assert!(turns.take(Claim::default()).await.is_none());
     }
 }

@@ -1,33 +1,32 @@
-//! What one address may ask: requests, wrong keys, guessed links.
+//! Per-address rate limits: requests, wrong keys and guessed invite links.
 //!
-//! A limit on attempts is asked before anything is compared, so that its refusal tells nothing about
-//! what was tried. Loopback is exempt: it is this machine, or a proxy that nobody told us of.
+//! An attempt limit is checked before anything is compared, so a rejection reveals nothing about the guess. Loopback is
+//! exempt: it is this machine, or a proxy that was not configured.
 
 use std::net::IpAddr;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 
-use super::failures::{Failed, Secret, Untold};
+use super::failures::{Failed, PendingFailures, Secret};
 use super::windows::{FixedWindows, RateLimit, RateLimitState, Reservation};
 use crate::net::address::AddressBlock;
 
-/// Wrong keys of one address in a minute. Who mistypes one does not come near; who guesses would
-/// need longer than the universe is old.
+/// Wrong keys per address and minute. Typos stay far below this, and brute force would outlast the universe.
 const WRONG_KEYS: RateLimit = RateLimit {
     max: 30,
     window: Duration::from_secs(60),
 };
-/// Invite links of one address in a minute that lead nowhere. In a class of forty, most mistype one once. The shortest
-/// codes that can be set have four characters, 923,521 of them.
+/// Invalid invite links per address and minute. In a class of forty, most mistype one once. The shortest configurable
+/// codes have four characters, which gives 923,521 codes.
 const DEAD_LINKS: RateLimit = RateLimit {
     max: 120,
     window: Duration::from_secs(60),
 };
-/// Workers fetch contents more often than clients call, many of them behind one address; and a client sends
-/// a folder file by file.
+/// Multiplier for content and file requests: workers fetch more often than clients call, many share an address, and a
+/// client uploads a directory file by file.
 const CONTENT_FACTOR: u64 = 10;
 
-/// All limits on what an address asks.
+/// All per-address request limits.
 #[derive(Debug)]
 pub(crate) struct Limits {
     /// Paths of the API begin with it.
@@ -38,22 +37,22 @@ pub(crate) struct Limits {
     contents: FixedWindows,
     wrong_keys: FixedWindows,
     dead_links: FixedWindows,
-    untold: Mutex<Untold>,
+    pending_failures: Mutex<PendingFailures>,
 }
 
-/// An address has asked too often.
+/// An exceeded rate limit.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct Exceeded {
-    /// When it may come again.
+    /// Delay before a retry.
     pub retry_after: Duration,
 }
 
-/// How an address stands after a request.
+/// An address's rate limit state after a request.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Counted {
-    /// What it is held to.
+    /// The applicable limit.
     pub limit: RateLimit,
-    /// What it has left.
+    /// Its remaining allowance.
     pub standing: RateLimitState,
     /// The request was one too many.
     pub is_over: bool,
@@ -73,7 +72,7 @@ impl Limits {
             contents: FixedWindows::new(contents),
             wrong_keys: FixedWindows::new(WRONG_KEYS),
             dead_links: FixedWindows::new(DEAD_LINKS),
-            untold: Mutex::default(),
+            pending_failures: Mutex::default(),
         }
     }
 
@@ -102,7 +101,7 @@ impl Limits {
         }
     }
 
-    /// Begins an attempt at a key; to be done before the key is looked at.
+    /// Begins a key attempt; call it before checking the key.
     ///
     /// # Errors
     /// [`Exceeded`] after too many wrong ones.
@@ -110,17 +109,17 @@ impl Limits {
         Attempt::begin(self, Secret::Key, address)
     }
 
-    /// Begins an attempt at an invite link; to be done before the link is looked up.
+    /// Begins an invite link attempt; call it before the lookup.
     ///
     /// # Errors
-    /// [`Exceeded`] after too many that led nowhere.
+    /// [`Exceeded`] after too many invalid links.
     pub(crate) fn attempt_link(&self, address: IpAddr) -> Result<Attempt<'_>, Exceeded> {
         Attempt::begin(self, Secret::Link, address)
     }
 
-    /// The attempts that have failed here since this was last asked.
+    /// Takes the failed attempts since the last call.
     pub(crate) fn take_failed(&self) -> Vec<Failed> {
-        self.untold().take()
+        self.pending_failures().take()
     }
 
     /// Counts attempts that have failed at another server.
@@ -138,13 +137,15 @@ impl Limits {
         }
     }
 
-    fn untold(&self) -> MutexGuard<'_, Untold> {
-        self.untold.lock().unwrap_or_else(PoisonError::into_inner)
+    fn pending_failures(&self) -> MutexGuard<'_, PendingFailures> {
+        self.pending_failures
+            .lock()
+            .unwrap_or_else(PoisonError::into_inner)
     }
 }
 
-/// An attempt at something secret that may be looked at. It counts as failed until it is
-/// forgiven: no more are looked at at the same time than may fail.
+/// An attempt to use a secret. It counts as failed until forgiven, so concurrent attempts cannot exceed the failure
+/// limit.
 #[derive(Debug)]
 pub(crate) struct Attempt<'l> {
     limits: &'l Limits,
@@ -165,7 +166,7 @@ impl<'l> Attempt<'l> {
         })
     }
 
-    /// Counts it no more: it has not failed.
+    /// Marks the attempt as successful.
     pub(crate) fn forgive(mut self) {
         if let Some(reservation) = self.reservation.take() {
             self.limits.failures(self.secret).give_back(reservation);
@@ -177,12 +178,12 @@ impl Drop for Attempt<'_> {
     fn drop(&mut self) {
         if let Some(reservation) = self.reservation {
             let address = reservation.block.first();
-            self.limits.untold().add(self.secret, address);
+            self.limits.pending_failures().add(self.secret, address);
         }
     }
 }
 
-/// Whom requests of an address count for; nobody if it is exempt.
+/// The block that an address's requests count against; `None` if it is exempt.
 fn counted(address: IpAddr) -> Option<AddressBlock> {
     (!address.is_loopback()).then(|| AddressBlock::of(address))
 }

@@ -1,8 +1,8 @@
-//! `Strict-Transport-Security` (RFC 6797): whether browsers are told to come by https alone.
+//! `Strict-Transport-Security` (RFC 6797) policy.
 
 use axum::http::HeaderValue;
 
-/// When `Strict-Transport-Security` is sent.
+/// The `Strict-Transport-Security` policy.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Hsts {
     /// On https.

@@ -1,5 +1,4 @@
-//! `cluster-server health`: whether a server lives on this machine. The image of a container has no other program that
-//! could ask.
+//! `cluster-server health`: a liveness check of the local server. The container image has no other HTTP client.
 
 use std::io::{Read, Write};
 use std::net::{TcpStream, ToSocketAddrs};
@@ -13,25 +12,24 @@ const LIMIT: Duration = Duration::from_secs(5);
 const QUESTION: &[u8] = b"GET /healthz HTTP/1.1\r\nhost: localhost\r\nconnection: close\r\n\r\n";
 const WELL: &[u8] = b"HTTP/1.1 200";
 
-/// Asks the server that listens there.
+/// Checks the health of the server at this address.
 ///
 /// # Errors
-/// None answers, or it is not well.
+/// If it does not respond, or is unhealthy.
 pub fn check(host: &str, port: u16) -> Result<()> {
-    let failed =
-        || format!("no server answers at {host}:{port}, where HOST and PORT say that one is");
+    let failed = || format!("no server responds at {host}:{port} (from HOST and PORT)");
     let answer = ask(host, port).with_context(failed)?;
     ensure!(
         answer == WELL,
-        "what answers at {host}:{port} is no cluster-server that is well"
+        "the service at {host}:{port} is not a healthy cluster-server"
     );
     Ok(())
 }
 
-/// As much of the answer as tells the status.
+/// Reads the response up to its status code.
 fn ask(host: &str, port: u16) -> Result<[u8; WELL.len()]> {
     let mut addresses = (host, port).to_socket_addrs()?;
-    let address = reach::local(addresses.next().context("the name has no address")?);
+    let address = reach::local(addresses.next().context("the host name does not resolve")?);
     let mut socket = TcpStream::connect_timeout(&address, LIMIT)?;
     socket.set_read_timeout(Some(LIMIT))?;
     socket.write_all(QUESTION)?;

@@ -1,8 +1,8 @@
-//! Hearing of the other servers that share the store, and being heard of.
+//! Node heartbeat, and polling for other nodes' changes.
 //!
-//! Each server looks for what has changed, several times a second, and brings its own memory up to date: jobs, orders,
-//! keys, invites, and files. So whatever was asked of one holds everywhere soon. Not here: what there is to hear (`store/nodes`),
-//! and whose the shards of a job are (`scheduler`).
+//! Each node polls several times a second and refreshes its in-memory jobs, admin actions, keys, invites and files, so
+//! a change made at one node soon applies at all. `store` records the changes, and `scheduler` decides which node owns
+//! a job's shards.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -20,16 +20,16 @@ use crate::config::Config;
 use crate::dispatch::Unsettled;
 use crate::secrets::previous_key::PreviousKey;
 
-/// Between two looks: what was asked of another server holds here after twice that at most.
-const LOOK_INTERVAL: Duration = Duration::from_millis(250);
-/// Between two signs of life of a server that writes nothing.
+/// Polling interval: a change at another node applies here within twice this time.
+const POLL_INTERVAL: Duration = Duration::from_millis(250);
+/// Heartbeat interval of a node that writes nothing else.
 const BEAT_INTERVAL: Duration = Duration::from_secs(1);
-/// Between two looks at files and data sets where no letter has come, as one may be lost.
-const STOCK_INTERVAL: Duration = Duration::from_secs(60);
-/// After such a look, the next waits so many times as long as it took.
-const STOCK_RESTS: u32 = 10;
+/// Interval for rescanning files and datasets without a notification, in case one was lost.
+const RESCAN_INTERVAL: Duration = Duration::from_secs(60);
+/// After a rescan, the next waits this many times as long as it took.
+const RESCAN_BACKOFF: u32 = 10;
 
-/// What servers that share a store have to be told alike, without telling it.
+/// Fingerprints of the settings that all nodes must share, which do not reveal the values.
 pub(crate) fn common_settings(secrets: &Secrets, config: &Config) -> Vec<CommonSetting> {
     let digest = |text: &str| Digest32::of(text.as_bytes());
     let setting = |name: &str, used, accepted, is_mutual| CommonSetting {
@@ -63,25 +63,26 @@ pub(crate) fn common_settings(secrets: &Secrets, config: &Config) -> Vec<CommonS
     ]
 }
 
-/// Has others hear of a server that is still starting, or stopping: what it has is its own.
-pub(crate) async fn stay_known(store: Arc<dyn Store>) {
+/// Sends heartbeats during startup and shutdown, so that other nodes do not take over this node's work.
+pub(crate) async fn send_heartbeats(store: Arc<dyn Store>) {
     loop {
         let _ = store.beat(NodeFigures::default()).await;
         tokio::time::sleep(BEAT_INTERVAL).await;
     }
 }
 
-/// Has devices go to other servers, each with what it runs; whoever comes is sent on. Ends when all have gone.
+/// Drains this node: workers move to other nodes with their running shards, and new ones are turned away. Returns when
+/// all have left.
 pub(crate) async fn leave(app: &App) {
-    tracing::info!("draining: devices finish what they run, and go to the other servers");
+    tracing::info!("draining: workers finish their running shards, then move to other nodes");
     app.gateway.leave();
     app.dispatch.leave().await;
     while app.dispatch.capacity().await.is_ok_and(|it| it.workers > 0) {
-        tokio::time::sleep(LOOK_INTERVAL).await;
+        tokio::time::sleep(POLL_INTERVAL).await;
     }
 }
 
-/// Goes on as long as it is not dropped. `leave` is cancelled once this server is to leave its work to the others.
+/// Syncs with the other nodes until dropped. Cancels `leave` when this node is asked to drain.
 pub(crate) async fn follow(app: App, url: String, leave: CancellationToken) {
     let mut follower = Follower {
         app: app.clone(),
@@ -95,36 +96,36 @@ pub(crate) async fn follow(app: App, url: String, leave: CancellationToken) {
     let looks = async {
         loop {
             if let Err(error) = follower.look().await {
-                tracing::debug!(%error, "nothing is heard of other servers");
+                tracing::debug!(%error, "cannot poll for other nodes' changes");
             }
-            tokio::time::sleep(LOOK_INTERVAL).await;
+            tokio::time::sleep(POLL_INTERVAL).await;
         }
     };
     // Letters are looked for first, as the first look has others expect answers.
     tokio::join!(
-        super::rpc_handler::attend(app.clone()),
+        super::rpc_handler::handle_messages(app.clone()),
         looks,
-        follow_stock(&app)
+        sync_storage(&app)
     );
 }
 
-/// Keeps up with the files and data sets of all.
-async fn follow_stock(app: &App) {
+/// Tracks the files and datasets of all nodes.
+async fn sync_storage(app: &App) {
     loop {
         let began = Instant::now();
         if let Err(error) = app.storage.take_stock().await {
-            tracing::debug!(%error, "what other servers have received is not counted");
+            tracing::debug!(%error, "cannot account for the uploads of other nodes");
         }
         tokio::time::sleep(
-            LOOK_INTERVAL
-                .max(STOCK_RESTS * began.elapsed())
-                .min(STOCK_INTERVAL),
+            POLL_INTERVAL
+                .max(RESCAN_BACKOFF * began.elapsed())
+                .min(RESCAN_INTERVAL),
         )
         .await;
         tokio::select! {
-            () = app.storage.changed() => app.peers.tell_stored().await,
-            () = app.peers.have_stored() => {}
-            () = tokio::time::sleep(STOCK_INTERVAL) => {}
+            () = app.storage.changed() => app.node_client.broadcast_storage_change().await,
+            () = app.node_client.storage_changed() => {}
+            () = tokio::time::sleep(RESCAN_INTERVAL) => {}
         }
     }
 }
@@ -134,9 +135,9 @@ struct Follower {
     url: String,
     leave: CancellationToken,
     mark: Mark,
-    /// Of the orders, keys and invites that are known here.
+    /// Versions of the admin actions, keys and invites that this node has loaded.
     numbers: Option<[u64; 3]>,
-    /// Jobs that had ended at the last look, although their end had not been heard of here.
+    /// Jobs that had ended at the last poll, although this node had not received their end.
     gone: Vec<JobId>,
     beaten: Option<Instant>,
 }
@@ -149,9 +150,9 @@ impl Follower {
         }
         let seen = self.app.clock.mono();
         let news = self.app.store.news(self.mark).await?;
-        self.app.peers.note(news.others.clone());
+        self.app.node_client.note(news.others.clone());
         let failed = self.app.limits.take_failed();
-        self.app.peers.tell_failed(failed).await;
+        self.app.node_client.broadcast_failures(failed).await;
         if news.is_draining {
             self.leave.cancel();
         }
@@ -227,7 +228,7 @@ impl Follower {
     }
 }
 
-/// How a job ended; `None` where it has not after all.
+/// A job's ending; `None` if it has not ended after all.
 fn over(stored: Option<&StoredJob>) -> Option<SharedJobEnd> {
     let removed = SharedJobEnd {
         ending: Ending::Cancelled,

@@ -1,4 +1,4 @@
-//! Turning texts into typed values, with every fault collected.
+//! Parsing of raw settings into typed values, collecting all errors.
 
 use std::fmt;
 
@@ -38,9 +38,9 @@ impl<T> Declared<T> {
 pub struct SettingError {
     /// Name of the setting.
     pub name: &'static str,
-    /// What was given, or what it is; secrets are not shown.
+    /// The given value or a description of it; secrets are redacted.
     pub value: String,
-    /// What would be accepted.
+    /// A description of the accepted values.
     pub expected: String,
 }
 
@@ -67,34 +67,34 @@ impl fmt::Display for SettingErrors {
 
 impl std::error::Error for SettingErrors {}
 
-/// Reads typed values and remembers what was wrong with them.
+/// Reads typed values and collects their errors.
 #[derive(Debug)]
 pub(crate) struct Reader<'g> {
     given: &'g Given,
-    faults: Vec<SettingError>,
+    errors: Vec<SettingError>,
 }
 
 impl<'g> Reader<'g> {
     pub(crate) const fn new(given: &'g Given) -> Self {
         Self {
             given,
-            faults: Vec::new(),
+            errors: Vec::new(),
         }
     }
 
-    /// What was read, if all of it was accepted.
+    /// Returns `read` if all values were valid.
     ///
     /// # Errors
-    /// Everything that was not.
+    /// All invalid settings.
     pub(crate) fn finish<T>(self, read: T) -> Result<T, SettingErrors> {
-        if self.faults.is_empty() {
+        if self.errors.is_empty() {
             Ok(read)
         } else {
-            Err(SettingErrors(self.faults))
+            Err(SettingErrors(self.errors))
         }
     }
 
-    /// The value that was given. The default's stands in for one that is wrong, until [`Self::finish`].
+    /// The parsed value. An invalid one is replaced by the default until [`Self::finish`].
     pub(crate) fn read<T>(&mut self, declared: &Declared<T>) -> T {
         let Declared { setting, accepts } = declared;
         if let Some(text) = self.given.get(setting) {
@@ -112,14 +112,14 @@ impl<'g> Reader<'g> {
         self.given.has(setting)
     }
 
-    /// Notes that a setting's value will not do.
+    /// Records that a setting's value is invalid.
     pub(crate) fn fault(&mut self, setting: &Setting, expected: String) {
         let value = match self.given.get(setting) {
             None => "not set".into(),
             Some(_) if setting.is_secret() => "[redacted]".into(),
             Some(text) => format!("{text:?}"),
         };
-        self.faults.push(SettingError {
+        self.errors.push(SettingError {
             name: setting.name,
             value,
             expected,

@@ -1,4 +1,4 @@
-//! A setting as people know it: name, default, accepted values, help.
+//! Setting metadata: name, default, accepted values and help.
 
 /// A setting. As an argument it is spelled `--lower-case`, in the environment as it stands.
 #[derive(Debug, Clone, Copy)]
@@ -7,22 +7,22 @@ pub struct Setting {
     pub name: &'static str,
     /// Value that holds when none is given, as it would be written; empty for none.
     pub default: &'static str,
-    /// What is accepted.
+    /// The accepted values.
     pub kind: Kind,
-    /// What it does, in one line.
+    /// One line of help.
     pub help: &'static str,
 }
 
-/// The settings of one part.
+/// A group of settings.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Group {
-    /// What they are about.
+    /// The group's heading.
     pub title: &'static str,
     /// In the order in which they are shown.
     pub settings: &'static [Setting],
 }
 
-/// What values a setting accepts.
+/// The kind of values that a setting accepts.
 #[derive(Debug, Clone, Copy)]
 pub enum Kind {
     /// An integer between both, inclusive.

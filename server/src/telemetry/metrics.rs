@@ -1,8 +1,8 @@
-//! The one list of all instruments, and how they are read (OpenMetrics text).
+//! Registry of all Prometheus metrics, and their OpenMetrics encoding.
 //!
-//! Lives here: what is counted where it happens, and what is measured when somebody looks. Not here:
-//! who may look (`api/prometheus`), and what clients see (`api/metrics`). Labels come from closed
-//! sets: no name of a worker or job, no path that anybody can choose.
+//! Counters are updated where events occur, and gauges are measured at scrape time. See `api/prometheus` for access
+//! control and `api/metrics` for the client API. Labels come from closed sets: never a worker or job name, or a path
+//! that a client chooses.
 
 use std::fmt::Debug;
 use std::sync::atomic::AtomicU64;
@@ -27,7 +27,7 @@ const NO_ROUTE: &str = "none";
 
 type Level = Gauge<u64, AtomicU64>;
 
-/// What is counted where it happens.
+/// Metrics that are updated as events occur.
 #[derive(Debug)]
 pub(crate) struct Metrics {
     registry: Registry,
@@ -69,16 +69,16 @@ struct StateLabels {
     state: &'static str,
 }
 
-/// What is measured when somebody looks.
+/// Values that are measured at scrape time.
 #[derive(Debug)]
 pub(crate) struct Measured<'m> {
     /// Workers and jobs.
     pub(crate) cluster: &'m ClusterMetrics,
-    /// The other servers that share the jobs.
+    /// The other nodes.
     pub(crate) others: &'m [Node],
     /// Bytes of changes that are not stored yet.
     pub(crate) uncommitted_bytes: u64,
-    /// Memory of the process, where it can be told.
+    /// Resident memory of the process, if known.
     pub(crate) resident_bytes: Option<u64>,
 }
 
@@ -86,22 +86,22 @@ impl Default for Metrics {
     fn default() -> Self {
         let mut registry = Registry::with_prefix("cluster");
         let frames = Family::<FrameLabels, Counter>::default();
-        registry.register("frames", "Frames of workers' sockets", frames.clone());
+        registry.register(
+            "frames",
+            "Frames sent and received on worker connections",
+            frames.clone(),
+        );
         let frames = |direction| frames.get_or_create(&FrameLabels { direction }).clone();
         let requests = Family::default();
-        registry.register("http_requests", "Requests answered", requests.clone());
+        registry.register("http_requests", "HTTP requests served", requests.clone());
         let byes = Family::default();
-        registry.register(
-            "socket_closes",
-            "Workers' sockets that were closed",
-            byes.clone(),
-        );
+        registry.register("socket_closes", "Worker connections closed", byes.clone());
         let refusals = Family::default();
-        let help = "Assignments that workers refused, by attempts";
+        let help = "Assignments rejected by workers, counted in attempts";
         registry.register("refusals", help, refusals.clone());
         // From half a millisecond to eight seconds: an SSD at rest, and a disk that cannot follow.
         let commits = Histogram::new(exponential_buckets(0.0005, 2.0, 15));
-        let help = "Time from a change to its commit";
+        let help = "Latency from a change to its database commit";
         registry.register_with_unit("commit", help, Unit::Seconds, commits.clone());
         Self {
             registry,
@@ -116,7 +116,7 @@ impl Default for Metrics {
 }
 
 impl Metrics {
-    /// A frame came or went.
+    /// Counts a received or sent frame.
     pub(crate) fn frame(&self, direction: Direction) {
         match direction {
             Direction::In => self.frames_in.inc(),
@@ -124,7 +124,7 @@ impl Metrics {
         };
     }
 
-    /// A request was answered. `route` is its template, if a route took it.
+    /// Counts a response. `route` is the matched route template, if any.
     pub(crate) fn request(&self, route: Option<&str>, status: u16) {
         let route = route.unwrap_or(NO_ROUTE).to_owned();
         let labels = RequestLabels { route, status };
@@ -151,7 +151,7 @@ impl Metrics {
         self.commits.observe(took.as_secs_f64());
     }
 
-    /// Everything, as text.
+    /// Encodes all metrics as text.
     pub(crate) fn read(&self, measured: &Measured<'_>) -> String {
         let mut text = String::new();
         let written = encode_registry(&mut text, &self.registry)
@@ -198,7 +198,7 @@ fn levels(measured: &Measured<'_>) -> Registry {
     for (state, count) in by_state {
         family.get_or_create(&StateLabels { state }).set(count);
     }
-    let help = "Jobs; those that are paused count as queued or running, too";
+    let help = "Jobs by state; paused jobs also count as queued or running";
     registry.register("jobs", help, family);
     let counter = |value| {
         let counter = Counter::<u64>::default();
@@ -208,17 +208,17 @@ fn levels(measured: &Measured<'_>) -> Registry {
     let totals = &workers.totals;
     registry.register(
         "shards_completed",
-        "Shards stored",
+        "Shards completed and stored",
         counter(totals.completed_shards),
     );
     registry.register(
         "shards_failed",
-        "Attempts at shards that failed",
+        "Failed shard attempts",
         counter(totals.failed_shards),
     );
     registry.register(
         "units",
-        "Units of the shards stored",
+        "Units in completed shards",
         counter(totals.contributed_units),
     );
     let (slots, busy) = slots(cluster);
@@ -228,43 +228,38 @@ fn levels(measured: &Measured<'_>) -> Registry {
         "Workers connected",
         totals.workers_connected as u64,
     );
-    level(
-        &mut registry,
-        "slots",
-        "Slots of the workers connected",
-        slots,
-    );
+    level(&mut registry, "slots", "Slots of connected workers", slots);
     level(
         &mut registry,
         "slots_busy",
-        "Of these, slots with an attempt",
+        "Slots that are running a shard",
         busy,
     );
     level(
         &mut registry,
         "queue_depth",
-        "Shards that are with nobody",
+        "Shards waiting for a worker",
         runtime.queue_depth,
     );
-    let help = "Shards that are with a worker";
+    let help = "Shards assigned to a worker";
     level(
         &mut registry,
         "assignments",
         help,
         runtime.active_assignments,
     );
-    let help = "Servers that share the jobs, this one included";
+    let help = "Nodes that share the database, including this one";
     level(&mut registry, "nodes", help, 1 + others.len() as u64);
-    let help = "Workers at the other servers";
+    let help = "Workers connected to other nodes";
     let elsewhere = others.iter().map(|node| node.figures.workers).sum();
     level(&mut registry, "workers_elsewhere", help, elsewhere);
-    let help = "Changes that are not stored yet";
+    let help = "Changes not yet committed to the database";
     bytes(&mut registry, "uncommitted", help, *uncommitted_bytes);
     if let Some(resident) = resident_bytes {
         bytes(
             &mut registry,
             "resident_memory",
-            "Memory of the process",
+            "Resident memory of the process",
             *resident,
         );
     }

@@ -1,5 +1,4 @@
-//! What an operator orders about invites and workers: at once, when a worker comes back, and after
-//! `kill -9`.
+//! Tests of admin actions on invites and workers: immediately, on reconnect, and after `kill -9`.
 
 use rusqlite::Connection;
 use serde_json::{Value, json};
@@ -474,7 +473,10 @@ async fn who_has_left_can_only_be_banned_and_the_answer_says_so() {
     assert_eq!(last_word(&mut worker).await, ended());
     for what in ["drain", "disconnect"] {
         let answer = order(&server.client, 1, what).await.error(404);
-        assert!(answer.ends_with("Ban it to keep it away."), "{answer}");
+        assert!(
+            answer.ends_with("Ban it to keep it from joining."),
+            "{answer}"
+        );
     }
     assert_eq!(ordered(&server.client, 1, "ban").await, "banned");
 }

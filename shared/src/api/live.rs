@@ -1,7 +1,7 @@
-//! A state as it changes: a snapshot, and then the members that are new.
+//! Incremental state updates: a snapshot, then only the changed fields.
 //!
-//! Lives here: what the events of `GET /api/jobs/:id/stream` carry. Not here: how they are framed
-//! (Server-Sent Events), and how often they come.
+//! These are the payloads of `GET /api/jobs/:id/stream`. The server handles their framing (Server-Sent Events) and
+//! rate.
 
 use std::collections::BTreeMap;
 
@@ -9,9 +9,9 @@ use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use serde_json::value::{RawValue, to_raw_value};
 
-/// Name of the event that carries every member.
+/// Name of the event that carries all fields.
 pub const SNAPSHOT_EVENT: &str = "snapshot";
-/// Name of the events that carry the members that changed since the event before.
+/// Name of the events that carry the fields changed since the previous event.
 pub const CHANGE_EVENT: &str = "change";
 
 /// Members of a JSON object, each with its whole value as the text it came as.

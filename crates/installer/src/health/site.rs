@@ -1,7 +1,6 @@
-//! Asking one server at one address, whatever its name resolves to.
+//! HTTP client pinned to one socket address, regardless of DNS.
 //!
-//! Certificates are not checked: it is this machine that answers, and `cluster doctor` says from outside what
-//! browsers think of them.
+//! Certificates are not verified: the peer is this machine, and `cluster doctor` checks them from outside.
 
 use std::io::{BufRead, BufReader};
 use std::net::SocketAddr;
@@ -10,10 +9,10 @@ use std::time::{Duration, Instant};
 use anyhow::{Context, Result, ensure};
 use sdk::{Host, Http, HttpOptions, Reply};
 
-/// Longest wait for one answer.
-pub(super) const PATIENCE: Duration = Duration::from_secs(10);
+/// Timeout for one response.
+pub(super) const TIMEOUT: Duration = Duration::from_secs(10);
 
-/// Where users find the server, and where that is on this machine.
+/// The server's public URL, and the local address that serves it.
 #[derive(Debug)]
 pub(crate) struct Site {
     origin: String,
@@ -30,7 +29,7 @@ impl Site {
         Self::new(format!("http://{address}"), base_path, address, true)
     }
 
-    /// The web server in front, asked for a domain.
+    /// The reverse proxy, addressed by a domain.
     pub(crate) fn behind(domain: &str, is_tls: bool, address: SocketAddr, base_path: &str) -> Self {
         let (scheme, usual) = if is_tls { ("https", 443) } else { ("http", 80) };
         let origin = match address.port() {
@@ -42,7 +41,7 @@ impl Site {
 
     fn new(origin: String, base_path: &str, address: SocketAddr, is_direct: bool) -> Self {
         let manner = HttpOptions {
-            limit: PATIENCE,
+            limit: TIMEOUT,
             follows_redirects: false,
             address: Some(address),
             ..HttpOptions::default()
@@ -78,7 +77,7 @@ impl Site {
         self.is_direct
     }
 
-    /// The answer to a GET below the root.
+    /// Sends a GET request for a path under the root.
     pub(crate) fn get(&self, path: &str, headers: &[(&str, &str)]) -> Result<Reply> {
         let answer = self.http()?.get(path, headers);
         answer.with_context(|| self.silent(path))
@@ -87,7 +86,7 @@ impl Site {
     /// The time between the first two events of a stream.
     pub(super) fn time_between_events(&self, path: &str, bearer: &str) -> Result<Duration> {
         let headers = [("authorization", bearer)];
-        let answer = self.http()?.open(path, &headers, PATIENCE, PATIENCE);
+        let answer = self.http()?.open(path, &headers, TIMEOUT, TIMEOUT);
         let answer = answer.with_context(|| self.silent(path))?;
         ensure!(answer.status() == 200, "status {}", answer.status());
         let lines = BufReader::new(answer.into_body().into_reader()).lines();
@@ -102,7 +101,7 @@ impl Site {
 
     fn http(&self) -> Result<&Http> {
         let http = self.http.as_ref();
-        http.with_context(|| format!("{} is no address", self.url()))
+        http.with_context(|| format!("{} is not a valid address", self.url()))
     }
 
     fn silent(&self, path: &str) -> String {

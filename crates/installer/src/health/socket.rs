@@ -1,5 +1,5 @@
-//! A worker's socket, as a page of the server opens it, with a ping that must come back: some proxies answer
-//! 101 and pass nothing on.
+//! WebSocket health check. It connects as the worker page does and requires a pong, because some proxies respond with
+//! 101 and then forward nothing.
 
 use std::io::{Read, Write};
 use std::net::TcpStream;
@@ -13,17 +13,17 @@ use tungstenite::client::IntoClientRequest;
 use tungstenite::http::header::{ORIGIN, SEC_WEBSOCKET_PROTOCOL};
 use tungstenite::{HandshakeError, Message};
 
-use super::site::{PATIENCE, Site};
+use super::site::{Site, TIMEOUT};
 
 const PING: &[u8] = b"deploy";
-/// Frames that may come before the answer to a ping.
+/// Frames that may precede the pong.
 const MAX_FRAMES: usize = 8;
 
-/// What a socket runs over.
+/// The stream under a WebSocket.
 trait Stream: Read + Write {}
 impl<T: Read + Write> Stream for T {}
 
-/// Opens a socket and waits for the answer to a ping.
+/// Opens a WebSocket and waits for a pong.
 pub(super) fn check(site: &Site) -> Result<()> {
     let url = format!("{}/ws/worker", site.url().replacen("http", "ws", 1));
     let mut request = url.into_client_request()?;
@@ -33,26 +33,26 @@ pub(super) fn check(site: &Site) -> Result<()> {
     let mut socket = match tungstenite::client(request, connect(site)?) {
         Ok((socket, _)) => socket,
         Err(HandshakeError::Failure(tungstenite::Error::Http(answer))) => bail!(
-            "the handshake is answered with {}: let the web server pass on Upgrade, Connection and Host",
+            "the WebSocket handshake got status {}: make the web server forward Upgrade, Connection and Host",
             answer.status()
         ),
         Err(HandshakeError::Failure(error)) => return Err(error.into()),
-        Err(HandshakeError::Interrupted(_)) => bail!("the handshake is not answered"),
+        Err(HandshakeError::Interrupted(_)) => bail!("no response to the WebSocket handshake"),
     };
     socket.send(Message::Ping(PING.into()))?;
     for _ in 0..MAX_FRAMES {
-        let frame = socket.read().context("a ping does not come back")?;
+        let frame = socket.read().context("no response to a WebSocket ping")?;
         if matches!(frame, Message::Pong(answer) if answer == PING) {
             return Ok(());
         }
     }
-    bail!("a ping does not come back")
+    bail!("no response to a WebSocket ping")
 }
 
 fn connect(site: &Site) -> Result<Box<dyn Stream>> {
-    let tcp = TcpStream::connect_timeout(&site.address(), PATIENCE)?;
-    tcp.set_read_timeout(Some(PATIENCE))?;
-    tcp.set_write_timeout(Some(PATIENCE))?;
+    let tcp = TcpStream::connect_timeout(&site.address(), TIMEOUT)?;
+    tcp.set_read_timeout(Some(TIMEOUT))?;
+    tcp.set_write_timeout(Some(TIMEOUT))?;
     let Some(authority) = site.origin().strip_prefix("https://") else {
         return Ok(Box::new(tcp));
     };

@@ -1,7 +1,6 @@
-//! Caddy: its Caddyfile with all that this imports, and the part of a site that is for the server.
+//! Caddy support: reads the Caddyfile with its imports, and adds the server's route to a site.
 //!
-//! Not here: the syntax (`caddy/syntax`), which site answers for a domain (`caddy/sites`), what is done there
-//! (`caddy/route`).
+//! See `caddy/syntax` for parsing, `caddy/sites` for site selection and `caddy/route` for the generated route.
 
 mod route;
 mod sites;
@@ -33,7 +32,7 @@ pub(super) struct Caddy {
 }
 
 impl Caddy {
-    /// The one that is found by its name, with the file that its package brings.
+    /// The Caddy on the path, with its package's default Caddyfile.
     pub(super) fn installed(place: ProxyLocation) -> Self {
         Self {
             place,
@@ -52,7 +51,7 @@ impl Caddy {
         Ok(Self {
             place: ProxyLocation::Host(Some(Box::new(owner.clone()))),
             program: program.to_string_lossy().into(),
-            config: owner.folder.join(config),
+            config: owner.directory.join(config),
         })
     }
 
@@ -168,9 +167,9 @@ impl Proxy for Caddy {
                 continue;
             }
             let text = self.place.read(&file)?;
-            let folder = file.parent().unwrap_or(Path::new("/"));
+            let directory = file.parent().unwrap_or(Path::new("/"));
             for pattern in syntax::imports(&text) {
-                waiting.extend(self.place.matching(&folder.join(pattern)));
+                waiting.extend(self.place.matching(&directory.join(pattern)));
             }
             texts.insert(file, text);
         }
@@ -192,8 +191,8 @@ fn config(words: &[String]) -> Result<Option<PathBuf>> {
     }
     ensure!(
         config.is_none_or(|config| !config.ends_with(".json")),
-        "this Caddy is configured by JSON, not by a Caddyfile: use --proxy-mode none, and add a route that does \
-         what docs/OPERATIONS.md says of other web servers"
+        "this Caddy is configured by JSON, not by a Caddyfile: use --proxy-mode none, and add a route as \
+         docs/OPERATIONS.md describes for other web servers"
     );
     Ok(config.map(PathBuf::from))
 }
@@ -209,8 +208,8 @@ fn notes(name: &str) -> Vec<String> {
         return Vec::new();
     }
     vec![format!(
-        "{name} cuts the sockets of all workers whenever it is reloaded: they come back within seconds and lose \
-         nothing; Caddy 2.7 and newer keeps them"
+        "{name} closes all worker WebSockets on every reload: workers reconnect within seconds and lose nothing; \
+         Caddy 2.7 and newer keeps them open"
     )]
 }
 

@@ -1,8 +1,7 @@
-//! Lines of ours in somebody else's file: put in, found again, and taken out so that nothing is left of them.
+//! Marked blocks in the operator's configuration files: inserted, found again, and removed without a trace.
 //!
-//! Lives here: what is true of every configuration with `#` for comments. Everything is done on bytes, as
-//! such files hold whatever their owners wrote. Nothing outside of our two marks is ever touched, so
-//! the owner may edit all the rest meanwhile.
+//! This works for any format with `#` comments. It operates on bytes, because such files can have any encoding. Nothing
+//! outside the two markers is touched, so the operator may edit the rest at any time.
 
 use std::net::SocketAddr;
 
@@ -13,7 +12,7 @@ use super::Edits;
 /// At the end of the first mark of lines that were put into the middle of a line.
 const SPLIT: &str = " (this was one line)";
 
-/// How the lines of one installation are known: it has one location at most in a file's block.
+/// The marker of one installation's lines. It has at most one location per block.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) struct Mark(String);
 
@@ -24,12 +23,12 @@ struct Marked {
 }
 
 impl Mark {
-    /// That of a location.
+    /// The marker for a location.
     pub(super) fn of(domain: &str, base_path: &str) -> Self {
         Self(format!("cluster at {domain}{base_path}/"))
     }
 
-    /// What every first line of ours begins with.
+    /// The prefix of the opening marker.
     pub(super) fn begin(&self) -> String {
         format!("# BEGIN {}:", self.0)
     }
@@ -53,11 +52,10 @@ impl Mark {
         words.find_map(|word| word.strip_prefix("http://").unwrap_or(word).parse().ok())
     }
 
-    /// The text without our lines: byte for byte what it was before they came, but for what its owner
-    /// has changed since.
+    /// Removes our lines, restoring the original bytes except for the owner's later edits.
     ///
     /// # Errors
-    /// If the last mark is missing: then nobody knows what is ours.
+    /// If the closing marker is missing, so that the block's extent is unknown.
     pub(super) fn take_out(&self, text: &[u8]) -> Result<Vec<u8>> {
         let mut rest = text;
         let mut kept = Vec::with_capacity(text.len());
@@ -83,8 +81,7 @@ impl Mark {
         files.collect()
     }
 
-    /// The text with `lines` at each of these places, which lie behind a `{`: on lines of their own, indented
-    /// and ended like those around them.
+    /// Inserts `lines` at each position, which follows a `{`, with the surrounding indentation and line endings.
     pub(super) fn put_in(&self, text: &[u8], places: &[usize], lines: &str) -> Vec<u8> {
         let mut places = places.to_vec();
         places.sort_unstable();
@@ -148,13 +145,15 @@ impl Mark {
             at += line.len();
         }
         if started.is_some() {
-            bail!("the line `{end}` is missing behind `{begin} …`: take out by hand what is ours");
+            bail!(
+                "the line `{end}` is missing after `{begin} …`: remove the cluster's block by hand"
+            );
         }
         Ok(None)
     }
 }
 
-/// Where lines go.
+/// A position at which lines are inserted.
 struct InsertionPoint {
     at: usize,
     /// Something follows in the same line.

@@ -1,7 +1,7 @@
-//! nginx: its files, as it names them itself, and the location for the server in them.
+//! nginx support: reads the files that nginx itself lists, and adds the server's location to them.
 //!
-//! Not here: its syntax (`nginx/syntax`), who answers for a domain (`nginx/sites`), what the location
-//! does (`nginx/location`).
+//! See `nginx/syntax` for parsing, `nginx/sites` for server block selection and `nginx/location` for the generated
+//! location.
 
 mod location;
 mod sites;
@@ -22,16 +22,16 @@ use super::{Edits, Mode, Plan, Proxy, Wanted, changed};
 use crate::command::Run;
 use crate::proxy::location::ProxyLocation;
 
-/// What a process calls itself that takes connections. One that only finishes what it has adds a few words.
+/// Title of an nginx process that accepts connections. One that is shutting down has a longer title.
 const WORKER: &str = "nginx: worker process";
-/// For those of the old configuration to go. A reload is beside the work of nginx.
-const PATIENCE: Duration = Duration::from_secs(10);
-const LOOK_INTERVAL: Duration = Duration::from_millis(20);
+/// Timeout for the old configuration's processes to stop accepting; nginx reloads asynchronously.
+const TIMEOUT: Duration = Duration::from_secs(10);
+const POLL_INTERVAL: Duration = Duration::from_millis(20);
 
-/// `worker_connections` with which nobody has to think of them soon.
+/// A `worker_connections` value that needs no warning.
 const ENOUGH_CONNECTIONS: u32 = 4_000;
 
-/// Before each file in what `nginx -T` writes.
+/// Precedes each file in the output of `nginx -T`.
 const FILE_MARK: &str = "# configuration file ";
 
 /// An nginx, running or not.
@@ -43,7 +43,7 @@ pub(super) struct Nginx {
 }
 
 impl Nginx {
-    /// The one that is found by its name.
+    /// The nginx on the path.
     pub(super) fn installed(place: ProxyLocation) -> Self {
         Self {
             place,
@@ -70,7 +70,7 @@ impl Nginx {
     /// Its files, by the names that it has for them.
     fn configuration(&self) -> Result<Configuration> {
         let dump = self.run(&["-T"]).output().context(
-            "nginx does not accept its own configuration as it is: mend that first, nothing was changed",
+            "nginx rejects its current configuration: fix that first; nothing was changed",
         )?;
         let files: Vec<PathBuf> = dump
             .stdout
@@ -126,7 +126,7 @@ impl Proxy for Nginx {
     }
 
     /// For a moment, the workers of before go on to take connections.
-    fn put_in_force(&self, reload: &mut dyn FnMut() -> Result<()>) -> Result<()> {
+    fn activate(&self, reload: &mut dyn FnMut() -> Result<()>) -> Result<()> {
         let Some(program) = self.place.process() else {
             return reload();
         };
@@ -134,8 +134,8 @@ impl Proxy for Nginx {
         reload()?;
         let start = Instant::now();
         let is_old = |pid: &i32| before.contains(pid);
-        while owners::workers(program, WORKER).iter().any(is_old) && start.elapsed() < PATIENCE {
-            thread::sleep(LOOK_INTERVAL);
+        while owners::workers(program, WORKER).iter().any(is_old) && start.elapsed() < TIMEOUT {
+            thread::sleep(POLL_INTERVAL);
         }
         Ok(())
     }
@@ -210,8 +210,8 @@ fn notes(connections: u32) -> Vec<String> {
         return Vec::new();
     }
     vec![format!(
-        "each process of nginx has room for {} workers, all else apart: worker_connections is {connections}, and a \
-         worker takes two. docs/OPERATIONS.md, Sizes, tells how to raise it",
+        "each nginx process can serve at most {} workers: worker_connections is {connections}, and a worker uses \
+         two. See docs/OPERATIONS.md to raise it",
         connections / 2
     )]
 }
@@ -248,8 +248,8 @@ fn choose<'a>(all: &'a [sites::Site], wanted: &Wanted) -> Result<Vec<Answering<'
     let place = format!("{}:{}", first.site.file.display(), first.site.line);
     if let Some(why) = &first.site.turned_away {
         bail!(
-            "nothing can be added to the site of {domain} ({place}): `{why}` answers every request to it. Use \
-             the --domain that it leads to"
+            "cannot add a location to the site of {domain} ({place}): `{why}` answers every request to it. Use the \
+             --domain that it redirects to"
         );
     }
     for it in &chosen {

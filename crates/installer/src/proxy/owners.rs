@@ -1,4 +1,4 @@
-//! Who listens on a port of this machine.
+//! Lookup of the processes that listen on this machine's ports.
 
 use std::collections::BTreeSet;
 use std::net::SocketAddr;
@@ -8,7 +8,7 @@ use anyhow::{Context, Result};
 use procfs::net::{TcpNetEntry, TcpState};
 use procfs::process::{FDTarget, Process};
 
-/// A program that listens.
+/// A listening process.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) struct Owner {
     pub(super) pid: i32,
@@ -18,7 +18,7 @@ pub(super) struct Owner {
     pub(super) words: Vec<String>,
     /// The file that it was started from, if that is still there.
     pub(super) program: Option<PathBuf>,
-    pub(super) folder: PathBuf,
+    pub(super) directory: PathBuf,
     pub(super) environment: Vec<(String, String)>,
     /// Its user and group.
     pub(super) user: (u32, u32),
@@ -29,14 +29,15 @@ pub(super) struct Owner {
 }
 
 impl Owner {
-    /// All that listen. Of a program and the workers that it started it is the program. Without root, those
-    /// of others are missing.
+    /// All listening processes; for a program with worker processes, the parent. Without root, other users' processes
+    /// are missing.
     ///
     /// # Errors
     /// Without `/proc`.
     pub(super) fn all() -> Result<Vec<Self>> {
-        let sockets = listening().context("cannot see who listens on this machine")?;
-        let processes = procfs::process::all_processes().context("cannot see what runs here")?;
+        let sockets = listening().context("cannot list the listening sockets of this machine")?;
+        let processes =
+            procfs::process::all_processes().context("cannot list the running processes")?;
         let owners: Vec<Self> = processes
             .filter_map(|process| Self::read(&process.ok()?, &sockets))
             .collect();
@@ -84,7 +85,7 @@ impl Owner {
             name: stat.comm,
             words: process.cmdline().ok()?,
             program: process.exe().ok().filter(|path| path.exists()),
-            folder: process.cwd().unwrap_or_default(),
+            directory: process.cwd().unwrap_or_default(),
             environment: environment
                 .into_iter()
                 .filter_map(|(name, value)| {

@@ -1,4 +1,4 @@
-//! Which proxy is meant: the one that was named, or whoever owns the ports that browsers ask.
+//! Proxy discovery: the proxy named in the options, or else the one that listens on port 443 or 80.
 
 use std::path::Path;
 
@@ -11,13 +11,13 @@ use super::owners::Owner;
 use super::{Mode, Proxy, Wanted};
 use crate::proxy::location::ProxyLocation;
 
-/// Where browsers ask, the first one first.
+/// The web ports, in order of preference.
 const PORTS: [u16; 2] = [443, 80];
 
-/// The proxy that is meant. It runs.
+/// Finds the running proxy to configure.
 ///
 /// # Errors
-/// If it is none that can be configured, or there is none of that kind.
+/// If it is unsupported, or none of the requested kind runs.
 pub(super) fn find(wanted: &Wanted) -> Result<Option<Box<dyn Proxy>>> {
     match (wanted.mode, &wanted.docker_container) {
         (Mode::None, _) => Ok(None),
@@ -27,7 +27,7 @@ pub(super) fn find(wanted: &Wanted) -> Result<Option<Box<dyn Proxy>>> {
         (Mode::Auto, None) => of_ports().map(Some),
         (Mode::DockerProxy, None) => {
             let container = publishing(Container::all()?).context(
-                "no container publishes port 443 or 80: name that of the proxy with --docker-proxy-container",
+                "no container publishes port 443 or 80: name the proxy's container with --docker-proxy-container",
             )?;
             contained(container).map(Some)
         }
@@ -36,10 +36,10 @@ pub(super) fn find(wanted: &Wanted) -> Result<Option<Box<dyn Proxy>>> {
     }
 }
 
-/// Every proxy that could have been meant at some time, running or not.
+/// Every proxy that an earlier run could have configured, running or not.
 ///
 /// # Errors
-/// If this machine does not tell what runs on it.
+/// If the processes cannot be listed.
 pub(super) fn all(wanted: &Wanted) -> Result<Vec<Box<dyn Proxy>>> {
     let owners = Owner::all()?;
     let mut all: Vec<Box<dyn Proxy>> = owners
@@ -98,8 +98,8 @@ fn of_ports() -> Result<Box<dyn Proxy>> {
         };
         let Some(container) = container else {
             bail!(
-                "{} (process {}) answers on port {port}, and is neither nginx nor Caddy: use --proxy-mode none, and \
-                 let it do what docs/OPERATIONS.md says of other web servers",
+                "{} (process {}) listens on port {port}, and is neither nginx nor Caddy: use --proxy-mode none, and \
+                 configure it as docs/OPERATIONS.md describes for other web servers",
                 first.name,
                 first.pid
             );
@@ -108,8 +108,8 @@ fn of_ports() -> Result<Box<dyn Proxy>> {
     }
     // Without a process of Docker's, the kernel passes packets on, and nobody is seen to listen.
     let container = publishing(Container::all()?).context(
-        "nobody answers on port 443 or 80: start the web server, or its container, and run this again; nginx and \
-         Caddy can be used. Or set up another by hand, with --proxy-mode none",
+        "nothing listens on port 443 or 80: start nginx or Caddy, or its container, and run this again. For another \
+         web server, use --proxy-mode none and configure it by hand",
     )?;
     contained(container)
 }
@@ -138,8 +138,8 @@ fn contained(container: Container) -> Result<Box<dyn Proxy>> {
     }
     ensure!(
         place.run(&["nginx", "-v"]).succeeds(),
-        "the container {} has neither nginx nor Caddy in it: use --proxy-mode none, and let it do what \
-         docs/OPERATIONS.md says of other web servers",
+        "the container {} has neither nginx nor Caddy in it: use --proxy-mode none, and configure it as \
+         docs/OPERATIONS.md describes for other web servers",
         container.name()
     );
     Ok(Box::new(Nginx::installed(place)))

@@ -1,4 +1,4 @@
-//! Jobs as their owners keep them: the list, removing one, and trying again what failed of it.
+//! Routes that list, delete and retry jobs.
 
 use std::collections::HashMap;
 
@@ -19,16 +19,16 @@ use crate::app::App;
 use crate::dispatch::ReadyJob;
 use crate::http::problem::ApiError;
 
-/// Jobs in an answer that asks for no number, and at most.
+/// Default and maximum page size.
 const LIMITS: (usize, usize) = (50, 500);
-/// Jobs that are looked at for one answer: who searches for a rare one is told where to go on.
+/// Maximum jobs scanned per request; a search for a rare job then gets a cursor to continue with.
 const MAX_LOOKED_AT: usize = 10_000;
-/// Jobs that are in memory for it at a time, each with a program of up to 4 MiB.
+/// Jobs loaded at a time, each with a program of up to 4 MiB.
 const READ_AT_ONCE: usize = 20;
 
-/// What is asked for.
+/// The parsed query.
 #[derive(Debug)]
-struct Question {
+struct ListQuery {
     status: Option<Wanted>,
     /// In lower case.
     text: Option<String>,
@@ -44,7 +44,7 @@ enum Wanted {
     Unfinished,
 }
 
-impl Question {
+impl ListQuery {
     fn read(query: &HashMap<String, String>) -> Result<Self, ApiError> {
         let refused = |text: &str| ApiError::BadRequest(text.into());
         let status = match query.get("status").map(String::as_str) {
@@ -78,7 +78,7 @@ impl Question {
             limit,
             after: after
                 .transpose()
-                .map_err(|_| refused("after must be the 'next' of an earlier answer."))?,
+                .map_err(|_| refused("after must be the 'next' value of a previous response."))?,
         })
     }
 
@@ -101,7 +101,7 @@ pub(crate) async fn list(
     _: ApiClient,
     Query(query): Query<HashMap<String, String>>,
 ) -> Result<Json<JobList>, ApiError> {
-    let question = Question::read(&query)?;
+    let question = ListQuery::read(&query)?;
     let (mut jobs, mut after, mut looked_at) = (Vec::new(), question.after, 0);
     loop {
         let most = question.limit.min(READ_AT_ONCE);
@@ -194,12 +194,12 @@ pub(crate) async fn retry(
             }
             Reopening::NothingFailed => {
                 return Err(ApiError::Conflict(
-                    "Nothing of the job can be tried again: no item or shard of its result has failed.",
+                    "Nothing to retry: no item or shard of this job failed.",
                 ));
             }
             Reopening::DataGone => {
                 return Err(ApiError::Gone(
-                    "The data of the job is deleted; send it again, and submit a new job.",
+                    "The job's data was deleted; upload it again and submit a new job.",
                 ));
             }
             Reopening::Unknown => return Err(ApiError::UnknownJob),

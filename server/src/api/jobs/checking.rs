@@ -1,6 +1,6 @@
-//! What `JOB_REDUNDANCY` means for a job: a note, or that others confirm its results.
+//! The `JOB_REDUNDANCY` policy, which adds a note or result verification to a job.
 //!
-//! No job is refused for it. What cannot be checked runs unchecked, and its owner is told.
+//! It never rejects a job. A job that cannot be verified runs unverified, and its owner gets a note.
 
 use serde_json::Value;
 use shared::job::{CheckRule, Program, Redundancy};
@@ -9,12 +9,12 @@ use shared::plan::RandomMode;
 use crate::app::App;
 use crate::app::settings::Checking;
 
-const ADVICE: &str = "Anybody may join this cluster: with redundancy 'adaptive' other devices confirm a part of the results.";
-const CHECKED: &str = "As anybody may join this cluster, other devices confirm a part of the results (redundancy 'adaptive').";
-const RANDOM: &str = "The results are not checked, although this server asks for it: with random 'system' nobody can repeat them.";
-const SCRIPT: &str = "The results are not checked, although this server asks for it: only those of POST /api/jobs/run can be.";
+const ADVICE: &str = "Anyone can join this cluster: set redundancy 'adaptive' to have other devices verify a sample of the results.";
+const CHECKED: &str = "Anyone can join this cluster, so other devices verify a sample of the results (redundancy 'adaptive').";
+const RANDOM: &str = "The results are not checked, although this server requires it: with random 'system' they are not reproducible.";
+const SCRIPT: &str = "The results are not checked, although this server requires it: only jobs from POST /api/jobs/run can be verified.";
 
-/// Has the results of a program confirmed where this server requires it. Gives what its owner should know.
+/// Enables result verification for a program if this server requires it. Returns a note for its owner.
 pub(super) fn of_program(app: &App, body: &Value, program: &mut Program) -> Option<&'static str> {
     if program.redundancy.rule != CheckRule::None {
         return None;
@@ -37,7 +37,7 @@ pub(super) fn of_program(app: &App, body: &Value, program: &mut Program) -> Opti
     }
 }
 
-/// What the owner of a script should know, which nobody can have confirmed.
+/// The note for the owner of a script, whose results cannot be verified.
 pub(super) fn of_script(app: &App) -> Option<&'static str> {
     let is_required = app.jobs.checking == Checking::Require && app.invites.are_for_anybody();
     is_required.then_some(SCRIPT)

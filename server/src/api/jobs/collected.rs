@@ -1,5 +1,4 @@
-//! What a job has collected, put where it belongs: streamed into its state however large it is, and into
-//! the last of its events where it is small.
+//! Output of the `collect` reducer: streamed into the job's state at any size, and included in its last event if small.
 
 use std::pin::pin;
 use std::sync::Arc;
@@ -17,7 +16,7 @@ use store::{Store, StoreError};
 
 use crate::api::stream_permit::StreamPermit;
 
-/// Where the rows go. No text inside the state looks like it: quotes in texts are escaped.
+/// Insertion point of the rows. It cannot occur inside a string, where quotes are escaped.
 const PLACE: &str = r#""aggregate":[]"#;
 
 /// The rows of a job, read page by page.
@@ -27,7 +26,7 @@ pub(super) struct Rows {
     pub(super) run: RunJs,
 }
 
-/// The state, whose result has no rows, with the rows in their place.
+/// Responds with the state, streaming the rows into its empty result.
 pub(super) fn respond(state: &JobState, rows: Rows, room: StreamPermit) -> Response {
     let text = serde_json::to_string(state).expect("a state has no unserialisable part");
     let Some((before, after)) = text.split_once(PLACE) else {
@@ -45,7 +44,7 @@ fn once(text: String) -> impl Stream<Item = Result<Bytes, StoreError>> {
     stream::once(std::future::ready(Ok(text.into())))
 }
 
-/// The result of a job, which has no rows, with those of a list in their place.
+/// Inserts a list of rows into a job's empty result.
 pub(super) fn filled(result: &RawValue, list: &str) -> Box<RawValue> {
     let filled = PLACE.replace("[]", list);
     let text = result.get().replacen(PLACE, &filled, 1);
@@ -67,8 +66,8 @@ impl Rows {
         Ok(Some(String::from_utf8(text).expect("JSON is UTF-8")))
     }
 
-    /// The rows in order of their shards, with commas between them. Ends with an error, and thereby
-    /// the connection, where the store can no longer be read: half a result must not look whole.
+    /// The rows in shard order, separated by commas. If the database becomes unreadable, the stream fails and aborts
+    /// the connection, so that a partial result does not look complete.
     fn into_json(self) -> impl Stream<Item = Result<Bytes, StoreError>> {
         stream::try_unfold((self, Some(ShardIndex(0))), async |(rows, from)| {
             let Some(from) = from else {

@@ -1,4 +1,4 @@
-//! What an owner may tell jobs: pause, resume, cancel. Answered once it is stored.
+//! Routes that pause, resume and cancel jobs. They respond once the change is stored.
 
 use std::time::Duration;
 
@@ -15,8 +15,8 @@ use crate::api::extract::Submitter;
 use crate::app::App;
 use crate::http::problem::ApiError;
 
-/// How long a client waits for the store.
-const PATIENCE: Duration = Duration::from_secs(10);
+/// Timeout for the change to be stored.
+const TIMEOUT: Duration = Duration::from_secs(10);
 
 /// `POST /api/jobs/<id>/pause`
 pub(crate) async fn pause(
@@ -113,12 +113,12 @@ async fn order(
     Err(ApiError::Control("terminal"))
 }
 
-/// Waits until the delta `seq` of a job is stored, or the job has ended; then how it did.
+/// Waits until a job's delta `seq` is stored or the job has ended, and returns the outcome.
 ///
-/// What a job shows meanwhile says nothing of the order: it may be as wanted because another order
-/// that came before is not stored yet.
+/// The job's visible state proves nothing about this request: it may match because an earlier request is not stored
+/// yet.
 async fn settled(app: &App, job: JobId, seq: u64) -> Result<Option<JobState>, ApiError> {
-    let reached = tokio::time::timeout(PATIENCE, reached(app, job, seq)).await;
+    let reached = tokio::time::timeout(TIMEOUT, reached(app, job, seq)).await;
     if reached.unwrap_or(Err(StoreError::Slow.into()))? {
         return Ok(None);
     }

@@ -1,7 +1,7 @@
-//! What happened to a sharded job, event by event (`docs/API.md`).
+//! Event list of a sharded job (`docs/API.md`).
 //!
-//! Lives here: the question, the rendering of what the dispatching task remembers, and the few events
-//! that can be told of a job that it has forgotten. Not here: what is remembered (`dispatch/event_log`).
+//! This module parses the query, renders the events that `dispatch/event_log` retains, and reconstructs the few that it
+//! can for a job whose log is gone.
 
 use std::collections::HashMap;
 use std::str::FromStr;
@@ -33,16 +33,16 @@ use crate::dispatch::{
 };
 use crate::http::problem::ApiError;
 
-/// Events in an answer that asks for no number, and at most.
+/// Default and maximum page size.
 const LIMITS: (usize, usize) = (64, 256);
-/// Bytes of an event's result beyond which only its beginning is told.
+/// Results above this size are replaced by a preview in events.
 const MAX_EVENT_BYTES: usize = 2 * 1024 * 1024;
-/// Bytes of the events in one answer; one event is always told.
+/// Maximum size of a page; it always contains at least one event.
 const MAX_PAGE_BYTES: usize = 4 * 1024 * 1024;
 /// Characters of a result that is too large.
 const PREVIEW_CHARS: usize = 2000;
 
-/// The question, as texts: what is no number means the default. Of several the last counts.
+/// The raw query. Invalid numbers mean the default, and the last of repeated parameters wins.
 #[derive(Debug)]
 struct EventsQuery(HashMap<String, String>);
 
@@ -64,7 +64,7 @@ impl EventsQuery {
     }
 }
 
-/// The answer.
+/// A page of events.
 #[derive(Debug, serde::Serialize, schemars::JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub(crate) struct Events {
@@ -102,7 +102,7 @@ pub(crate) async fn events(
         None => state::of_stored(&stored, Detail::WithoutResult),
     };
     let page = remembered.unwrap_or_else(|| forgotten(&stored));
-    let teller = Teller {
+    let teller = EventRenderer {
         stored: &stored,
         run,
         sharding,
@@ -124,7 +124,7 @@ pub(crate) async fn events(
     }))
 }
 
-/// What the event that tells of the end has to tell beside the state.
+/// The collected results to include in the final event.
 async fn collected_by(
     app: &App,
     stored: &StoredJob,
@@ -147,7 +147,7 @@ fn not_sharded() -> ApiError {
     ApiError::BadRequest("Live events are only available for sharded jobs.".into())
 }
 
-/// How a job began and ended, which is all that is known of one that is not in memory.
+/// The start and end events of a job whose event log is no longer in memory.
 fn forgotten(stored: &StoredJob) -> EventPage {
     let started = LoggedEvents {
         seq: 1,
@@ -167,16 +167,16 @@ fn forgotten(stored: &StoredJob) -> EventPage {
     }
 }
 
-/// Tells the events of one job.
-struct Teller<'a> {
+/// Renders the events of one job.
+struct EventRenderer<'a> {
     stored: &'a StoredJob,
     run: &'a RunJs,
     sharding: Sharding,
-    /// What the job has collected, as a JSON list; `None` where that is too large, or not told.
+    /// The job's collected results as a JSON list; `None` if too large or not included.
     collected: Option<String>,
 }
 
-impl Teller<'_> {
+impl EventRenderer<'_> {
     /// The events after `after`, and whether there are more.
     fn tell(&self, page: &EventPage, after: u64, limit: usize) -> (Vec<Map<String, Value>>, bool) {
         let from = page.first_seq.max(after.saturating_add(1));
@@ -279,7 +279,7 @@ impl Teller<'_> {
         (body, Some(self.value_of(result)))
     }
 
-    /// What was returned; the whole envelope where nothing was.
+    /// The return value, or the whole envelope if there is none.
     fn value_of(&self, result: &ShardResult) -> Box<RawValue> {
         let value = result.value.clone().map(RawValue::from_string);
         match value {

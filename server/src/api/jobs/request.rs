@@ -1,4 +1,4 @@
-//! What was submitted, as it can be submitted again: to change it, or to see what runs.
+//! Route that returns a job's original request, for inspection or resubmission.
 
 use axum::Json;
 use axum::extract::rejection::PathRejection;
@@ -21,7 +21,7 @@ pub(crate) async fn request(
     let stored = app.store.job(job).await?.ok_or(ApiError::UnknownJob)?;
     match &stored.spec {
         JobSpec::Add(_) => Err(ApiError::BadRequest(
-            "An addition has no program: its operands are in the state of the job.".into(),
+            "An add job has no program; its operands are in the job's state.".into(),
         )),
         JobSpec::RunJs(run) => Ok(Json(of_script(run))),
         JobSpec::Program(program) => Ok(Json(of_program(program))),

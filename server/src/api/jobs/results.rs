@@ -1,7 +1,7 @@
-//! What came out of the items or shards of a job, a line each, however many there are.
+//! Route for the results of a job's items or shards, one per line, at any size.
 //!
-//! Lives here: the question, and reading the store page by page in step with the job. Not here: what a
-//! line looks like (`results/lines`), and tables (`results/table`).
+//! This module parses the query and pages through the database as the job progresses. Line formats are in
+//! `results/lines`, and tables in `results/table`.
 
 mod lines;
 mod table;
@@ -268,8 +268,8 @@ struct Reader {
 }
 
 impl Reader {
-    /// The next piece of the answer; `None` after its end. An error ends the connection: half of the
-    /// results must not look whole.
+    /// The next chunk of the response; `None` after its end. An error aborts the connection, so that partial results do
+    /// not look complete.
     async fn piece(mut self) -> Result<Option<(Bytes, Self)>, StoreError> {
         loop {
             if self.stage == Stage::Over {
@@ -344,7 +344,7 @@ impl Reader {
         Ok(single.into_iter().map(arrival).collect())
     }
 
-    /// Writes those rows whose turn it is; whether there were any.
+    /// Writes the rows that are next in order, and returns whether there were any.
     fn write(&mut self, rows: &[Arrival], has_ended: bool, text: &mut Vec<u8>) -> bool {
         let first = self.next;
         for row in rows {

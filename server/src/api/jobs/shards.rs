@@ -1,6 +1,4 @@
-//! Where the shards of a job are, who has computed them, and what failed.
-//!
-//! Not here: counting that (`dispatch/tally`).
+//! Route for a job's shard progress, workers and errors, as counted by `dispatch/shard_stats`.
 
 use axum::Json;
 use axum::extract::rejection::PathRejection;
@@ -17,7 +15,7 @@ use crate::api::extract::ApiClient;
 use crate::api::follow::{Repeated, Snapshot, Subject, follow, wants_events};
 use crate::app::App;
 use crate::cluster::merge;
-use crate::cluster::rpc::Question;
+use crate::cluster::rpc::RpcRequest;
 use crate::dispatch::{ShardsSnapshot, done_cells};
 use crate::http::problem::ApiError;
 
@@ -50,7 +48,7 @@ async fn seen(app: &App, job: JobId) -> Result<JobShards, ApiError> {
     if !app.store.may_be_shared() {
         return Ok(shards);
     }
-    for other in app.peers.ask(&Question::Shards(job)).await {
+    for other in app.node_client.ask(&RpcRequest::Shards(job)).await {
         merge::add_shards(&mut shards, other);
     }
     let total = shards.shards.total;
@@ -64,7 +62,7 @@ async fn seen(app: &App, job: JobId) -> Result<JobShards, ApiError> {
     Ok(shards)
 }
 
-/// As this server has seen them.
+/// The shards as this node has seen them.
 pub(crate) async fn here(app: &App, job: JobId) -> Result<JobShards, ApiError> {
     let tally = match app.dispatch.shards(job).await? {
         ShardsSnapshot::Running(shards) => return Ok(*shards),
@@ -73,7 +71,7 @@ pub(crate) async fn here(app: &App, job: JobId) -> Result<JobShards, ApiError> {
     let stored = app.store.job(job).await?.ok_or(ApiError::UnknownJob)?;
     let Plan::Sharded(sharding) = stored.spec.plan() else {
         return Err(ApiError::BadRequest(
-            "The job runs as a whole, so it has no shards.".into(),
+            "The job is a single run, so it has no shards.".into(),
         ));
     };
     let progress = &stored.progress;

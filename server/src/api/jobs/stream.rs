@@ -1,7 +1,7 @@
-//! A job's state as it changes, as Server-Sent Events.
+//! Server-Sent Events stream of a job's state.
 //!
-//! The first event is a snapshot, each later one the members that changed. Results are never part
-//! of it, for they may be large: who wants one fetches the job once it has ended.
+//! The first event is a snapshot, and each later one has the changed fields. Results can be large and are never
+//! included: clients fetch the job once it has ended.
 
 use std::time::Duration;
 
@@ -18,7 +18,7 @@ use crate::app::App;
 use crate::dispatch::Watch;
 use crate::http::problem::ApiError;
 
-/// Time between two looks at least: more of them nobody sees. The end is told at once.
+/// Minimum interval between updates, as faster ones are not noticeable. The end is sent immediately.
 const PACE: Duration = Duration::from_millis(200);
 
 /// `GET /api/jobs/<id>/stream`
@@ -43,7 +43,7 @@ pub(crate) async fn stream(
     follow(&app, &client, Subject::Job(job), open).await
 }
 
-/// A job that is looked at whenever it has changed.
+/// A source that reads a job whenever it changes.
 struct Changes {
     app: App,
     job: JobId,
@@ -53,7 +53,7 @@ struct Changes {
     has_changed: bool,
     /// The job has ended, or the server stops.
     has_ended: bool,
-    /// When it may be looked at again.
+    /// The earliest time of the next poll.
     paced: Instant,
 }
 

@@ -1,8 +1,7 @@
-//! Packages for Python programs: the wheels that an operator has put into `wheels/` of the data folder, and what each
-//! of them says of itself.
+//! Wheels that the operator has put into `wheels/` of the data directory, and their metadata.
 //!
-//! Not here: how a job gets them (`api::packages`). Versions are not compared: who puts a wheel there has
-//! chosen it.
+//! `api::packages` resolves them for jobs. Versions are not compared: the operator chooses the version by supplying the
+//! wheel.
 
 use std::collections::BTreeMap;
 use std::fs::{self, File};
@@ -15,13 +14,13 @@ use zip::ZipArchive;
 const PLATFORM: &str = "pyemscripten_2026_0_wasm32";
 /// Its version, after the 3.
 const MINOR_VERSION: u32 = 14;
-/// Bytes that a wheel may say of itself.
+/// Maximum size of a wheel's metadata.
 const MAX_METADATA: u64 = 1 << 20;
 /// Bytes of a name or tag in it, and how many packages or tags it may name.
 const MAX_NAME_BYTES: usize = 128;
 const MAX_NAMES: usize = 256;
 
-/// A wheel in the folder.
+/// A wheel in the directory.
 #[derive(Debug, Clone)]
 pub(crate) struct Wheel {
     pub(crate) path: PathBuf,
@@ -30,7 +29,7 @@ pub(crate) struct Wheel {
     pub(crate) needs: Vec<(String, bool)>,
 }
 
-/// What a wheel says of itself.
+/// A wheel's metadata.
 #[derive(Debug, Default, PartialEq, Eq)]
 struct Metadata {
     name: String,
@@ -39,9 +38,9 @@ struct Metadata {
     tags: Vec<String>,
 }
 
-/// The wheels of a folder by their normalised names, as far as workers can use them.
-pub(crate) fn read_directory(folder: &Path) -> BTreeMap<String, Wheel> {
-    let Ok(entries) = fs::read_dir(folder) else {
+/// The wheels in a directory that workers can use, by normalised name.
+pub(crate) fn read_directory(directory: &Path) -> BTreeMap<String, Wheel> {
+    let Ok(entries) = fs::read_dir(directory) else {
         return BTreeMap::new();
     };
     let mut wheels = BTreeMap::new();
@@ -66,14 +65,16 @@ pub(crate) fn read_directory(folder: &Path) -> BTreeMap<String, Wheel> {
                 };
                 wheels.insert(name, wheel);
             }
-            Ok(_) => tracing::debug!(path = %path.display(), "a wheel is for another platform"),
-            Err(error) => tracing::warn!(path = %path.display(), %error, "a wheel cannot be read"),
+            Ok(_) => {
+                tracing::debug!(path = %path.display(), "ignoring a wheel for another platform")
+            }
+            Err(error) => tracing::warn!(path = %path.display(), %error, "cannot read a wheel"),
         }
     }
     wheels
 }
 
-/// What a wheel that was sent needs.
+/// The name and dependencies of an uploaded wheel.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct Sent {
     /// Normalised.
@@ -82,17 +83,17 @@ pub(crate) struct Sent {
     pub(crate) needs: Vec<(String, bool)>,
 }
 
-/// Reads a wheel that was sent, or says why it is none for workers.
+/// Reads an uploaded wheel, or explains why workers cannot use it.
 pub(crate) fn sent(file: File) -> Result<Sent, String> {
     match read(file) {
         Err(error) if error.kind() == io::ErrorKind::QuotaExceeded => Err(error.to_string()),
-        Err(_) => Err("is no wheel".into()),
+        Err(_) => Err("is not a wheel".into()),
         Ok(wheel) if wheel.fits() => Ok(Sent {
             name: wheel.name,
             needs: wheel.needs,
         }),
         Ok(wheel) => Err(format!(
-            "has {} for {}; workers take wheels for any platform, or for cp3{MINOR_VERSION}-{PLATFORM}",
+            "contains {} for {}; workers need wheels for any platform, or for cp3{MINOR_VERSION}-{PLATFORM}",
             wheel.name,
             wheel.tags.join(", ")
         )),

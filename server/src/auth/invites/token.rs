@@ -1,4 +1,4 @@
-//! The text of an invite: `v1.<claims>.<signature>`, HMAC-SHA256 under `WORKER_INVITE_SECRET`.
+//! Invite token format: `v1.<claims>.<signature>`, HMAC-SHA256 under `WORKER_INVITE_SECRET`.
 
 use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD as BASE64URL;
@@ -12,25 +12,25 @@ use crate::limits::input::INVITE_TOKEN_CHARS;
 
 pub(super) const TYPE: &str = "worker_invite";
 
-/// What an invite says.
+/// The claims of an invite.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct InviteClaims {
     typ: String,
     /// Its id.
     pub jti: String,
-    /// When it was made, in Unix seconds.
+    /// Issue time, in Unix seconds.
     #[serde(default)]
     pub iat: u64,
     /// Until when it holds, in Unix seconds; `None` for anything that is no such number.
     #[serde(default, deserialize_with = "lenient")]
     pub exp: Option<u64>,
-    /// What its maker called it, 64 characters at most.
+    /// The label given at creation, up to 64 characters.
     #[serde(default)]
     pub label: Option<String>,
     /// The key that assignments will be signed with, so that a worker notices another one.
     #[serde(default)]
     pub kid: Option<String>,
-    /// How many workers it lets in; `None` for any number.
+    /// Maximum workers that may join; `None` if unlimited.
     #[serde(default, rename = "maxUses", skip_serializing_if = "Option::is_none")]
     pub max_uses: Option<u32>,
 }
@@ -39,7 +39,7 @@ fn lenient<'de, D: serde::Deserializer<'de>>(deserializer: D) -> Result<Option<u
     serde_json::Value::deserialize(deserializer).map(|value| value.as_u64())
 }
 
-/// Why somebody is not let in with an invite.
+/// The reason why an invite is rejected.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum InviteError {
     /// Not a token.
@@ -53,7 +53,7 @@ pub(crate) enum InviteError {
 }
 
 impl InviteError {
-    /// The word that clients see.
+    /// The reason code that clients see.
     pub(crate) const fn reason(self) -> &'static str {
         match self {
             Self::Format => "invalid_token_format",
@@ -64,15 +64,15 @@ impl InviteError {
     }
 }
 
-/// Whether a token is of the kind that invites are, and no session's.
+/// Whether a token has the format of an invite, rather than of a session token.
 pub(crate) fn is_invite(token: &str) -> bool {
     token.starts_with("v1.")
 }
 
-/// Signs invites, and knows its own signature.
+/// Signs and verifies invites.
 pub(crate) struct InviteKey {
     current: Hmac<Sha256>,
-    /// What it signed with before, which still holds.
+    /// The previous key, whose signatures stay valid.
     previous: Option<Hmac<Sha256>>,
 }
 
@@ -108,7 +108,7 @@ impl InviteKey {
         format!("v1.{payload}.{}", BASE64URL.encode(signature))
     }
 
-    /// What a token says that was signed with this key or the one before.
+    /// The claims of a token signed with this key or the previous one.
     ///
     /// # Errors
     /// [`InviteError`]: the first check that fails.

@@ -1,4 +1,4 @@
-//! A row of cells for the shards of a job in their order.
+//! The shard map: a row of cells that covers a job's shards in order.
 
 use range_set_blaze::RangeSetBlaze;
 use shared::api::ShardMap;
@@ -22,7 +22,7 @@ pub(super) struct Cells {
     shards_per_cell: u64,
     /// Up to the last one that has something: shards are begun in their order.
     cells: Vec<Cell>,
-    /// Who completed the shard of a cell; empty where several share one.
+    /// The worker that completed each cell's shard; empty if shards share cells.
     workers: Vec<u16>,
 }
 

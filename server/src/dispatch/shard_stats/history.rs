@@ -1,5 +1,4 @@
-//! A job over time. A point is noted every moment; once there are too many, every second one goes, and they
-//! are noted half as often.
+//! Time series of a job's progress. When it is full, every second point is dropped and the sampling interval doubles.
 
 use shared::api::{JsNumber, ShardHistory, ShardPoint};
 use shared::reduce::{Reducer, ReducerState};
@@ -19,7 +18,7 @@ pub(super) struct History {
     points: Vec<ShardPoint>,
 }
 
-/// How far a job is at a moment.
+/// A job's progress at one moment.
 #[derive(Debug)]
 pub(in crate::dispatch) struct Sample {
     completed: u64,
@@ -27,7 +26,7 @@ pub(in crate::dispatch) struct Sample {
 }
 
 impl Sample {
-    /// What the shards amount to, if that is numbers.
+    /// Samples the partial result, if it is numeric.
     pub(in crate::dispatch) fn of(
         reducer: Option<&Reducer>,
         state: &ReducerState,

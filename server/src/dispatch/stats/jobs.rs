@@ -1,8 +1,8 @@
-//! What became of the jobs: how many there are, and which changed last.
+//! Job statistics: counts, and the most recently changed jobs.
 //!
-//! Lives here: a line for each of the jobs that ended last, and counts of all that ended. It is read from
-//! the store once, at start, and kept up to date by what the scheduler says. Not here: the running jobs
-//! (`running`), which are put in between when somebody looks.
+//! This holds a summary of each recently finished job, and counts of all finished ones. They are loaded from the
+//! database at startup and then updated from the scheduler's effects. Running jobs (`running`) are merged in when a
+//! snapshot is taken.
 
 use std::collections::VecDeque;
 
@@ -37,7 +37,7 @@ struct Ended {
     kept_from: UnixMillis,
 }
 
-/// What there is to do, as [`JobStats::report`] gathers it.
+/// Job metrics, as [`JobStats::report`] gathers them.
 #[derive(Debug, Default)]
 pub(in crate::dispatch) struct JobReport {
     pub(in crate::dispatch) queue_depth: u64,
@@ -104,8 +104,7 @@ impl JobStats {
         }
     }
 
-    /// How all jobs stand: those that run, and those that have ended. `holder` says which worker has a job
-    /// that runs as a whole.
+    /// Metrics of running and finished jobs. `holder` returns the worker of a single run.
     pub(in crate::dispatch) fn report<'a>(
         &self,
         running: impl Iterator<Item = (JobId, Brief, JobProgress)>,

@@ -1,8 +1,8 @@
-//! How much is done in a second, lately.
+//! Moving average of a rate per second.
 
 use shared::time::Millis;
 
-/// How fast an average forgets, in milliseconds.
+/// Time constant of the moving average, in milliseconds.
 const RATE_MEMORY_MS: f64 = 60_000.0;
 /// No average is taken over less, in milliseconds.
 const MIN_RATE_MS: f64 = 1_000.0;

@@ -1,9 +1,7 @@
-//! What each worker has done since the server started, also those that have left.
+//! Per-worker statistics since the server started, including workers that have left.
 //!
-//! Lives here: counting what the scheduler says was stored, and remembering workers. Not here: which
-//! results count (`scheduler`), who is connected at the moment (`sessions`). Workers that are
-//! connected are always remembered; those that have left as long as there is room, the ones that
-//! left last the longest.
+//! It counts the results that `scheduler` reports as stored; `sessions` tracks the connections. Connected workers are
+//! always kept. Departed ones are kept up to a limit, and those that left first are evicted first.
 
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
@@ -30,7 +28,7 @@ const MAX_WORKERS: usize = 4096;
 pub(in crate::dispatch) struct WorkerStats {
     most: usize,
     workers: BTreeMap<WorkerId, Worker>,
-    /// Those without a socket, by the time they were heard of last.
+    /// Offline workers, by last-seen time.
     offline: BTreeSet<(Millis, WorkerId)>,
     total: Work,
 }
@@ -99,7 +97,7 @@ impl WorkerStats {
         self.forget_oldest();
     }
 
-    /// What is known of its device has changed.
+    /// Updates a worker's device properties.
     pub(in crate::dispatch) fn note_device(
         &mut self,
         worker: &WorkerId,
@@ -118,7 +116,7 @@ impl WorkerStats {
         }
     }
 
-    /// How many slots a worker lends, or lent last.
+    /// A worker's current or last slot count.
     pub(in crate::dispatch) fn slots(&self, worker: &WorkerId) -> u16 {
         self.workers.get(worker).map_or(1, |row| row.slots)
     }
@@ -163,8 +161,8 @@ impl WorkerStats {
         }
     }
 
-    /// Everybody, the most hard-working first. `last_seen` says when a session was heard of last, `standing` what else
-    /// there is to say of it.
+    /// All workers, the largest contributors first. `last_seen` returns a session's last-seen time, and `standing` its
+    /// status.
     pub(in crate::dispatch) fn report(
         &self,
         views: &[WorkerView],
@@ -196,7 +194,7 @@ impl WorkerStats {
     }
 }
 
-/// Puts the most hard-working first.
+/// Sort key that puts the largest contributors first.
 pub(crate) const fn merit(row: &WorkerMetrics) -> Reverse<(u64, u64, u64)> {
     let work = &row.work;
     Reverse((

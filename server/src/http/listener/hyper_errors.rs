@@ -1,9 +1,9 @@
-//! What hyper answers by itself, said in our words.
+//! JSON bodies and security headers for hyper's own error responses.
 //!
-//! A head that cannot be read never reaches a route: hyper answers it with a status alone and ends
-//! the connection. Here such an answer gets what every answer has: an `error` text and the security
-//! headers. It is known by coming when no request waits for one. Its sender is read on for a moment,
-//! or the system would tell it that the connection broke instead of what was wrong.
+//! A malformed request head never reaches a route: hyper responds with a bare status and closes the connection. Such a
+//! response is recognised by being written while no request is pending, and gets an `error` text and the security
+//! headers like any other. The connection is then drained briefly; otherwise the peer would see a reset instead of the
+//! error.
 
 use std::io::{IoSlice, Result};
 use std::pin::Pin;
@@ -19,15 +19,15 @@ use tokio::time::{Sleep, sleep};
 use crate::limits::connections::MAX_HEAD_DROPPING;
 use crate::limits::input::MAX_DROPPED_BYTES;
 
-/// Whether somebody waits for an answer on a connection.
+/// Tracks whether a connection has a request awaiting its response.
 #[derive(Debug, Clone)]
 pub(super) struct PendingRequests(Arc<Shared>);
 
 #[derive(Debug)]
 struct Shared {
-    /// Requests whose answer is not complete.
+    /// Requests whose response is not complete.
     open: AtomicUsize,
-    /// No request waits, and all answers are sent.
+    /// No request is pending, and all responses are sent.
     is_quiet: AtomicBool,
 }
 
@@ -41,7 +41,7 @@ impl Default for PendingRequests {
 }
 
 impl PendingRequests {
-    /// A request is there. Its answer is complete when the turn is dropped.
+    /// Registers a request. Its response is complete when the guard is dropped.
     pub(super) fn begin(&self) -> PendingRequest {
         self.0.open.fetch_add(1, Ordering::Relaxed);
         self.0.is_quiet.store(false, Ordering::Relaxed);
@@ -58,12 +58,12 @@ impl PendingRequests {
     }
 }
 
-/// One request that is being answered.
+/// Guard for one request in progress.
 #[derive(Debug)]
 pub(super) struct PendingRequest(PendingRequests);
 
 impl PendingRequest {
-    /// A turn that never ends: the connection belongs to another protocol from here on.
+    /// A guard that is never released, because the connection was upgraded.
     pub(super) fn handed_over(self) -> Self {
         self.0.0.open.fetch_add(1, Ordering::Relaxed);
         self
@@ -76,7 +76,7 @@ impl Drop for PendingRequest {
     }
 }
 
-/// The body of an answer, complete when it is dropped.
+/// A response body, complete when it is dropped.
 #[derive(Debug)]
 pub(super) struct ResponseBody {
     body: Body,
@@ -109,21 +109,21 @@ impl HttpBody for ResponseBody {
     }
 }
 
-/// Makes a whole answer of the head that hyper wrote.
+/// Builds a full response from the head that hyper wrote.
 pub(super) type Rephrase = dyn Fn(&[u8]) -> Vec<u8> + Send + Sync;
 
-/// A socket on which hyper's own answers are replaced.
-pub(super) struct OwnWords<S> {
+/// A socket wrapper that replaces hyper's own responses.
+pub(super) struct ErrorRewriter<S> {
     socket: S,
     turns: PendingRequests,
     rephrase: Arc<Rephrase>,
-    /// What is said in place of hyper's answer, as far as it is not sent.
+    /// The unsent part of the replacement for hyper's response.
     unsent: Option<Bytes>,
     /// Time to read on for, once all is sent.
     dropping: Option<(Pin<Box<Sleep>>, usize)>,
 }
 
-impl<S: AsyncWrite + Unpin> OwnWords<S> {
+impl<S: AsyncWrite + Unpin> ErrorRewriter<S> {
     pub(super) fn new(socket: S, turns: PendingRequests, rephrase: Arc<Rephrase>) -> Self {
         Self {
             socket,
@@ -153,7 +153,7 @@ impl<S: AsyncWrite + Unpin> OwnWords<S> {
     }
 }
 
-impl<S: AsyncRead + Unpin> OwnWords<S> {
+impl<S: AsyncRead + Unpin> ErrorRewriter<S> {
     /// Reads and drops until the sender ends or has sent enough.
     fn poll_drop_rest(&mut self, context: &mut Context<'_>) -> Poll<()> {
         let (limit, dropped) = self
@@ -171,7 +171,7 @@ impl<S: AsyncRead + Unpin> OwnWords<S> {
     }
 }
 
-impl<S: AsyncWrite + AsyncRead + Unpin> AsyncWrite for OwnWords<S> {
+impl<S: AsyncWrite + AsyncRead + Unpin> AsyncWrite for ErrorRewriter<S> {
     fn poll_write(
         mut self: Pin<&mut Self>,
         context: &mut Context<'_>,
@@ -218,7 +218,7 @@ impl<S: AsyncWrite + AsyncRead + Unpin> AsyncWrite for OwnWords<S> {
     }
 }
 
-impl<S: AsyncRead + Unpin> AsyncRead for OwnWords<S> {
+impl<S: AsyncRead + Unpin> AsyncRead for ErrorRewriter<S> {
     fn poll_read(
         mut self: Pin<&mut Self>,
         context: &mut Context<'_>,

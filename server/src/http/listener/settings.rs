@@ -1,4 +1,4 @@
-//! How the server is reached.
+//! Listener and reverse proxy settings.
 
 use std::time::Duration;
 
@@ -7,21 +7,23 @@ use crate::net::proxy::ProxyTrust;
 use crate::settings::{int, int_as, normal_path, settings, text};
 
 settings! {
-    /// Where the server listens, and how it is reached.
+    /// Listening address and reverse proxy settings.
     #[derive(Debug, Clone)]
     pub struct ListenerSettings: "Address";
 
-    /// Address to listen on. What conda sets there for compilers does not count.
+    /// Address to listen on. The compiler target that conda puts in this variable is ignored.
     HOST = "0.0.0.0", text("an address or a host name", host) => host: String;
-    /// Port to listen on; 0 takes a free one.
+    /// Port to listen on; 0 picks a free one.
     PORT = "8080", int(0, 65_535) => port: u16;
-    /// Put in front of every path, such as /cluster.
+    /// Prefix of every URL path, such as /cluster.
     BASE_PATH = "", text("a path of letters, digits and . _ ~ - between single slashes, other than /health, /healthz, /readyz, /client.html and /worker.html", base_path) => base_path: String;
-    /// Whose X-Forwarded-For, -Proto and -Host are believed: 1 those of the one proxy through which all requests come, a list those of the proxies in these networks.
+    /// Reverse proxies whose X-Forwarded-For, -Proto and -Host headers are trusted: 1 for a single proxy that all
+    /// requests pass through, or a list of the proxies' networks.
     TRUST_PROXY = "0", text("0, 1, or a list of addresses and networks such as 10.0.0.0/8", ProxyTrust::parse) => trust_proxy: ProxyTrust;
-    /// Strict-Transport-Security: auto sends it on https, off never, anything else is its value.
+    /// Strict-Transport-Security header: auto sends it over https, off never does, and anything else is used as its
+    /// value.
     HSTS = "auto", text("auto, off, or the value of the header", Hsts::parse) => hsts: Hsts;
-    /// Time for open requests to end at a stop, in seconds.
+    /// Time for open requests to finish at shutdown, in seconds.
     SHUTDOWN_GRACE_SEC = "10", int_as(0, 300, |sec| Some(Duration::from_secs(sec))) => shutdown_grace: Duration;
 }
 
@@ -50,7 +52,7 @@ pub(crate) fn is_compilers_target(text: &str) -> bool {
         && parts.any(is_system)
 }
 
-/// Paths that are at the root whatever is in front of all others.
+/// Paths that are served at the root regardless of the base path.
 const AT_THE_ROOT: [&str; 5] = [
     "/health",
     "/healthz",

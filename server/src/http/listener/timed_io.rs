@@ -1,6 +1,6 @@
-//! A socket that gives up on a peer which does not take what is written to it.
+//! Socket wrapper with a write timeout for stalled peers.
 //!
-//! Reading has no time limit here: how long to wait for what is known by who reads.
+//! Reads have no timeout here, because only the reader knows how long to wait.
 
 use std::io::{Error, ErrorKind, IoSlice, Result};
 use std::pin::Pin;
@@ -12,7 +12,7 @@ use tokio::time::{Sleep, sleep};
 
 use crate::limits::connections::{MIN_TAKEN_BYTES, STALL_TIMEOUT};
 
-/// A socket with its place among all connections.
+/// A socket with its connection permit.
 #[derive(Debug)]
 pub(super) struct TimedIo<S> {
     socket: S,
@@ -20,12 +20,12 @@ pub(super) struct TimedIo<S> {
     _permit: OwnedSemaphorePermit,
 }
 
-/// The peer lets us wait.
+/// A write that is blocked on the peer.
 #[derive(Debug)]
 struct Stall {
     /// Until when.
     limit: Pin<Box<Sleep>>,
-    /// What it has taken since.
+    /// Bytes that the peer has read since then.
     taken_bytes: usize,
 }
 
@@ -47,7 +47,7 @@ impl<S> TimedIo<S> {
         }
     }
 
-    /// What comes of a write that the socket did not take yet.
+    /// Handles a write that the socket has not accepted yet.
     fn wait(&mut self, context: &mut Context<'_>) -> Poll<Result<usize>> {
         let stall = self.stall.get_or_insert_with(|| Stall {
             limit: Box::pin(sleep(STALL_TIMEOUT)),

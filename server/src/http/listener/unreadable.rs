@@ -1,6 +1,6 @@
-//! The answer to a head that cannot be read.
+//! The response to a malformed request head.
 //!
-//! Lives here: its bytes. Not here: when it is given, and in whose place (`own_words`).
+//! `hyper_errors` decides when to send it.
 
 use axum::http::StatusCode;
 
@@ -11,7 +11,7 @@ use crate::net::hsts::Hsts;
 /// Offset and length of the status in a status line.
 const STATUS: std::ops::Range<usize> = 9..12;
 
-/// What is sent in place of hyper's answer, of which status line and date are kept.
+/// The replacement for hyper's response, keeping its status line and date.
 pub(super) fn answer(hypers: &[u8], hsts: &Hsts, base_path: &str) -> Vec<u8> {
     let status = hypers
         .get(STATUS)
@@ -57,11 +57,11 @@ mod tests {
     #[test]
     fn status_and_date_stay_and_the_rest_is_ours() {
         for (status, text) in [
-            ("400 Bad Request", "This is no HTTP/1.1 request."),
+            ("400 Bad Request", "This is not a valid HTTP/1.1 request."),
             ("414 URI Too Long", "The path of the request is too long."),
             (
                 "431 Request Header Fields Too Large",
-                "The head of the request has too many or too large headers.",
+                "The request has too many headers, or they are too large.",
             ),
         ] {
             let date = "date: Thu, 01 Jan 2026 00:00:00 GMT\r\n";

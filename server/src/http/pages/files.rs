@@ -1,6 +1,6 @@
-//! The files of the pages: built into the program, or in a folder.
+//! Page files, embedded in the binary or read from a directory.
 //!
-//! Anybody may ask for them, and often. So each is unpacked and hashed once, and all answers share its bytes.
+//! Anyone can request them at a high rate, so each is decompressed and hashed once, and all responses share its bytes.
 
 use std::borrow::Cow;
 use std::collections::HashMap;
@@ -22,13 +22,13 @@ use shared::ids::Digest32;
 #[exclude = "licences.html"]
 struct Built;
 
-/// Where a build for development has those.
+/// The directory from which a development build reads the pages.
 const READ_WHILE_RUNNING: Option<&str> = match cfg!(debug_assertions) {
     true => Some(env!("CLUSTER_PAGES")),
     false => None,
 };
 
-/// See the module.
+/// The page files, embedded or in a directory.
 #[derive(Debug)]
 pub(super) struct Files {
     /// `ASSETS_DIR`, where a file may change at any time.
@@ -37,7 +37,7 @@ pub(super) struct Files {
     ready: Mutex<HashMap<String, (Option<SystemTime>, File)>>,
 }
 
-/// As it is sent.
+/// A file, ready to send.
 #[derive(Debug, Clone)]
 pub(super) struct File {
     pub(super) bytes: Bytes,
@@ -57,18 +57,18 @@ impl Files {
         Self { folder, ready }
     }
 
-    /// Why there are none, if so.
+    /// The reason why there are no pages, if so.
     pub(super) fn fault(&self) -> Option<String> {
         const PROOF: &str = "client.html";
         let (is_there, fault) = match &self.folder {
             None => (
                 Built::get(PROOF).is_some(),
-                "the pages are not built, as this program is for development: run `cargo xtask wasm`".into(),
+                "the pages are not built, and a development build does not embed them: run `cargo xtask wasm`".into(),
             ),
             Some(folder) => (
                 folder.join(PROOF).is_file(),
                 format!(
-                    "ASSETS_DIR holds no pages: leave it out, or run `cargo xtask wasm` and name its dist/ instead of {}",
+                    "ASSETS_DIR contains no pages: unset it, or run `cargo xtask wasm` and set it to the resulting dist/ instead of {}",
                     folder.display()
                 ),
             ),
@@ -76,8 +76,8 @@ impl Files {
         (!is_there).then_some(fault)
     }
 
-    /// The file as it is. It may be there in its compressed form only, which is unpacked for browsers that do not take
-    /// that, as over plain http.
+    /// Looks up a file. If only its compressed form exists, it is decompressed for browsers that do not accept that
+    /// encoding, as over plain http.
     pub(super) fn get(&self, name: &str) -> Option<File> {
         self.adapted(name, |bytes| bytes)
     }
@@ -130,7 +130,7 @@ fn is_spelt_so(path: &Path) -> bool {
     entries.any(|entry| path.file_name() == Some(&entry.file_name()))
 }
 
-/// Whether a name stays inside the folder.
+/// Whether a name stays inside the directory.
 fn is_plain(name: &str) -> bool {
     name.split('/').all(|segment| {
         !segment.is_empty()
@@ -168,7 +168,7 @@ mod tests {
     fn a_folder_without_pages_is_told() {
         let folder = tempfile::tempdir().unwrap();
         let pages = Files::new(Some(folder.path().into()));
-        assert!(pages.fault().unwrap().contains("holds no pages"));
+        assert!(pages.fault().unwrap().contains("contains no pages"));
         std::fs::write(folder.path().join("client.html"), "").unwrap();
         assert_eq!(pages.fault(), None);
     }

@@ -1,6 +1,6 @@
-//! The addresses of this computer, and which of them other devices of the network can reach.
+//! Network interfaces of this machine, and which of them other devices can reach.
 //!
-//! Not here: what the server listens on, and who asks (`reach`).
+//! `reach` combines them with the listening address and the caller.
 
 use std::net::{IpAddr, Ipv4Addr, UdpSocket};
 use std::path::Path;
@@ -8,8 +8,7 @@ use std::path::Path;
 use nix::ifaddrs::getifaddrs;
 use nix::net::if_::InterfaceFlags;
 
-/// Beginnings of the names that systems give to interfaces which lead into a tunnel, or to guests of this
-/// computer.
+/// Name prefixes of tunnel, container and virtual machine interfaces.
 const VIRTUAL: [&str; 29] = [
     "br-",
     "bridge1",
@@ -41,7 +40,7 @@ const VIRTUAL: [&str; 29] = [
     "wg",
     "zt",
 ];
-/// Files that there are in a container.
+/// Files that indicate a container.
 const CONTAINER_MARKS: [&str; 2] = ["/.dockerenv", "/run/.containerenv"];
 
 /// An address of this computer.
@@ -83,7 +82,7 @@ pub(super) fn reachable() -> Vec<IpAddr> {
     }
 }
 
-/// Whether an address is this computer's, but leads only into a tunnel or to its guests.
+/// Whether an address belongs to a local tunnel, container or virtual machine interface.
 pub(super) fn is_virtual(address: IpAddr) -> bool {
     let interfaces = interfaces().unwrap_or_default();
     let own = interfaces
@@ -130,8 +129,7 @@ fn is_guest() -> bool {
     is_wsl || CONTAINER_MARKS.iter().any(|mark| Path::new(mark).exists())
 }
 
-/// Which of our addresses the system would use towards the internet. Nothing is sent: "connecting"
-/// a UDP socket only chooses a route.
+/// The local address of the default route. Nothing is sent: "connecting" a UDP socket only chooses a route.
 fn outward_address() -> Option<Ipv4Addr> {
     const DOCUMENTATION: (Ipv4Addr, u16) = (Ipv4Addr::new(192, 0, 2, 1), 9);
     let socket = UdpSocket::bind((Ipv4Addr::UNSPECIFIED, 0)).ok()?;

@@ -1,22 +1,22 @@
-//! What is logged, and how.
+//! Logging settings.
 
 use tracing_subscriber::filter::{LevelFilter, Targets};
 
 use crate::settings::{choice, settings, text};
 
 settings! {
-    /// What is logged, and how.
+    /// Logging settings.
     #[derive(Debug, Clone)]
     pub struct LogSettings: "Log";
 
-    /// What is logged: error, warn, info, debug, trace, or a filter such as info,server=debug.
+    /// Log level: error, warn, info, debug, trace, or a filter such as info,server=debug.
     LOG_LEVEL = "info", text("a level or a filter such as info,server=debug", filter) => filter: String;
-    /// How it is logged.
+    /// Log format.
     LOG_FORMAT = "text", choice(&["text", "json"], |word| Some(word == "json")) => is_json: bool;
 }
 
-/// Levels and `target=level`s. A word that is no level would be a target of which everything is
-/// logged, and all else nothing: that is a level mistyped.
+/// Validates levels and `target=level` pairs. A bare word that is not a level is rejected as a typo: it would enable
+/// one target and silence all others.
 fn filter(text: &str) -> Option<String> {
     let is_level = |part: &str| !part.is_empty() && part.parse::<LevelFilter>().is_ok();
     let is_meant = |part: &str| part.contains('=') || is_level(part.trim());

@@ -1,8 +1,6 @@
-//! The syntax of a Caddyfile: lines of words, and blocks between a `{` at the end of a line, or on one of its own,
-//! and a `}`.
+//! Caddyfile parser: lines of words, and blocks from a `{` (at the end of a line or on its own) to a `}`.
 //!
-//! Lives here: what any line looks like. Not here: what one means. Only text that Caddy itself accepts
-//! comes here.
+//! It does not interpret directives, and only receives text that Caddy has accepted.
 
 /// A line with its words, and with its block if it has one.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -48,7 +46,7 @@ pub(super) fn parse(text: &[u8]) -> Vec<Line> {
     all
 }
 
-/// What a file imports beside its sites: names of files, and of snippets.
+/// A file's top-level imports of files and snippets.
 pub(super) fn imports(text: &[u8]) -> Vec<String> {
     let lines = parse(text).into_iter();
     lines
