@@ -41,7 +41,7 @@ impl<K: Clone + Eq + Hash> KeyedSemaphore<K> {
     /// With this many permits for each key.
     pub fn new(permits: usize) -> Self {
         Self {
-            permits,
+            permits: permits.min(Semaphore::MAX_PERMITS),
             semaphores: Arc::default(),
         }
     }
