@@ -183,7 +183,7 @@ async fn a_key_whose_jobs_take_its_share_of_the_disk_submits_no_more_until_it_de
         assert!(jobs.len() < 400, "there is room for any number");
         sleep(Duration::from_millis(20)).await;
     };
-    assert!(refused.contains("jobs for this key"), "{refused}");
+    assert!(refused.contains("jobs of this key"), "{refused}");
     server.client.submit(PATH, &long).await;
 
     ada.post("/api/jobs/stop-all", &json!({})).await;
