@@ -82,3 +82,12 @@ impl StoreError {
         }
     }
 }
+
+/// A column does not hold a valid value.
+#[derive(Debug, thiserror::Error)]
+#[error("{0}")]
+pub struct Corrupt(Box<dyn std::error::Error + Send + Sync>);
+
+pub(crate) fn corrupt(cause: impl Into<Box<dyn std::error::Error + Send + Sync>>) -> Corrupt {
+    Corrupt(cause.into())
+}

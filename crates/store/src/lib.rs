@@ -11,7 +11,6 @@ mod blob_index;
 pub mod blobs;
 mod change;
 pub mod clock;
-mod codec;
 #[cfg(test)]
 mod contract;
 pub mod data_dir;
@@ -30,6 +29,7 @@ pub mod postgres;
 mod queue;
 pub mod random;
 mod ranges;
+mod records;
 mod reputation;
 pub mod sqlite;
 mod sweeper;
@@ -51,6 +51,7 @@ pub use jobs::{
 };
 pub use keys::StoredKey;
 pub use ranges::between as shards_between;
+pub use records::state_bytes;
 pub use workers::{Admission, Entry, EntryInvite, IsHere, nobody};
 
 use crate::blob_index::BlobIndex;

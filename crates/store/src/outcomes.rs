@@ -2,8 +2,9 @@
 
 use scheduler::{Ending, JobEnd};
 
-use super::codec::{Damaged, damaged, decode, encode};
 use super::jobs::{EndedJobs, Outcome};
+use crate::error::{Corrupt, corrupt};
+use crate::records::{decode_result, encode_result};
 
 pub(super) const SINGLE: i16 = 1;
 pub(super) const REDUCED: i16 = 2;
@@ -24,7 +25,7 @@ impl<'e> Written<'e> {
     pub(super) fn of(end: Option<&'e JobEnd>) -> Self {
         let (outcome, result, error) = match end {
             None => return Self::default(),
-            Some(JobEnd::Single(result)) => (SINGLE, Some(encode(result)), None),
+            Some(JobEnd::Single(result)) => (SINGLE, Some(encode_result(result)), None),
             Some(JobEnd::Reduced) => (REDUCED, None, None),
             Some(JobEnd::Failed(text)) => (FAILED, None, Some(text.as_str())),
             Some(JobEnd::Cancelled) => (CANCELLED, None, None),
@@ -42,31 +43,31 @@ pub(super) fn read(
     outcome: Option<i16>,
     result: Option<&[u8]>,
     error: Option<String>,
-) -> Result<Option<Outcome>, Damaged> {
-    let lacking = || damaged("an end without its result or error");
+) -> Result<Option<Outcome>, Corrupt> {
+    let lacking = || corrupt("an end without its result or error");
     Ok(Some(match outcome {
         None => return Ok(None),
-        Some(SINGLE) => Outcome::Single(decode(result.ok_or_else(lacking)?)?),
+        Some(SINGLE) => Outcome::Single(decode_result(result.ok_or_else(lacking)?)?),
         Some(REDUCED) => Outcome::Reduced,
         Some(FAILED) => Outcome::Failed(error.ok_or_else(lacking)?),
         Some(CANCELLED) => Outcome::Cancelled,
-        Some(_) => return Err(damaged("unknown outcome of a job")),
+        Some(_) => return Err(corrupt("unknown outcome of a job")),
     }))
 }
 
 /// The same in a word.
-pub(super) fn ending(outcome: i16) -> Result<Ending, Damaged> {
+pub(super) fn ending(outcome: i16) -> Result<Ending, Corrupt> {
     match outcome {
         SINGLE | REDUCED => Ok(Ending::Done),
         FAILED => Ok(Ending::Failed),
         CANCELLED => Ok(Ending::Cancelled),
-        _ => Err(damaged("unknown outcome of a job")),
+        _ => Err(corrupt("unknown outcome of a job")),
     }
 }
 
 impl EndedJobs {
     /// Counts `jobs` that ended in the same way and have completed so many shards together.
-    pub(super) fn count(&mut self, outcome: i16, jobs: u64, completed: u64) -> Result<(), Damaged> {
+    pub(super) fn count(&mut self, outcome: i16, jobs: u64, completed: u64) -> Result<(), Corrupt> {
         match ending(outcome)? {
             Ending::Done => self.done += jobs,
             Ending::Failed => self.failed += jobs,

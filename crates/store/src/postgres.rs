@@ -84,7 +84,7 @@ impl PostgresStore {
         schema::check_version(&mut session)?;
         schema::migrate(&mut session)?;
         let clock = times::resume(&mut session)?;
-        node::enter(&mut session, node, of_dir, clock)?;
+        node::enter(&mut session, node, of_dir, clock, schema::VERSION)?;
         messages::listen(&mut session, node)?;
         let doorbell = database.doorbell();
         let readers = Readers::new(database.clone());

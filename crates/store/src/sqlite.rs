@@ -15,7 +15,6 @@ mod arrivals;
 pub mod backup;
 mod batch;
 mod blob_index;
-mod codec;
 mod datasets;
 mod deltas;
 mod errors;

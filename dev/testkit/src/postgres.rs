@@ -201,10 +201,18 @@ impl Postgres {
     /// It does not answer.
     pub fn transactions(&self, url: &str) -> Result<u64> {
         let sql = "SELECT xact_commit FROM pg_stat_database WHERE datname = current_database()";
-        let said = self.run("psql", |command| {
+        Ok(self.sql(url, sql)?.parse()?)
+    }
+
+    /// Runs SQL with `psql` and returns the rows of the last statement.
+    ///
+    /// # Errors
+    /// A statement fails.
+    pub fn sql(&self, url: &str, sql: &str) -> Result<String> {
+        let rows = self.run("psql", |command| {
             command.args(["-At", "-d", url, "-c", sql])
         })?;
-        Ok(said.trim().parse()?)
+        Ok(rows.trim().to_owned())
     }
 
     fn run(&self, name: &str, with: impl FnOnce(&mut Command) -> &mut Command) -> Result<String> {

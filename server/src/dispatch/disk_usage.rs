@@ -1,6 +1,5 @@
 //! What stays of a job in the store after its end, about, in bytes.
 
-use postcard::experimental::serialized_size;
 use scheduler::{Delta, JobEnd};
 use shared::job::JobSpec;
 
@@ -19,7 +18,7 @@ pub(super) fn of_delta(delta: &Delta) -> u64 {
         None => 0,
         Some(JobEnd::Single(result)) => result.row_bytes(),
         Some(JobEnd::Reduced | JobEnd::Failed(_) | JobEnd::Cancelled) => {
-            serialized_size(&delta.reducer_state).unwrap_or_default() as u64
+            delta.reducer_state.as_ref().map_or(0, store::state_bytes)
         }
     };
     rows.sum::<u64>() + end

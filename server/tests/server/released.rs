@@ -76,8 +76,16 @@ async fn what_released_programs_stored_is_answered_by_this_one() {
         let client = Client::new(&server.url, said["key"].as_str().unwrap());
         assert_jobs(&client, &said["jobs"]).await;
         assert_data(&client, &said).await;
-        assert_invites(&client, &said).await;
-        assert_newest_lets_in(&server, &client, &said).await;
+        if said.get("invites").is_some() {
+            assert_invites(&client, &said).await;
+            assert_newest_lets_in(&server, &client, &said).await;
+        }
+        if let Some(key) = said["readKey"].as_str() {
+            let reader = Client::new(&server.url, key);
+            assert_eq!(reader.get("/api/workers").await.status, 200);
+            let submitted = reader.post("/api/jobs", &json!({"a": 1, "b": 2})).await;
+            assert_eq!(submitted.status, 403);
+        }
     }
 }
 
@@ -94,10 +102,15 @@ async fn assert_jobs(client: &Client, said: &Value) {
                 assert_eq!(client.get(&path).await.text, said, "{name}");
             }
         }
+        if let Some(said) = job.get("lines") {
+            let text = client.get(&format!("/api/jobs/{id}/results")).await.text;
+            let lines = text.lines().map(|line| serde_json::from_str(line).unwrap());
+            assert!(has(&Value::Array(lines.collect()), said), "{id}: {text}");
+        }
         for (name, said) in job.as_object().unwrap() {
-            if !["id", "kind", "results", "table"].contains(&name.as_str()) {
+            if !["id", "kind", "results", "table", "lines"].contains(&name.as_str()) {
                 let answer = &state[name];
-                assert!(has(answer, said), "{}: {name}: {answer}", job["kind"]);
+                assert!(has(answer, said), "{id}: {name}: {answer}");
             }
         }
     }

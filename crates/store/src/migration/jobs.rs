@@ -6,9 +6,9 @@ use shared::ids::JobId;
 
 use super::MoveError;
 use super::tables::check;
-use crate::codec::{encode, encode_row};
 use crate::postgres::{Columns, Session, number};
 use crate::ranges::between;
+use crate::records::{encode_result, encode_state};
 use crate::{postgres, sqlite};
 
 /// What both sides have to have.
@@ -17,7 +17,7 @@ pub(super) struct Sums {
     pub(super) jobs: u64,
     pub(super) completed: u64,
     pub(super) results: u64,
-    /// Bytes of all results.
+    /// Bytes of all results in the current record format. Copying converts older ones.
     bytes: u64,
 }
 
@@ -75,6 +75,7 @@ pub(super) fn to_server(file: &Transaction<'_>, session: &mut Session) -> Result
                ended_ms, sweep, checks, workers FROM job_states WHERE outcome IS NULL OR outcome <> 5";
     let mut statement = file.prepare(sql)?;
     let mut rows = statement.query(())?;
+    let mut bytes = 0;
     while let Some(row) = rows.next()? {
         let id: [u8; 16] = row.get("job")?;
         let job = JobId::from_bytes(id);
@@ -112,22 +113,27 @@ pub(super) fn to_server(file: &Transaction<'_>, session: &mut Session) -> Result
                 &postgres::set_to_text(&sqlite::skipped(file, job)?),
             ],
         )?;
-        rows_to_server(file, session, job)?;
+        bytes += rows_to_server(file, session, job)?;
     }
-    Ok(Sums::of_file(file)?)
+    Ok(Sums {
+        bytes,
+        ..Sums::of_file(file)?
+    })
 }
 
+/// Returns the bytes of results written.
 fn rows_to_server(
     file: &Transaction<'_>,
     session: &mut Session,
     job: JobId,
-) -> Result<(), MoveError> {
-    let mut last = 0;
+) -> Result<u64, MoveError> {
+    let (mut last, mut bytes) = (0, 0);
     while let Some(page) = sqlite::arrivals(file, job, last)?.filter(|page| !page.is_empty()) {
         last = page.last().map_or(last, |arrival| arrival.place);
         let shards: Vec<i64> = page.iter().map(|it| number(it.shard.0)).collect();
         let places: Vec<i64> = page.iter().map(|it| number(it.place)).collect();
-        let results: Vec<Vec<u8>> = page.iter().map(|it| encode_row(&it.result)).collect();
+        let results: Vec<Vec<u8>> = page.iter().map(|it| encode_result(&it.result)).collect();
+        bytes += results.iter().map(|it| it.len() as u64).sum::<u64>();
         let sql = "INSERT INTO job_rows (job, shard, place, result) SELECT $1, * FROM \
                    unnest($2::bigint[], $3::bigint[], $4::bytea[])";
         session.execute(
@@ -138,12 +144,13 @@ fn rows_to_server(
     let sql = "UPDATE job_states SET arrived = $2 WHERE job = $1";
     let arrived = sqlite::arrived(file, job)?.max(last);
     session.execute(sql, &[&job.as_bytes().as_slice(), &number(arrived)])?;
-    Ok(())
+    Ok(bytes)
 }
 
 pub(super) fn to_file(session: &mut Session, file: &Transaction<'_>) -> Result<Sums, MoveError> {
     let sql = "SELECT job FROM job_states WHERE outcome IS NULL OR outcome <> 5";
     let jobs = session.all(sql, &[], |row| row.id("job").map(JobId::from_bytes))?;
+    let mut bytes = 0;
     for job in jobs {
         let state = postgres::whole_job(session, job)?;
         let (stored, completed) = (&state.stored, &state.completed);
@@ -167,7 +174,7 @@ pub(super) fn to_file(session: &mut Session, file: &Transaction<'_>) -> Result<S
             handed_out,
             progress.completed,
             progress.failed_shards,
-            progress.reducer_state.as_ref().map(encode),
+            progress.reducer_state.as_ref().map(encode_state),
             progress.is_paused,
             state.outcome,
             state.result,
@@ -183,26 +190,31 @@ pub(super) fn to_file(session: &mut Session, file: &Transaction<'_>) -> Result<S
         if !progress.skipped.is_empty() {
             sqlite::add_skipped(file, job, progress.seq, &progress.skipped)?;
         }
-        let last = rows_to_file(session, file, job)?;
+        let last = rows_to_file(session, file, job, &mut bytes)?;
         if state.arrived > last {
             // The places of results that were to come once more stay taken.
             sqlite::add_arrivals(file, job, state.arrived + 1, &RangeSetBlaze::new())?;
         }
     }
-    Sums::of_server(session)
+    Ok(Sums {
+        bytes,
+        ..Sums::of_server(session)?
+    })
 }
 
 fn rows_to_file(
     session: &mut Session,
     file: &Transaction<'_>,
     job: JobId,
+    bytes: &mut u64,
 ) -> Result<u64, MoveError> {
     let mut last = 0;
     while let Some(page) = postgres::arrivals(session, job, last)?.filter(|page| !page.is_empty()) {
         let sql = "INSERT INTO job_rows (job, shard, result) VALUES (?1, ?2, ?3)";
         let mut insert = file.prepare_cached(sql)?;
         for arrival in &page {
-            let result = encode_row(&arrival.result);
+            let result = encode_result(&arrival.result);
+            *bytes += result.len() as u64;
             insert.execute(params![job.as_bytes(), arrival.shard.0, result])?;
         }
         // Shards that came together are in order; the places between are of results that came once more.

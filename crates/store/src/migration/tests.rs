@@ -92,3 +92,24 @@ async fn everything_moves_into_a_server_and_back_into_a_file() {
     let store = SqliteStore::open(home.path(), None, nobody()).unwrap();
     assert_eq!(told(&store).await, before);
 }
+
+#[test]
+fn results_in_a_legacy_format_are_converted_on_the_way() {
+    let Some(postgres) = Postgres::start() else {
+        return;
+    };
+    let dump = include_str!("../../../../server/tests/released/postgres/82766a8.sql");
+    let url = postgres.create_database().unwrap();
+    postgres.sql(&url, dump).unwrap();
+    let dir = tempfile::tempdir().unwrap();
+    let moved = into_file(&url, &dir.path().join("cluster.db")).unwrap();
+    assert!(moved.sums.results >= 200, "{moved}");
+
+    let dir = tempfile::tempdir().unwrap();
+    let file = Connection::open(dir.path().join("cluster.db")).unwrap();
+    let fixture = include_str!("../../../../server/tests/fixtures/schema/v12.sql");
+    file.execute_batch(fixture).unwrap();
+    drop(file);
+    let moved = into_server(dir.path(), &postgres.create_database().unwrap()).unwrap();
+    assert_eq!(moved.sums.results, 40);
+}

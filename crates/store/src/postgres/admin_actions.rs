@@ -11,8 +11,8 @@ use crate::admin_actions::{
     AdminActionStore, BannedDevice, MAX_ADMIN_ACTIONS, MAX_BANNED_NAMES, MAX_UNKNOWN_REVOKED,
     Profile, SessionAction, StoredAdminActions,
 };
-use crate::codec::damaged;
 use crate::error::StoreFuture;
+use crate::error::corrupt;
 use crate::postgres::change_feed::{ORDERS, note_change};
 
 /// `session_orders.state`. The greater holds.
@@ -73,7 +73,7 @@ impl AdminActionStore for PostgresStore {
                 Ok(BannedDevice {
                     worker: worker_id(row)?,
                     since: row.time("banned_ms")?,
-                    strikes: u32::try_from(row.count("strikes")?).map_err(damaged)?,
+                    strikes: u32::try_from(row.count("strikes")?).map_err(corrupt)?,
                 })
             })
         })
@@ -165,7 +165,7 @@ fn sessions(
         let order = match row.value("state")? {
             DRAINING => SessionAction::Drain,
             ENDED => SessionAction::End,
-            _ => return Err(damaged("unknown order about a session").into()),
+            _ => return Err(corrupt("unknown order about a session").into()),
         };
         let session = SessionId::from_bytes(row.id("session")?);
         Ok((session, order, row.time("until_ms")?))

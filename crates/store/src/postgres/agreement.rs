@@ -5,7 +5,7 @@ use shared::ids::Digest32;
 use super::errors::PostgresError;
 use super::node::LEASE_SEC;
 use super::session::{Columns, Session};
-use crate::codec::damaged;
+use crate::error::corrupt;
 use crate::nodes::{CommonSetting, NodeId};
 
 /// Of who compares: one server at a time.
@@ -24,7 +24,7 @@ pub(super) fn agree(
     if let Some(odd) = settings.iter().find(is_odd) {
         return Ok(Some(odd.name.clone()));
     }
-    let json = serde_json::to_vec(settings).map_err(damaged)?;
+    let json = serde_json::to_vec(settings).map_err(corrupt)?;
     session.execute(
         "UPDATE nodes SET settings = $2 WHERE node = $1",
         &[&own.0.as_slice(), &json],
@@ -47,7 +47,7 @@ fn of_others(session: &mut Session, own: NodeId) -> Result<Vec<CommonSetting>, P
     let mut all = Vec::new();
     for json in &told {
         all.extend(match json {
-            Some(json) => serde_json::from_slice(json).map_err(damaged)?,
+            Some(json) => serde_json::from_slice(json).map_err(corrupt)?,
             None => session.all("SELECT name, digest FROM common_settings", &[], |row| {
                 Ok(CommonSetting {
                     name: row.value("name")?,

@@ -13,8 +13,8 @@ use crate::blob_index::{
     BlobChunk, BlobIndex, INVENTORY, NewDataset, NewFile, OwnedBlob, Page, Removal, Stored,
     StoredDataset, StoredFile,
 };
-use crate::codec::damaged;
 use crate::error::StoreFuture;
+use crate::error::corrupt;
 
 /// Files and data sets that are forgotten in one transaction.
 const MAX_REMOVED: i64 = 256;
@@ -72,7 +72,7 @@ impl BlobIndex for PostgresStore {
     fn put_chunk(&self, place: BlobChunk, bytes: Vec<u8>) -> StoreFuture<()> {
         self.write(move |writing| {
             let sql = "INSERT INTO blobs (id, part, piece, data) VALUES ($1, $2, $3, $4) ON CONFLICT DO NOTHING";
-            let (id, piece) = (id_of(&place.stored), i32::try_from(place.piece).map_err(damaged)?);
+            let (id, piece) = (id_of(&place.stored), i32::try_from(place.piece).map_err(corrupt)?);
             writing.session.execute(sql, &[&id, &place.part, &piece, &bytes])?;
             Ok(())
         })
@@ -83,7 +83,7 @@ impl BlobIndex for PostgresStore {
             let sql = "SELECT data FROM blobs WHERE id = $1 AND part = $2 AND piece = $3";
             let (id, piece) = (
                 id_of(&place.stored),
-                i32::try_from(place.piece).map_err(damaged)?,
+                i32::try_from(place.piece).map_err(corrupt)?,
             );
             session.first(sql, &[&id, &place.part, &piece], |row| row.value("data"))
         })
@@ -148,6 +148,6 @@ fn stored(row: &Row) -> Result<Stored, PostgresError> {
     if let Ok(hash) = id.try_into() {
         return Ok(Stored::File(Digest32::from_bytes(hash)));
     }
-    let id = id.try_into().map_err(damaged)?;
+    let id = id.try_into().map_err(corrupt)?;
     Ok(Stored::Dataset(DatasetId::from_bytes(id)))
 }

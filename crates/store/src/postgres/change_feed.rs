@@ -19,13 +19,14 @@ use super::jobs::{ended_since, unfinished_job};
 use super::node::{LEASE_SEC, application_name, give_back};
 use super::session::{Columns, Session};
 use super::{agreement, messages, parts};
-use crate::codec::{damaged, decode_spec};
 use crate::error::StoreFuture;
+use crate::error::corrupt;
 use crate::jobs::UnfinishedJob;
 use crate::nodes::{
     ChangeFeed, CommonSetting, Mark, MessageCursor, Node, NodeFigures, NodeId, NodeMessage,
     NodeStore,
 };
+use crate::records::decode_spec;
 
 /// What servers keep in memory, by its name in `changes`.
 pub(super) const ORDERS: &str = "orders";
@@ -39,7 +40,7 @@ impl NodeStore for PostgresStore {
 
     fn beat(&self, figures: NodeFigures) -> StoreFuture<()> {
         self.write(move |writing| {
-            let figures = serde_json::to_vec(&figures).map_err(damaged)?;
+            let figures = serde_json::to_vec(&figures).map_err(corrupt)?;
             let sql = "UPDATE nodes SET figures = $2 WHERE node = $1";
             let node = writing.node.0.as_slice();
             writing.session.execute(sql, &[&node, &figures])?;
@@ -135,7 +136,7 @@ fn nodes(session: &mut Session, own: NodeId) -> Result<Vec<Node>, PostgresError>
         Ok(Node {
             id: NodeId(row.id("node")?),
             name: row.value("name")?,
-            figures: figures.transpose().map_err(damaged)?.unwrap_or_default(),
+            figures: figures.transpose().map_err(corrupt)?.unwrap_or_default(),
             since: row.time("started_ms")?,
             silent_ms: u64::try_from(silent_ms).unwrap_or_default(),
             is_draining: row.value("draining")?,
@@ -180,7 +181,7 @@ fn news(
     let sql = "SELECT pg_snapshot_xmin(pg_current_snapshot())::text AS mark";
     let mark = session.first(sql, &[], |row| {
         let mark: String = row.value("mark")?;
-        Ok(Mark(mark.parse().map_err(damaged)?))
+        Ok(Mark(mark.parse().map_err(corrupt)?))
     })?;
     let mut all = nodes(session, own)?;
     let others = all.split_off(1);

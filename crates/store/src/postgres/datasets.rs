@@ -8,7 +8,7 @@ use super::files::{self, standing};
 use super::handle::Writing;
 use super::session::{Columns, Session, number};
 use crate::blob_index::{NewDataset, Page, Removal, StoredDataset};
-use crate::codec::damaged;
+use crate::error::corrupt;
 use crate::postgres::idempotency;
 
 pub(super) fn add(
@@ -28,7 +28,7 @@ pub(super) fn add(
         session.execute("DELETE FROM blobs WHERE id = $1", &[&id])?;
         return Ok(missing);
     }
-    let understood = serde_json::to_vec(&new.understood).map_err(damaged)?;
+    let understood = serde_json::to_vec(&new.understood).map_err(corrupt)?;
     let sql = "INSERT INTO datasets (id, owner, created_ms, bytes, used_ms, understood) \
                VALUES ($1, $2, $3, $4, $5, $6)";
     let (created, bytes) = (number(new.created_at.0), number(new.bytes));
@@ -90,7 +90,7 @@ fn stored(row: &Row) -> Result<StoredDataset, PostgresError> {
     Ok(StoredDataset {
         dataset: DatasetId::from_bytes(row.id("id")?),
         created_at: row.time("created_ms")?,
-        understood: serde_json::from_slice(row.try_get("understood")?).map_err(damaged)?,
+        understood: serde_json::from_slice(row.try_get("understood")?).map_err(corrupt)?,
         standing: standing(row)?,
     })
 }

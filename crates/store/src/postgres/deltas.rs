@@ -8,10 +8,10 @@ use shared::time::UnixMillis;
 use super::errors::PostgresError;
 use super::session::{Columns, Session, number};
 use super::{parts, ranges, rows};
-use crate::codec::encode;
 use crate::folds::{Folded, Found};
 use crate::nodes::NodeId;
 use crate::ranges::between;
+use crate::records::encode_state;
 
 /// What follows from a change.
 #[derive(Debug, Default, Clone, Copy)]
@@ -144,7 +144,7 @@ fn update_part(
         .checked
         .as_ref()
         .map(|checked| serde_json::to_vec(checked).expect("numbers and texts can be written"));
-    let state = folded.reducer_state.map(encode);
+    let state = folded.reducer_state.map(encode_state);
     let (key, own) = (job.as_bytes().as_slice(), node.0.as_slice());
     for is_first in [true, false] {
         let done = session.first(

@@ -2,8 +2,8 @@
 
 use tokio_postgres::error::SqlState;
 
-use crate::codec::Damaged;
 use crate::data_dir::DataDirError;
+use crate::error::Corrupt;
 use crate::error::StoreError;
 
 /// Something went wrong between us and the database.
@@ -12,7 +12,7 @@ pub enum PostgresError {
     #[error("{}", told(.0))]
     Database(#[from] tokio_postgres::Error),
     #[error(transparent)]
-    Damaged(#[from] Damaged),
+    Damaged(#[from] Corrupt),
     /// Other servers have given back what this one had.
     #[error("other servers have gone on without this one")]
     Taken,
@@ -29,7 +29,7 @@ pub enum OpenError {
     Address(String),
     /// A server of before, which does not share, runs on it.
     #[error(
-        "a server of an older version uses the database of DATABASE_URL, and cannot share it; stop that one first"
+        "a server of an older version is using the database of DATABASE_URL, and this version must upgrade the schema; stop all older servers, then start this one (jobs resume where they were)"
     )]
     InUse,
     /// Written by a later version of this program.

@@ -5,8 +5,8 @@ use shared::ids::Digest32;
 use super::errors::PostgresError;
 use super::handle::{PostgresStore, Writing};
 use super::session::{Columns, number};
-use crate::codec::damaged;
 use crate::error::StoreFuture;
+use crate::error::corrupt;
 use crate::idempotency::{
     IdempotencyKey, IdempotencyRecord, IdempotencyStore, KEPT_MS, MAX_KEPT, StoredResponse,
 };
@@ -25,8 +25,8 @@ impl IdempotencyStore for PostgresStore {
                 let status: i32 = row.value("status")?;
                 Ok(StoredResponse {
                     request: Digest32::from_bytes(row.id("request")?),
-                    status: u16::try_from(status).map_err(damaged)?,
-                    body: String::from_utf8(row.value("body")?).map_err(damaged)?,
+                    status: u16::try_from(status).map_err(corrupt)?,
+                    body: String::from_utf8(row.value("body")?).map_err(corrupt)?,
                 })
             })
         })

@@ -6,8 +6,8 @@ use tokio_postgres::Row;
 use super::errors::PostgresError;
 use super::handle::PostgresStore;
 use super::session::{Columns, Session, number};
-use crate::codec::damaged;
 use crate::error::StoreFuture;
+use crate::error::corrupt;
 use crate::invite_state::InviteUses;
 use crate::invites::{
     InviteLink, InviteRecord, InviteStore, InviteToken, LinkedInvite, ListedInvite, NewInvite,
@@ -111,8 +111,8 @@ fn invite_record(row: &Row) -> Result<InviteRecord, PostgresError> {
         jti: row.value("jti")?,
         issued_at_sec: row.count("issued_sec")?,
         expires_at_sec: row.count("expires_sec")?,
-        label: label.map(String::from_utf8).transpose().map_err(damaged)?,
-        max_uses: max_uses.map(u32::try_from).transpose().map_err(damaged)?,
+        label: label.map(String::from_utf8).transpose().map_err(corrupt)?,
+        max_uses: max_uses.map(u32::try_from).transpose().map_err(corrupt)?,
     })
 }
 
@@ -147,7 +147,7 @@ pub(super) fn places(
                FROM invites i WHERE jti = $1";
     let found = session.first(sql, &[&invite.jti, &worker.as_str()], |row| {
         let most: Option<i64> = row.value("max_uses")?;
-        let most = most.map(u32::try_from).transpose().map_err(damaged)?;
+        let most = most.map(u32::try_from).transpose().map_err(corrupt)?;
         Ok((row.value::<bool>("used")?, most, row.count("taken")?))
     })?;
     Ok(match found {

@@ -14,7 +14,7 @@ use super::handle::{PostgresStore, Writing};
 use super::parts::{self, Part};
 use super::session::{Columns, Session, number};
 use super::{needs, rows};
-use crate::codec::{damaged, decode, decode_spec, encode_spec};
+use crate::error::corrupt;
 use crate::error::{StoreError, StoreFuture};
 use crate::jobs::{
     Arrival, Done, EndedJob, EndedJobs, JobStore, NewJob, Outcome, OwnPart, Progress, StoredJob,
@@ -25,6 +25,7 @@ use crate::outcomes;
 use crate::outcomes::REMOVED;
 use crate::postgres::idempotency;
 use crate::ranges::between;
+use crate::records::{decode_spec, decode_state, encode_spec};
 
 impl JobStore for PostgresStore {
     fn insert_job(&self, job: NewJob) -> StoreFuture<()> {
@@ -293,14 +294,14 @@ pub(super) fn stored_job(row: &Row) -> Result<StoredJob, PostgresError> {
             completed: row.count("completed")?,
             failed_shards: row.count("failed_shards")?,
             skipped: RangeSetBlaze::new(),
-            reducer_state: state.map(decode).transpose()?,
+            reducer_state: state.map(decode_state).transpose()?,
             high_water,
             is_paused: row.value("paused")?,
         },
         outcome: outcome(row)?,
         checked: match checks {
             None => None,
-            Some(json) => Some(serde_json::from_slice(json).map_err(damaged)?),
+            Some(json) => Some(serde_json::from_slice(json).map_err(corrupt)?),
         },
         workers: workers.map(i64::unsigned_abs),
     })
@@ -308,7 +309,7 @@ pub(super) fn stored_job(row: &Row) -> Result<StoredJob, PostgresError> {
 
 fn outcome(row: &Row) -> Result<Option<Outcome>, PostgresError> {
     let error: Option<Vec<u8>> = row.value("error")?;
-    let error = error.map(String::from_utf8).transpose().map_err(damaged)?;
+    let error = error.map(String::from_utf8).transpose().map_err(corrupt)?;
     let outcome = outcomes::read(row.value("outcome")?, row.try_get("result")?, error);
     Ok(outcome?)
 }

@@ -6,8 +6,8 @@ use tokio_postgres::Row;
 use super::errors::PostgresError;
 use super::handle::PostgresStore;
 use super::session::{Columns, number};
-use crate::codec::damaged;
 use crate::error::StoreFuture;
+use crate::error::corrupt;
 use crate::keys::{KeyStore, StoredKey};
 use crate::postgres::change_feed::{KEYS, note_change};
 
@@ -51,8 +51,8 @@ fn stored(row: &Row) -> Result<StoredKey, PostgresError> {
     let role: String = row.value("role")?;
     Ok(StoredKey {
         name: row.value("name")?,
-        role: role.parse().map_err(damaged)?,
-        key: ClientKey::from_digests(&digests).ok_or_else(|| damaged("digests of no key"))?,
+        role: role.parse().map_err(corrupt)?,
+        key: ClientKey::from_digests(&digests).ok_or_else(|| corrupt("digests of no key"))?,
         created_at: row.time("created_ms")?,
     })
 }

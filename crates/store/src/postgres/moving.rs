@@ -9,7 +9,7 @@ use super::jobs::{job, unfinished_job};
 use super::node::APPLICATION;
 use super::session::{Columns, Session};
 use super::{ranges, rows, schema};
-use crate::codec::damaged;
+use crate::error::corrupt;
 use crate::jobs::{Arrival, StoredJob};
 use crate::nodes::NodeId;
 
@@ -49,7 +49,7 @@ pub(crate) fn arrivals(
 }
 
 pub(crate) fn whole_job(session: &mut Session, id: JobId) -> Result<WholeJob, PostgresError> {
-    let gone = || damaged("a job without its row");
+    let gone = || corrupt("a job without its row");
     let completed = unfinished_job(session, NodeId([0; 16]), id)?.map(|job| job.completed);
     let stored = job(session, id)?.ok_or_else(gone)?;
     let sql =
@@ -61,7 +61,7 @@ pub(crate) fn whole_job(session: &mut Session, id: JobId) -> Result<WholeJob, Po
             completed: completed.clone().unwrap_or_default(),
             outcome: row.value("outcome")?,
             result: row.value("result")?,
-            error: error.map(String::from_utf8).transpose().map_err(damaged)?,
+            error: error.map(String::from_utf8).transpose().map_err(corrupt)?,
             ended_ms: row.value("ended_ms")?,
             is_swept: row.value("sweep")?,
             arrived: row.count("arrived")?,

@@ -8,7 +8,7 @@ use tokio_postgres::Row;
 
 use super::errors::PostgresError;
 use super::session::{Columns, Session, number};
-use crate::codec::damaged;
+use crate::error::corrupt;
 use crate::workers::{IsHere, MAX_PASSED, MAX_WORKERS};
 
 /// What the writer remembers of the names.
@@ -51,7 +51,7 @@ pub(super) fn worker(
 
 pub(super) fn worker_id(row: &Row) -> Result<WorkerId, PostgresError> {
     let id: String = row.value("id")?;
-    Ok(id.parse().map_err(|_| damaged("not the id of a worker"))?)
+    Ok(id.parse().map_err(|_| corrupt("not the id of a worker"))?)
 }
 
 impl Names {

@@ -32,12 +32,23 @@ pub(super) fn enter(
     node: NodeId,
     folder: [u8; 16],
     clock: Clock,
+    schema_version: i32,
 ) -> Result<(), PostgresError> {
     let (node, folder) = (node.0.as_slice(), folder.as_slice());
     let name = machine_name();
     session.run("BEGIN")?;
-    let sql = "INSERT INTO nodes (node, folder, name, started_ms, settings) VALUES ($1, $2, $3, $4, '[]')";
-    session.execute(sql, &[&node, &folder, &name, &number(clock.wall().0)])?;
+    let sql = "INSERT INTO nodes (node, folder, name, started_ms, settings, schema_version) \
+               VALUES ($1, $2, $3, $4, '[]', $5)";
+    session.execute(
+        sql,
+        &[
+            &node,
+            &folder,
+            &name,
+            &number(clock.wall().0),
+            &schema_version,
+        ],
+    )?;
     // Of a folder that was copied under a server, both copies say this. The later start counts.
     let sql = "UPDATE nodes SET retired = true WHERE folder = $1 AND node <> $2 AND NOT retired \
                RETURNING node";

@@ -16,10 +16,11 @@ use super::errors::PostgresError;
 use super::node::LEASE_SEC;
 use super::session::{Columns, Session, number};
 use super::{needs, ranges, shard_votes};
-use crate::codec::{damaged, decode, decode_spec, encode};
+use crate::error::corrupt;
 use crate::nodes::{NodeId, SharedJobEnd};
 use crate::outcomes;
 use crate::outcomes::Written;
+use crate::records::{decode_spec, decode_state, encode_state};
 
 /// Of what a server asks for, one part in so many is taken even where little is left: each time costs a commit.
 const FINEST: u64 = 8;
@@ -66,8 +67,8 @@ pub(super) fn done(row: &Row) -> Result<Part, PostgresError> {
         seq: row.count("seq")?,
         completed: row.count("completed")?,
         failed: row.count("failed_shards")?,
-        state: state.map(decode).transpose()?,
-        checked: checked.map_err(damaged)?,
+        state: state.map(decode_state).transpose()?,
+        checked: checked.map_err(corrupt)?,
         ..Part::default()
     })
 }
@@ -360,7 +361,7 @@ pub(super) fn end(
             &number(seq),
             &number(whole.completed),
             &number(whole.failed),
-            &whole.state.as_ref().map(encode),
+            &whole.state.as_ref().map(encode_state),
             &checks,
             &outcome,
             &result,

@@ -4,7 +4,7 @@ use std::fmt::Write;
 
 use range_set_blaze::RangeSetBlaze;
 
-use crate::codec::{Damaged, damaged};
+use crate::error::{Corrupt, corrupt};
 
 pub(super) fn to_text(set: &RangeSetBlaze<u64>) -> String {
     let mut text = String::from("{");
@@ -17,18 +17,18 @@ pub(super) fn to_text(set: &RangeSetBlaze<u64>) -> String {
     text
 }
 
-pub(super) fn from_text(text: &str) -> Result<RangeSetBlaze<u64>, Damaged> {
+pub(super) fn from_text(text: &str) -> Result<RangeSetBlaze<u64>, Corrupt> {
     let inner = text
         .strip_prefix("{")
         .and_then(|rest| rest.strip_suffix("}"));
-    let inner = inner.ok_or_else(|| damaged("not a set of shards"))?;
+    let inner = inner.ok_or_else(|| corrupt("not a set of shards"))?;
     let ranges = inner.split_terminator("),");
     let ranges = ranges.map(|range| {
         let range = range.trim_end_matches(')');
         let bounds = range.strip_prefix("[").and_then(|it| it.split_once(','));
-        let (start, end) = bounds.ok_or_else(|| damaged("not a range of shards"))?;
-        let end: u64 = end.parse().map_err(damaged)?;
-        Ok(start.parse().map_err(damaged)?..=end.saturating_sub(1))
+        let (start, end) = bounds.ok_or_else(|| corrupt("not a range of shards"))?;
+        let end: u64 = end.parse().map_err(corrupt)?;
+        Ok(start.parse().map_err(corrupt)?..=end.saturating_sub(1))
     });
     ranges.collect()
 }

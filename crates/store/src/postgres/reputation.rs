@@ -6,8 +6,8 @@ use tokio_postgres::Row;
 use super::errors::PostgresError;
 use super::handle::PostgresStore;
 use super::session::{Columns, Session, number};
-use crate::codec::damaged;
 use crate::error::StoreFuture;
+use crate::error::corrupt;
 use crate::reputation::{ReputationStore, language_named, name_of};
 
 impl ReputationStore for PostgresStore {
@@ -40,7 +40,7 @@ fn device(row: &Row) -> Result<Profile, PostgresError> {
 }
 
 fn small(row: &Row, column: &str) -> Result<u32, PostgresError> {
-    Ok(u32::try_from(row.count(column)?).map_err(damaged)?)
+    Ok(u32::try_from(row.count(column)?).map_err(corrupt)?)
 }
 
 fn proof(row: &Row) -> Result<(TrustScope, Proof), PostgresError> {
@@ -49,7 +49,7 @@ fn proof(row: &Row) -> Result<(TrustScope, Proof), PostgresError> {
     let skill = TrustScope {
         profile: device(row)?,
         class: row.value::<i64>("class")?.cast_unsigned(),
-        language: language.ok_or_else(|| damaged("unknown language of a device"))?,
+        language: language.ok_or_else(|| corrupt("unknown language of a device"))?,
     };
     let proof = Proof {
         answers: small(row, "answers")?,

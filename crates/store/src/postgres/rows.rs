@@ -6,9 +6,9 @@ use tokio_postgres::Row;
 
 use super::errors::PostgresError;
 use super::session::{Columns, Session, number};
-use crate::codec::{decode_row, encode_row};
 use crate::jobs::Arrival;
 use crate::outcomes::REMOVED;
+use crate::records::{decode_result, encode_result};
 
 /// Bytes of rows that are read at once; one more row is, so that there is always one.
 const PAGE_BYTES: i64 = 256 * 1024;
@@ -31,7 +31,10 @@ pub(super) fn add(
     let sql = "UPDATE job_states SET arrived = arrived + $2 WHERE job = $1 RETURNING arrived - $2 AS before";
     let before = session.first(sql, &[&id, &count], |row| row.value::<i64>("before"))?;
     let shards: Vec<i64> = rows.iter().map(|(shard, _)| number(shard.0)).collect();
-    let results: Vec<Vec<u8>> = rows.iter().map(|(_, result)| encode_row(result)).collect();
+    let results: Vec<Vec<u8>> = rows
+        .iter()
+        .map(|(_, result)| encode_result(result))
+        .collect();
     let sql = "INSERT INTO job_rows (job, shard, place, result) SELECT $1, shard, $2 + nth, result \
                FROM unnest($3::bigint[], $4::bytea[]) WITH ORDINALITY AS t (shard, result, nth)";
     let before = before.unwrap_or_default();
@@ -48,7 +51,7 @@ pub(super) fn by_shard(
 ) -> Result<Option<Vec<(ShardIndex, ShardResult)>>, PostgresError> {
     page(session, job, "shard", from.0, |row| {
         let shard = ShardIndex(row.count("shard")?);
-        Ok((shard, decode_row(row.try_get("result")?)?))
+        Ok((shard, decode_result(row.try_get("result")?)?))
     })
 }
 
@@ -62,7 +65,7 @@ pub(super) fn by_place(
         Ok(Arrival {
             place: row.count("place")?,
             shard: ShardIndex(row.count("shard")?),
-            result: decode_row(row.try_get("result")?)?,
+            result: decode_result(row.try_get("result")?)?,
         })
     })
 }

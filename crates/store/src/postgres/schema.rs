@@ -7,10 +7,11 @@
 //! zeros included, and are kept as bytes.
 
 use super::errors::{OpenError, PostgresError};
+use super::node::{APPLICATION, LEASE_SEC};
 use super::ranges;
 use super::session::{Columns, Session};
-use crate::codec::decode_spec;
 use crate::ranges::between;
+use crate::records::decode_spec;
 
 /// The first that has sets of ranges.
 const MIN_SERVER: i32 = 140_000;
@@ -23,7 +24,11 @@ const MIGRATIONS: &[Migration] = &[
         fill: Some(free_what_is_open),
         after: include_str!("schema/2-after.sql"),
     },
+    Migration::of(include_str!("schema/3.sql")),
 ];
+
+/// The schema version that this program writes.
+pub(super) const VERSION: i32 = MIGRATIONS.len() as i32;
 
 /// Made after the last version, in this order.
 const ADDITIONS: &[&str] = &[include_str!("schema/2-addition-1.sql")];
@@ -98,14 +103,20 @@ pub(super) fn migrate(session: &mut Session) -> Result<(), OpenError> {
     })?;
     let version = usize::try_from(found.unwrap_or_default()).unwrap_or_default();
     let Some(missing) = MIGRATIONS.get(version..) else {
-        let known = i32::try_from(MIGRATIONS.len()).unwrap_or(i32::MAX);
         let found = found.unwrap_or_default();
-        return Err(OpenError::Newer { found, known });
+        return Err(OpenError::Newer {
+            found,
+            known: VERSION,
+        });
     };
     let is_free = session.first(FIRST_LOCK, &[], |row| row.value::<bool>("taken"))?;
     if version == 1 && is_free != Some(true) {
         return Err(OpenError::InUse);
     }
+    if version >= 2 && !missing.is_empty() && has_running_nodes(session)? {
+        return Err(OpenError::InUse);
+    }
+    session.run("SET LOCAL statement_timeout = 0")?;
     for Migration { sql, fill, after } in missing {
         session.run(sql)?;
         if let Some(fill) = fill {
@@ -115,9 +126,15 @@ pub(super) fn migrate(session: &mut Session) -> Result<(), OpenError> {
     }
     add(session)?;
     Ok(session.run(&format!(
-        "DELETE FROM schema_version; INSERT INTO schema_version VALUES ({}); COMMIT",
-        MIGRATIONS.len()
+        "DELETE FROM schema_version; INSERT INTO schema_version VALUES ({VERSION}); COMMIT"
     ))?)
+}
+
+/// A node that was stopped a moment ago still has its lease, but no connection.
+fn has_running_nodes(session: &mut Session) -> Result<bool, PostgresError> {
+    let sql = "SELECT 1 FROM nodes JOIN pg_stat_activity ON application_name = $1 || ' ' || encode(node, 'hex') \
+               WHERE NOT retired AND seen > clock_timestamp() - make_interval(secs => $2)";
+    session.has(sql, &[&APPLICATION, &LEASE_SEC])
 }
 
 /// Makes the additions that are missing. Those of later programs may be there.

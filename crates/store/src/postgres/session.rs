@@ -11,7 +11,7 @@ use tokio_postgres::{Client, Row, Statement};
 use super::connect::Background;
 use super::errors::PostgresError;
 use super::ranges;
-use crate::codec::damaged;
+use crate::error::corrupt;
 
 /// Values for `$1`, `$2` and so on.
 pub(crate) type Values<'v> = &'v [&'v (dyn ToSql + Sync)];
@@ -127,11 +127,11 @@ impl Columns for Row {
 
     fn count(&self, column: &str) -> Result<u64, PostgresError> {
         let number: i64 = self.value(column)?;
-        Ok(u64::try_from(number).map_err(damaged)?)
+        Ok(u64::try_from(number).map_err(corrupt)?)
     }
 
     fn id<const N: usize>(&self, column: &str) -> Result<[u8; N], PostgresError> {
         let bytes: &[u8] = self.try_get(column)?;
-        Ok(bytes.try_into().map_err(damaged)?)
+        Ok(bytes.try_into().map_err(corrupt)?)
     }
 }

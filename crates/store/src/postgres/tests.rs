@@ -41,10 +41,13 @@ impl Own {
         own
     }
 
-    fn run(&self, sql: &'static str) {
-        let database = Database::new(&self.url, "test").unwrap();
-        let written = std::thread::spawn(move || database.connect().unwrap().run(sql).unwrap());
-        written.join().unwrap();
+    fn connect(&self) -> Session {
+        blocking(|| Database::new(&self.url, "test").unwrap().connect().unwrap())
+    }
+
+    fn run(&self, sql: &str) {
+        let mut session = self.connect();
+        blocking(|| session.run(sql)).unwrap();
     }
 
     /// Another server on the same database.
@@ -56,13 +59,13 @@ impl Own {
     }
 
     fn try_open(&self) -> Result<PostgresStore, OpenError> {
-        let open = || {
-            let nobody = crate::nobody();
-            PostgresStore::open(&self.url, self.folder.path(), None, nobody)
-        };
-        // No thread may wait that runs tasks.
-        std::thread::scope(|scope| scope.spawn(open).join()).unwrap()
+        blocking(|| PostgresStore::open(&self.url, self.folder.path(), None, crate::nobody()))
     }
+}
+
+/// Runs blocking database calls off the test's runtime thread.
+fn blocking<T: Send>(work: impl FnOnce() -> T + Send) -> T {
+    std::thread::scope(|scope| scope.spawn(work).join()).unwrap()
 }
 
 impl Home for Own {
@@ -489,7 +492,7 @@ async fn what_servers_of_the_second_version_have_written_opens_whole() {
         .unwrap()
         .aggregate(&elsewhere.reducer_state);
     assert_eq!(
-        (elsewhere.open, folded.fields[0].nearest),
+        (elsewhere.free, folded.fields[0].nearest),
         (970, Some(435.0))
     );
     let ended = store.jobs(None, 10).await.unwrap().remove(1);
@@ -503,20 +506,39 @@ async fn what_servers_of_the_second_version_have_written_opens_whole() {
 }
 
 #[tokio::test]
+async fn the_schema_is_upgraded_only_when_no_older_node_is_running() {
+    let Some(postgres) = Postgres::start() else {
+        return;
+    };
+    let own = Own::with(
+        &postgres,
+        include_str!("../../../../server/tests/released/postgres/721ac2c.sql"),
+    );
+    // The dump's node has a lease, and a connection under its name.
+    own.run("UPDATE nodes SET seen = now() + interval '1 hour'");
+    let mut older = own.connect();
+    let rename = "SELECT set_config('application_name', 'cluster-server ' || encode(node, 'hex'), false) \
+                  FROM nodes WHERE NOT retired";
+    assert!(blocking(|| older.has(rename, &[])).unwrap());
+    assert!(matches!(own.try_open(), Err(OpenError::InUse)));
+
+    // Once it has been silent for longer than its lease, the upgrade fences it off.
+    own.run("UPDATE nodes SET seen = now() - interval '1 hour'");
+    let store = own.try_open().unwrap();
+    assert_eq!(store.nodes().await.unwrap().len(), 1);
+    let enter = "INSERT INTO nodes (node, folder, name, started_ms) VALUES ('a', 'b', 'c', 0)";
+    let error = blocking(|| older.run(enter)).unwrap_err().to_string();
+    assert!(error.contains("upgrade_this_server"), "{error}");
+}
+
+#[tokio::test]
 async fn tables_of_a_later_program_are_refused() {
     let Some(postgres) = Postgres::start() else {
         return;
     };
     let own = Own::new(&postgres);
     drop(own.try_open().unwrap());
-    let database = Database::new(&own.url, "test").unwrap();
-    let later = std::thread::spawn(move || {
-        let mut session = database.connect().unwrap();
-        session
-            .run("UPDATE schema_version SET version = 99")
-            .unwrap();
-    });
-    later.join().unwrap();
+    own.run("UPDATE schema_version SET version = 99");
     let refused = own.try_open();
     assert!(matches!(refused, Err(OpenError::Newer { found: 99, .. })));
 }

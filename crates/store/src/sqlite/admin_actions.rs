@@ -4,7 +4,6 @@ use rusqlite::{Connection, Transaction, params};
 use shared::ids::{Digest32, SessionId, WorkerId};
 use shared::time::UnixMillis;
 
-use super::codec::damaged;
 use super::handle::SqliteStore;
 use super::names::{self, worker_id};
 use super::writing::Writing;
@@ -13,6 +12,7 @@ use crate::admin_actions::{
     Profile, SessionAction, StoredAdminActions,
 };
 use crate::error::StoreFuture;
+use crate::error::corrupt;
 
 /// A table of orders, and its key.
 type Table = (&'static str, &'static str);
@@ -170,7 +170,7 @@ fn sessions(
         let order = match row.get(1)? {
             DRAINING => SessionAction::Drain,
             ENDED => SessionAction::End,
-            _ => return Err(damaged("unknown order about a session")),
+            _ => return Err(corrupt("unknown order about a session").into()),
         };
         let session = SessionId::from_bytes(row.get(0)?);
         Ok((session, order, UnixMillis(row.get(2)?)))

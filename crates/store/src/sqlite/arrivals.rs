@@ -7,11 +7,12 @@ use range_set_blaze::RangeSetBlaze;
 use rusqlite::{Connection, OptionalExtension, Row, Transaction, params};
 use shared::ids::{JobId, ShardIndex};
 
-use super::codec::{damaged, decode_row};
 use super::jobs::{PAGE_BYTES, is_known};
+use crate::error::corrupt;
 use crate::jobs::Arrival;
 use crate::ranges;
 use crate::ranges::Union;
+use crate::records::decode_result;
 
 /// Notes that the results of `shards` come now.
 pub(super) fn note(
@@ -85,7 +86,7 @@ fn group(row: &Row<'_>) -> rusqlite::Result<Group> {
     let shards = ranges.map(|bytes| {
         let mut set = Union::default();
         set.add(bytes)
-            .map_err(|_| damaged("ranges cannot be decoded"))?;
+            .map_err(|_| corrupt("ranges cannot be decoded"))?;
         Ok::<_, rusqlite::Error>(set.into_set())
     });
     Ok(Group {
@@ -168,7 +169,7 @@ impl Page<'_> {
         let mut others = Union::default();
         while let Some(row) = rows.next()? {
             let added = others.add(row.get_ref(0)?.as_blob()?);
-            added.map_err(|_| damaged("ranges cannot be decoded"))?;
+            added.map_err(|_| corrupt("ranges cannot be decoded"))?;
         }
         let others = others.into_set();
         let last = i64::MAX as u64;
@@ -204,7 +205,7 @@ impl Page<'_> {
                 self.arrivals.push(Arrival {
                     place,
                     shard: ShardIndex(shard),
-                    result: decode_row(encoded)?,
+                    result: decode_result(encoded)?,
                 });
             }
             place += 1;

@@ -4,10 +4,10 @@ use rusqlite::{Connection, OptionalExtension, Row, Transaction, params};
 use shared::ids::{DatasetId, Digest32};
 use shared::time::UnixMillis;
 
-use super::codec::damaged;
 use super::files::{self, standing};
 use super::writing::Writing;
 use crate::blob_index::{NewDataset, Page, Removal, StoredDataset};
+use crate::error::corrupt;
 use crate::sqlite::idempotency;
 
 pub(super) fn add(writing: &Writing<'_>, new: &NewDataset) -> rusqlite::Result<Vec<Digest32>> {
@@ -95,7 +95,7 @@ fn stored(row: &Row<'_>) -> rusqlite::Result<StoredDataset> {
     Ok(StoredDataset {
         dataset: DatasetId::from_bytes(row.get("id")?),
         created_at: UnixMillis(row.get("created_ms")?),
-        understood: serde_json::from_str(understood).map_err(damaged)?,
+        understood: serde_json::from_str(understood).map_err(corrupt)?,
         standing: standing(row)?,
     })
 }

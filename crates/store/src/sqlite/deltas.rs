@@ -8,12 +8,12 @@ use shared::ids::{JobId, ShardIndex};
 use shared::time::UnixMillis;
 use shared::wire::ShardResult;
 
-use super::codec::{encode, encode_row};
 use super::shard_sets::{self, delete_completed, insert_completed, insert_skipped};
 use super::{arrivals, needs};
 use crate::folds::{Folded, Folds, Found};
 use crate::outcomes::Written;
 use crate::ranges;
+use crate::records::{encode_result, encode_state};
 use crate::writer::Verdict;
 
 /// Bytes of completed shards that are not worth compacting.
@@ -200,7 +200,7 @@ fn update_state(
         last.high_water,
         u64::try_from(folded.completed.len()).unwrap_or(u64::MAX),
         last.failed_shards,
-        folded.reducer_state.map(encode),
+        folded.reducer_state.map(encode_state),
         outcome,
         result,
         error,
@@ -222,7 +222,7 @@ fn insert_rows(
     let sql = "INSERT INTO job_rows (job, shard, result) VALUES (?1, ?2, ?3)";
     let mut statement = transaction.prepare_cached(sql)?;
     for (shard, result) in rows.iter().copied().flatten() {
-        statement.execute(params![job.as_bytes(), shard.0, encode_row(result)])?;
+        statement.execute(params![job.as_bytes(), shard.0, encode_result(result)])?;
     }
     Ok(())
 }

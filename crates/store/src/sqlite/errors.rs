@@ -3,7 +3,7 @@
 use rusqlite::ErrorCode;
 
 use crate::data_dir::{DATABASE, DataDirError};
-use crate::error::StoreError;
+use crate::error::{Corrupt, StoreError};
 
 /// Why the database cannot be used. The texts say what to do.
 #[derive(Debug, thiserror::Error)]
@@ -34,6 +34,12 @@ pub enum OpenError {
     /// Anything else that SQLite says.
     #[error("cannot open the database {DATABASE} in the data folder: {0}")]
     Sqlite(rusqlite::Error),
+}
+
+impl From<Corrupt> for rusqlite::Error {
+    fn from(corrupt: Corrupt) -> Self {
+        Self::FromSqlConversionFailure(0, rusqlite::types::Type::Blob, corrupt.into())
+    }
 }
 
 impl From<rusqlite::Error> for OpenError {

@@ -9,10 +9,10 @@ use shared::job::{JobSpec, OnShardError};
 use shared::time::UnixMillis;
 use shared::wire::ShardResult;
 
-use super::codec::{damaged, decode, decode_row, decode_spec, encode_spec};
 use super::handle::SqliteStore;
 use super::writing::Writing;
 use super::{arrivals, needs, shard_sets};
+use crate::error::corrupt;
 use crate::error::{StoreError, StoreFuture};
 use crate::jobs::{
     Arrival, Done, EndedJob, EndedJobs, JobStore, NewJob, Outcome, Progress, StoredJob,
@@ -20,6 +20,7 @@ use crate::jobs::{
 };
 use crate::outcomes;
 use crate::outcomes::REMOVED;
+use crate::records::{decode_result, decode_spec, decode_state, encode_spec};
 use crate::sqlite::idempotency;
 
 /// Bytes of rows that are read at once.
@@ -204,7 +205,7 @@ fn rows(
     {
         let encoded = row.get_ref(1)?.as_blob()?;
         bytes += encoded.len();
-        page.push((ShardIndex(row.get(0)?), decode_row(encoded)?));
+        page.push((ShardIndex(row.get(0)?), decode_result(encoded)?));
     }
     Ok(is_known(connection, job)?.then_some(page))
 }
@@ -230,7 +231,7 @@ pub(super) fn stored_job(row: &Row<'_>) -> rusqlite::Result<StoredJob> {
             reducer_state: row
                 .get_ref("reducer_state")?
                 .as_blob_or_null()?
-                .map(decode)
+                .map(decode_state)
                 .transpose()?,
             high_water: row.get("high_water")?,
             is_paused: row.get("paused")?,
@@ -238,7 +239,7 @@ pub(super) fn stored_job(row: &Row<'_>) -> rusqlite::Result<StoredJob> {
         outcome: outcome(row)?,
         checked: match row.get_ref("checks")?.as_str_or_null()? {
             None => None,
-            Some(text) => Some(serde_json::from_str(text).map_err(damaged)?),
+            Some(text) => Some(serde_json::from_str(text).map_err(corrupt)?),
         },
         workers: row.get("workers")?,
     })

@@ -4,9 +4,9 @@ use rusqlite::{Row, params};
 use shared::mnemonic::ClientKey;
 use shared::time::UnixMillis;
 
-use super::codec::damaged;
 use super::handle::SqliteStore;
 use crate::error::StoreFuture;
+use crate::error::corrupt;
 use crate::keys::{KeyStore, StoredKey};
 
 impl KeyStore for SqliteStore {
@@ -47,8 +47,8 @@ fn stored(row: &Row<'_>) -> rusqlite::Result<StoredKey> {
     let role: String = row.get("role")?;
     Ok(StoredKey {
         name: row.get("name")?,
-        role: role.parse().map_err(damaged)?,
-        key: ClientKey::from_digests(&digests).ok_or_else(|| damaged("digests of no key"))?,
+        role: role.parse().map_err(corrupt)?,
+        key: ClientKey::from_digests(&digests).ok_or_else(|| corrupt("digests of no key"))?,
         created_at: UnixMillis(row.get("created_ms")?),
     })
 }

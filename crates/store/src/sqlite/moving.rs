@@ -5,11 +5,11 @@ use rusqlite::{Connection, Transaction, params};
 use shared::ids::JobId;
 use shared::job::JobSpec;
 
-use super::codec::decode_spec;
 use super::errors::OpenError;
 use super::{arrivals as places, schema, shard_sets};
 use crate::jobs::Arrival;
 use crate::ranges;
+use crate::records::decode_spec;
 
 /// Makes the tables of a new file, or brings them up to date.
 pub(crate) fn migrate(connection: &mut Connection) -> Result<(), OpenError> {
@@ -20,7 +20,7 @@ pub(crate) fn spec(connection: &Connection, job: JobId) -> rusqlite::Result<JobS
     let sql = "SELECT spec FROM jobs WHERE id = ?1";
     let mut statement = connection.prepare_cached(sql)?;
     statement.query_row((job.as_bytes(),), |row| {
-        decode_spec(row.get_ref(0)?.as_blob()?)
+        Ok(decode_spec(row.get_ref(0)?.as_blob()?)?)
     })
 }
 

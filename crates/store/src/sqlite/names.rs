@@ -6,7 +6,7 @@ use rusqlite::{Connection, OptionalExtension, Row, Transaction, params};
 use shared::ids::{Digest32, WorkerId};
 use shared::time::UnixMillis;
 
-use super::codec::damaged;
+use crate::error::corrupt;
 use crate::workers::{IsHere, MAX_PASSED, MAX_WORKERS};
 
 /// What the writer remembers of the names.
@@ -49,7 +49,7 @@ pub(super) fn worker(
 
 pub(super) fn worker_id(row: &Row<'_>) -> rusqlite::Result<WorkerId> {
     let id: String = row.get("id")?;
-    id.parse().map_err(|_| damaged("not the id of a worker"))
+    Ok(id.parse().map_err(|_| corrupt("not the id of a worker"))?)
 }
 
 impl Names {

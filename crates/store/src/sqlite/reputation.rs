@@ -5,9 +5,9 @@ use std::collections::BTreeMap;
 use rusqlite::{Connection, Row, Transaction, params};
 use scheduler::{Profile, Proof, Reputation, Strikes, TrustScope};
 
-use super::codec::damaged;
 use super::handle::SqliteStore;
 use crate::error::StoreFuture;
+use crate::error::corrupt;
 use crate::reputation::{ReputationStore, language_named, name_of};
 
 impl ReputationStore for SqliteStore {
@@ -53,7 +53,7 @@ fn proof(row: &Row<'_>) -> rusqlite::Result<(TrustScope, Proof)> {
     let skill = TrustScope {
         profile: device(row)?,
         class: row.get::<_, i64>("class")?.cast_unsigned(),
-        language: language.ok_or_else(|| damaged("unknown language of a device"))?,
+        language: language.ok_or_else(|| corrupt("unknown language of a device"))?,
     };
     let proof = Proof {
         answers: row.get("answers")?,

@@ -253,6 +253,9 @@ const MIGRATIONS: &[&str] = &[
     -- How many workers have contributed to a sharded job; NULL where that is not known.
     ALTER TABLE job_states ADD COLUMN workers INTEGER;
     ",
+    "
+    -- From this version on, specs, results and reducer states are written in record format 3 (CBOR).
+    ",
 ];
 
 /// Brings a database to the newest version.

@@ -4,7 +4,7 @@ use range_set_blaze::RangeSetBlaze;
 use rusqlite::{Connection, Transaction, params};
 use shared::ids::JobId;
 
-use super::codec::damaged;
+use crate::error::corrupt;
 use crate::ranges;
 use crate::ranges::Union;
 
@@ -27,7 +27,7 @@ fn union(connection: &Connection, sql: &str, job: JobId) -> rusqlite::Result<Uni
     while let Some(row) = rows.next()? {
         let bytes = row.get_ref(0)?.as_blob()?;
         all.add(bytes)
-            .map_err(|_| damaged("ranges cannot be decoded"))?;
+            .map_err(|_| corrupt("ranges cannot be decoded"))?;
     }
     Ok(all)
 }
