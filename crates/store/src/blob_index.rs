@@ -2,6 +2,9 @@
 //!
 //! Not here: their bytes, which are in place before a row says so and go after it (`storage`).
 
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
 use shared::api::Understood;
 use shared::ids::{DatasetId, Digest32, JobId};
 use shared::time::UnixMillis;
@@ -46,8 +49,8 @@ pub trait BlobIndex {
     /// took `bytes` or there is no more; a bounded number at a time. What was forgotten.
     fn remove_unused(&self, before: UnixMillis, bytes: u64) -> StoreFuture<Vec<Stored>>;
 
-    /// What the store itself takes of the disk, results above all.
-    fn used_bytes(&self) -> StoreFuture<u64>;
+    /// The space that jobs and their results take in the database.
+    fn job_usage(&self) -> StoreFuture<JobUsage>;
 
     /// Everything that is stored, once for each of its owners.
     fn inventory(&self) -> StoreFuture<Vec<OwnedBlob>>;
@@ -57,6 +60,15 @@ pub trait BlobIndex {
 
     /// Such a piece; `None` where nobody has stored it.
     fn piece(&self, place: BlobChunk) -> StoreFuture<Option<Vec<u8>>>;
+}
+
+/// Bytes that jobs and their results take.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum JobUsage {
+    /// The used size of a database file on the local disk.
+    File(u64),
+    /// Per key, in a database on another machine.
+    ByKey(BTreeMap<Arc<str>, u64>),
 }
 
 /// A piece of a file.

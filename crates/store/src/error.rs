@@ -33,6 +33,9 @@ pub enum StoreError {
     /// The disk fails or may not be written.
     #[error("the disk cannot be used")]
     Disk,
+    /// It is a standby, or was made read-only.
+    #[error("the database is read-only")]
+    ReadOnly,
     /// Too much waits for it already; what was asked does not happen.
     #[error("too much waits to be written")]
     Busy,
@@ -74,6 +77,7 @@ impl StoreError {
             | Self::Away
             | Self::Taken
             | Self::Disk
+            | Self::ReadOnly
             | Self::Busy
             | Self::Slow
             | Self::UnknownJob

@@ -109,6 +109,7 @@ const fn remedy(why: &StoreError) -> &'static str {
              again, or else put a backup there (`cluster-server restore FILE`)"
         }
         StoreError::Taken => "; this one begins anew",
+        StoreError::ReadOnly => "; promote a standby, or point DATABASE_URL to the primary",
         StoreError::Full
         | StoreError::Away
         | StoreError::Locked

@@ -5,6 +5,7 @@
 //! tables are in `schema`, who may write in `node`, and whose the shards of a job are in `parts`. Not here: what people
 //! have sent, whose bytes stay in `DATA_DIR` (`storage`).
 
+mod address;
 mod admin_actions;
 mod agreement;
 mod archive;
@@ -37,6 +38,7 @@ mod shard_votes;
 mod sweep;
 mod times;
 mod tls;
+mod usage;
 mod workers;
 mod writer;
 
@@ -60,6 +62,7 @@ pub(super) use moving::{arrivals, connect, set_to_text, whole_job};
 use names::Names;
 use readers::Readers;
 pub(super) use session::{Columns, Session, number};
+pub(super) use usage::ROW_OVERHEAD_BYTES;
 
 impl PostgresStore {
     /// Opens the database at `url`, making its tables and bringing them up to date. Jobs that ended are kept for
@@ -80,12 +83,12 @@ impl PostgresStore {
         let node = NodeId(random::bytes());
         let of_dir = node::of_dir(data_dir)?;
         let database = Database::new(url, &node::application_name(node))?;
-        let mut session = database.connect()?;
+        let mut session = database.connect_checked()?;
         schema::check_version(&mut session)?;
         schema::migrate(&mut session)?;
         let clock = times::resume(&mut session)?;
         node::enter(&mut session, node, of_dir, clock, schema::VERSION)?;
-        messages::listen(&mut session, node)?;
+        writer::prepare(&mut session, node)?;
         let doorbell = database.doorbell();
         let readers = Readers::new(database.clone());
         let lost = CancellationToken::new();

@@ -27,6 +27,9 @@ pub fn forget_package(cargo: &mut Command) {
     }
 }
 
+/// The PgBouncer program, where Debian installs it.
+pub const PGBOUNCER: &str = "/usr/sbin/pgbouncer";
+
 /// The folder of PostgreSQL's programs where Debian puts them, those of the newest version.
 pub fn postgres_programs() -> Option<PathBuf> {
     let versions = std::fs::read_dir("/usr/lib/postgresql").ok()?;

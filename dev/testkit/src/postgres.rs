@@ -1,7 +1,9 @@
 //! A PostgreSQL server of a test's own, reached over a socket in its folder, and gone with it.
 
 use std::io;
-use std::os::unix::fs::chown;
+use std::net::TcpListener;
+use std::os::unix::fs::{PermissionsExt, chown};
+use std::os::unix::net::UnixStream;
 use std::os::unix::process::CommandExt;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
@@ -9,7 +11,7 @@ use std::sync::atomic::{AtomicU32, Ordering};
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, ensure};
-use devenv::{is_root, postgres_programs};
+use devenv::{PGBOUNCER, is_root, postgres_programs};
 use tempfile::TempDir;
 
 use crate::process::OwnedProcess;
@@ -17,10 +19,13 @@ use crate::process::OwnedProcess;
 const START_LIMIT: Duration = Duration::from_secs(60);
 /// It does not run as root. Nobody has this id.
 const NOBODY: u32 = 65534;
+const DEFAULT_PORT: u16 = 5432;
 /// The folder of a standby.
 const STANDBY: &str = "standby";
 /// Whom it lets in.
 pub const USER: &str = "cluster";
+
+const ADMIN: &str = "user=cluster dbname=postgres";
 
 /// A server with databases of its own.
 #[derive(Debug)]
@@ -29,6 +34,7 @@ pub struct Postgres {
     folder: TempDir,
     process: Option<OwnedProcess>,
     databases: AtomicU32,
+    port: u16,
     /// What it has written outlives a power cut, which takes time.
     is_durable: bool,
 }
@@ -57,18 +63,20 @@ impl Postgres {
         Some(Self::start_with(programs, true).expect("PostgreSQL starts"))
     }
 
-    fn start_with(programs: PathBuf, is_durable: bool) -> Result<Self> {
-        let folder = TempDir::with_prefix("cluster-postgres-")?;
-        if is_root() {
-            chown(folder.path(), Some(NOBODY), Some(NOBODY))?;
-        }
-        let mut postgres = Self {
+    fn new(programs: PathBuf, is_durable: bool) -> Result<Self> {
+        let folder = unprivileged_dir()?;
+        Ok(Self {
             programs,
             folder,
             process: None,
             databases: AtomicU32::new(0),
+            port: DEFAULT_PORT,
             is_durable,
-        };
+        })
+    }
+
+    fn start_with(programs: PathBuf, is_durable: bool) -> Result<Self> {
+        let mut postgres = Self::new(programs, is_durable)?;
         let data = postgres.data();
         postgres.run("initdb", |command| {
             command.arg("--pgdata").arg(data);
@@ -93,12 +101,12 @@ impl Postgres {
     /// As [`Self::start_again`].
     pub fn start_again_with(&mut self, arguments: &[&str]) -> Result<()> {
         let mut command = self.program("postgres");
-        command.args(arguments);
         command.arg("-D").arg(self.data());
         command.arg("-k").arg(self.folder.path());
         // Whoever kills it leaves the system with what it has written.
         let fsync = format!("fsync={}", if self.is_durable { "on" } else { "off" });
         command.args(["-c", "listen_addresses=", "-c", &fsync]);
+        command.args(arguments);
         command.stdout(Stdio::null()).stderr(Stdio::null());
         let mut process = OwnedProcess::spawn(&mut command)?;
         let since = Instant::now();
@@ -148,6 +156,73 @@ impl Postgres {
         self.start_again()
     }
 
+    /// Restarts it on a free loopback port with further arguments, and returns the port.
+    ///
+    /// # Errors
+    /// It does not start.
+    pub fn restart_on_loopback(&mut self, arguments: &[&str]) -> Result<u16> {
+        self.kill()?;
+        self.port = TcpListener::bind("127.0.0.1:0")?.local_addr()?.port();
+        self.start_again_with(&[&["--listen_addresses=127.0.0.1"], arguments].concat())?;
+        Ok(self.port)
+    }
+
+    /// Starts a synchronous streaming standby.
+    ///
+    /// # Errors
+    /// It does not start.
+    pub fn start_standby(&self) -> Result<Self> {
+        let mut standby = Self::new(self.programs.clone(), self.is_durable)?;
+        self.run("pg_basebackup", |command| {
+            command.args(["-U", USER, "--checkpoint=fast", "--no-sync"]);
+            command
+                .args(["--write-recovery-conf", "--pgdata"])
+                .arg(standby.data())
+        })?;
+        standby.start_again_with(&["--wal_retrieve_retry_interval=100"])?;
+        self.set("synchronous_standby_names", "*")?;
+        let since = Instant::now();
+        while self.sql(ADMIN, "SELECT sync_state FROM pg_stat_replication")? != "sync" {
+            ensure!(
+                since.elapsed() < START_LIMIT,
+                "the standby does not connect"
+            );
+            std::thread::sleep(Duration::from_millis(50));
+        }
+        Ok(standby)
+    }
+
+    /// Turns this standby into a primary.
+    ///
+    /// # Errors
+    /// It is not a standby.
+    pub fn promote(&self) -> Result<()> {
+        self.sql(ADMIN, "SELECT pg_promote()").map(drop)
+    }
+
+    /// Changes a setting of the running server.
+    ///
+    /// # Errors
+    /// The setting is invalid.
+    pub fn set(&self, name: &str, value: &str) -> Result<()> {
+        self.sql(ADMIN, &format!("ALTER SYSTEM SET {name} = '{value}'"))?;
+        self.sql(ADMIN, "SELECT pg_reload_conf()").map(drop)
+    }
+
+    /// The directory of its socket and data.
+    pub fn dir(&self) -> &Path {
+        self.folder.path()
+    }
+
+    /// Makes a file private to the server's user, as PostgreSQL demands of keys.
+    ///
+    /// # Errors
+    /// The file does not exist.
+    pub fn take_over(&self, file: &Path) -> io::Result<()> {
+        std::fs::set_permissions(file, std::fs::Permissions::from_mode(0o600))?;
+        give_away(file)
+    }
+
     /// Makes a database, and gives its address.
     ///
     /// # Errors
@@ -175,7 +250,7 @@ impl Postgres {
 
     /// Where it listens.
     pub fn socket(&self) -> PathBuf {
-        self.folder.path().join(".s.PGSQL.5432")
+        self.folder.path().join(format!(".s.PGSQL.{}", self.port))
     }
 
     fn data(&self) -> PathBuf {
@@ -183,15 +258,10 @@ impl Postgres {
     }
 
     fn program(&self, name: &str) -> Command {
-        let mut command = Command::new(self.programs.join(name));
+        let mut command = unprivileged(&self.programs.join(name));
         command
-            .env_clear()
             .env("PGHOST", self.folder.path())
-            .current_dir(Path::new("/"))
-            .stdin(Stdio::null());
-        if is_root() {
-            command.uid(NOBODY).gid(NOBODY);
-        }
+            .env("PGPORT", self.port.to_string());
         command
     }
 
@@ -231,5 +301,74 @@ impl Drop for Postgres {
             Some(process) => process.kill().map(drop),
             None => Ok(()),
         };
+    }
+}
+
+/// A PgBouncer in front of a [`Postgres`], reached over a Unix socket.
+#[derive(Debug)]
+pub struct PgBouncer {
+    _process: OwnedProcess,
+    dir: TempDir,
+}
+
+impl PgBouncer {
+    /// Starts one with further lines of `pgbouncer.ini`.
+    ///
+    /// # Errors
+    /// It is not installed, or does not start.
+    pub fn start(postgres: &Postgres, settings: &str) -> Result<Self> {
+        let dir = unprivileged_dir()?;
+        let (upstream, own) = (postgres.dir().display(), dir.path().display());
+        let file = dir.path().join("pgbouncer.ini");
+        let text = format!(
+            "[databases]\npostgres = host={upstream} port={} user={USER}\n\
+             [pgbouncer]\nunix_socket_dir = {own}\nlisten_port = {DEFAULT_PORT}\nauth_type = any\n{settings}\n",
+            postgres.port
+        );
+        std::fs::write(&file, text)?;
+        give_away(&file)?;
+        let mut command = unprivileged(Path::new(PGBOUNCER));
+        let process = OwnedProcess::spawn(command.arg("--quiet").arg(file))
+            .context("cannot start PgBouncer; install `pgbouncer`")?;
+        let since = Instant::now();
+        while UnixStream::connect(dir.path().join(format!(".s.PGSQL.{DEFAULT_PORT}"))).is_err() {
+            ensure!(since.elapsed() < START_LIMIT, "PgBouncer does not listen");
+            std::thread::sleep(Duration::from_millis(20));
+        }
+        Ok(Self {
+            _process: process,
+            dir,
+        })
+    }
+
+    /// The pooled address of the database `postgres`.
+    pub fn url(&self) -> String {
+        format!(
+            "postgresql:///postgres?host={}&user={USER}",
+            self.dir.path().display()
+        )
+    }
+}
+
+/// PostgreSQL and PgBouncer refuse to run as root.
+fn unprivileged(program: &Path) -> Command {
+    let mut command = Command::new(program);
+    command.env_clear().current_dir("/").stdin(Stdio::null());
+    if is_root() {
+        command.uid(NOBODY).gid(NOBODY);
+    }
+    command
+}
+
+fn unprivileged_dir() -> io::Result<TempDir> {
+    let dir = TempDir::with_prefix("cluster-postgres-")?;
+    give_away(dir.path())?;
+    Ok(dir)
+}
+
+fn give_away(path: &Path) -> io::Result<()> {
+    match is_root() {
+        true => chown(path, Some(NOBODY), Some(NOBODY)),
+        false => Ok(()),
     }
 }

@@ -36,6 +36,10 @@ pub(crate) fn run(args: &Args) -> Result<()> {
         "the tests of the store need PostgreSQL's programs: install `postgresql`"
     );
     ensure!(
+        tools::ensure_pgbouncer()?,
+        "the tests of the store need PgBouncer and OpenSSL: install `pgbouncer` and `openssl`"
+    );
+    ensure!(
         tools::ensure_systemd_analyze()?,
         "the tests of the deployment need systemd-analyze: install `systemd`"
     );

@@ -147,6 +147,22 @@ pub(crate) fn ensure_postgres() -> Result<bool> {
     Ok(install("postgresql")? && postgres_programs().is_some())
 }
 
+/// Installs PgBouncer and the `openssl` command if they are missing and we are root. Returns whether both are there.
+pub(crate) fn ensure_pgbouncer() -> Result<bool> {
+    // Masking the unit keeps the package from starting a pooler for the whole machine.
+    const UNIT: &str = "/etc/systemd/system/pgbouncer.service";
+    let has_pgbouncer = || is_installed(devenv::PGBOUNCER);
+    let has_openssl = || succeeds("openssl", "version");
+    let unit = Path::new(UNIT);
+    if !has_pgbouncer() && is_root() && unit.parent().is_some_and(Path::exists) && !unit.exists() {
+        run(Command::new("ln").args(["-s", "/dev/null", UNIT]))?;
+    }
+    Ok(
+        (has_pgbouncer() || (install("pgbouncer")? && has_pgbouncer()))
+            && (has_openssl() || (install("openssl")? && has_openssl())),
+    )
+}
+
 /// Sees to it that `systemd-analyze` can be run, which judges the unit of the server; likewise. Whether it is
 /// there.
 pub(crate) fn ensure_systemd_analyze() -> Result<bool> {

@@ -531,7 +531,7 @@ impl EffectRunner {
         texts
     }
 
-    /// Has so many more bytes of the store count for the key of a job. One that servers share has no bound.
+    /// Has so many more bytes of the store count for the key of a job. PostgreSQL counts by itself.
     fn count_on_disk(&self, job: JobId, bytes: u64) {
         let is_counted = bytes > 0 && !self.parts.store.may_be_shared();
         if let Some(running) = self.jobs.get(job).filter(|_| is_counted) {

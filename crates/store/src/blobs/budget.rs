@@ -6,6 +6,7 @@ use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use super::usage::{Account, Held};
 use crate::Stored;
+use crate::blob_index::JobUsage;
 
 /// What stays free of the disk, for the database above all.
 const RESERVE_BYTES: u64 = 1 << 30;
@@ -91,12 +92,18 @@ impl Budget {
     }
 
     /// Notes what the database takes. What results take of it, and what is left for more; `None` where nothing is.
-    pub(super) fn room_for_results(&self, database: u64, folder: &Path) -> (u64, Option<u64>) {
-        let results = database.saturating_sub(BARE_DATABASE_BYTES);
+    pub(super) fn room_for_results(&self, usage: &JobUsage, folder: &Path) -> (u64, Option<u64>) {
+        let (results, of_disk) = match usage {
+            JobUsage::File(bytes) => (
+                bytes.saturating_sub(BARE_DATABASE_BYTES),
+                free_bytes(folder).checked_sub(RESERVE_BYTES),
+            ),
+            JobUsage::ByKey(keys) => (keys.values().sum(), Some(u64::MAX)),
+        };
         self.results.store(results, Ordering::Relaxed);
         let taken = *self.taken.lock().unwrap_or_else(PoisonError::into_inner);
-        let free = self.max.checked_sub(taken.saturating_add(results));
-        let of_disk = free_bytes(folder).checked_sub(RESERVE_BYTES);
+        let blobs = taken.saturating_add(self.elsewhere().bytes);
+        let free = self.max.checked_sub(blobs.saturating_add(results));
         (results, free.min(of_disk))
     }
 

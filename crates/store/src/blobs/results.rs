@@ -11,6 +11,7 @@ use quota::Claim;
 use shared::ids::JobId;
 
 use super::budget::Exhausted;
+use crate::blob_index::JobUsage;
 
 /// Jobs that are counted apart. Beyond them those that take no more than the mean are counted together, for each key.
 const MAX_JOBS: usize = 1 << 16;
@@ -112,10 +113,14 @@ impl Results {
     /// The keys that have had their share, where all results take `stored` bytes and `free` are left.
     pub(super) fn beyond_share(
         &self,
+        usage: JobUsage,
         (stored, free): (u64, u64),
         claim: impl Fn(&str) -> Claim,
     ) -> Vec<Arc<str>> {
-        let mut keys = self.counted().bytes();
+        let mut keys = match usage {
+            JobUsage::File(_) => self.counted().bytes(),
+            JobUsage::ByKey(keys) => keys,
+        };
         // Short results take less on the disk than they count for.
         let part = (stored as f64 / keys.values().sum::<u64>() as f64).min(1.0);
         keys.retain(|key, bytes| {
@@ -150,7 +155,7 @@ mod tests {
                 has_rivals,
             };
             results
-                .beyond_share((stored, 8_100 - stored), claim)
+                .beyond_share(JobUsage::File(stored), (stored, 8_100 - stored), claim)
                 .join(" ")
         };
         let job = |name| JobId::from_random([name; 16]);

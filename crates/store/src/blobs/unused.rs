@@ -50,16 +50,11 @@ impl BlobStore {
         &self,
         claim: impl Fn(&str) -> Claim,
     ) -> Result<QuotaExceeded, StoreError> {
-        // Their room is that of another machine.
-        if self.store.may_be_shared() {
-            return Ok(QuotaExceeded::NOBODY);
-        }
         loop {
-            let database = self.store.used_bytes().await?;
-            let (stored, free) = self.budget.room_for_results(database, self.folder.path());
-            let keys = self
-                .results
-                .beyond_share((stored, free.unwrap_or_default()), &claim);
+            let usage = self.store.job_usage().await?;
+            let (stored, free) = self.budget.room_for_results(&usage, self.folder.path());
+            let space = (stored, free.unwrap_or_default());
+            let keys = self.results.beyond_share(usage, space, &claim);
             let lack = match free {
                 Some(_) => QuotaExceeded::For(keys.iter().map(|key| Owner::named(key)).collect()),
                 None => QuotaExceeded::AtAll,

@@ -27,6 +27,7 @@ pub(crate) async fn a_key_has_its_name_alone_until_it_is_removed(home: &dyn Home
     assert_eq!(store.keys().await, Ok(vec![b.clone(), a]));
     assert_eq!(store.remove_key("ada".into()).await, Ok(true));
     assert_eq!(store.remove_key("ada".into()).await, Ok(false));
+    assert_eq!(store.remove_key("a\0b".into()).await, Ok(false));
     assert_eq!(store.keys().await, Ok(vec![b]));
 }
 

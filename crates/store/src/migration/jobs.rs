@@ -141,9 +141,17 @@ fn rows_to_server(
             &[&job.as_bytes().as_slice(), &shards, &places, &results],
         )?;
     }
-    let sql = "UPDATE job_states SET arrived = $2 WHERE job = $1";
+    let sql = "UPDATE job_states SET arrived = $2, row_bytes = \
+               (SELECT coalesce(sum(length(result) + $3::bigint), 0) FROM job_rows WHERE job = $1) WHERE job = $1";
     let arrived = sqlite::arrived(file, job)?.max(last);
-    session.execute(sql, &[&job.as_bytes().as_slice(), &number(arrived)])?;
+    session.execute(
+        sql,
+        &[
+            &job.as_bytes().as_slice(),
+            &number(arrived),
+            &postgres::ROW_OVERHEAD_BYTES,
+        ],
+    )?;
     Ok(bytes)
 }
 

@@ -7,6 +7,7 @@ use super::errors::PostgresError;
 use super::handle::{PostgresStore, Writing};
 use super::jobs::{JOB_COLUMNS, JOB_TABLES, job, skipped, stored_job, unfinished_job};
 use super::session::{Columns, Session, number};
+use super::usage::ROW_OVERHEAD_BYTES;
 use super::{needs, ranges};
 use crate::archive::{ArchiveStore, JobRemoval, Reopening};
 use crate::error::StoreFuture;
@@ -79,8 +80,10 @@ fn reopen(writing: &mut Writing<'_>, id: JobId) -> Result<Reopening, PostgresErr
     }
     needs::hold(session, id, &stored.spec)?;
     let failed_text = ranges::to_text(&failed);
-    let sql = "DELETE FROM job_rows WHERE job = $1 AND shard <@ $2::text::int8multirange";
-    session.execute(sql, &[&key, &failed_text])?;
+    let sql = "WITH gone AS (DELETE FROM job_rows WHERE job = $1 AND shard <@ $2::text::int8multirange \
+               RETURNING length(result) + $3::bigint AS bytes) \
+               UPDATE job_states SET row_bytes = row_bytes - (SELECT coalesce(sum(bytes), 0) FROM gone) WHERE job = $1";
+    session.execute(sql, &[&key, &failed_text, &ROW_OVERHEAD_BYTES])?;
     // The others keep their order no longer, but the places of all that came stay taken: whoever has read them goes on
     // with what comes.
     let sql = "UPDATE job_rows r SET place = kept.place FROM \

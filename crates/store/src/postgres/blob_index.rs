@@ -8,10 +8,10 @@ use tokio_postgres::Row;
 use super::errors::PostgresError;
 use super::handle::PostgresStore;
 use super::session::{Columns, Session, number};
-use super::{datasets, files, needs};
+use super::{datasets, files, needs, usage};
 use crate::blob_index::{
-    BlobChunk, BlobIndex, INVENTORY, NewDataset, NewFile, OwnedBlob, Page, Removal, Stored,
-    StoredDataset, StoredFile,
+    BlobChunk, BlobIndex, INVENTORY, JobUsage, NewDataset, NewFile, OwnedBlob, Page, Removal,
+    Stored, StoredDataset, StoredFile,
 };
 use crate::error::StoreFuture;
 use crate::error::corrupt;
@@ -28,9 +28,8 @@ impl BlobIndex for PostgresStore {
         self.write(move |writing| files::note_use(writing, file, &owner))
     }
 
-    /// None of this machine's disk.
-    fn used_bytes(&self) -> StoreFuture<u64> {
-        Box::pin(std::future::ready(Ok(0)))
+    fn job_usage(&self) -> StoreFuture<JobUsage> {
+        self.read(usage::by_key)
     }
 
     fn jobs_needing(&self, file: Digest32) -> StoreFuture<Vec<JobId>> {

@@ -18,7 +18,7 @@ use super::handle::PostgresStore;
 use super::jobs::{ended_since, unfinished_job};
 use super::node::{LEASE_SEC, application_name, give_back};
 use super::session::{Columns, Session};
-use super::{agreement, messages, parts};
+use super::{agreement, messages, parts, usage};
 use crate::error::StoreFuture;
 use crate::error::corrupt;
 use crate::jobs::UnfinishedJob;
@@ -44,6 +44,7 @@ impl NodeStore for PostgresStore {
             let sql = "UPDATE nodes SET figures = $2 WHERE node = $1";
             let node = writing.node.0.as_slice();
             writing.session.execute(sql, &[&node, &figures])?;
+            usage::compact(writing.session)?;
             retire_silent(writing.session, writing.node)
         })
     }
@@ -113,10 +114,15 @@ fn retire(session: &mut Session, node: NodeId) -> Result<(), PostgresError> {
     // One that was stopped in the middle of a transaction still holds its locks.
     let sql =
         "SELECT pg_terminate_backend(pid, 1000) FROM pg_stat_activity WHERE application_name = $1";
-    session.has(sql, &[&application_name(node)])?;
+    session.run("SAVEPOINT terminate")?;
+    match session.has(sql, &[&application_name(node)]) {
+        // It has another login. Its idle timeout releases the locks, and a later heartbeat retires it.
+        Err(error) if error.is_permission_denied() => session.run("ROLLBACK TO terminate")?,
+        terminated => terminated.map(drop)?,
+    }
     let key = node.0.as_slice();
-    let sql = "UPDATE nodes SET retired = true WHERE node = $1 AND NOT retired \
-               AND seen < clock_timestamp() - make_interval(secs => $2)";
+    let sql = "UPDATE nodes SET retired = true WHERE node = (SELECT node FROM nodes WHERE node = $1 AND NOT retired \
+               AND seen < clock_timestamp() - make_interval(secs => $2) FOR UPDATE SKIP LOCKED)";
     if session.execute(sql, &[&key, &LEASE_SEC])? == 0 {
         return Ok(());
     }

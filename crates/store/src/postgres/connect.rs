@@ -4,21 +4,23 @@ use std::future::poll_fn;
 use std::sync::Arc;
 use std::time::Duration;
 
-use tokio::runtime::{Builder, Runtime};
 use tokio::sync::Notify;
 use tokio_postgres::{AsyncMessage, Config};
+use tokio_postgres_rustls::MakeRustlsConnect;
 
+use super::address::Address;
 use super::errors::{OpenError, PostgresError};
-use super::session::Session;
-use super::tls::{self, Connector};
+use super::session::{Background, Session};
 
+/// Rounds of the pooler check. Other clients of a busy pool can hide the pooler from a single round.
+const POOLER_PROBES: usize = 3;
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(10);
 /// How long a server may be silent before its connection counts as lost.
 const SILENCE: Duration = Duration::from_secs(30);
 /// Before each session. A machine that is gone loses its connections, and with them the lock, within half a minute.
 /// Statements that take longer have met a lock or a disk that hangs; results of jobs are never acknowledged before they
 /// are on the disk.
-const MANNERS: &str = "
+const SESSION_SETTINGS: &str = "
     SET search_path = cluster;
     SET tcp_keepalives_idle = 10;
     SET tcp_keepalives_interval = 5;
@@ -31,56 +33,30 @@ const MANNERS: &str = "
 #[derive(Debug, Clone)]
 pub(super) struct Database {
     config: Arc<Config>,
-    connector: Connector,
+    tls: rustls::ClientConfig,
     runtime: Arc<Background>,
     doorbell: Arc<Notify>,
-}
-
-/// Connections go on while the threads that use them are blocked, whatever the server's own tasks do.
-#[derive(Debug)]
-pub(crate) struct Background(Option<Runtime>);
-
-impl Background {
-    pub(super) fn block_on<F: Future>(&self, work: F) -> F::Output {
-        self.runtime().block_on(work)
-    }
-
-    fn runtime(&self) -> &Runtime {
-        self.0.as_ref().expect("it is there until the end")
-    }
-}
-
-impl Drop for Background {
-    /// A runtime must not be waited for where tasks run.
-    fn drop(&mut self) {
-        if let Some(runtime) = self.0.take() {
-            runtime.shutdown_background();
-        }
-    }
 }
 
 impl Database {
     /// Not connected yet. The database calls its connections `name`.
     pub(super) fn new(url: &str, name: &str) -> Result<Self, OpenError> {
-        let (url, connector) = tls::of_address(url);
-        // What the parser says has no part of the address in it.
-        let parsed = url.parse::<Config>();
-        let mut config = parsed.map_err(|error| OpenError::Address(error.to_string()))?;
+        let address = Address::parse(url, |name| std::env::var(name).ok());
+        let Address { mut config, tls } = address.map_err(OpenError::Address)?;
+        let tls = tls
+            .client_config()
+            .map_err(|error| OpenError::Database(error.to_string()))?;
+        let runtime =
+            Background::start().map_err(|error| OpenError::Database(error.to_string()))?;
         config
             .application_name(name)
             .connect_timeout(CONNECT_TIMEOUT)
             .tcp_user_timeout(SILENCE)
             .keepalives_idle(SILENCE);
-        let runtime = Builder::new_multi_thread()
-            .worker_threads(1)
-            .thread_name("postgres")
-            .enable_all()
-            .build()
-            .map_err(|error| OpenError::Database(error.to_string()))?;
         Ok(Self {
             config: Arc::new(config),
-            connector,
-            runtime: Arc::new(Background(Some(runtime))),
+            tls,
+            runtime: Arc::new(runtime),
             doorbell: Arc::default(),
         })
     }
@@ -90,9 +66,36 @@ impl Database {
         Arc::clone(&self.doorbell)
     }
 
-    /// A new connection.
+    /// Connects, after making sure that no pooler shares server connections between clients. Settings, prepared
+    /// statements and `LISTEN` would then get lost at unpredictable times.
+    pub(super) fn connect_checked(&self) -> Result<Session, OpenError> {
+        let sessions = [self.connect_bare()?, self.connect_bare()?];
+        let mut backends = [None, None];
+        // A pooler that reuses its newest connection gives both the same backend; one that rotates changes it.
+        for index in [0, 0, 1, 1].repeat(POOLER_PROBES) {
+            let backend = sessions[index].backend_pid()?;
+            if *backends[index].get_or_insert_with(|| backend.clone()) != backend
+                || backends[0] == backends[1]
+            {
+                return Err(OpenError::Pooler);
+            }
+        }
+        let [mut session, _] = sessions;
+        session.run(SESSION_SETTINGS)?;
+        Ok(session)
+    }
+
+    /// Connects to the first listed host that accepts writes.
     pub(super) fn connect(&self) -> Result<Session, PostgresError> {
-        let connected = self.config.connect(self.connector.0.clone());
+        let mut session = self.connect_bare()?;
+        session.run(SESSION_SETTINGS)?;
+        Ok(session)
+    }
+
+    fn connect_bare(&self) -> Result<Session, PostgresError> {
+        let connected = self
+            .config
+            .connect(MakeRustlsConnect::new(self.tls.clone()));
         let (client, mut connection) = self.runtime.block_on(connected)?;
         let doorbell = self.doorbell();
         self.runtime.runtime().spawn(async move {
@@ -106,8 +109,6 @@ impl Database {
                 }
             }
         });
-        let mut session = Session::new(client, Arc::clone(&self.runtime));
-        session.run(MANNERS)?;
-        Ok(session)
+        Ok(Session::new(client, Arc::clone(&self.runtime)))
     }
 }

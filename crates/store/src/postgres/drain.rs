@@ -58,7 +58,7 @@ impl fmt::Display for Drained {
 /// [`DrainError`]; the server goes on then.
 pub fn drain(data_dir: &Path, url: &str) -> Result<Drained, DrainError> {
     let folder = of_dir(data_dir)?;
-    let mut session = Database::new(url, APPLICATION)?.connect()?;
+    let mut session = Database::new(url, APPLICATION)?.connect_checked()?;
     if !is_there(&mut session, "folder = $1", &folder)? {
         return Err(DrainError::Nobody);
     }

@@ -9,7 +9,7 @@ use crate::error::StoreError;
 /// Something went wrong between us and the database.
 #[derive(Debug, thiserror::Error)]
 pub enum PostgresError {
-    #[error("{}", told(.0))]
+    #[error("{}", describe(.0))]
     Database(#[from] tokio_postgres::Error),
     #[error(transparent)]
     Damaged(#[from] Corrupt),
@@ -42,6 +42,16 @@ pub enum OpenError {
         /// Known here.
         known: i32,
     },
+    /// Server connections are shared between clients.
+    #[error(
+        "DATABASE_URL points to a connection pooler (such as PgBouncer) in transaction or statement mode, which does not keep settings, prepared statements or LISTEN; use the database's direct address, or a pool in session mode"
+    )]
+    Pooler,
+    /// The role may not create the schema.
+    #[error(
+        "the role of DATABASE_URL has no permission to create the schema `cluster`; grant it CREATE on the database, or run `CREATE SCHEMA cluster AUTHORIZATION role` as an administrator"
+    )]
+    NoSchema,
     /// It lacks what we need.
     #[error("the database is PostgreSQL {0}; version 14 or later is needed")]
     Old(String),
@@ -57,7 +67,7 @@ impl From<PostgresError> for OpenError {
 }
 
 /// What the server said, or else why there is no connection to it.
-fn told(error: &tokio_postgres::Error) -> String {
+pub(super) fn describe(error: &tokio_postgres::Error) -> String {
     if let Some(said) = error.as_db_error() {
         return format!("{} ({})", said.message(), said.code().code());
     }
@@ -79,14 +89,27 @@ impl PostgresError {
         error.code().is_some_and(|code| codes.contains(code))
     }
 
+    pub(super) fn is_permission_denied(&self) -> bool {
+        matches!(self, Self::Database(error) if error.code() == Some(&SqlState::INSUFFICIENT_PRIVILEGE))
+    }
+
     /// What it means for who waits for the store.
     pub(super) fn kind(&self) -> StoreError {
         match self {
             Self::Damaged(_) => StoreError::Damaged,
             Self::Taken => StoreError::Taken,
+            Self::Database(error) if is_read_only_host(error) => StoreError::ReadOnly,
             Self::Database(error) => error.code().map_or(StoreError::Away, of_code),
         }
     }
+}
+
+/// `tokio-postgres` reports a host that fails `target_session_attrs` as an I/O error of its own making.
+fn is_read_only_host(error: &tokio_postgres::Error) -> bool {
+    let cause = std::error::Error::source(error).and_then(|it| it.downcast_ref::<std::io::Error>());
+    cause.is_some_and(|it| {
+        it.kind() == std::io::ErrorKind::PermissionDenied && it.raw_os_error().is_none()
+    })
 }
 
 /// The first two characters of a code are its class: <https://www.postgresql.org/docs/current/errcodes-appendix.html>.
@@ -95,7 +118,10 @@ fn of_code(code: &SqlState) -> StoreError {
         return StoreError::Full;
     }
     if *code == SqlState::READ_ONLY_SQL_TRANSACTION {
-        return StoreError::Disk;
+        return StoreError::ReadOnly;
+    }
+    if *code == SqlState::IDLE_IN_TRANSACTION_SESSION_TIMEOUT {
+        return StoreError::Away;
     }
     match code.code().get(..2) {
         // Connections; an operator; resources, of which connections are one.

@@ -35,6 +35,10 @@ impl KeyStore for PostgresStore {
 
     fn remove_key(&self, name: String) -> StoreFuture<bool> {
         self.write(move |writing| {
+            // PostgreSQL rejects a NUL in text, and no key's name has one.
+            if name.contains('\0') {
+                return Ok(false);
+            }
             let sql = "DELETE FROM client_keys WHERE name = $1";
             let removed = writing.session.execute(sql, &[&name])?;
             // Whoever gets a key of this name later has asked nothing yet.

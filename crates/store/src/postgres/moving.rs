@@ -30,7 +30,7 @@ pub(crate) struct WholeJob {
 
 /// Connects to a database, whose tables are there and up to date then.
 pub(crate) fn connect(url: &str) -> Result<Session, OpenError> {
-    let mut session = Database::new(url, APPLICATION)?.connect()?;
+    let mut session = Database::new(url, APPLICATION)?.connect_checked()?;
     schema::check_version(&mut session)?;
     schema::migrate(&mut session)?;
     Ok(session)

@@ -6,6 +6,7 @@ use tokio_postgres::Row;
 
 use super::errors::PostgresError;
 use super::session::{Columns, Session, number};
+use super::usage::ROW_OVERHEAD_BYTES;
 use crate::jobs::Arrival;
 use crate::outcomes::REMOVED;
 use crate::records::{decode_result, encode_result};
@@ -28,13 +29,17 @@ pub(super) fn add(
     rows.sort_unstable_by_key(|(shard, _)| *shard);
     let id = job.as_bytes().as_slice();
     let count = i64::try_from(rows.len()).unwrap_or(i64::MAX);
-    let sql = "UPDATE job_states SET arrived = arrived + $2 WHERE job = $1 RETURNING arrived - $2 AS before";
-    let before = session.first(sql, &[&id, &count], |row| row.value::<i64>("before"))?;
-    let shards: Vec<i64> = rows.iter().map(|(shard, _)| number(shard.0)).collect();
     let results: Vec<Vec<u8>> = rows
         .iter()
         .map(|(_, result)| encode_result(result))
         .collect();
+    let bytes = count * ROW_OVERHEAD_BYTES + number(results.iter().map(|it| it.len() as u64).sum());
+    let sql = "UPDATE job_states SET arrived = arrived + $2, row_bytes = row_bytes + $3 WHERE job = $1 \
+               RETURNING arrived - $2 AS before";
+    let before = session.first(sql, &[&id, &count, &bytes], |row| {
+        row.value::<i64>("before")
+    })?;
+    let shards: Vec<i64> = rows.iter().map(|(shard, _)| number(shard.0)).collect();
     let sql = "INSERT INTO job_rows (job, shard, place, result) SELECT $1, shard, $2 + nth, result \
                FROM unnest($3::bigint[], $4::bytea[]) WITH ORDINALITY AS t (shard, result, nth)";
     let before = before.unwrap_or_default();

@@ -94,10 +94,14 @@ pub(super) fn check_version(session: &mut Session) -> Result<(), OpenError> {
 pub(super) fn migrate(session: &mut Session) -> Result<(), OpenError> {
     session.run("BEGIN")?;
     session.has(MAKING_LOCK, &[])?;
-    session.run(
-        "CREATE SCHEMA IF NOT EXISTS cluster; \
-         CREATE TABLE IF NOT EXISTS schema_version (version int NOT NULL)",
-    )?;
+    // `IF NOT EXISTS` would need CREATE on the database even if the schema exists.
+    if !session.has("SELECT 1 FROM pg_namespace WHERE nspname = 'cluster'", &[])? {
+        match session.run("CREATE SCHEMA cluster") {
+            Err(error) if error.is_permission_denied() => return Err(OpenError::NoSchema),
+            created => created?,
+        }
+    }
+    session.run("CREATE TABLE IF NOT EXISTS schema_version (version int NOT NULL)")?;
     let found = session.first("SELECT version FROM schema_version", &[], |row| {
         row.value::<i32>("version")
     })?;

@@ -2,13 +2,14 @@
 
 use std::collections::HashMap;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
 
 use range_set_blaze::RangeSetBlaze;
 use shared::time::UnixMillis;
+use tokio::runtime::{Builder, Runtime};
 use tokio_postgres::types::{FromSqlOwned, ToSql, Type};
-use tokio_postgres::{Client, Row, Statement};
+use tokio_postgres::{Client, Row, SimpleQueryMessage, Statement};
 
-use super::connect::Background;
 use super::errors::PostgresError;
 use super::ranges;
 use crate::error::corrupt;
@@ -16,11 +17,51 @@ use crate::error::corrupt;
 /// Values for `$1`, `$2` and so on.
 pub(crate) type Values<'v> = &'v [&'v (dyn ToSql + Sync)];
 
+/// The runtime that drives a database's connections while the threads that use them block.
+#[derive(Debug)]
+pub(crate) struct Background {
+    runtime: Option<Runtime>,
+    /// Sessions from an earlier generation count as closed.
+    generation: AtomicU64,
+}
+
+impl Background {
+    pub(super) fn start() -> std::io::Result<Self> {
+        let runtime = Builder::new_multi_thread()
+            .worker_threads(1)
+            .thread_name("postgres")
+            .enable_all()
+            .build()?;
+        Ok(Self {
+            runtime: Some(runtime),
+            generation: AtomicU64::new(0),
+        })
+    }
+
+    pub(super) fn block_on<F: Future>(&self, work: F) -> F::Output {
+        self.runtime().block_on(work)
+    }
+
+    pub(super) fn runtime(&self) -> &Runtime {
+        self.runtime.as_ref().expect("only `drop` takes it")
+    }
+}
+
+impl Drop for Background {
+    /// Waiting for a runtime panics inside another one.
+    fn drop(&mut self) {
+        if let Some(runtime) = self.runtime.take() {
+            runtime.shutdown_background();
+        }
+    }
+}
+
 /// A connection.
 #[derive(Debug)]
 pub(crate) struct Session {
     client: Client,
     runtime: Arc<Background>,
+    generation: u64,
     prepared: HashMap<String, Statement>,
 }
 
@@ -28,6 +69,7 @@ impl Session {
     pub(crate) fn new(client: Client, runtime: Arc<Background>) -> Self {
         Self {
             client,
+            generation: runtime.generation.load(Ordering::Relaxed),
             runtime,
             prepared: HashMap::new(),
         }
@@ -36,6 +78,23 @@ impl Session {
     /// It has ended, and another one is needed.
     pub(crate) fn is_closed(&self) -> bool {
         self.client.is_closed()
+            || self.generation != self.runtime.generation.load(Ordering::Relaxed)
+    }
+
+    /// Marks every connection to this database as closed, so that none keeps reading from a former primary.
+    pub(super) fn invalidate_all(&self) {
+        self.runtime.generation.fetch_add(1, Ordering::Relaxed);
+    }
+
+    /// The id of the server process, read without a prepared statement.
+    pub(super) fn backend_pid(&self) -> Result<Option<String>, PostgresError> {
+        let query = self.client.simple_query("SELECT pg_backend_pid()");
+        Ok(self.runtime.block_on(query)?.iter().find_map(|message| {
+            let SimpleQueryMessage::Row(row) = message else {
+                return None;
+            };
+            row.get(0).map(str::to_owned)
+        }))
     }
 
     /// Runs statements without values.

@@ -1,3 +1,5 @@
+mod hosting;
+
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -68,6 +70,15 @@ fn blocking<T: Send>(work: impl FnOnce() -> T + Send) -> T {
     std::thread::scope(|scope| scope.spawn(work).join()).unwrap()
 }
 
+/// Polls until `condition` holds. The limit only stops a test that hangs.
+async fn eventually(mut condition: impl AsyncFnMut() -> bool) {
+    let start = std::time::Instant::now();
+    while !condition().await {
+        assert!(start.elapsed().as_secs() < 120, "the condition never held");
+        tokio::time::sleep(Duration::from_millis(50)).await;
+    }
+}
+
 impl Home for Own {
     fn open(&self) -> Arc<dyn Store> {
         Arc::new(self.try_open().unwrap())
@@ -99,6 +110,64 @@ async fn the_bytes_of_a_data_set_that_is_refused_do_not_stay() {
     store.put_chunk(place, vec![1]).await.unwrap();
     assert_eq!(store.add_dataset(new).await, Ok(missing));
     assert_eq!(store.piece(place).await, Ok(None));
+}
+
+async fn usage(store: &PostgresStore, key: &str) -> u64 {
+    use crate::blob_index::{BlobIndex, JobUsage};
+    let Ok(JobUsage::ByKey(keys)) = store.job_usage().await else {
+        panic!("PostgreSQL counts by key");
+    };
+    keys.get(key).copied().unwrap_or(0)
+}
+
+#[tokio::test]
+async fn usage_per_key_follows_jobs_and_results_on_every_node() {
+    use shared::wire::{ResultStatus, ShardResult};
+    let Some(postgres) = Postgres::start() else {
+        return;
+    };
+    let first = Own::new(&postgres);
+    let second = first.another();
+    let [one, two] = [&first, &second].map(|it| it.try_open().unwrap());
+    let job = NewJob {
+        owner: "ada".into(),
+        ..collecting_job(1, 40)
+    };
+    let empty = 512 + crate::records::encode_spec(&job.spec).len() as u64;
+    one.insert_job(job).await.unwrap();
+    one.insert_job(sharded_job(2)).await.unwrap();
+    let others = usage(&two, "").await;
+    assert_eq!(usage(&two, "ada").await, empty);
+
+    let result = ShardResult::failed(ResultStatus::Threw, 1, "no".into());
+    let row = 160 + crate::records::encode_result(&result).len() as u64;
+    for shard in 0..40 {
+        let delta = Delta {
+            rows: [(shared::ids::ShardIndex(shard), result.clone())].into(),
+            ..asking(shard + 1, shard..=shard, 0)
+        };
+        told(&one, delta).await.unwrap();
+    }
+    assert_eq!(usage(&two, "ada").await, empty + 40 * row);
+    two.beat(NodeFigures::default()).await.unwrap();
+    assert_eq!(usage(&two, "ada").await, empty + 40 * row);
+    let rows = postgres.sql(&first.url, "SELECT count(*) FROM cluster.job_usage");
+    assert_eq!(rows.unwrap(), "2", "the heartbeat compacts the table");
+
+    // Retrying the failed shards deletes their rows.
+    two.reopen_job(job_id(1)).await.unwrap();
+    assert_eq!(usage(&one, "ada").await, empty);
+    let cancel = Delta {
+        completed: RangeSetBlaze::new(),
+        end: Some(scheduler::JobEnd::Cancelled),
+        ..asking(41, 0..=0, 0)
+    };
+    told(&two, cancel).await.unwrap();
+    two.remove_job(job_id(1)).await.unwrap();
+    assert_eq!(
+        (usage(&one, "ada").await, usage(&one, "").await),
+        (0, others)
+    );
 }
 
 /// A delta that asks for so many shards.
@@ -449,6 +518,11 @@ async fn what_a_server_alone_has_written_opens_whole() {
         store.job(jobs[3].job).await.unwrap().unwrap().outcome
     );
 
+    // Its jobs count towards the quota until they are removed.
+    let before = usage(&store, "").await;
+    store.remove_job(jobs[2].job).await.unwrap();
+    assert!(before - usage(&store, "").await > 200 * 160);
+
     // The one that had not ended goes on with what is left, and what was folded counts.
     let going = only_unfinished(&store).await;
     assert_eq!(going.completed.len(), u128::from(DONE));
@@ -541,14 +615,4 @@ async fn tables_of_a_later_program_are_refused() {
     own.run("UPDATE schema_version SET version = 99");
     let refused = own.try_open();
     assert!(matches!(refused, Err(OpenError::Newer { found: 99, .. })));
-}
-
-#[test]
-fn an_address_that_is_none_is_refused_without_showing_it() {
-    let refused = Database::new("postgres://ann:secret@host:port/x", "test").unwrap_err();
-    let text = refused.to_string();
-    assert!(
-        text.starts_with("DATABASE_URL must be like") && !text.contains("secret"),
-        "{text}"
-    );
 }

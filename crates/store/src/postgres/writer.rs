@@ -42,6 +42,16 @@ pub(super) struct Writer {
     sweeper: Sweeper,
 }
 
+/// Sets up the writer's connection. The timeout releases the locks of a suspended node even if the other nodes have no
+/// permission to terminate its backend.
+pub(super) fn prepare(session: &mut Session, node: NodeId) -> Result<(), PostgresError> {
+    let seconds = 2.0 * node::LEASE_SEC;
+    session.run(&format!(
+        "SET idle_in_transaction_session_timeout = '{seconds}s'"
+    ))?;
+    messages::listen(session, node)
+}
+
 impl Writer {
     pub(super) fn new(
         (database, session): (Database, Session),
@@ -68,8 +78,10 @@ impl Writer {
         if !self.session.is_closed() {
             return Ok(());
         }
-        self.session = self.database.connect()?;
-        messages::listen(&mut self.session, self.node)
+        let mut session = self.database.connect()?;
+        prepare(&mut session, self.node)?;
+        self.session = session;
+        Ok(())
     }
 
     /// Runs `change` in a transaction, and again where it met one of another server. After an error nothing of it is
@@ -106,6 +118,12 @@ impl Writer {
             let _ = self.session.run("ROLLBACK");
             self.names.recount();
             self.times = Times::new(self.times.clock);
+        }
+        if changed
+            .as_ref()
+            .is_err_and(|error| error.kind() == StoreError::ReadOnly)
+        {
+            self.session.invalidate_all();
         }
         if let Err(PostgresError::Taken) = &changed {
             self.lost.cancel();

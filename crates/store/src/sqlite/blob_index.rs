@@ -11,8 +11,8 @@ use shared::time::UnixMillis;
 use super::handle::SqliteStore;
 use super::{datasets, files, needs};
 use crate::blob_index::{
-    BlobChunk, BlobIndex, INVENTORY, NewDataset, NewFile, OwnedBlob, Page, Removal, Stored,
-    StoredDataset, StoredFile,
+    BlobChunk, BlobIndex, INVENTORY, JobUsage, NewDataset, NewFile, OwnedBlob, Page, Removal,
+    Stored, StoredDataset, StoredFile,
 };
 use crate::error::StoreFuture;
 
@@ -28,12 +28,12 @@ impl BlobIndex for SqliteStore {
         self.write(move |writing| files::note_use(writing, file, &owner))
     }
 
-    fn used_bytes(&self) -> StoreFuture<u64> {
+    fn job_usage(&self) -> StoreFuture<JobUsage> {
         self.read(|connection| {
             let pragma =
                 |name| connection.pragma_query_value(None, name, |row| row.get::<_, u64>(0));
             let pages = pragma("page_count")?.saturating_sub(pragma("freelist_count")?);
-            Ok(pages * pragma("page_size")?)
+            Ok(JobUsage::File(pages * pragma("page_size")?))
         })
     }
 

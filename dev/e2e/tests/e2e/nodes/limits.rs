@@ -1,12 +1,14 @@
 //! Nobody gets more by going from one server to the next.
 
-use anyhow::Result;
+use std::time::Instant;
+
+use anyhow::{Result, ensure};
 use serde_json::json;
 use testkit::ApiClient;
 use testkit::postgres::Postgres;
 
 use super::{EVERYWHERE, Nodes, SERVERS};
-use crate::cluster::{KEY, text};
+use crate::cluster::{JOB_LIMIT, KEY, text};
 
 /// Below a data folder.
 const FILES: &str = "cluster.db-files/files";
@@ -86,4 +88,50 @@ async fn a_key_has_one_share_of_one_budget_and_copies_go_with_their_files() -> R
     // Seven eighths of the fifteen that the other key leaves.
     assert_eq!(fill(&ada(0), "third")?.len(), 1);
     Ok(())
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_jobs_of_a_key_count_towards_its_share_on_every_node() -> Result<()> {
+    const PATH: &str = "/api/jobs/run-js";
+    let Some(postgres) = Postgres::start() else {
+        return Ok(());
+    };
+    let nodes = Nodes::set_up(&postgres, |setup| setup.env("STORAGE_MAX_BYTES", "1mb"))?;
+    let made = json!({"name": "ada", "role": "submit"});
+    let made = nodes.servers[0].api().post("/api/keys", &made)?.body;
+    nodes.acquainted().await?;
+    let key = text(&made, "key")?;
+    let ada = |place: usize| ApiClient::new(nodes.servers[place].base(), key);
+    // Submits small jobs until the status is `wanted`; returns the last body.
+    let until_status = async |place: usize, wanted: u16| {
+        let since = Instant::now();
+        loop {
+            let response = ada(place).post(PATH, &json!({"code": "return 1"}))?;
+            if response.status == wanted {
+                return Ok(response.body);
+            }
+            ensure!(since.elapsed() < JOB_LIMIT, "{}", response.body);
+            tokio::time::sleep(EVERYWHERE).await;
+        }
+    };
+
+    // Only the last of these exceeds seven eighths, and no node has seen more than a third.
+    let mut jobs = Vec::new();
+    for (number, bytes) in [15_000; 29].into_iter().chain([30_000]).enumerate() {
+        let filler = "x".repeat(bytes);
+        let large = json!({"code": format!("return 1 // {filler}"), "args": {"text": filler}});
+        jobs.push(ada(number % SERVERS).run_js(&large)?);
+    }
+    for place in 0..SERVERS {
+        let problem = until_status(place, 507).await?.to_string();
+        assert!(problem.contains("jobs of this key"), "{problem}");
+    }
+    nodes.servers[0].api().add(1, 2)?;
+
+    for job in &jobs[..SERVERS * 2] {
+        ada(0).cancel(job)?;
+        ada(0).ended(job, JOB_LIMIT).await?;
+        assert_eq!(ada(0).delete(&format!("/api/jobs/{job}"))?.status, 204);
+    }
+    until_status(2, 201).await.map(drop)
 }
