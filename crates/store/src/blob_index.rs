@@ -99,22 +99,6 @@ pub struct OwnedBlob {
     pub owner: Option<String>,
 }
 
-/// Gives those, in either store.
-pub(super) const INVENTORY: &str = "SELECT hash AS id, bytes, owner FROM files LEFT JOIN file_owners USING (hash) \
-                                    UNION ALL SELECT id, bytes, owner FROM datasets";
-
-/// Gives the `jobs` and `datasets` that keep the owner `$2` from letting go of the file `$1`, in either store: its own, and
-/// those of others where it is the last owner.
-pub(super) const KEEPING: &str = "WITH mine AS (SELECT hash, owner, NOT EXISTS \
-        (SELECT 1 FROM file_owners other WHERE other.hash = o.hash AND other.owner <> o.owner) AS is_last \
-        FROM file_owners o WHERE hash = $1 AND owner = $2) \
-    SELECT (SELECT count(DISTINCT job) FROM job_needs JOIN jobs j ON j.id = job \
-            WHERE (file = mine.hash OR dataset IN (SELECT dataset FROM dataset_files WHERE file = mine.hash)) \
-            AND (is_last OR j.owner = mine.owner)) AS jobs, \
-        (SELECT count(*) FROM dataset_files JOIN datasets d ON d.id = dataset \
-            WHERE file = mine.hash AND (is_last OR d.owner = mine.owner)) AS datasets \
-    FROM mine";
-
 /// A file that somebody has sent.
 #[derive(Debug, Clone)]
 pub struct NewFile {

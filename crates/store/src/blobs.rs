@@ -5,6 +5,7 @@
 //! and HTTP (`api`). Bytes are in place before their row is stored, and go after it: so what a row names
 //! is whole, and what has no row is removed at the next start.
 
+mod account;
 mod backup;
 mod budget;
 mod common;

@@ -11,7 +11,6 @@ use shared::time::UnixMillis;
 use shared::wire::ShardResult;
 
 use super::idempotency::IdempotencyRecord;
-use super::nodes::SharedJobEnd;
 use crate::error::{StoreError, StoreFuture};
 
 /// Called once, on any thread, when the fate of a delta is known. It must not block.
@@ -212,4 +211,14 @@ pub struct EndedJob {
     pub failed_shards: u64,
     /// How it ended.
     pub ending: Ending,
+}
+
+/// How a job ended that servers share.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct SharedJobEnd {
+    pub ending: Ending,
+    /// Shards completed.
+    pub completed: u64,
+    /// Those of them that failed.
+    pub failed: u64,
 }

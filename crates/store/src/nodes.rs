@@ -6,13 +6,14 @@
 use std::fmt;
 use std::sync::Arc;
 
-use scheduler::{Elsewhere, Ending};
+use scheduler::Elsewhere;
 use serde::{Deserialize, Serialize};
 use shared::ids::{Digest32, JobId};
 use shared::time::UnixMillis;
 use tokio::sync::Notify;
 use tokio_util::sync::CancellationToken;
 
+pub use super::jobs::SharedJobEnd;
 use super::jobs::{EndedJob, UnfinishedJob};
 use crate::error::StoreFuture;
 
@@ -147,14 +148,4 @@ pub struct ChangeFeed {
     pub admin_actions: u64,
     pub keys: u64,
     pub invites: u64,
-}
-
-/// How a job ended that servers share.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct SharedJobEnd {
-    pub ending: Ending,
-    /// Shards completed.
-    pub completed: u64,
-    /// Those of them that failed.
-    pub failed: u64,
 }

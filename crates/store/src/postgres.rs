@@ -6,31 +6,21 @@
 //! have sent, whose bytes stay in `DATA_DIR` (`storage`).
 
 mod address;
-mod admin_actions;
 mod agreement;
 mod archive;
-mod blob_index;
 mod change_feed;
 mod connect;
-mod datasets;
 mod deltas;
 mod drain;
 mod errors;
-mod files;
 mod handle;
-mod idempotency;
-mod invites;
 mod jobs;
-mod keys;
 mod messages;
 mod moving;
-mod names;
-mod needs;
 mod node;
 mod parts;
 mod ranges;
-mod readers;
-mod reputation;
+mod reducers;
 mod rows;
 mod schema;
 mod session;
@@ -39,7 +29,7 @@ mod sweep;
 mod times;
 mod tls;
 mod usage;
-mod workers;
+mod values;
 mod writer;
 
 use std::path::Path;
@@ -50,7 +40,9 @@ use tokio_util::sync::CancellationToken;
 use crate::data_dir::DataDir;
 use crate::error::StoreFuture;
 use crate::nodes::NodeId;
+use crate::pool::Pool;
 use crate::sweeper::Sweeper;
+use crate::tables::Names;
 use crate::times::Times;
 use crate::workers::IsHere;
 use crate::{Store, random};
@@ -59,10 +51,9 @@ pub use drain::drain;
 pub use errors::{OpenError, PostgresError};
 pub use handle::PostgresStore;
 pub(super) use moving::{arrivals, connect, set_to_text, whole_job};
-use names::Names;
-use readers::Readers;
-pub(super) use session::{Columns, Session, number};
+pub(super) use session::{Columns, Session};
 pub(super) use usage::ROW_OVERHEAD_BYTES;
+pub(super) use values::from_postgres;
 
 impl PostgresStore {
     /// Opens the database at `url`, making its tables and bringing them up to date. Jobs that ended are kept for
@@ -90,7 +81,7 @@ impl PostgresStore {
         node::enter(&mut session, node, of_dir, clock, schema::VERSION)?;
         writer::prepare(&mut session, node)?;
         let doorbell = database.doorbell();
-        let readers = Readers::new(database.clone());
+        let readers = Pool::new(database.clone());
         let lost = CancellationToken::new();
         let writer = writer::Writer::new(
             (database, session),

@@ -7,34 +7,24 @@
 //! given to `SqliteStore::write`. Not here: the files (`data_folder`), whether they stay (`anchor`, `marks`),
 //! and their backups (`copies`).
 
-mod admin_actions;
 mod alone;
 mod anchor;
 mod archive;
 mod arrivals;
 pub mod backup;
 mod batch;
-mod blob_index;
-mod datasets;
 mod deltas;
 mod errors;
-mod files;
 mod handle;
-mod idempotency;
-mod invites;
 mod jobs;
-mod keys;
 mod marks;
 mod moving;
-mod names;
-mod needs;
 mod readers;
-mod reputation;
 mod schema;
 mod shard_sets;
+mod sql;
 mod sweep;
 mod times;
-mod workers;
 mod writer;
 mod writing;
 
@@ -46,7 +36,9 @@ use rusqlite::Connection;
 use crate::Store;
 use crate::data_dir::DataDir;
 use crate::error::StoreFuture;
+use crate::pool::Pool;
 use crate::sweeper::Sweeper;
+use crate::tables::Names;
 use crate::times::Times;
 use crate::workers::IsHere;
 use anchor::Anchor;
@@ -56,7 +48,6 @@ pub use handle::SqliteStore;
 pub(super) use moving::{
     add_arrivals, add_completed, add_skipped, arrivals, arrived, completed, migrate, skipped, spec,
 };
-use names::Names;
 use readers::{Readers, connect};
 
 impl SqliteStore {
@@ -81,7 +72,10 @@ impl SqliteStore {
         schema::migrate(&mut connection)?;
         let clock = times::resume(&connection)?;
         let anchor = Anchor::of(folder).map_err(|cause| folder.unusable(cause))?;
-        let readers = Readers::new(path, anchor.clone());
+        let readers = Pool::new(Readers {
+            path,
+            anchor: anchor.clone(),
+        });
         let ledger = Ledger::new(Times::new(clock), Names::new(is_here));
         Ok(Self {
             writes: writer::start(connection, anchor, ledger, Sweeper::new(retention)),

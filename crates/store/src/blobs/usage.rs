@@ -9,8 +9,6 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use quota::Claim;
 use tokio::sync::{OnceCell, OwnedMutexGuard};
 
-use super::error::BlobError;
-use super::handle::BlobStore;
 use crate::blobs::directory::in_blocks;
 use crate::{OwnedBlob, Stored};
 
@@ -22,7 +20,7 @@ pub(super) struct UsageByKey(Mutex<HashMap<String, Arc<KeyUsage>>>);
 #[derive(Debug, Default)]
 pub(super) struct KeyUsage {
     held: Mutex<Held>,
-    listed: OnceCell<()>,
+    pub(super) listed: OnceCell<()>,
     /// Held while one of its files is read, or waits for that.
     turn: Arc<tokio::sync::Mutex<()>>,
 }
@@ -44,6 +42,10 @@ pub struct Account {
 }
 
 impl UsageByKey {
+    pub(super) fn of(&self, key: &str) -> Arc<KeyUsage> {
+        Arc::clone(lock(&self.0).entry(key.into()).or_default())
+    }
+
     /// A key has something from here on, which takes so many bytes.
     pub(super) fn add(&self, owner: &str, stored: Stored, bytes: u64) {
         if let Some(holding) = lock(&self.0).get(owner) {
@@ -83,7 +85,7 @@ impl KeyUsage {
 }
 
 impl Held {
-    fn add(&mut self, stored: Stored, bytes: u64) {
+    pub(super) fn add(&mut self, stored: Stored, bytes: u64) {
         self.bytes += bytes;
         self.bytes -= self.stored.insert(stored, bytes).unwrap_or_default();
     }
@@ -117,36 +119,7 @@ impl Account {
     }
 }
 
-impl BlobStore {
-    /// The account of a key that is going to send something.
-    ///
-    /// # Errors
-    /// The store cannot be read.
-    pub async fn account(&self, claim: Claim) -> Result<Account, BlobError> {
-        if !claim.has_rivals {
-            return Ok(Account::default());
-        }
-        let holding = Arc::clone(lock(&self.usage.0).entry(claim.key.clone()).or_default());
-        let list = async || {
-            // Nothing goes between being listed and being noted.
-            let _stays = self.changes.read().await;
-            let inventory = self.store.inventory().await?;
-            let mut held = holding.held();
-            for (stored, bytes) in owned(&inventory, &claim.key) {
-                held.add(stored, bytes);
-            }
-            Ok::<_, BlobError>(())
-        };
-        holding.listed.get_or_try_init(list).await?;
-        Ok(Account {
-            claim,
-            holding: Some(holding),
-            is_for_copy: false,
-        })
-    }
-}
-
-fn owned(inventory: &[OwnedBlob], key: &str) -> impl Iterator<Item = (Stored, u64)> {
+pub(super) fn owned(inventory: &[OwnedBlob], key: &str) -> impl Iterator<Item = (Stored, u64)> {
     let own = inventory
         .iter()
         .filter(move |it| it.owner.as_deref() == Some(key));

@@ -6,9 +6,10 @@ use shared::ids::JobId;
 
 use super::MoveError;
 use super::tables::check;
-use crate::postgres::{Columns, Session, number};
+use crate::postgres::{Columns, Session};
 use crate::ranges::between;
 use crate::records::{encode_result, encode_state};
+use crate::sql::number;
 use crate::{postgres, sqlite};
 
 /// What both sides have to have.

@@ -1,12 +1,11 @@
 //! Tables that both databases have alike, but for the types of some columns.
 
-use rusqlite::types::{Value, ValueRef};
+use rusqlite::types::Value;
 use rusqlite::{Transaction, params_from_iter};
-use tokio_postgres::Row;
-use tokio_postgres::types::{ToSql, Type};
 
 use super::MoveError;
-use crate::postgres::{PostgresError, Session};
+use crate::postgres::{PostgresError, Session, from_postgres};
+use crate::sql::{Param, Sql};
 
 struct Table {
     name: &'static str,
@@ -110,7 +109,6 @@ pub(super) fn to_server(file: &Transaction<'_>, session: &mut Session) -> Result
             places.join(", ")
         );
         session.run(&format!("DELETE FROM {name}"))?;
-        let types = session.types(&insert)?;
         let sql = format!(
             "SELECT {read} FROM {name} {} ORDER BY {order}",
             without_removed(name)
@@ -119,11 +117,12 @@ pub(super) fn to_server(file: &Transaction<'_>, session: &mut Session) -> Result
         let mut rows = statement.query(())?;
         let mut count = 0;
         while let Some(row) = rows.next()? {
-            let values = types.iter().enumerate();
-            let values = values.map(|(place, wanted)| to_sql(row.get_ref(place)?, wanted));
-            let values: Vec<Boxed> = values.collect::<Result<_, MoveError>>()?;
-            let values: Vec<&(dyn ToSql + Sync)> = values.iter().map(|it| &**it).collect();
-            session.execute(&insert, &values)?;
+            let values = (0..table.columns.len()).map(|index| row.get(index));
+            let values: Vec<Value> = values.collect::<Result<_, _>>()?;
+            let values: Vec<&dyn Param> = values.iter().map(|it| it as _).collect();
+            session
+                .execute_each(&insert, &[&values])
+                .map_err(PostgresError::from)?;
             count += 1;
         }
         check(name, count, session.count(name)?)?;
@@ -155,7 +154,7 @@ pub(super) fn to_file(session: &mut Session, file: &Transaction<'_>) -> Result<u
         );
         let rows = session.all(&sql, &[], |row| {
             (0..row.len())
-                .map(|place| from_sql(row, place))
+                .map(|place| from_postgres(row, place))
                 .collect::<Result<Vec<Value>, _>>()
         })?;
         let count = rows.len() as u64;
@@ -205,52 +204,4 @@ fn texts(file: &Transaction<'_>, table: &Table) -> rusqlite::Result<Vec<bool>> {
     columns
         .map(|column| statement.query_row((table.name, column), |row| row.get(0)))
         .collect()
-}
-
-type Boxed = Box<dyn ToSql + Sync>;
-
-fn to_sql(value: ValueRef<'_>, wanted: &Type) -> Result<Boxed, MoveError> {
-    let bytes = |value: ValueRef<'_>| match value {
-        ValueRef::Null => Some(None),
-        ValueRef::Text(bytes) | ValueRef::Blob(bytes) => Some(Some(bytes.to_vec())),
-        ValueRef::Integer(_) | ValueRef::Real(_) => None,
-    };
-    let number = |value: ValueRef<'_>| match value {
-        ValueRef::Null => Some(None),
-        ValueRef::Integer(number) => Some(Some(number)),
-        ValueRef::Text(_) | ValueRef::Blob(_) | ValueRef::Real(_) => None,
-    };
-    let odd = || MoveError::Failed(format!("{value:?} where {wanted} is wanted"));
-    Ok(match *wanted {
-        Type::BYTEA => Box::new(bytes(value).ok_or_else(odd)?),
-        Type::TEXT => {
-            let text = bytes(value).ok_or_else(odd)?.map(String::from_utf8);
-            Box::new(text.transpose().map_err(|_| odd())?)
-        }
-        Type::INT8 => Box::new(number(value).ok_or_else(odd)?),
-        Type::INT4 => {
-            let number = number(value).ok_or_else(odd)?.map(i32::try_from);
-            Box::new(number.transpose().map_err(|_| odd())?)
-        }
-        Type::INT2 => {
-            let number = number(value).ok_or_else(odd)?.map(i16::try_from);
-            Box::new(number.transpose().map_err(|_| odd())?)
-        }
-        _ => return Err(odd()),
-    })
-}
-
-fn from_sql(row: &Row, place: usize) -> Result<Value, PostgresError> {
-    let found = match *row.columns()[place].type_() {
-        Type::BYTEA => row.try_get::<_, Option<Vec<u8>>>(place)?.map(Value::Blob),
-        Type::INT8 => row.try_get::<_, Option<i64>>(place)?.map(Value::Integer),
-        Type::INT4 => row
-            .try_get::<_, Option<i32>>(place)?
-            .map(|it| Value::Integer(it.into())),
-        Type::INT2 => row
-            .try_get::<_, Option<i16>>(place)?
-            .map(|it| Value::Integer(it.into())),
-        _ => row.try_get::<_, Option<String>>(place)?.map(Value::Text),
-    };
-    Ok(found.unwrap_or(Value::Null))
 }

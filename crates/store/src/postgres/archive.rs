@@ -6,13 +6,15 @@ use shared::ids::JobId;
 use super::errors::PostgresError;
 use super::handle::{PostgresStore, Writing};
 use super::jobs::{JOB_COLUMNS, JOB_TABLES, job, skipped, stored_job, unfinished_job};
-use super::session::{Columns, Session, number};
+use super::ranges;
+use super::session::{Columns, Session};
 use super::usage::ROW_OVERHEAD_BYTES;
-use super::{needs, ranges};
 use crate::archive::{ArchiveStore, JobRemoval, Reopening};
 use crate::error::StoreFuture;
 use crate::jobs::StoredJob;
 use crate::outcomes::{REDUCED, REMOVED};
+use crate::sql::number;
+use crate::tables::needs;
 
 impl ArchiveStore for PostgresStore {
     fn jobs(&self, after: Option<JobId>, limit: usize) -> StoreFuture<Vec<StoredJob>> {

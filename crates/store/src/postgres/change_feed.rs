@@ -3,8 +3,8 @@
 //! Nothing is sent: each looks again and again. Rows carry the transaction that changed them last. A look begins where
 //! the oldest transaction was that had not ended at the one before: so nothing is missed, and some is seen twice.
 
-use std::collections::{BTreeMap, HashMap};
-use std::sync::{Arc, Mutex, PoisonError};
+use std::collections::BTreeMap;
+use std::sync::Arc;
 
 use range_set_blaze::RangeSetBlaze;
 use scheduler::Elsewhere;
@@ -17,21 +17,16 @@ use super::errors::PostgresError;
 use super::handle::PostgresStore;
 use super::jobs::{ended_since, unfinished_job};
 use super::node::{LEASE_SEC, application_name, give_back};
+use super::reducers::Reducers;
 use super::session::{Columns, Session};
 use super::{agreement, messages, parts, usage};
-use crate::error::StoreFuture;
-use crate::error::corrupt;
+use crate::error::{StoreFuture, corrupt};
 use crate::jobs::UnfinishedJob;
 use crate::nodes::{
     ChangeFeed, CommonSetting, Mark, MessageCursor, Node, NodeFigures, NodeId, NodeMessage,
     NodeStore,
 };
-use crate::records::decode_spec;
-
-/// What servers keep in memory, by its name in `changes`.
-pub(super) const ORDERS: &str = "orders";
-pub(super) const KEYS: &str = "keys";
-pub(super) const INVITES: &str = "invites";
+use crate::tables::{INVITES, KEYS, ORDERS};
 
 impl NodeStore for PostgresStore {
     fn may_be_shared(&self) -> bool {
@@ -84,13 +79,6 @@ impl NodeStore for PostgresStore {
     fn lost(&self) -> CancellationToken {
         self.lost.clone()
     }
-}
-
-/// Something was changed that the other servers keep in memory.
-pub(super) fn note_change(session: &mut Session, subject: &str) -> Result<(), PostgresError> {
-    let sql = "UPDATE changes SET number = number + 1 WHERE subject = $1";
-    session.execute(sql, &[&subject])?;
-    Ok(())
 }
 
 /// Gives back what servers have that were not heard of for too long. They never write again.
@@ -148,33 +136,6 @@ fn nodes(session: &mut Session, own: NodeId) -> Result<Vec<Node>, PostgresError>
             is_draining: row.value("draining")?,
         })
     })
-}
-
-/// Reducers of unfinished jobs, which never change: what is folded elsewhere is added up with them at each look.
-#[derive(Debug, Default)]
-pub(super) struct Reducers(Mutex<HashMap<JobId, Option<Reducer>>>);
-
-impl Reducers {
-    fn of(&self, session: &mut Session, job: JobId) -> Result<Option<Reducer>, PostgresError> {
-        let mut known = self.0.lock().unwrap_or_else(PoisonError::into_inner);
-        if let Some(reducer) = known.get(&job) {
-            return Ok(reducer.clone());
-        }
-        let sql = "SELECT spec FROM jobs WHERE id = $1";
-        let spec = session.first(sql, &[&job.as_bytes().as_slice()], |row| {
-            Ok(decode_spec(row.try_get("spec")?)?)
-        })?;
-        let reducer = spec.and_then(|spec| spec.reducer().cloned());
-        known.insert(job, reducer.clone());
-        Ok(reducer)
-    }
-
-    fn keep(&self, unfinished: &[(JobId, bool)]) {
-        let mut known = self.0.lock().unwrap_or_else(PoisonError::into_inner);
-        if known.len() > 2 * unfinished.len() {
-            known.retain(|job, _| unfinished.iter().any(|(it, _)| it == job));
-        }
-    }
 }
 
 fn news(

@@ -11,6 +11,8 @@ use tokio_postgres_rustls::MakeRustlsConnect;
 use super::address::Address;
 use super::errors::{OpenError, PostgresError};
 use super::session::{Background, Session};
+use crate::error::StoreError;
+use crate::pool::Connector;
 
 /// Rounds of the pooler check. Other clients of a busy pool can hide the pooler from a single round.
 const POOLER_PROBES: usize = 3;
@@ -110,5 +112,22 @@ impl Database {
             }
         });
         Ok(Session::new(client, Arc::clone(&self.runtime)))
+    }
+}
+
+impl Connector for Database {
+    type Connection = Session;
+    type Error = PostgresError;
+
+    fn open(&self) -> Result<Session, StoreError> {
+        self.connect().map_err(|error| self.report(&error))
+    }
+
+    fn is_usable(session: &Session) -> bool {
+        !session.is_closed()
+    }
+
+    fn classify(&self, error: &PostgresError) -> StoreError {
+        error.kind()
     }
 }

@@ -6,12 +6,13 @@ use shared::ids::JobId;
 use shared::time::UnixMillis;
 
 use super::errors::PostgresError;
-use super::session::{Columns, Session, number};
+use super::session::{Columns, Session};
 use super::{parts, ranges, rows};
 use crate::folds::{Folded, Found};
 use crate::nodes::NodeId;
 use crate::ranges::between;
 use crate::records::encode_state;
+use crate::sql::number;
 
 /// What follows from a change.
 #[derive(Debug, Default, Clone, Copy)]

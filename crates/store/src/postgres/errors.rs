@@ -3,8 +3,8 @@
 use tokio_postgres::error::SqlState;
 
 use crate::data_dir::DataDirError;
-use crate::error::Corrupt;
-use crate::error::StoreError;
+use crate::error::{Corrupt, StoreError};
+use crate::sql::SqlError;
 
 /// Something went wrong between us and the database.
 #[derive(Debug, thiserror::Error)]
@@ -58,6 +58,12 @@ pub enum OpenError {
     /// Anything else that it says.
     #[error("cannot use the database of DATABASE_URL: {0}")]
     Database(String),
+}
+
+impl From<SqlError> for PostgresError {
+    fn from(error: SqlError) -> Self {
+        error.into_native()
+    }
 }
 
 impl From<PostgresError> for OpenError {

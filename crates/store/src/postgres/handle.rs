@@ -6,17 +6,21 @@ use shared::time::UnixMillis;
 use tokio::sync::Notify;
 use tokio_util::sync::CancellationToken;
 
+use super::connect::Database;
 use super::errors::PostgresError;
-use super::names::Names;
-use super::readers::Readers;
+use super::reducers::Reducers;
 use super::session::Session;
+use super::usage;
+use crate::blob_index::JobUsage;
 use crate::change::Medium;
 use crate::clock::Clock;
 use crate::data_dir::Held;
 use crate::error::StoreFuture;
 use crate::nodes::NodeId;
-use crate::postgres::change_feed::Reducers;
+use crate::pool::Pool;
 use crate::queue::Queue;
+use crate::sql::{Sql, SqlResult};
+use crate::tables::{Names, SqlStore, Tx};
 
 /// A database on a server.
 #[derive(Debug)]
@@ -43,7 +47,7 @@ pub(super) struct Writing<'w> {
 #[derive(Debug)]
 pub struct PostgresStore {
     pub(super) writes: Queue<Postgres>,
-    pub(super) readers: Readers,
+    pub(super) readers: Arc<Pool<Database>>,
     pub(super) clock: Clock,
     pub(super) node: NodeId,
     /// See [`NodeStore::lost`](crate::nodes::NodeStore::lost).
@@ -74,5 +78,39 @@ impl PostgresStore {
         query: impl FnOnce(&mut Session) -> Result<T, PostgresError> + Send + 'static,
     ) -> StoreFuture<T> {
         self.readers.read(query)
+    }
+}
+
+impl SqlStore for PostgresStore {
+    fn running(&self) -> UnixMillis {
+        self.clock.running()
+    }
+
+    fn usage(&self) -> StoreFuture<JobUsage> {
+        self.read(usage::by_key)
+    }
+
+    fn query<T: Send + 'static>(
+        &self,
+        query: impl FnOnce(&mut dyn Sql) -> SqlResult<T> + Send + 'static,
+    ) -> StoreFuture<T> {
+        self.read(|connection| Ok(query(connection)?))
+    }
+
+    fn prepare_update<T: Send + 'static>(
+        &self,
+        change: impl Fn(&mut Tx<'_>) -> SqlResult<T> + Send + 'static,
+    ) -> Box<dyn FnOnce() -> StoreFuture<T> + Send> {
+        let queue = self.writes.clone();
+        Box::new(move || {
+            queue.write(move |writing| {
+                Ok(change(&mut Tx {
+                    db: writing.session,
+                    now: writing.now,
+                    running: writing.running,
+                    names: writing.names,
+                })?)
+            })
+        })
     }
 }

@@ -12,10 +12,9 @@ use tokio_postgres::Row;
 use super::errors::PostgresError;
 use super::handle::{PostgresStore, Writing};
 use super::parts::{self, Part};
-use super::session::{Columns, Session, number};
-use super::{needs, rows};
-use crate::error::corrupt;
-use crate::error::{StoreError, StoreFuture};
+use super::rows;
+use super::session::{Columns, Session};
+use crate::error::{StoreError, StoreFuture, corrupt};
 use crate::jobs::{
     Arrival, Done, EndedJob, EndedJobs, JobStore, NewJob, Outcome, OwnPart, Progress, StoredJob,
     UnfinishedJob,
@@ -23,9 +22,10 @@ use crate::jobs::{
 use crate::nodes::{Mark, NodeId};
 use crate::outcomes;
 use crate::outcomes::REMOVED;
-use crate::postgres::idempotency;
 use crate::ranges::between;
 use crate::records::{decode_spec, decode_state, encode_spec};
+use crate::sql::number;
+use crate::tables::{idempotency, needs};
 
 impl JobStore for PostgresStore {
     fn insert_job(&self, job: NewJob) -> StoreFuture<()> {
@@ -97,7 +97,7 @@ fn insert(writing: &mut Writing<'_>, job: &NewJob) -> Result<(), PostgresError> 
     session.execute(sql, &[&id, &node, &created, &mark])?;
     needs::hold(session, job.job, &job.spec)?;
     match &job.answer {
-        Some(answer) => idempotency::keep(writing, answer),
+        Some(answer) => Ok(idempotency::keep(session, answer, writing.running)?),
         None => Ok(()),
     }
 }

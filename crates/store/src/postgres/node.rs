@@ -9,10 +9,11 @@ use std::path::Path;
 use shared::ids::Digest32;
 
 use super::errors::{OpenError, PostgresError};
-use super::session::{Columns, Session, number};
+use super::session::{Columns, Session};
 use crate::clock::Clock;
 use crate::data_dir::DataDir;
 use crate::nodes::NodeId;
+use crate::sql::number;
 
 /// For so long a server may be silent, in seconds. Much longer than a commit takes on a busy disk, and what the others
 /// wait before they go on with its work.

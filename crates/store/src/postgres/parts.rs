@@ -14,13 +14,15 @@ use tokio_postgres::Row;
 
 use super::errors::PostgresError;
 use super::node::LEASE_SEC;
-use super::session::{Columns, Session, number};
-use super::{needs, ranges, shard_votes};
+use super::session::{Columns, Session};
+use super::{ranges, shard_votes};
 use crate::error::corrupt;
 use crate::nodes::{NodeId, SharedJobEnd};
 use crate::outcomes;
 use crate::outcomes::Written;
 use crate::records::{decode_spec, decode_state, encode_state};
+use crate::sql::number;
+use crate::tables::needs;
 
 /// Of what a server asks for, one part in so many is taken even where little is left: each time costs a commit.
 const FINEST: u64 = 8;
@@ -372,7 +374,7 @@ pub(super) fn end(
     )?;
     session.execute("DELETE FROM job_parts WHERE job = $1", &[&key])?;
     shard_votes::forget(session, job)?;
-    needs::release(session, job, running)
+    Ok(needs::release(session, job, running)?)
 }
 
 fn elsewhere_without_state(parts: &[Part]) -> Part {

@@ -5,11 +5,12 @@ use shared::wire::ShardResult;
 use tokio_postgres::Row;
 
 use super::errors::PostgresError;
-use super::session::{Columns, Session, number};
+use super::session::{Columns, Session};
 use super::usage::ROW_OVERHEAD_BYTES;
 use crate::jobs::Arrival;
 use crate::outcomes::REMOVED;
 use crate::records::{decode_result, encode_result};
+use crate::sql::number;
 
 /// Bytes of rows that are read at once; one more row is, so that there is always one.
 const PAGE_BYTES: i64 = 256 * 1024;
@@ -33,7 +34,7 @@ pub(super) fn add(
         .iter()
         .map(|(_, result)| encode_result(result))
         .collect();
-    let bytes = count * ROW_OVERHEAD_BYTES + number(results.iter().map(|it| it.len() as u64).sum());
+    let bytes = count * ROW_OVERHEAD_BYTES + number(results.iter().map(Vec::len).sum::<usize>());
     let sql = "UPDATE job_states SET arrived = arrived + $2, row_bytes = row_bytes + $3 WHERE job = $1 \
                RETURNING arrived - $2 AS before";
     let before = session.first(sql, &[&id, &count, &bytes], |row| {

@@ -4,15 +4,18 @@ use std::collections::HashMap;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
+use futures_util::future::try_join_all;
 use range_set_blaze::RangeSetBlaze;
 use shared::time::UnixMillis;
 use tokio::runtime::{Builder, Runtime};
-use tokio_postgres::types::{FromSqlOwned, ToSql, Type};
+use tokio_postgres::types::{FromSqlOwned, ToSql};
 use tokio_postgres::{Client, Row, SimpleQueryMessage, Statement};
 
 use super::errors::PostgresError;
 use super::ranges;
+use super::values::{Boxed, from_postgres, to_postgres};
 use crate::error::corrupt;
+use crate::sql::{self, Param, Params, Sql, SqlResult};
 
 /// Values for `$1`, `$2` and so on.
 pub(crate) type Values<'v> = &'v [&'v (dyn ToSql + Sync)];
@@ -143,11 +146,6 @@ impl Session {
         Ok(rows.unwrap_or_default())
     }
 
-    /// Of which types the values of a statement are.
-    pub(crate) fn types(&mut self, sql: &str) -> Result<Vec<Type>, PostgresError> {
-        Ok(self.prepare(sql)?.params().to_vec())
-    }
-
     fn prepare(&mut self, sql: &str) -> Result<Statement, PostgresError> {
         if let Some(statement) = self.prepared.get(sql) {
             return Ok(statement.clone());
@@ -158,9 +156,41 @@ impl Session {
     }
 }
 
-/// A number as the database has it. Those above its greatest are no numbers of anything.
-pub(crate) fn number(number: u64) -> i64 {
-    i64::try_from(number).unwrap_or(i64::MAX)
+impl Sql for Session {
+    fn is_shared(&self) -> bool {
+        true
+    }
+
+    /// The statements are pipelined.
+    fn execute_each(&mut self, sql: &str, each: &[Params<'_>]) -> SqlResult<u64> {
+        let statement = self.prepare(sql)?;
+        let changed = try_join_all(each.iter().map(async |params| {
+            let values = bind(&statement, params)?;
+            Ok::<_, PostgresError>(self.client.execute_raw(&statement, values).await?)
+        }));
+        Ok(self.runtime.block_on(changed)?.into_iter().sum())
+    }
+
+    fn for_each(
+        &mut self,
+        sql: &str,
+        params: Params<'_>,
+        visit: &mut dyn FnMut(&sql::Row<'_>) -> SqlResult<()>,
+    ) -> SqlResult<()> {
+        let values = bind(&self.prepare(sql)?, params)?;
+        let values: Vec<_> = values.iter().map(|it| &**it).collect();
+        for row in self.all(sql, &values, |row| Ok(row.clone()))? {
+            visit(&sql::Row(&|column| Ok(from_postgres(&row, column)?)))?;
+        }
+        Ok(())
+    }
+}
+
+fn bind(statement: &Statement, params: Params<'_>) -> Result<Vec<Boxed>, PostgresError> {
+    let pairs = params.iter().zip(statement.params());
+    pairs
+        .map(|(value, kind)| Ok(to_postgres(Param::value(*value), kind)?))
+        .collect()
 }
 
 /// Values of a row by the names of their columns.

@@ -5,8 +5,9 @@ use scheduler::ShardVotes;
 use shared::ids::JobId;
 
 use super::errors::PostgresError;
-use super::session::{Columns, Session, number};
+use super::session::{Columns, Session};
 use crate::nodes::NodeId;
+use crate::sql::number;
 
 /// For so many seconds a server does not take such shards again. After that it may have further devices.
 const SHUN_SEC: f64 = 5.0;

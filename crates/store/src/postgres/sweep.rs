@@ -3,8 +3,9 @@
 use shared::time::UnixMillis;
 
 use super::errors::PostgresError;
-use super::session::{Columns, Session, number};
+use super::session::{Columns, Session};
 use crate::outcomes::REMOVED;
+use crate::sql::number;
 
 /// Rows that a slice deletes.
 const SLICE_ROWS: i64 = 5_000;

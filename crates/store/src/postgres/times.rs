@@ -1,8 +1,9 @@
 //! The clocks that outlive the process, as a row. Not here: when they are noted (`store::times`).
 
 use super::errors::PostgresError;
-use super::session::{Columns, Session, number};
+use super::session::{Columns, Session};
 use crate::clock::{Clock, OwnTimes};
+use crate::sql::number;
 use crate::times;
 use crate::times::{Noting, Times};
 

@@ -8,7 +8,6 @@ use tokio_util::sync::CancellationToken;
 use super::connect::Database;
 use super::errors::PostgresError;
 use super::handle::{Postgres, Writing};
-use super::names::Names;
 use super::session::Session;
 use super::{deltas, messages, node, parts, sweep, times};
 use crate::error::StoreError;
@@ -18,6 +17,7 @@ use crate::nodes::NodeId;
 use crate::outage::Health;
 use crate::queue::Write;
 use crate::sweeper::Sweeper;
+use crate::tables::Names;
 use crate::times::{Noting, Times};
 use crate::writer::{Transactor, Verdict};
 

@@ -5,15 +5,17 @@ use range_set_blaze::RangeSetBlaze;
 use rusqlite::{Connection, OptionalExtension, Transaction, params};
 use shared::ids::JobId;
 
+use super::arrivals;
 use super::handle::SqliteStore;
 use super::jobs::{JOB_COLUMNS, job, stored_job};
 use super::shard_sets::{insert_completed, skipped};
-use super::{arrivals, needs};
+use super::sql::Db;
 use crate::archive::{ArchiveStore, JobRemoval, Reopening};
 use crate::error::StoreFuture;
 use crate::jobs::{StoredJob, UnfinishedJob};
 use crate::outcomes::{REDUCED, REMOVED};
 use crate::ranges;
+use crate::tables::needs;
 
 impl ArchiveStore for SqliteStore {
     fn jobs(&self, after: Option<JobId>, limit: usize) -> StoreFuture<Vec<StoredJob>> {
@@ -97,10 +99,10 @@ fn reopen(
     let Some(stored) = job(transaction, id)? else {
         return Ok(Reopening::Unknown);
     };
-    if !needs::are_met(transaction, &stored.spec)? {
+    if !needs::are_met(&mut Db(transaction), &stored.spec)? {
         return Ok(Reopening::DataGone);
     }
-    needs::hold(transaction, id, &stored.spec)?;
+    needs::hold(&mut Db(transaction), id, &stored.spec)?;
     arrivals::start_anew(transaction, id)?;
     let mut delete = transaction
         .prepare_cached("DELETE FROM job_rows WHERE job = ?1 AND shard BETWEEN ?2 AND ?3")?;

@@ -7,12 +7,15 @@ use range_set_blaze::RangeSetBlaze;
 use rusqlite::{Connection, OptionalExtension, Row, Transaction, params};
 use shared::ids::{JobId, ShardIndex};
 
-use super::jobs::{PAGE_BYTES, is_known};
 use crate::error::corrupt;
 use crate::jobs::Arrival;
+use crate::outcomes::REMOVED;
 use crate::ranges;
 use crate::ranges::Union;
 use crate::records::decode_result;
+
+/// Bytes of rows that are read at once.
+pub(super) const PAGE_BYTES: usize = 256 * 1024;
 
 /// Notes that the results of `shards` come now.
 pub(super) fn note(
@@ -212,4 +215,10 @@ impl Page<'_> {
         }
         Ok(())
     }
+}
+
+pub(super) fn is_known(connection: &Connection, job: JobId) -> rusqlite::Result<bool> {
+    connection
+        .prepare_cached("SELECT 1 FROM job_states WHERE job = ?1 AND outcome IS NOT ?2")?
+        .exists(params![job.as_bytes(), REMOVED])
 }

@@ -17,12 +17,13 @@ use tempfile::{NamedTempFile, PersistError};
 use super::errors::{OpenError, classify};
 use super::readers::BUSY_TIMEOUT;
 use super::schema;
+use super::sql::Db;
 use crate::blob_index::Stored;
 use crate::blobs::BlobDir;
 use crate::data_dir;
 use crate::data_dir::{DataDir, DataDirError};
 use crate::error::StoreError;
-use crate::sqlite::blob_index;
+use crate::tables::all_blobs;
 use target::Target;
 
 /// Why there is no copy. The texts say what to do.
@@ -344,7 +345,7 @@ fn check(copy: &Connection, original: &Path) -> Result<(Content, BTreeSet<Stored
             unfinished,
         };
         let known = if schema >= schema::WITH_FILES {
-            blob_index::all(copy)?
+            all_blobs(&mut Db(copy)).map_err(rusqlite::Error::from)?
         } else {
             Vec::new()
         };

@@ -3,12 +3,12 @@
 use rusqlite::{Connection, TransactionBehavior};
 
 use super::deltas::Deltas;
-use super::names::Names;
 use super::times;
 use super::writing::{Sqlite, Writing};
 use crate::folds::Folds;
 use crate::jobs::Sharing;
 use crate::queue::Write;
+use crate::tables::Names;
 use crate::times::{Noting, Times};
 use crate::writer::Verdict;
 

@@ -8,12 +8,14 @@ use shared::ids::{JobId, ShardIndex};
 use shared::time::UnixMillis;
 use shared::wire::ShardResult;
 
+use super::arrivals;
 use super::shard_sets::{self, delete_completed, insert_completed, insert_skipped};
-use super::{arrivals, needs};
+use super::sql::Db;
 use crate::folds::{Folded, Folds, Found};
 use crate::outcomes::Written;
 use crate::ranges;
 use crate::records::{encode_result, encode_state};
+use crate::tables::needs;
 use crate::writer::Verdict;
 
 /// Bytes of completed shards that are not worth compacting.
@@ -145,7 +147,7 @@ impl Deltas {
         }
         if folded.last.end.is_some() {
             self.open.remove(&job);
-            needs::release(transaction, job, at.1)?;
+            needs::release(&mut Db(transaction), job, at.1)?;
             delete_completed(transaction, job)
         } else if folded.completed.is_empty() {
             Ok(())

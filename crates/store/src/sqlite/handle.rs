@@ -1,20 +1,28 @@
 //! The store as its users hold it. What it does for them stands in a file each subject: `jobs`,
 //! `workers`, `invites`, `admin_actions`.
 
+use std::sync::Arc;
+
 use rusqlite::Connection;
+use shared::time::UnixMillis;
 
 use super::readers::Readers;
+use super::sql::Db;
 use super::writing::{Sqlite, Writing};
+use crate::blob_index::JobUsage;
 use crate::clock::Clock;
 use crate::data_dir::Held;
 use crate::error::StoreFuture;
+use crate::pool::Pool;
 use crate::queue::Queue;
+use crate::sql::{Sql, SqlResult};
+use crate::tables::{SqlStore, Tx};
 
 /// A database that is open.
 #[derive(Debug)]
 pub struct SqliteStore {
     pub(super) writes: Queue<Sqlite>,
-    pub(super) readers: Readers,
+    pub(super) readers: Arc<Pool<Readers>>,
     pub(super) clock: Clock,
     pub(super) _folder: Held,
 }
@@ -39,6 +47,45 @@ impl SqliteStore {
         &self,
         query: impl FnOnce(&Connection) -> rusqlite::Result<T> + Send + 'static,
     ) -> StoreFuture<T> {
-        self.readers.read(query)
+        self.readers.read(|connection| query(connection))
+    }
+}
+
+impl SqlStore for SqliteStore {
+    fn running(&self) -> UnixMillis {
+        self.clock.running()
+    }
+
+    fn usage(&self) -> StoreFuture<JobUsage> {
+        self.read(|connection| {
+            let pragma =
+                |name| connection.pragma_query_value(None, name, |row| row.get::<_, u64>(0));
+            let pages = pragma("page_count")?.saturating_sub(pragma("freelist_count")?);
+            Ok(JobUsage::File(pages * pragma("page_size")?))
+        })
+    }
+
+    fn query<T: Send + 'static>(
+        &self,
+        query: impl FnOnce(&mut dyn Sql) -> SqlResult<T> + Send + 'static,
+    ) -> StoreFuture<T> {
+        self.read(|connection| Ok(query(&mut Db(connection))?))
+    }
+
+    fn prepare_update<T: Send + 'static>(
+        &self,
+        change: impl Fn(&mut Tx<'_>) -> SqlResult<T> + Send + 'static,
+    ) -> Box<dyn FnOnce() -> StoreFuture<T> + Send> {
+        let queue = self.writes.clone();
+        Box::new(move || {
+            queue.write(move |writing| {
+                Ok(change(&mut Tx {
+                    db: &mut Db(writing.transaction),
+                    now: writing.now,
+                    running: writing.running,
+                    names: writing.names,
+                })?)
+            })
+        })
     }
 }

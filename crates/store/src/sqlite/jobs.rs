@@ -9,11 +9,12 @@ use shared::job::{JobSpec, OnShardError};
 use shared::time::UnixMillis;
 use shared::wire::ShardResult;
 
+use super::arrivals::{self, PAGE_BYTES, is_known};
 use super::handle::SqliteStore;
+use super::shard_sets;
+use super::sql::Db;
 use super::writing::Writing;
-use super::{arrivals, needs, shard_sets};
-use crate::error::corrupt;
-use crate::error::{StoreError, StoreFuture};
+use crate::error::{StoreError, StoreFuture, corrupt};
 use crate::jobs::{
     Arrival, Done, EndedJob, EndedJobs, JobStore, NewJob, Outcome, Progress, StoredJob,
     UnfinishedJob,
@@ -21,10 +22,7 @@ use crate::jobs::{
 use crate::outcomes;
 use crate::outcomes::REMOVED;
 use crate::records::{decode_result, decode_spec, decode_state, encode_spec};
-use crate::sqlite::idempotency;
-
-/// Bytes of rows that are read at once.
-pub(super) const PAGE_BYTES: usize = 256 * 1024;
+use crate::tables::{idempotency, needs};
 
 impl JobStore for SqliteStore {
     fn insert_job(&self, job: NewJob) -> StoreFuture<()> {
@@ -98,10 +96,11 @@ fn insert(writing: &Writing<'_>, job: &NewJob) -> rusqlite::Result<()> {
         created,
         job.high_water
     ])?;
-    needs::hold(transaction, job.job, &job.spec)?;
-    job.answer
-        .iter()
-        .try_for_each(|answer| idempotency::keep(writing, answer))
+    needs::hold(&mut Db(transaction), job.job, &job.spec)?;
+    if let Some(record) = &job.answer {
+        idempotency::keep(&mut Db(transaction), record, writing.running)?;
+    }
+    Ok(())
 }
 
 pub(super) const JOB_COLUMNS: &str = "id, created_ms, spec, updated_ms, seq, high_water, completed, \
@@ -208,12 +207,6 @@ fn rows(
         page.push((ShardIndex(row.get(0)?), decode_result(encoded)?));
     }
     Ok(is_known(connection, job)?.then_some(page))
-}
-
-pub(super) fn is_known(connection: &Connection, job: JobId) -> rusqlite::Result<bool> {
-    connection
-        .prepare_cached("SELECT 1 FROM job_states WHERE job = ?1 AND outcome IS NOT ?2")?
-        .exists(params![job.as_bytes(), REMOVED])
 }
 
 pub(super) fn stored_job(row: &Row<'_>) -> rusqlite::Result<StoredJob> {

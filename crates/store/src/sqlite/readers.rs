@@ -1,17 +1,14 @@
 //! Connections, and queries that run on their own.
 
 use std::path::{Path, PathBuf};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use rusqlite::{Connection, OpenFlags};
-use tokio::sync::Semaphore;
 
 use super::anchor::Anchor;
-use crate::error::{StoreError, StoreFuture};
+use crate::error::StoreError;
+use crate::pool::Connector;
 
-/// Queries that run at the same time.
-const MAX_READERS: usize = 4;
 /// Bytes that the write-ahead log keeps on the disk after it was large.
 const MAX_LOG_BYTES: u32 = 64 * 1024 * 1024;
 /// How long a statement waits for another program that holds the database.
@@ -32,57 +29,19 @@ pub(super) fn connect(path: &Path) -> rusqlite::Result<Connection> {
     Ok(connection)
 }
 
-/// Connections that only read.
-#[derive(Debug, Clone)]
+/// Opens the pool's read-only connections.
+#[derive(Debug)]
 pub(super) struct Readers {
-    path: Arc<PathBuf>,
-    idle: Arc<Mutex<Vec<Connection>>>,
-    /// Comes after the connections: it has the database open, too, and their locks end with it.
-    anchor: Anchor,
-    permits: Arc<Semaphore>,
+    pub(super) path: PathBuf,
+    pub(super) anchor: Anchor,
 }
 
-impl Readers {
-    pub(super) fn new(path: PathBuf, anchor: Anchor) -> Self {
-        Self {
-            path: Arc::new(path),
-            anchor,
-            idle: Arc::default(),
-            permits: Arc::new(Semaphore::new(MAX_READERS)),
-        }
-    }
+impl Connector for Readers {
+    type Connection = Connection;
+    type Error = rusqlite::Error;
 
-    /// Runs a query on a thread that may block.
-    pub(super) fn read<T: Send + 'static>(
-        &self,
-        query: impl FnOnce(&Connection) -> rusqlite::Result<T> + Send + 'static,
-    ) -> StoreFuture<T> {
-        let readers = self.clone();
-        Box::pin(async move {
-            let permit = Arc::clone(&readers.permits).acquire_owned().await;
-            let answer = tokio::task::spawn_blocking(move || {
-                let _permit = permit;
-                readers.run(query)
-            });
-            answer.await.unwrap_or(Err(StoreError::Failed))
-        })
-    }
-
-    fn run<T>(
-        &self,
-        query: impl FnOnce(&Connection) -> rusqlite::Result<T>,
-    ) -> Result<T, StoreError> {
-        let connection = self.connection()?;
-        let answer = query(&connection).map_err(|error| self.failed(&error))?;
-        self.lock().push(connection);
-        Ok(answer)
-    }
-
-    /// One that is open reads on, wherever the files are.
-    fn connection(&self) -> Result<Connection, StoreError> {
-        if let Some(connection) = self.lock().pop() {
-            return Ok(connection);
-        }
+    /// Only a new connection needs the files in place; an open one reads on wherever they are.
+    fn open(&self) -> Result<Connection, StoreError> {
         self.anchor.check_place().map_err(|adrift| {
             tracing::debug!("a query cannot begin: {adrift}");
             adrift.kind()
@@ -92,16 +51,10 @@ impl Readers {
             connection.pragma_update(None, "query_only", true)?;
             Ok(connection)
         };
-        open().map_err(|error| self.failed(&error))
+        open().map_err(|error| self.report(&error))
     }
 
-    fn failed(&self, error: &rusqlite::Error) -> StoreError {
-        let kind = self.anchor.judge(error);
-        tracing::error!(%error, "a query failed: {kind}");
-        kind
-    }
-
-    fn lock(&self) -> MutexGuard<'_, Vec<Connection>> {
-        self.idle.lock().unwrap_or_else(PoisonError::into_inner)
+    fn classify(&self, error: &rusqlite::Error) -> StoreError {
+        self.anchor.judge(error)
     }
 }

@@ -165,7 +165,10 @@ async fn a_full_disk_is_reported_and_what_was_stored_stays() {
     let ledger = Ledger::new(Times::new(Clock::start()), names);
     let store = SqliteStore {
         writes: writer::start(connection, anchor.clone(), ledger, Sweeper::new(None)),
-        readers: Readers::new(folder.database(), anchor),
+        readers: Pool::new(Readers {
+            path: folder.database(),
+            anchor,
+        }),
         clock: Clock::start(),
         _folder: DataDir(folder.0.path()).hold().unwrap(),
     };

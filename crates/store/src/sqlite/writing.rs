@@ -3,8 +3,8 @@
 use rusqlite::Transaction;
 use shared::time::UnixMillis;
 
-use super::names::Names;
 use crate::change::Medium;
+use crate::tables::Names;
 
 /// The database of a file.
 #[derive(Debug)]

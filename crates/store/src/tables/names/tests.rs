@@ -1,5 +1,6 @@
 use std::sync::Arc;
 
+use rusqlite::Connection;
 use shared::ids::Digest32;
 use tempfile::TempDir;
 

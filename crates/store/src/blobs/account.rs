@@ -1,0 +1,36 @@
+//! Lookup of a key's quota account, which loads its usage on first use.
+
+use quota::Claim;
+
+use super::error::BlobError;
+use super::handle::BlobStore;
+use super::usage::{Account, owned};
+
+impl BlobStore {
+    /// The account of a key that is going to send something.
+    ///
+    /// # Errors
+    /// The store cannot be read.
+    pub async fn account(&self, claim: Claim) -> Result<Account, BlobError> {
+        if !claim.has_rivals {
+            return Ok(Account::default());
+        }
+        let holding = self.usage.of(&claim.key);
+        let list = async || {
+            // Nothing goes between being listed and being noted.
+            let _stays = self.changes.read().await;
+            let inventory = self.store.inventory().await?;
+            let mut held = holding.held();
+            for (stored, bytes) in owned(&inventory, &claim.key) {
+                held.add(stored, bytes);
+            }
+            Ok::<_, BlobError>(())
+        };
+        holding.listed.get_or_try_init(list).await?;
+        Ok(Account {
+            claim,
+            holding: Some(holding),
+            is_for_copy: false,
+        })
+    }
+}

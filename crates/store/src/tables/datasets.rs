@@ -1,0 +1,100 @@
+//! The tables of datasets and of the files that their items refer to.
+
+use shared::ids::{DatasetId, Digest32};
+
+use super::backend::Tx;
+use super::{files, idempotency};
+use crate::blob_index::{NewDataset, Page, Removal, StoredDataset};
+use crate::sql::{Row, Sql, SqlResult};
+
+const SELECT: &str = "SELECT serial, id, created_ms, used_ms, understood, 0 AS datasets, \
+                      (SELECT count(*) FROM job_needs WHERE dataset = d.id) AS jobs FROM datasets d";
+
+/// Returns the referenced files that the owner lacks; the dataset is stored only if there are none.
+pub(super) fn add(tx: &mut Tx<'_>, new: &NewDataset) -> SqlResult<Vec<Digest32>> {
+    let mut missing = Vec::new();
+    for file in &new.files {
+        if !files::is_owned(tx.db, *file, &new.owner)? {
+            missing.push(*file);
+        }
+    }
+    let id = new.dataset.as_bytes();
+    if !missing.is_empty() {
+        if tx.db.is_shared() {
+            tx.db.execute("DELETE FROM blobs WHERE id = $1", &[id])?;
+        }
+        return Ok(missing);
+    }
+    let understood = serde_json::to_string(&new.understood)?;
+    let sql = "INSERT INTO datasets (id, owner, created_ms, bytes, used_ms, understood) \
+               VALUES ($1, $2, $3, $4, $5, $6)";
+    tx.db.execute(
+        sql,
+        &[
+            id,
+            &new.owner,
+            &new.created_at.0,
+            &new.bytes,
+            &tx.running.0,
+            &understood,
+        ],
+    )?;
+    let files: Vec<_> = new.files.iter().map(Digest32::as_bytes).collect();
+    let sql = "INSERT INTO dataset_files (dataset, file) VALUES ($1, $2)";
+    tx.db.execute_for(sql, id, &files)?;
+    if let Some(record) = &new.answer {
+        idempotency::keep(tx.db, record, tx.running)?;
+    }
+    Ok(missing)
+}
+
+pub(super) fn find(db: &mut dyn Sql, id: DatasetId) -> SqlResult<Option<StoredDataset>> {
+    db.first(&format!("{SELECT} WHERE id = $1"), &[id.as_bytes()], stored)
+}
+
+pub(super) fn note_use(
+    tx: &mut Tx<'_>,
+    id: DatasetId,
+    owner: &str,
+) -> SqlResult<Option<StoredDataset>> {
+    let sql = "UPDATE datasets SET used_ms = $3 WHERE id = $1 AND owner = $2";
+    match tx
+        .db
+        .execute(sql, &[id.as_bytes(), &owner, &tx.running.0])?
+    {
+        0 => Ok(None),
+        _ => find(tx.db, id),
+    }
+}
+
+pub(super) fn list(db: &mut dyn Sql, owner: &str, page: Page) -> SqlResult<Vec<StoredDataset>> {
+    let sql = format!("{SELECT} WHERE owner = $1 AND serial < $2 ORDER BY serial DESC LIMIT $3");
+    db.all(&sql, &[&owner, &page.before, &page.limit], stored)
+}
+
+fn stored(row: &Row<'_>) -> SqlResult<StoredDataset> {
+    Ok(StoredDataset {
+        dataset: DatasetId::from_bytes(row.get("id")?),
+        created_at: row.time("created_ms")?,
+        understood: serde_json::from_str(&row.text("understood")?.unwrap_or_default())?,
+        standing: files::removability(row)?,
+    })
+}
+
+pub(super) fn remove(db: &mut dyn Sql, id: DatasetId, owner: &str) -> SqlResult<Removal> {
+    let sql = format!("{SELECT} WHERE id = $1 AND owner = $2");
+    match db.first(&sql, &[id.as_bytes(), &owner], |row| row.get("jobs"))? {
+        None => Ok(Removal::Unknown),
+        Some(0) => delete(db, id).map(|()| Removal::Last),
+        Some(jobs) => Ok(Removal::Needed { jobs, datasets: 0 }),
+    }
+}
+
+/// The files that it refers to inherit its last use.
+pub(super) fn delete(db: &mut dyn Sql, id: DatasetId) -> SqlResult<()> {
+    let sql = "UPDATE files SET used_ms = greatest(used_ms, (SELECT used_ms FROM datasets WHERE id = $1)) \
+               WHERE hash IN (SELECT file FROM dataset_files WHERE dataset = $1)";
+    db.execute(sql, &[id.as_bytes()])?;
+    db.execute("DELETE FROM datasets WHERE id = $1", &[id.as_bytes()])
+        .map(drop)
+}

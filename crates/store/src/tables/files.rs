@@ -1,0 +1,94 @@
+//! The tables of uploaded files and their owners.
+
+use shared::ids::Digest32;
+
+use super::backend::Tx;
+use super::idempotency;
+use crate::blob_index::{NewFile, Page, Removability, Removal, StoredFile};
+use crate::sql::{Row, Sql, SqlResult};
+
+pub(super) fn add(tx: &mut Tx<'_>, file: &NewFile) -> SqlResult<bool> {
+    let hash = file.hash.as_bytes();
+    let sql = "INSERT INTO files (hash, bytes, used_ms) VALUES ($1, $2, $3) \
+               ON CONFLICT (hash) DO UPDATE SET used_ms = $3";
+    tx.db.execute(sql, &[hash, &file.bytes, &tx.running.0])?;
+    let sql = "INSERT INTO file_owners (hash, owner, created_ms) VALUES ($1, $2, $3) \
+               ON CONFLICT (hash, owner) DO NOTHING";
+    let is_new = tx.db.execute(sql, &[hash, &file.owner, &tx.now.0])? > 0;
+    if let Some(mut record) = file.answer.clone() {
+        if !is_new {
+            record.answer.status = 200;
+        }
+        idempotency::keep(tx.db, &record, tx.running)?;
+    }
+    Ok(is_new)
+}
+
+pub(super) fn is_owned(db: &mut dyn Sql, file: Digest32, owner: &str) -> SqlResult<bool> {
+    let sql = "SELECT 1 FROM file_owners WHERE hash = $1 AND owner = $2";
+    db.has(sql, &[file.as_bytes(), &owner])
+}
+
+pub(super) fn note_use(tx: &mut Tx<'_>, file: Digest32, owner: &str) -> SqlResult<Option<u64>> {
+    let sql = "UPDATE files SET used_ms = $3 WHERE hash = $1 \
+               AND EXISTS (SELECT 1 FROM file_owners WHERE hash = $1 AND owner = $2) RETURNING bytes";
+    tx.db
+        .first(sql, &[file.as_bytes(), &owner, &tx.running.0], |row| {
+            row.get("bytes")
+        })
+}
+
+pub(super) fn list(db: &mut dyn Sql, owner: &str, page: Page) -> SqlResult<Vec<StoredFile>> {
+    let sql = "SELECT o.serial, f.hash, f.bytes, o.created_ms, f.used_ms, \
+               (SELECT count(DISTINCT job) FROM job_needs WHERE file = f.hash \
+               OR dataset IN (SELECT dataset FROM dataset_files WHERE file = f.hash)) AS jobs, \
+               (SELECT count(*) FROM dataset_files WHERE file = f.hash) AS datasets \
+               FROM file_owners o JOIN files f ON f.hash = o.hash \
+               WHERE o.owner = $1 AND o.serial < $2 ORDER BY o.serial DESC LIMIT $3";
+    db.all(sql, &[&owner, &page.before, &page.limit], |row| {
+        Ok(StoredFile {
+            hash: Digest32::from_bytes(row.get("hash")?),
+            bytes: row.get("bytes")?,
+            created_at: row.time("created_ms")?,
+            standing: removability(row)?,
+        })
+    })
+}
+
+pub(super) fn removability(row: &Row<'_>) -> SqlResult<Removability> {
+    Ok(Removability {
+        serial: row.get("serial")?,
+        used_at: row.time("used_ms")?,
+        jobs: row.get("jobs")?,
+        datasets: row.get("datasets")?,
+    })
+}
+
+pub(super) fn remove(db: &mut dyn Sql, file: Digest32, owner: &str) -> SqlResult<Removal> {
+    // The owner's own jobs and datasets block the removal, and so do those of others if it is the last owner.
+    let sql = "WITH mine AS (SELECT hash, owner, NOT EXISTS \
+               (SELECT 1 FROM file_owners other WHERE other.hash = o.hash AND other.owner <> o.owner) AS is_last \
+               FROM file_owners o WHERE hash = $1 AND owner = $2) \
+               SELECT (SELECT count(DISTINCT job) FROM job_needs JOIN jobs j ON j.id = job \
+               WHERE (file = mine.hash OR dataset IN (SELECT dataset FROM dataset_files WHERE file = mine.hash)) \
+               AND (is_last OR j.owner = mine.owner)) AS jobs, \
+               (SELECT count(*) FROM dataset_files JOIN datasets d ON d.id = dataset \
+               WHERE file = mine.hash AND (is_last OR d.owner = mine.owner)) AS datasets FROM mine";
+    let hash = file.as_bytes();
+    match db.first(sql, &[hash, &owner], |row| {
+        Ok((row.get("jobs")?, row.get("datasets")?))
+    })? {
+        None => return Ok(Removal::Unknown),
+        Some((0, 0)) => {}
+        Some((jobs, datasets)) => return Ok(Removal::Needed { jobs, datasets }),
+    }
+    db.execute(
+        "DELETE FROM file_owners WHERE hash = $1 AND owner = $2",
+        &[hash, &owner],
+    )?;
+    let sql = "DELETE FROM files WHERE hash = $1 AND NOT EXISTS (SELECT 1 FROM file_owners WHERE hash = $1)";
+    Ok(match db.execute(sql, &[hash])? {
+        0 => Removal::Shared,
+        _ => Removal::Last,
+    })
+}
