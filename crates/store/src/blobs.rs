@@ -8,19 +8,19 @@
 mod account;
 mod backup;
 mod budget;
-mod common;
 mod datasets;
 mod directory;
 mod draft;
 mod error;
+mod eviction;
 mod files;
 mod handle;
+mod inventory;
 pub mod items;
+mod replication;
 mod reservation;
 mod results;
 pub mod slices;
-mod stock;
-mod unused;
 mod usage;
 
 pub use crate::blobs::directory::BlobDir;

@@ -6,17 +6,17 @@ use tokio::sync::{OwnedSemaphorePermit, oneshot};
 use crate::error::StoreError;
 
 /// A kind of database, by what a change of it is made with.
-pub(super) trait Medium: Send + 'static {
+pub(super) trait Backend: Send + 'static {
     /// The transaction, and what goes with it.
-    type Writing<'w>;
+    type WriteContext<'w>;
     type Error;
 }
 
 /// A change that waits.
-pub(super) trait Change<M: Medium>: Send {
+pub(super) trait Change<M: Backend>: Send {
     /// Makes it. Where the transaction comes to nothing because of another change, it is made once more in
     /// the next one.
-    fn make(&mut self, writing: &mut M::Writing<'_>) -> Result<(), M::Error>;
+    fn make(&mut self, writing: &mut M::WriteContext<'_>) -> Result<(), M::Error>;
 
     /// Tells who waits for it what has become of it.
     fn answer(self: Box<Self>, stored: Result<(), StoreError>);
@@ -48,13 +48,13 @@ impl<T> Reply<T> {
 }
 
 /// A change by a function, whose answer is for who asked once it is stored.
-pub(super) struct Asked<T, F> {
+pub(super) struct FnChange<T, F> {
     function: F,
     made: Option<T>,
     reply: Reply<T>,
 }
 
-impl<T, F> Asked<T, F> {
+impl<T, F> FnChange<T, F> {
     pub(super) const fn new(function: F, reply: Reply<T>) -> Self {
         Self {
             function,
@@ -64,13 +64,13 @@ impl<T, F> Asked<T, F> {
     }
 }
 
-impl<M, T, F> Change<M> for Asked<T, F>
+impl<M, T, F> Change<M> for FnChange<T, F>
 where
-    M: Medium,
+    M: Backend,
     T: Send,
-    F: Fn(&mut M::Writing<'_>) -> Result<T, M::Error> + Send,
+    F: Fn(&mut M::WriteContext<'_>) -> Result<T, M::Error> + Send,
 {
-    fn make(&mut self, writing: &mut M::Writing<'_>) -> Result<(), M::Error> {
+    fn make(&mut self, writing: &mut M::WriteContext<'_>) -> Result<(), M::Error> {
         self.made = Some((self.function)(writing)?);
         Ok(())
     }

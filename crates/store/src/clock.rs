@@ -14,7 +14,7 @@ const MAX_UNNOTED_MS: u64 = 3600 * 1000;
 /// A wall clock that is behind by less was corrected, not set back. Less than any assignment holds.
 const CORRECTION_MS: u64 = 5_000;
 /// Between two looks whether wall time has jumped.
-const LOOK_INTERVAL: Duration = Duration::from_secs(1);
+const POLL_INTERVAL: Duration = Duration::from_secs(1);
 /// A wall clock that has gone astray by more has jumped, in milliseconds.
 const JUMP_MS: u64 = 60_000;
 
@@ -115,7 +115,7 @@ impl Clock {
     pub async fn tell_jumps(self) {
         let mut jumps = Jumps::new(self.wall(), self.running());
         loop {
-            tokio::time::sleep(LOOK_INTERVAL).await;
+            tokio::time::sleep(POLL_INTERVAL).await;
             if let Some(Jump { seconds }) = jumps.look(self.wall(), self.running()) {
                 tracing::warn!(
                     seconds,

@@ -9,10 +9,10 @@ pub(super) mod reputation;
 pub(super) mod samples;
 pub(super) mod workers;
 
-pub(super) use samples::Home;
+pub(super) use samples::StoreLocation;
 
 /// Gives all claims to a macro.
-macro_rules! with_claims {
+macro_rules! with_contract {
     ($use:ident, $home:expr) => {
         $crate::contract::$use! {
             $home;
@@ -55,12 +55,12 @@ macro_rules! with_claims {
         }
     };
 }
-pub(super) use with_claims;
+pub(super) use with_contract;
 
 /// One test for each claim.
 macro_rules! contract_tests {
     ($home:expr) => {
-        $crate::contract::with_claims!(contract_tests, $home);
+        $crate::contract::with_contract!(contract_tests, $home);
     };
     ($home:expr; $($subject:ident: $($claim:ident),+;)+) => {
         $($(#[tokio::test]
@@ -72,9 +72,9 @@ macro_rules! contract_tests {
 pub(super) use contract_tests;
 
 /// All claims, one after the other, each at a home of its own.
-macro_rules! try_claims {
+macro_rules! run_contract {
     ($home:expr) => {
-        $crate::contract::with_claims!(try_claims, $home);
+        $crate::contract::with_contract!(run_contract, $home);
     };
     ($home:expr; $($subject:ident: $($claim:ident),+;)+) => {
         $($(
@@ -83,4 +83,4 @@ macro_rules! try_claims {
         )+)+
     };
 }
-pub(super) use try_claims;
+pub(super) use run_contract;

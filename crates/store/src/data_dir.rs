@@ -163,7 +163,7 @@ impl DataDir<'_> {
             make(draft.path())?;
             self.publish(draft).map_err(|cause| self.unusable(cause))?;
         }
-        held.note_made().map_err(|cause| self.unusable(cause))?;
+        held.mark_created().map_err(|cause| self.unusable(cause))?;
         Ok(self.database())
     }
 
@@ -325,7 +325,7 @@ pub struct Held(File);
 
 impl Held {
     /// Makes a missing database known as missing, even where nothing else is left of it.
-    fn note_made(&self) -> io::Result<()> {
+    fn mark_created(&self) -> io::Result<()> {
         if self.0.metadata()?.len() == 0 {
             self.0.write_all_at(MADE, 0)?;
             self.0.sync_all()?;
@@ -334,14 +334,14 @@ impl Held {
     }
 
     /// The database is a whole again.
-    pub fn note_restored(&self) -> io::Result<()> {
-        self.note_made()?;
+    pub fn mark_restored(&self) -> io::Result<()> {
+        self.mark_created()?;
         self.0.set_len(MADE.len() as u64)
     }
 }
 
 /// Keeps servers from the database until another is restored. `lock` is the path of that file.
-pub fn note_overwritten(lock: &Path) {
+pub fn mark_overwritten(lock: &Path) {
     let noted = OpenOptions::new().write(true).open(lock).and_then(|lock| {
         lock.write_all_at(OVERWRITTEN, MADE.len() as u64)?;
         lock.sync_all()

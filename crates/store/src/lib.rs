@@ -11,19 +11,19 @@ mod blob_index;
 pub mod blobs;
 mod change;
 pub mod clock;
+mod clock_state;
 #[cfg(test)]
 mod contract;
 pub mod data_dir;
 mod error;
-mod folds;
 pub mod idempotency;
 pub mod invite_state;
 mod invites;
 mod jobs;
 mod keys;
+mod merged_deltas;
 pub mod migration;
 pub mod nodes;
-mod outage;
 mod outcomes;
 mod pool;
 pub mod postgres;
@@ -36,8 +36,8 @@ mod sql;
 pub mod sqlite;
 mod sweeper;
 mod tables;
-mod times;
 mod workers;
+mod write_health;
 mod writer;
 
 pub use crate::blob_index::{

@@ -6,9 +6,10 @@
 //! have sent, whose bytes stay in `DATA_DIR` (`storage`).
 
 mod address;
-mod agreement;
 mod archive;
 mod change_feed;
+mod clock_state;
+mod common_settings;
 mod connect;
 mod deltas;
 mod drain;
@@ -16,7 +17,6 @@ mod errors;
 mod handle;
 mod jobs;
 mod messages;
-mod moving;
 mod node;
 mod parts;
 mod ranges;
@@ -26,8 +26,8 @@ mod schema;
 mod session;
 mod shard_votes;
 mod sweep;
-mod times;
 mod tls;
+mod transfer;
 mod usage;
 mod values;
 mod writer;
@@ -37,20 +37,20 @@ use std::time::Duration;
 
 use tokio_util::sync::CancellationToken;
 
+use crate::clock_state::ClockSaver;
 use crate::data_dir::DataDir;
 use crate::error::StoreFuture;
 use crate::nodes::NodeId;
 use crate::pool::Pool;
+pub(super) use crate::postgres::transfer::{arrivals, connect, set_to_text, whole_job};
 use crate::sweeper::Sweeper;
-use crate::tables::Names;
-use crate::times::Times;
+use crate::tables::WorkerIds;
 use crate::workers::IsHere;
 use crate::{Store, random};
 use connect::Database;
 pub use drain::drain;
 pub use errors::{OpenError, PostgresError};
 pub use handle::PostgresStore;
-pub(super) use moving::{arrivals, connect, set_to_text, whole_job};
 pub(super) use session::{Columns, Session};
 pub(super) use usage::ROW_OVERHEAD_BYTES;
 pub(super) use values::from_postgres;
@@ -77,7 +77,7 @@ impl PostgresStore {
         let mut session = database.connect_checked()?;
         schema::check_version(&mut session)?;
         schema::migrate(&mut session)?;
-        let clock = times::resume(&mut session)?;
+        let clock = clock_state::resume(&mut session)?;
         node::enter(&mut session, node, of_dir, clock, schema::VERSION)?;
         writer::prepare(&mut session, node)?;
         let doorbell = database.doorbell();
@@ -86,8 +86,8 @@ impl PostgresStore {
         let writer = writer::Writer::new(
             (database, session),
             (node, lost.clone()),
-            Times::new(clock),
-            Names::new(is_here),
+            ClockSaver::new(clock),
+            WorkerIds::new(is_here),
             Sweeper::new(retention),
         );
         Ok(Self {

@@ -9,7 +9,7 @@ use std::sync::{Arc, mpsc};
 use scheduler::Delta;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, oneshot};
 
-use super::change::{Asked, Change, Medium, Reply};
+use super::change::{Backend, Change, FnChange, Reply};
 use super::jobs::{Done, Sharing};
 use crate::error::{StoreError, StoreFuture};
 
@@ -18,7 +18,7 @@ use crate::error::{StoreError, StoreFuture};
 pub(super) const MAX_WAITING: usize = 16_384;
 
 /// What the thread is told.
-pub(super) enum Message<M: Medium> {
+pub(super) enum Message<M: Backend> {
     Write(Write<M>),
     /// Asks whether anything can be written.
     Probe(Reply<()>),
@@ -27,7 +27,7 @@ pub(super) enum Message<M: Medium> {
 }
 
 /// What goes into a transaction.
-pub(super) enum Write<M: Medium> {
+pub(super) enum Write<M: Backend> {
     /// What most of all writes are, and no [`Change`]: the deltas of a job that wait together are one
     /// update of its row, so that thousands a second cost little more than one. A function can only
     /// write what is its own.
@@ -38,7 +38,7 @@ pub(super) enum Write<M: Medium> {
     Change(Box<dyn Change<M>>),
 }
 
-impl<M: Medium> Write<M> {
+impl<M: Backend> Write<M> {
     /// Tells who waits for it what has become of it.
     pub(super) fn answer(self, stored: Result<Sharing, StoreError>) {
         match self {
@@ -48,7 +48,7 @@ impl<M: Medium> Write<M> {
     }
 }
 
-impl<M: Medium> Message<M> {
+impl<M: Backend> Message<M> {
     /// Whether it only tells how far a job is that servers share: workers keep their results until it is stored, and go on.
     pub(super) fn is_progress(&self) -> bool {
         let Self::Write(Write::Delta { delta, .. }) = self else {
@@ -70,12 +70,12 @@ impl<M: Medium> Message<M> {
 
 /// The sending end.
 #[derive(Debug)]
-pub(super) struct Queue<M: Medium> {
+pub(super) struct Queue<M: Backend> {
     sender: mpsc::Sender<Message<M>>,
     room: Arc<Semaphore>,
 }
 
-impl<M: Medium> Clone for Queue<M> {
+impl<M: Backend> Clone for Queue<M> {
     fn clone(&self) -> Self {
         Self {
             sender: self.sender.clone(),
@@ -84,7 +84,7 @@ impl<M: Medium> Clone for Queue<M> {
     }
 }
 
-impl<M: Medium> Queue<M> {
+impl<M: Backend> Queue<M> {
     pub(super) fn new() -> (Self, mpsc::Receiver<Message<M>>) {
         let (sender, messages) = mpsc::channel();
         let room = Arc::new(Semaphore::new(MAX_WAITING));
@@ -95,9 +95,9 @@ impl<M: Medium> Queue<M> {
     /// may be called more than once, and what it does counts once.
     pub(super) fn write<T: Send + 'static>(
         &self,
-        change: impl Fn(&mut M::Writing<'_>) -> Result<T, M::Error> + Send + 'static,
+        change: impl Fn(&mut M::WriteContext<'_>) -> Result<T, M::Error> + Send + 'static,
     ) -> StoreFuture<T> {
-        self.ask(|reply| Message::Write(Write::Change(Box::new(Asked::new(change, reply)))))
+        self.ask(|reply| Message::Write(Write::Change(Box::new(FnChange::new(change, reply)))))
     }
 
     /// Asks whether anything can be written, in turn with what is.

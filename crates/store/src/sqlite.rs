@@ -4,29 +4,29 @@
 //! own (`readers`). Lives here: opening and closing. What is stored and read of each subject is in `jobs`
 //! with `deltas` and `arrivals`, `workers` and `names`, `invites`, `admin_actions`, `reputation`, `keys`, `answers`, `storage` with `files`,
 //! `datasets` and `needs`. To write something new is a function there,
-//! given to `SqliteStore::write`. Not here: the files (`data_folder`), whether they stay (`anchor`, `marks`),
+//! given to `SqliteStore::write`. Not here: the files (`data_folder`), whether they stay (`guard`, `marks`),
 //! and their backups (`copies`).
 
-mod alone;
-mod anchor;
 mod archive;
 mod arrivals;
 pub mod backup;
 mod batch;
+mod clock_state;
+mod context;
 mod deltas;
 mod errors;
+mod file_guard;
 mod handle;
 mod jobs;
-mod marks;
-mod moving;
 mod readers;
 mod schema;
 mod shard_sets;
+mod single_node;
 mod sql;
 mod sweep;
-mod times;
+mod transfer;
+mod watermarks;
 mod writer;
-mod writing;
 
 use std::path::Path;
 use std::time::Duration;
@@ -34,20 +34,20 @@ use std::time::Duration;
 use rusqlite::Connection;
 
 use crate::Store;
+use crate::clock_state::ClockSaver;
 use crate::data_dir::DataDir;
 use crate::error::StoreFuture;
 use crate::pool::Pool;
-use crate::sweeper::Sweeper;
-use crate::tables::Names;
-use crate::times::Times;
-use crate::workers::IsHere;
-use anchor::Anchor;
-use batch::Ledger;
-pub use errors::OpenError;
-pub use handle::SqliteStore;
-pub(super) use moving::{
+use crate::sqlite::file_guard::FileGuard;
+pub(super) use crate::sqlite::transfer::{
     add_arrivals, add_completed, add_skipped, arrivals, arrived, completed, migrate, skipped, spec,
 };
+use crate::sweeper::Sweeper;
+use crate::tables::WorkerIds;
+use crate::workers::IsHere;
+use batch::WriterState;
+pub use errors::OpenError;
+pub use handle::SqliteStore;
 use readers::{Readers, connect};
 
 impl SqliteStore {
@@ -70,15 +70,15 @@ impl SqliteStore {
         })?;
         let mut connection = connect(&path)?;
         schema::migrate(&mut connection)?;
-        let clock = times::resume(&connection)?;
-        let anchor = Anchor::of(folder).map_err(|cause| folder.unusable(cause))?;
+        let clock = clock_state::resume(&connection)?;
+        let guard = FileGuard::of(folder).map_err(|cause| folder.unusable(cause))?;
         let readers = Pool::new(Readers {
             path,
-            anchor: anchor.clone(),
+            guard: guard.clone(),
         });
-        let ledger = Ledger::new(Times::new(clock), Names::new(is_here));
+        let writer_state = WriterState::new(ClockSaver::new(clock), WorkerIds::new(is_here));
         Ok(Self {
-            writes: writer::start(connection, anchor, ledger, Sweeper::new(retention)),
+            writes: writer::start(connection, guard, writer_state, Sweeper::new(retention)),
             readers,
             clock,
             _folder: held,

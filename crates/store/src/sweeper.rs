@@ -9,11 +9,11 @@ use std::time::{Duration, Instant};
 use shared::time::UnixMillis;
 
 /// Between two looks for something to delete.
-const LOOK_INTERVAL: Duration = Duration::from_secs(60);
+const POLL_INTERVAL: Duration = Duration::from_secs(60);
 /// What a writer that has nothing else to do rests between two slices.
 const REST: Duration = Duration::from_millis(50);
 /// How long slices wait for a writer that is never without something to do.
-const PATIENCE: Duration = Duration::from_secs(1);
+const MAX_DELAY: Duration = Duration::from_secs(1);
 
 /// When to delete the next slice, and of what.
 #[derive(Debug)]
@@ -43,12 +43,12 @@ impl Sweeper {
 
     /// A busy writer should delete a slice all the same.
     pub(super) fn is_overdue(&self) -> bool {
-        self.next.elapsed() > PATIENCE
+        self.next.elapsed() > MAX_DELAY
     }
 
     /// Nothing may be deleted at this time.
     pub(super) fn postpone(&mut self) {
-        self.next = Instant::now() + LOOK_INTERVAL;
+        self.next = Instant::now() + POLL_INTERVAL;
     }
 
     /// A slice was deleted; whether there is more.
@@ -57,7 +57,7 @@ impl Sweeper {
             tracing::warn!(%error, "what is no longer needed cannot be deleted yet");
             false
         });
-        self.next = Instant::now() + if has_more { REST } else { LOOK_INTERVAL };
+        self.next = Instant::now() + if has_more { REST } else { POLL_INTERVAL };
     }
 
     /// Jobs go that ended before it, at `now` by the running time; `None` for no job.

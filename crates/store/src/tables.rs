@@ -5,16 +5,16 @@
 mod admin_actions;
 mod backend;
 mod blob_index;
+pub(crate) mod blob_refs;
 mod datasets;
 mod files;
 pub(crate) mod idempotency;
 mod invites;
 mod keys;
-mod names;
-pub(crate) mod needs;
 mod reputation;
+mod worker_ids;
 mod workers;
 
-pub(crate) use backend::{INVITES, KEYS, ORDERS, SqlStore, Tx};
+pub(crate) use crate::tables::worker_ids::WorkerIds;
+pub(crate) use backend::{ADMIN_ACTIONS, INVITES, KEYS, SqlStore, Tx};
 pub(crate) use blob_index::all_blobs;
-pub(crate) use names::Names;

@@ -11,7 +11,7 @@ use crate::invite_state::{InviteUses, InviteValidity};
 /// Names that are kept beside those that are banned.
 pub(super) const MAX_WORKERS: u64 = 100_000;
 /// Names of workers that are here that are passed over for one that is forgotten.
-pub(super) const MAX_PASSED: usize = 1024;
+pub(super) const MAX_SKIPPED: usize = 1024;
 /// Accuracy with which it is known when a worker was here last, in milliseconds.
 const VISIT_MS: u64 = 3600 * 1000;
 
@@ -78,7 +78,7 @@ pub enum Admission {
 
 /// What is known of the name of an [`Entry`].
 #[derive(Debug, Clone, Copy)]
-pub(super) struct KnownName {
+pub(super) struct KnownWorker {
     /// It belongs to the secret that is shown.
     pub is_own: bool,
     pub last_seen: UnixMillis,
@@ -86,16 +86,16 @@ pub(super) struct KnownName {
 
 /// What would become of an [`Entry`].
 #[derive(Debug, Clone, Copy)]
-pub(super) struct Outlook {
+pub(super) struct AdmissionCheck {
     pub admission: Admission,
-    pub known: Option<KnownName>,
+    pub known: Option<KnownWorker>,
     /// A use of the invite is to be noted.
     pub is_use: bool,
 }
 
-impl Outlook {
+impl AdmissionCheck {
     /// `places` are those of the invite of which the worker would take one, if it would.
-    pub(super) fn new(known: Option<KnownName>, places: Option<InviteUses>) -> Self {
+    pub(super) fn new(known: Option<KnownWorker>, places: Option<InviteUses>) -> Self {
         // What else speaks against the invite is known where its token is checked.
         let standing = InviteValidity {
             places: places.unwrap_or_default(),
@@ -128,7 +128,7 @@ impl Outlook {
 
     /// Nothing is to be stored but that the worker is here at `now`, by the running time, as that was noted long ago.
     pub(super) fn is_visit(&self, now: UnixMillis) -> bool {
-        let is_old = |known: KnownName| now.since(known.last_seen) > VISIT_MS;
+        let is_old = |known: KnownWorker| now.since(known.last_seen) > VISIT_MS;
         self.admission == Admission::Noted && self.known.is_some_and(is_old)
     }
 }

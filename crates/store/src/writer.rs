@@ -6,7 +6,7 @@
 use std::sync::mpsc::{self, RecvTimeoutError};
 use std::time::{Duration, Instant};
 
-use super::change::{Medium, Reply};
+use super::change::{Backend, Reply};
 use super::jobs::Sharing;
 use super::queue::{Message, Queue, Write};
 use super::sweeper::Sweeper;
@@ -18,10 +18,10 @@ const MAX_BATCH: usize = 4096;
 const PAUSE_AFTER_FAILURE: Duration = Duration::from_millis(100);
 
 /// Whether a delta counts, if the transaction commits.
-pub(super) type Verdict = Result<Sharing, StoreError>;
+pub(super) type CommitOutcome = Result<Sharing, StoreError>;
 
 /// Starts a thread that writes. It ends when the queue is closed, or when nobody can ask any more.
-pub(super) fn start<M: Medium>(transactor: impl Transactor<M> + Send + 'static) -> Queue<M> {
+pub(super) fn start<M: Backend>(transactor: impl Transactor<M> + Send + 'static) -> Queue<M> {
     let (queue, messages) = Queue::new();
     std::thread::Builder::new()
         .name("store".into())
@@ -31,7 +31,7 @@ pub(super) fn start<M: Medium>(transactor: impl Transactor<M> + Send + 'static) 
 }
 
 /// What waits; where that is only progress, what comes until `due` as well.
-fn gather<M: Medium>(
+fn gather<M: Backend>(
     first: Message<M>,
     queue: &mpsc::Receiver<Message<M>>,
     due: Instant,
@@ -54,7 +54,7 @@ fn gather<M: Medium>(
 }
 
 /// Makes transactions.
-pub(super) trait Transactor<M: Medium> {
+pub(super) trait Transactor<M: Backend> {
     /// Between two transactions that hold only progress, for which nobody waits: where each costs others something.
     const PACE: Duration = Duration::ZERO;
 
@@ -70,7 +70,7 @@ pub(super) trait Transactor<M: Medium> {
     fn finish(self);
 
     /// Applies all in one transaction; whether each counts, in the same order. After an error nothing is stored.
-    fn try_commit(&mut self, writes: &mut [Write<M>]) -> Result<Vec<Verdict>, StoreError>;
+    fn try_commit(&mut self, writes: &mut [Write<M>]) -> Result<Vec<CommitOutcome>, StoreError>;
 
     /// Whether a transaction can be written.
     fn probe(&mut self) -> Result<(), StoreError>;

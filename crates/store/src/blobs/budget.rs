@@ -92,7 +92,7 @@ impl Budget {
     }
 
     /// Notes what the database takes. What results take of it, and what is left for more; `None` where nothing is.
-    pub(super) fn room_for_results(&self, usage: &JobUsage, folder: &Path) -> (u64, Option<u64>) {
+    pub(super) fn space_for_results(&self, usage: &JobUsage, folder: &Path) -> (u64, Option<u64>) {
         let (results, of_disk) = match usage {
             JobUsage::File(bytes) => (
                 bytes.saturating_sub(BARE_DATABASE_BYTES),
@@ -113,12 +113,12 @@ impl Budget {
     }
 
     /// These are all that only other servers have, each with its bytes.
-    pub(super) fn note_elsewhere(&self, all: impl IntoIterator<Item = (Stored, u64)>) {
+    pub(super) fn set_remote(&self, all: impl IntoIterator<Item = (Stored, u64)>) {
         self.elsewhere().replace(all);
     }
 
     /// These are here from now on, or nowhere.
-    pub(super) fn forget_elsewhere(&self, stored: &[Stored]) {
+    pub(super) fn remove_remote(&self, stored: &[Stored]) {
         self.elsewhere().remove(stored);
     }
 
@@ -128,7 +128,7 @@ impl Budget {
             .unwrap_or_else(PoisonError::into_inner)
     }
 
-    pub(super) fn give_back(&self, bytes: u64) {
+    pub(super) fn release(&self, bytes: u64) {
         let mut taken = self.taken.lock().unwrap_or_else(PoisonError::into_inner);
         *taken = taken.saturating_sub(bytes);
     }

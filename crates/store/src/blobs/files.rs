@@ -40,7 +40,7 @@ impl BlobStore {
         };
         let is_new = self.store.add_file(new).await?;
         self.usage.add(&owner, Stored::File(hash), in_blocks(bytes));
-        self.budget.forget_elsewhere(&[Stored::File(hash)]);
+        self.budget.remove_remote(&[Stored::File(hash)]);
         self.changed.notify_one();
         Ok((FileStored { hash, bytes }, is_new))
     }

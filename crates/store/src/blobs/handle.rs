@@ -29,7 +29,7 @@ const MAX_IDLE: usize = 64;
 /// Files of people that are read at the same time.
 const MAX_READING: usize = 2;
 /// Threads that wait for room to be made. Making it takes others of the same pool, which has 512.
-const MAX_WAITING_FOR_ROOM: usize = 128;
+const MAX_WAITING_FOR_SPACE: usize = 128;
 /// Workbooks of one key that are on the disk at the same time.
 const MAX_WORKBOOKS: usize = 2;
 
@@ -50,7 +50,7 @@ pub struct BlobStore {
     pub(super) changed: Notify,
     /// For reading people's files, which takes a whole core each.
     turns: Arc<Semaphore>,
-    pub(super) waiting_for_room: Semaphore,
+    pub(super) waiting_for_space: Semaphore,
     /// What is being copied from the store that servers share.
     pub(super) copying: KeyedSemaphore<Stored, 1>,
     /// By key. No budget bounds them: results can be taken away when it is used up.
@@ -93,7 +93,7 @@ impl BlobStore {
             changes: RwLock::default(),
             changed: Notify::new(),
             turns: Arc::new(Semaphore::new(MAX_READING)),
-            waiting_for_room: Semaphore::new(MAX_WAITING_FOR_ROOM),
+            waiting_for_space: Semaphore::new(MAX_WAITING_FOR_SPACE),
             copying: KeyedSemaphore::default(),
             workbooks: KeyedSemaphore::default(),
             open: Mutex::default(),

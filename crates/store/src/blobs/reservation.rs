@@ -44,10 +44,10 @@ impl Reservation {
         let mut more = needed.next_multiple_of(STEP_BYTES);
         if self.storage.take(more, &self.account).is_err() {
             more = needed;
-            match self.storage.waiting_for_room.try_acquire() {
+            match self.storage.waiting_for_space.try_acquire() {
                 Ok(_waits) => self
                     .runtime
-                    .block_on(self.storage.make_room(more, &self.account))?,
+                    .block_on(self.storage.reserve_or_evict(more, &self.account))?,
                 Err(_) => self.storage.take(more, &self.account)?,
             }
         }
@@ -73,7 +73,7 @@ impl Reservation {
 
 impl Drop for Reservation {
     fn drop(&mut self) {
-        self.storage.budget.give_back(self.taken);
+        self.storage.budget.release(self.taken);
         if let Some(holding) = &self.account.holding {
             holding.held().bytes -= self.counted;
         }

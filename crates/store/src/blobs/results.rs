@@ -111,7 +111,7 @@ impl Results {
     }
 
     /// The keys that have had their share, where all results take `stored` bytes and `free` are left.
-    pub(super) fn beyond_share(
+    pub(super) fn over_quota(
         &self,
         usage: JobUsage,
         (stored, free): (u64, u64),
@@ -155,7 +155,7 @@ mod tests {
                 has_rivals,
             };
             results
-                .beyond_share(JobUsage::File(stored), (stored, 8_100 - stored), claim)
+                .over_quota(JobUsage::File(stored), (stored, 8_100 - stored), claim)
                 .join(" ")
         };
         let job = |name| JobId::from_random([name; 16]);

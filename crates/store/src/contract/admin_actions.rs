@@ -1,10 +1,12 @@
 use shared::ids::{Digest32, SessionId};
 use shared::time::UnixMillis;
 
-use super::samples::{Home, entry, invite, named};
+use super::samples::{StoreLocation, entry, invite, named};
 use crate::{Admission, Entry, Profile, SessionAction, StoreError, StoredAdminActions};
 
-pub(crate) async fn a_revoked_invite_is_remembered_as_long_as_it_could_hold(home: &dyn Home) {
+pub(crate) async fn a_revoked_invite_is_remembered_as_long_as_it_could_hold(
+    home: &dyn StoreLocation,
+) {
     const FAR_SEC: u64 = 1 << 40;
     let after = |ms: u64| UnixMillis(FAR_SEC * 1000 + ms);
     {
@@ -32,7 +34,7 @@ pub(crate) async fn a_revoked_invite_is_remembered_as_long_as_it_could_hold(home
     );
 }
 
-pub(crate) async fn a_session_that_is_to_end_stays_so(home: &dyn Home) {
+pub(crate) async fn a_session_that_is_to_end_stays_so(home: &dyn StoreLocation) {
     let far = UnixMillis(u64::MAX >> 1);
     let session = |number| SessionId::from_bytes([number; 16]);
     {
@@ -60,7 +62,7 @@ pub(crate) async fn a_session_that_is_to_end_stays_so(home: &dyn Home) {
     assert_eq!(admin_actions, expected);
 }
 
-pub(crate) async fn a_ban_is_for_every_worker_of_a_secret(home: &dyn Home) {
+pub(crate) async fn a_ban_is_for_every_worker_of_a_secret(home: &dyn StoreLocation) {
     let (own, other) = (Digest32::of(b"own"), Digest32::of(b"other"));
     let told = |answer: Result<Option<Profile>, StoreError>| {
         let profile = answer.unwrap().unwrap();

@@ -7,7 +7,7 @@ use shared::ids::{DatasetId, Digest32};
 use shared::job::{CheckRule, Data, JobFile, JobSpec, KnownResult, Program, Redundancy};
 use shared::time::UnixMillis;
 
-use super::samples::{Home, delta, persist, sharded_job};
+use super::samples::{StoreLocation, delta, persist, sharded_job};
 use crate::{NewDataset, NewFile, NewJob, Removal, Store, StoreError, Stored};
 
 /// Later than anything was used.
@@ -81,7 +81,7 @@ fn job_with(dataset: DatasetId, file: Digest32) -> NewJob {
     }
 }
 
-pub(crate) async fn what_an_unfinished_job_needs_stays_until_its_end(home: &dyn Home) {
+pub(crate) async fn what_an_unfinished_job_needs_stays_until_its_end(home: &dyn StoreLocation) {
     let store = home.open();
     let model = add_file(&*store, "model", "").await;
     let picture = add_file(&*store, "picture", "").await;
@@ -117,7 +117,7 @@ pub(crate) async fn what_an_unfinished_job_needs_stays_until_its_end(home: &dyn 
     assert_eq!(store.insert_job(late).await, Err(StoreError::Refused));
 }
 
-pub(crate) async fn what_nobody_needs_goes_the_longest_unused_first(home: &dyn Home) {
+pub(crate) async fn what_nobody_needs_goes_the_longest_unused_first(home: &dyn StoreLocation) {
     let store = home.open();
     let pause = || tokio::time::sleep(Duration::from_millis(3));
     let first = add_file(&*store, "1", "").await;
@@ -142,7 +142,7 @@ pub(crate) async fn what_nobody_needs_goes_the_longest_unused_first(home: &dyn H
     assert_eq!(store.inventory().await, Ok(vec![]));
 }
 
-pub(crate) async fn a_file_goes_with_the_last_of_its_owners(home: &dyn Home) {
+pub(crate) async fn a_file_goes_with_the_last_of_its_owners(home: &dyn StoreLocation) {
     let store = home.open();
     let file = add_file(&*store, "1", "ann").await;
     assert_eq!(add_file(&*store, "1", "ben").await, file);

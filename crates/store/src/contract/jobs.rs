@@ -7,7 +7,9 @@ use shared::reduce::ReducerState;
 use shared::wire::{ResultStatus, ShardResult};
 use tokio::sync::oneshot;
 
-use super::samples::{Home, collecting_job, delta, job_id, only_unfinished, persist, sharded_job};
+use super::samples::{
+    StoreLocation, collecting_job, delta, job_id, only_unfinished, persist, sharded_job,
+};
 use crate::jobs::Sharing;
 use crate::{EndedJobs, NewJob, Outcome, Reopening, Store, StoreError, StoredJob};
 
@@ -44,7 +46,7 @@ async fn read(store: &dyn Store, job: JobId) -> StoredJob {
     store.job(job).await.unwrap().expect("the job is stored")
 }
 
-pub(crate) async fn jobs_are_read_back_as_they_were_stored(home: &dyn Home) {
+pub(crate) async fn jobs_are_read_back_as_they_were_stored(home: &dyn StoreLocation) {
     let store = home.open();
     for job in [sharded_job(2), add_job(1)] {
         store.insert_job(job.clone()).await.unwrap();
@@ -65,7 +67,7 @@ pub(crate) async fn jobs_are_read_back_as_they_were_stored(home: &dyn Home) {
     }
 }
 
-pub(crate) async fn deltas_add_up_and_survive(home: &dyn Home) {
+pub(crate) async fn deltas_add_up_and_survive(home: &dyn StoreLocation) {
     let job = sharded_job(1);
     let store = home.open();
     store.insert_job(job.clone()).await.unwrap();
@@ -101,7 +103,7 @@ pub(crate) async fn deltas_add_up_and_survive(home: &dyn Home) {
     );
 }
 
-pub(crate) async fn a_delta_counts_once(home: &dyn Home) {
+pub(crate) async fn a_delta_counts_once(home: &dyn StoreLocation) {
     let store = home.open();
     store.insert_job(sharded_job(1)).await.unwrap();
     let once = delta(job_id(1), 1, 0..=9);
@@ -118,7 +120,9 @@ pub(crate) async fn a_delta_counts_once(home: &dyn Home) {
     assert_eq!(read(&*store, job_id(1)).await.progress.completed, 20);
 }
 
-pub(crate) async fn rows_are_read_in_order_of_the_shards_and_counted_once(home: &dyn Home) {
+pub(crate) async fn rows_are_read_in_order_of_the_shards_and_counted_once(
+    home: &dyn StoreLocation,
+) {
     const LARGE: usize = 100_000;
     let store = home.open();
     store.insert_job(sharded_job(1)).await.unwrap();
@@ -158,7 +162,7 @@ pub(crate) async fn rows_are_read_in_order_of_the_shards_and_counted_once(home: 
     assert_eq!(unknown, Err(StoreError::UnknownJob));
 }
 
-pub(crate) async fn rows_are_read_in_order_of_their_arrival(home: &dyn Home) {
+pub(crate) async fn rows_are_read_in_order_of_their_arrival(home: &dyn StoreLocation) {
     let store = home.open();
     let id = job_id(1);
     let job = NewJob {
@@ -224,7 +228,7 @@ pub(crate) async fn rows_are_read_in_order_of_their_arrival(home: &dyn Home) {
     assert_eq!(unknown, Err(StoreError::UnknownJob));
 }
 
-pub(crate) async fn a_delta_without_its_predecessor_is_refused(home: &dyn Home) {
+pub(crate) async fn a_delta_without_its_predecessor_is_refused(home: &dyn StoreLocation) {
     let store = home.open();
     store.insert_job(sharded_job(1)).await.unwrap();
     persist(&*store, delta(job_id(1), 1, 0..=0)).await.unwrap();
@@ -236,7 +240,7 @@ pub(crate) async fn a_delta_without_its_predecessor_is_refused(home: &dyn Home) 
     assert_eq!(only_unfinished(&*store).await.completed.len(), 3);
 }
 
-pub(crate) async fn a_delta_of_no_open_job_is_refused(home: &dyn Home) {
+pub(crate) async fn a_delta_of_no_open_job_is_refused(home: &dyn StoreLocation) {
     let store = home.open();
     let unknown = persist(&*store, delta(job_id(1), 1, 0..=0)).await;
     assert_eq!(unknown, Err(StoreError::JobNotOpen));
@@ -250,7 +254,7 @@ pub(crate) async fn a_delta_of_no_open_job_is_refused(home: &dyn Home) {
     assert_eq!(late, Err(StoreError::JobNotOpen));
 }
 
-pub(crate) async fn every_outcome_is_read_back_and_ends_the_job(home: &dyn Home) {
+pub(crate) async fn every_outcome_is_read_back_and_ends_the_job(home: &dyn StoreLocation) {
     let store = home.open();
     let state = folded(&sharded_job(2).spec, 1);
     for (number, end, outcome) in [
@@ -282,7 +286,7 @@ pub(crate) async fn every_outcome_is_read_back_and_ends_the_job(home: &dyn Home)
     assert_eq!(store.unfinished_jobs().await, Ok(Vec::new()));
 }
 
-pub(crate) async fn ended_jobs_are_counted_and_the_newest_are_listed(home: &dyn Home) {
+pub(crate) async fn ended_jobs_are_counted_and_the_newest_are_listed(home: &dyn StoreLocation) {
     let store = home.open();
     assert_eq!(store.ended_jobs(2).await, Ok(EndedJobs::default()));
     let add = NewJob {
@@ -323,7 +327,7 @@ pub(crate) async fn ended_jobs_are_counted_and_the_newest_are_listed(home: &dyn 
     assert_eq!(failed.ended_at, read(&*store, job_id(3)).await.updated_at);
 }
 
-pub(crate) async fn deltas_that_are_sent_together_are_all_stored(home: &dyn Home) {
+pub(crate) async fn deltas_that_are_sent_together_are_all_stored(home: &dyn StoreLocation) {
     const JOBS: u8 = 5;
     const DELTAS: u64 = 200;
     let store = home.open();
@@ -360,7 +364,7 @@ pub(crate) async fn deltas_that_are_sent_together_are_all_stored(home: &dyn Home
     }
 }
 
-pub(crate) async fn nothing_is_stored_after_closing(home: &dyn Home) {
+pub(crate) async fn nothing_is_stored_after_closing(home: &dyn StoreLocation) {
     let store = home.open();
     store.insert_job(sharded_job(1)).await.unwrap();
     let before = {

@@ -3,10 +3,10 @@ use shared::ids::Digest32;
 use shared::mnemonic::ClientKey;
 use shared::time::UnixMillis;
 
-use super::samples::{Home, sharded_job};
+use super::samples::{StoreLocation, sharded_job};
 use crate::{IdempotencyKey, IdempotencyRecord, NewJob, StoredKey, StoredResponse};
 
-pub(crate) async fn a_key_has_its_name_alone_until_it_is_removed(home: &dyn Home) {
+pub(crate) async fn a_key_has_its_name_alone_until_it_is_removed(home: &dyn StoreLocation) {
     let store = home.open();
     let key = |name: &str, text, role| StoredKey {
         name: name.into(),
@@ -31,7 +31,7 @@ pub(crate) async fn a_key_has_its_name_alone_until_it_is_removed(home: &dyn Home
     assert_eq!(store.keys().await, Ok(vec![b]));
 }
 
-pub(crate) async fn an_answer_is_stored_with_what_it_tells_of(home: &dyn Home) {
+pub(crate) async fn an_answer_is_stored_with_what_it_tells_of(home: &dyn StoreLocation) {
     let store = home.open();
     let name = |owner: &str, key: &str| IdempotencyKey {
         owner: owner.into(),

@@ -2,7 +2,7 @@ use scheduler::{Profile, Proof, Reputation, Strikes, TrustScope};
 use shared::api::Language;
 use shared::ids::Digest32;
 
-use super::samples::{Home, entry, named};
+use super::samples::{StoreLocation, entry, named};
 use crate::Admission;
 use crate::admin_actions::BannedDevice;
 
@@ -35,7 +35,7 @@ fn strikes(profile: Profile, count: u32) -> Reputation {
 }
 
 pub(crate) async fn what_is_known_of_devices_is_changed_and_forgotten_entry_by_entry(
-    home: &dyn Home,
+    home: &dyn StoreLocation,
 ) {
     use Language::{Javascript, Python, Wasm};
     let mut expected = proofs([(1, Javascript, 5), (u64::MAX, Python, 6), (1, Wasm, 7)]);
@@ -57,7 +57,7 @@ pub(crate) async fn what_is_known_of_devices_is_changed_and_forgotten_entry_by_e
     assert_eq!(home.open().reputation().await, Ok(expected));
 }
 
-pub(crate) async fn who_is_let_in_again_has_no_strikes(home: &dyn Home) {
+pub(crate) async fn who_is_let_in_again_has_no_strikes(home: &dyn StoreLocation) {
     let store = home.open();
     let secret = Digest32::of(b"own");
     let (device, _) = secret.as_bytes().split_first_chunk().unwrap();

@@ -16,7 +16,7 @@ use crate::{
 };
 
 /// A place where a store lives, so that it can be closed and opened again.
-pub(crate) trait Home {
+pub(crate) trait StoreLocation {
     fn open(&self) -> Arc<dyn Store>;
 }
 

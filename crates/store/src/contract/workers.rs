@@ -1,7 +1,7 @@
-use super::samples::{Home, entry, invite, named};
+use super::samples::{StoreLocation, entry, invite, named};
 use crate::Admission;
 
-pub(crate) async fn a_worker_id_belongs_to_its_first_secret(home: &dyn Home) {
+pub(crate) async fn a_worker_id_belongs_to_its_first_secret(home: &dyn StoreLocation) {
     let [own, foreign] =
         [b"own".as_slice(), b"foreign"].map(|secret| entry(named(1), secret, None));
     {
@@ -24,7 +24,7 @@ pub(crate) async fn a_worker_id_belongs_to_its_first_secret(home: &dyn Home) {
 }
 
 pub(crate) async fn an_invite_is_used_by_as_many_workers_as_it_may_and_by_each_once(
-    home: &dyn Home,
+    home: &dyn StoreLocation,
 ) {
     let limited = |number| entry(named(number), &[number], Some(("limited", true)));
     let any = |number| entry(named(number), &[number], Some(("any", false)));
@@ -62,7 +62,7 @@ pub(crate) async fn an_invite_is_used_by_as_many_workers_as_it_may_and_by_each_o
     }
 }
 
-pub(crate) async fn who_is_refused_leaves_no_name(home: &dyn Home) {
+pub(crate) async fn who_is_refused_leaves_no_name(home: &dyn StoreLocation) {
     let store = home.open();
     let mut record = invite("limited", &[], &[]);
     record.record.max_uses = Some(1);

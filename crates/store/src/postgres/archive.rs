@@ -4,7 +4,7 @@ use range_set_blaze::RangeSetBlaze;
 use shared::ids::JobId;
 
 use super::errors::PostgresError;
-use super::handle::{PostgresStore, Writing};
+use super::handle::{PostgresStore, WriteContext};
 use super::jobs::{JOB_COLUMNS, JOB_TABLES, job, skipped, stored_job, unfinished_job};
 use super::ranges;
 use super::session::{Columns, Session};
@@ -14,7 +14,7 @@ use crate::error::StoreFuture;
 use crate::jobs::StoredJob;
 use crate::outcomes::{REDUCED, REMOVED};
 use crate::sql::number;
-use crate::tables::needs;
+use crate::tables::blob_refs;
 
 impl ArchiveStore for PostgresStore {
     fn jobs(&self, after: Option<JobId>, limit: usize) -> StoreFuture<Vec<StoredJob>> {
@@ -60,7 +60,7 @@ fn failed_shards(session: &mut Session, job: JobId) -> Result<RangeSetBlaze<u64>
     Ok(kept.into_iter().collect::<RangeSetBlaze<u64>>() | skipped(session, job)?)
 }
 
-fn reopen(writing: &mut Writing<'_>, id: JobId) -> Result<Reopening, PostgresError> {
+fn reopen(writing: &mut WriteContext<'_>, id: JobId) -> Result<Reopening, PostgresError> {
     let session = &mut *writing.session;
     let key = id.as_bytes().as_slice();
     let sql = "SELECT outcome FROM job_states WHERE job = $1 AND outcome IS DISTINCT FROM $2";
@@ -77,10 +77,10 @@ fn reopen(writing: &mut Writing<'_>, id: JobId) -> Result<Reopening, PostgresErr
     let Some(stored) = job(session, id)?.filter(|_| !failed.is_empty()) else {
         return Ok(Reopening::NothingFailed);
     };
-    if !needs::are_met(session, &stored.spec)? {
+    if !blob_refs::all_exist(session, &stored.spec)? {
         return Ok(Reopening::DataGone);
     }
-    needs::hold(session, id, &stored.spec)?;
+    blob_refs::hold(session, id, &stored.spec)?;
     let failed_text = ranges::to_text(&failed);
     let sql = "WITH gone AS (DELETE FROM job_rows WHERE job = $1 AND shard <@ $2::text::int8multirange \
                RETURNING length(result) + $3::bigint AS bytes) \

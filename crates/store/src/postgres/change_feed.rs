@@ -16,17 +16,18 @@ use tokio_util::sync::CancellationToken;
 use super::errors::PostgresError;
 use super::handle::PostgresStore;
 use super::jobs::{ended_since, unfinished_job};
-use super::node::{LEASE_SEC, application_name, give_back};
+use super::node::{LEASE_SEC, application_name, release};
 use super::reducers::Reducers;
 use super::session::{Columns, Session};
-use super::{agreement, messages, parts, usage};
+use super::{messages, parts, usage};
 use crate::error::{StoreFuture, corrupt};
 use crate::jobs::UnfinishedJob;
 use crate::nodes::{
     ChangeFeed, CommonSetting, Mark, MessageCursor, Node, NodeFigures, NodeId, NodeMessage,
     NodeStore,
 };
-use crate::tables::{INVITES, KEYS, ORDERS};
+use crate::postgres::common_settings;
+use crate::tables::{ADMIN_ACTIONS, INVITES, KEYS};
 
 impl NodeStore for PostgresStore {
     fn may_be_shared(&self) -> bool {
@@ -40,7 +41,7 @@ impl NodeStore for PostgresStore {
             let node = writing.node.0.as_slice();
             writing.session.execute(sql, &[&node, &figures])?;
             usage::compact(writing.session)?;
-            retire_silent(writing.session, writing.node)
+            retire_expired(writing.session, writing.node)
         })
     }
 
@@ -60,7 +61,7 @@ impl NodeStore for PostgresStore {
     }
 
     fn agree(&self, settings: Vec<CommonSetting>) -> StoreFuture<Option<String>> {
-        self.write(move |writing| agreement::agree(writing.session, writing.node, &settings))
+        self.write(move |writing| common_settings::agree(writing.session, writing.node, &settings))
     }
 
     fn send_message(&self, to: Option<NodeId>, body: Vec<u8>) -> StoreFuture<()> {
@@ -82,7 +83,7 @@ impl NodeStore for PostgresStore {
 }
 
 /// Gives back what servers have that were not heard of for too long. They never write again.
-fn retire_silent(session: &mut Session, own: NodeId) -> Result<(), PostgresError> {
+fn retire_expired(session: &mut Session, own: NodeId) -> Result<(), PostgresError> {
     // After an outage of the database everybody has been silent: only who has been there for a while since may judge.
     let sql = "SELECT node FROM nodes WHERE NOT retired AND node <> $1 \
                AND seen < clock_timestamp() - make_interval(secs => $2) \
@@ -114,7 +115,7 @@ fn retire(session: &mut Session, node: NodeId) -> Result<(), PostgresError> {
     if session.execute(sql, &[&key, &LEASE_SEC])? == 0 {
         return Ok(());
     }
-    let jobs = give_back(session, node)?;
+    let jobs = release(session, node)?;
     tracing::warn!(node = %node, jobs, "a server that shares the database is gone; the others go on with its work");
     Ok(())
 }
@@ -196,7 +197,7 @@ fn news(
         unfinished,
         ended: ended_since(session, since)?,
         changed,
-        admin_actions: number(ORDERS),
+        admin_actions: number(ADMIN_ACTIONS),
         keys: number(KEYS),
         invites: number(INVITES),
     })

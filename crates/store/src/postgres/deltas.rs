@@ -8,7 +8,7 @@ use shared::time::UnixMillis;
 use super::errors::PostgresError;
 use super::session::{Columns, Session};
 use super::{parts, ranges, rows};
-use crate::folds::{Folded, Found};
+use crate::merged_deltas::{Found, MergedDelta};
 use crate::nodes::NodeId;
 use crate::ranges::between;
 use crate::records::encode_state;
@@ -19,13 +19,13 @@ use crate::sql::number;
 pub(super) struct Written {
     pub(super) has_ended: bool,
     /// It leaves rows that can never be read.
-    pub(super) has_litter: bool,
+    pub(super) has_garbage: bool,
 }
 
 /// Another server has ended the job.
 const OVER: Written = Written {
     has_ended: true,
-    has_litter: false,
+    has_garbage: false,
 };
 
 /// What there is of a job.
@@ -51,7 +51,7 @@ pub(super) fn find(
 pub(super) fn write(
     session: &mut Session,
     (job, node): (JobId, NodeId),
-    folded: &Folded<'_>,
+    folded: &MergedDelta<'_>,
     now: (UnixMillis, UnixMillis),
 ) -> Result<Written, PostgresError> {
     let last = folded.last;
@@ -61,7 +61,7 @@ pub(super) fn write(
         || has_rows
         || !folded.skipped.is_empty()
         || folded.asks.is_some()
-        || folded.wish.is_some()
+        || folded.pause_request.is_some()
         || last.end.is_some();
     let mut free = RangeSetBlaze::new();
     if changes_job {
@@ -84,12 +84,12 @@ pub(super) fn write(
     let Some(is_done) = update_part(session, (job, node), folded, now.0)? else {
         return Ok(OVER);
     };
-    if !folded.skipped.is_empty() || folded.wish.is_some() {
+    if !folded.skipped.is_empty() || folded.pause_request.is_some() {
         let sql = "UPDATE job_states SET skipped = skipped + $2::text::int8multirange, \
                    paused = coalesce($3, paused), changed = pg_current_xact_id() WHERE job = $1";
         let skipped = ranges::to_text(&folded.skipped);
         let key = job.as_bytes().as_slice();
-        session.execute(sql, &[&key, &skipped, &folded.wish])?;
+        session.execute(sql, &[&key, &skipped, &folded.pause_request])?;
     }
     if let Some((seq, claim)) = folded.asks.filter(|_| last.end.is_none()) {
         if claim.leaves {
@@ -102,14 +102,14 @@ pub(super) fn write(
         parts::end(session, job, end, last.seq, now)?;
         return Ok(Written {
             has_ended: true,
-            has_litter: !folded.is_readable(),
+            has_garbage: !folded.is_readable(),
         });
     }
     let may_be_complete = is_done && !is_alone;
     let is_open = may_be_complete && (changes_job || parts::lock(session, job)?.is_some());
     Ok(Written {
         has_ended: is_open && parts::end_if_complete(session, job, last.seq, now)?,
-        has_litter: false,
+        has_garbage: false,
     })
 }
 
@@ -132,7 +132,7 @@ fn ensure_part(
 fn update_part(
     session: &mut Session,
     (job, node): (JobId, NodeId),
-    folded: &Folded<'_>,
+    folded: &MergedDelta<'_>,
     now: UnixMillis,
 ) -> Result<Option<bool>, PostgresError> {
     let last = folded.last;

@@ -13,7 +13,7 @@ use super::errors::{OpenError, PostgresError};
 use super::node::{APPLICATION, LEASE_SEC, of_dir};
 use super::session::Session;
 
-const LOOK_INTERVAL: Duration = Duration::from_millis(250);
+const POLL_INTERVAL: Duration = Duration::from_millis(250);
 
 /// Why a server was not drained. The texts say what to do.
 #[derive(Debug, thiserror::Error)]
@@ -68,7 +68,7 @@ pub fn drain(data_dir: &Path, url: &str) -> Result<Drained, DrainError> {
     let sql = "UPDATE nodes SET draining = true WHERE folder = $1 AND NOT retired";
     session.execute(sql, &[&folder.as_slice()])?;
     while is_there(&mut session, "folder = $1 AND draining", &folder)? {
-        sleep(LOOK_INTERVAL);
+        sleep(POLL_INTERVAL);
     }
     Ok(Drained)
 }

@@ -12,7 +12,7 @@ use super::reducers::Reducers;
 use super::session::Session;
 use super::usage;
 use crate::blob_index::JobUsage;
-use crate::change::Medium;
+use crate::change::Backend;
 use crate::clock::Clock;
 use crate::data_dir::Held;
 use crate::error::StoreFuture;
@@ -20,25 +20,25 @@ use crate::nodes::NodeId;
 use crate::pool::Pool;
 use crate::queue::Queue;
 use crate::sql::{Sql, SqlResult};
-use crate::tables::{Names, SqlStore, Tx};
+use crate::tables::{SqlStore, Tx, WorkerIds};
 
 /// A database on a server.
 #[derive(Debug)]
 pub(super) enum Postgres {}
 
-impl Medium for Postgres {
-    type Writing<'w> = Writing<'w>;
+impl Backend for Postgres {
+    type WriteContext<'w> = WriteContext<'w>;
     type Error = PostgresError;
 }
 
 /// A transaction that was begun, and what goes with it.
 #[derive(Debug)]
-pub(super) struct Writing<'w> {
+pub(super) struct WriteContext<'w> {
     pub(super) session: &'w mut Session,
     /// By the wall clock.
     pub(super) now: UnixMillis,
     pub(super) running: UnixMillis,
-    pub(super) names: &'w mut Names,
+    pub(super) names: &'w mut WorkerIds,
     /// This server.
     pub(super) node: NodeId,
 }
@@ -67,7 +67,7 @@ impl PostgresStore {
     /// called more than once, and what it does counts once.
     pub(super) fn write<T: Send + 'static>(
         &self,
-        change: impl Fn(&mut Writing<'_>) -> Result<T, PostgresError> + Send + 'static,
+        change: impl Fn(&mut WriteContext<'_>) -> Result<T, PostgresError> + Send + 'static,
     ) -> StoreFuture<T> {
         self.writes.write(change)
     }

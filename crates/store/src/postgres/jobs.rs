@@ -10,7 +10,7 @@ use shared::wire::ShardResult;
 use tokio_postgres::Row;
 
 use super::errors::PostgresError;
-use super::handle::{PostgresStore, Writing};
+use super::handle::{PostgresStore, WriteContext};
 use super::parts::{self, Part};
 use super::rows;
 use super::session::{Columns, Session};
@@ -25,7 +25,7 @@ use crate::outcomes::REMOVED;
 use crate::ranges::between;
 use crate::records::{decode_spec, decode_state, encode_spec};
 use crate::sql::number;
-use crate::tables::{idempotency, needs};
+use crate::tables::{blob_refs, idempotency};
 
 impl JobStore for PostgresStore {
     fn insert_job(&self, job: NewJob) -> StoreFuture<()> {
@@ -46,7 +46,7 @@ impl JobStore for PostgresStore {
     }
 
     fn arrivals(&self, job: JobId, after: u64) -> StoreFuture<Vec<Arrival>> {
-        let page = self.read(move |session| rows::by_place(session, job, after));
+        let page = self.read(move |session| rows::by_position(session, job, after));
         Box::pin(async move { page.await?.ok_or(StoreError::UnknownJob) })
     }
 
@@ -80,7 +80,7 @@ impl JobStore for PostgresStore {
     }
 }
 
-fn insert(writing: &mut Writing<'_>, job: &NewJob) -> Result<(), PostgresError> {
+fn insert(writing: &mut WriteContext<'_>, job: &NewJob) -> Result<(), PostgresError> {
     let (id, created) = (job.job.as_bytes().as_slice(), number(job.created_at.0));
     let sql = "INSERT INTO jobs (id, created_ms, spec, owner) VALUES ($1, $2, $3, $4)";
     let spec = encode_spec(&job.spec);
@@ -95,7 +95,7 @@ fn insert(writing: &mut Writing<'_>, job: &NewJob) -> Result<(), PostgresError> 
     let sql = "INSERT INTO job_parts (job, node, seq, updated_ms, open) \
                VALUES ($1, $2, 0, $3, int8multirange(int8range(0, $4)))";
     session.execute(sql, &[&id, &node, &created, &mark])?;
-    needs::hold(session, job.job, &job.spec)?;
+    blob_refs::hold(session, job.job, &job.spec)?;
     match &job.answer {
         Some(answer) => Ok(idempotency::keep(session, answer, writing.running)?),
         None => Ok(()),

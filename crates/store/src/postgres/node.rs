@@ -96,11 +96,11 @@ pub(super) fn leave(session: &mut Session, node: NodeId) -> Result<(), PostgresE
     }
     let sql = "UPDATE nodes SET retired = true WHERE node = $1";
     session.execute(sql, &[&node.0.as_slice()])?;
-    give_back(session, node).map(|_| ())
+    release(session, node).map(|_| ())
 }
 
 /// Frees the shards of a server that is retired; of how many jobs.
-pub(super) fn give_back(session: &mut Session, node: NodeId) -> Result<u64, PostgresError> {
+pub(super) fn release(session: &mut Session, node: NodeId) -> Result<u64, PostgresError> {
     let key = node.0.as_slice();
     let sql = "UPDATE job_states s SET free = s.free + p.open, changed = pg_current_xact_id() FROM job_parts p \
                WHERE p.node = $1 AND p.job = s.job AND NOT isempty(p.open)";

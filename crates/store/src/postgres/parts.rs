@@ -22,7 +22,7 @@ use crate::outcomes;
 use crate::outcomes::Written;
 use crate::records::{decode_spec, decode_state, encode_state};
 use crate::sql::number;
-use crate::tables::needs;
+use crate::tables::blob_refs;
 
 /// Of what a server asks for, one part in so many is taken even where little is left: each time costs a commit.
 const FINEST: u64 = 8;
@@ -338,7 +338,7 @@ pub(super) fn end(
         Ok(whole) => (whole, end),
         Err(error) => {
             too_much = JobEnd::Failed(format!("reducer_error:{error}"));
-            (elsewhere_without_state(&parts), &too_much)
+            (counts_only(&parts), &too_much)
         }
     };
     let is_readable = matches!(end, JobEnd::Single(_) | JobEnd::Reduced);
@@ -374,10 +374,10 @@ pub(super) fn end(
     )?;
     session.execute("DELETE FROM job_parts WHERE job = $1", &[&key])?;
     shard_votes::forget(session, job)?;
-    Ok(needs::release(session, job, running)?)
+    Ok(blob_refs::release(session, job, running)?)
 }
 
-fn elsewhere_without_state(parts: &[Part]) -> Part {
+fn counts_only(parts: &[Part]) -> Part {
     Part {
         completed: parts.iter().map(|part| part.completed).sum(),
         failed: parts.iter().map(|part| part.failed).sum(),

@@ -62,7 +62,7 @@ pub(super) fn by_shard(
 }
 
 /// The same in the order in which they came, from the one after the first `after` on.
-pub(super) fn by_place(
+pub(super) fn by_position(
     session: &mut Session,
     job: JobId,
     after: u64,

@@ -21,7 +21,7 @@ const MIGRATIONS: &[Migration] = &[
     Migration::of(include_str!("schema/1.sql")),
     Migration {
         sql: include_str!("schema/2.sql"),
-        fill: Some(free_what_is_open),
+        fill: Some(free_open_shards),
         after: include_str!("schema/2-after.sql"),
     },
     Migration::of(include_str!("schema/3.sql")),
@@ -34,9 +34,9 @@ pub(super) const VERSION: i32 = MIGRATIONS.len() as i32;
 const ADDITIONS: &[&str] = &[include_str!("schema/2-addition-1.sql")];
 
 /// "clus" in ASCII, and which of its locks. Servers of the first version hold it as long as they run.
-const FIRST_LOCK: &str = "SELECT pg_try_advisory_xact_lock(1668052339, 1) AS taken";
+const VERSION_1_LOCK: &str = "SELECT pg_try_advisory_xact_lock(1668052339, 1) AS taken";
 /// Of who makes the tables: one server at a time.
-const MAKING_LOCK: &str = "SELECT pg_advisory_xact_lock(1668052339, 2)";
+const MIGRATION_LOCK: &str = "SELECT pg_advisory_xact_lock(1668052339, 2)";
 
 type Fill = fn(&mut Session) -> Result<(), PostgresError>;
 
@@ -59,7 +59,7 @@ impl Migration {
 }
 
 /// No server has any shard of the jobs that one server alone has worked on.
-fn free_what_is_open(session: &mut Session) -> Result<(), PostgresError> {
+fn free_open_shards(session: &mut Session) -> Result<(), PostgresError> {
     let sql = "SELECT id, spec, high_water, open::text AS open FROM job_states JOIN jobs ON id = job \
                WHERE outcome IS NULL";
     let jobs = session.all(sql, &[], |row| {
@@ -93,7 +93,7 @@ pub(super) fn check_version(session: &mut Session) -> Result<(), OpenError> {
 /// Brings the tables to the newest version.
 pub(super) fn migrate(session: &mut Session) -> Result<(), OpenError> {
     session.run("BEGIN")?;
-    session.has(MAKING_LOCK, &[])?;
+    session.has(MIGRATION_LOCK, &[])?;
     // `IF NOT EXISTS` would need CREATE on the database even if the schema exists.
     if !session.has("SELECT 1 FROM pg_namespace WHERE nspname = 'cluster'", &[])? {
         match session.run("CREATE SCHEMA cluster") {
@@ -113,7 +113,7 @@ pub(super) fn migrate(session: &mut Session) -> Result<(), OpenError> {
             known: VERSION,
         });
     };
-    let is_free = session.first(FIRST_LOCK, &[], |row| row.value::<bool>("taken"))?;
+    let is_free = session.first(VERSION_1_LOCK, &[], |row| row.value::<bool>("taken"))?;
     if version == 1 && is_free != Some(true) {
         return Err(OpenError::InUse);
     }

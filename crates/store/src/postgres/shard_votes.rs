@@ -10,7 +10,7 @@ use crate::nodes::NodeId;
 use crate::sql::number;
 
 /// For so many seconds a server does not take such shards again. After that it may have further devices.
-const SHUN_SEC: f64 = 5.0;
+const COOLDOWN_SEC: f64 = 5.0;
 /// Shards of a server that wait so, beyond which it takes no others.
 const MAX_WAITING: u128 = 1 << 16;
 
@@ -47,7 +47,7 @@ pub(super) fn without_own(
     let sql = "SELECT coalesce(range_agg(int8range(shard, shard + 1)), '{}')::text AS own FROM job_ballots \
                WHERE job = $1 AND node = $2 AND given > clock_timestamp() - make_interval(secs => $3)";
     let (job, node) = (job.as_bytes().as_slice(), node.0.as_slice());
-    let own = session.first(sql, &[&job, &node, &SHUN_SEC], |row| row.set("own"))?;
+    let own = session.first(sql, &[&job, &node, &COOLDOWN_SEC], |row| row.set("own"))?;
     let own = own.unwrap_or_default() & &free;
     Ok(match own.len() < MAX_WAITING {
         true => free - own,

@@ -17,7 +17,7 @@ use crate::archive::ArchiveStore;
 use crate::contract::samples::{
     collecting_job, delta, job_id, only_unfinished, persist, sharded_job,
 };
-use crate::contract::{Home, try_claims};
+use crate::contract::{StoreLocation, run_contract};
 use crate::invites::InviteStore;
 use crate::jobs::{JobStore, NewJob, Sharing};
 use crate::keys::KeyStore;
@@ -79,7 +79,7 @@ async fn eventually(mut condition: impl AsyncFnMut() -> bool) {
     }
 }
 
-impl Home for Own {
+impl StoreLocation for Own {
     fn open(&self) -> Arc<dyn Store> {
         Arc::new(self.try_open().unwrap())
     }
@@ -90,7 +90,7 @@ async fn what_every_store_must_do() {
     let Some(postgres) = Postgres::start() else {
         return;
     };
-    try_claims!(Own::new(&postgres));
+    run_contract!(Own::new(&postgres));
 }
 
 #[tokio::test]

@@ -7,19 +7,20 @@ use tokio_util::sync::CancellationToken;
 
 use super::connect::Database;
 use super::errors::PostgresError;
-use super::handle::{Postgres, Writing};
+use super::handle::{Postgres, WriteContext};
 use super::session::Session;
-use super::{deltas, messages, node, parts, sweep, times};
+use super::{deltas, messages, node, parts, sweep};
+use crate::clock_state::{ClockSaver, SaveInterval};
 use crate::error::StoreError;
-use crate::folds::{Folds, Found};
 use crate::jobs::Sharing;
+use crate::merged_deltas::{Found, MergedDeltas};
 use crate::nodes::NodeId;
-use crate::outage::Health;
+use crate::postgres::clock_state;
 use crate::queue::Write;
 use crate::sweeper::Sweeper;
-use crate::tables::Names;
-use crate::times::{Noting, Times};
-use crate::writer::{Transactor, Verdict};
+use crate::tables::WorkerIds;
+use crate::write_health::Health;
+use crate::writer::{CommitOutcome, Transactor};
 
 /// Four servers that commit as often as they can take half as many shards a second on one database. At full speed a worker
 /// has a quarter of the results waiting that it may have.
@@ -36,8 +37,8 @@ pub(super) struct Writer {
     /// Transactions that it knows to be stored.
     commits: i64,
     lost: CancellationToken,
-    times: Times,
-    names: Names,
+    times: ClockSaver,
+    names: WorkerIds,
     health: Health,
     sweeper: Sweeper,
 }
@@ -56,8 +57,8 @@ impl Writer {
     pub(super) fn new(
         (database, session): (Database, Session),
         (node, lost): (NodeId, CancellationToken),
-        times: Times,
-        names: Names,
+        times: ClockSaver,
+        names: WorkerIds,
         sweeper: Sweeper,
     ) -> Self {
         Self {
@@ -117,7 +118,7 @@ impl Writer {
             // Where this fails there is no transaction any more.
             let _ = self.session.run("ROLLBACK");
             self.names.recount();
-            self.times = Times::new(self.times.clock);
+            self.times = ClockSaver::new(self.times.clock);
         }
         if changed
             .as_ref()
@@ -131,10 +132,13 @@ impl Writer {
         changed.map(|(_, made)| made)
     }
 
-    fn apply(&mut self, writes: &mut [Write<Postgres>]) -> Result<Vec<Verdict>, PostgresError> {
+    fn apply(
+        &mut self,
+        writes: &mut [Write<Postgres>],
+    ) -> Result<Vec<CommitOutcome>, PostgresError> {
         let clock = self.times.clock;
         let (now, running) = (clock.wall(), clock.running());
-        let mut folds = Folds::default();
+        let mut folds = MergedDeltas::default();
         let mut verdicts = Vec::with_capacity(writes.len());
         // Deltas of jobs that are shared, by their places.
         let mut shared = Vec::new();
@@ -162,7 +166,7 @@ impl Writer {
                     }
                 }
                 Write::Change(change) => {
-                    change.make(&mut Writing {
+                    change.make(&mut WriteContext {
                         session: &mut self.session,
                         now,
                         running,
@@ -177,7 +181,7 @@ impl Writer {
             let written =
                 deltas::write(&mut self.session, (job, self.node), &folded, (now, running))?;
             ended.extend(written.has_ended.then_some(job));
-            if written.has_litter {
+            if written.has_garbage {
                 self.sweeper.wake();
             }
         }
@@ -195,7 +199,7 @@ impl Writer {
                 sharing.over = parts::over(&mut self.session, job)?;
             }
         }
-        times::note(&mut self.times, Noting::Beside, &mut self.session)?;
+        clock_state::note(&mut self.times, SaveInterval::Beside, &mut self.session)?;
         Ok(verdicts)
     }
 
@@ -210,9 +214,10 @@ impl Writer {
     }
 
     /// If this fails, they are noted later, or with the next change.
-    fn note_times(&mut self, noting: Noting) {
+    fn save_clocks(&mut self, interval: SaveInterval) {
         let noted = self.reconnect();
-        let noted = noted.and_then(|()| times::note(&mut self.times, noting, &mut self.session));
+        let noted =
+            noted.and_then(|()| clock_state::note(&mut self.times, interval, &mut self.session));
         if let Err(error) = noted {
             tracing::debug!(%error, "the clocks cannot be noted");
         }
@@ -233,18 +238,21 @@ impl Transactor<Postgres> for Writer {
     }
 
     fn rest(&mut self) {
-        self.note_times(Noting::Alone);
+        self.save_clocks(SaveInterval::Alone);
     }
 
     fn finish(mut self) {
-        self.note_times(Noting::Now);
+        self.save_clocks(SaveInterval::Now);
         if let Err(error) = self.transaction(|writer| node::leave(&mut writer.session, writer.node))
         {
             tracing::debug!(%error, "the others have to find out that this server has ended");
         }
     }
 
-    fn try_commit(&mut self, writes: &mut [Write<Postgres>]) -> Result<Vec<Verdict>, StoreError> {
+    fn try_commit(
+        &mut self,
+        writes: &mut [Write<Postgres>],
+    ) -> Result<Vec<CommitOutcome>, StoreError> {
         let count = writes.len();
         let attempt = self.transaction(|writer| writer.apply(writes));
         let attempt = attempt.map_err(|error| self.failed(&error, count));
@@ -258,8 +266,9 @@ impl Transactor<Postgres> for Writer {
         if let Some(outcome) = self.health.known() {
             return outcome;
         }
-        let written = self
-            .transaction(|writer| times::note(&mut writer.times, Noting::Now, &mut writer.session));
+        let written = self.transaction(|writer| {
+            clock_state::note(&mut writer.times, SaveInterval::Now, &mut writer.session)
+        });
         let written = written.map_err(|error| self.failed(&error, 0));
         self.health.note(written.clone());
         written

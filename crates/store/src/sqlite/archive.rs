@@ -15,7 +15,7 @@ use crate::error::StoreFuture;
 use crate::jobs::{StoredJob, UnfinishedJob};
 use crate::outcomes::{REDUCED, REMOVED};
 use crate::ranges;
-use crate::tables::needs;
+use crate::tables::blob_refs;
 
 impl ArchiveStore for SqliteStore {
     fn jobs(&self, after: Option<JobId>, limit: usize) -> StoreFuture<Vec<StoredJob>> {
@@ -99,11 +99,11 @@ fn reopen(
     let Some(stored) = job(transaction, id)? else {
         return Ok(Reopening::Unknown);
     };
-    if !needs::are_met(&mut Db(transaction), &stored.spec)? {
+    if !blob_refs::all_exist(&mut Db(transaction), &stored.spec)? {
         return Ok(Reopening::DataGone);
     }
-    needs::hold(&mut Db(transaction), id, &stored.spec)?;
-    arrivals::start_anew(transaction, id)?;
+    blob_refs::hold(&mut Db(transaction), id, &stored.spec)?;
+    arrivals::reset_order(transaction, id)?;
     let mut delete = transaction
         .prepare_cached("DELETE FROM job_rows WHERE job = ?1 AND shard BETWEEN ?2 AND ?3")?;
     for range in failed.ranges() {

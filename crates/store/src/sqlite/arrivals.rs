@@ -26,7 +26,7 @@ pub(super) fn note(
     let sql = "INSERT INTO job_arrivals (job, first, count, ranges) VALUES (?1, ?2, ?3, ?4)";
     transaction.prepare_cached(sql)?.execute(params![
         job.as_bytes(),
-        next_place(transaction, job)?,
+        next_position(transaction, job)?,
         u64::try_from(shards.len()).unwrap_or(u64::MAX),
         ranges::encode(shards)
     ])?;
@@ -35,8 +35,8 @@ pub(super) fn note(
 
 /// Some results are about to be taken away, and to come once more. The others keep their order no longer, but
 /// the places of all that came stay taken: whoever has read them goes on with what comes.
-pub(super) fn start_anew(transaction: &Transaction<'_>, job: JobId) -> rusqlite::Result<()> {
-    let count = next_place(transaction, job)? - 1;
+pub(super) fn reset_order(transaction: &Transaction<'_>, job: JobId) -> rusqlite::Result<()> {
+    let count = next_position(transaction, job)? - 1;
     transaction
         .prepare_cached("DELETE FROM job_arrivals WHERE job = ?1")?
         .execute((job.as_bytes(),))?;
@@ -49,7 +49,7 @@ pub(super) fn start_anew(transaction: &Transaction<'_>, job: JobId) -> rusqlite:
     Ok(())
 }
 
-pub(super) fn next_place(connection: &Connection, job: JobId) -> rusqlite::Result<u64> {
+pub(super) fn next_position(connection: &Connection, job: JobId) -> rusqlite::Result<u64> {
     let sql = "SELECT first + count FROM job_arrivals WHERE job = ?1 ORDER BY first DESC LIMIT 1";
     let next = connection
         .prepare_cached(sql)?

@@ -4,7 +4,7 @@
 //! is named by it, as they do beside the database. Not here: where one may be written (`target`), how one
 //! takes the place of the database (`placing`), and secrets, which are no part of the database.
 
-mod placing;
+mod swap;
 mod target;
 
 use std::collections::BTreeSet;
@@ -267,8 +267,8 @@ pub fn restore(data_dir: &Path, file: &Path) -> Result<Restored, BackupError> {
     let draft = folder.restoring().map_err(unusable)?;
     let (content, known) = copy(file, &draft, &folder.database())?;
     let (backed_up, ours) = (BlobDir::of(file), BlobDir::of(&folder.database()));
-    let replaced = placing::put_in_place(folder, draft, &backed_up).map_err(unusable)?;
-    held.note_restored().map_err(unusable)?;
+    let replaced = swap::swap_in(folder, draft, &backed_up).map_err(unusable)?;
+    held.mark_restored().map_err(unusable)?;
     Ok(Restored {
         file: file.into(),
         content,

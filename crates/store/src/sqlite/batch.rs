@@ -3,25 +3,25 @@
 use rusqlite::{Connection, TransactionBehavior};
 
 use super::deltas::Deltas;
-use super::times;
-use super::writing::{Sqlite, Writing};
-use crate::folds::Folds;
+use crate::clock_state::{ClockSaver, SaveInterval};
 use crate::jobs::Sharing;
+use crate::merged_deltas::MergedDeltas;
 use crate::queue::Write;
-use crate::tables::Names;
-use crate::times::{Noting, Times};
-use crate::writer::Verdict;
+use crate::sqlite::clock_state;
+use crate::sqlite::context::{Sqlite, WriteContext};
+use crate::tables::WorkerIds;
+use crate::writer::CommitOutcome;
 
 /// The clocks, and what the writer remembers of what it writes; that can be forgotten at any time.
 #[derive(Debug)]
-pub(super) struct Ledger {
-    pub(super) times: Times,
+pub(super) struct WriterState {
+    pub(super) times: ClockSaver,
     pub(super) deltas: Deltas,
-    names: Names,
+    names: WorkerIds,
 }
 
-impl Ledger {
-    pub(super) fn new(times: Times, names: Names) -> Self {
+impl WriterState {
+    pub(super) fn new(times: ClockSaver, names: WorkerIds) -> Self {
         Self {
             times,
             deltas: Deltas::default(),
@@ -31,7 +31,7 @@ impl Ledger {
 
     /// Forgets everything that can be read again.
     pub(super) fn forget(&mut self) {
-        self.times = Times::new(self.times.clock);
+        self.times = ClockSaver::new(self.times.clock);
         self.deltas = Deltas::default();
         self.names.recount();
     }
@@ -42,17 +42,17 @@ impl Ledger {
         &mut self,
         connection: &mut Connection,
         writes: &mut [Write<Sqlite>],
-    ) -> rusqlite::Result<Vec<Verdict>> {
+    ) -> rusqlite::Result<Vec<CommitOutcome>> {
         let transaction = connection.transaction_with_behavior(TransactionBehavior::Immediate)?;
         let now = self.times.clock.wall();
         let running = self.times.clock.running();
-        let mut folds = Folds::default();
+        let mut folds = MergedDeltas::default();
         let mut verdicts = Vec::with_capacity(writes.len());
         for write in writes {
             verdicts.push(match write {
                 Write::Delta { delta, .. } => self.deltas.fold(&transaction, delta, &mut folds)?,
                 Write::Change(change) => {
-                    change.make(&mut Writing {
+                    change.make(&mut WriteContext {
                         transaction: &transaction,
                         now,
                         running,
@@ -63,7 +63,7 @@ impl Ledger {
             });
         }
         self.deltas.write(&transaction, folds, (now, running))?;
-        times::note(&mut self.times, Noting::Beside, &transaction)?;
+        clock_state::note(&mut self.times, SaveInterval::Beside, &transaction)?;
         transaction.commit()?;
         Ok(verdicts)
     }

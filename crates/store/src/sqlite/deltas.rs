@@ -11,12 +11,12 @@ use shared::wire::ShardResult;
 use super::arrivals;
 use super::shard_sets::{self, delete_completed, insert_completed, insert_skipped};
 use super::sql::Db;
-use crate::folds::{Folded, Folds, Found};
+use crate::merged_deltas::{Found, MergedDelta, MergedDeltas};
 use crate::outcomes::Written;
 use crate::ranges;
 use crate::records::{encode_result, encode_state};
-use crate::tables::needs;
-use crate::writer::Verdict;
+use crate::tables::blob_refs;
+use crate::writer::CommitOutcome;
 
 /// Bytes of completed shards that are not worth compacting.
 const MIN_COMPACTED_BYTES: u64 = 64 * 1024;
@@ -28,7 +28,7 @@ const ROW_BYTES: u64 = 64;
 pub(super) struct Deltas {
     open: HashMap<JobId, OpenJob>,
     /// A job has left rows that can never be read.
-    has_litter: bool,
+    has_garbage: bool,
 }
 
 #[derive(Debug, Clone, Copy)]
@@ -67,8 +67,8 @@ impl Growth {
 
 impl Deltas {
     /// Whether a job has left rows that can never be read, since this was asked last.
-    pub(super) const fn take_litter(&mut self) -> bool {
-        std::mem::replace(&mut self.has_litter, false)
+    pub(super) const fn take_garbage(&mut self) -> bool {
+        std::mem::replace(&mut self.has_garbage, false)
     }
 
     /// Folds a delta into those of its job, if it counts.
@@ -76,8 +76,8 @@ impl Deltas {
         &mut self,
         transaction: &Transaction<'_>,
         delta: &'d Delta,
-        folds: &mut Folds<'d>,
-    ) -> rusqlite::Result<Verdict> {
+        folds: &mut MergedDeltas<'d>,
+    ) -> rusqlite::Result<CommitOutcome> {
         folds.fold(delta, || self.find(transaction, delta.job))
     }
 
@@ -118,7 +118,7 @@ impl Deltas {
     pub(super) fn write(
         &mut self,
         transaction: &Transaction<'_>,
-        folds: Folds<'_>,
+        folds: MergedDeltas<'_>,
         at: (UnixMillis, UnixMillis),
     ) -> rusqlite::Result<()> {
         let mut folds = folds.into_iter();
@@ -129,7 +129,7 @@ impl Deltas {
         &mut self,
         transaction: &Transaction<'_>,
         job: JobId,
-        folded: &Folded<'_>,
+        folded: &MergedDelta<'_>,
         at: (UnixMillis, UnixMillis),
     ) -> rusqlite::Result<()> {
         let is_readable = folded.is_readable();
@@ -137,7 +137,7 @@ impl Deltas {
             insert_rows(transaction, job, &folded.rows)?;
             arrivals::note(transaction, job, &folded.completed)?;
         }
-        self.has_litter |= !is_readable;
+        self.has_garbage |= !is_readable;
         if !folded.skipped.is_empty() {
             insert_skipped(transaction, job, folded.last.seq, &folded.skipped)?;
         }
@@ -147,7 +147,7 @@ impl Deltas {
         }
         if folded.last.end.is_some() {
             self.open.remove(&job);
-            needs::release(&mut Db(transaction), job, at.1)?;
+            blob_refs::release(&mut Db(transaction), job, at.1)?;
             delete_completed(transaction, job)
         } else if folded.completed.is_empty() {
             Ok(())
@@ -179,7 +179,7 @@ impl Deltas {
 
 fn update_state(
     transaction: &Transaction<'_>,
-    folded: &Folded<'_>,
+    folded: &MergedDelta<'_>,
     (now, running): (UnixMillis, UnixMillis),
     is_readable: bool,
 ) -> rusqlite::Result<()> {

@@ -8,7 +8,6 @@ use shared::time::UnixMillis;
 
 use super::readers::Readers;
 use super::sql::Db;
-use super::writing::{Sqlite, Writing};
 use crate::blob_index::JobUsage;
 use crate::clock::Clock;
 use crate::data_dir::Held;
@@ -16,6 +15,7 @@ use crate::error::StoreFuture;
 use crate::pool::Pool;
 use crate::queue::Queue;
 use crate::sql::{Sql, SqlResult};
+use crate::sqlite::context::{Sqlite, WriteContext};
 use crate::tables::{SqlStore, Tx};
 
 /// A database that is open.
@@ -37,7 +37,7 @@ impl SqliteStore {
     /// called more than once, and what it does counts once.
     pub(super) fn write<T: Send + 'static>(
         &self,
-        change: impl Fn(&mut Writing<'_>) -> rusqlite::Result<T> + Send + 'static,
+        change: impl Fn(&mut WriteContext<'_>) -> rusqlite::Result<T> + Send + 'static,
     ) -> StoreFuture<T> {
         self.writes.write(change)
     }

@@ -13,7 +13,6 @@ use super::arrivals::{self, PAGE_BYTES, is_known};
 use super::handle::SqliteStore;
 use super::shard_sets;
 use super::sql::Db;
-use super::writing::Writing;
 use crate::error::{StoreError, StoreFuture, corrupt};
 use crate::jobs::{
     Arrival, Done, EndedJob, EndedJobs, JobStore, NewJob, Outcome, Progress, StoredJob,
@@ -22,7 +21,8 @@ use crate::jobs::{
 use crate::outcomes;
 use crate::outcomes::REMOVED;
 use crate::records::{decode_result, decode_spec, decode_state, encode_spec};
-use crate::tables::{idempotency, needs};
+use crate::sqlite::context::WriteContext;
+use crate::tables::{blob_refs, idempotency};
 
 impl JobStore for SqliteStore {
     fn insert_job(&self, job: NewJob) -> StoreFuture<()> {
@@ -78,7 +78,7 @@ impl JobStore for SqliteStore {
     }
 }
 
-fn insert(writing: &Writing<'_>, job: &NewJob) -> rusqlite::Result<()> {
+fn insert(writing: &WriteContext<'_>, job: &NewJob) -> rusqlite::Result<()> {
     let transaction = writing.transaction;
     let created = job.created_at.0;
     transaction
@@ -96,7 +96,7 @@ fn insert(writing: &Writing<'_>, job: &NewJob) -> rusqlite::Result<()> {
         created,
         job.high_water
     ])?;
-    needs::hold(&mut Db(transaction), job.job, &job.spec)?;
+    blob_refs::hold(&mut Db(transaction), job.job, &job.spec)?;
     if let Some(record) = &job.answer {
         idempotency::keep(&mut Db(transaction), record, writing.running)?;
     }

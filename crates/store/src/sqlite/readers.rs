@@ -5,9 +5,9 @@ use std::time::Duration;
 
 use rusqlite::{Connection, OpenFlags};
 
-use super::anchor::Anchor;
 use crate::error::StoreError;
 use crate::pool::Connector;
+use crate::sqlite::file_guard::FileGuard;
 
 /// Bytes that the write-ahead log keeps on the disk after it was large.
 const MAX_LOG_BYTES: u32 = 64 * 1024 * 1024;
@@ -33,7 +33,7 @@ pub(super) fn connect(path: &Path) -> rusqlite::Result<Connection> {
 #[derive(Debug)]
 pub(super) struct Readers {
     pub(super) path: PathBuf,
-    pub(super) anchor: Anchor,
+    pub(super) guard: FileGuard,
 }
 
 impl Connector for Readers {
@@ -42,9 +42,9 @@ impl Connector for Readers {
 
     /// Only a new connection needs the files in place; an open one reads on wherever they are.
     fn open(&self) -> Result<Connection, StoreError> {
-        self.anchor.check_place().map_err(|adrift| {
-            tracing::debug!("a query cannot begin: {adrift}");
-            adrift.kind()
+        self.guard.check_path().map_err(|file_error| {
+            tracing::debug!("a query cannot begin: {file_error}");
+            file_error.kind()
         })?;
         let open = || {
             let connection = connect(&self.path)?;
@@ -55,6 +55,6 @@ impl Connector for Readers {
     }
 
     fn classify(&self, error: &rusqlite::Error) -> StoreError {
-        self.anchor.judge(error)
+        self.guard.classify_error(error)
     }
 }

@@ -12,7 +12,7 @@ use super::*;
 use crate::admin_actions::MAX_UNKNOWN_REVOKED;
 use crate::clock::Clock;
 use crate::contract::samples::{delta, invite, job_id, only_unfinished, persist, sharded_job};
-use crate::contract::{Home, contract_tests};
+use crate::contract::{StoreLocation, contract_tests};
 use crate::data_dir::{DATABASE, DataDirError};
 use crate::jobs::JobStore;
 use crate::{Outcome, SessionAction, StoreError};
@@ -29,7 +29,7 @@ impl Folder {
     }
 }
 
-impl Home for Folder {
+impl StoreLocation for Folder {
     fn open(&self) -> Arc<dyn Store> {
         Arc::new(SqliteStore::open(self.0.path(), None, crate::nobody()).unwrap())
     }
@@ -160,14 +160,14 @@ async fn a_full_disk_is_reported_and_what_was_stored_stays() {
         .pragma_update(None, "max_page_count", 20)
         .unwrap();
     schema::version(&connection).unwrap();
-    let anchor = Anchor::of(DataDir(folder.0.path())).unwrap();
-    let names = Names::new(crate::nobody());
-    let ledger = Ledger::new(Times::new(Clock::start()), names);
+    let guard = FileGuard::of(DataDir(folder.0.path())).unwrap();
+    let names = WorkerIds::new(crate::nobody());
+    let writer_state = WriterState::new(ClockSaver::new(Clock::start()), names);
     let store = SqliteStore {
-        writes: writer::start(connection, anchor.clone(), ledger, Sweeper::new(None)),
+        writes: writer::start(connection, guard.clone(), writer_state, Sweeper::new(None)),
         readers: Pool::new(Readers {
             path: folder.database(),
-            anchor,
+            guard,
         }),
         clock: Clock::start(),
         _folder: DataDir(folder.0.path()).hold().unwrap(),

@@ -4,17 +4,17 @@ use std::time::{Duration, Instant};
 
 use rusqlite::Connection;
 
-use super::anchor::{Adrift, Anchor};
-use super::batch::Ledger;
-use super::times;
-use super::writing::Sqlite;
+use super::batch::WriterState;
+use crate::clock_state::SaveInterval;
 use crate::error::StoreError;
-use crate::outage::Health;
 use crate::queue::{Queue, Write};
+use crate::sqlite::clock_state;
+use crate::sqlite::context::Sqlite;
+use crate::sqlite::file_guard::{FileError, FileGuard};
 use crate::sweeper::Sweeper;
-use crate::times::Noting;
+use crate::write_health::Health;
 use crate::writer;
-use crate::writer::{Transactor, Verdict};
+use crate::writer::{CommitOutcome, Transactor};
 
 /// Pages are read again that were read longer ago.
 const REFRESH_INTERVAL: Duration = Duration::from_secs(1);
@@ -22,15 +22,15 @@ const REFRESH_INTERVAL: Duration = Duration::from_secs(1);
 /// Starts the thread.
 pub(super) fn start(
     connection: Connection,
-    anchor: Anchor,
-    ledger: Ledger,
+    guard: FileGuard,
+    writer_state: WriterState,
     sweeper: Sweeper,
 ) -> Queue<Sqlite> {
     writer::start(Writer {
         connection,
-        anchor,
+        guard,
         refreshed: Instant::now(),
-        ledger,
+        writer_state,
         health: Health::default(),
         sweeper,
     })
@@ -38,47 +38,49 @@ pub(super) fn start(
 
 struct Writer {
     connection: Connection,
-    anchor: Anchor,
+    guard: FileGuard,
     /// When pages that were read before were forgotten last.
     refreshed: Instant,
-    ledger: Ledger,
+    writer_state: WriterState,
     health: Health,
     sweeper: Sweeper,
 }
 
 impl Writer {
     /// If this fails, they are noted later, or with the next change.
-    fn note_times(&mut self, noting: Noting) {
-        if self.anchor.check().is_err() {
+    fn save_clocks(&mut self, interval: SaveInterval) {
+        if self.guard.check().is_err() {
             return;
         }
-        if let Err(error) = times::note(&mut self.ledger.times, noting, &self.connection) {
+        if let Err(error) =
+            clock_state::note(&mut self.writer_state.times, interval, &self.connection)
+        {
             tracing::debug!(%error, "the clocks cannot be noted");
         }
     }
 
     /// Writes where the next start finds it: what could not be found there counts as not written.
-    fn anchored<T>(
+    fn guarded<T>(
         &mut self,
         write: impl FnOnce(&mut Self) -> Result<T, StoreError>,
     ) -> Result<T, StoreError> {
-        self.check_place()?;
+        self.check_path()?;
         let written = write(self)?;
-        self.check_place()?;
+        self.check_path()?;
         Ok(written)
     }
 
-    fn check_place(&mut self) -> Result<(), StoreError> {
-        let found = self.anchor.check();
-        found.map_err(|adrift| self.adrift(&adrift))
+    fn check_path(&mut self) -> Result<(), StoreError> {
+        let found = self.guard.check();
+        found.map_err(|file_error| self.file_error(&file_error))
     }
 
     /// Nothing is written. Where only the log is gone, what is in it is brought into the database,
     /// which is in its place, so that nothing that was acknowledged goes with it.
-    fn adrift(&mut self, adrift: &Adrift) -> StoreError {
-        let kind = adrift.kind();
-        if self.health.failed(&kind, adrift)
-            && let Adrift::Moved { is_log: true, .. } = adrift
+    fn file_error(&mut self, file_error: &FileError) -> StoreError {
+        let kind = file_error.kind();
+        if self.health.failed(&kind, file_error)
+            && let FileError::Moved { is_log: true, .. } = file_error
         {
             match empty_log(&self.connection) {
                 Ok(()) => tracing::warn!("what was in the log of the database is saved in it"),
@@ -100,7 +102,7 @@ impl Writer {
     }
 
     fn failed(&mut self, error: &rusqlite::Error, writes: usize) -> StoreError {
-        let kind = self.anchor.judge(error);
+        let kind = self.guard.classify_error(error);
         if kind == StoreError::Refused {
             tracing::error!(%error, writes, "a transaction failed: {kind}");
         } else {
@@ -116,34 +118,37 @@ impl Transactor<Sqlite> for Writer {
     }
 
     fn sweep(&mut self) {
-        if self.anchor.check().is_err() {
+        if self.guard.check().is_err() {
             self.sweeper.postpone();
             return;
         }
-        let now = self.ledger.times.clock.running();
+        let now = self.writer_state.times.clock.running();
         self.sweeper.sweep(&mut self.connection, now);
     }
 
     fn rest(&mut self) {
-        self.note_times(Noting::Alone);
+        self.save_clocks(SaveInterval::Alone);
     }
 
     fn finish(mut self) {
-        self.note_times(Noting::Now);
+        self.save_clocks(SaveInterval::Now);
     }
 
-    fn try_commit(&mut self, writes: &mut [Write<Sqlite>]) -> Result<Vec<Verdict>, StoreError> {
-        let attempt = self.anchored(|writer| {
+    fn try_commit(
+        &mut self,
+        writes: &mut [Write<Sqlite>],
+    ) -> Result<Vec<CommitOutcome>, StoreError> {
+        let attempt = self.guarded(|writer| {
             writer.refresh();
-            let applied = writer.ledger.apply(&mut writer.connection, writes);
+            let applied = writer.writer_state.apply(&mut writer.connection, writes);
             applied.map_err(|error| {
-                writer.ledger.forget();
+                writer.writer_state.forget();
                 writer.failed(&error, writes.len())
             })
         });
         self.health
             .note(attempt.as_ref().map(|_| ()).map_err(Clone::clone));
-        if self.ledger.deltas.take_litter() {
+        if self.writer_state.deltas.take_garbage() {
             self.sweeper.wake();
         }
         attempt
@@ -152,12 +157,12 @@ impl Transactor<Sqlite> for Writer {
     /// Whether a transaction can be written. It is tried where none was just now: setting the
     /// version of the schema to what it is writes a page.
     fn probe(&mut self) -> Result<(), StoreError> {
-        self.check_place()?;
+        self.check_path()?;
         if let Some(outcome) = self.health.known() {
             return outcome;
         }
         let written = self
-            .anchored(|writer| touch(&writer.connection).map_err(|error| writer.failed(&error, 0)));
+            .guarded(|writer| touch(&writer.connection).map_err(|error| writer.failed(&error, 0)));
         self.health.note(written.clone());
         written
     }

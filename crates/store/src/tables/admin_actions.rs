@@ -3,14 +3,15 @@
 use shared::ids::{Digest32, SessionId, WorkerId};
 use shared::time::UnixMillis;
 
-use super::backend::{ORDERS, SqlStore, Tx};
-use super::names::{self, worker_id};
+use super::backend::{ADMIN_ACTIONS, SqlStore, Tx};
 use crate::admin_actions::{
     AdminActionStore, BannedDevice, MAX_ADMIN_ACTIONS, MAX_BANNED_NAMES, MAX_UNKNOWN_REVOKED,
     Profile, SessionAction, StoredAdminActions,
 };
 use crate::error::{StoreFuture, corrupt};
 use crate::sql::{Sql, SqlResult};
+use crate::tables::worker_ids;
+use crate::tables::worker_ids::worker_id;
 
 /// Values of `session_orders.state`. The greater one wins.
 const DRAINING: i16 = 1;
@@ -26,7 +27,7 @@ impl<S: SqlStore> AdminActionStore for S {
                        ON CONFLICT (jti) DO UPDATE SET until_ms = greatest(revoked_invites.until_ms, excluded.until_ms)";
             let revoked = tx.db.execute(sql, &[&jti, &until.0, &MAX_UNKNOWN_REVOKED])?;
             delete_excess(tx.db, "revoked_invites", "jti")?;
-            tx.announce(ORDERS)?;
+            tx.announce(ADMIN_ACTIONS)?;
             Ok(revoked > 0)
         })
     }
@@ -47,7 +48,7 @@ impl<S: SqlStore> AdminActionStore for S {
                        until_ms = greatest(session_orders.until_ms, excluded.until_ms)";
             tx.db.execute(sql, &[session.as_bytes(), &state, &until.0])?;
             delete_excess(tx.db, "session_orders", "session")?;
-            tx.announce(ORDERS)
+            tx.announce(ADMIN_ACTIONS)
         })
     }
 
@@ -124,7 +125,7 @@ fn delete_excess(db: &mut dyn Sql, table: &str, key: &str) -> SqlResult<u64> {
 /// ids need to be kept.
 fn ban(tx: &mut Tx<'_>, worker: &WorkerId, since_ms: Option<u64>) -> SqlResult<Option<Profile>> {
     tx.names.recount();
-    let Some((secret, _)) = names::worker(tx.db, worker)? else {
+    let Some((secret, _)) = worker_ids::worker(tx.db, worker)? else {
         return Ok(None);
     };
     let digest = secret.as_bytes();
@@ -142,7 +143,7 @@ fn ban(tx: &mut Tx<'_>, worker: &WorkerId, since_ms: Option<u64>) -> SqlResult<O
     let sql = "UPDATE workers SET banned_ms = $2 WHERE secret_digest = $1 RETURNING id";
     let mut workers = tx.db.all(sql, &[digest, &since_ms], worker_id)?;
     workers.sort();
-    tx.announce(ORDERS)?;
+    tx.announce(ADMIN_ACTIONS)?;
     Ok(Some(Profile {
         serial: tx.names.next_change(),
         secret,

@@ -2,13 +2,13 @@
 
 use shared::time::UnixMillis;
 
-use super::names::Names;
 use crate::blob_index::JobUsage;
 use crate::error::StoreFuture;
 use crate::sql::{Sql, SqlResult};
+use crate::tables::worker_ids::WorkerIds;
 
 /// Counters in PostgreSQL's `changes` table, one for each thing that nodes cache.
-pub(crate) const ORDERS: &str = "orders";
+pub(crate) const ADMIN_ACTIONS: &str = "orders";
 pub(crate) const KEYS: &str = "keys";
 pub(crate) const INVITES: &str = "invites";
 
@@ -45,7 +45,7 @@ pub(crate) struct Tx<'t> {
     /// The wall clock.
     pub(crate) now: UnixMillis,
     pub(crate) running: UnixMillis,
-    pub(crate) names: &'t mut Names,
+    pub(crate) names: &'t mut WorkerIds,
 }
 
 impl Tx<'_> {

@@ -4,13 +4,14 @@ use shared::ids::{DatasetId, Digest32, JobId};
 use shared::time::UnixMillis;
 
 use super::backend::SqlStore;
-use super::{datasets, files, needs};
+use super::{datasets, files};
 use crate::blob_index::{
     BlobChunk, BlobIndex, JobUsage, NewDataset, NewFile, OwnedBlob, Page, Removal, Stored,
     StoredDataset, StoredFile,
 };
 use crate::error::StoreFuture;
 use crate::sql::{Row, Sql, SqlResult};
+use crate::tables::blob_refs;
 
 /// Blobs deleted in one transaction.
 const MAX_REMOVED: i64 = 256;
@@ -21,7 +22,7 @@ impl<S: SqlStore> BlobIndex for S {
     }
 
     fn use_file(&self, file: Digest32, owner: String) -> StoreFuture<Option<u64>> {
-        self.update(move |tx| files::note_use(tx, file, &owner))
+        self.update(move |tx| files::mark_used(tx, file, &owner))
     }
 
     fn job_usage(&self) -> StoreFuture<JobUsage> {
@@ -29,7 +30,7 @@ impl<S: SqlStore> BlobIndex for S {
     }
 
     fn jobs_needing(&self, file: Digest32) -> StoreFuture<Vec<JobId>> {
-        self.query(move |db| needs::needing(db, file))
+        self.query(move |db| blob_refs::jobs_using(db, file))
     }
 
     fn files(&self, owner: String, page: Page) -> StoreFuture<Vec<StoredFile>> {
@@ -49,7 +50,7 @@ impl<S: SqlStore> BlobIndex for S {
     }
 
     fn use_dataset(&self, dataset: DatasetId, owner: String) -> StoreFuture<Option<StoredDataset>> {
-        self.update(move |tx| datasets::note_use(tx, dataset, &owner))
+        self.update(move |tx| datasets::mark_used(tx, dataset, &owner))
     }
 
     fn datasets(&self, owner: String, page: Page) -> StoreFuture<Vec<StoredDataset>> {

@@ -52,7 +52,7 @@ pub(super) fn find(db: &mut dyn Sql, id: DatasetId) -> SqlResult<Option<StoredDa
     db.first(&format!("{SELECT} WHERE id = $1"), &[id.as_bytes()], stored)
 }
 
-pub(super) fn note_use(
+pub(super) fn mark_used(
     tx: &mut Tx<'_>,
     id: DatasetId,
     owner: &str,

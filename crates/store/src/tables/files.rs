@@ -29,7 +29,7 @@ pub(super) fn is_owned(db: &mut dyn Sql, file: Digest32, owner: &str) -> SqlResu
     db.has(sql, &[file.as_bytes(), &owner])
 }
 
-pub(super) fn note_use(tx: &mut Tx<'_>, file: Digest32, owner: &str) -> SqlResult<Option<u64>> {
+pub(super) fn mark_used(tx: &mut Tx<'_>, file: Digest32, owner: &str) -> SqlResult<Option<u64>> {
     let sql = "UPDATE files SET used_ms = $3 WHERE hash = $1 \
                AND EXISTS (SELECT 1 FROM file_owners WHERE hash = $1 AND owner = $2) RETURNING bytes";
     tx.db

@@ -5,24 +5,25 @@ use std::slice;
 use shared::ids::WorkerId;
 
 use super::backend::{SqlStore, Tx};
-use super::{invites, names};
+use super::invites;
 use crate::error::StoreFuture;
 use crate::sql::{Sql, SqlResult};
-use crate::workers::{Admission, Entry, KnownName, Outlook, WorkerStore};
+use crate::tables::worker_ids;
+use crate::workers::{Admission, AdmissionCheck, Entry, KnownWorker, WorkerStore};
 
 impl<S: SqlStore> WorkerStore for S {
     fn check_entry(&self, entry: Entry) -> StoreFuture<Admission> {
         let (worker, running) = ([entry.worker.clone()], self.running());
         let note_visit =
-            self.prepare_update(move |tx| names::note_visits(tx.db, &worker, tx.running));
-        let outlook = self.query(move |db| outlook(db, &entry));
+            self.prepare_update(move |tx| worker_ids::note_visits(tx.db, &worker, tx.running));
+        let admission_check = self.query(move |db| admission_check(db, &entry));
         Box::pin(async move {
-            let outlook = outlook.await?;
-            if outlook.is_visit(running) {
+            let admission_check = admission_check.await?;
+            if admission_check.is_visit(running) {
                 // The worker need not wait for this.
                 drop(note_visit());
             }
-            Ok(outlook.admission)
+            Ok(admission_check.admission)
         })
     }
 
@@ -31,17 +32,17 @@ impl<S: SqlStore> WorkerStore for S {
     }
 
     fn note_visits(&self, workers: Vec<WorkerId>) -> StoreFuture<()> {
-        self.update(move |tx| names::note_visits(tx.db, &workers, tx.running))
+        self.update(move |tx| worker_ids::note_visits(tx.db, &workers, tx.running))
     }
 
     fn knows_worker(&self, worker: WorkerId) -> StoreFuture<bool> {
-        self.query(move |db| Ok(names::worker(db, &worker)?.is_some()))
+        self.query(move |db| Ok(worker_ids::worker(db, &worker)?.is_some()))
     }
 }
 
 /// Decides on an entry without changing anything.
-fn outlook(db: &mut dyn Sql, entry: &Entry) -> SqlResult<Outlook> {
-    let known = names::worker(db, &entry.worker)?.map(|(secret, last_seen)| KnownName {
+fn admission_check(db: &mut dyn Sql, entry: &Entry) -> SqlResult<AdmissionCheck> {
+    let known = worker_ids::worker(db, &entry.worker)?.map(|(secret, last_seen)| KnownWorker {
         is_own: secret == entry.secret,
         last_seen,
     });
@@ -49,21 +50,21 @@ fn outlook(db: &mut dyn Sql, entry: &Entry) -> SqlResult<Outlook> {
         Some(invite) => invites::uses(db, invite, &entry.worker)?,
         None => None,
     };
-    Ok(Outlook::new(known, uses))
+    Ok(AdmissionCheck::new(known, uses))
 }
 
 fn admit(tx: &mut Tx<'_>, entry: &Entry) -> SqlResult<Admission> {
-    let outlook = outlook(tx.db, entry)?;
-    if outlook.is_refusal() {
-        return Ok(outlook.admission);
+    let admission_check = admission_check(tx.db, entry)?;
+    if admission_check.is_refusal() {
+        return Ok(admission_check.admission);
     }
-    match outlook.known {
-        Some(_) => names::note_visits(tx.db, slice::from_ref(&entry.worker), tx.running)?,
+    match admission_check.known {
+        Some(_) => worker_ids::note_visits(tx.db, slice::from_ref(&entry.worker), tx.running)?,
         None => tx
             .names
             .add(tx.db, &entry.worker, entry.secret, tx.running)?,
     }
-    if let Some(invite) = entry.invite.as_ref().filter(|_| outlook.is_use) {
+    if let Some(invite) = entry.invite.as_ref().filter(|_| admission_check.is_use) {
         let sql = "INSERT INTO invite_uses (jti, worker) VALUES ($1, $2)";
         tx.db.execute(sql, &[&invite.jti, &entry.worker.as_str()])?;
     }

@@ -12,14 +12,14 @@ use std::sync::{Arc, Mutex, PoisonError};
 use rusqlite::ErrorCode;
 
 use super::errors::classify;
-use super::marks::Marks;
 use crate::data_dir;
 use crate::data_dir::{DataDir, Identity};
 use crate::error::StoreError;
+use crate::sqlite::watermarks::Watermarks;
 
 /// Why nothing may be written.
 #[derive(Debug, thiserror::Error)]
-pub(super) enum Adrift {
+pub(super) enum FileError {
     /// The file is not there, or another is in its place.
     #[error("{path} is not the file that was opened")]
     Moved {
@@ -47,7 +47,7 @@ pub(super) enum Adrift {
     },
 }
 
-impl Adrift {
+impl FileError {
     /// What it means for who waits for the store.
     pub(super) const fn kind(&self) -> StoreError {
         match self {
@@ -60,7 +60,7 @@ impl Adrift {
 
 /// The files of an open database.
 #[derive(Debug, Clone)]
-pub(super) struct Anchor {
+pub(super) struct FileGuard {
     shared: Arc<Shared>,
 }
 
@@ -68,7 +68,7 @@ pub(super) struct Anchor {
 struct Shared {
     /// The log comes last: where only that is gone, everything else is in place.
     files: [Watched; 3],
-    marks: Mutex<Marks>,
+    marks: Mutex<Watermarks>,
     is_damaged: AtomicBool,
 }
 
@@ -78,12 +78,12 @@ struct Watched {
     identity: Identity,
 }
 
-impl Anchor {
+impl FileGuard {
     /// The files of a folder whose database is open, with a write-ahead log.
     pub(super) fn of(folder: DataDir<'_>) -> io::Result<Self> {
         let database = folder.database();
         let wal = data_dir::wal(&database);
-        let marks = Marks::of(&database)?;
+        let marks = Watermarks::of(&database)?;
         let files = [
             Watched::find(database)?,
             Watched::find(folder.lock_file())?,
@@ -99,24 +99,24 @@ impl Anchor {
     }
 
     /// Asks the file system, which costs a microsecond or two. What was overwritten or damaged stays so.
-    pub(super) fn check(&self) -> Result<(), Adrift> {
+    pub(super) fn check(&self) -> Result<(), FileError> {
         if self.shared.is_damaged.load(Ordering::Relaxed) {
-            return Err(Adrift::Damaged);
+            return Err(FileError::Damaged);
         }
-        self.check_place()?;
+        self.check_path()?;
         let marks = self.shared.marks.lock();
         if marks.unwrap_or_else(PoisonError::into_inner).went_back() {
             self.shared.is_damaged.store(true, Ordering::Relaxed);
             let [database, lock, _] = &self.shared.files;
-            data_dir::note_overwritten(&lock.path);
+            data_dir::mark_overwritten(&lock.path);
             let path = database.path.clone();
-            return Err(Adrift::Overwritten { path });
+            return Err(FileError::Overwritten { path });
         }
         Ok(())
     }
 
     /// Whether the files are those that were opened.
-    pub(super) fn check_place(&self) -> Result<(), Adrift> {
+    pub(super) fn check_path(&self) -> Result<(), FileError> {
         let [database, lock, log] = &self.shared.files;
         database.check(false)?;
         lock.check(false)?;
@@ -125,7 +125,7 @@ impl Anchor {
 
     /// What an error of SQLite means here, which it takes note of: one that says that a page is damaged holds until the
     /// end. SQLite takes a quota that is used up, and an index that cannot grow, for faults of the disk.
-    pub(super) fn judge(&self, error: &rusqlite::Error) -> StoreError {
+    pub(super) fn classify_error(&self, error: &rusqlite::Error) -> StoreError {
         self.note(error);
         let [database, ..] = &self.shared.files;
         let kind = classify(error);
@@ -150,15 +150,15 @@ impl Watched {
         Ok(Self { path, identity })
     }
 
-    fn check(&self, is_log: bool) -> Result<(), Adrift> {
+    fn check(&self, is_log: bool) -> Result<(), FileError> {
         let path = || self.path.clone();
         match self.path.metadata() {
             Ok(found) if Identity::from(&found) == self.identity => Ok(()),
-            Err(cause) if cause.kind() != io::ErrorKind::NotFound => Err(Adrift::Hidden {
+            Err(cause) if cause.kind() != io::ErrorKind::NotFound => Err(FileError::Hidden {
                 path: path(),
                 cause,
             }),
-            Ok(_) | Err(_) => Err(Adrift::Moved {
+            Ok(_) | Err(_) => Err(FileError::Moved {
                 path: path(),
                 is_log,
             }),

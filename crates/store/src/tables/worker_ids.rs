@@ -6,10 +6,10 @@ use shared::ids::{Digest32, WorkerId};
 use shared::time::UnixMillis;
 
 use crate::sql::{Row, Sql, SqlResult};
-use crate::workers::{IsHere, MAX_PASSED, MAX_WORKERS};
+use crate::workers::{IsHere, MAX_SKIPPED, MAX_WORKERS};
 
 /// The writer's cached state of the table.
-pub(crate) struct Names {
+pub(crate) struct WorkerIds {
     is_here: IsHere,
     /// Stored ids that are not banned, if they have been counted.
     count: Option<u64>,
@@ -17,9 +17,9 @@ pub(crate) struct Names {
     changes: u64,
 }
 
-impl fmt::Debug for Names {
+impl fmt::Debug for WorkerIds {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("Names").finish_non_exhaustive()
+        f.debug_struct("WorkerIds").finish_non_exhaustive()
     }
 }
 
@@ -48,7 +48,7 @@ pub(super) fn note_visits(
     db.execute_for(sql, &running.0, &ids).map(drop)
 }
 
-impl Names {
+impl WorkerIds {
     pub(crate) const fn new(is_here: IsHere) -> Self {
         Self {
             is_here,
@@ -85,7 +85,7 @@ impl Names {
                 .unwrap_or_default(),
         };
         // Look further only if the oldest ones turn out to be connected.
-        for extra in [0, MAX_PASSED as u64] {
+        for extra in [0, MAX_SKIPPED as u64] {
             if count > MAX_WORKERS {
                 count -= self.evict(db, count - MAX_WORKERS, extra, running)?;
             }

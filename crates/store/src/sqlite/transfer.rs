@@ -64,7 +64,7 @@ pub(crate) fn arrivals(
 
 /// How many places of results are taken.
 pub(crate) fn arrived(connection: &Connection, job: JobId) -> rusqlite::Result<u64> {
-    places::next_place(connection, job).map(|next| next - 1)
+    places::next_position(connection, job).map(|next| next - 1)
 }
 
 /// Notes that the results of `shards` came one after the other, the first at `place`.

@@ -12,7 +12,7 @@ use shared::reduce::ReducerState;
 use shared::wire::ShardResult;
 
 use super::jobs::Sharing;
-use super::writer::Verdict;
+use super::writer::CommitOutcome;
 use crate::error::StoreError;
 
 /// What the database has of a job.
@@ -26,7 +26,7 @@ pub(super) enum Found {
 
 /// Deltas of one job in one transaction, as one.
 #[derive(Debug)]
-pub(super) struct Folded<'d> {
+pub(super) struct MergedDelta<'d> {
     pub(super) completed: RangeSetBlaze<u64>,
     pub(super) skipped: RangeSetBlaze<u64>,
     pub(super) rows: Vec<&'d [(ShardIndex, ShardResult)]>,
@@ -34,22 +34,22 @@ pub(super) struct Folded<'d> {
     /// The delta that asks for shards, or leaves some: one at most, as the next waits for its answer.
     pub(super) asks: Option<(u64, &'d Claim)>,
     /// What the owner of the job has wanted last: whether it is paused.
-    pub(super) wish: Option<bool>,
+    pub(super) pause_request: Option<bool>,
     pub(super) last: &'d Delta,
 }
 
 /// What is to be written of all jobs.
 #[derive(Debug, Default)]
-pub(super) struct Folds<'d>(BTreeMap<JobId, Folded<'d>>);
+pub(super) struct MergedDeltas<'d>(BTreeMap<JobId, MergedDelta<'d>>);
 
-impl<'d> Folds<'d> {
+impl<'d> MergedDeltas<'d> {
     /// Folds a delta into those of its job, if it counts. `find` looks the job up, where this transaction has
     /// nothing of it yet.
     pub(super) fn fold<E>(
         &mut self,
         delta: &'d Delta,
         find: impl FnOnce() -> Result<Found, E>,
-    ) -> Result<Verdict, E> {
+    ) -> Result<CommitOutcome, E> {
         let known = self.0.get(&delta.job);
         let found = match known {
             Some(folded) => Found::Open(folded.last.seq),
@@ -74,21 +74,21 @@ impl<'d> Folds<'d> {
         self.0
             .entry(delta.job)
             .and_modify(|folded| folded.add(delta))
-            .or_insert_with(|| Folded::new(delta));
+            .or_insert_with(|| MergedDelta::new(delta));
         Ok(Ok(Sharing::default()))
     }
 }
 
-impl<'d> IntoIterator for Folds<'d> {
-    type Item = (JobId, Folded<'d>);
-    type IntoIter = std::collections::btree_map::IntoIter<JobId, Folded<'d>>;
+impl<'d> IntoIterator for MergedDeltas<'d> {
+    type Item = (JobId, MergedDelta<'d>);
+    type IntoIter = std::collections::btree_map::IntoIter<JobId, MergedDelta<'d>>;
 
     fn into_iter(self) -> Self::IntoIter {
         self.0.into_iter()
     }
 }
 
-impl<'d> Folded<'d> {
+impl<'d> MergedDelta<'d> {
     fn new(delta: &'d Delta) -> Self {
         Self {
             completed: delta.completed.clone(),
@@ -96,7 +96,7 @@ impl<'d> Folded<'d> {
             rows: vec![&delta.rows],
             reducer_state: delta.reducer_state.as_ref(),
             asks: asks(delta),
-            wish: wish(delta),
+            pause_request: pause_request(delta),
             last: delta,
         }
     }
@@ -115,7 +115,7 @@ impl<'d> Folded<'d> {
         self.rows.push(&delta.rows);
         self.reducer_state = delta.reducer_state.as_ref().or(self.reducer_state);
         self.asks = asks(delta).or(self.asks);
-        self.wish = wish(delta).or(self.wish);
+        self.pause_request = pause_request(delta).or(self.pause_request);
         self.last = delta;
     }
 }
@@ -125,7 +125,7 @@ fn asks(delta: &Delta) -> Option<(u64, &Claim)> {
     Some((delta.seq, claim))
 }
 
-fn wish(delta: &Delta) -> Option<bool> {
-    let is_wish = delta.claim.as_ref().is_none_or(|claim| claim.is_switched);
-    is_wish.then_some(delta.is_paused)
+fn pause_request(delta: &Delta) -> Option<bool> {
+    let is_requested = delta.claim.as_ref().is_none_or(|claim| claim.is_switched);
+    is_requested.then_some(delta.is_paused)
 }

@@ -3,17 +3,17 @@
 use super::errors::PostgresError;
 use super::session::{Columns, Session};
 use crate::clock::{Clock, OwnTimes};
+use crate::clock_state;
+use crate::clock_state::{ClockSaver, SaveInterval};
 use crate::sql::number;
-use crate::times;
-use crate::times::{Noting, Times};
 
 /// Notes them, if it is time to.
 pub(super) fn note(
-    times: &mut Times,
-    noting: Noting,
+    times: &mut ClockSaver,
+    interval: SaveInterval,
     session: &mut Session,
 ) -> Result<(), PostgresError> {
-    times.note(noting, |OwnTimes { running, signing }| {
+    times.note(interval, |OwnTimes { running, signing }| {
         let sql = "INSERT INTO own_times (id, running_ms, signing_ms) VALUES (1, $1, $2) \
                    ON CONFLICT (id) DO UPDATE SET \
                    running_ms = greatest(own_times.running_ms, $1), \
@@ -32,7 +32,7 @@ pub(super) fn resume(session: &mut Session) -> Result<Clock, PostgresError> {
             signing: row.time("signing_ms")?,
         })
     })?;
-    times::resume(noted, || {
+    clock_state::resume(noted, || {
         let sql = "SELECT ended_ms FROM job_states WHERE outcome IS NOT NULL \
                    ORDER BY ended_ms DESC LIMIT 1";
         session.first(sql, &[], |row| row.time("ended_ms"))

@@ -12,12 +12,12 @@ use crate::sqlite::OpenError;
 const BEGAN: &str = "2026-01-02T030405.000Z";
 
 /// A data folder with a database, and a backup beside it that says something else.
-struct Home {
+struct StoreLocation {
     folder: TempDir,
     backup: PathBuf,
 }
 
-impl Home {
+impl StoreLocation {
     /// What the database says is committed, but not yet in its file.
     fn new() -> Self {
         let folder = tempfile::tempdir().unwrap();
@@ -101,7 +101,7 @@ fn said(database: &Path) -> String {
 fn a_restoration_can_be_cut_short_after_every_step_and_done_again() {
     const STEPS: usize = 6;
     for cut in 0..=STEPS {
-        let home = Home::new();
+        let home = StoreLocation::new();
         home.cut_short(cut);
         let restored = restore(&home.data(), &home.backup).unwrap();
         assert!(restored.replaced.is_some(), "{cut}");
@@ -121,7 +121,7 @@ fn a_restoration_can_be_cut_short_after_every_step_and_done_again() {
 #[test]
 fn what_is_half_restored_is_neither_opened_nor_backed_up() {
     for cut in 0..=6 {
-        let home = Home::new();
+        let home = StoreLocation::new();
         home.cut_short(cut);
         let copy = home.folder.path().join("copy.db");
         let copied = backup(&home.data(), &copy, false);
@@ -144,7 +144,7 @@ fn what_is_half_restored_is_neither_opened_nor_backed_up() {
 
 #[test]
 fn what_is_left_of_a_database_that_is_gone_is_kept_from_the_one_in_its_place() {
-    let home = Home::new();
+    let home = StoreLocation::new();
     std::fs::remove_file(home.database()).unwrap();
     let restored = restore(&home.data(), &home.backup).unwrap();
     assert!(restored.replaced.is_none());
@@ -155,7 +155,7 @@ fn what_is_left_of_a_database_that_is_gone_is_kept_from_the_one_in_its_place() {
 
 #[test]
 fn what_was_put_there_by_hand_meanwhile_is_kept_apart() {
-    let home = Home::new();
+    let home = StoreLocation::new();
     home.cut_short(5);
     std::fs::copy(&home.backup, home.database()).unwrap();
     say(&home.database(), "by hand");
@@ -168,7 +168,7 @@ fn what_was_put_there_by_hand_meanwhile_is_kept_apart() {
 
 #[test]
 fn what_is_left_of_a_restoration_is_not_restored_over_itself() {
-    let home = Home::new();
+    let home = StoreLocation::new();
     home.cut_short(0);
     let left = home.data().join("cluster.db.restoring");
     let refused = restore(&home.data(), &left);

@@ -14,11 +14,11 @@ use super::usage::Account;
 use crate::{StoreError, Stored};
 
 /// Whoever asked whether a file is there may count on it for so long.
-const PROMISED_MS: u64 = 3600 * 1000;
+const GRACE_MS: u64 = 3600 * 1000;
 /// Freed at once for results.
 const FREED_BYTES: u64 = 64 << 20;
 /// Between two looks for what has had its time.
-const LOOK_INTERVAL: Duration = Duration::from_secs(60);
+const POLL_INTERVAL: Duration = Duration::from_secs(60);
 
 impl BlobStore {
     /// Takes so many bytes of the budget, if they are free.
@@ -27,7 +27,11 @@ impl BlobStore {
     }
 
     /// Takes so many bytes of the budget. What nobody needs goes for them, the longest unused first.
-    pub(super) async fn make_room(&self, bytes: u64, account: &Account) -> Result<(), BlobError> {
+    pub(super) async fn reserve_or_evict(
+        &self,
+        bytes: u64,
+        account: &Account,
+    ) -> Result<(), BlobError> {
         if self.take(bytes, account).is_ok() {
             return Ok(());
         }
@@ -35,7 +39,7 @@ impl BlobStore {
         self.take_stock().await?;
         while let Err(exhausted) = self.take(bytes, account) {
             let could_fit = self.budget.could_take(bytes, account);
-            if !could_fit || self.remove_unused(PROMISED_MS, bytes).await? == 0 {
+            if !could_fit || self.remove_unused(GRACE_MS, bytes).await? == 0 {
                 return Err(exhausted.into());
             }
         }
@@ -52,15 +56,15 @@ impl BlobStore {
     ) -> Result<QuotaExceeded, StoreError> {
         loop {
             let usage = self.store.job_usage().await?;
-            let (stored, free) = self.budget.room_for_results(&usage, self.folder.path());
+            let (stored, free) = self.budget.space_for_results(&usage, self.folder.path());
             let space = (stored, free.unwrap_or_default());
-            let keys = self.results.beyond_share(usage, space, &claim);
+            let keys = self.results.over_quota(usage, space, &claim);
             let lack = match free {
                 Some(_) => QuotaExceeded::For(keys.iter().map(|key| Owner::named(key)).collect()),
                 None => QuotaExceeded::AtAll,
             };
             if lack == QuotaExceeded::NOBODY
-                || self.remove_unused(PROMISED_MS, FREED_BYTES).await? == 0
+                || self.remove_unused(GRACE_MS, FREED_BYTES).await? == 0
             {
                 return Ok(lack);
             }
@@ -75,13 +79,13 @@ impl BlobStore {
         let unused_ms = u64::try_from(retention.as_millis()).unwrap_or(u64::MAX);
         loop {
             match self.remove_unused(unused_ms, u64::MAX).await {
-                Ok(0) => tokio::time::sleep(LOOK_INTERVAL).await,
+                Ok(0) => tokio::time::sleep(POLL_INTERVAL).await,
                 Ok(count) => {
                     tracing::debug!(count, "files and data sets that nobody uses are gone")
                 }
                 Err(error) => {
                     tracing::debug!(%error, "what nobody uses cannot be removed yet");
-                    tokio::time::sleep(LOOK_INTERVAL).await;
+                    tokio::time::sleep(POLL_INTERVAL).await;
                 }
             }
         }
@@ -106,7 +110,7 @@ impl BlobStore {
             return;
         }
         self.changed.notify_one();
-        self.budget.forget_elsewhere(&removed);
+        self.budget.remove_remote(&removed);
         self.usage.remove_all(&removed);
         for stored in &removed {
             if let Stored::Dataset(dataset) = stored {
@@ -123,6 +127,6 @@ impl BlobStore {
             };
             Ok(removed.into_iter().map(remove).sum())
         });
-        self.budget.give_back(freed.await.unwrap_or_default());
+        self.budget.release(freed.await.unwrap_or_default());
     }
 }

@@ -45,7 +45,7 @@ pub(crate) fn arrivals(
     job: JobId,
     after: u64,
 ) -> Result<Option<Vec<Arrival>>, PostgresError> {
-    rows::by_place(session, job, after)
+    rows::by_position(session, job, after)
 }
 
 pub(crate) fn whole_job(session: &mut Session, id: JobId) -> Result<WholeJob, PostgresError> {

@@ -4,16 +4,16 @@ use rusqlite::{Connection, OptionalExtension, params};
 use shared::time::UnixMillis;
 
 use crate::clock::{Clock, OwnTimes};
-use crate::times;
-use crate::times::{Noting, Times};
+use crate::clock_state;
+use crate::clock_state::{ClockSaver, SaveInterval};
 
 /// Notes them, if it is time to.
 pub(super) fn note(
-    times: &mut Times,
-    noting: Noting,
+    times: &mut ClockSaver,
+    interval: SaveInterval,
     connection: &Connection,
 ) -> rusqlite::Result<()> {
-    times.note(noting, |OwnTimes { running, signing }| {
+    times.note(interval, |OwnTimes { running, signing }| {
         let sql = "INSERT INTO own_times (id, running_ms, signing_ms) VALUES (1, ?1, ?2) \
                    ON CONFLICT (id) DO UPDATE SET running_ms = ?1, signing_ms = ?2";
         connection
@@ -34,7 +34,7 @@ pub(super) fn resume(connection: &Connection) -> rusqlite::Result<Clock> {
             })
         })
         .optional()?;
-    times::resume(noted, || {
+    clock_state::resume(noted, || {
         let sql = "SELECT max(ended_ms) FROM job_states WHERE outcome IS NOT NULL";
         let last_end: Option<u64> = connection.query_row(sql, (), |row| row.get(0))?;
         Ok(last_end.map(UnixMillis))

@@ -2,7 +2,7 @@
 //! over it: it is sound, and SQLite would go on with it, without what was acknowledged since.
 //!
 //! SQLite changes the file only when it brings the log into it. What stands in the file is read here as it is,
-//! the log aside. Not here: what follows from it (`anchor`).
+//! the log aside. Not here: what follows from it (`guard`).
 
 use std::fs::File;
 use std::io;
@@ -19,7 +19,7 @@ const CHANGES: std::ops::Range<usize> = 24..28;
 
 /// The marks of a file that is open.
 #[derive(Debug)]
-pub(super) struct Marks {
+pub(super) struct Watermarks {
     /// As long as the connections: closing it would end their locks (SQLite, "How To Corrupt", 2.2).
     file: File,
     /// What SQLite calls it without its log.
@@ -36,7 +36,7 @@ struct Seen {
     noted: u64,
 }
 
-impl Marks {
+impl Watermarks {
     pub(super) fn of(database: &Path) -> io::Result<Self> {
         let path = database.canonicalize()?;
         let escaped = path.to_string_lossy().replace('%', "%25");
@@ -120,7 +120,7 @@ mod tests {
                       CREATE TABLE workers (id INTEGER PRIMARY KEY, name BLOB); \
                       PRAGMA wal_checkpoint(TRUNCATE)";
         writer.execute_batch(tables).unwrap();
-        let mut marks = Marks::of(&path).unwrap();
+        let mut marks = Watermarks::of(&path).unwrap();
 
         let join = "WITH RECURSIVE n (i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n WHERE i < 100) \
                     INSERT INTO workers SELECT i, zeroblob(1000) FROM n";

@@ -81,7 +81,7 @@ impl BlobStore {
             drafts.push((draft, path));
         }
         let _stays = self.changes.read().await;
-        self.budget.forget_elsewhere(&[stored]);
+        self.budget.remove_remote(&[stored]);
         let folder = self.folder.clone();
         blocking(move || match stored {
             Stored::File(hash) => {

@@ -28,7 +28,7 @@ pub(crate) fn hold(db: &mut dyn Sql, job: JobId, spec: &JobSpec) -> SqlResult<()
 }
 
 /// Whether every blob that a job uses still exists.
-pub(crate) fn are_met(db: &mut dyn Sql, spec: &JobSpec) -> SqlResult<bool> {
+pub(crate) fn all_exist(db: &mut dyn Sql, spec: &JobSpec) -> SqlResult<bool> {
     let Some(program) = spec.program() else {
         return Ok(true);
     };
@@ -52,7 +52,7 @@ pub(crate) fn are_met(db: &mut dyn Sql, spec: &JobSpec) -> SqlResult<bool> {
 }
 
 /// The unfinished jobs that use a file, directly or through an item of their dataset.
-pub(super) fn needing(db: &mut dyn Sql, file: Digest32) -> SqlResult<Vec<JobId>> {
+pub(super) fn jobs_using(db: &mut dyn Sql, file: Digest32) -> SqlResult<Vec<JobId>> {
     let sql = "SELECT job FROM job_needs WHERE file = $1 UNION \
                SELECT n.job FROM dataset_files f JOIN job_needs n ON n.dataset = f.dataset WHERE f.file = $1";
     db.all(sql, &[file.as_bytes()], |row| {

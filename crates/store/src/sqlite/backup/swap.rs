@@ -34,7 +34,7 @@ impl Step {
 
 /// Gives the draft the name of the database of a folder that is locked, and adds its `files` there; the
 /// one that it replaces.
-pub(super) fn put_in_place(
+pub(super) fn swap_in(
     folder: DataDir<'_>,
     draft: NamedTempFile,
     files: &BlobDir,

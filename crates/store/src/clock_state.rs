@@ -8,7 +8,7 @@ use crate::clock::{Clock, OwnTimes};
 
 /// How long it may be since they were noted, in milliseconds.
 #[derive(Debug, Clone, Copy)]
-pub(super) enum Noting {
+pub(super) enum SaveInterval {
     /// With other changes. That tells the database from an earlier one.
     Beside = 1_000,
     /// On their own: less than `clock` reckons with.
@@ -19,12 +19,12 @@ pub(super) enum Noting {
 
 /// The clocks of a store, and when they were noted last.
 #[derive(Debug, Clone, Copy)]
-pub(super) struct Times {
+pub(super) struct ClockSaver {
     pub(super) clock: Clock,
     noted: Option<Millis>,
 }
 
-impl Times {
+impl ClockSaver {
     pub(super) const fn new(clock: Clock) -> Self {
         Self { clock, noted: None }
     }
@@ -32,11 +32,11 @@ impl Times {
     /// Has them written by `write`, if it is time to.
     pub(super) fn note<E>(
         &mut self,
-        noting: Noting,
+        interval: SaveInterval,
         write: impl FnOnce(OwnTimes) -> Result<(), E>,
     ) -> Result<(), E> {
         let now = self.clock.mono();
-        let is_new = |noted| now.since(noted) < noting as u64;
+        let is_new = |noted| now.since(noted) < interval as u64;
         if self.noted.is_some_and(is_new) {
             return Ok(());
         }

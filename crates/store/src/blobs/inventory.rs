@@ -29,7 +29,7 @@ impl BlobStore {
         let inventory = self.store.inventory().await?;
         self.usage.replace(&inventory);
         let elsewhere = inventory.iter().filter(|it| !here.contains(&it.stored));
-        self.budget.note_elsewhere(elsewhere.map(on_disk));
+        self.budget.set_remote(elsewhere.map(on_disk));
         let gone = without(here, &inventory);
         if gone.is_empty() {
             return Ok(());

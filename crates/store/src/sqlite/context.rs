@@ -3,24 +3,24 @@
 use rusqlite::Transaction;
 use shared::time::UnixMillis;
 
-use crate::change::Medium;
-use crate::tables::Names;
+use crate::change::Backend;
+use crate::tables::WorkerIds;
 
 /// The database of a file.
 #[derive(Debug)]
 pub(super) enum Sqlite {}
 
-impl Medium for Sqlite {
-    type Writing<'w> = Writing<'w>;
+impl Backend for Sqlite {
+    type WriteContext<'w> = WriteContext<'w>;
     type Error = rusqlite::Error;
 }
 
 /// A transaction, and what goes with it.
 #[derive(Debug)]
-pub(super) struct Writing<'w> {
+pub(super) struct WriteContext<'w> {
     pub(super) transaction: &'w Transaction<'w>,
     /// By the wall clock.
     pub(super) now: UnixMillis,
     pub(super) running: UnixMillis,
-    pub(super) names: &'w mut Names,
+    pub(super) names: &'w mut WorkerIds,
 }
