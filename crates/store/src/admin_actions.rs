@@ -1,4 +1,4 @@
-//! What operators order about invites and workers.
+//! Admin actions on invites and workers: revoke, drain, end and ban.
 
 use shared::ids::{Digest32, SessionId, WorkerId};
 use shared::time::UnixMillis;

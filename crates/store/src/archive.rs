@@ -1,4 +1,4 @@
-//! Jobs as their owners keep them: listed, removed, and taken up again where something of them failed.
+//! The job archive: listing jobs, removing them, and retrying their failed shards.
 
 use shared::ids::JobId;
 

@@ -1,6 +1,6 @@
-//! Files and data sets: whose they are, what needs them, and since when nobody uses them.
+//! The index of files and datasets: owners, references and last use.
 //!
-//! Not here: their bytes, which are in place before a row says so and go after it (`storage`).
+//! The bytes are in `blobs`.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;

@@ -1,9 +1,7 @@
-//! What people store for their jobs, as it lies on the disk: files by their hashes, and data sets.
+//! The blob store: uploaded files, addressed by hash, and datasets, on the local disk and within a quota.
 //!
-//! Lives here: receiving it, within a budget (`room`), and letting go of what nobody needs. Not here: the
-//! rows that say whose it is and what needs it (`store`), reading people's files (the crate `datasets`),
-//! and HTTP (`api`). Bytes are in place before their row is stored, and go after it: so what a row names
-//! is whole, and what has no row is removed at the next start.
+//! Bytes are written before their index row and deleted after it. So a row always names a complete blob, and a blob
+//! without a row is deleted at the next start.
 
 mod account;
 mod backup;

@@ -1,5 +1,4 @@
-//! What a request wants written: a function over the transaction. It stands beside the request, and who writes runs
-//! it among others.
+//! A queued write: a function over the transaction, and the channel for its outcome.
 
 use tokio::sync::{OwnedSemaphorePermit, oneshot};
 

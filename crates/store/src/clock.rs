@@ -1,9 +1,8 @@
-//! The server's clocks, read in one place.
+//! The server's clocks.
 //!
-//! Wall time is what people and other programs are told; it may be wrong and may jump. What must not
-//! jump with it has a clock that only goes on: timeouts and leases ([`Clock::mono`]), how long
-//! something is kept ([`Clock::running`]), and what is signed for workers ([`Clock::signing`]). The
-//! last two outlive the process; the store notes them. Not here: noting them (`store`).
+//! Wall time is shown to people and programs; it can be wrong and can jump. Three clocks never go back: [`Clock::mono`]
+//! for timeouts and leases, [`Clock::running`] for retention, and [`Clock::signing`] for timestamps signed for workers.
+//! The last two are saved in the database and survive a restart.
 
 use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 
@@ -57,8 +56,7 @@ impl Clock {
         } else {
             tracing::warn!(
                 seconds = behind_ms / 1000,
-                "the clock of this machine was set back since the server ran last; what is signed \
-                 for workers goes on from then"
+                "the system clock was set back since the server last ran; timestamps signed for workers continue from the later time"
             );
             noted.signing.plus(MAX_UNNOTED_MS)
         };
@@ -119,8 +117,7 @@ impl Clock {
             if let Some(Jump { seconds }) = jumps.look(self.wall(), self.running()) {
                 tracing::warn!(
                     seconds,
-                    "the clock of this machine has jumped; invites end by it, what is shown follows \
-                     it, and everything else goes on as if it had not"
+                    "the system clock has jumped; this affects invite expiry and displayed times, but not timeouts, leases or retention"
                 );
             }
         }

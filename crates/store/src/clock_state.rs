@@ -1,6 +1,6 @@
-//! When the clocks that outlive the process ([`OwnTimes`]) are noted, and how they go on from what was.
+//! The schedule for saving the persistent clocks ([`OwnTimes`]), and their resumption at start.
 //!
-//! Mostly they are noted with changes that are written anyway, so that it costs nothing.
+//! They are mostly saved with other writes, at no extra cost.
 
 use shared::time::{Millis, UnixMillis};
 

@@ -1,4 +1,4 @@
-//! What every store must do, a file a subject. Each implementation instantiates [`contract_tests`].
+//! The contract tests that both databases must pass. Each instantiates [`contract_tests`].
 
 pub(super) mod admin_actions;
 pub(super) mod blob_index;

@@ -1,8 +1,7 @@
-//! The data folder: its files by name, who may read them, who holds it, and what a missing database means.
+//! The data directory: file names, permissions and the lock.
 //!
-//! A database that is missing or empty where one was is never taken for a new one, nor is one that a
-//! restoration was about to replace. Not here: what is in the files (`store`, `secrets`), and the steps of
-//! a restoration (`copies`).
+//! A database that is missing or empty where one existed is an error, never a fresh start. So is one that a restore was
+//! about to replace.
 
 use std::fs::{DirBuilder, File, Metadata, OpenOptions, TryLockError};
 use std::io::{self, Write};
@@ -36,7 +35,7 @@ const OVERWRITTEN: &[u8] = b"It was written over.\n";
 #[derive(Debug, thiserror::Error)]
 pub enum DataDirError {
     /// It cannot be read or written.
-    #[error("cannot use the data folder {path}: {cause}; set DATA_DIR to one that may be written")]
+    #[error("cannot use the data directory {path}: {cause}; set DATA_DIR to a writable directory")]
     Unusable {
         /// Which folder.
         path: PathBuf,
@@ -45,27 +44,27 @@ pub enum DataDirError {
     },
     /// Another server runs on it.
     #[error(
-        "another server uses the data folder {0}; stop it, or choose another folder (DATA_DIR, --data-dir)"
+        "another server uses the data directory {0}; stop it, or choose another directory (DATA_DIR, --data-dir)"
     )]
     InUse(PathBuf),
     /// The database has lost what was in it.
     #[error(
-        "{DATABASE} in the data folder is empty, which it never is by itself; put a backup in its place (`cluster-server restore FILE`), or remove it and the file `lock` to begin anew without its jobs"
+        "{DATABASE} in the data directory is empty, so it was truncated; restore a backup (`cluster-server restore FILE`), or remove it and the file `lock` to start again without its jobs"
     )]
     Empty,
     /// A database was there, but not any more.
     #[error(
-        "{DATABASE} is missing in the data folder, where one was before; bring it back, put a backup in its place (`cluster-server restore FILE`), or remove {DATABASE}-wal, {DATABASE}.restoring and lock to begin anew without its jobs"
+        "{DATABASE} is missing in the data directory, where it existed before; move it back, restore a backup (`cluster-server restore FILE`), or remove {DATABASE}-wal, {DATABASE}.restoring and lock to start again without its jobs"
     )]
     Missing,
     /// Putting a backup in its place was cut short.
     #[error(
-        "{DATABASE} in the data folder was about to be replaced by a backup; finish it: `cluster-server restore FILE`"
+        "{DATABASE} in the data directory was being replaced by a backup when the restore was interrupted; run it again: `cluster-server restore FILE`"
     )]
     HalfRestored,
     /// Another was copied over it under a server.
     #[error(
-        "{DATABASE} in the data folder was written over while a server worked with it, so that old and new are mixed; put a backup in its place with the server stopped (`cluster-server restore FILE`)"
+        "{DATABASE} in the data directory was overwritten while a server was using it and is inconsistent; stop the server and restore a backup (`cluster-server restore FILE`)"
     )]
     Overwritten,
 }
@@ -347,7 +346,7 @@ pub fn mark_overwritten(lock: &Path) {
         lock.sync_all()
     });
     if let Err(error) = noted {
-        tracing::error!(%error, "it is not noted that the database was written over");
+        tracing::error!(%error, "cannot record that the database was overwritten");
     }
 }
 

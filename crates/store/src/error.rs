@@ -1,4 +1,4 @@
-//! What a store answers: later, and not always what was wanted.
+//! Errors of the database, and the future that carries them.
 
 use std::future::Future;
 use std::pin::Pin;
@@ -25,10 +25,10 @@ pub enum StoreError {
     #[error("the database cannot be reached")]
     Away,
     /// Other servers that share it have gone on without this one, which begins anew.
-    #[error("other servers have taken over what this one had")]
+    #[error("this node timed out, and other nodes took over its shards")]
     Taken,
     /// A change breaks a rule of the database: it is never taken, whatever becomes of others.
-    #[error("the database does not take it")]
+    #[error("the database rejected the change")]
     Refused,
     /// The disk fails or may not be written.
     #[error("the disk cannot be used")]
@@ -37,10 +37,10 @@ pub enum StoreError {
     #[error("the database is read-only")]
     ReadOnly,
     /// Too much waits for it already; what was asked does not happen.
-    #[error("too much waits to be written")]
+    #[error("the database's write queue is full")]
     Busy,
     /// It has not answered yet; what was asked may still happen.
-    #[error("it has not answered in time, what was asked may still happen")]
+    #[error("the database did not respond in time; the change may still be applied")]
     Slow,
     /// A delta came before its predecessor.
     #[error("delta {seq} does not follow {stored}")]
@@ -51,16 +51,16 @@ pub enum StoreError {
         seq: u64,
     },
     /// The job that a delta belongs to is not stored, or has ended.
-    #[error("the job is not open")]
+    #[error("the job has ended or does not exist")]
     JobNotOpen,
     /// No such job, or none any more.
-    #[error("the job is not stored any more")]
+    #[error("the job is no longer stored")]
     UnknownJob,
     /// The store was closed.
     #[error("the server is stopping")]
     Closed,
     /// Anything else; it is logged where it happens.
-    #[error("the store has failed")]
+    #[error("the database failed; see the server log")]
     Failed,
 }
 

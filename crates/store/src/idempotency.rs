@@ -1,5 +1,5 @@
-//! Answers that are given again to a request that comes again, by its `Idempotency-Key`. They are stored in
-//! one transaction with what they tell of.
+//! Idempotency records: responses that are replayed for a repeated `Idempotency-Key`. Each is stored in the transaction
+//! of the change that it reports.
 
 use shared::ids::Digest32;
 

@@ -1,7 +1,4 @@
-//! Whether an invite lets a newcomer in. That is decided here alone: who checks a token, lists invites or
-//! counts their uses says what is known of one, and asks.
-//!
-//! Not here: who comes back (`session_token`), and who is banned (`admin_actions`).
+//! The rule that decides whether an invite admits a new worker. Token checks, listings and use counts all call it.
 
 use shared::time::UnixMillis;
 

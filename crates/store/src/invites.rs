@@ -1,4 +1,4 @@
-//! Invites, and the links to them.
+//! Invites and their short links.
 
 use crate::error::StoreFuture;
 

@@ -1,4 +1,4 @@
-//! Jobs: what was submitted, and the sum of what the scheduler changed of it.
+//! Jobs: the submitted spec, and the accumulated deltas from the scheduler.
 
 use range_set_blaze::RangeSetBlaze;
 use scheduler::{Delta, Ending, Granted, Share};

@@ -1,4 +1,4 @@
-//! Named keys of clients. Not here: `CLIENT_API_KEY`, which is a setting.
+//! Named API keys. `CLIENT_API_KEY` is a setting and is not stored.
 
 use shared::api::KeyRole;
 use shared::mnemonic::ClientKey;

@@ -1,9 +1,7 @@
-//! Where jobs, worker identities, invites, what operators order about them, and what is known of people's
-//! files are durable: the contract of every store, a file a subject.
+//! Durable state: the database (SQLite or PostgreSQL) and the blob store.
 //!
-//! Lives here: the traits and what goes in and out. Not here: what a job means (`shared::job`), what
-//! a delta contains (`scheduler`), and how answers are rendered (`api`). What was reported as stored
-//! survives the end of the process at any instant.
+//! [`Store`] is the database's interface, with one trait per subject. `tables` implements the traits whose SQL both
+//! databases share, `sqlite` and `postgres` the rest. A write that was acknowledged survives a crash at any instant.
 
 mod admin_actions;
 mod archive;

@@ -1,7 +1,7 @@
-//! Deltas of one transaction, of each job as one, so that thousands cost little more than one.
+//! Merging of each job's deltas within a transaction, so that thousands cost little more than one.
 //!
-//! The one rule: a delta counts only if it follows the one that is stored, so that an unknown outcome is
-//! settled by sending the same delta again.
+//! A delta is applied only if it directly follows the stored one. So after a commit with an unknown outcome, the same
+//! delta can safely be sent again.
 
 use std::collections::BTreeMap;
 

@@ -1,9 +1,7 @@
-//! Moving everything from a database file into PostgreSQL, and from there into a file.
+//! Migration of all data from SQLite to PostgreSQL, and back.
 //!
-//! Each way is one transaction, so that what is cut short has changed nothing and can be begun again; before it ends,
-//! what was read is counted and added up on the other side. Files and data sets stay where they are. Lives here: the
-//! order of the tables, and what people are told. Not here: tables that are alike in both (`tables`), and jobs, which
-//! are not (`jobs`).
+//! Each direction is one transaction, so an interrupted run changes nothing. Counts and sums are compared on both sides
+//! before the commit. Blobs stay where they are.
 
 mod jobs;
 mod tables;
@@ -26,11 +24,13 @@ pub enum MoveError {
     Folder(#[from] DataDirError),
     /// There is nothing to move.
     #[error(
-        "there is no database in the data folder {0}; set DATA_DIR (--data-dir) to that of the server"
+        "there is no database in the data directory {0}; set DATA_DIR (--data-dir) to that of the server"
     )]
     Nothing(PathBuf),
     /// Something would be mixed with it.
-    #[error("the database of DATABASE_URL has jobs or devices already; give an empty one")]
+    #[error(
+        "the database of DATABASE_URL already contains jobs, workers or invites; use an empty database"
+    )]
     Taken,
     /// The file is there.
     #[error("{0} exists; choose another name")]
@@ -42,10 +42,12 @@ pub enum MoveError {
     #[error(transparent)]
     File(#[from] sqlite::OpenError),
     /// Reading or writing one of them.
-    #[error("cannot move it: {0}; nothing was changed")]
+    #[error("migration failed: {0}; nothing was changed")]
     Failed(String),
     /// What arrived is not what was sent.
-    #[error("{what}: {read} were read, and {written} arrived; nothing was changed")]
+    #[error(
+        "migration check failed for {what}: read {read}, but wrote {written}; nothing was changed"
+    )]
     Differs {
         /// Of what.
         what: String,
@@ -88,7 +90,7 @@ impl fmt::Display for Moved {
         match file {
             None => writeln!(
                 f,
-                "Start the server with the same DATABASE_URL and DATA_DIR. The database file is as it was; remove it when all is well."
+                "Start the server with the same DATABASE_URL and DATA_DIR. The SQLite file is unchanged; delete it once the server works."
             ),
             Some(file) => writeln!(
                 f,

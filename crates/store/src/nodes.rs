@@ -1,7 +1,4 @@
-//! Servers that share one store: who is there, and what they have changed of what others keep in memory.
-//!
-//! Not here: whose the shards of a job are, which its deltas ask for (`scheduler`), and what is done about news
-//! (`crate::server::node_sync`).
+//! The interface for nodes that share a database: membership, the change feed and messages.
 
 use std::fmt;
 use std::sync::Arc;

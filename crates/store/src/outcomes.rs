@@ -1,4 +1,4 @@
-//! How jobs end, as every database writes it: a number, and beside it a result or an error.
+//! The stored form of a job's outcome: a code, plus a result or an error.
 
 use scheduler::{Ending, JobEnd};
 
@@ -44,7 +44,7 @@ pub(super) fn read(
     result: Option<&[u8]>,
     error: Option<String>,
 ) -> Result<Option<Outcome>, Corrupt> {
-    let lacking = || corrupt("an end without its result or error");
+    let lacking = || corrupt("a job's outcome lacks its result or error");
     Ok(Some(match outcome {
         None => return Ok(None),
         Some(SINGLE) => Outcome::Single(decode_result(result.ok_or_else(lacking)?)?),

@@ -1,9 +1,7 @@
-//! The store in a PostgreSQL database, which several servers may share: `DATABASE_URL`.
+//! The PostgreSQL database (`DATABASE_URL`), which several nodes may share.
 //!
-//! As with SQLite one thread writes, many changes a transaction (`store::writer`), and readers have connections of
-//! their own. Lives here: opening and closing. What is stored and read of each subject is in a file of its name; the
-//! tables are in `schema`, who may write in `node`, and whose the shards of a job are in `parts`. Not here: what people
-//! have sent, whose bytes stay in `DATA_DIR` (`storage`).
+//! As with SQLite, one thread writes with group commit, and readers use a connection pool. `schema` defines the tables,
+//! `node` the fencing of nodes, and `parts` the assignment of shards to nodes.
 
 mod address;
 mod archive;

@@ -1,7 +1,7 @@
-//! What waits for the thread that writes, whatever the database.
+//! The writer thread's queue.
 //!
-//! It is bounded: deltas by the scheduler, which sends them, everything else here. Who asks and goes
-//! away leaves what was asked in the queue, so that a disk that hangs would fill the memory.
+//! The scheduler bounds its deltas, and a semaphore bounds everything else. A write stays queued when its caller gives
+//! up, so without the bound a hung disk would exhaust memory.
 
 use std::future::ready;
 use std::sync::{Arc, mpsc};

@@ -1,4 +1,4 @@
-//! Random bytes of the operating system, read in one place.
+//! Random bytes from the operating system.
 
 /// Fills `bytes` with unpredictable ones.
 pub fn fill(bytes: &mut [u8]) {

@@ -1,7 +1,6 @@
-//! Sets of shards as bytes: for each range the gap before it and its length less one, as LEB128.
+//! The binary form of shard sets: for each range, the gap before it and its length minus one, as LEB128.
 //!
-//! A contiguous set takes a handful of bytes whatever its size; a set with gaps two bytes and more a
-//! range.
+//! A contiguous set takes a few bytes whatever its size; otherwise each range takes two bytes or more.
 
 use std::ops::RangeInclusive;
 

@@ -1,4 +1,4 @@
-//! What is known of devices whose answers were compared with those of others.
+//! The reputation of devices whose results were compared with those of others.
 
 use scheduler::Reputation;
 use shared::api::Language;

@@ -1,11 +1,7 @@
-//! The store in a file of `DATA_DIR`: SQLite in WAL mode with full synchronisation.
+//! The SQLite database in `DATA_DIR`, in WAL mode with full synchronisation.
 //!
-//! One thread writes (`writer`), many changes a transaction (`batch`); readers have connections of their
-//! own (`readers`). Lives here: opening and closing. What is stored and read of each subject is in `jobs`
-//! with `deltas` and `arrivals`, `workers` and `names`, `invites`, `admin_actions`, `reputation`, `keys`, `answers`, `storage` with `files`,
-//! `datasets` and `needs`. To write something new is a function there,
-//! given to `SqliteStore::write`. Not here: the files (`data_folder`), whether they stay (`guard`, `marks`),
-//! and their backups (`copies`).
+//! One thread writes with group commit (`writer`, `batch`), and readers use a connection pool. `file_guard` detects
+//! files that were moved or overwritten, and [`backup`] makes and restores backups.
 
 mod archive;
 mod arrivals;

@@ -1,7 +1,6 @@
-//! When what can never be read again is deleted: jobs that are older than results are kept, and rows of jobs
-//! that ended without a result.
+//! The schedule for deleting expired jobs, and the rows of jobs that ended without a result.
 //!
-//! In slices, between the transactions of those who wait. Not here: deleting, which each database does in its way.
+//! Deletion runs in slices between other transactions.
 
 use std::fmt::Display;
 use std::time::{Duration, Instant};
@@ -54,7 +53,7 @@ impl Sweeper {
     /// A slice was deleted; whether there is more.
     pub(super) fn swept<E: Display>(&mut self, slice: Result<bool, E>) {
         let has_more = slice.unwrap_or_else(|error| {
-            tracing::warn!(%error, "what is no longer needed cannot be deleted yet");
+            tracing::warn!(%error, "cannot delete expired jobs and results; will retry");
             false
         });
         self.next = Instant::now() + if has_more { REST } else { POLL_INTERVAL };

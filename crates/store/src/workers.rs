@@ -1,4 +1,4 @@
-//! Workers: whose a name is, and who is let in under one.
+//! Worker ids, their secrets, and the rules of admission.
 
 use std::sync::Arc;
 

@@ -1,5 +1,5 @@
-//! What the log says of a store that cannot be written: once that it is so and why, once that it is
-//! over. Every failed attempt between the two is on the level debug.
+//! Logging of write outages: one line when an outage starts, and one when it ends. Failures in between are logged at
+//! debug level.
 
 use std::fmt::Display;
 use std::time::{Duration, Instant};
@@ -64,8 +64,8 @@ impl Outage {
             Some(Ongoing { .. }) | None => {
                 tracing::error!(
                     error = %cause,
-                    "the store cannot be written: {why}; jobs are refused and results wait at the \
-                     workers until it can{}",
+                    "cannot write to the database: {why}; new jobs are rejected and results wait at the \
+                     workers until writes succeed{}",
                     remedy(why)
                 );
                 let before = self.now.take();
@@ -91,7 +91,7 @@ impl Outage {
             tracing::warn!(
                 seconds,
                 attempts,
-                "the store can be written again, nothing was lost; it could not because {why}"
+                "the database can be written again and nothing was lost; the cause was: {why}"
             );
         }
     }
@@ -101,14 +101,14 @@ impl Outage {
 const fn remedy(why: &StoreError) -> &'static str {
     match why {
         StoreError::Damaged => {
-            "; save what can still be read, stop the server and put a backup in the place of the \
+            "; save what can still be read, stop the server and restore a backup of the \
              database (`cluster-server restore FILE`)"
         }
         StoreError::Moved => {
-            "; bring back the very same file, or, if cluster.db is in its place, start the server \
-             again, or else put a backup there (`cluster-server restore FILE`)"
+            "; move the original file back, or, if cluster.db is in its place, start the server \
+             again, or else restore a backup (`cluster-server restore FILE`)"
         }
-        StoreError::Taken => "; this one begins anew",
+        StoreError::Taken => "; this node restarts",
         StoreError::ReadOnly => "; promote a standby, or point DATABASE_URL to the primary",
         StoreError::Full
         | StoreError::Away

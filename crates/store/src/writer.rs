@@ -1,7 +1,5 @@
-//! How whoever writes goes through what waits: everything in one transaction (group commit), and where the
-//! database refuses that, in halves until the change is found that it does not take.
-//!
-//! Not here: the transaction itself, which each database makes in its own way.
+//! The writer thread: group commit of all queued writes. If the database rejects a batch, it is bisected to isolate the
+//! offending write.
 
 use std::sync::mpsc::{self, RecvTimeoutError};
 use std::time::{Duration, Instant};

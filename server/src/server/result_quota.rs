@@ -1,5 +1,4 @@
-//! Results of programs have no bound of their own but their key's share of the room for what people store. Where that is
-//! taken, such jobs wait instead of losing what they computed.
+//! Enforcement of the storage quota on results. A job whose key is over its quota waits instead of losing results.
 
 use std::time::Duration;
 
@@ -18,17 +17,19 @@ pub(crate) async fn watch(app: App) {
         match app.storage.lack_of_room(&claim).await {
             Ok(lack) if lack != told => {
                 if lack == QuotaExceeded::AtAll {
-                    tracing::warn!("there is no room for more results; jobs that have some wait");
+                    tracing::warn!(
+                        "storage quota reached (STORAGE_MAX_BYTES); jobs that store results wait until space is freed"
+                    );
                 } else if lack != QuotaExceeded::NOBODY {
                     tracing::warn!(
-                        "results of a key have taken its share of the room; its jobs that have some wait"
+                        "a key has reached its share of the storage quota; its jobs that store results wait until space is freed"
                     );
                 }
                 app.dispatch.tell_results_full(lack.clone()).await;
                 told = lack;
             }
             Ok(_) => {}
-            Err(error) => tracing::debug!(%error, "what results take is not known"),
+            Err(error) => tracing::debug!(%error, "cannot read the size of stored results"),
         }
         tokio::time::sleep(LOOK_INTERVAL).await;
     }

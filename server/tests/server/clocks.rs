@@ -222,9 +222,7 @@ async fn a_clock_that_is_set_while_the_server_runs_changes_nothing_but_what_is_s
         machine.clock.set(offset);
         let shown = year(&server.client.get("/healthz").await.json());
         assert_eq!(shown, right + 1 - [0, 2, 1][round], "{offset}");
-        machine
-            .logs("the clock of this machine has jumped", round + 1)
-            .await;
+        machine.logs("the system clock has jumped", round + 1).await;
 
         // What was running comes back, and what is signed from here on is fresh, on this socket and
         // on the next one of the session.
@@ -314,7 +312,7 @@ async fn a_clock_that_is_set_between_two_runs_changes_nothing_but_what_is_shown(
     assert!(
         machine
             .log()
-            .contains("was set back since the server ran last")
+            .contains("was set back since the server last ran")
     );
 }
 

@@ -233,7 +233,7 @@ async fn an_order_that_is_not_stored_in_time_is_told_so_and_may_still_happen() {
     let refused = server.client.post(&path, &json!({})).await;
     assert_eq!(
         refused.error(503),
-        "The server cannot use its store: it has not answered in time, what was asked may still happen."
+        "The server cannot use its store: the database did not respond in time; the change may still be applied."
     );
     assert_eq!(server.client.job(&id).await["controlState"], "running");
     other.execute_batch("ROLLBACK").unwrap();

@@ -104,7 +104,7 @@ async fn assert_survives<H: FnOnce()>(
     let heal = fail();
     let durable = assert_stands_still(&server, &working, text).await;
     let begun = logged();
-    let line = format!("the store cannot be written: {text}");
+    let line = format!("cannot write to the database: {text}");
     assert_eq!(begun.matches(&line).count(), 1, "{begun}");
     assert!(!begun.contains("can be written again"), "{begun}");
 
@@ -112,7 +112,7 @@ async fn assert_survives<H: FnOnce()>(
     working.more_than(durable).await;
     let healed = logged();
     assert!(
-        healed.contains("the store can be written again"),
+        healed.contains("the database can be written again"),
         "{healed}"
     );
     server
@@ -296,7 +296,7 @@ fn a_folder_that_cannot_be_written_keeps_it_from_starting_with_one_line() {
     let said = String::from_utf8(output.stderr).unwrap();
     let line = said.lines().find(|it| it.starts_with("cluster-server: "));
     let line = line.expect(&said);
-    assert!(line.contains("cannot use the data folder"), "{line}");
+    assert!(line.contains("cannot use the data directory"), "{line}");
     assert!(line.contains("Read-only file system"), "{line}");
 }
 
@@ -450,7 +450,7 @@ async fn a_database_that_is_overwritten_takes_nothing_in_from_the_first_sight_of
     assert_eq!(server.client.get("/healthz").await.status, 200, "it lives");
     server.client.job_without_result(&job).await;
     let said = std::fs::read_to_string(&log).unwrap();
-    let line = "the store cannot be written: the database is damaged";
+    let line = "cannot write to the database: the database is damaged";
     assert_eq!(said.matches(line).count(), 1, "{said}");
     assert!(said.contains("cluster-server restore FILE"), "{said}");
 }
@@ -509,7 +509,7 @@ async fn a_job_whose_results_can_never_be_stored_fails_and_the_others_go_on() {
     assert_eq!(state["status"], "failed");
     assert_eq!(
         state["error"],
-        "The server could not store what the job had computed: the database does not take it."
+        "The server could not store what the job had computed: the database rejected the change."
     );
     let known = state["task"]["shards"]["completed"].as_u64().unwrap();
     assert!(known >= u64::from(working.durable()));
@@ -535,7 +535,7 @@ async fn a_job_that_cannot_even_be_ended_says_so_and_ends_once_it_can_be() {
     assert_ne!(state["status"], "failed", "that is not stored");
     assert_eq!(
         unready(&server).await,
-        "The server cannot use its store: the database does not take it."
+        "The server cannot use its store: the database rejected the change."
     );
 
     assert_another_job_is_done(&server, &working).await;

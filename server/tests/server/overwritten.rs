@@ -43,7 +43,7 @@ async fn assert_is_noticed(folder: &Path, server: Process, earlier: &Path, job: 
         let output = run_to_end(folder, &[], args);
         let said = String::from_utf8(output.stderr).unwrap();
         assert!(!output.status.success(), "{args:?}: {said}");
-        assert!(said.contains("was written over"), "{args:?}: {said}");
+        assert!(said.contains("was overwritten"), "{args:?}: {said}");
         assert!(said.contains("cluster-server restore FILE"), "{said}");
     }
     let restored = run_to_end(folder, &[], &["restore", earlier.to_str().unwrap()]);

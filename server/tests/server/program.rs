@@ -198,7 +198,7 @@ fn what_keeps_it_from_starting_is_one_line_that_says_what_to_do() {
     let _running = Process::start(folder.path(), &[]);
     let line = refusal(&run_to_end(folder.path(), &[], &[]));
     assert!(
-        line.contains("another server uses the data folder"),
+        line.contains("another server uses the data directory"),
         "{line}"
     );
 }

@@ -1,6 +1,6 @@
-//! The folders beside copies of a database: each copy has the files and data sets that it tells of.
+//! The blob directory that accompanies each database backup.
 //!
-//! Nothing in them ever changes, so on one disk they share their bytes.
+//! Blobs are immutable, so on one disk a backup shares their bytes with the original.
 
 use std::collections::BTreeSet;
 use std::path::Path;

@@ -1,4 +1,4 @@
-//! How much of the disk people may take.
+//! The disk quota for blobs and results.
 
 use std::path::Path;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -31,19 +31,19 @@ pub(super) struct Budget {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub enum Exhausted {
     #[error(
-        "There is no room for this: files and data sets may take {max} bytes in all, and what unfinished jobs need or somebody used within the last hour stays. Delete what you do not need, try again later, or have the operator raise STORAGE_MAX_BYTES."
+        "Storage quota reached: files, datasets and results may take {max} bytes in total. Files and datasets are kept while an unfinished job needs them, and for an hour after their last use. Delete some, try again later, or ask the operator to raise STORAGE_MAX_BYTES."
     )]
     Budget { max: u64 },
     #[error(
-        "There is no room for this: the files and data sets of this key may take {max} bytes at the moment, as the rest is for other keys. Delete what you do not need, try again later, or have the operator raise STORAGE_MAX_BYTES."
+        "Storage quota reached: the files and datasets of this key may currently take {max} bytes; the rest is reserved for other keys. Delete some, try again later, or ask the operator to raise STORAGE_MAX_BYTES."
     )]
     Share { max: u64 },
     #[error(
-        "There is no room for this: the jobs of this key and their results take its share of the disk. Delete jobs that you do not need, or have the operator raise STORAGE_MAX_BYTES."
+        "Storage quota reached: the jobs of this key and their results have used up its share. Delete jobs that you do not need, or ask the operator to raise STORAGE_MAX_BYTES."
     )]
     Jobs,
     #[error(
-        "The server's disk is nearly full; delete files and data sets that you do not need, or have the operator make room on it."
+        "The server's disk is nearly full; delete files and datasets that you do not need, or ask the operator to free disk space."
     )]
     Disk,
 }

@@ -1,4 +1,4 @@
-//! Data sets: reading them from people's files, and what their owners ask of them.
+//! Import, listing and removal of datasets.
 
 use std::collections::BTreeSet;
 use std::io;

@@ -1,7 +1,6 @@
-//! The folder beside a database where files and data sets lie: its names, and how something appears there
-//! as a whole or not at all.
+//! The layout of the blob directory, and atomic publication of a blob.
 //!
-//! It is named by its database, so that each copy of that has its own.
+//! The directory is named after its database file, so each backup has its own.
 
 use std::collections::BTreeSet;
 use std::fs::{self, DirBuilder, File};

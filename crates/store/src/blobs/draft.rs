@@ -1,5 +1,4 @@
-//! What is being received: it takes room as it grows, and is gone when it is dropped. All of it is for
-//! threads that may block.
+//! An upload in progress, which reserves quota as it grows and is deleted when dropped. All calls block.
 
 use std::fs::File;
 use std::io::{self, Write};

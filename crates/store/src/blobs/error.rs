@@ -1,4 +1,4 @@
-//! Why something is not stored.
+//! Errors of the blob store.
 
 use std::io;
 
@@ -10,14 +10,14 @@ use crate::StoreError;
 /// It travels inside of [`io::Error`] where bytes are written through others.
 #[derive(Debug, thiserror::Error)]
 pub enum BlobError {
-    #[error("a file may have {max} bytes")]
+    #[error("the file exceeds the limit of {max} bytes")]
     TooLarge { max: u64 },
     #[error(transparent)]
     Exhausted(#[from] Exhausted),
     /// The items of a data set name files that are not there.
     #[error("{} files are missing", .0.len())]
     Missing(Vec<Digest32>),
-    #[error("the items name more than {max} files")]
+    #[error("the items refer to more than {max} files")]
     TooManyFiles { max: usize },
     /// An item that may name files cannot be looked through.
     #[error("item {number} cannot be read: {cause}")]

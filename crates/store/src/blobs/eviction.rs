@@ -1,4 +1,4 @@
-//! Letting go of what nobody needs: after its time, or when its room is needed.
+//! Eviction of unused blobs, after their retention time or when space is needed.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -81,10 +81,10 @@ impl BlobStore {
             match self.remove_unused(unused_ms, u64::MAX).await {
                 Ok(0) => tokio::time::sleep(POLL_INTERVAL).await,
                 Ok(count) => {
-                    tracing::debug!(count, "files and data sets that nobody uses are gone")
+                    tracing::debug!(count, "deleted unused files and datasets")
                 }
                 Err(error) => {
-                    tracing::debug!(%error, "what nobody uses cannot be removed yet");
+                    tracing::debug!(%error, "cannot delete unused files and datasets; will retry");
                     tokio::time::sleep(POLL_INTERVAL).await;
                 }
             }
@@ -121,7 +121,7 @@ impl BlobStore {
         let freed = blocking(move || {
             let remove = |stored| {
                 folder.remove(stored).unwrap_or_else(|error| {
-                    tracing::warn!(%error, "bytes that nobody needs go at the next start");
+                    tracing::warn!(%error, "cannot delete an unused file or dataset; it will be deleted at the next start");
                     0
                 })
             };

@@ -1,4 +1,4 @@
-//! Files: taking them in, and what their owners ask of them.
+//! Upload, listing and removal of files.
 
 use std::sync::Arc;
 

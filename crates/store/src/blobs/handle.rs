@@ -1,5 +1,4 @@
-//! Files and data sets as their users hold them: reading what is stored. Not here: taking something in,
-//! and letting it go.
+//! The blob store's handle and its read operations.
 
 use std::collections::HashMap;
 use std::fs::File;
@@ -78,7 +77,7 @@ impl BlobStore {
         if count < known.len() && !store.may_be_shared() {
             tracing::warn!(
                 missing = known.len() - count,
-                "files or data sets are missing in {}; who needs them has to send them again",
+                "files or datasets are missing in {}; upload them again if they are needed",
                 folder.path().display()
             );
         }

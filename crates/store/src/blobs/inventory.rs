@@ -1,6 +1,6 @@
-//! One budget for all servers that share a store: each goes by what the store says is there, and whose it is.
+//! Synchronisation of a node's quota accounting with the blob index that all nodes share.
 //!
-//! What is being received counts only where it is, so uploads to several servers at one time can exceed the budget.
+//! An upload in progress counts only on its own node, so concurrent uploads to several nodes can exceed the quota.
 
 use std::collections::BTreeSet;
 

@@ -1,5 +1,5 @@
-//! The items of a data set, in a folder of their own: JSON texts, a line each, and beside them where each
-//! line ends. So any stretch is found with two small reads, and memory does not grow with the data set.
+//! The on-disk format of a dataset: one JSON text per line, and a file of line end offsets. Any range of items is
+//! located with two small reads, so memory use does not grow with the dataset.
 
 use std::fs::File;
 use std::io::{self, BufWriter, Write};

@@ -1,5 +1,5 @@
-//! Files and data sets of servers that share a store: it has their bytes as well, and each server copies what it needs
-//! into its own folder. They never change, so a copy is as good as any other.
+//! Replication of blobs between nodes. The database holds their bytes too, and each node copies the ones it needs to
+//! its own disk. Blobs are immutable, so copies never go stale.
 
 use std::fs::File;
 use std::io::{Read, Seek, SeekFrom, Write};
@@ -119,7 +119,7 @@ impl BlobStore {
     /// As [`Self::bring`]: what cannot be copied is missing, as if nobody had it.
     pub async fn bring_if_it_can(self: &Arc<Self>, stored: Stored) {
         if let Err(error) = self.bring(stored).await {
-            tracing::warn!(%error, "what another server has received cannot be copied");
+            tracing::warn!(%error, "cannot copy a file or dataset that was uploaded to another node");
         }
     }
 

@@ -1,4 +1,4 @@
-//! The part of the budget that something takes while it is being written.
+//! The quota reserved for a blob while it is being written.
 
 use std::sync::Arc;
 

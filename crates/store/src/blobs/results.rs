@@ -1,7 +1,7 @@
-//! What each key's jobs and their results take of the budget, so that none fills it for all (`limits/shares`).
+//! The quota of each key for jobs and results, so that one key cannot fill the disk for all.
 //!
-//! The store does not say whose its bytes are. So they are counted for each job as they are written, from the start of the
-//! server on.
+//! SQLite cannot attribute bytes to keys, so they are counted here per job, from the start of the server on. PostgreSQL
+//! counts them itself.
 
 use std::collections::{BTreeMap, HashMap};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};

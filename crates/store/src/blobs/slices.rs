@@ -1,7 +1,7 @@
-//! The items of assignments: read when they are signed, and sent along or, where they are long, kept in
-//! mind until the worker fetches them.
+//! The dataset items of an assignment. They are read when it is signed and sent inline or, if large, remembered until
+//! the worker fetches them.
 //!
-//! The hash in the leaf is what the worker asks by. Nobody else knows it.
+//! The worker fetches by the hash in its assignment, which nobody else knows.
 
 use std::collections::{HashMap, VecDeque};
 use std::io;

@@ -1,7 +1,7 @@
-//! What each key has of the budget, where several keys send files: none may take the last of it (`limits/shares`).
+//! Blob usage per key, so that one key cannot take the whole quota.
 //!
-//! The store is asked once what a key has, when it first sends something; from then on that is noted here, and
-//! corrected by what other servers change (`stock`). A file that several keys have sent counts for each of them.
+//! A key's usage is loaded at its first upload, then tracked here and corrected by `inventory`. A file that several
+//! keys uploaded counts for each of them.
 
 use std::collections::HashMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};

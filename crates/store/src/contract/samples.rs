@@ -1,4 +1,4 @@
-//! What claims are tried with.
+//! Sample values and helpers for the contract tests.
 
 use std::sync::Arc;
 

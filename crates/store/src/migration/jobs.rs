@@ -1,4 +1,4 @@
-//! How far jobs are, and what they have collected: the two databases keep sets of shards and orders in ways of their own.
+//! Migration of job progress and results, which the two databases represent differently.
 
 use range_set_blaze::RangeSetBlaze;
 use rusqlite::{Transaction, params};

@@ -1,4 +1,4 @@
-//! Tables that both databases have alike, but for the types of some columns.
+//! Migration of the tables that differ only in column types.
 
 use rusqlite::types::Value;
 use rusqlite::{Transaction, params_from_iter};

@@ -1,4 +1,4 @@
-//! Jobs as their owners keep them.
+//! The job archive in PostgreSQL.
 
 use range_set_blaze::RangeSetBlaze;
 use shared::ids::JobId;

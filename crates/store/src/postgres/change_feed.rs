@@ -1,7 +1,7 @@
-//! What the servers that share the database hear of each other.
+//! Node heartbeats, and the feed of other nodes' changes.
 //!
-//! Nothing is sent: each looks again and again. Rows carry the transaction that changed them last. A look begins where
-//! the oldest transaction was that had not ended at the one before: so nothing is missed, and some is seen twice.
+//! Nodes poll. Each row carries the id of the transaction that last changed it, and a poll starts at the oldest
+//! transaction that was still open at the previous poll. So no change is missed, but some are seen twice.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -116,7 +116,7 @@ fn retire(session: &mut Session, node: NodeId) -> Result<(), PostgresError> {
         return Ok(());
     }
     let jobs = release(session, node)?;
-    tracing::warn!(node = %node, jobs, "a server that shares the database is gone; the others go on with its work");
+    tracing::warn!(node = %node, jobs, "a node timed out; the other nodes take over its shards");
     Ok(())
 }
 

@@ -1,4 +1,4 @@
-//! Whether a server that starts fits to those that are there: each has to accept what the others sign.
+//! The startup check that all nodes have compatible secrets and settings.
 
 use shared::ids::Digest32;
 

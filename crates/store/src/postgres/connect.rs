@@ -1,4 +1,4 @@
-//! Reaching the database. Not here: whose it is (`hold`), what is in it (`schema`).
+//! Connections to PostgreSQL and their session settings.
 
 use std::future::poll_fn;
 use std::sync::Arc;

@@ -1,5 +1,4 @@
-//! What the scheduler changes of jobs, as rows. Not here: how deltas are folded, and which count (`folds`), and whose
-//! a shard is (`parts`).
+//! Application of merged scheduler deltas to a job's rows.
 
 use range_set_blaze::RangeSetBlaze;
 use shared::ids::JobId;
@@ -144,7 +143,7 @@ fn update_part(
     let checks = last
         .checked
         .as_ref()
-        .map(|checked| serde_json::to_vec(checked).expect("numbers and texts can be written"));
+        .map(|checked| serde_json::to_vec(checked).expect("the value is serialisable"));
     let state = folded.reducer_state.map(encode_state);
     let (key, own) = (job.as_bytes().as_slice(), node.0.as_slice());
     for is_first in [true, false] {
@@ -172,6 +171,6 @@ fn update_part(
             None => break,
         }
     }
-    tracing::error!(job.id = %job, "completed shards are not this server's");
+    tracing::error!(job.id = %job, "this node completed shards that are not assigned to it");
     Err(PostgresError::Taken)
 }

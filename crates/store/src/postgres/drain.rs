@@ -1,7 +1,5 @@
-//! `cluster-server drain`: has the server of a data folder leave its devices and shards to the others, and waits for its
-//! end.
-//!
-//! The order is in the database, where the server sees it at its next look (`crate::server::node_sync`). Not here: what it does then.
+//! The command `cluster-server drain`. It sets a flag in the row of the data directory's node, then waits until that
+//! node has handed over its workers and shards and exited.
 
 use std::fmt;
 use std::path::Path;
@@ -20,12 +18,12 @@ const POLL_INTERVAL: Duration = Duration::from_millis(250);
 pub enum DrainError {
     /// There is nothing to drain.
     #[error(
-        "no server runs on this data folder with the database of DATABASE_URL; set DATA_DIR (--data-dir) to that of the server"
+        "no server runs on this data directory with the database of DATABASE_URL; set DATA_DIR (--data-dir) to that of the server"
     )]
     Nobody,
     /// Nobody would go on with its work.
     #[error(
-        "no other server shares the database, so nobody would take the devices; start another one first, or stop this one: nothing is lost"
+        "no other server shares the database to take over the workers; start one first, or just stop this one, which loses nothing"
     )]
     Alone,
     /// The database.

@@ -1,4 +1,4 @@
-//! What an error of PostgreSQL means: for who waits for the store, and for who opens it.
+//! Classification of PostgreSQL errors, and startup errors.
 
 use tokio_postgres::error::SqlState;
 
@@ -14,7 +14,7 @@ pub enum PostgresError {
     #[error(transparent)]
     Damaged(#[from] Corrupt),
     /// Other servers have given back what this one had.
-    #[error("other servers have gone on without this one")]
+    #[error("this node timed out, and other nodes took over its shards")]
     Taken,
 }
 
@@ -25,7 +25,7 @@ pub enum OpenError {
     #[error(transparent)]
     Folder(#[from] DataDirError),
     /// Not the address of a database.
-    #[error("DATABASE_URL must be like postgres://USER:PASSWORD@HOST/DATABASE: {0}")]
+    #[error("invalid DATABASE_URL: {0}; the format is postgres://USER:PASSWORD@HOST/DATABASE")]
     Address(String),
     /// A server of before, which does not share, runs on it.
     #[error(
@@ -34,7 +34,7 @@ pub enum OpenError {
     InUse,
     /// Written by a later version of this program.
     #[error(
-        "the database has schema {found}, this program knows up to {known}; use the newer program"
+        "the database has schema {found}, but this version supports up to {known}; use the newer program"
     )]
     Newer {
         /// In the database.

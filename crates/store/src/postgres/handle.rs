@@ -1,4 +1,4 @@
-//! The store as its users hold it, and what a change is made with.
+//! The handle of an open PostgreSQL database, and the context of a write.
 
 use std::sync::Arc;
 

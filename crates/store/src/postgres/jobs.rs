@@ -1,5 +1,4 @@
-//! Jobs: storing a new one, and reading them. Not here: what the scheduler changes of them (`deltas`), and what their
-//! shards returned (`rows`).
+//! Insertion and queries of jobs in PostgreSQL.
 
 use range_set_blaze::RangeSetBlaze;
 use scheduler::{Delta, Share};

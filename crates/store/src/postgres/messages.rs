@@ -1,7 +1,7 @@
-//! What servers ask and tell each other, as rows.
+//! Messages between nodes, stored as rows.
 //!
-//! Each look gives the letters that were not there at the one before, by the snapshot of that one: none is missed, and none
-//! comes twice. A notification only says that it is worth looking.
+//! A poll returns the messages that were invisible in the previous poll's snapshot, so each arrives exactly once. A
+//! notification is only a hint to poll.
 
 use super::errors::PostgresError;
 use super::session::{Columns, Session};

@@ -1,8 +1,7 @@
-//! Who this server is among those that share the database.
+//! Node registration and fencing.
 //!
-//! A server has a row from its start on. Every transaction renews it first, and comes to nothing once others have
-//! retired it: so whoever was away for too long, and whose work was given back, never writes again. Not here: retiring
-//! others (`news`).
+//! Each server start inserts a row that serves as its fencing token. Every transaction first renews that row, and fails
+//! if another node has retired it. So a node whose shards were taken over never writes again.
 
 use std::path::Path;
 

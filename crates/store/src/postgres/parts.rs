@@ -1,7 +1,7 @@
-//! What each server has of a job that has not ended: taking shards, leaving them, and the end of the job.
+//! Each node's part of an unfinished job: claiming shards, releasing them, and ending the job.
 //!
-//! A shard is free, or open at one server, or completed. Only the server at which it is open can complete it, and only
-//! once, as it leaves that set with the commit that counts it. Rows are locked in this order: a job's, then its parts'.
+//! A shard is free, open on one node, or completed. Only that node can complete it, and only once, because the commit
+//! that counts the shard also removes it from the open set. Lock order: the job's row, then its parts.
 
 use range_set_blaze::RangeSetBlaze;
 use scheduler::{Claim, Elsewhere, Ending, Granted, JobEnd};
@@ -345,7 +345,7 @@ pub(super) fn end(
     let checks = whole
         .checked
         .as_ref()
-        .map(|checked| serde_json::to_vec(checked).expect("numbers and texts can be written"));
+        .map(|checked| serde_json::to_vec(checked).expect("the value is serialisable"));
     let Written {
         outcome,
         result,

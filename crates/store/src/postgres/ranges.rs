@@ -1,4 +1,4 @@
-//! Sets of shards as the database writes them: `{[0,10),[12,13)}`.
+//! Shard sets in the text form of `int8multirange`: `{[0,10),[12,13)}`.
 
 use std::fmt::Write;
 
@@ -11,7 +11,7 @@ pub(super) fn to_text(set: &RangeSetBlaze<u64>) -> String {
     for range in set.ranges() {
         let comma = if text.len() > 1 { "," } else { "" };
         let (start, end) = (range.start(), range.end() + 1);
-        write!(text, "{comma}[{start},{end})").expect("a text can be written to");
+        write!(text, "{comma}[{start},{end})").expect("writing to a string cannot fail");
     }
     text.push('}');
     text

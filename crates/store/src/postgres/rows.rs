@@ -1,4 +1,4 @@
-//! What the shards of a job returned, by their numbers and in the order in which it came.
+//! Result rows, read by shard index or in order of arrival.
 
 use shared::ids::{JobId, ShardIndex};
 use shared::wire::ShardResult;

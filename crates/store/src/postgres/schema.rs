@@ -1,10 +1,9 @@
-//! The tables and their versions, in a schema of their own. A migration is never changed once it was released.
+//! The PostgreSQL schema and its migrations. A released migration is never changed.
 //!
-//! A *version* is one that earlier programs cannot work with. An *addition* is a change that they need not know of: with
-//! these, servers of two releases share a database, and the earlier one still starts.
+//! Earlier releases refuse a newer *version*. They ignore an *addition*, so nodes of two releases can share the
+//! database during a rolling upgrade.
 //!
-//! Texts are ordered by their bytes, as the program compares them. Those that people make up may hold any character,
-//! zeros included, and are kept as bytes.
+//! Text columns sort by bytes, as Rust does. User-supplied text may contain NUL and is stored as `bytea`.
 
 use super::errors::{OpenError, PostgresError};
 use super::node::{APPLICATION, LEASE_SEC};

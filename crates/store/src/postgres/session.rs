@@ -1,4 +1,4 @@
-//! A connection, used from threads that may block, and what it answers in this program's types.
+//! A blocking connection with a statement cache, and typed access to its rows.
 
 use std::collections::HashMap;
 use std::sync::Arc;

@@ -1,4 +1,4 @@
-//! Answers on their way from a server that has no device to confirm them to one that has.
+//! Votes in transit from a node that has no device to confirm them to a node that has one.
 
 use range_set_blaze::RangeSetBlaze;
 use scheduler::ShardVotes;

@@ -1,4 +1,4 @@
-//! Deleting what can never be read again (`sweeper`).
+//! Incremental deletion of expired jobs and unreadable results in PostgreSQL.
 
 use shared::time::UnixMillis;
 

@@ -1,4 +1,4 @@
-//! What moving everything from one database to another reads and writes here (`store::migration`).
+//! The PostgreSQL operations that `migration` needs.
 
 use range_set_blaze::RangeSetBlaze;
 use shared::ids::JobId;

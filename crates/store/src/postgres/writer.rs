@@ -1,4 +1,4 @@
-//! Transactions. Not here: how what waits is gone through (`store::writer`).
+//! The writer's transactions in PostgreSQL, with fencing and reconnection.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -219,7 +219,7 @@ impl Writer {
         let noted =
             noted.and_then(|()| clock_state::note(&mut self.times, interval, &mut self.session));
         if let Err(error) = noted {
-            tracing::debug!(%error, "the clocks cannot be noted");
+            tracing::debug!(%error, "cannot save the clocks");
         }
     }
 }
@@ -245,7 +245,7 @@ impl Transactor<Postgres> for Writer {
         self.save_clocks(SaveInterval::Now);
         if let Err(error) = self.transaction(|writer| node::leave(&mut writer.session, writer.node))
         {
-            tracing::debug!(%error, "the others have to find out that this server has ended");
+            tracing::debug!(%error, "cannot deregister this node; the others will take over after its lease expires");
         }
     }
 

@@ -1,5 +1,4 @@
-//! Jobs as their owners keep them. What became of each shard is known while its row or its place among the
-//! skipped ones is kept, so that failed ones can be found again.
+//! The job archive in SQLite. Failed shards are found by their result rows and in the set of skipped shards.
 
 use range_set_blaze::RangeSetBlaze;
 use rusqlite::{Connection, OptionalExtension, Transaction, params};

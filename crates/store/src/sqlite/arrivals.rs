@@ -1,7 +1,7 @@
-//! In which order the results of a job came: a row for each commit, with the places that its shards take.
+//! The arrival order of a job's results: one row per commit, with the positions of its shards.
 //!
-//! A row without ranges stands for all results that no other row of the job has, in order of their shards:
-//! those of before this was written down, and those that stay when the failed ones are tried again.
+//! A row without ranges stands for all results that no other row covers, in shard order. These predate the table, or
+//! were kept when the failed shards were retried.
 
 use range_set_blaze::RangeSetBlaze;
 use rusqlite::{Connection, OptionalExtension, Row, Transaction, params};

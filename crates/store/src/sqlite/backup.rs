@@ -1,8 +1,7 @@
-//! Backups: a copy of the database that is made while a server writes, and put back.
+//! Online backup and restore of the SQLite database.
 //!
-//! A copy counts only once it was read again as a whole. Files and data sets lie in a folder beside it that
-//! is named by it, as they do beside the database. Not here: where one may be written (`target`), how one
-//! takes the place of the database (`placing`), and secrets, which are no part of the database.
+//! A backup counts only after it has been read back in full. Blobs are in a directory beside it, named after it.
+//! Secrets are not included.
 
 mod swap;
 mod target;
@@ -31,7 +30,7 @@ use target::Target;
 pub enum BackupError {
     /// Nothing to copy.
     #[error(
-        "there is no database in the data folder {0}; set DATA_DIR (--data-dir) to that of the server"
+        "there is no database in the data directory {0}; set DATA_DIR (--data-dir) to that of the server"
     )]
     NoDatabase(PathBuf),
     /// Nothing to restore.
@@ -41,22 +40,24 @@ pub enum BackupError {
     #[error("{0} exists; choose another name, or replace it with --force")]
     Exists(PathBuf),
     /// It would take the place of what a server works with.
-    #[error("{0} is in the data folder, or belongs to what is in it; choose a name elsewhere")]
+    #[error("{0} is in the data directory, or is one of its files; choose a path elsewhere")]
     InDataDir(PathBuf),
     /// Not even `--force` replaces it.
     #[error("{0} exists and is not a file; choose another name")]
     NotAFile(PathBuf),
     /// SQLite would take what is beside the copy for a part of it.
-    #[error("{0} would be taken for a part of the backup; remove it, or choose another name")]
+    #[error("{0} would be mistaken for a part of the backup; remove it, or choose another name")]
     Beside(PathBuf),
     /// Restoring begins with writing over it.
-    #[error("{0} is what a restoration left that was cut short; restore the backup itself")]
+    #[error("{0} was left by an interrupted restore; restore the backup itself")]
     Draft(PathBuf),
     /// The file belongs to another program, or to none.
     #[error("{0} is not a database of this program")]
     Foreign(PathBuf),
     /// Written by a later version of this program.
-    #[error("{path} has schema {found}, this program knows up to {known}; use the newer program")]
+    #[error(
+        "{path} has schema {found}, but this version supports up to {known}; use the newer program"
+    )]
     Newer {
         /// Which file.
         path: PathBuf,
@@ -136,12 +137,12 @@ impl fmt::Display for Beside {
         let (folder, there) = (self.folder.display(), self.there);
         let missing = self.known.saturating_sub(there);
         if there > 0 {
-            writeln!(f, "Files and data sets are in {folder}: {there}.")?;
+            writeln!(f, "Files and datasets are in {folder}: {there}.")?;
         }
         if missing > 0 {
             writeln!(
                 f,
-                "Files and data sets are missing in {folder}: {missing}. Who needs them has to send them again."
+                "Files and datasets are missing in {folder}: {missing}. Upload them again if they are needed."
             )?;
         }
         Ok(())
@@ -164,7 +165,7 @@ impl fmt::Display for Backup {
         if self.beside.there > 0 {
             writeln!(
                 f,
-                "That folder is a part of the backup: keep both together."
+                "That directory is a part of the backup: keep both together."
             )?;
         }
         writeln!(
@@ -190,13 +191,13 @@ impl fmt::Display for Restored {
         self.beside.fmt(f)?;
         writeln!(
             f,
-            "Bans, revocations and uses of invites since it was made are not in it: order again what matters."
+            "Bans, revocations and uses of invites since it was made are not in it: repeat the bans and revocations that still matter."
         )?;
         match &self.replaced {
             Some(replaced) => writeln!(f, "What was there is kept as {}.", replaced.display()),
             None => writeln!(
                 f,
-                "Secrets are not in it: put those of the server into the folder as well."
+                "Secrets are not in it: copy the server's secrets into the data directory as well."
             ),
         }
     }
@@ -369,7 +370,7 @@ fn known_schema(connection: &Connection, path: &Path) -> Result<usize, BackupErr
             found,
             known,
         }),
-        Err(OpenError::Damaged) => Err(damaged(path, "it is cut short, or no database")),
+        Err(OpenError::Damaged) => Err(damaged(path, "it is truncated or not a database")),
         Err(error) => Err(damaged(path, error)),
     }
 }
@@ -410,10 +411,10 @@ mod tests {
             std::fs::write(&backup_file, &whole[..kept]).unwrap();
             let told = restore(&data, &backup_file).unwrap_err().to_string();
             assert!(
-                told.contains("b.db") && told.contains("cut short"),
+                told.contains("b.db") && told.contains("truncated"),
                 "{told}"
             );
-            assert!(!told.contains("data folder"), "{told}");
+            assert!(!told.contains("data directory"), "{told}");
         }
         let told = restore(&data, folder.path()).unwrap_err().to_string();
         assert!(told.contains("is not a file"), "{told}");

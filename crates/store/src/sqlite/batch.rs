@@ -1,4 +1,4 @@
-//! One transaction: everything that waits, in order.
+//! One SQLite transaction that applies all queued writes in order.
 
 use rusqlite::{Connection, TransactionBehavior};
 

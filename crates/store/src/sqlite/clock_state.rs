@@ -1,4 +1,4 @@
-//! The clocks that outlive the process, as a row. Not here: when they are noted (`store::times`).
+//! The row of the persistent clocks in SQLite.
 
 use rusqlite::{Connection, OptionalExtension, params};
 use shared::time::UnixMillis;

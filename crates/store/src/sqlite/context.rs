@@ -1,4 +1,4 @@
-//! What a change of this database is made with.
+//! The context of a write in SQLite.
 
 use rusqlite::Transaction;
 use shared::time::UnixMillis;

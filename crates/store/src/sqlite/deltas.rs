@@ -1,4 +1,4 @@
-//! What the scheduler changes of jobs, as rows. Not here: how deltas are folded, and which count (`folds`).
+//! Application of merged scheduler deltas to a job's rows, with compaction of its completed shards.
 
 use std::collections::HashMap;
 
@@ -211,7 +211,7 @@ fn update_state(
         last.end.as_ref().map(|_| running.0),
         last.checked
             .as_ref()
-            .map(|it| serde_json::to_string(it).expect("numbers and texts can be written")),
+            .map(|it| serde_json::to_string(it).expect("the value is serialisable")),
     ])?;
     Ok(())
 }

@@ -1,4 +1,4 @@
-//! What an error of SQLite means: for who waits for the store, and for who opens it.
+//! Classification of SQLite errors, and startup errors.
 
 use rusqlite::ErrorCode;
 
@@ -13,12 +13,12 @@ pub enum OpenError {
     Folder(#[from] DataDirError),
     /// The file belongs to another program.
     #[error(
-        "{DATABASE} in the data folder is not a database of this program; set DATA_DIR to another folder"
+        "{DATABASE} in the data directory is not a database of this program; set DATA_DIR to another directory"
     )]
     Foreign,
     /// Written by a later version of this program.
     #[error(
-        "the database has schema {found}, this program knows up to {known}; use the newer program"
+        "the database has schema {found}, but this version supports up to {known}; use the newer program"
     )]
     Newer {
         /// In the file.
@@ -28,11 +28,11 @@ pub enum OpenError {
     },
     /// The file is not what was written.
     #[error(
-        "the database {DATABASE} in the data folder is damaged; put a backup in its place (`cluster-server restore FILE`), or set DATA_DIR to another folder"
+        "the database {DATABASE} in the data directory is damaged; restore a backup (`cluster-server restore FILE`), or set DATA_DIR to another directory"
     )]
     Damaged,
     /// Anything else that SQLite says.
-    #[error("cannot open the database {DATABASE} in the data folder: {0}")]
+    #[error("cannot open the database {DATABASE} in the data directory: {0}")]
     Sqlite(rusqlite::Error),
 }
 

@@ -1,8 +1,7 @@
-//! Whether what is written is there at the next start: the files that were opened are still those of
-//! the data folder, nobody wrote over them, and nothing of them was found damaged.
+//! Detection of database files that were moved, replaced, overwritten or found corrupt.
 //!
-//! SQLite goes on with files that were unlinked or moved and reports each commit as done, and it finds
-//! damage only where it reads. Not here: what the log and clients are told (`outage`).
+//! SQLite keeps committing to an unlinked or moved file, and notices corruption only in pages that it reads. Without
+//! this check, acknowledged writes could be missing at the next start.
 
 use std::io;
 use std::path::PathBuf;
@@ -29,7 +28,7 @@ pub(super) enum FileError {
         is_log: bool,
     },
     /// It cannot be told.
-    #[error("cannot look for {path}: {cause}")]
+    #[error("cannot check {path}: {cause}")]
     Hidden {
         /// Which file.
         path: PathBuf,
@@ -40,7 +39,7 @@ pub(super) enum FileError {
     #[error("a damaged page was read since the start")]
     Damaged,
     /// It is the file that was opened, but something earlier is in it, or no database.
-    #[error("{path} was written over by another program")]
+    #[error("{path} was overwritten by another program")]
     Overwritten {
         /// Which file.
         path: PathBuf,

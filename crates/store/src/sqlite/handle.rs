@@ -1,5 +1,4 @@
-//! The store as its users hold it. What it does for them stands in a file each subject: `jobs`,
-//! `workers`, `invites`, `admin_actions`.
+//! The handle of an open SQLite database.
 
 use std::sync::Arc;
 

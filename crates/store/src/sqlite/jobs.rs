@@ -1,4 +1,4 @@
-//! Jobs: storing a new one, and reading them. Not here: what the scheduler changes of them (`deltas`).
+//! Insertion and queries of jobs in SQLite.
 
 use range_set_blaze::RangeSetBlaze;
 use rusqlite::{Connection, OptionalExtension, Row, params};

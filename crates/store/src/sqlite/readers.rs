@@ -1,4 +1,4 @@
-//! Connections, and queries that run on their own.
+//! SQLite connection settings, and the pool's read-only connections.
 
 use std::path::{Path, PathBuf};
 use std::time::Duration;

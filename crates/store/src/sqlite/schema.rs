@@ -1,4 +1,4 @@
-//! The schema and its versions. A migration is never changed once it was released.
+//! The SQLite schema and its migrations. A released migration is never changed.
 
 use rusqlite::{Connection, TransactionBehavior};
 

@@ -1,4 +1,4 @@
-//! Sets of shards of a job, in rows: the union of all rows counts.
+//! A job's sets of completed and skipped shards, each stored as the union of several rows.
 
 use range_set_blaze::RangeSetBlaze;
 use rusqlite::{Connection, Transaction, params};

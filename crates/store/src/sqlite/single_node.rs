@@ -1,4 +1,4 @@
-//! A file belongs to one server: nobody else works on its jobs.
+//! The node interface for SQLite, which never has other nodes.
 
 use std::future::ready;
 use std::sync::Arc;

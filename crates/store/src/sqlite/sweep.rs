@@ -1,7 +1,7 @@
-//! Deleting what can never be read again (`sweeper`).
+//! Incremental deletion of expired jobs and unreadable results in SQLite.
 //!
-//! Its age is told by the running time (`clock`), so that no clock that is set makes a job old. One that is removed is
-//! unknown from the first slice on; its rows follow. The file does not shrink: later changes use the freed pages.
+//! Age is measured on the running clock, so setting the wall clock expires nothing. A job becomes unknown with the
+//! first slice, and its rows follow. The file does not shrink; later writes reuse the freed pages.
 
 use rusqlite::{Connection, OptionalExtension, Transaction, TransactionBehavior, params};
 use shared::time::UnixMillis;

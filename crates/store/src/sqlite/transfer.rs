@@ -1,4 +1,4 @@
-//! What moving everything from one database to another reads and writes here (`store::migration`).
+//! The SQLite operations that `migration` needs.
 
 use range_set_blaze::RangeSetBlaze;
 use rusqlite::{Connection, Transaction, params};

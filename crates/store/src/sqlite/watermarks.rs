@@ -1,8 +1,7 @@
-//! Two marks in the database file that never go back, so that an earlier copy is known that somebody wrote
-//! over it: it is sound, and SQLite would go on with it, without what was acknowledged since.
+//! Two values in the database file that never decrease, used to detect that an older copy was written over it. Such a
+//! copy is valid, so SQLite would continue without the writes acknowledged since.
 //!
-//! SQLite changes the file only when it brings the log into it. What stands in the file is read here as it is,
-//! the log aside. Not here: what follows from it (`guard`).
+//! SQLite changes the file only at a checkpoint. The values are read from the file itself, ignoring the WAL.
 
 use std::fs::File;
 use std::io;
@@ -98,7 +97,7 @@ impl Watermarks {
 /// Why a file has no marks.
 #[derive(Debug, thiserror::Error)]
 enum Unreadable {
-    #[error("it is no database")]
+    #[error("it is not a database")]
     NoDatabase,
     #[error(transparent)]
     Sqlite(#[from] rusqlite::Error),

@@ -1,4 +1,4 @@
-//! The writing thread. Not here: how it goes through what waits (`store::writer`).
+//! The writer's transactions in SQLite, each guarded by a check of the files.
 
 use std::time::{Duration, Instant};
 
@@ -55,7 +55,7 @@ impl Writer {
         if let Err(error) =
             clock_state::note(&mut self.writer_state.times, interval, &self.connection)
         {
-            tracing::debug!(%error, "the clocks cannot be noted");
+            tracing::debug!(%error, "cannot save the clocks");
         }
     }
 
@@ -83,8 +83,8 @@ impl Writer {
             && let FileError::Moved { is_log: true, .. } = file_error
         {
             match empty_log(&self.connection) {
-                Ok(()) => tracing::warn!("what was in the log of the database is saved in it"),
-                Err(error) => tracing::error!(%error, "the log of the database cannot be saved"),
+                Ok(()) => tracing::warn!("checkpointed the write-ahead log into the database"),
+                Err(error) => tracing::error!(%error, "cannot checkpoint the write-ahead log"),
             }
         }
         kind
@@ -97,7 +97,7 @@ impl Writer {
         }
         self.refreshed = Instant::now();
         if let Err(error) = self.connection.execute_batch("PRAGMA shrink_memory") {
-            tracing::debug!(%error, "no memory can be freed");
+            tracing::debug!(%error, "cannot drop the page cache");
         }
     }
 

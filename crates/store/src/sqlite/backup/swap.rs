@@ -1,9 +1,7 @@
-//! How a restored database takes the place of another: a list of steps, each of which may be the last
-//! that is done. Whoever begins anew finishes what was begun.
+//! The crash-safe steps that replace a database with a restored one. The next restore finishes an interrupted one.
 //!
-//! From the first step to the last the copy has a name that says so and since when. As long as it
-//! does, no server opens what is there, and what is set aside gets the same time in its names: so the
-//! parts of a database never part, however often this is cut short. Not here: making the copy.
+//! Until the last step, the restored file has a name with a timestamp. While it exists no server opens the database,
+//! and the files set aside get the same timestamp, so they always stay together.
 
 use std::io;
 use std::path::PathBuf;

@@ -1,5 +1,7 @@
-//! Where a backup may be written: to no file that a server works with, and beside nothing that would
-//! be taken for a part of it. Drafts that were left there by backups that were killed go.
+//! Validation of a backup's destination, and cleanup of temporary files from killed backups.
+//!
+//! The destination must not be a file that a server uses, nor lie beside files that would be mistaken for parts of the
+//! backup.
 
 use std::fs::Metadata;
 use std::io;

@@ -49,7 +49,7 @@ fn a_file_is_moved_into_postgres_and_back_and_nothing_is_missing() -> Result<()>
     refused(
         &shared()?.arg("migrate").run_to_end()?,
         &format!(
-            "there is no database in the data folder {folder}; set DATA_DIR (--data-dir) to that of the server"
+            "there is no database in the data directory {folder}; set DATA_DIR (--data-dir) to that of the server"
         ),
     );
 
@@ -71,7 +71,8 @@ fn a_file_is_moved_into_postgres_and_back_and_nothing_is_missing() -> Result<()>
     let before = stored(&api)?;
     let busy = shared()?.arg("migrate").run_to_end()?;
     ensure!(
-        busy.stderr.contains("another server uses the data folder"),
+        busy.stderr
+            .contains("another server uses the data directory"),
         "{busy:?}"
     );
     server.stop()?;
@@ -82,7 +83,7 @@ fn a_file_is_moved_into_postgres_and_back_and_nothing_is_missing() -> Result<()>
     )?;
     refused(
         &shared()?.arg("migrate").run_to_end()?,
-        "the database of DATABASE_URL has jobs or devices already; give an empty one",
+        "the database of DATABASE_URL already contains jobs, workers or invites; use an empty database",
     );
     let mut server = shared()?.start()?;
     assert_eq!(stored(&server.api())?, before);
@@ -111,14 +112,14 @@ fn only_who_shares_with_others_is_drained() -> Result<()> {
     let nobody = setup(&elsewhere)?.env("DATABASE_URL", &nodes.url);
     refused(
         &nobody.arg("drain").run_to_end()?,
-        "no server runs on this data folder with the database of DATABASE_URL; set DATA_DIR (--data-dir) to that of the server",
+        "no server runs on this data directory with the database of DATABASE_URL; set DATA_DIR (--data-dir) to that of the server",
     );
     for server in &mut nodes.servers[1..] {
         server.stop()?;
     }
     refused(
         &nodes.setup(0)?.arg("drain").run_to_end()?,
-        "no other server shares the database, so nobody would take the devices; start another one first, or stop this one: nothing is lost",
+        "no other server shares the database to take over the workers; start one first, or just stop this one, which loses nothing",
     );
     ensure!(nodes.servers[0].is_running()?, "it goes on");
     Ok(())
