@@ -40,24 +40,20 @@ pub struct Postgres {
 }
 
 impl Postgres {
-    /// Starts one. `None` where PostgreSQL is not installed, which it says.
+    /// Starts a server.
     ///
     /// # Panics
-    /// It is installed and does not start.
-    pub fn start() -> Option<Self> {
-        let Some(programs) = postgres_programs() else {
-            eprintln!(
-                "LEFT OUT: PostgreSQL is not installed; `cargo xtask test` does that as root"
-            );
-            return None;
-        };
-        Some(Self::start_with(programs, false).expect("PostgreSQL starts"))
+    /// PostgreSQL is not installed, or does not start.
+    pub fn start() -> Self {
+        let programs =
+            postgres_programs().expect("this test needs PostgreSQL: install `postgresql`");
+        Self::start_with(programs, false).expect("PostgreSQL starts")
     }
 
-    /// As [`Self::start`], but each commit is on the disk, as people have it.
+    /// As [`Self::start`], but each commit is on the disk, as in production. `None` if PostgreSQL is not installed.
     ///
     /// # Panics
-    /// As [`Self::start`].
+    /// It does not start.
     pub fn start_durable() -> Option<Self> {
         let programs = postgres_programs()?;
         Some(Self::start_with(programs, true).expect("PostgreSQL starts"))

@@ -35,9 +35,7 @@ async fn told(store: &dyn Store) -> String {
 
 #[tokio::test]
 async fn everything_moves_into_a_server_and_back_into_a_file() {
-    let Some(postgres) = Postgres::start() else {
-        return;
-    };
+    let postgres = Postgres::start();
     let url = postgres.create_database().unwrap();
     let folder = tempfile::tempdir().unwrap();
     let store = SqliteStore::open(folder.path(), None, nobody()).unwrap();
@@ -95,9 +93,7 @@ async fn everything_moves_into_a_server_and_back_into_a_file() {
 
 #[test]
 fn results_in_a_legacy_format_are_converted_on_the_way() {
-    let Some(postgres) = Postgres::start() else {
-        return;
-    };
+    let postgres = Postgres::start();
     let dump = include_str!("../../../../server/tests/released/postgres/82766a8.sql");
     let url = postgres.create_database().unwrap();
     postgres.sql(&url, dump).unwrap();

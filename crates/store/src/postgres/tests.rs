@@ -87,18 +87,14 @@ impl StoreLocation for Own {
 
 #[tokio::test]
 async fn what_every_store_must_do() {
-    let Some(postgres) = Postgres::start() else {
-        return;
-    };
+    let postgres = Postgres::start();
     run_contract!(Own::new(&postgres));
 }
 
 #[tokio::test]
 async fn the_bytes_of_a_data_set_that_is_refused_do_not_stay() {
     use crate::blob_index::{BlobChunk, BlobIndex, Stored};
-    let Some(postgres) = Postgres::start() else {
-        return;
-    };
+    let postgres = Postgres::start();
     let store = Own::new(&postgres).try_open().unwrap();
     let missing = vec![shared::ids::Digest32::of(b"missing")];
     let new = crate::contract::blob_index::dataset(1, missing.clone());
@@ -123,9 +119,7 @@ async fn usage(store: &PostgresStore, key: &str) -> u64 {
 #[tokio::test]
 async fn usage_per_key_follows_jobs_and_results_on_every_node() {
     use shared::wire::{ResultStatus, ShardResult};
-    let Some(postgres) = Postgres::start() else {
-        return;
-    };
+    let postgres = Postgres::start();
     let first = Own::new(&postgres);
     let second = first.another();
     let [one, two] = [&first, &second].map(|it| it.try_open().unwrap());
@@ -194,9 +188,7 @@ fn shards(ranges: impl IntoIterator<Item = std::ops::RangeInclusive<u64>>) -> Ra
 
 #[tokio::test]
 async fn servers_share_a_job_and_the_last_commit_ends_it() {
-    let Some(postgres) = Postgres::start() else {
-        return;
-    };
+    let postgres = Postgres::start();
     let first = Own::new(&postgres);
     let second = first.another();
     let (one, two) = (first.try_open().unwrap(), second.try_open().unwrap());
@@ -263,9 +255,7 @@ async fn servers_share_a_job_and_the_last_commit_ends_it() {
 
 #[tokio::test]
 async fn what_a_silent_server_had_goes_to_others_and_it_never_writes_again() {
-    let Some(postgres) = Postgres::start() else {
-        return;
-    };
+    let postgres = Postgres::start();
     let first = Own::new(&postgres);
     let (one, two) = (
         first.try_open().unwrap(),
@@ -308,9 +298,7 @@ async fn what_a_silent_server_had_goes_to_others_and_it_never_writes_again() {
 
 #[tokio::test]
 async fn shards_that_a_worker_took_elsewhere_are_kept_for_that_server() {
-    let Some(postgres) = Postgres::start() else {
-        return;
-    };
+    let postgres = Postgres::start();
     let first = Own::new(&postgres);
     let (second, third) = (first.another(), first.another());
     let [one, two, three] = [&first, &second, &third].map(|it| it.try_open().unwrap());
@@ -357,9 +345,7 @@ async fn shards_that_a_worker_took_elsewhere_are_kept_for_that_server() {
 
 #[tokio::test]
 async fn a_letter_is_found_once_by_whom_it_is_for_whether_or_not_the_doorbell_is_heard() {
-    let Some(postgres) = Postgres::start() else {
-        return;
-    };
+    let postgres = Postgres::start();
     let first = Own::new(&postgres);
     let (second, third) = (first.another(), first.another());
     let [one, two, three] = [&first, &second, &third].map(|it| it.try_open().unwrap());
@@ -390,9 +376,7 @@ async fn a_letter_is_found_once_by_whom_it_is_for_whether_or_not_the_doorbell_is
 
 #[tokio::test]
 async fn a_secret_is_replaced_in_steps_that_each_fit_to_the_one_before() {
-    let Some(postgres) = Postgres::start() else {
-        return;
-    };
+    let postgres = Postgres::start();
     let first = Own::new(&postgres);
     let second = first.another();
     let [one, two] = [&first, &second].map(|it| it.try_open().unwrap());
@@ -423,9 +407,7 @@ async fn a_secret_is_replaced_in_steps_that_each_fit_to_the_one_before() {
 
 #[tokio::test]
 async fn changes_of_others_are_heard_of() {
-    let Some(postgres) = Postgres::start() else {
-        return;
-    };
+    let postgres = Postgres::start();
     let first = Own::new(&postgres);
     let one = first.try_open().unwrap();
     let alone = one.news(Mark::default()).await.unwrap();
@@ -453,9 +435,7 @@ async fn changes_of_others_are_heard_of() {
 
 #[tokio::test]
 async fn what_was_stored_stays_when_the_database_is_killed_and_more_is_stored_once_it_is_back() {
-    let Some(mut postgres) = Postgres::start() else {
-        return;
-    };
+    let mut postgres = Postgres::start();
     let own = Own::new(&postgres);
     let store = own.try_open().unwrap();
     store.insert_job(sharded_job(1)).await.unwrap();
@@ -483,9 +463,7 @@ const RELEASED: &str = include_str!("../../../../server/tests/released/postgres/
 
 #[tokio::test]
 async fn what_a_server_alone_has_written_opens_whole() {
-    let Some(postgres) = Postgres::start() else {
-        return;
-    };
+    let postgres = Postgres::start();
     let own = Own::with(&postgres, RELEASED);
     let store = own.try_open().unwrap();
     let jobs = store.jobs(None, 10).await.unwrap();
@@ -548,9 +526,7 @@ async fn what_a_server_alone_has_written_opens_whole() {
 /// The server was killed with 30 of 1,000 shards completed, after a job of 20.
 #[tokio::test]
 async fn what_servers_of_the_second_version_have_written_opens_whole() {
-    let Some(postgres) = Postgres::start() else {
-        return;
-    };
+    let postgres = Postgres::start();
     let own = Own::with(
         &postgres,
         include_str!("../../../../server/tests/released/postgres/721ac2c.sql"),
@@ -581,9 +557,7 @@ async fn what_servers_of_the_second_version_have_written_opens_whole() {
 
 #[tokio::test]
 async fn the_schema_is_upgraded_only_when_no_older_node_is_running() {
-    let Some(postgres) = Postgres::start() else {
-        return;
-    };
+    let postgres = Postgres::start();
     let own = Own::with(
         &postgres,
         include_str!("../../../../server/tests/released/postgres/721ac2c.sql"),
@@ -607,9 +581,7 @@ async fn the_schema_is_upgraded_only_when_no_older_node_is_running() {
 
 #[tokio::test]
 async fn tables_of_a_later_program_are_refused() {
-    let Some(postgres) = Postgres::start() else {
-        return;
-    };
+    let postgres = Postgres::start();
     let own = Own::new(&postgres);
     drop(own.try_open().unwrap());
     own.run("UPDATE schema_version SET version = 99");

@@ -183,9 +183,7 @@ async fn until(
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 4)]
 async fn servers_that_share_a_database_die_and_come_back_and_every_result_is_exact() -> Result<()> {
-    let Some(postgres) = Postgres::start() else {
-        return Ok(());
-    };
+    let postgres = Postgres::start();
     let mut nodes = Nodes::start(&postgres)?;
     let mut dice = Dice(7);
     let mut jobs = Vec::new();
@@ -230,9 +228,7 @@ async fn servers_that_share_a_database_die_and_come_back_and_every_result_is_exa
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 4)]
 async fn what_one_server_is_asked_holds_at_the_others() -> Result<()> {
-    let Some(postgres) = Postgres::start() else {
-        return Ok(());
-    };
+    let postgres = Postgres::start();
     let nodes = Nodes::start(&postgres)?;
     let [one, two, three] = [0, 1, 2].map(|place| nodes.servers[place].api());
     let id = one.run_js(&json!({
@@ -270,9 +266,7 @@ async fn what_one_server_is_asked_holds_at_the_others() -> Result<()> {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 4)]
 async fn devices_of_one_server_work_on_what_another_has_received() -> Result<()> {
-    let Some(postgres) = Postgres::start() else {
-        return Ok(());
-    };
+    let postgres = Postgres::start();
     let nodes = Nodes::without_workers(&postgres)?;
     let browser = Browser::launch(BrowserKind::Chromium).await?;
     let tab = WorkerTab::join(&browser, &nodes.servers[0].api().invite_url()?).await?;

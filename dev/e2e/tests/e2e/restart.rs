@@ -79,9 +79,7 @@ async fn survives_two_kills(kind: BrowserKind, reclaim_sec: &str) -> Result<()> 
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_job_in_postgres_survives_kills_of_its_server_and_of_the_database() -> Result<()> {
-    let Some(mut postgres) = Postgres::start() else {
-        return Ok(());
-    };
+    let mut postgres = Postgres::start();
     let url = postgres.create_database()?;
     let mut cluster = Cluster::start_with(|setup| {
         let setup = setup.env("DATABASE_URL", &url);

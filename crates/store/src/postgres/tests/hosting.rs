@@ -78,9 +78,7 @@ impl Certificates<'_> {
 
 #[test]
 fn certificates_are_verified_as_far_as_sslmode_says() {
-    let Some(mut postgres) = Postgres::start() else {
-        return;
-    };
+    let mut postgres = Postgres::start();
     let dir = postgres.dir().to_owned();
     let certificates = Certificates(&dir);
     certificates.self_signed("ca");
@@ -133,9 +131,7 @@ fn certificates_are_verified_as_far_as_sslmode_says() {
 
 #[test]
 fn a_version_1_certificate_works_unless_its_chain_must_be_verified() {
-    let Some(mut postgres) = Postgres::start() else {
-        return;
-    };
+    let mut postgres = Postgres::start();
     let dir = postgres.dir().to_owned();
     let certificates = Certificates(&dir);
     certificates.self_signed("ca");
@@ -163,9 +159,7 @@ fn a_version_1_certificate_works_unless_its_chain_must_be_verified() {
 
 #[tokio::test]
 async fn a_role_needs_only_to_own_the_schema() {
-    let Some(postgres) = Postgres::start() else {
-        return;
-    };
+    let postgres = Postgres::start();
     let admin = Own::new(&postgres);
     admin.run("CREATE ROLE app LOGIN");
     let url = format!("{}&user=app", admin.url);
@@ -182,9 +176,7 @@ async fn a_role_needs_only_to_own_the_schema() {
 
 #[tokio::test]
 async fn a_node_that_hangs_in_a_transaction_is_taken_over_by_a_node_with_another_login() {
-    let Some(postgres) = Postgres::start() else {
-        return;
-    };
+    let postgres = Postgres::start();
     let admin = Own::new(&postgres);
     admin.run(
         "CREATE ROLE owner; CREATE SCHEMA cluster AUTHORIZATION owner; \
@@ -207,9 +199,7 @@ async fn a_node_that_hangs_in_a_transaction_is_taken_over_by_a_node_with_another
 
 #[tokio::test]
 async fn pgbouncer_works_in_session_mode_and_is_rejected_in_the_others() {
-    let Some(postgres) = Postgres::start() else {
-        return;
-    };
+    let postgres = Postgres::start();
     for settings in [
         "pool_mode = transaction",
         "pool_mode = transaction\nserver_round_robin = 1\nmin_pool_size = 3",
@@ -244,9 +234,7 @@ async fn replicated(primary: &Postgres) -> (Postgres, Own, PostgresStore) {
 
 #[tokio::test]
 async fn a_standby_is_used_only_once_it_is_promoted() {
-    let Some(mut primary) = Postgres::start() else {
-        return;
-    };
+    let mut primary = Postgres::start();
     let (standby, _own, store) = replicated(&primary).await;
     let write = async |seq| persist(&store, delta(job_id(1), seq, seq..=seq)).await;
 
@@ -263,9 +251,7 @@ async fn a_standby_is_used_only_once_it_is_promoted() {
 
 #[tokio::test]
 async fn all_connections_leave_a_primary_that_turns_read_only() {
-    let Some(primary) = Postgres::start() else {
-        return;
-    };
+    let primary = Postgres::start();
     let (standby, _own, store) = replicated(&primary).await;
     assert!(only_unfinished(&store).await.completed.is_empty());
     primary.set("default_transaction_read_only", "on").unwrap();

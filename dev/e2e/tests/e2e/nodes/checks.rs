@@ -13,9 +13,7 @@ use crate::cluster::{JOB_LIMIT, text};
 #[tokio::test(flavor = "multi_thread", worker_threads = 4)]
 async fn devices_that_are_alone_at_their_servers_confirm_each_other() -> Result<()> {
     const SHARDS: u64 = 60;
-    let Some(postgres) = Postgres::start() else {
-        return Ok(());
-    };
+    let postgres = Postgres::start();
     let mut nodes = Nodes::without_workers(&postgres)?;
     nodes.acquainted().await?;
     let api = nodes.servers[2].api();

@@ -35,9 +35,7 @@ fn stored(api: &ApiClient) -> Result<(Value, Value)> {
 
 #[test]
 fn a_file_is_moved_into_postgres_and_back_and_nothing_is_missing() -> Result<()> {
-    let Some(postgres) = Postgres::start() else {
-        return Ok(());
-    };
+    let postgres = Postgres::start();
     let (url, data) = (postgres.create_database()?, TempDir::new()?);
     let in_file = || setup(&data);
     let shared = || Ok::<_, anyhow::Error>(setup(&data)?.env("DATABASE_URL", &url));
@@ -104,9 +102,7 @@ fn a_file_is_moved_into_postgres_and_back_and_nothing_is_missing() -> Result<()>
 
 #[test]
 fn only_who_shares_with_others_is_drained() -> Result<()> {
-    let Some(postgres) = Postgres::start() else {
-        return Ok(());
-    };
+    let postgres = Postgres::start();
     let mut nodes = Nodes::without_workers(&postgres)?;
     let elsewhere = TempDir::new()?;
     let nobody = setup(&elsewhere)?.env("DATABASE_URL", &nodes.url);

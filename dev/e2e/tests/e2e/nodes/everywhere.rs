@@ -22,9 +22,7 @@ fn sum(list: &Value, number: impl Fn(&Value) -> &Value) -> u64 {
 async fn a_server_without_devices_tells_of_those_of_the_others_and_passes_orders_on() -> Result<()>
 {
     const SHARDS: u64 = 400;
-    let Some(postgres) = Postgres::start() else {
-        return Ok(());
-    };
+    let postgres = Postgres::start();
     let mut nodes = Nodes::set_up(&postgres, |setup| setup.env("METRICS_TOKEN", KEY))?;
     let api = nodes.servers[2].api();
     let invite = api.invite()?;
@@ -96,9 +94,7 @@ async fn a_server_without_devices_tells_of_those_of_the_others_and_passes_orders
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 4)]
 async fn a_tab_gets_what_its_job_needs_at_any_server_and_a_second_tab_another_name() -> Result<()> {
-    let Some(postgres) = Postgres::start() else {
-        return Ok(());
-    };
+    let postgres = Postgres::start();
     let nodes = Nodes::without_workers(&postgres)?;
     let api = nodes.servers[0].api();
     let browser = Browser::launch(BrowserKind::Chromium).await?;

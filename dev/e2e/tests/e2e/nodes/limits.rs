@@ -15,9 +15,7 @@ const FILES: &str = "cluster.db-files/files";
 
 #[tokio::test(flavor = "multi_thread")]
 async fn wrong_keys_and_dead_links_count_at_all_servers() -> Result<()> {
-    let Some(postgres) = Postgres::start() else {
-        return Ok(());
-    };
+    let postgres = Postgres::start();
     let nodes = Nodes::without_workers(&postgres)?;
     nodes.acquainted().await?;
     let config = ureq::Agent::config_builder().http_status_as_error(false);
@@ -57,9 +55,7 @@ fn fill(api: &ApiClient, name: &str) -> Result<Vec<String>> {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_key_has_one_share_of_one_budget_and_copies_go_with_their_files() -> Result<()> {
-    let Some(postgres) = Postgres::start() else {
-        return Ok(());
-    };
+    let postgres = Postgres::start();
     // Sixteen blocks.
     let nodes = Nodes::set_up(&postgres, |setup| setup.env("STORAGE_MAX_BYTES", "65536"))?;
     let made = json!({"name": "ada", "role": "submit"});
@@ -93,9 +89,7 @@ async fn a_key_has_one_share_of_one_budget_and_copies_go_with_their_files() -> R
 #[tokio::test(flavor = "multi_thread")]
 async fn the_jobs_of_a_key_count_towards_its_share_on_every_node() -> Result<()> {
     const PATH: &str = "/api/jobs/run-js";
-    let Some(postgres) = Postgres::start() else {
-        return Ok(());
-    };
+    let postgres = Postgres::start();
     let nodes = Nodes::set_up(&postgres, |setup| setup.env("STORAGE_MAX_BYTES", "1mb"))?;
     let made = json!({"name": "ada", "role": "submit"});
     let made = nodes.servers[0].api().post("/api/keys", &made)?.body;

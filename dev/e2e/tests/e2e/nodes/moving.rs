@@ -18,9 +18,7 @@ use crate::cluster::JOB_LIMIT;
 #[tokio::test(flavor = "multi_thread", worker_threads = 4)]
 async fn a_device_goes_on_with_what_it_holds_whether_its_server_lives_or_dies() -> Result<()> {
     const SHARDS: u64 = 14;
-    let Some(postgres) = Postgres::start() else {
-        return Ok(());
-    };
+    let postgres = Postgres::start();
     let mut nodes = Nodes::without_workers(&postgres)?;
     let api = nodes.servers[2].api();
     let cable = Cable::to(nodes.servers[0].base()).await?;
@@ -54,9 +52,7 @@ async fn a_device_goes_on_with_what_it_holds_whether_its_server_lives_or_dies() 
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 4)]
 async fn devices_that_have_proved_themselves_at_one_server_are_known_at_another() -> Result<()> {
-    let Some(postgres) = Postgres::start() else {
-        return Ok(());
-    };
+    let postgres = Postgres::start();
     let mut nodes = Nodes::without_workers(&postgres)?;
     let api = nodes.servers[1].api();
     let (cable, invite) = (Cable::to(nodes.servers[0].base()).await?, api.invite()?);

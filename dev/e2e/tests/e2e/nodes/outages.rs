@@ -34,9 +34,7 @@ async fn over_tcp(postgres: &Postgres) -> Result<String> {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 4)]
 async fn the_database_is_killed_ends_connections_and_is_cut_off_from_one_server() -> Result<()> {
-    let Some(mut postgres) = Postgres::start() else {
-        return Ok(());
-    };
+    let mut postgres = Postgres::start();
     let mut nodes = Nodes::without_workers(&postgres)?;
     let cable = Cable::to(&over_tcp(&postgres).await?).await?;
     let (database, _) = nodes.url.split_once("host=").context("a folder")?;
@@ -98,9 +96,7 @@ async fn the_database_is_killed_ends_connections_and_is_cut_off_from_one_server(
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 4)]
 async fn a_standby_takes_over_without_the_last_commits_and_connections_run_out() -> Result<()> {
-    let Some(mut postgres) = Postgres::start() else {
-        return Ok(());
-    };
+    let mut postgres = Postgres::start();
     let mut nodes = Nodes::without_workers(&postgres)?;
     let api = nodes.servers[0].api();
     let invite = api.invite()?;

@@ -36,9 +36,7 @@ fn with(setup: ServerSetup, used: &Secrets, previous: Option<&Secrets>) -> Serve
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 4)]
 async fn signing_keys_are_replaced_server_by_server_while_a_tab_works() -> Result<()> {
-    let Some(postgres) = Postgres::start() else {
-        return Ok(());
-    };
+    let postgres = Postgres::start();
     let mut nodes = Nodes::without_workers(&postgres)?;
     let fresh = TempDir::new()?;
     drop(setup(&fresh)?.start()?);

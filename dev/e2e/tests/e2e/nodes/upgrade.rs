@@ -49,9 +49,7 @@ fn site(nodes: &Nodes) -> Result<String> {
 }
 
 async fn upgrade() -> Result<()> {
-    let Some(postgres) = Postgres::start() else {
-        return Ok(());
-    };
+    let postgres = Postgres::start();
     let mut nodes = Nodes::set_up(&postgres, |setup| match std::env::var_os(EARLIER) {
         Some(program) => setup.binary(program.into()),
         None => setup,
