@@ -138,10 +138,11 @@ impl Row<'_> {
 
     /// Reads user-supplied text, which PostgreSQL keeps as bytes because it may contain NUL.
     pub(crate) fn text(&self, column: &str) -> SqlResult<Option<String>> {
-        match (self.0)(column)? {
-            Value::Blob(bytes) => Ok(Some(String::from_utf8(bytes)?)),
-            other => Ok(FromSql::column_result((&other).into())?),
+        let value = (self.0)(column)?;
+        if let Value::Blob(bytes) = value {
+            return Ok(Some(String::from_utf8(bytes)?));
         }
+        Ok(FromSql::column_result((&value).into())?)
     }
 }
 
