@@ -1,6 +1,9 @@
-//! Files and data sets: whose they are, what needs them, and since when nobody uses them.
+//! The index of files and datasets: owners, references and last use.
 //!
-//! Not here: their bytes, which are in place before a row says so and go after it (`storage`).
+//! The bytes are in `blobs`.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
 
 use shared::api::Understood;
 use shared::ids::{DatasetId, Digest32, JobId};
@@ -46,8 +49,8 @@ pub trait BlobIndex {
     /// took `bytes` or there is no more; a bounded number at a time. What was forgotten.
     fn remove_unused(&self, before: UnixMillis, bytes: u64) -> StoreFuture<Vec<Stored>>;
 
-    /// What the store itself takes of the disk, results above all.
-    fn used_bytes(&self) -> StoreFuture<u64>;
+    /// The space that jobs and their results take in the database.
+    fn job_usage(&self) -> StoreFuture<JobUsage>;
 
     /// Everything that is stored, once for each of its owners.
     fn inventory(&self) -> StoreFuture<Vec<OwnedBlob>>;
@@ -57,6 +60,15 @@ pub trait BlobIndex {
 
     /// Such a piece; `None` where nobody has stored it.
     fn piece(&self, place: BlobChunk) -> StoreFuture<Option<Vec<u8>>>;
+}
+
+/// Bytes that jobs and their results take.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum JobUsage {
+    /// The used size of a database file on the local disk.
+    File(u64),
+    /// Per key, in a database on another machine.
+    ByKey(BTreeMap<Arc<str>, u64>),
 }
 
 /// A piece of a file.
@@ -86,22 +98,6 @@ pub struct OwnedBlob {
     /// `None` for a file that nobody has.
     pub owner: Option<String>,
 }
-
-/// Gives those, in either store.
-pub(super) const INVENTORY: &str = "SELECT hash AS id, bytes, owner FROM files LEFT JOIN file_owners USING (hash) \
-                                    UNION ALL SELECT id, bytes, owner FROM datasets";
-
-/// Gives the `jobs` and `datasets` that keep the owner `$2` from letting go of the file `$1`, in either store: its own, and
-/// those of others where it is the last owner.
-pub(super) const KEEPING: &str = "WITH mine AS (SELECT hash, owner, NOT EXISTS \
-        (SELECT 1 FROM file_owners other WHERE other.hash = o.hash AND other.owner <> o.owner) AS is_last \
-        FROM file_owners o WHERE hash = $1 AND owner = $2) \
-    SELECT (SELECT count(DISTINCT job) FROM job_needs JOIN jobs j ON j.id = job \
-            WHERE (file = mine.hash OR dataset IN (SELECT dataset FROM dataset_files WHERE file = mine.hash)) \
-            AND (is_last OR j.owner = mine.owner)) AS jobs, \
-        (SELECT count(*) FROM dataset_files JOIN datasets d ON d.id = dataset \
-            WHERE file = mine.hash AND (is_last OR d.owner = mine.owner)) AS datasets \
-    FROM mine";
 
 /// A file that somebody has sent.
 #[derive(Debug, Clone)]

@@ -1,9 +1,7 @@
-//! Where jobs, worker identities, invites, what operators order about them, and what is known of people's
-//! files are durable: the contract of every store, a file a subject.
+//! Durable state: the database (SQLite or PostgreSQL) and the blob store.
 //!
-//! Lives here: the traits and what goes in and out. Not here: what a job means (`shared::job`), what
-//! a delta contains (`scheduler`), and how answers are rendered (`api`). What was reported as stored
-//! survives the end of the process at any instant.
+//! [`Store`] is the database's interface, with one trait per subject. `tables` implements the traits whose SQL both
+//! databases share, `sqlite` and `postgres` the rest. A write that was acknowledged survives a crash at any instant.
 
 mod admin_actions;
 mod archive;
@@ -11,30 +9,33 @@ mod blob_index;
 pub mod blobs;
 mod change;
 pub mod clock;
-mod codec;
+mod clock_state;
 #[cfg(test)]
 mod contract;
 pub mod data_dir;
 mod error;
-mod folds;
 pub mod idempotency;
 pub mod invite_state;
 mod invites;
 mod jobs;
 mod keys;
+mod merged_deltas;
 pub mod migration;
 pub mod nodes;
-mod outage;
 mod outcomes;
+mod pool;
 pub mod postgres;
 mod queue;
 pub mod random;
 mod ranges;
+mod records;
 mod reputation;
+mod sql;
 pub mod sqlite;
 mod sweeper;
-mod times;
+mod tables;
 mod workers;
+mod write_health;
 mod writer;
 
 pub use crate::blob_index::{
@@ -51,6 +52,7 @@ pub use jobs::{
 };
 pub use keys::StoredKey;
 pub use ranges::between as shards_between;
+pub use records::state_bytes;
 pub use workers::{Admission, Entry, EntryInvite, IsHere, nobody};
 
 use crate::blob_index::BlobIndex;

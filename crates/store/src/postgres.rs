@@ -1,43 +1,33 @@
-//! The store in a PostgreSQL database, which several servers may share: `DATABASE_URL`.
+//! The PostgreSQL database (`DATABASE_URL`), which several nodes may share.
 //!
-//! As with SQLite one thread writes, many changes a transaction (`store::writer`), and readers have connections of
-//! their own. Lives here: opening and closing. What is stored and read of each subject is in a file of its name; the
-//! tables are in `schema`, who may write in `node`, and whose the shards of a job are in `parts`. Not here: what people
-//! have sent, whose bytes stay in `DATA_DIR` (`storage`).
+//! As with SQLite, one thread writes with group commit, and readers use a connection pool. `schema` defines the tables,
+//! `node` the fencing of nodes, and `parts` the assignment of shards to nodes.
 
-mod admin_actions;
-mod agreement;
+mod address;
 mod archive;
-mod blob_index;
 mod change_feed;
+mod clock_state;
+mod common_settings;
 mod connect;
-mod datasets;
 mod deltas;
 mod drain;
 mod errors;
-mod files;
 mod handle;
-mod idempotency;
-mod invites;
 mod jobs;
-mod keys;
 mod messages;
-mod moving;
-mod names;
-mod needs;
 mod node;
 mod parts;
 mod ranges;
-mod readers;
-mod reputation;
+mod reducers;
 mod rows;
 mod schema;
 mod session;
 mod shard_votes;
 mod sweep;
-mod times;
 mod tls;
-mod workers;
+mod transfer;
+mod usage;
+mod values;
 mod writer;
 
 use std::path::Path;
@@ -45,21 +35,23 @@ use std::time::Duration;
 
 use tokio_util::sync::CancellationToken;
 
+use crate::clock_state::ClockSaver;
 use crate::data_dir::DataDir;
 use crate::error::StoreFuture;
 use crate::nodes::NodeId;
+use crate::pool::Pool;
+pub(super) use crate::postgres::transfer::{arrivals, connect, set_to_text, whole_job};
 use crate::sweeper::Sweeper;
-use crate::times::Times;
+use crate::tables::WorkerIds;
 use crate::workers::IsHere;
 use crate::{Store, random};
 use connect::Database;
 pub use drain::drain;
 pub use errors::{OpenError, PostgresError};
 pub use handle::PostgresStore;
-pub(super) use moving::{arrivals, connect, set_to_text, whole_job};
-use names::Names;
-use readers::Readers;
-pub(super) use session::{Columns, Session, number};
+pub(super) use session::{Columns, Session};
+pub(super) use usage::ROW_OVERHEAD_BYTES;
+pub(super) use values::from_postgres;
 
 impl PostgresStore {
     /// Opens the database at `url`, making its tables and bringing them up to date. Jobs that ended are kept for
@@ -80,20 +72,20 @@ impl PostgresStore {
         let node = NodeId(random::bytes());
         let of_dir = node::of_dir(data_dir)?;
         let database = Database::new(url, &node::application_name(node))?;
-        let mut session = database.connect()?;
+        let mut session = database.connect_checked()?;
         schema::check_version(&mut session)?;
         schema::migrate(&mut session)?;
-        let clock = times::resume(&mut session)?;
-        node::enter(&mut session, node, of_dir, clock)?;
-        messages::listen(&mut session, node)?;
+        let clock = clock_state::resume(&mut session)?;
+        node::enter(&mut session, node, of_dir, clock, schema::VERSION)?;
+        writer::prepare(&mut session, node)?;
         let doorbell = database.doorbell();
-        let readers = Readers::new(database.clone());
+        let readers = Pool::new(database.clone());
         let lost = CancellationToken::new();
         let writer = writer::Writer::new(
             (database, session),
             (node, lost.clone()),
-            Times::new(clock),
-            Names::new(is_here),
+            ClockSaver::new(clock),
+            WorkerIds::new(is_here),
             Sweeper::new(retention),
         );
         Ok(Self {

@@ -1,43 +1,28 @@
-//! The store in a file of `DATA_DIR`: SQLite in WAL mode with full synchronisation.
+//! The SQLite database in `DATA_DIR`, in WAL mode with full synchronisation.
 //!
-//! One thread writes (`writer`), many changes a transaction (`batch`); readers have connections of their
-//! own (`readers`). Lives here: opening and closing. What is stored and read of each subject is in `jobs`
-//! with `deltas` and `arrivals`, `workers` and `names`, `invites`, `admin_actions`, `reputation`, `keys`, `answers`, `storage` with `files`,
-//! `datasets` and `needs`. To write something new is a function there,
-//! given to `SqliteStore::write`. Not here: the files (`data_folder`), whether they stay (`anchor`, `marks`),
-//! and their backups (`copies`).
+//! One thread writes with group commit (`writer`, `batch`), and readers use a connection pool. `file_guard` detects
+//! files that were moved or overwritten, and [`backup`] makes and restores backups.
 
-mod admin_actions;
-mod alone;
-mod anchor;
 mod archive;
 mod arrivals;
 pub mod backup;
 mod batch;
-mod blob_index;
-mod codec;
-mod datasets;
+mod clock_state;
+mod context;
 mod deltas;
 mod errors;
-mod files;
+mod file_guard;
 mod handle;
-mod idempotency;
-mod invites;
 mod jobs;
-mod keys;
-mod marks;
-mod moving;
-mod names;
-mod needs;
 mod readers;
-mod reputation;
 mod schema;
 mod shard_sets;
+mod single_node;
+mod sql;
 mod sweep;
-mod times;
-mod workers;
+mod transfer;
+mod watermarks;
 mod writer;
-mod writing;
 
 use std::path::Path;
 use std::time::Duration;
@@ -45,19 +30,20 @@ use std::time::Duration;
 use rusqlite::Connection;
 
 use crate::Store;
+use crate::clock_state::ClockSaver;
 use crate::data_dir::DataDir;
 use crate::error::StoreFuture;
-use crate::sweeper::Sweeper;
-use crate::times::Times;
-use crate::workers::IsHere;
-use anchor::Anchor;
-use batch::Ledger;
-pub use errors::OpenError;
-pub use handle::SqliteStore;
-pub(super) use moving::{
+use crate::pool::Pool;
+use crate::sqlite::file_guard::FileGuard;
+pub(super) use crate::sqlite::transfer::{
     add_arrivals, add_completed, add_skipped, arrivals, arrived, completed, migrate, skipped, spec,
 };
-use names::Names;
+use crate::sweeper::Sweeper;
+use crate::tables::WorkerIds;
+use crate::workers::IsHere;
+use batch::WriterState;
+pub use errors::OpenError;
+pub use handle::SqliteStore;
 use readers::{Readers, connect};
 
 impl SqliteStore {
@@ -80,12 +66,15 @@ impl SqliteStore {
         })?;
         let mut connection = connect(&path)?;
         schema::migrate(&mut connection)?;
-        let clock = times::resume(&connection)?;
-        let anchor = Anchor::of(folder).map_err(|cause| folder.unusable(cause))?;
-        let readers = Readers::new(path, anchor.clone());
-        let ledger = Ledger::new(Times::new(clock), Names::new(is_here));
+        let clock = clock_state::resume(&connection)?;
+        let guard = FileGuard::of(folder).map_err(|cause| folder.unusable(cause))?;
+        let readers = Pool::new(Readers {
+            path,
+            guard: guard.clone(),
+        });
+        let writer_state = WriterState::new(ClockSaver::new(clock), WorkerIds::new(is_here));
         Ok(Self {
-            writes: writer::start(connection, anchor, ledger, Sweeper::new(retention)),
+            writes: writer::start(connection, guard, writer_state, Sweeper::new(retention)),
             readers,
             clock,
             _folder: held,

@@ -1,7 +1,6 @@
-//! When what can never be read again is deleted: jobs that are older than results are kept, and rows of jobs
-//! that ended without a result.
+//! The schedule for deleting expired jobs, and the rows of jobs that ended without a result.
 //!
-//! In slices, between the transactions of those who wait. Not here: deleting, which each database does in its way.
+//! Deletion runs in slices between other transactions.
 
 use std::fmt::Display;
 use std::time::{Duration, Instant};
@@ -9,11 +8,11 @@ use std::time::{Duration, Instant};
 use shared::time::UnixMillis;
 
 /// Between two looks for something to delete.
-const LOOK_INTERVAL: Duration = Duration::from_secs(60);
+const POLL_INTERVAL: Duration = Duration::from_secs(60);
 /// What a writer that has nothing else to do rests between two slices.
 const REST: Duration = Duration::from_millis(50);
 /// How long slices wait for a writer that is never without something to do.
-const PATIENCE: Duration = Duration::from_secs(1);
+const MAX_DELAY: Duration = Duration::from_secs(1);
 
 /// When to delete the next slice, and of what.
 #[derive(Debug)]
@@ -43,21 +42,21 @@ impl Sweeper {
 
     /// A busy writer should delete a slice all the same.
     pub(super) fn is_overdue(&self) -> bool {
-        self.next.elapsed() > PATIENCE
+        self.next.elapsed() > MAX_DELAY
     }
 
     /// Nothing may be deleted at this time.
     pub(super) fn postpone(&mut self) {
-        self.next = Instant::now() + LOOK_INTERVAL;
+        self.next = Instant::now() + POLL_INTERVAL;
     }
 
     /// A slice was deleted; whether there is more.
     pub(super) fn swept<E: Display>(&mut self, slice: Result<bool, E>) {
         let has_more = slice.unwrap_or_else(|error| {
-            tracing::warn!(%error, "what is no longer needed cannot be deleted yet");
+            tracing::warn!(%error, "cannot delete expired jobs and results; will retry");
             false
         });
-        self.next = Instant::now() + if has_more { REST } else { LOOK_INTERVAL };
+        self.next = Instant::now() + if has_more { REST } else { POLL_INTERVAL };
     }
 
     /// Jobs go that ended before it, at `now` by the running time; `None` for no job.

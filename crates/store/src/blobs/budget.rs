@@ -1,4 +1,4 @@
-//! How much of the disk people may take.
+//! The disk quota for blobs and results.
 
 use std::path::Path;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -6,6 +6,7 @@ use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use super::usage::{Account, Held};
 use crate::Stored;
+use crate::blob_index::JobUsage;
 
 /// What stays free of the disk, for the database above all.
 const RESERVE_BYTES: u64 = 1 << 30;
@@ -30,19 +31,19 @@ pub(super) struct Budget {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub enum Exhausted {
     #[error(
-        "There is no room for this: files and data sets may take {max} bytes in all, and what unfinished jobs need or somebody used within the last hour stays. Delete what you do not need, try again later, or have the operator raise STORAGE_MAX_BYTES."
+        "Storage quota reached: files, datasets and results may take {max} bytes in total. Files and datasets are kept while an unfinished job needs them, and for an hour after their last use. Delete some, try again later, or ask the operator to raise STORAGE_MAX_BYTES."
     )]
     Budget { max: u64 },
     #[error(
-        "There is no room for this: the files and data sets of this key may take {max} bytes at the moment, as the rest is for other keys. Delete what you do not need, try again later, or have the operator raise STORAGE_MAX_BYTES."
+        "Storage quota reached: the files and datasets of this key may currently take {max} bytes; the rest is reserved for other keys. Delete some, try again later, or ask the operator to raise STORAGE_MAX_BYTES."
     )]
     Share { max: u64 },
     #[error(
-        "There is no room for this: the jobs of this key and their results take its share of the disk. Delete jobs that you do not need, or have the operator raise STORAGE_MAX_BYTES."
+        "Storage quota reached: the jobs of this key and their results have used up its share. Delete jobs that you do not need, or ask the operator to raise STORAGE_MAX_BYTES."
     )]
     Jobs,
     #[error(
-        "The server's disk is nearly full; delete files and data sets that you do not need, or have the operator make room on it."
+        "The server's disk is nearly full; delete files and datasets that you do not need, or ask the operator to free disk space."
     )]
     Disk,
 }
@@ -91,12 +92,18 @@ impl Budget {
     }
 
     /// Notes what the database takes. What results take of it, and what is left for more; `None` where nothing is.
-    pub(super) fn room_for_results(&self, database: u64, folder: &Path) -> (u64, Option<u64>) {
-        let results = database.saturating_sub(BARE_DATABASE_BYTES);
+    pub(super) fn space_for_results(&self, usage: &JobUsage, folder: &Path) -> (u64, Option<u64>) {
+        let (results, of_disk) = match usage {
+            JobUsage::File(bytes) => (
+                bytes.saturating_sub(BARE_DATABASE_BYTES),
+                free_bytes(folder).checked_sub(RESERVE_BYTES),
+            ),
+            JobUsage::ByKey(keys) => (keys.values().sum(), Some(u64::MAX)),
+        };
         self.results.store(results, Ordering::Relaxed);
         let taken = *self.taken.lock().unwrap_or_else(PoisonError::into_inner);
-        let free = self.max.checked_sub(taken.saturating_add(results));
-        let of_disk = free_bytes(folder).checked_sub(RESERVE_BYTES);
+        let blobs = taken.saturating_add(self.elsewhere().bytes);
+        let free = self.max.checked_sub(blobs.saturating_add(results));
         (results, free.min(of_disk))
     }
 
@@ -106,12 +113,12 @@ impl Budget {
     }
 
     /// These are all that only other servers have, each with its bytes.
-    pub(super) fn note_elsewhere(&self, all: impl IntoIterator<Item = (Stored, u64)>) {
+    pub(super) fn set_remote(&self, all: impl IntoIterator<Item = (Stored, u64)>) {
         self.elsewhere().replace(all);
     }
 
     /// These are here from now on, or nowhere.
-    pub(super) fn forget_elsewhere(&self, stored: &[Stored]) {
+    pub(super) fn remove_remote(&self, stored: &[Stored]) {
         self.elsewhere().remove(stored);
     }
 
@@ -121,7 +128,7 @@ impl Budget {
             .unwrap_or_else(PoisonError::into_inner)
     }
 
-    pub(super) fn give_back(&self, bytes: u64) {
+    pub(super) fn release(&self, bytes: u64) {
         let mut taken = self.taken.lock().unwrap_or_else(PoisonError::into_inner);
         *taken = taken.saturating_sub(bytes);
     }

@@ -1,5 +1,4 @@
-//! Files and data sets as their users hold them: reading what is stored. Not here: taking something in,
-//! and letting it go.
+//! The blob store's handle and its read operations.
 
 use std::collections::HashMap;
 use std::fs::File;
@@ -29,7 +28,7 @@ const MAX_IDLE: usize = 64;
 /// Files of people that are read at the same time.
 const MAX_READING: usize = 2;
 /// Threads that wait for room to be made. Making it takes others of the same pool, which has 512.
-const MAX_WAITING_FOR_ROOM: usize = 128;
+const MAX_WAITING_FOR_SPACE: usize = 128;
 /// Workbooks of one key that are on the disk at the same time.
 const MAX_WORKBOOKS: usize = 2;
 
@@ -50,7 +49,7 @@ pub struct BlobStore {
     pub(super) changed: Notify,
     /// For reading people's files, which takes a whole core each.
     turns: Arc<Semaphore>,
-    pub(super) waiting_for_room: Semaphore,
+    pub(super) waiting_for_space: Semaphore,
     /// What is being copied from the store that servers share.
     pub(super) copying: KeyedSemaphore<Stored>,
     /// By key. No budget bounds them: results can be taken away when it is used up.
@@ -78,7 +77,7 @@ impl BlobStore {
         if count < known.len() && !store.may_be_shared() {
             tracing::warn!(
                 missing = known.len() - count,
-                "files or data sets are missing in {}; who needs them has to send them again",
+                "files or datasets are missing in {}; upload them again if they are needed",
                 folder.path().display()
             );
         }
@@ -93,7 +92,7 @@ impl BlobStore {
             changes: RwLock::default(),
             changed: Notify::new(),
             turns: Arc::new(Semaphore::new(MAX_READING)),
-            waiting_for_room: Semaphore::new(MAX_WAITING_FOR_ROOM),
+            waiting_for_space: Semaphore::new(MAX_WAITING_FOR_SPACE),
             copying: KeyedSemaphore::default(),
             workbooks: KeyedSemaphore::new(MAX_WORKBOOKS),
             open: Mutex::default(),

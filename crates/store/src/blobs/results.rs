@@ -1,7 +1,7 @@
-//! What each key's jobs and their results take of the budget, so that none fills it for all (`limits/shares`).
+//! The quota of each key for jobs and results, so that one key cannot fill the disk for all.
 //!
-//! The store does not say whose its bytes are. So they are counted for each job as they are written, from the start of the
-//! server on.
+//! SQLite cannot attribute bytes to keys, so they are counted here per job, from the start of the server on. PostgreSQL
+//! counts them itself.
 
 use std::collections::{BTreeMap, HashMap};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -11,6 +11,7 @@ use quota::Claim;
 use shared::ids::JobId;
 
 use super::budget::Exhausted;
+use crate::blob_index::JobUsage;
 
 /// Jobs that are counted apart. Beyond them those that take no more than the mean are counted together, for each key.
 const MAX_JOBS: usize = 1 << 16;
@@ -110,12 +111,16 @@ impl Results {
     }
 
     /// The keys that have had their share, where all results take `stored` bytes and `free` are left.
-    pub(super) fn beyond_share(
+    pub(super) fn over_quota(
         &self,
+        usage: JobUsage,
         (stored, free): (u64, u64),
         claim: impl Fn(&str) -> Claim,
     ) -> Vec<Arc<str>> {
-        let mut keys = self.counted().bytes();
+        let mut keys = match usage {
+            JobUsage::File(_) => self.counted().bytes(),
+            JobUsage::ByKey(keys) => keys,
+        };
         // Short results take less on the disk than they count for.
         let part = (stored as f64 / keys.values().sum::<u64>() as f64).min(1.0);
         keys.retain(|key, bytes| {
@@ -150,7 +155,7 @@ mod tests {
                 has_rivals,
             };
             results
-                .beyond_share((stored, 8_100 - stored), claim)
+                .over_quota(JobUsage::File(stored), (stored, 8_100 - stored), claim)
                 .join(" ")
         };
         let job = |name| JobId::from_random([name; 16]);

@@ -1,17 +1,20 @@
-//! Jobs as their owners keep them.
+//! The job archive in PostgreSQL.
 
 use range_set_blaze::RangeSetBlaze;
 use shared::ids::JobId;
 
 use super::errors::PostgresError;
-use super::handle::{PostgresStore, Writing};
+use super::handle::{PostgresStore, WriteContext};
 use super::jobs::{JOB_COLUMNS, JOB_TABLES, job, skipped, stored_job, unfinished_job};
-use super::session::{Columns, Session, number};
-use super::{needs, ranges};
+use super::ranges;
+use super::session::{Columns, Session};
+use super::usage::ROW_OVERHEAD_BYTES;
 use crate::archive::{ArchiveStore, JobRemoval, Reopening};
 use crate::error::StoreFuture;
 use crate::jobs::StoredJob;
 use crate::outcomes::{REDUCED, REMOVED};
+use crate::sql::number;
+use crate::tables::blob_refs;
 
 impl ArchiveStore for PostgresStore {
     fn jobs(&self, after: Option<JobId>, limit: usize) -> StoreFuture<Vec<StoredJob>> {
@@ -57,7 +60,7 @@ fn failed_shards(session: &mut Session, job: JobId) -> Result<RangeSetBlaze<u64>
     Ok(kept.into_iter().collect::<RangeSetBlaze<u64>>() | skipped(session, job)?)
 }
 
-fn reopen(writing: &mut Writing<'_>, id: JobId) -> Result<Reopening, PostgresError> {
+fn reopen(writing: &mut WriteContext<'_>, id: JobId) -> Result<Reopening, PostgresError> {
     let session = &mut *writing.session;
     let key = id.as_bytes().as_slice();
     let sql = "SELECT outcome FROM job_states WHERE job = $1 AND outcome IS DISTINCT FROM $2";
@@ -74,13 +77,15 @@ fn reopen(writing: &mut Writing<'_>, id: JobId) -> Result<Reopening, PostgresErr
     let Some(stored) = job(session, id)?.filter(|_| !failed.is_empty()) else {
         return Ok(Reopening::NothingFailed);
     };
-    if !needs::are_met(session, &stored.spec)? {
+    if !blob_refs::all_exist(session, &stored.spec)? {
         return Ok(Reopening::DataGone);
     }
-    needs::hold(session, id, &stored.spec)?;
+    blob_refs::hold(session, id, &stored.spec)?;
     let failed_text = ranges::to_text(&failed);
-    let sql = "DELETE FROM job_rows WHERE job = $1 AND shard <@ $2::text::int8multirange";
-    session.execute(sql, &[&key, &failed_text])?;
+    let sql = "WITH gone AS (DELETE FROM job_rows WHERE job = $1 AND shard <@ $2::text::int8multirange \
+               RETURNING length(result) + $3::bigint AS bytes) \
+               UPDATE job_states SET row_bytes = row_bytes - (SELECT coalesce(sum(bytes), 0) FROM gone) WHERE job = $1";
+    session.execute(sql, &[&key, &failed_text, &ROW_OVERHEAD_BYTES])?;
     // The others keep their order no longer, but the places of all that came stay taken: whoever has read them goes on
     // with what comes.
     let sql = "UPDATE job_rows r SET place = kept.place FROM \

@@ -1,10 +1,10 @@
-//! What the servers that share the database hear of each other.
+//! Node heartbeats, and the feed of other nodes' changes.
 //!
-//! Nothing is sent: each looks again and again. Rows carry the transaction that changed them last. A look begins where
-//! the oldest transaction was that had not ended at the one before: so nothing is missed, and some is seen twice.
+//! Nodes poll. Each row carries the id of the transaction that last changed it, and a poll starts at the oldest
+//! transaction that was still open at the previous poll. So no change is missed, but some are seen twice.
 
-use std::collections::{BTreeMap, HashMap};
-use std::sync::{Arc, Mutex, PoisonError};
+use std::collections::BTreeMap;
+use std::sync::Arc;
 
 use range_set_blaze::RangeSetBlaze;
 use scheduler::Elsewhere;
@@ -16,21 +16,18 @@ use tokio_util::sync::CancellationToken;
 use super::errors::PostgresError;
 use super::handle::PostgresStore;
 use super::jobs::{ended_since, unfinished_job};
-use super::node::{LEASE_SEC, application_name, give_back};
+use super::node::{LEASE_SEC, application_name, release};
+use super::reducers::Reducers;
 use super::session::{Columns, Session};
-use super::{agreement, messages, parts};
-use crate::codec::{damaged, decode_spec};
-use crate::error::StoreFuture;
+use super::{messages, parts, usage};
+use crate::error::{StoreFuture, corrupt};
 use crate::jobs::UnfinishedJob;
 use crate::nodes::{
     ChangeFeed, CommonSetting, Mark, MessageCursor, Node, NodeFigures, NodeId, NodeMessage,
     NodeStore,
 };
-
-/// What servers keep in memory, by its name in `changes`.
-pub(super) const ORDERS: &str = "orders";
-pub(super) const KEYS: &str = "keys";
-pub(super) const INVITES: &str = "invites";
+use crate::postgres::common_settings;
+use crate::tables::{ADMIN_ACTIONS, INVITES, KEYS};
 
 impl NodeStore for PostgresStore {
     fn may_be_shared(&self) -> bool {
@@ -39,11 +36,12 @@ impl NodeStore for PostgresStore {
 
     fn beat(&self, figures: NodeFigures) -> StoreFuture<()> {
         self.write(move |writing| {
-            let figures = serde_json::to_vec(&figures).map_err(damaged)?;
+            let figures = serde_json::to_vec(&figures).map_err(corrupt)?;
             let sql = "UPDATE nodes SET figures = $2 WHERE node = $1";
             let node = writing.node.0.as_slice();
             writing.session.execute(sql, &[&node, &figures])?;
-            retire_silent(writing.session, writing.node)
+            usage::compact(writing.session)?;
+            retire_expired(writing.session, writing.node)
         })
     }
 
@@ -63,7 +61,7 @@ impl NodeStore for PostgresStore {
     }
 
     fn agree(&self, settings: Vec<CommonSetting>) -> StoreFuture<Option<String>> {
-        self.write(move |writing| agreement::agree(writing.session, writing.node, &settings))
+        self.write(move |writing| common_settings::agree(writing.session, writing.node, &settings))
     }
 
     fn send_message(&self, to: Option<NodeId>, body: Vec<u8>) -> StoreFuture<()> {
@@ -84,15 +82,8 @@ impl NodeStore for PostgresStore {
     }
 }
 
-/// Something was changed that the other servers keep in memory.
-pub(super) fn note_change(session: &mut Session, subject: &str) -> Result<(), PostgresError> {
-    let sql = "UPDATE changes SET number = number + 1 WHERE subject = $1";
-    session.execute(sql, &[&subject])?;
-    Ok(())
-}
-
 /// Gives back what servers have that were not heard of for too long. They never write again.
-fn retire_silent(session: &mut Session, own: NodeId) -> Result<(), PostgresError> {
+fn retire_expired(session: &mut Session, own: NodeId) -> Result<(), PostgresError> {
     // After an outage of the database everybody has been silent: only who has been there for a while since may judge.
     let sql = "SELECT node FROM nodes WHERE NOT retired AND node <> $1 \
                AND seen < clock_timestamp() - make_interval(secs => $2) \
@@ -112,15 +103,20 @@ fn retire(session: &mut Session, node: NodeId) -> Result<(), PostgresError> {
     // One that was stopped in the middle of a transaction still holds its locks.
     let sql =
         "SELECT pg_terminate_backend(pid, 1000) FROM pg_stat_activity WHERE application_name = $1";
-    session.has(sql, &[&application_name(node)])?;
+    session.run("SAVEPOINT terminate")?;
+    match session.has(sql, &[&application_name(node)]) {
+        // It has another login. Its idle timeout releases the locks, and a later heartbeat retires it.
+        Err(error) if error.is_permission_denied() => session.run("ROLLBACK TO terminate")?,
+        terminated => terminated.map(drop)?,
+    }
     let key = node.0.as_slice();
-    let sql = "UPDATE nodes SET retired = true WHERE node = $1 AND NOT retired \
-               AND seen < clock_timestamp() - make_interval(secs => $2)";
+    let sql = "UPDATE nodes SET retired = true WHERE node = (SELECT node FROM nodes WHERE node = $1 AND NOT retired \
+               AND seen < clock_timestamp() - make_interval(secs => $2) FOR UPDATE SKIP LOCKED)";
     if session.execute(sql, &[&key, &LEASE_SEC])? == 0 {
         return Ok(());
     }
-    let jobs = give_back(session, node)?;
-    tracing::warn!(node = %node, jobs, "a server that shares the database is gone; the others go on with its work");
+    let jobs = release(session, node)?;
+    tracing::warn!(node = %node, jobs, "a node timed out; the other nodes take over its shards");
     Ok(())
 }
 
@@ -135,39 +131,12 @@ fn nodes(session: &mut Session, own: NodeId) -> Result<Vec<Node>, PostgresError>
         Ok(Node {
             id: NodeId(row.id("node")?),
             name: row.value("name")?,
-            figures: figures.transpose().map_err(damaged)?.unwrap_or_default(),
+            figures: figures.transpose().map_err(corrupt)?.unwrap_or_default(),
             since: row.time("started_ms")?,
             silent_ms: u64::try_from(silent_ms).unwrap_or_default(),
             is_draining: row.value("draining")?,
         })
     })
-}
-
-/// Reducers of unfinished jobs, which never change: what is folded elsewhere is added up with them at each look.
-#[derive(Debug, Default)]
-pub(super) struct Reducers(Mutex<HashMap<JobId, Option<Reducer>>>);
-
-impl Reducers {
-    fn of(&self, session: &mut Session, job: JobId) -> Result<Option<Reducer>, PostgresError> {
-        let mut known = self.0.lock().unwrap_or_else(PoisonError::into_inner);
-        if let Some(reducer) = known.get(&job) {
-            return Ok(reducer.clone());
-        }
-        let sql = "SELECT spec FROM jobs WHERE id = $1";
-        let spec = session.first(sql, &[&job.as_bytes().as_slice()], |row| {
-            Ok(decode_spec(row.try_get("spec")?)?)
-        })?;
-        let reducer = spec.and_then(|spec| spec.reducer().cloned());
-        known.insert(job, reducer.clone());
-        Ok(reducer)
-    }
-
-    fn keep(&self, unfinished: &[(JobId, bool)]) {
-        let mut known = self.0.lock().unwrap_or_else(PoisonError::into_inner);
-        if known.len() > 2 * unfinished.len() {
-            known.retain(|job, _| unfinished.iter().any(|(it, _)| it == job));
-        }
-    }
 }
 
 fn news(
@@ -180,7 +149,7 @@ fn news(
     let sql = "SELECT pg_snapshot_xmin(pg_current_snapshot())::text AS mark";
     let mark = session.first(sql, &[], |row| {
         let mark: String = row.value("mark")?;
-        Ok(Mark(mark.parse().map_err(damaged)?))
+        Ok(Mark(mark.parse().map_err(corrupt)?))
     })?;
     let mut all = nodes(session, own)?;
     let others = all.split_off(1);
@@ -228,7 +197,7 @@ fn news(
         unfinished,
         ended: ended_since(session, since)?,
         changed,
-        admin_actions: number(ORDERS),
+        admin_actions: number(ADMIN_ACTIONS),
         keys: number(KEYS),
         invites: number(INVITES),
     })

@@ -1,7 +1,5 @@
-//! `cluster-server drain`: has the server of a data folder leave its devices and shards to the others, and waits for its
-//! end.
-//!
-//! The order is in the database, where the server sees it at its next look (`crate::server::node_sync`). Not here: what it does then.
+//! The command `cluster-server drain`. It sets a flag in the row of the data directory's node, then waits until that
+//! node has handed over its workers and shards and exited.
 
 use std::fmt;
 use std::path::Path;
@@ -13,19 +11,19 @@ use super::errors::{OpenError, PostgresError};
 use super::node::{APPLICATION, LEASE_SEC, of_dir};
 use super::session::Session;
 
-const LOOK_INTERVAL: Duration = Duration::from_millis(250);
+const POLL_INTERVAL: Duration = Duration::from_millis(250);
 
 /// Why a server was not drained. The texts say what to do.
 #[derive(Debug, thiserror::Error)]
 pub enum DrainError {
     /// There is nothing to drain.
     #[error(
-        "no server runs on this data folder with the database of DATABASE_URL; set DATA_DIR (--data-dir) to that of the server"
+        "no server runs on this data directory with the database of DATABASE_URL; set DATA_DIR (--data-dir) to that of the server"
     )]
     Nobody,
     /// Nobody would go on with its work.
     #[error(
-        "no other server shares the database, so nobody would take the devices; start another one first, or stop this one: nothing is lost"
+        "no other server shares the database to take over the workers; start one first, or just stop this one, which loses nothing"
     )]
     Alone,
     /// The database.
@@ -58,7 +56,7 @@ impl fmt::Display for Drained {
 /// [`DrainError`]; the server goes on then.
 pub fn drain(data_dir: &Path, url: &str) -> Result<Drained, DrainError> {
     let folder = of_dir(data_dir)?;
-    let mut session = Database::new(url, APPLICATION)?.connect()?;
+    let mut session = Database::new(url, APPLICATION)?.connect_checked()?;
     if !is_there(&mut session, "folder = $1", &folder)? {
         return Err(DrainError::Nobody);
     }
@@ -68,7 +66,7 @@ pub fn drain(data_dir: &Path, url: &str) -> Result<Drained, DrainError> {
     let sql = "UPDATE nodes SET draining = true WHERE folder = $1 AND NOT retired";
     session.execute(sql, &[&folder.as_slice()])?;
     while is_there(&mut session, "folder = $1 AND draining", &folder)? {
-        sleep(LOOK_INTERVAL);
+        sleep(POLL_INTERVAL);
     }
     Ok(Drained)
 }

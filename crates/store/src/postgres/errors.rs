@@ -1,20 +1,20 @@
-//! What an error of PostgreSQL means: for who waits for the store, and for who opens it.
+//! Classification of PostgreSQL errors, and startup errors.
 
 use tokio_postgres::error::SqlState;
 
-use crate::codec::Damaged;
 use crate::data_dir::DataDirError;
-use crate::error::StoreError;
+use crate::error::{Corrupt, StoreError};
+use crate::sql::SqlError;
 
 /// Something went wrong between us and the database.
 #[derive(Debug, thiserror::Error)]
 pub enum PostgresError {
-    #[error("{}", told(.0))]
+    #[error("{}", describe(.0))]
     Database(#[from] tokio_postgres::Error),
     #[error(transparent)]
-    Damaged(#[from] Damaged),
+    Damaged(#[from] Corrupt),
     /// Other servers have given back what this one had.
-    #[error("other servers have gone on without this one")]
+    #[error("this node timed out, and other nodes took over its shards")]
     Taken,
 }
 
@@ -25,16 +25,16 @@ pub enum OpenError {
     #[error(transparent)]
     Folder(#[from] DataDirError),
     /// Not the address of a database.
-    #[error("DATABASE_URL must be like postgres://USER:PASSWORD@HOST/DATABASE: {0}")]
+    #[error("invalid DATABASE_URL: {0}; the format is postgres://USER:PASSWORD@HOST/DATABASE")]
     Address(String),
     /// A server of before, which does not share, runs on it.
     #[error(
-        "a server of an older version uses the database of DATABASE_URL, and cannot share it; stop that one first"
+        "a server of an older version is using the database of DATABASE_URL, and this version must upgrade the schema; stop all older servers, then start this one (jobs resume where they were)"
     )]
     InUse,
     /// Written by a later version of this program.
     #[error(
-        "the database has schema {found}, this program knows up to {known}; use the newer program"
+        "the database has schema {found}, but this version supports up to {known}; use the newer program"
     )]
     Newer {
         /// In the database.
@@ -42,12 +42,28 @@ pub enum OpenError {
         /// Known here.
         known: i32,
     },
+    /// Server connections are shared between clients.
+    #[error(
+        "DATABASE_URL points to a connection pooler (such as PgBouncer) in transaction or statement mode, which does not keep settings, prepared statements or LISTEN; use the database's direct address, or a pool in session mode"
+    )]
+    Pooler,
+    /// The role may not create the schema.
+    #[error(
+        "the role of DATABASE_URL has no permission to create the schema `cluster`; grant it CREATE on the database, or run `CREATE SCHEMA cluster AUTHORIZATION role` as an administrator"
+    )]
+    NoSchema,
     /// It lacks what we need.
     #[error("the database is PostgreSQL {0}; version 14 or later is needed")]
     Old(String),
     /// Anything else that it says.
     #[error("cannot use the database of DATABASE_URL: {0}")]
     Database(String),
+}
+
+impl From<SqlError> for PostgresError {
+    fn from(error: SqlError) -> Self {
+        error.into_native()
+    }
 }
 
 impl From<PostgresError> for OpenError {
@@ -57,7 +73,7 @@ impl From<PostgresError> for OpenError {
 }
 
 /// What the server said, or else why there is no connection to it.
-fn told(error: &tokio_postgres::Error) -> String {
+pub(super) fn describe(error: &tokio_postgres::Error) -> String {
     if let Some(said) = error.as_db_error() {
         return format!("{} ({})", said.message(), said.code().code());
     }
@@ -79,14 +95,27 @@ impl PostgresError {
         error.code().is_some_and(|code| codes.contains(code))
     }
 
+    pub(super) fn is_permission_denied(&self) -> bool {
+        matches!(self, Self::Database(error) if error.code() == Some(&SqlState::INSUFFICIENT_PRIVILEGE))
+    }
+
     /// What it means for who waits for the store.
     pub(super) fn kind(&self) -> StoreError {
         match self {
             Self::Damaged(_) => StoreError::Damaged,
             Self::Taken => StoreError::Taken,
+            Self::Database(error) if is_read_only_host(error) => StoreError::ReadOnly,
             Self::Database(error) => error.code().map_or(StoreError::Away, of_code),
         }
     }
+}
+
+/// `tokio-postgres` reports a host that fails `target_session_attrs` as an I/O error of its own making.
+fn is_read_only_host(error: &tokio_postgres::Error) -> bool {
+    let cause = std::error::Error::source(error).and_then(|it| it.downcast_ref::<std::io::Error>());
+    cause.is_some_and(|it| {
+        it.kind() == std::io::ErrorKind::PermissionDenied && it.raw_os_error().is_none()
+    })
 }
 
 /// The first two characters of a code are its class: <https://www.postgresql.org/docs/current/errcodes-appendix.html>.
@@ -95,7 +124,10 @@ fn of_code(code: &SqlState) -> StoreError {
         return StoreError::Full;
     }
     if *code == SqlState::READ_ONLY_SQL_TRANSACTION {
-        return StoreError::Disk;
+        return StoreError::ReadOnly;
+    }
+    if *code == SqlState::IDLE_IN_TRANSACTION_SESSION_TIMEOUT {
+        return StoreError::Away;
     }
     match code.code().get(..2) {
         // Connections; an operator; resources, of which connections are one.

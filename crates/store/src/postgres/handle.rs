@@ -1,4 +1,4 @@
-//! The store as its users hold it, and what a change is made with.
+//! The handle of an open PostgreSQL database, and the context of a write.
 
 use std::sync::Arc;
 
@@ -6,35 +6,39 @@ use shared::time::UnixMillis;
 use tokio::sync::Notify;
 use tokio_util::sync::CancellationToken;
 
+use super::connect::Database;
 use super::errors::PostgresError;
-use super::names::Names;
-use super::readers::Readers;
+use super::reducers::Reducers;
 use super::session::Session;
-use crate::change::Medium;
+use super::usage;
+use crate::blob_index::JobUsage;
+use crate::change::Backend;
 use crate::clock::Clock;
 use crate::data_dir::Held;
 use crate::error::StoreFuture;
 use crate::nodes::NodeId;
-use crate::postgres::change_feed::Reducers;
+use crate::pool::Pool;
 use crate::queue::Queue;
+use crate::sql::{Sql, SqlResult};
+use crate::tables::{SqlStore, Tx, WorkerIds};
 
 /// A database on a server.
 #[derive(Debug)]
 pub(super) enum Postgres {}
 
-impl Medium for Postgres {
-    type Writing<'w> = Writing<'w>;
+impl Backend for Postgres {
+    type WriteContext<'w> = WriteContext<'w>;
     type Error = PostgresError;
 }
 
 /// A transaction that was begun, and what goes with it.
 #[derive(Debug)]
-pub(super) struct Writing<'w> {
+pub(super) struct WriteContext<'w> {
     pub(super) session: &'w mut Session,
     /// By the wall clock.
     pub(super) now: UnixMillis,
     pub(super) running: UnixMillis,
-    pub(super) names: &'w mut Names,
+    pub(super) names: &'w mut WorkerIds,
     /// This server.
     pub(super) node: NodeId,
 }
@@ -43,7 +47,7 @@ pub(super) struct Writing<'w> {
 #[derive(Debug)]
 pub struct PostgresStore {
     pub(super) writes: Queue<Postgres>,
-    pub(super) readers: Readers,
+    pub(super) readers: Arc<Pool<Database>>,
     pub(super) clock: Clock,
     pub(super) node: NodeId,
     /// See [`NodeStore::lost`](crate::nodes::NodeStore::lost).
@@ -63,7 +67,7 @@ impl PostgresStore {
     /// called more than once, and what it does counts once.
     pub(super) fn write<T: Send + 'static>(
         &self,
-        change: impl Fn(&mut Writing<'_>) -> Result<T, PostgresError> + Send + 'static,
+        change: impl Fn(&mut WriteContext<'_>) -> Result<T, PostgresError> + Send + 'static,
     ) -> StoreFuture<T> {
         self.writes.write(change)
     }
@@ -74,5 +78,39 @@ impl PostgresStore {
         query: impl FnOnce(&mut Session) -> Result<T, PostgresError> + Send + 'static,
     ) -> StoreFuture<T> {
         self.readers.read(query)
+    }
+}
+
+impl SqlStore for PostgresStore {
+    fn running(&self) -> UnixMillis {
+        self.clock.running()
+    }
+
+    fn usage(&self) -> StoreFuture<JobUsage> {
+        self.read(usage::by_key)
+    }
+
+    fn query<T: Send + 'static>(
+        &self,
+        query: impl FnOnce(&mut dyn Sql) -> SqlResult<T> + Send + 'static,
+    ) -> StoreFuture<T> {
+        self.read(|connection| Ok(query(connection)?))
+    }
+
+    fn prepare_update<T: Send + 'static>(
+        &self,
+        change: impl Fn(&mut Tx<'_>) -> SqlResult<T> + Send + 'static,
+    ) -> Box<dyn FnOnce() -> StoreFuture<T> + Send> {
+        let queue = self.writes.clone();
+        Box::new(move || {
+            queue.write(move |writing| {
+                Ok(change(&mut Tx {
+                    db: writing.session,
+                    now: writing.now,
+                    running: writing.running,
+                    names: writing.names,
+                })?)
+            })
+        })
     }
 }

@@ -1,5 +1,4 @@
-//! Jobs: storing a new one, and reading them. Not here: what the scheduler changes of them (`deltas`), and what their
-//! shards returned (`rows`).
+//! Insertion and queries of jobs in PostgreSQL.
 
 use range_set_blaze::RangeSetBlaze;
 use scheduler::{Delta, Share};
@@ -10,12 +9,11 @@ use shared::wire::ShardResult;
 use tokio_postgres::Row;
 
 use super::errors::PostgresError;
-use super::handle::{PostgresStore, Writing};
+use super::handle::{PostgresStore, WriteContext};
 use super::parts::{self, Part};
-use super::session::{Columns, Session, number};
-use super::{needs, rows};
-use crate::codec::{damaged, decode, decode_spec, encode_spec};
-use crate::error::{StoreError, StoreFuture};
+use super::rows;
+use super::session::{Columns, Session};
+use crate::error::{StoreError, StoreFuture, corrupt};
 use crate::jobs::{
     Arrival, Done, EndedJob, EndedJobs, JobStore, NewJob, Outcome, OwnPart, Progress, StoredJob,
     UnfinishedJob,
@@ -23,8 +21,10 @@ use crate::jobs::{
 use crate::nodes::{Mark, NodeId};
 use crate::outcomes;
 use crate::outcomes::REMOVED;
-use crate::postgres::idempotency;
 use crate::ranges::between;
+use crate::records::{decode_spec, decode_state, encode_spec};
+use crate::sql::number;
+use crate::tables::{blob_refs, idempotency};
 
 impl JobStore for PostgresStore {
     fn insert_job(&self, job: NewJob) -> StoreFuture<()> {
@@ -45,7 +45,7 @@ impl JobStore for PostgresStore {
     }
 
     fn arrivals(&self, job: JobId, after: u64) -> StoreFuture<Vec<Arrival>> {
-        let page = self.read(move |session| rows::by_place(session, job, after));
+        let page = self.read(move |session| rows::by_position(session, job, after));
         Box::pin(async move { page.await?.ok_or(StoreError::UnknownJob) })
     }
 
@@ -79,7 +79,7 @@ impl JobStore for PostgresStore {
     }
 }
 
-fn insert(writing: &mut Writing<'_>, job: &NewJob) -> Result<(), PostgresError> {
+fn insert(writing: &mut WriteContext<'_>, job: &NewJob) -> Result<(), PostgresError> {
     let (id, created) = (job.job.as_bytes().as_slice(), number(job.created_at.0));
     let sql = "INSERT INTO jobs (id, created_ms, spec, owner) VALUES ($1, $2, $3, $4)";
     let spec = encode_spec(&job.spec);
@@ -94,9 +94,9 @@ fn insert(writing: &mut Writing<'_>, job: &NewJob) -> Result<(), PostgresError> 
     let sql = "INSERT INTO job_parts (job, node, seq, updated_ms, open) \
                VALUES ($1, $2, 0, $3, int8multirange(int8range(0, $4)))";
     session.execute(sql, &[&id, &node, &created, &mark])?;
-    needs::hold(session, job.job, &job.spec)?;
+    blob_refs::hold(session, job.job, &job.spec)?;
     match &job.answer {
-        Some(answer) => idempotency::keep(writing, answer),
+        Some(answer) => Ok(idempotency::keep(session, answer, writing.running)?),
         None => Ok(()),
     }
 }
@@ -293,14 +293,14 @@ pub(super) fn stored_job(row: &Row) -> Result<StoredJob, PostgresError> {
             completed: row.count("completed")?,
             failed_shards: row.count("failed_shards")?,
             skipped: RangeSetBlaze::new(),
-            reducer_state: state.map(decode).transpose()?,
+            reducer_state: state.map(decode_state).transpose()?,
             high_water,
             is_paused: row.value("paused")?,
         },
         outcome: outcome(row)?,
         checked: match checks {
             None => None,
-            Some(json) => Some(serde_json::from_slice(json).map_err(damaged)?),
+            Some(json) => Some(serde_json::from_slice(json).map_err(corrupt)?),
         },
         workers: workers.map(i64::unsigned_abs),
     })
@@ -308,7 +308,7 @@ pub(super) fn stored_job(row: &Row) -> Result<StoredJob, PostgresError> {
 
 fn outcome(row: &Row) -> Result<Option<Outcome>, PostgresError> {
     let error: Option<Vec<u8>> = row.value("error")?;
-    let error = error.map(String::from_utf8).transpose().map_err(damaged)?;
+    let error = error.map(String::from_utf8).transpose().map_err(corrupt)?;
     let outcome = outcomes::read(row.value("outcome")?, row.try_get("result")?, error);
     Ok(outcome?)
 }

@@ -1,18 +1,18 @@
-//! Who this server is among those that share the database.
+//! Node registration and fencing.
 //!
-//! A server has a row from its start on. Every transaction renews it first, and comes to nothing once others have
-//! retired it: so whoever was away for too long, and whose work was given back, never writes again. Not here: retiring
-//! others (`news`).
+//! Each server start inserts a row that serves as its fencing token. Every transaction first renews that row, and fails
+//! if another node has retired it. So a node whose shards were taken over never writes again.
 
 use std::path::Path;
 
 use shared::ids::Digest32;
 
 use super::errors::{OpenError, PostgresError};
-use super::session::{Columns, Session, number};
+use super::session::{Columns, Session};
 use crate::clock::Clock;
 use crate::data_dir::DataDir;
 use crate::nodes::NodeId;
+use crate::sql::number;
 
 /// For so long a server may be silent, in seconds. Much longer than a commit takes on a busy disk, and what the others
 /// wait before they go on with its work.
@@ -32,12 +32,23 @@ pub(super) fn enter(
     node: NodeId,
     folder: [u8; 16],
     clock: Clock,
+    schema_version: i32,
 ) -> Result<(), PostgresError> {
     let (node, folder) = (node.0.as_slice(), folder.as_slice());
     let name = machine_name();
     session.run("BEGIN")?;
-    let sql = "INSERT INTO nodes (node, folder, name, started_ms, settings) VALUES ($1, $2, $3, $4, '[]')";
-    session.execute(sql, &[&node, &folder, &name, &number(clock.wall().0)])?;
+    let sql = "INSERT INTO nodes (node, folder, name, started_ms, settings, schema_version) \
+               VALUES ($1, $2, $3, $4, '[]', $5)";
+    session.execute(
+        sql,
+        &[
+            &node,
+            &folder,
+            &name,
+            &number(clock.wall().0),
+            &schema_version,
+        ],
+    )?;
     // Of a folder that was copied under a server, both copies say this. The later start counts.
     let sql = "UPDATE nodes SET retired = true WHERE folder = $1 AND node <> $2 AND NOT retired \
                RETURNING node";
@@ -84,11 +95,11 @@ pub(super) fn leave(session: &mut Session, node: NodeId) -> Result<(), PostgresE
     }
     let sql = "UPDATE nodes SET retired = true WHERE node = $1";
     session.execute(sql, &[&node.0.as_slice()])?;
-    give_back(session, node).map(|_| ())
+    release(session, node).map(|_| ())
 }
 
 /// Frees the shards of a server that is retired; of how many jobs.
-pub(super) fn give_back(session: &mut Session, node: NodeId) -> Result<u64, PostgresError> {
+pub(super) fn release(session: &mut Session, node: NodeId) -> Result<u64, PostgresError> {
     let key = node.0.as_slice();
     let sql = "UPDATE job_states s SET free = s.free + p.open, changed = pg_current_xact_id() FROM job_parts p \
                WHERE p.node = $1 AND p.job = s.job AND NOT isempty(p.open)";

@@ -1,7 +1,7 @@
-//! What each server has of a job that has not ended: taking shards, leaving them, and the end of the job.
+//! Each node's part of an unfinished job: claiming shards, releasing them, and ending the job.
 //!
-//! A shard is free, or open at one server, or completed. Only the server at which it is open can complete it, and only
-//! once, as it leaves that set with the commit that counts it. Rows are locked in this order: a job's, then its parts'.
+//! A shard is free, open on one node, or completed. Only that node can complete it, and only once, because the commit
+//! that counts the shard also removes it from the open set. Lock order: the job's row, then its parts.
 
 use range_set_blaze::RangeSetBlaze;
 use scheduler::{Claim, Elsewhere, Ending, Granted, JobEnd};
@@ -14,12 +14,15 @@ use tokio_postgres::Row;
 
 use super::errors::PostgresError;
 use super::node::LEASE_SEC;
-use super::session::{Columns, Session, number};
-use super::{needs, ranges, shard_votes};
-use crate::codec::{damaged, decode, decode_spec, encode};
+use super::session::{Columns, Session};
+use super::{ranges, shard_votes};
+use crate::error::corrupt;
 use crate::nodes::{NodeId, SharedJobEnd};
 use crate::outcomes;
 use crate::outcomes::Written;
+use crate::records::{decode_spec, decode_state, encode_state};
+use crate::sql::number;
+use crate::tables::blob_refs;
 
 /// Of what a server asks for, one part in so many is taken even where little is left: each time costs a commit.
 const FINEST: u64 = 8;
@@ -66,8 +69,8 @@ pub(super) fn done(row: &Row) -> Result<Part, PostgresError> {
         seq: row.count("seq")?,
         completed: row.count("completed")?,
         failed: row.count("failed_shards")?,
-        state: state.map(decode).transpose()?,
-        checked: checked.map_err(damaged)?,
+        state: state.map(decode_state).transpose()?,
+        checked: checked.map_err(corrupt)?,
         ..Part::default()
     })
 }
@@ -335,14 +338,14 @@ pub(super) fn end(
         Ok(whole) => (whole, end),
         Err(error) => {
             too_much = JobEnd::Failed(format!("reducer_error:{error}"));
-            (elsewhere_without_state(&parts), &too_much)
+            (counts_only(&parts), &too_much)
         }
     };
     let is_readable = matches!(end, JobEnd::Single(_) | JobEnd::Reduced);
     let checks = whole
         .checked
         .as_ref()
-        .map(|checked| serde_json::to_vec(checked).expect("numbers and texts can be written"));
+        .map(|checked| serde_json::to_vec(checked).expect("the value is serialisable"));
     let Written {
         outcome,
         result,
@@ -360,7 +363,7 @@ pub(super) fn end(
             &number(seq),
             &number(whole.completed),
             &number(whole.failed),
-            &whole.state.as_ref().map(encode),
+            &whole.state.as_ref().map(encode_state),
             &checks,
             &outcome,
             &result,
@@ -371,10 +374,10 @@ pub(super) fn end(
     )?;
     session.execute("DELETE FROM job_parts WHERE job = $1", &[&key])?;
     shard_votes::forget(session, job)?;
-    needs::release(session, job, running)
+    Ok(blob_refs::release(session, job, running)?)
 }
 
-fn elsewhere_without_state(parts: &[Part]) -> Part {
+fn counts_only(parts: &[Part]) -> Part {
     Part {
         completed: parts.iter().map(|part| part.completed).sum(),
         failed: parts.iter().map(|part| part.failed).sum(),

@@ -1,14 +1,16 @@
-//! What the shards of a job returned, by their numbers and in the order in which it came.
+//! Result rows, read by shard index or in order of arrival.
 
 use shared::ids::{JobId, ShardIndex};
 use shared::wire::ShardResult;
 use tokio_postgres::Row;
 
 use super::errors::PostgresError;
-use super::session::{Columns, Session, number};
-use crate::codec::{decode_row, encode_row};
+use super::session::{Columns, Session};
+use super::usage::ROW_OVERHEAD_BYTES;
 use crate::jobs::Arrival;
 use crate::outcomes::REMOVED;
+use crate::records::{decode_result, encode_result};
+use crate::sql::number;
 
 /// Bytes of rows that are read at once; one more row is, so that there is always one.
 const PAGE_BYTES: i64 = 256 * 1024;
@@ -28,10 +30,17 @@ pub(super) fn add(
     rows.sort_unstable_by_key(|(shard, _)| *shard);
     let id = job.as_bytes().as_slice();
     let count = i64::try_from(rows.len()).unwrap_or(i64::MAX);
-    let sql = "UPDATE job_states SET arrived = arrived + $2 WHERE job = $1 RETURNING arrived - $2 AS before";
-    let before = session.first(sql, &[&id, &count], |row| row.value::<i64>("before"))?;
+    let results: Vec<Vec<u8>> = rows
+        .iter()
+        .map(|(_, result)| encode_result(result))
+        .collect();
+    let bytes = count * ROW_OVERHEAD_BYTES + number(results.iter().map(Vec::len).sum::<usize>());
+    let sql = "UPDATE job_states SET arrived = arrived + $2, row_bytes = row_bytes + $3 WHERE job = $1 \
+               RETURNING arrived - $2 AS before";
+    let before = session.first(sql, &[&id, &count, &bytes], |row| {
+        row.value::<i64>("before")
+    })?;
     let shards: Vec<i64> = rows.iter().map(|(shard, _)| number(shard.0)).collect();
-    let results: Vec<Vec<u8>> = rows.iter().map(|(_, result)| encode_row(result)).collect();
     let sql = "INSERT INTO job_rows (job, shard, place, result) SELECT $1, shard, $2 + nth, result \
                FROM unnest($3::bigint[], $4::bytea[]) WITH ORDINALITY AS t (shard, result, nth)";
     let before = before.unwrap_or_default();
@@ -48,12 +57,12 @@ pub(super) fn by_shard(
 ) -> Result<Option<Vec<(ShardIndex, ShardResult)>>, PostgresError> {
     page(session, job, "shard", from.0, |row| {
         let shard = ShardIndex(row.count("shard")?);
-        Ok((shard, decode_row(row.try_get("result")?)?))
+        Ok((shard, decode_result(row.try_get("result")?)?))
     })
 }
 
 /// The same in the order in which they came, from the one after the first `after` on.
-pub(super) fn by_place(
+pub(super) fn by_position(
     session: &mut Session,
     job: JobId,
     after: u64,
@@ -62,7 +71,7 @@ pub(super) fn by_place(
         Ok(Arrival {
             place: row.count("place")?,
             shard: ShardIndex(row.count("shard")?),
-            result: decode_row(row.try_get("result")?)?,
+            result: decode_result(row.try_get("result")?)?,
         })
     })
 }

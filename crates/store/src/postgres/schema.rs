@@ -1,16 +1,16 @@
-//! The tables and their versions, in a schema of their own. A migration is never changed once it was released.
+//! The PostgreSQL schema and its migrations. A released migration is never changed.
 //!
-//! A *version* is one that earlier programs cannot work with. An *addition* is a change that they need not know of: with
-//! these, servers of two releases share a database, and the earlier one still starts.
+//! Earlier releases refuse a newer *version*. They ignore an *addition*, so nodes of two releases can share the
+//! database during a rolling upgrade.
 //!
-//! Texts are ordered by their bytes, as the program compares them. Those that people make up may hold any character,
-//! zeros included, and are kept as bytes.
+//! Text columns sort by bytes, as Rust does. User-supplied text may contain NUL and is stored as `bytea`.
 
 use super::errors::{OpenError, PostgresError};
+use super::node::{APPLICATION, LEASE_SEC};
 use super::ranges;
 use super::session::{Columns, Session};
-use crate::codec::decode_spec;
 use crate::ranges::between;
+use crate::records::decode_spec;
 
 /// The first that has sets of ranges.
 const MIN_SERVER: i32 = 140_000;
@@ -20,18 +20,22 @@ const MIGRATIONS: &[Migration] = &[
     Migration::of(include_str!("schema/1.sql")),
     Migration {
         sql: include_str!("schema/2.sql"),
-        fill: Some(free_what_is_open),
+        fill: Some(free_open_shards),
         after: include_str!("schema/2-after.sql"),
     },
+    Migration::of(include_str!("schema/3.sql")),
 ];
+
+/// The schema version that this program writes.
+pub(super) const VERSION: i32 = MIGRATIONS.len() as i32;
 
 /// Made after the last version, in this order.
 const ADDITIONS: &[&str] = &[include_str!("schema/2-addition-1.sql")];
 
 /// "clus" in ASCII, and which of its locks. Servers of the first version hold it as long as they run.
-const FIRST_LOCK: &str = "SELECT pg_try_advisory_xact_lock(1668052339, 1) AS taken";
+const VERSION_1_LOCK: &str = "SELECT pg_try_advisory_xact_lock(1668052339, 1) AS taken";
 /// Of who makes the tables: one server at a time.
-const MAKING_LOCK: &str = "SELECT pg_advisory_xact_lock(1668052339, 2)";
+const MIGRATION_LOCK: &str = "SELECT pg_advisory_xact_lock(1668052339, 2)";
 
 type Fill = fn(&mut Session) -> Result<(), PostgresError>;
 
@@ -54,7 +58,7 @@ impl Migration {
 }
 
 /// No server has any shard of the jobs that one server alone has worked on.
-fn free_what_is_open(session: &mut Session) -> Result<(), PostgresError> {
+fn free_open_shards(session: &mut Session) -> Result<(), PostgresError> {
     let sql = "SELECT id, spec, high_water, open::text AS open FROM job_states JOIN jobs ON id = job \
                WHERE outcome IS NULL";
     let jobs = session.all(sql, &[], |row| {
@@ -88,24 +92,34 @@ pub(super) fn check_version(session: &mut Session) -> Result<(), OpenError> {
 /// Brings the tables to the newest version.
 pub(super) fn migrate(session: &mut Session) -> Result<(), OpenError> {
     session.run("BEGIN")?;
-    session.has(MAKING_LOCK, &[])?;
-    session.run(
-        "CREATE SCHEMA IF NOT EXISTS cluster; \
-         CREATE TABLE IF NOT EXISTS schema_version (version int NOT NULL)",
-    )?;
+    session.has(MIGRATION_LOCK, &[])?;
+    // `IF NOT EXISTS` would need CREATE on the database even if the schema exists.
+    if !session.has("SELECT 1 FROM pg_namespace WHERE nspname = 'cluster'", &[])? {
+        match session.run("CREATE SCHEMA cluster") {
+            Err(error) if error.is_permission_denied() => return Err(OpenError::NoSchema),
+            created => created?,
+        }
+    }
+    session.run("CREATE TABLE IF NOT EXISTS schema_version (version int NOT NULL)")?;
     let found = session.first("SELECT version FROM schema_version", &[], |row| {
         row.value::<i32>("version")
     })?;
     let version = usize::try_from(found.unwrap_or_default()).unwrap_or_default();
     let Some(missing) = MIGRATIONS.get(version..) else {
-        let known = i32::try_from(MIGRATIONS.len()).unwrap_or(i32::MAX);
         let found = found.unwrap_or_default();
-        return Err(OpenError::Newer { found, known });
+        return Err(OpenError::Newer {
+            found,
+            known: VERSION,
+        });
     };
-    let is_free = session.first(FIRST_LOCK, &[], |row| row.value::<bool>("taken"))?;
+    let is_free = session.first(VERSION_1_LOCK, &[], |row| row.value::<bool>("taken"))?;
     if version == 1 && is_free != Some(true) {
         return Err(OpenError::InUse);
     }
+    if version >= 2 && !missing.is_empty() && has_running_nodes(session)? {
+        return Err(OpenError::InUse);
+    }
+    session.run("SET LOCAL statement_timeout = 0")?;
     for Migration { sql, fill, after } in missing {
         session.run(sql)?;
         if let Some(fill) = fill {
@@ -115,9 +129,15 @@ pub(super) fn migrate(session: &mut Session) -> Result<(), OpenError> {
     }
     add(session)?;
     Ok(session.run(&format!(
-        "DELETE FROM schema_version; INSERT INTO schema_version VALUES ({}); COMMIT",
-        MIGRATIONS.len()
+        "DELETE FROM schema_version; INSERT INTO schema_version VALUES ({VERSION}); COMMIT"
     ))?)
+}
+
+/// A node that was stopped a moment ago still has its lease, but no connection.
+fn has_running_nodes(session: &mut Session) -> Result<bool, PostgresError> {
+    let sql = "SELECT 1 FROM nodes JOIN pg_stat_activity ON application_name = $1 || ' ' || encode(node, 'hex') \
+               WHERE NOT retired AND seen > clock_timestamp() - make_interval(secs => $2)";
+    session.has(sql, &[&APPLICATION, &LEASE_SEC])
 }
 
 /// Makes the additions that are missing. Those of later programs may be there.

@@ -1,26 +1,70 @@
-//! A connection, used from threads that may block, and what it answers in this program's types.
+//! A blocking connection with a statement cache, and typed access to its rows.
 
 use std::collections::HashMap;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
 
+use futures_util::future::try_join_all;
 use range_set_blaze::RangeSetBlaze;
 use shared::time::UnixMillis;
-use tokio_postgres::types::{FromSqlOwned, ToSql, Type};
-use tokio_postgres::{Client, Row, Statement};
+use tokio::runtime::{Builder, Runtime};
+use tokio_postgres::types::{FromSqlOwned, ToSql};
+use tokio_postgres::{Client, Row, SimpleQueryMessage, Statement};
 
-use super::connect::Background;
 use super::errors::PostgresError;
 use super::ranges;
-use crate::codec::damaged;
+use super::values::{Boxed, from_postgres, to_postgres};
+use crate::error::corrupt;
+use crate::sql::{self, Param, Params, Sql, SqlResult};
 
 /// Values for `$1`, `$2` and so on.
 pub(crate) type Values<'v> = &'v [&'v (dyn ToSql + Sync)];
+
+/// The runtime that drives a database's connections while the threads that use them block.
+#[derive(Debug)]
+pub(crate) struct Background {
+    runtime: Option<Runtime>,
+    /// Sessions from an earlier generation count as closed.
+    generation: AtomicU64,
+}
+
+impl Background {
+    pub(super) fn start() -> std::io::Result<Self> {
+        let runtime = Builder::new_multi_thread()
+            .worker_threads(1)
+            .thread_name("postgres")
+            .enable_all()
+            .build()?;
+        Ok(Self {
+            runtime: Some(runtime),
+            generation: AtomicU64::new(0),
+        })
+    }
+
+    pub(super) fn block_on<F: Future>(&self, work: F) -> F::Output {
+        self.runtime().block_on(work)
+    }
+
+    pub(super) fn runtime(&self) -> &Runtime {
+        self.runtime.as_ref().expect("only `drop` takes it")
+    }
+}
+
+impl Drop for Background {
+    /// Waiting for a runtime panics inside another one.
+    fn drop(&mut self) {
+        if let Some(runtime) = self.runtime.take() {
+            runtime.shutdown_background();
+        }
+    }
+}
 
 /// A connection.
 #[derive(Debug)]
 pub(crate) struct Session {
     client: Client,
     runtime: Arc<Background>,
+    generation: u64,
     prepared: HashMap<String, Statement>,
 }
 
@@ -28,6 +72,7 @@ impl Session {
     pub(crate) fn new(client: Client, runtime: Arc<Background>) -> Self {
         Self {
             client,
+            generation: runtime.generation.load(Ordering::Relaxed),
             runtime,
             prepared: HashMap::new(),
         }
@@ -36,6 +81,23 @@ impl Session {
     /// It has ended, and another one is needed.
     pub(crate) fn is_closed(&self) -> bool {
         self.client.is_closed()
+            || self.generation != self.runtime.generation.load(Ordering::Relaxed)
+    }
+
+    /// Marks every connection to this database as closed, so that none keeps reading from a former primary.
+    pub(super) fn invalidate_all(&self) {
+        self.runtime.generation.fetch_add(1, Ordering::Relaxed);
+    }
+
+    /// The id of the server process, read without a prepared statement.
+    pub(super) fn backend_pid(&self) -> Result<Option<String>, PostgresError> {
+        let query = self.client.simple_query("SELECT pg_backend_pid()");
+        Ok(self.runtime.block_on(query)?.iter().find_map(|message| {
+            let SimpleQueryMessage::Row(row) = message else {
+                return None;
+            };
+            row.get(0).map(str::to_owned)
+        }))
     }
 
     /// Runs statements without values.
@@ -84,11 +146,6 @@ impl Session {
         Ok(rows.unwrap_or_default())
     }
 
-    /// Of which types the values of a statement are.
-    pub(crate) fn types(&mut self, sql: &str) -> Result<Vec<Type>, PostgresError> {
-        Ok(self.prepare(sql)?.params().to_vec())
-    }
-
     fn prepare(&mut self, sql: &str) -> Result<Statement, PostgresError> {
         if let Some(statement) = self.prepared.get(sql) {
             return Ok(statement.clone());
@@ -99,9 +156,41 @@ impl Session {
     }
 }
 
-/// A number as the database has it. Those above its greatest are no numbers of anything.
-pub(crate) fn number(number: u64) -> i64 {
-    i64::try_from(number).unwrap_or(i64::MAX)
+impl Sql for Session {
+    fn is_shared(&self) -> bool {
+        true
+    }
+
+    /// The statements are pipelined.
+    fn execute_each(&mut self, sql: &str, each: &[Params<'_>]) -> SqlResult<u64> {
+        let statement = self.prepare(sql)?;
+        let changed = try_join_all(each.iter().map(async |params| {
+            let values = bind(&statement, params)?;
+            Ok::<_, PostgresError>(self.client.execute_raw(&statement, values).await?)
+        }));
+        Ok(self.runtime.block_on(changed)?.into_iter().sum())
+    }
+
+    fn for_each(
+        &mut self,
+        sql: &str,
+        params: Params<'_>,
+        visit: &mut dyn FnMut(&sql::Row<'_>) -> SqlResult<()>,
+    ) -> SqlResult<()> {
+        let values = bind(&self.prepare(sql)?, params)?;
+        let values: Vec<_> = values.iter().map(|it| &**it).collect();
+        for row in self.all(sql, &values, |row| Ok(row.clone()))? {
+            visit(&sql::Row(&|column| Ok(from_postgres(&row, column)?)))?;
+        }
+        Ok(())
+    }
+}
+
+fn bind(statement: &Statement, params: Params<'_>) -> Result<Vec<Boxed>, PostgresError> {
+    let pairs = params.iter().zip(statement.params());
+    pairs
+        .map(|(value, kind)| Ok(to_postgres(Param::value(*value), kind)?))
+        .collect()
 }
 
 /// Values of a row by the names of their columns.
@@ -127,11 +216,11 @@ impl Columns for Row {
 
     fn count(&self, column: &str) -> Result<u64, PostgresError> {
         let number: i64 = self.value(column)?;
-        Ok(u64::try_from(number).map_err(damaged)?)
+        Ok(u64::try_from(number).map_err(corrupt)?)
     }
 
     fn id<const N: usize>(&self, column: &str) -> Result<[u8; N], PostgresError> {
         let bytes: &[u8] = self.try_get(column)?;
-        Ok(bytes.try_into().map_err(damaged)?)
+        Ok(bytes.try_into().map_err(corrupt)?)
     }
 }

@@ -1,10 +1,11 @@
-//! Deleting what can never be read again (`sweeper`).
+//! Incremental deletion of expired jobs and unreadable results in PostgreSQL.
 
 use shared::time::UnixMillis;
 
 use super::errors::PostgresError;
-use super::session::{Columns, Session, number};
+use super::session::{Columns, Session};
 use crate::outcomes::REMOVED;
+use crate::sql::number;
 
 /// Rows that a slice deletes.
 const SLICE_ROWS: i64 = 5_000;

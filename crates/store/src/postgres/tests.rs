@@ -1,3 +1,5 @@
+mod hosting;
+
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -15,7 +17,7 @@ use crate::archive::ArchiveStore;
 use crate::contract::samples::{
     collecting_job, delta, job_id, only_unfinished, persist, sharded_job,
 };
-use crate::contract::{Home, try_claims};
+use crate::contract::{StoreLocation, run_contract};
 use crate::invites::InviteStore;
 use crate::jobs::{JobStore, NewJob, Sharing};
 use crate::keys::KeyStore;
@@ -41,10 +43,13 @@ impl Own {
         own
     }
 
-    fn run(&self, sql: &'static str) {
-        let database = Database::new(&self.url, "test").unwrap();
-        let written = std::thread::spawn(move || database.connect().unwrap().run(sql).unwrap());
-        written.join().unwrap();
+    fn connect(&self) -> Session {
+        blocking(|| Database::new(&self.url, "test").unwrap().connect().unwrap())
+    }
+
+    fn run(&self, sql: &str) {
+        let mut session = self.connect();
+        blocking(|| session.run(sql)).unwrap();
     }
 
     /// Another server on the same database.
@@ -56,16 +61,25 @@ impl Own {
     }
 
     fn try_open(&self) -> Result<PostgresStore, OpenError> {
-        let open = || {
-            let nobody = crate::nobody();
-            PostgresStore::open(&self.url, self.folder.path(), None, nobody)
-        };
-        // No thread may wait that runs tasks.
-        std::thread::scope(|scope| scope.spawn(open).join()).unwrap()
+        blocking(|| PostgresStore::open(&self.url, self.folder.path(), None, crate::nobody()))
     }
 }
 
-impl Home for Own {
+/// Runs blocking database calls off the test's runtime thread.
+fn blocking<T: Send>(work: impl FnOnce() -> T + Send) -> T {
+    std::thread::scope(|scope| scope.spawn(work).join()).unwrap()
+}
+
+/// Polls until `condition` holds. The limit only stops a test that hangs.
+async fn eventually(mut condition: impl AsyncFnMut() -> bool) {
+    let start = std::time::Instant::now();
+    while !condition().await {
+        assert!(start.elapsed().as_secs() < 120, "the condition never held");
+        tokio::time::sleep(Duration::from_millis(50)).await;
+    }
+}
+
+impl StoreLocation for Own {
     fn open(&self) -> Arc<dyn Store> {
         Arc::new(self.try_open().unwrap())
     }
@@ -73,18 +87,14 @@ impl Home for Own {
 
 #[tokio::test]
 async fn what_every_store_must_do() {
-    let Some(postgres) = Postgres::start() else {
-        return;
-    };
-    try_claims!(Own::new(&postgres));
+    let postgres = Postgres::start();
+    run_contract!(Own::new(&postgres));
 }
 
 #[tokio::test]
 async fn the_bytes_of_a_data_set_that_is_refused_do_not_stay() {
     use crate::blob_index::{BlobChunk, BlobIndex, Stored};
-    let Some(postgres) = Postgres::start() else {
-        return;
-    };
+    let postgres = Postgres::start();
     let store = Own::new(&postgres).try_open().unwrap();
     let missing = vec![shared::ids::Digest32::of(b"missing")];
     let new = crate::contract::blob_index::dataset(1, missing.clone());
@@ -96,6 +106,62 @@ async fn the_bytes_of_a_data_set_that_is_refused_do_not_stay() {
     store.put_chunk(place, vec![1]).await.unwrap();
     assert_eq!(store.add_dataset(new).await, Ok(missing));
     assert_eq!(store.piece(place).await, Ok(None));
+}
+
+async fn usage(store: &PostgresStore, key: &str) -> u64 {
+    use crate::blob_index::{BlobIndex, JobUsage};
+    let Ok(JobUsage::ByKey(keys)) = store.job_usage().await else {
+        panic!("PostgreSQL counts by key");
+    };
+    keys.get(key).copied().unwrap_or(0)
+}
+
+#[tokio::test]
+async fn usage_per_key_follows_jobs_and_results_on_every_node() {
+    use shared::wire::{ResultStatus, ShardResult};
+    let postgres = Postgres::start();
+    let first = Own::new(&postgres);
+    let second = first.another();
+    let [one, two] = [&first, &second].map(|it| it.try_open().unwrap());
+    let job = NewJob {
+        owner: "ada".into(),
+        ..collecting_job(1, 40)
+    };
+    let empty = 512 + crate::records::encode_spec(&job.spec).len() as u64;
+    one.insert_job(job).await.unwrap();
+    one.insert_job(sharded_job(2)).await.unwrap();
+    let others = usage(&two, "").await;
+    assert_eq!(usage(&two, "ada").await, empty);
+
+    let result = ShardResult::failed(ResultStatus::Threw, 1, "no".into());
+    let row = 160 + crate::records::encode_result(&result).len() as u64;
+    for shard in 0..40 {
+        let delta = Delta {
+            rows: [(shared::ids::ShardIndex(shard), result.clone())].into(),
+            ..asking(shard + 1, shard..=shard, 0)
+        };
+        told(&one, delta).await.unwrap();
+    }
+    assert_eq!(usage(&two, "ada").await, empty + 40 * row);
+    two.beat(NodeFigures::default()).await.unwrap();
+    assert_eq!(usage(&two, "ada").await, empty + 40 * row);
+    let rows = postgres.sql(&first.url, "SELECT count(*) FROM cluster.job_usage");
+    assert_eq!(rows.unwrap(), "2", "the heartbeat compacts the table");
+
+    // Retrying the failed shards deletes their rows.
+    two.reopen_job(job_id(1)).await.unwrap();
+    assert_eq!(usage(&one, "ada").await, empty);
+    let cancel = Delta {
+        completed: RangeSetBlaze::new(),
+        end: Some(scheduler::JobEnd::Cancelled),
+        ..asking(41, 0..=0, 0)
+    };
+    told(&two, cancel).await.unwrap();
+    two.remove_job(job_id(1)).await.unwrap();
+    assert_eq!(
+        (usage(&one, "ada").await, usage(&one, "").await),
+        (0, others)
+    );
 }
 
 /// A delta that asks for so many shards.
@@ -122,9 +188,7 @@ fn shards(ranges: impl IntoIterator<Item = std::ops::RangeInclusive<u64>>) -> Ra
 
 #[tokio::test]
 async fn servers_share_a_job_and_the_last_commit_ends_it() {
-    let Some(postgres) = Postgres::start() else {
-        return;
-    };
+    let postgres = Postgres::start();
     let first = Own::new(&postgres);
     let second = first.another();
     let (one, two) = (first.try_open().unwrap(), second.try_open().unwrap());
@@ -191,9 +255,7 @@ async fn servers_share_a_job_and_the_last_commit_ends_it() {
 
 #[tokio::test]
 async fn what_a_silent_server_had_goes_to_others_and_it_never_writes_again() {
-    let Some(postgres) = Postgres::start() else {
-        return;
-    };
+    let postgres = Postgres::start();
     let first = Own::new(&postgres);
     let (one, two) = (
         first.try_open().unwrap(),
@@ -236,9 +298,7 @@ async fn what_a_silent_server_had_goes_to_others_and_it_never_writes_again() {
 
 #[tokio::test]
 async fn shards_that_a_worker_took_elsewhere_are_kept_for_that_server() {
-    let Some(postgres) = Postgres::start() else {
-        return;
-    };
+    let postgres = Postgres::start();
     let first = Own::new(&postgres);
     let (second, third) = (first.another(), first.another());
     let [one, two, three] = [&first, &second, &third].map(|it| it.try_open().unwrap());
@@ -285,9 +345,7 @@ async fn shards_that_a_worker_took_elsewhere_are_kept_for_that_server() {
 
 #[tokio::test]
 async fn a_letter_is_found_once_by_whom_it_is_for_whether_or_not_the_doorbell_is_heard() {
-    let Some(postgres) = Postgres::start() else {
-        return;
-    };
+    let postgres = Postgres::start();
     let first = Own::new(&postgres);
     let (second, third) = (first.another(), first.another());
     let [one, two, three] = [&first, &second, &third].map(|it| it.try_open().unwrap());
@@ -318,9 +376,7 @@ async fn a_letter_is_found_once_by_whom_it_is_for_whether_or_not_the_doorbell_is
 
 #[tokio::test]
 async fn a_secret_is_replaced_in_steps_that_each_fit_to_the_one_before() {
-    let Some(postgres) = Postgres::start() else {
-        return;
-    };
+    let postgres = Postgres::start();
     let first = Own::new(&postgres);
     let second = first.another();
     let [one, two] = [&first, &second].map(|it| it.try_open().unwrap());
@@ -351,9 +407,7 @@ async fn a_secret_is_replaced_in_steps_that_each_fit_to_the_one_before() {
 
 #[tokio::test]
 async fn changes_of_others_are_heard_of() {
-    let Some(postgres) = Postgres::start() else {
-        return;
-    };
+    let postgres = Postgres::start();
     let first = Own::new(&postgres);
     let one = first.try_open().unwrap();
     let alone = one.news(Mark::default()).await.unwrap();
@@ -381,9 +435,7 @@ async fn changes_of_others_are_heard_of() {
 
 #[tokio::test]
 async fn what_was_stored_stays_when_the_database_is_killed_and_more_is_stored_once_it_is_back() {
-    let Some(mut postgres) = Postgres::start() else {
-        return;
-    };
+    let mut postgres = Postgres::start();
     let own = Own::new(&postgres);
     let store = own.try_open().unwrap();
     store.insert_job(sharded_job(1)).await.unwrap();
@@ -411,9 +463,7 @@ const RELEASED: &str = include_str!("../../../../server/tests/released/postgres/
 
 #[tokio::test]
 async fn what_a_server_alone_has_written_opens_whole() {
-    let Some(postgres) = Postgres::start() else {
-        return;
-    };
+    let postgres = Postgres::start();
     let own = Own::with(&postgres, RELEASED);
     let store = own.try_open().unwrap();
     let jobs = store.jobs(None, 10).await.unwrap();
@@ -446,6 +496,11 @@ async fn what_a_server_alone_has_written_opens_whole() {
         store.job(jobs[3].job).await.unwrap().unwrap().outcome
     );
 
+    // Its jobs count towards the quota until they are removed.
+    let before = usage(&store, "").await;
+    store.remove_job(jobs[2].job).await.unwrap();
+    assert!(before - usage(&store, "").await > 200 * 160);
+
     // The one that had not ended goes on with what is left, and what was folded counts.
     let going = only_unfinished(&store).await;
     assert_eq!(going.completed.len(), u128::from(DONE));
@@ -471,9 +526,7 @@ async fn what_a_server_alone_has_written_opens_whole() {
 /// The server was killed with 30 of 1,000 shards completed, after a job of 20.
 #[tokio::test]
 async fn what_servers_of_the_second_version_have_written_opens_whole() {
-    let Some(postgres) = Postgres::start() else {
-        return;
-    };
+    let postgres = Postgres::start();
     let own = Own::with(
         &postgres,
         include_str!("../../../../server/tests/released/postgres/721ac2c.sql"),
@@ -489,7 +542,7 @@ async fn what_servers_of_the_second_version_have_written_opens_whole() {
         .unwrap()
         .aggregate(&elsewhere.reducer_state);
     assert_eq!(
-        (elsewhere.open, folded.fields[0].nearest),
+        (elsewhere.free, folded.fields[0].nearest),
         (970, Some(435.0))
     );
     let ended = store.jobs(None, 10).await.unwrap().remove(1);
@@ -503,30 +556,35 @@ async fn what_servers_of_the_second_version_have_written_opens_whole() {
 }
 
 #[tokio::test]
-async fn tables_of_a_later_program_are_refused() {
-    let Some(postgres) = Postgres::start() else {
-        return;
-    };
-    let own = Own::new(&postgres);
-    drop(own.try_open().unwrap());
-    let database = Database::new(&own.url, "test").unwrap();
-    let later = std::thread::spawn(move || {
-        let mut session = database.connect().unwrap();
-        session
-            .run("UPDATE schema_version SET version = 99")
-            .unwrap();
-    });
-    later.join().unwrap();
-    let refused = own.try_open();
-    assert!(matches!(refused, Err(OpenError::Newer { found: 99, .. })));
+async fn the_schema_is_upgraded_only_when_no_older_node_is_running() {
+    let postgres = Postgres::start();
+    let own = Own::with(
+        &postgres,
+        include_str!("../../../../server/tests/released/postgres/721ac2c.sql"),
+    );
+    // The dump's node has a lease, and a connection under its name.
+    own.run("UPDATE nodes SET seen = now() + interval '1 hour'");
+    let mut older = own.connect();
+    let rename = "SELECT set_config('application_name', 'cluster-server ' || encode(node, 'hex'), false) \
+                  FROM nodes WHERE NOT retired";
+    assert!(blocking(|| older.has(rename, &[])).unwrap());
+    assert!(matches!(own.try_open(), Err(OpenError::InUse)));
+
+    // Once it has been silent for longer than its lease, the upgrade fences it off.
+    own.run("UPDATE nodes SET seen = now() - interval '1 hour'");
+    let store = own.try_open().unwrap();
+    assert_eq!(store.nodes().await.unwrap().len(), 1);
+    let enter = "INSERT INTO nodes (node, folder, name, started_ms) VALUES ('a', 'b', 'c', 0)";
+    let error = blocking(|| older.run(enter)).unwrap_err().to_string();
+    assert!(error.contains("upgrade_this_server"), "{error}");
 }
 
-#[test]
-fn an_address_that_is_none_is_refused_without_showing_it() {
-    let refused = Database::new("postgres://ann:secret@host:port/x", "test").unwrap_err();
-    let text = refused.to_string();
-    assert!(
-        text.starts_with("DATABASE_URL must be like") && !text.contains("secret"),
-        "{text}"
-    );
+#[tokio::test]
+async fn tables_of_a_later_program_are_refused() {
+    let postgres = Postgres::start();
+    let own = Own::new(&postgres);
+    drop(own.try_open().unwrap());
+    own.run("UPDATE schema_version SET version = 99");
+    let refused = own.try_open();
+    assert!(matches!(refused, Err(OpenError::Newer { found: 99, .. })));
 }

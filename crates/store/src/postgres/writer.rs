@@ -1,4 +1,4 @@
-//! Transactions. Not here: how what waits is gone through (`store::writer`).
+//! The writer's transactions in PostgreSQL, with fencing and reconnection.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -7,19 +7,20 @@ use tokio_util::sync::CancellationToken;
 
 use super::connect::Database;
 use super::errors::PostgresError;
-use super::handle::{Postgres, Writing};
-use super::names::Names;
+use super::handle::{Postgres, WriteContext};
 use super::session::Session;
-use super::{deltas, messages, node, parts, sweep, times};
+use super::{deltas, messages, node, parts, sweep};
+use crate::clock_state::{ClockSaver, SaveInterval};
 use crate::error::StoreError;
-use crate::folds::{Folds, Found};
 use crate::jobs::Sharing;
+use crate::merged_deltas::{Found, MergedDeltas};
 use crate::nodes::NodeId;
-use crate::outage::Health;
+use crate::postgres::clock_state;
 use crate::queue::Write;
 use crate::sweeper::Sweeper;
-use crate::times::{Noting, Times};
-use crate::writer::{Transactor, Verdict};
+use crate::tables::WorkerIds;
+use crate::write_health::Health;
+use crate::writer::{CommitOutcome, Transactor};
 
 /// Four servers that commit as often as they can take half as many shards a second on one database. At full speed a worker
 /// has a quarter of the results waiting that it may have.
@@ -36,18 +37,28 @@ pub(super) struct Writer {
     /// Transactions that it knows to be stored.
     commits: i64,
     lost: CancellationToken,
-    times: Times,
-    names: Names,
+    times: ClockSaver,
+    names: WorkerIds,
     health: Health,
     sweeper: Sweeper,
+}
+
+/// Sets up the writer's connection. The timeout releases the locks of a suspended node even if the other nodes have no
+/// permission to terminate its backend.
+pub(super) fn prepare(session: &mut Session, node: NodeId) -> Result<(), PostgresError> {
+    let seconds = 2.0 * node::LEASE_SEC;
+    session.run(&format!(
+        "SET idle_in_transaction_session_timeout = '{seconds}s'"
+    ))?;
+    messages::listen(session, node)
 }
 
 impl Writer {
     pub(super) fn new(
         (database, session): (Database, Session),
         (node, lost): (NodeId, CancellationToken),
-        times: Times,
-        names: Names,
+        times: ClockSaver,
+        names: WorkerIds,
         sweeper: Sweeper,
     ) -> Self {
         Self {
@@ -68,8 +79,10 @@ impl Writer {
         if !self.session.is_closed() {
             return Ok(());
         }
-        self.session = self.database.connect()?;
-        messages::listen(&mut self.session, self.node)
+        let mut session = self.database.connect()?;
+        prepare(&mut session, self.node)?;
+        self.session = session;
+        Ok(())
     }
 
     /// Runs `change` in a transaction, and again where it met one of another server. After an error nothing of it is
@@ -105,7 +118,13 @@ impl Writer {
             // Where this fails there is no transaction any more.
             let _ = self.session.run("ROLLBACK");
             self.names.recount();
-            self.times = Times::new(self.times.clock);
+            self.times = ClockSaver::new(self.times.clock);
+        }
+        if changed
+            .as_ref()
+            .is_err_and(|error| error.kind() == StoreError::ReadOnly)
+        {
+            self.session.invalidate_all();
         }
         if let Err(PostgresError::Taken) = &changed {
             self.lost.cancel();
@@ -113,10 +132,13 @@ impl Writer {
         changed.map(|(_, made)| made)
     }
 
-    fn apply(&mut self, writes: &mut [Write<Postgres>]) -> Result<Vec<Verdict>, PostgresError> {
+    fn apply(
+        &mut self,
+        writes: &mut [Write<Postgres>],
+    ) -> Result<Vec<CommitOutcome>, PostgresError> {
         let clock = self.times.clock;
         let (now, running) = (clock.wall(), clock.running());
-        let mut folds = Folds::default();
+        let mut folds = MergedDeltas::default();
         let mut verdicts = Vec::with_capacity(writes.len());
         // Deltas of jobs that are shared, by their places.
         let mut shared = Vec::new();
@@ -144,7 +166,7 @@ impl Writer {
                     }
                 }
                 Write::Change(change) => {
-                    change.make(&mut Writing {
+                    change.make(&mut WriteContext {
                         session: &mut self.session,
                         now,
                         running,
@@ -159,7 +181,7 @@ impl Writer {
             let written =
                 deltas::write(&mut self.session, (job, self.node), &folded, (now, running))?;
             ended.extend(written.has_ended.then_some(job));
-            if written.has_litter {
+            if written.has_garbage {
                 self.sweeper.wake();
             }
         }
@@ -177,7 +199,7 @@ impl Writer {
                 sharing.over = parts::over(&mut self.session, job)?;
             }
         }
-        times::note(&mut self.times, Noting::Beside, &mut self.session)?;
+        clock_state::note(&mut self.times, SaveInterval::Beside, &mut self.session)?;
         Ok(verdicts)
     }
 
@@ -192,11 +214,12 @@ impl Writer {
     }
 
     /// If this fails, they are noted later, or with the next change.
-    fn note_times(&mut self, noting: Noting) {
+    fn save_clocks(&mut self, interval: SaveInterval) {
         let noted = self.reconnect();
-        let noted = noted.and_then(|()| times::note(&mut self.times, noting, &mut self.session));
+        let noted =
+            noted.and_then(|()| clock_state::note(&mut self.times, interval, &mut self.session));
         if let Err(error) = noted {
-            tracing::debug!(%error, "the clocks cannot be noted");
+            tracing::debug!(%error, "cannot save the clocks");
         }
     }
 }
@@ -215,18 +238,21 @@ impl Transactor<Postgres> for Writer {
     }
 
     fn rest(&mut self) {
-        self.note_times(Noting::Alone);
+        self.save_clocks(SaveInterval::Alone);
     }
 
     fn finish(mut self) {
-        self.note_times(Noting::Now);
+        self.save_clocks(SaveInterval::Now);
         if let Err(error) = self.transaction(|writer| node::leave(&mut writer.session, writer.node))
         {
-            tracing::debug!(%error, "the others have to find out that this server has ended");
+            tracing::debug!(%error, "cannot deregister this node; the others will take over after its lease expires");
         }
     }
 
-    fn try_commit(&mut self, writes: &mut [Write<Postgres>]) -> Result<Vec<Verdict>, StoreError> {
+    fn try_commit(
+        &mut self,
+        writes: &mut [Write<Postgres>],
+    ) -> Result<Vec<CommitOutcome>, StoreError> {
         let count = writes.len();
         let attempt = self.transaction(|writer| writer.apply(writes));
         let attempt = attempt.map_err(|error| self.failed(&error, count));
@@ -240,8 +266,9 @@ impl Transactor<Postgres> for Writer {
         if let Some(outcome) = self.health.known() {
             return outcome;
         }
-        let written = self
-            .transaction(|writer| times::note(&mut writer.times, Noting::Now, &mut writer.session));
+        let written = self.transaction(|writer| {
+            clock_state::note(&mut writer.times, SaveInterval::Now, &mut writer.session)
+        });
         let written = written.map_err(|error| self.failed(&error, 0));
         self.health.note(written.clone());
         written

@@ -1,19 +1,20 @@
-//! Jobs as their owners keep them. What became of each shard is known while its row or its place among the
-//! skipped ones is kept, so that failed ones can be found again.
+//! The job archive in SQLite. Failed shards are found by their result rows and in the set of skipped shards.
 
 use range_set_blaze::RangeSetBlaze;
 use rusqlite::{Connection, OptionalExtension, Transaction, params};
 use shared::ids::JobId;
 
+use super::arrivals;
 use super::handle::SqliteStore;
 use super::jobs::{JOB_COLUMNS, job, stored_job};
 use super::shard_sets::{insert_completed, skipped};
-use super::{arrivals, needs};
+use super::sql::Db;
 use crate::archive::{ArchiveStore, JobRemoval, Reopening};
 use crate::error::StoreFuture;
 use crate::jobs::{StoredJob, UnfinishedJob};
 use crate::outcomes::{REDUCED, REMOVED};
 use crate::ranges;
+use crate::tables::blob_refs;
 
 impl ArchiveStore for SqliteStore {
     fn jobs(&self, after: Option<JobId>, limit: usize) -> StoreFuture<Vec<StoredJob>> {
@@ -97,11 +98,11 @@ fn reopen(
     let Some(stored) = job(transaction, id)? else {
         return Ok(Reopening::Unknown);
     };
-    if !needs::are_met(transaction, &stored.spec)? {
+    if !blob_refs::all_exist(&mut Db(transaction), &stored.spec)? {
         return Ok(Reopening::DataGone);
     }
-    needs::hold(transaction, id, &stored.spec)?;
-    arrivals::start_anew(transaction, id)?;
+    blob_refs::hold(&mut Db(transaction), id, &stored.spec)?;
+    arrivals::reset_order(transaction, id)?;
     let mut delete = transaction
         .prepare_cached("DELETE FROM job_rows WHERE job = ?1 AND shard BETWEEN ?2 AND ?3")?;
     for range in failed.ranges() {

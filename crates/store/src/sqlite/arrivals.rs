@@ -1,17 +1,21 @@
-//! In which order the results of a job came: a row for each commit, with the places that its shards take.
+//! The arrival order of a job's results: one row per commit, with the positions of its shards.
 //!
-//! A row without ranges stands for all results that no other row of the job has, in order of their shards:
-//! those of before this was written down, and those that stay when the failed ones are tried again.
+//! A row without ranges stands for all results that no other row covers, in shard order. These predate the table, or
+//! were kept when the failed shards were retried.
 
 use range_set_blaze::RangeSetBlaze;
 use rusqlite::{Connection, OptionalExtension, Row, Transaction, params};
 use shared::ids::{JobId, ShardIndex};
 
-use super::codec::{damaged, decode_row};
-use super::jobs::{PAGE_BYTES, is_known};
+use crate::error::corrupt;
 use crate::jobs::Arrival;
+use crate::outcomes::REMOVED;
 use crate::ranges;
 use crate::ranges::Union;
+use crate::records::decode_result;
+
+/// Bytes of rows that are read at once.
+pub(super) const PAGE_BYTES: usize = 256 * 1024;
 
 /// Notes that the results of `shards` come now.
 pub(super) fn note(
@@ -22,7 +26,7 @@ pub(super) fn note(
     let sql = "INSERT INTO job_arrivals (job, first, count, ranges) VALUES (?1, ?2, ?3, ?4)";
     transaction.prepare_cached(sql)?.execute(params![
         job.as_bytes(),
-        next_place(transaction, job)?,
+        next_position(transaction, job)?,
         u64::try_from(shards.len()).unwrap_or(u64::MAX),
         ranges::encode(shards)
     ])?;
@@ -31,8 +35,8 @@ pub(super) fn note(
 
 /// Some results are about to be taken away, and to come once more. The others keep their order no longer, but
 /// the places of all that came stay taken: whoever has read them goes on with what comes.
-pub(super) fn start_anew(transaction: &Transaction<'_>, job: JobId) -> rusqlite::Result<()> {
-    let count = next_place(transaction, job)? - 1;
+pub(super) fn reset_order(transaction: &Transaction<'_>, job: JobId) -> rusqlite::Result<()> {
+    let count = next_position(transaction, job)? - 1;
     transaction
         .prepare_cached("DELETE FROM job_arrivals WHERE job = ?1")?
         .execute((job.as_bytes(),))?;
@@ -45,7 +49,7 @@ pub(super) fn start_anew(transaction: &Transaction<'_>, job: JobId) -> rusqlite:
     Ok(())
 }
 
-pub(super) fn next_place(connection: &Connection, job: JobId) -> rusqlite::Result<u64> {
+pub(super) fn next_position(connection: &Connection, job: JobId) -> rusqlite::Result<u64> {
     let sql = "SELECT first + count FROM job_arrivals WHERE job = ?1 ORDER BY first DESC LIMIT 1";
     let next = connection
         .prepare_cached(sql)?
@@ -85,7 +89,7 @@ fn group(row: &Row<'_>) -> rusqlite::Result<Group> {
     let shards = ranges.map(|bytes| {
         let mut set = Union::default();
         set.add(bytes)
-            .map_err(|_| damaged("ranges cannot be decoded"))?;
+            .map_err(|_| corrupt("ranges cannot be decoded"))?;
         Ok::<_, rusqlite::Error>(set.into_set())
     });
     Ok(Group {
@@ -168,7 +172,7 @@ impl Page<'_> {
         let mut others = Union::default();
         while let Some(row) = rows.next()? {
             let added = others.add(row.get_ref(0)?.as_blob()?);
-            added.map_err(|_| damaged("ranges cannot be decoded"))?;
+            added.map_err(|_| corrupt("ranges cannot be decoded"))?;
         }
         let others = others.into_set();
         let last = i64::MAX as u64;
@@ -204,11 +208,17 @@ impl Page<'_> {
                 self.arrivals.push(Arrival {
                     place,
                     shard: ShardIndex(shard),
-                    result: decode_row(encoded)?,
+                    result: decode_result(encoded)?,
                 });
             }
             place += 1;
         }
         Ok(())
     }
+}
+
+pub(super) fn is_known(connection: &Connection, job: JobId) -> rusqlite::Result<bool> {
+    connection
+        .prepare_cached("SELECT 1 FROM job_states WHERE job = ?1 AND outcome IS NOT ?2")?
+        .exists(params![job.as_bytes(), REMOVED])
 }

@@ -1,4 +1,4 @@
-//! Jobs: storing a new one, and reading them. Not here: what the scheduler changes of them (`deltas`).
+//! Insertion and queries of jobs in SQLite.
 
 use range_set_blaze::RangeSetBlaze;
 use rusqlite::{Connection, OptionalExtension, Row, params};
@@ -9,21 +9,20 @@ use shared::job::{JobSpec, OnShardError};
 use shared::time::UnixMillis;
 use shared::wire::ShardResult;
 
-use super::codec::{damaged, decode, decode_row, decode_spec, encode_spec};
+use super::arrivals::{self, PAGE_BYTES, is_known};
 use super::handle::SqliteStore;
-use super::writing::Writing;
-use super::{arrivals, needs, shard_sets};
-use crate::error::{StoreError, StoreFuture};
+use super::shard_sets;
+use super::sql::Db;
+use crate::error::{StoreError, StoreFuture, corrupt};
 use crate::jobs::{
     Arrival, Done, EndedJob, EndedJobs, JobStore, NewJob, Outcome, Progress, StoredJob,
     UnfinishedJob,
 };
 use crate::outcomes;
 use crate::outcomes::REMOVED;
-use crate::sqlite::idempotency;
-
-/// Bytes of rows that are read at once.
-pub(super) const PAGE_BYTES: usize = 256 * 1024;
+use crate::records::{decode_result, decode_spec, decode_state, encode_spec};
+use crate::sqlite::context::WriteContext;
+use crate::tables::{blob_refs, idempotency};
 
 impl JobStore for SqliteStore {
     fn insert_job(&self, job: NewJob) -> StoreFuture<()> {
@@ -79,7 +78,7 @@ impl JobStore for SqliteStore {
     }
 }
 
-fn insert(writing: &Writing<'_>, job: &NewJob) -> rusqlite::Result<()> {
+fn insert(writing: &WriteContext<'_>, job: &NewJob) -> rusqlite::Result<()> {
     let transaction = writing.transaction;
     let created = job.created_at.0;
     transaction
@@ -97,10 +96,11 @@ fn insert(writing: &Writing<'_>, job: &NewJob) -> rusqlite::Result<()> {
         created,
         job.high_water
     ])?;
-    needs::hold(transaction, job.job, &job.spec)?;
-    job.answer
-        .iter()
-        .try_for_each(|answer| idempotency::keep(writing, answer))
+    blob_refs::hold(&mut Db(transaction), job.job, &job.spec)?;
+    if let Some(record) = &job.answer {
+        idempotency::keep(&mut Db(transaction), record, writing.running)?;
+    }
+    Ok(())
 }
 
 pub(super) const JOB_COLUMNS: &str = "id, created_ms, spec, updated_ms, seq, high_water, completed, \
@@ -204,15 +204,9 @@ fn rows(
     {
         let encoded = row.get_ref(1)?.as_blob()?;
         bytes += encoded.len();
-        page.push((ShardIndex(row.get(0)?), decode_row(encoded)?));
+        page.push((ShardIndex(row.get(0)?), decode_result(encoded)?));
     }
     Ok(is_known(connection, job)?.then_some(page))
-}
-
-pub(super) fn is_known(connection: &Connection, job: JobId) -> rusqlite::Result<bool> {
-    connection
-        .prepare_cached("SELECT 1 FROM job_states WHERE job = ?1 AND outcome IS NOT ?2")?
-        .exists(params![job.as_bytes(), REMOVED])
 }
 
 pub(super) fn stored_job(row: &Row<'_>) -> rusqlite::Result<StoredJob> {
@@ -230,7 +224,7 @@ pub(super) fn stored_job(row: &Row<'_>) -> rusqlite::Result<StoredJob> {
             reducer_state: row
                 .get_ref("reducer_state")?
                 .as_blob_or_null()?
-                .map(decode)
+                .map(decode_state)
                 .transpose()?,
             high_water: row.get("high_water")?,
             is_paused: row.get("paused")?,
@@ -238,7 +232,7 @@ pub(super) fn stored_job(row: &Row<'_>) -> rusqlite::Result<StoredJob> {
         outcome: outcome(row)?,
         checked: match row.get_ref("checks")?.as_str_or_null()? {
             None => None,
-            Some(text) => Some(serde_json::from_str(text).map_err(damaged)?),
+            Some(text) => Some(serde_json::from_str(text).map_err(corrupt)?),
         },
         workers: row.get("workers")?,
     })

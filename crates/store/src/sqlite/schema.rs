@@ -1,4 +1,4 @@
-//! The schema and its versions. A migration is never changed once it was released.
+//! The SQLite schema and its migrations. A released migration is never changed.
 
 use rusqlite::{Connection, TransactionBehavior};
 
@@ -252,6 +252,9 @@ const MIGRATIONS: &[&str] = &[
     "
     -- How many workers have contributed to a sharded job; NULL where that is not known.
     ALTER TABLE job_states ADD COLUMN workers INTEGER;
+    ",
+    "
+    -- From this version on, specs, results and reducer states are written in record format 3 (CBOR).
     ",
 ];
 

@@ -20,6 +20,10 @@ pub(super) fn for_server() -> Result<()> {
         "the store tests need the PostgreSQL programs: install `postgresql`"
     );
     ensure!(
+        tools::ensure_pgbouncer()?,
+        "the store tests need PgBouncer and OpenSSL: install `pgbouncer` and `openssl`"
+    );
+    ensure!(
         tools::ensure_valgrind()?,
         "the parser tests need Valgrind to count instructions: install `valgrind`"
     );

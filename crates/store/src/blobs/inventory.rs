@@ -1,0 +1,51 @@
+//! Synchronisation of a node's quota accounting with the blob index that all nodes share.
+//!
+//! An upload in progress counts only on its own node, so concurrent uploads to several nodes can exceed the quota.
+
+use std::collections::BTreeSet;
+
+use super::error::BlobError;
+use super::handle::{BlobStore, blocking};
+use super::usage::on_disk;
+use crate::{OwnedBlob, Stored};
+
+impl BlobStore {
+    /// Returns once something was added or removed through this server, since it last returned.
+    pub async fn changed(&self) {
+        self.changed.notified().await;
+    }
+
+    /// Counts what other servers have received, and removes the copies of what they have removed.
+    ///
+    /// # Errors
+    /// The store or the folder cannot be read.
+    pub async fn take_stock(&self) -> Result<(), BlobError> {
+        if !self.store.may_be_shared() {
+            return Ok(());
+        }
+        let folder = self.folder.clone();
+        let places = blocking(move || Ok(folder.places()?)).await?;
+        let here: BTreeSet<Stored> = places.into_iter().map(|(stored, _)| stored).collect();
+        let inventory = self.store.inventory().await?;
+        self.usage.replace(&inventory);
+        let elsewhere = inventory.iter().filter(|it| !here.contains(&it.stored));
+        self.budget.set_remote(elsewhere.map(on_disk));
+        let gone = without(here, &inventory);
+        if gone.is_empty() {
+            return Ok(());
+        }
+        // Their rows may be on their way. Where something is being added, the look that follows that will do.
+        if let Ok(_alone) = self.changes.try_write() {
+            let gone = without(gone, &self.store.inventory().await?);
+            self.remove_bytes(gone.into_iter().collect()).await;
+        }
+        Ok(())
+    }
+}
+
+fn without(mut all: BTreeSet<Stored>, inventory: &[OwnedBlob]) -> BTreeSet<Stored> {
+    for possession in inventory {
+        all.remove(&possession.stored);
+    }
+    all
+}

@@ -1,0 +1,151 @@
+//! Replication of blobs between nodes. The database holds their bytes too, and each node copies the ones it needs to
+//! its own disk. Blobs are immutable, so copies never go stale.
+
+use std::fs::File;
+use std::io::{Read, Seek, SeekFrom, Write};
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+
+use shared::job::JobSpec;
+
+use super::draft::Draft;
+use super::error::BlobError;
+use super::handle::{BlobStore, blocking};
+use super::items;
+use super::usage::Account;
+use crate::blobs::directory::{disk_bytes, in_blocks};
+use crate::{BlobChunk, Stored};
+
+/// Bytes that are stored and read at once.
+const CHUNK_BYTES: u64 = 1 << 20;
+
+impl BlobStore {
+    /// Gives the other servers what has its place here.
+    pub(super) async fn share(&self, stored: Stored) -> Result<(), BlobError> {
+        if !self.store.may_be_shared() {
+            return Ok(());
+        }
+        for (part, path) in self.parts(stored) {
+            for piece in 0.. {
+                let path = path.clone();
+                let bytes = blocking(move || read_chunk(&path, piece)).await?;
+                let is_last = (bytes.len() as u64) < CHUNK_BYTES;
+                let place = BlobChunk {
+                    stored,
+                    part,
+                    piece,
+                };
+                self.store.put_chunk(place, bytes).await?;
+                if is_last {
+                    break;
+                }
+            }
+        }
+        Ok(())
+    }
+
+    /// Copies what another server has received, unless it is here. What nobody has stays missing.
+    pub async fn bring(self: &Arc<Self>, stored: Stored) -> Result<(), BlobError> {
+        let is_here = || self.folder.place_of(stored).exists();
+        if !self.store.may_be_shared() || is_here() {
+            return Ok(());
+        }
+        // All devices of a job ask at the same moment.
+        let _alone = self.copying.acquire(stored).await;
+        if is_here() {
+            return Ok(());
+        }
+        let mut drafts = Vec::new();
+        for (part, path) in self.parts(stored) {
+            let storage = Arc::clone(self);
+            let mut draft = blocking(move || Draft::new(&storage, Account::for_copy())).await?;
+            for piece in 0.. {
+                let place = BlobChunk {
+                    stored,
+                    part,
+                    piece,
+                };
+                let Some(bytes) = self.store.piece(place).await? else {
+                    return Ok(());
+                };
+                let is_last = (bytes.len() as u64) < CHUNK_BYTES;
+                draft = blocking(move || {
+                    draft.write_all(&bytes)?;
+                    Ok(draft)
+                })
+                .await?;
+                if is_last {
+                    break;
+                }
+            }
+            drafts.push((draft, path));
+        }
+        let _stays = self.changes.read().await;
+        self.budget.remove_remote(&[stored]);
+        let folder = self.folder.clone();
+        blocking(move || match stored {
+            Stored::File(hash) => {
+                for (draft, _) in drafts {
+                    let bytes = in_blocks(draft.bytes);
+                    if folder.place_file(draft.file, hash)? {
+                        draft.room.keep(bytes);
+                    }
+                }
+                Ok(())
+            }
+            Stored::Dataset(dataset) => {
+                let whole = folder.draft_dir()?;
+                let mut rooms = Vec::new();
+                for (draft, path) in drafts {
+                    let name = path.file_name().unwrap_or_default();
+                    draft.file.as_file().sync_all()?;
+                    let file = draft.file.persist(whole.path().join(name));
+                    file.map_err(|error| error.error)?;
+                    rooms.push(draft.room);
+                }
+                // One whose client has gone may have come first.
+                if folder.place_dataset(whole, dataset).is_ok() {
+                    let mut left = disk_bytes(&folder.place_of(stored))?;
+                    for room in rooms {
+                        left = room.keep_of(left);
+                    }
+                }
+                Ok(())
+            }
+        })
+        .await
+    }
+
+    /// As [`Self::bring`]: what cannot be copied is missing, as if nobody had it.
+    pub async fn bring_if_it_can(self: &Arc<Self>, stored: Stored) {
+        if let Err(error) = self.bring(stored).await {
+            tracing::warn!(%error, "cannot copy a file or dataset that was uploaded to another node");
+        }
+    }
+
+    /// Has the items here that the shards of a job work on.
+    pub async fn bring_items(self: &Arc<Self>, spec: &JobSpec) {
+        if let Some(data) = spec.program().and_then(|program| program.data) {
+            self.bring_if_it_can(Stored::Dataset(data.dataset)).await;
+        }
+    }
+
+    /// The files that something is made of, in an order that never changes.
+    fn parts(&self, stored: Stored) -> Vec<(i16, PathBuf)> {
+        let place = self.folder.place_of(stored);
+        match stored {
+            Stored::File(_) => vec![(0, place)],
+            Stored::Dataset(_) => (0..)
+                .zip(items::FILES.map(|name| place.join(name)))
+                .collect(),
+        }
+    }
+}
+
+fn read_chunk(path: &Path, piece: u32) -> Result<Vec<u8>, BlobError> {
+    let mut file = File::open(path)?;
+    file.seek(SeekFrom::Start(u64::from(piece) * CHUNK_BYTES))?;
+    let mut bytes = Vec::new();
+    file.take(CHUNK_BYTES).read_to_end(&mut bytes)?;
+    Ok(bytes)
+}

@@ -1,0 +1,20 @@
+//! Store traits whose SQL is the same in both databases, implemented once for every [`SqlStore`].
+//!
+//! Jobs are not among them: SQLite serves one node and PostgreSQL many, so they keep shards in different tables.
+
+mod admin_actions;
+mod backend;
+mod blob_index;
+pub(crate) mod blob_refs;
+mod datasets;
+mod files;
+pub(crate) mod idempotency;
+mod invites;
+mod keys;
+mod reputation;
+mod worker_ids;
+mod workers;
+
+pub(crate) use crate::tables::worker_ids::WorkerIds;
+pub(crate) use backend::{ADMIN_ACTIONS, INVITES, KEYS, SqlStore, Tx};
+pub(crate) use blob_index::all_blobs;

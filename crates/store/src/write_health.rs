@@ -1,0 +1,126 @@
+//! Logging of write outages: one line when an outage starts, and one when it ends. Failures in between are logged at
+//! debug level.
+
+use std::fmt::Display;
+use std::time::{Duration, Instant};
+
+use crate::error::StoreError;
+
+/// For so long the last transaction tells how the next one would fare.
+const FRESH: Duration = Duration::from_secs(1);
+
+/// Whether a store can be written.
+#[derive(Debug, Default)]
+pub(super) struct Health {
+    /// When the last transaction ended, and why it failed if it did.
+    last: Option<(Instant, Result<(), StoreError>)>,
+    outage: Outage,
+}
+
+impl Health {
+    /// A transaction failed, or could not be begun. Whether that is the first for this reason.
+    pub(super) fn failed(&mut self, why: &StoreError, cause: &dyn Display) -> bool {
+        self.outage.failed(why, cause)
+    }
+
+    /// Remembers how a transaction fared. One that failed for what was in it tells nothing of others.
+    pub(super) fn note(&mut self, outcome: Result<(), StoreError>) {
+        if outcome.is_ok() {
+            self.outage.over();
+        }
+        if outcome != Err(StoreError::Refused) {
+            self.last = Some((Instant::now(), outcome));
+        }
+    }
+
+    /// How the last transaction fared, if that was just now.
+    pub(super) fn known(&self) -> Option<Result<(), StoreError>> {
+        let (at, outcome) = self.last.as_ref()?;
+        (at.elapsed() < FRESH).then(|| outcome.clone())
+    }
+}
+
+/// A store that cannot be written, since when and why; or nothing of the kind.
+#[derive(Debug, Default)]
+struct Outage {
+    now: Option<Ongoing>,
+}
+
+#[derive(Debug)]
+struct Ongoing {
+    since: Instant,
+    why: StoreError,
+    attempts: u64,
+}
+
+impl Outage {
+    fn failed(&mut self, why: &StoreError, cause: &dyn Display) -> bool {
+        match &mut self.now {
+            Some(ongoing) if ongoing.why == *why => {
+                ongoing.attempts += 1;
+                tracing::debug!(error = %cause, "a transaction failed: {why}");
+                false
+            }
+            Some(Ongoing { .. }) | None => {
+                tracing::error!(
+                    error = %cause,
+                    "cannot write to the database: {why}; new jobs are rejected and results wait at the \
+                     workers until writes succeed{}",
+                    remedy(why)
+                );
+                let before = self.now.take();
+                self.now = Some(Ongoing {
+                    since: before.as_ref().map_or_else(Instant::now, |it| it.since),
+                    why: why.clone(),
+                    attempts: before.map_or(0, |it| it.attempts) + 1,
+                });
+                true
+            }
+        }
+    }
+
+    /// A transaction is stored.
+    fn over(&mut self) {
+        if let Some(Ongoing {
+            since,
+            why,
+            attempts,
+        }) = self.now.take()
+        {
+            let seconds = since.elapsed().as_secs();
+            tracing::warn!(
+                seconds,
+                attempts,
+                "the database can be written again and nothing was lost; the cause was: {why}"
+            );
+        }
+    }
+}
+
+/// What to do where it does not end by itself.
+const fn remedy(why: &StoreError) -> &'static str {
+    match why {
+        StoreError::Damaged => {
+            "; save what can still be read, stop the server and restore a backup of the \
+             database (`cluster-server restore FILE`)"
+        }
+        StoreError::Moved => {
+            "; move the original file back, or, if cluster.db is in its place, start the server \
+             again, or else restore a backup (`cluster-server restore FILE`)"
+        }
+        StoreError::Taken => "; this node restarts",
+        StoreError::ReadOnly => "; promote a standby, or point DATABASE_URL to the primary",
+        StoreError::Full
+        | StoreError::Away
+        | StoreError::Locked
+        | StoreError::Refused
+        | StoreError::Disk
+        | StoreError::Busy
+        | StoreError::Slow
+        | StoreError::Gap { .. }
+        | StoreError::JobNotOpen
+        | StoreError::UnknownJob
+        | StoreError::Closed
+        | StoreError::Failed => "",
+    }
+}
