@@ -9,7 +9,7 @@ use std::io::Write;
 use std::path::Path;
 
 use anyhow::Result;
-use sdk::{Client, Reading};
+use sdk::{Client, ReadOptions};
 use serde_json::Value;
 use shared::api::{DataFormat, JobCreated, RunRequest};
 
@@ -62,9 +62,9 @@ pub(crate) fn submit(client: &Client, request: &RunRequest) -> Result<String> {
 fn dataset(client: &Client, bytes: &[u8]) -> Result<String> {
     let hash = client.store_bytes(bytes)?;
     // Lines that are just numbers would be texts to a server that has to guess.
-    let reading = Reading {
+    let reading = ReadOptions {
         format: Some(DataFormat::Ndjson),
-        ..Reading::default()
+        ..ReadOptions::default()
     };
     let made: Value = client.create_dataset(&[hash], &reading)?;
     Ok(made["dataset"].as_str().unwrap_or_default().to_owned())

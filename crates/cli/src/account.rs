@@ -51,10 +51,10 @@ impl Account {
     /// Keeps it instead of another one, and says where.
     pub(crate) fn write(&self) -> io::Result<PathBuf> {
         let path = path().ok_or_else(|| io::Error::other("there is no home folder"))?;
-        let folder = path.parent().expect("it is in a folder");
-        fs::create_dir_all(folder)?;
+        let directory = path.parent().expect("it is in a folder");
+        fs::create_dir_all(directory)?;
         // Files of this kind are their owner's alone.
-        let mut file = tempfile::NamedTempFile::new_in(folder)?;
+        let mut file = tempfile::NamedTempFile::new_in(directory)?;
         serde_json::to_writer(&mut file, self)?;
         file.write_all(b"\n")?;
         file.persist(&path)?;

@@ -33,7 +33,7 @@ const RECURSION: &str =
 
 /// The failure of a job that is called `name`.
 pub(crate) fn with(failure: Failure, name: Option<&str>) -> Failure {
-    let Failure::Because(reason, mut text) = failure else {
+    let Failure::WithReason(reason, mut text) = failure else {
         return failure;
     };
     for file in FILES {
@@ -45,7 +45,7 @@ pub(crate) fn with(failure: Failure, name: Option<&str>) -> Failure {
     if let Some((_, advice)) = ADVICE.iter().find(|(words, _)| text.contains(words)) {
         text = format!("{text}\nNote: {advice}");
     }
-    Failure::Because(reason, text)
+    Failure::WithReason(reason, text)
 }
 
 /// With `name` for `file`, and in front where no file is named but a line is.
@@ -68,9 +68,10 @@ mod tests {
     use crate::failure::Reason;
 
     fn told(text: &str, name: &str) -> String {
-        let Failure::Because(_, text) =
-            with(Failure::Because(Reason::JobFailed, text.into()), Some(name))
-        else {
+        let Failure::WithReason(_, text) = with(
+            Failure::WithReason(Reason::JobFailed, text.into()),
+            Some(name),
+        ) else {
             panic!("it is of another kind");
         };
         text

@@ -6,7 +6,7 @@ use std::process::ExitCode;
 use clap::Command;
 
 use crate::commands;
-use crate::exit_code::{self, Customs};
+use crate::exit_code::{self, ExitStyle};
 use crate::failure::Failure;
 use crate::output;
 use crate::typed::Typed;
@@ -34,12 +34,12 @@ pub(crate) fn run(args: &[OsString]) -> ExitCode {
         .map(Some)
         .contains(&name);
     let is_json = submits && args.iter().any(|arg| arg == "--json");
-    let customs = if is_late || is_json {
-        Customs::Usual
+    let style = if is_late || is_json {
+        ExitStyle::Detailed
     } else {
-        Customs::First
+        ExitStyle::Legacy
     };
-    exit_code::of(outcome(args), customs)
+    exit_code::of(outcome(args), style)
 }
 
 /// Usage for no command, a message for one that does not exist, clap's words about a flag, or what comes of the

@@ -1,14 +1,14 @@
 //! Bringing the results of a job to where its owner wants them.
 //!
 //! Lives here: places, and following a job that keeps a result of each item. Not here: what becomes of a file that
-//! is not whole yet (`part`), of bytes (`folder`), of failed items (`tally`), and what items are called (`names`).
+//! is not whole yet (`part`), of bytes (`directory`), of failed items (`summary`), and what items are called (`names`).
 
-mod folder;
+mod csv;
+mod directory;
 mod format;
 mod names;
-mod part;
-mod spreadsheet;
-mod tally;
+mod partial_file;
+mod summary;
 
 use std::io::{self, BufWriter, Write};
 use std::path::{Path, PathBuf};
@@ -18,38 +18,38 @@ use clap::Command;
 use sdk::{Client, Line};
 use shared::api::{JobStatus, RESULT_FORMATS, ResultLine, ResultsEnd, TaskView};
 
-use crate::absence::{Absence, PATIENCE};
+pub(crate) use crate::delivery::csv::CsvOptions;
+use crate::delivery::partial_file::PartialFile;
+use crate::delivery::summary::Summary;
 use crate::entry::option;
 use crate::failure::Failure;
+use crate::outage::{Outage, POLL_FOREVER};
 use crate::progress::Progress;
-use crate::{output, settings, standing};
+use crate::{job_status, output, settings};
 pub(crate) use format::Format;
 use names::Names;
-use part::Part;
-pub(crate) use spreadsheet::Manner as CsvManner;
-use tally::Tally;
 
 /// Where results go.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) enum Place {
+pub(crate) enum Destination {
     /// To standard output.
     Stdout(Format),
     /// Into a file.
     File(PathBuf, Format),
     /// Into a file each.
-    Folder(PathBuf),
+    Directory(PathBuf),
 }
 
-impl Place {
-    /// What `--output` and `--format` mean; `from_folder` if the input was one.
+impl Destination {
+    /// What `--output` and `--format` mean; `from_directory` if the input was one.
     pub(crate) fn read(
         output: Option<&str>,
         format: Option<&str>,
-        from_folder: bool,
+        from_directory: bool,
     ) -> Result<Self, Failure> {
         let format = format.map(|format| {
             let known = format.parse();
-            known.map_err(|()| Failure::typed(format!("--format must be one of: {RESULT_FORMATS}")))
+            known.map_err(|()| Failure::usage(format!("--format must be one of: {RESULT_FORMATS}")))
         });
         let format: Option<Format> = format.transpose()?;
         let Some(output) = output.filter(|output| *output != "-") else {
@@ -57,21 +57,21 @@ impl Place {
         };
         let path = Path::new(output);
         let format = format.or_else(|| Format::of(path));
-        if path.is_dir() || output.ends_with('/') || (from_folder && format.is_none()) {
-            return Ok(Self::Folder(path.to_owned()));
+        if path.is_dir() || output.ends_with('/') || (from_directory && format.is_none()) {
+            return Ok(Self::Directory(path.to_owned()));
         }
         // The results would have no place to go to in the end.
         if path
             .parent()
-            .is_some_and(|folder| folder != Path::new("") && !folder.is_dir())
+            .is_some_and(|directory| directory != Path::new("") && !directory.is_dir())
         {
-            return Err(Failure::typed(format!(
+            return Err(Failure::usage(format!(
                 "--output {output}: there is no such folder"
             )));
         }
         match format {
             Some(format) => Ok(Self::File(path.to_owned(), format)),
-            None => Err(Failure::typed(format!(
+            None => Err(Failure::usage(format!(
                 "--output {output}: end the name in one of {}, which says how results are written, or in / for a folder",
                 Format::endings()
             ))),
@@ -91,7 +91,7 @@ impl Place {
     pub(crate) fn option(&self) -> String {
         match self {
             Self::Stdout(_) => String::new(),
-            Self::File(path, _) | Self::Folder(path) => format!(" --output {}", quoted(path)),
+            Self::File(path, _) | Self::Directory(path) => format!(" --output {}", quoted(path)),
         }
     }
 }
@@ -102,72 +102,72 @@ pub(crate) fn with_output(command: Command) -> Command {
         "Where the results go: a file whose name ends in one of {} (the best for spreadsheets); a folder; or - for standard output [default: -]",
         Format::endings()
     ));
-    spreadsheet::with_options(command.arg(output))
+    csv::with_options(command.arg(output))
 }
 
 /// Brings the results of a job there, those of a running one as they come.
 pub(crate) fn deliver(
     client: &Client,
     job: &str,
-    place: &Place,
-    csv: CsvManner,
+    destination: &Destination,
+    csv: CsvOptions,
 ) -> Result<(), Failure> {
-    let mut tally = Tally::default();
-    let end = match place {
-        Place::Stdout(Format::Ndjson) => {
+    let mut summary = Summary::default();
+    let end = match destination {
+        Destination::Stdout(Format::Ndjson) => {
             let mut stdout = BufWriter::new(output::results());
-            let written = follow(client, job, 0, &mut tally, |line| {
-                write_line(&mut stdout, line).map_err(unread)
+            let written = follow(client, job, 0, &mut summary, |line| {
+                write_line(&mut stdout, line).map_err(stdout_error)
             });
-            written.and_then(|end| stdout.flush().map_err(unread).map(|()| end))?
+            written.and_then(|end| stdout.flush().map_err(stdout_error).map(|()| end))?
         }
-        Place::Stdout(format) => {
+        Destination::Stdout(format) => {
             let end = end_of(client, job)?;
             let mut stdout = output::results();
             let copied = client.results(job, &format!("{format}{}", csv.query()), |bytes| {
                 stdout.write_all(bytes)
             });
-            copied?.map_err(unread)?;
+            copied?.map_err(stdout_error)?;
             end
         }
-        Place::File(path, Format::Whole(format)) => {
+        Destination::File(path, Format::Whole(format)) => {
             // Whether it can be written is good to know before the job has run.
-            let part = Part::open(path, job).and_then(Part::discard);
+            let part = PartialFile::open(path, job).and_then(PartialFile::discard);
             part.map_err(|error| unwritable(path, &error))?;
             let end = end_of(client, job)?;
             if end.status == "done" {
                 download(client, job, &format!("{format}{}", csv.query()), path)?;
-                let remarks = (*format == "csv").then(|| csv.remarks(path));
-                for remark in remarks.into_iter().flatten() {
-                    output::err(&format!("Note: {}", output::one_line(&remark)));
+                let warnings = (*format == "csv").then(|| csv.warnings(path));
+                for warning in warnings.into_iter().flatten() {
+                    output::err(&format!("Note: {}", output::one_line(&warning)));
                 }
             }
             end
         }
-        Place::File(path, Format::Ndjson) => {
+        Destination::File(path, Format::Ndjson) => {
             let unwritable = |error| unwritable(path, &error);
-            let mut part = Part::open(path, job).map_err(unwritable)?;
-            let end = follow_into(client, job, &mut part, &mut tally)?;
+            let mut part = PartialFile::open(path, job).map_err(unwritable)?;
+            let end = follow_into(client, job, &mut part, &mut summary)?;
             if end.status == "done" {
                 part.finish().map_err(unwritable)?;
                 output::err(&format!("Wrote {}", path.display()));
             } else {
                 part.flush().map_err(unwritable)?;
-                let beside = part.path().display();
+                let partial_path = part.path().display();
                 output::err(&format!(
-                    "Note: what there is of the results is in {beside}"
+                    "Note: what there is of the results is in {partial_path}"
                 ));
             }
             end
         }
-        Place::Folder(path) => {
+        Destination::Directory(path) => {
             let mut names = Names::of(client, job)?;
-            let end = follow(client, job, 0, &mut tally, |line| {
+            let end = follow(client, job, 0, &mut summary, |line| {
                 let (Some(index), Some(value)) = (line.result.index, &line.result.value) else {
                     return Ok(());
                 };
                 let name = names.get(index)?;
-                folder::write(path, &name, value).map_err(|error| unwritable(path, &error))
+                directory::write(path, &name, value).map_err(|error| unwritable(path, &error))
             })?;
             if end.failed < end.items {
                 output::err(&format!("Wrote {}", path.display()));
@@ -176,52 +176,56 @@ pub(crate) fn deliver(
         }
     };
     if end.status != "done" {
-        return standing::judge(&client.job(job)?);
+        return job_status::judge(&client.job(job)?);
     }
-    look_into(client, job, &mut tally, &end);
-    if let Some(oddity) = tally.oddity() {
-        output::err(&format!("Note: {oddity}"));
+    sample_results(client, job, &mut summary, &end);
+    if let Some(warning) = summary.warning() {
+        output::err(&format!("Note: {warning}"));
     }
-    let name = tally.first_failed().and_then(|index| {
+    let name = summary.first_failed().and_then(|index| {
         let names = Names::of(client, job);
         names.and_then(|mut names| names.name(index)).ok().flatten()
     });
     let server = settings::same_server(client.host());
-    tally.judge(job, name.as_deref(), &server, &end)
+    summary.judge(job, name.as_deref(), &server, &end)
 }
 
 /// Shows the tally what a table does not tell: the first failure, if there is one, and else some results.
-fn look_into(client: &Client, job: &str, tally: &mut Tally, end: &ResultsEnd) {
+fn sample_results(client: &Client, job: &str, summary: &mut Summary, end: &ResultsEnd) {
     const SOME: u64 = 100;
-    if tally.first_failed().is_some() || (end.failed == 0 && tally.seen() > 0) {
+    if summary.first_failed().is_some() || (end.failed == 0 && summary.seen() > 0) {
         return;
     }
     let mut seen = 0;
-    let _ = follow(client, job, 0, tally, |line| {
+    let _ = follow(client, job, 0, summary, |line| {
         seen += 1;
         match line.result.error.is_some() || (end.failed == 0 && seen == SOME) {
-            true => Err(Failure::Told),
+            true => Err(Failure::Reported),
             false => Ok(()),
         }
     });
 }
 
 /// Brings what a job came to as a whole there.
-pub(crate) fn deliver_text(text: &str, job: &str, place: &Place) -> Result<(), Failure> {
-    let path = match place {
-        Place::Stdout(_) => {
+pub(crate) fn deliver_text(
+    text: &str,
+    job: &str,
+    destination: &Destination,
+) -> Result<(), Failure> {
+    let path = match destination {
+        Destination::Stdout(_) => {
             // A closed pipe is no error worth a message.
             let _ = writeln!(output::results(), "{text}");
             return Ok(());
         }
-        Place::File(path, _) => path,
-        Place::Folder(_) => {
-            return Err(Failure::typed(format!(
+        Destination::File(path, _) => path,
+        Destination::Directory(_) => {
+            return Err(Failure::usage(format!(
                 "Job {job} has one result, not one for each file; `cluster results {job}` shows it"
             )));
         }
     };
-    let written = Part::open(path, job).and_then(|mut part| {
+    let written = PartialFile::open(path, job).and_then(|mut part| {
         part.keep(|_| false)?;
         writeln!(part, "{text}")?;
         part.finish()
@@ -244,19 +248,19 @@ fn follow(
     client: &Client,
     job: &str,
     from: u64,
-    tally: &mut Tally,
+    summary: &mut Summary,
     mut take: impl FnMut(&Line<'_>) -> Result<(), Failure>,
 ) -> Result<ResultsEnd, Failure> {
     let progress = Arc::new(Progress::of("items"));
-    standing::accompany(client, job, &progress);
-    let mut absence = Absence::default();
-    let end = client.follow_results(job, from, PATIENCE, |line| match line {
+    job_status::show_progress(client, job, &progress);
+    let mut outage = Outage::default();
+    let end = client.follow_results(job, from, POLL_FOREVER, |line| match line {
         Ok(line) => {
-            tally.count(&line.result);
+            summary.count(&line.result);
             take(&line)
         }
         Err(error) => {
-            absence.tell(client, error, &progress);
+            outage.report(client, error, &progress);
             Ok(())
         }
     });
@@ -268,8 +272,8 @@ fn follow(
 fn follow_into(
     client: &Client,
     job: &str,
-    part: &mut Part,
-    tally: &mut Tally,
+    part: &mut PartialFile,
+    summary: &mut Summary,
 ) -> Result<ResultsEnd, Failure> {
     let path = part.path().to_owned();
     let unwritable = |error| unwritable(&path, &error);
@@ -286,7 +290,7 @@ fn follow_into(
         Ok(_) | Err(_) => false,
     });
     kept.map_err(unwritable)?;
-    let end = follow(client, job, next, tally, |line| {
+    let end = follow(client, job, next, summary, |line| {
         write_line(part, line).map_err(unwritable)
     })?;
     Ok(end)
@@ -295,10 +299,10 @@ fn follow_into(
 /// A table or an array is there as a whole, once the job has ended.
 fn download(client: &Client, job: &str, format: &str, path: &Path) -> Result<(), Failure> {
     let unwritable = |error| unwritable(path, &error);
-    let mut part = Part::open(path, job).map_err(unwritable)?;
+    let mut part = PartialFile::open(path, job).map_err(unwritable)?;
     let progress = Progress::new();
-    let mut absence = Absence::default();
-    let written = absence.outlast(client, &progress, || {
+    let mut outage = Outage::default();
+    let written = outage.retry(client, &progress, || {
         let begun = part.keep(|_| false);
         match begun {
             Ok(()) => client.results(job, format, |bytes| part.write_all(bytes)),
@@ -312,7 +316,7 @@ fn download(client: &Client, job: &str, format: &str, path: &Path) -> Result<(),
 }
 
 fn end_of(client: &Client, job: &str) -> Result<ResultsEnd, Failure> {
-    let state = standing::until_ended(client, job, &Progress::of("items"))?;
+    let state = job_status::until_ended(client, job, &Progress::of("items"))?;
     let shards = match &state.task {
         TaskView::RunJs(task) => task.shards,
         TaskView::Add { .. } => None,
@@ -334,9 +338,9 @@ fn write_line(to: &mut impl Write, line: &Line<'_>) -> io::Result<()> {
     }
 }
 
-fn unread(error: io::Error) -> Failure {
+fn stdout_error(error: io::Error) -> Failure {
     if error.kind() == io::ErrorKind::BrokenPipe {
-        Failure::Unread
+        Failure::PipeClosed
     } else {
         Failure::message(format!("Cannot write the results: {error}"))
     }

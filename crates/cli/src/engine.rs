@@ -3,8 +3,8 @@
 //! Chromium or Chrome, without a window; for calculations alone also Node, which has the same engine.
 
 mod inspector;
-mod line;
-mod program;
+mod process;
+mod transport;
 
 use std::env;
 use std::io::{BufRead, BufReader, Read};
@@ -16,12 +16,12 @@ use std::time::{Duration, Instant};
 use serde_json::Value;
 use tempfile::TempDir;
 
+use crate::engine::process::Process;
+use crate::engine::transport::{LOOK_UP, Transport};
 use crate::failure::Failure;
 use crate::{interrupt, output};
 use inspector::Inspector;
-pub(crate) use inspector::Unanswered;
-use line::{LOOK_UP, Line};
-use program::Program;
+pub(crate) use inspector::InspectorError;
 
 const START_LIMIT: Duration = Duration::from_secs(30);
 /// Lines that are looked through for why it did not start.
@@ -79,7 +79,7 @@ pub(crate) struct Engine {
     kind: Kind,
     name: String,
     inspector: Inspector,
-    _program: Program,
+    _program: Process,
     /// Removed when the program has ended.
     _scratch: TempDir,
 }
@@ -127,15 +127,15 @@ impl Engine {
         let text = |error: &dyn std::fmt::Display| error.to_string();
         let scratch = TempDir::with_prefix("cluster-browser-").map_err(|error| text(&error))?;
         let command = kind.command(program, profile, scratch.path());
-        let program = Program::start(command, scratch.path());
+        let program = Process::start(command, scratch.path());
         let mut program = program.map_err(|error| text(&error))?;
         let complaints = lines_of(program.stderr());
         let line = match kind.has_pipes() {
-            true => Line::pipes(program.pipes()),
-            false => Line::socket(&announced(&complaints)?).map_err(|error| text(&error))?,
+            true => Transport::pipes(program.pipes()),
+            false => Transport::socket(&announced(&complaints)?).map_err(|error| text(&error))?,
         };
         let mut inspector = Inspector::new(line);
-        let unstarted = |error: Unanswered| {
+        let unstarted = |error: InspectorError| {
             let said = std::iter::from_fn(|| complaints.recv_timeout(LOOK_UP).ok());
             let last = said
                 .take(MAX_COMPLAINTS)
@@ -165,12 +165,12 @@ impl Engine {
     }
 
     /// Opens a page.
-    pub(crate) fn open(&mut self, url: &str) -> Result<(), Unanswered> {
+    pub(crate) fn open(&mut self, url: &str) -> Result<(), InspectorError> {
         self.inspector.navigate(url, START_LIMIT)
     }
 
     /// What a JavaScript expression comes to in the page.
-    pub(crate) fn evaluate(&mut self, expression: &str) -> Result<Value, Unanswered> {
+    pub(crate) fn evaluate(&mut self, expression: &str) -> Result<Value, InspectorError> {
         self.inspector.evaluate(expression, START_LIMIT)
     }
 
@@ -189,10 +189,10 @@ impl Engine {
         &mut self,
         function: &str,
         argument: &Value,
-        patience: Duration,
-    ) -> Result<Value, Unanswered> {
+        poll: Duration,
+    ) -> Result<Value, InspectorError> {
         let expression = format!("({function})({argument})");
-        self.inspector.evaluate(&expression, patience)
+        self.inspector.evaluate(&expression, poll)
     }
 }
 
@@ -229,10 +229,12 @@ impl Kind {
             Self::Node => (&["node", "nodejs"], &[]),
         };
         let path = env::var_os("PATH").unwrap_or_default();
-        let folders: Vec<PathBuf> = env::split_paths(&path).collect();
+        let directories: Vec<PathBuf> = env::split_paths(&path).collect();
         let in_path = names.iter().flat_map(|name| {
             let file = format!("{name}{}", env::consts::EXE_SUFFIX);
-            folders.iter().map(move |folder| folder.join(&file))
+            directories
+                .iter()
+                .map(move |directory| directory.join(&file))
         });
         in_path
             .chain(paths.iter().map(PathBuf::from))
@@ -292,7 +294,7 @@ fn lines_of(stderr: impl Read + Send + 'static) -> Receiver<String> {
 fn announced(lines: &Receiver<String>) -> Result<String, String> {
     let deadline = Instant::now() + START_LIMIT;
     let mut last = "it printed no address".to_owned();
-    while Instant::now() < deadline && !interrupt::is_wanted() {
+    while Instant::now() < deadline && !interrupt::is_requested() {
         match lines.recv_timeout(LOOK_UP) {
             Ok(line) => match line.split_once(" listening on ") {
                 Some((_, address)) => return Ok(address.trim().to_owned()),

@@ -7,25 +7,25 @@ use crate::output;
 
 /// What scripts may expect of a command.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Customs {
+pub(crate) enum ExitStyle {
     /// Those of the first release: 1 for any failure, and usage on stdout.
-    First,
+    Legacy,
     /// A code for each [`Reason`]; stdout has results alone.
-    Usual,
+    Detailed,
 }
 
 /// Prints what went wrong, if anything, and says how the process ends.
-pub(crate) fn of(outcome: Result<(), Failure>, customs: Customs) -> ExitCode {
+pub(crate) fn of(outcome: Result<(), Failure>, style: ExitStyle) -> ExitCode {
     let reason = match outcome {
-        Ok(()) | Err(Failure::Unread) => return ExitCode::SUCCESS,
+        Ok(()) | Err(Failure::PipeClosed) => return ExitCode::SUCCESS,
         Err(Failure::Help(text)) => {
             output::out(text.trim_end());
             return ExitCode::SUCCESS;
         }
         Err(Failure::Usage(text)) => {
-            match customs {
-                Customs::First => output::out(text.trim_end()),
-                Customs::Usual => output::err(text.trim_end()),
+            match style {
+                ExitStyle::Legacy => output::out(text.trim_end()),
+                ExitStyle::Detailed => output::err(text.trim_end()),
             }
             Some(Reason::Usage)
         }
@@ -33,15 +33,15 @@ pub(crate) fn of(outcome: Result<(), Failure>, customs: Customs) -> ExitCode {
             output::err(&text);
             None
         }
-        Err(Failure::Because(reason, text)) => {
+        Err(Failure::WithReason(reason, text)) => {
             output::err(&text);
             Some(reason)
         }
-        Err(Failure::Told) => None,
+        Err(Failure::Reported) => None,
     };
-    match customs {
-        Customs::First => ExitCode::FAILURE,
-        Customs::Usual => reason.map_or(ExitCode::FAILURE, code),
+    match style {
+        ExitStyle::Legacy => ExitCode::FAILURE,
+        ExitStyle::Detailed => reason.map_or(ExitCode::FAILURE, code),
     }
 }
 
@@ -50,8 +50,8 @@ fn code(reason: Reason) -> ExitCode {
         Reason::Usage => 2,
         Reason::JobFailed => 3,
         Reason::ItemsFailed => 4,
-        Reason::KeyRefused => 5,
-        Reason::Unreached => 6,
+        Reason::KeyRejected => 5,
+        Reason::Unreachable => 6,
         Reason::Cancelled => 7,
         Reason::TimedOut => 124,
     })

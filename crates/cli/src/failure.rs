@@ -5,7 +5,7 @@ use sdk::{CallError, HostError};
 use crate::output;
 
 /// Where the right key is to be found.
-pub(crate) const KEY_PLACE: &str =
+pub(crate) const KEY_LOCATION: &str =
     "the server shows the key at its first start, and keeps it in data/secrets.env on its machine";
 
 /// What there is to say, and where.
@@ -18,11 +18,11 @@ pub(crate) enum Failure {
     /// For stderr: one line, and notes below it.
     Message(String),
     /// The same, of a kind that scripts may want to tell from others.
-    Because(Reason, String),
+    WithReason(Reason, String),
     /// Everything has been said already.
-    Told,
+    Reported,
     /// Nobody reads stdout any more, as after `| head`. Not a failure to a shell.
-    Unread,
+    PipeClosed,
 }
 
 /// Why a command failed, as far as its exit code tells.
@@ -35,9 +35,9 @@ pub(crate) enum Reason {
     /// The job is done, but some of its items have no result.
     ItemsFailed,
     /// The server does not accept the key, or there is none.
-    KeyRefused,
+    KeyRejected,
     /// Nothing answers.
-    Unreached,
+    Unreachable,
     /// Somebody ended the job.
     Cancelled,
     /// A single run took too long.
@@ -50,17 +50,18 @@ impl Failure {
     }
 
     /// A mistake in what was typed.
-    pub(crate) fn typed(text: impl Into<String>) -> Self {
-        Self::Because(Reason::Usage, text.into())
+    pub(crate) fn usage(text: impl Into<String>) -> Self {
+        Self::WithReason(Reason::Usage, text.into())
     }
 
     /// What there is to say of it.
     pub(crate) fn into_text(self) -> String {
         match self {
-            Self::Help(text) | Self::Usage(text) | Self::Message(text) | Self::Because(_, text) => {
-                text
-            }
-            Self::Told | Self::Unread => String::new(),
+            Self::Help(text)
+            | Self::Usage(text)
+            | Self::Message(text)
+            | Self::WithReason(_, text) => text,
+            Self::Reported | Self::PipeClosed => String::new(),
         }
     }
 }
@@ -71,10 +72,10 @@ impl From<CallError> for Failure {
         let text = output::one_line(&error.to_string());
         match error {
             CallError::Refused { status, .. } if status == 401 => {
-                let hint = output::hint(&format!("{KEY_PLACE}; `cluster login` keeps it here"));
-                Self::Because(Reason::KeyRefused, text + &hint)
+                let hint = output::hint(&format!("{KEY_LOCATION}; `cluster login` keeps it here"));
+                Self::WithReason(Reason::KeyRejected, text + &hint)
             }
-            CallError::Unreachable(_) => Self::Because(Reason::Unreached, text),
+            CallError::Unreachable(_) => Self::WithReason(Reason::Unreachable, text),
             CallError::Refused { status, .. } if status == 404 && text == "Not found." => {
                 let hint = "the server has nothing at this address; `cluster doctor` with the same --host tells why";
                 Self::Message(text + &output::hint(hint))
@@ -86,6 +87,6 @@ impl From<CallError> for Failure {
 
 impl From<HostError> for Failure {
     fn from(error: HostError) -> Self {
-        Self::typed(error.to_string())
+        Self::usage(error.to_string())
     }
 }

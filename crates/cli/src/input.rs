@@ -1,13 +1,13 @@
 //! The data that a program works on: a file, standard input, or a folder, on its way to becoming a data set.
 
-mod folder;
+mod directory;
 
 use std::fs::File;
 use std::io::{self, Read};
 use std::path::{Path, PathBuf};
 
 use clap::Command;
-use sdk::{Client, Reading};
+use sdk::{Client, ReadOptions};
 use shared::api::{DataFormat, DatasetView};
 use shared::ids::{DatasetId, Digest32};
 
@@ -15,8 +15,8 @@ use crate::entry::option;
 use crate::failure::Failure;
 use crate::output;
 use crate::progress::Progress;
-use crate::sending::{Pieces, Sender, unreadable};
 use crate::typed::Typed;
+use crate::upload::{Pieces, Uploader, unreadable};
 
 /// Bytes that are read at a time.
 const CHUNK_BYTES: usize = 64 << 10;
@@ -52,39 +52,39 @@ pub(crate) fn with_input(command: Command) -> Command {
 #[derive(Debug)]
 pub(crate) struct Input {
     source: Source,
-    reading: Reading,
+    reading: ReadOptions,
 }
 
 #[derive(Debug)]
 enum Source {
     Stdin,
     File(PathBuf),
-    Folder(PathBuf),
+    Directory(PathBuf),
 }
 
 impl Input {
     pub(crate) fn read(args: &Typed) -> Result<Self, Failure> {
         let path = args.flag("input").ok_or_else(|| {
-            Failure::typed(
+            Failure::usage(
                 "Missing --input, the file or folder with your data; - is standard input",
             )
         })?;
         let text = |name| args.flag(name).map(str::to_owned);
         let format = args.flag("format").map(str::parse).transpose();
-        let format = format.map_err(|error| Failure::typed(format!("--format {error}")))?;
+        let format = format.map_err(|error| Failure::usage(format!("--format {error}")))?;
         let source = match Path::new(path) {
             _ if path == "-" => Source::Stdin,
-            path if path.is_dir() => Source::Folder(path.to_owned()),
+            path if path.is_dir() => Source::Directory(path.to_owned()),
             path => Source::File(path.to_owned()),
         };
         let format = format.or(match &source {
             Source::File(path) => format_of(path),
-            Source::Folder(_) => Some(DataFormat::Ndjson),
+            Source::Directory(_) => Some(DataFormat::Ndjson),
             Source::Stdin => None,
         });
         Ok(Self {
             source,
-            reading: Reading {
+            reading: ReadOptions {
                 format,
                 types: text("types"),
                 header: text("header"),
@@ -94,8 +94,8 @@ impl Input {
         })
     }
 
-    pub(crate) fn is_folder(&self) -> bool {
-        matches!(self.source, Source::Folder(_))
+    pub(crate) fn is_directory(&self) -> bool {
+        matches!(self.source, Source::Directory(_))
     }
 
     /// Sends it, has the server read it, and tells how that was understood.
@@ -110,14 +110,14 @@ impl Input {
                 let length = file.metadata().ok().map(|it| it.len());
                 send_stream(client, &progress, path, file, length)
             }
-            Source::Folder(path) => folder::send(client, &progress, path),
+            Source::Directory(path) => directory::send(client, &progress, path),
         }?;
-        let mut sender = Sender::new(client, &progress);
-        let dataset = sender.ask(|| client.create_dataset(&pieces, &self.reading));
+        let mut uploader = Uploader::new(client, &progress);
+        let dataset = uploader.retry(|| client.create_dataset(&pieces, &self.reading));
         progress.clear();
         let dataset: DatasetView = dataset?;
         match &self.source {
-            Source::Folder(_) => output::err(&format!("Read {} files", dataset.items)),
+            Source::Directory(_) => output::err(&format!("Read {} files", dataset.items)),
             Source::Stdin | Source::File(_) => tell(&dataset),
         }
         Ok(dataset.dataset)
@@ -131,7 +131,7 @@ fn send_stream(
     mut content: impl Read,
     length: Option<u64>,
 ) -> Result<Vec<Digest32>, Failure> {
-    let mut pieces = Pieces::new(Sender::new(client, progress));
+    let mut pieces = Pieces::new(Uploader::new(client, progress));
     let mut chunk = vec![0; CHUNK_BYTES];
     let mut sent = 0;
     loop {

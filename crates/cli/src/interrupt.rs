@@ -15,15 +15,15 @@ use crate::output;
 /// What shells tell of a program that Ctrl-C ended.
 const ENDED_BY_CTRL_C: i32 = 130;
 
-static WANTED: OnceLock<Arc<AtomicBool>> = OnceLock::new();
-static LAST_WORDS: Mutex<String> = Mutex::new(String::new());
+static REQUESTED: OnceLock<Arc<AtomicBool>> = OnceLock::new();
+static EXIT_MESSAGE: Mutex<String> = Mutex::new(String::new());
 /// Time between looks whether somebody wants the program to end.
 const PAUSE: Duration = Duration::from_millis(50);
 
-/// From here on the first Ctrl-C only makes [`is_wanted`] true; a second one ends the program at once.
+/// From here on the first Ctrl-C only makes [`is_requested`] true; a second one ends the program at once.
 /// A terminal that is closed makes it true as well.
 pub(crate) fn notice() -> io::Result<()> {
-    let wanted = WANTED.get_or_init(Arc::default);
+    let wanted = REQUESTED.get_or_init(Arc::default);
     for signal in [SIGINT, SIGTERM] {
         flag::register_conditional_shutdown(signal, ENDED_BY_CTRL_C, Arc::clone(wanted))?;
         flag::register(signal, Arc::clone(wanted))?;
@@ -57,40 +57,40 @@ fn is_ignored(signal: i32) -> bool {
 }
 
 /// Whether somebody wants the program to end.
-pub(crate) fn is_wanted() -> bool {
-    WANTED
+pub(crate) fn is_requested() -> bool {
+    REQUESTED
         .get()
         .is_some_and(|wanted| wanted.load(Ordering::Relaxed))
 }
 
 /// Fails if somebody does. Who has last words ends the program by saying them.
 pub(crate) fn check() -> Result<(), Failure> {
-    let has_last_words = || {
-        let words = LAST_WORDS.lock().unwrap_or_else(PoisonError::into_inner);
+    let has_exit_message = || {
+        let words = EXIT_MESSAGE.lock().unwrap_or_else(PoisonError::into_inner);
         !words.is_empty()
     };
-    while is_wanted() && has_last_words() {
+    while is_requested() && has_exit_message() {
         thread::sleep(PAUSE);
     }
-    match is_wanted() {
+    match is_requested() {
         true => Err(Failure::message("Interrupted")),
         false => Ok(()),
     }
 }
 
 /// From here on Ctrl-C ends the program with these words, whatever it is doing. Later ones replace them.
-pub(crate) fn end_with(last_words: String) -> Result<(), Failure> {
+pub(crate) fn end_with(exit_message: String) -> Result<(), Failure> {
     let is_first = {
-        let mut kept = LAST_WORDS.lock().unwrap_or_else(PoisonError::into_inner);
-        std::mem::replace(&mut *kept, last_words).is_empty()
+        let mut kept = EXIT_MESSAGE.lock().unwrap_or_else(PoisonError::into_inner);
+        std::mem::replace(&mut *kept, exit_message).is_empty()
     };
     if is_first {
         notice().map_err(|error| Failure::message(format!("Cannot notice Ctrl-C: {error}")))?;
         thread::spawn(|| {
-            while !is_wanted() {
+            while !is_requested() {
                 thread::sleep(PAUSE);
             }
-            let words = LAST_WORDS.lock().unwrap_or_else(PoisonError::into_inner);
+            let words = EXIT_MESSAGE.lock().unwrap_or_else(PoisonError::into_inner);
             output::err(&format!("\n{words}"));
             std::process::exit(ENDED_BY_CTRL_C);
         });

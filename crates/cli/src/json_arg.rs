@@ -23,12 +23,12 @@ pub(crate) fn read(typed: &str) -> Result<Args, Failure> {
     let text = text.as_deref().unwrap_or(typed);
     let text = text.strip_prefix('\u{feff}').unwrap_or(text);
     let read = Args::from_text(text);
-    read.or_else(|error| mended(text).ok_or_else(|| Failure::typed(explained(text, &error))))
+    read.or_else(|error| repaired(text).ok_or_else(|| Failure::usage(explained(text, &error))))
 }
 
 /// What is meant beyond doubt: the Windows command line keeps single quotes, and old PowerShells the backslashes that
 /// were typed for newer ones.
-fn mended(text: &str) -> Option<Args> {
+fn repaired(text: &str) -> Option<Args> {
     let text = text.trim();
     let bare = text
         .strip_prefix('\'')

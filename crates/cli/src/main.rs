@@ -3,10 +3,9 @@
 //! Lives here: nothing. The list of all commands is in `commands`, what was typed in `typed`,
 //! what it means in `settings`, and only `output` prints.
 
-mod absence;
 mod account;
 mod advice;
-mod checked;
+mod blocked;
 mod command_line;
 mod commands;
 mod delivery;
@@ -16,23 +15,24 @@ mod exit_code;
 mod failure;
 mod input;
 mod interrupt;
+mod job_options;
+mod job_status;
 mod json_arg;
 mod listing;
-mod manner;
-mod obstacle;
+mod outage;
 mod outcome;
 mod output;
 mod program;
 mod progress;
 #[cfg(test)]
 mod reference;
-mod remarks;
-mod sending;
+mod run_notes;
 mod settings;
-mod standing;
 mod text_file;
 mod trial;
 mod typed;
+mod upload;
+mod verification;
 mod waiting;
 
 use std::process::ExitCode;

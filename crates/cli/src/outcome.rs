@@ -5,25 +5,25 @@ use serde_json::Value;
 use serde_json::value::RawValue;
 use shared::api::{JobState, RunEnvelope, TaskView, is_preview, long_integer};
 
-use crate::delivery::{self, CsvManner, Place};
+use crate::delivery::{self, CsvOptions, Destination};
 use crate::failure::{Failure, Reason};
 use crate::progress::Progress;
-use crate::{advice, checked, interrupt, output, settings, standing};
+use crate::{advice, interrupt, job_status, output, settings, verification};
 
 /// How what came out is wanted.
 #[derive(Debug)]
-pub(crate) struct Wish {
-    pub(crate) place: Place,
-    pub(crate) csv: CsvManner,
+pub(crate) struct OutputOptions {
+    pub(crate) destination: Destination,
+    pub(crate) csv: CsvOptions,
     /// The job's last state as JSON, for programs: on standard output, if no results are there.
     pub(crate) with_state: bool,
 }
 
 /// Brings what came out of a job: the results of its items, or else one value.
-pub(crate) fn bring(client: &Client, job: &str, wish: &Wish) -> Result<(), Failure> {
-    let place = &wish.place;
+pub(crate) fn fetch(client: &Client, job: &str, options: &OutputOptions) -> Result<(), Failure> {
+    let destination = &options.destination;
     let server = settings::same_server(client.host());
-    let output = place.option();
+    let output = destination.option();
     interrupt::end_with(format!(
         "The job goes on. `cluster results {job}{output}{server}` brings its results; \
          `cluster cancel {job}{server}` ends it"
@@ -33,33 +33,38 @@ pub(crate) fn bring(client: &Client, job: &str, wish: &Wish) -> Result<(), Failu
         TaskView::RunJs(task) => task.name.as_deref(),
         TaskView::Add { .. } => None,
     };
-    bring_of(client, job, &state, wish).map_err(|failure| advice::with(failure, name))
+    fetch_results(client, job, &state, options).map_err(|failure| advice::with(failure, name))
 }
 
-fn bring_of(client: &Client, job: &str, state: &JobState, wish: &Wish) -> Result<(), Failure> {
-    let place = &wish.place;
+fn fetch_results(
+    client: &Client,
+    job: &str,
+    state: &JobState,
+    options: &OutputOptions,
+) -> Result<(), Failure> {
+    let destination = &options.destination;
     if keeps_results(state) {
-        let delivered = delivery::deliver(client, job, place, wish.csv);
+        let delivered = delivery::deliver(client, job, destination, options.csv);
         if state.checks.is_some() {
-            checked::tell(&client.job(job)?);
+            verification::report(&client.job(job)?);
         }
-        if wish.with_state {
+        if options.with_state {
             let state = output::json_text(&client.job(job)?);
-            match place.is_stdout() {
+            match destination.is_stdout() {
                 true => output::err(&state),
                 false => output::out(&state),
             }
         }
         return delivered;
     }
-    let state = standing::until_ended(client, job, &Progress::of("shards"))?;
-    checked::tell(&state);
+    let state = job_status::until_ended(client, job, &Progress::of("shards"))?;
+    verification::report(&state);
     let value = value_of(&state);
-    if wish.with_state {
+    if options.with_state {
         output::json(&client.job(job)?);
         return value.map(drop);
     }
-    delivery::deliver_text(&value?, job, place)
+    delivery::deliver_text(&value?, job, destination)
 }
 
 fn keeps_results(state: &JobState) -> bool {
@@ -74,7 +79,7 @@ fn keeps_results(state: &JobState) -> bool {
 
 /// What a job that has ended came to, as it is printed.
 fn value_of(state: &JobState) -> Result<String, Failure> {
-    standing::judge(state)?;
+    job_status::judge(state)?;
     if let Some(run) = state.envelope() {
         return returned(&run).map(printed);
     }
@@ -111,7 +116,7 @@ pub(crate) fn returned(run: &RunEnvelope) -> Result<&RawValue, Failure> {
         let value = run.return_value.as_ref();
         if value.is_some_and(|value| is_preview(value.get(), &run.notes)) {
             let text = "Only a preview of the result is there; `cluster watch` shows it";
-            return Err(Failure::Because(Reason::JobFailed, text.to_owned()));
+            return Err(Failure::WithReason(Reason::JobFailed, text.to_owned()));
         }
         return Ok(value.map_or(RawValue::NULL, |value| value));
     };
@@ -128,7 +133,7 @@ pub(crate) fn returned(run: &RunEnvelope) -> Result<&RawValue, Failure> {
         Some(stack) => format!("{line}\n{stack}"),
         None => line,
     };
-    Err(Failure::Because(reason, text))
+    Err(Failure::WithReason(reason, text))
 }
 
 /// Indented, unless that would round a number.

@@ -11,7 +11,7 @@ use serde_json::Value;
 
 /// Lines on stdout. A closed pipe (`cluster … | head`) is no error worth a message.
 pub(crate) fn out(lines: &str) {
-    let _ = writeln!(std::io::stdout().lock(), "{}", harmless(lines));
+    let _ = writeln!(std::io::stdout().lock(), "{}", sanitized(lines));
 }
 
 /// A picture for the terminal on stdout: of our own making, with colours.
@@ -54,7 +54,7 @@ struct Terminal;
 
 impl Write for Terminal {
     fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
-        let text = harmless(&String::from_utf8_lossy(bytes));
+        let text = sanitized(&String::from_utf8_lossy(bytes));
         std::io::stdout().lock().write_all(text.as_bytes())?;
         Ok(bytes.len())
     }
@@ -65,18 +65,18 @@ impl Write for Terminal {
 }
 
 /// Whether somebody sits at a terminal and reads what is said beside results.
-pub(crate) fn has_reader() -> bool {
+pub(crate) fn is_interactive() -> bool {
     io::stderr().is_terminal()
 }
 
 /// Lines on stderr.
 pub(crate) fn err(lines: &str) {
-    let _ = writeln!(std::io::stderr().lock(), "{}", harmless(lines));
+    let _ = writeln!(std::io::stderr().lock(), "{}", sanitized(lines));
 }
 
 /// A line that helps people besides: nothing where scripts read. It goes below another one.
 pub(crate) fn hint(text: &str) -> String {
-    match has_reader() {
+    match is_interactive() {
         true => format!("\nNote: {text}"),
         false => String::new(),
     }
@@ -84,7 +84,7 @@ pub(crate) fn hint(text: &str) -> String {
 
 /// A line of its own that helps people besides.
 pub(crate) fn note(text: &str) {
-    if has_reader() {
+    if is_interactive() {
         err(&format!("Note: {text}"));
     }
 }
@@ -92,7 +92,7 @@ pub(crate) fn note(text: &str) {
 /// A text of others as a part of one line: line breaks become spaces, other control characters are
 /// replaced.
 pub(crate) fn one_line(text: &str) -> String {
-    harmless(text).replace(['\n', '\t'], " ")
+    sanitized(text).replace(['\n', '\t'], " ")
 }
 
 /// `1 item`, `2 items`.
@@ -101,15 +101,15 @@ pub(crate) fn counted(number: u64, singular: &str) -> String {
 }
 
 /// Whether a sign does something to a terminal instead of being shown there.
-fn steers(it: char) -> bool {
+fn is_terminal_control(it: char) -> bool {
     it.is_control() || matches!(it, '\u{202a}'..='\u{202e}' | '\u{2066}'..='\u{2069}')
 }
 
 /// Lines without control characters but tabs.
-fn harmless(lines: &str) -> String {
+fn sanitized(lines: &str) -> String {
     let plain = |it: char| match it {
         '\n' | '\t' => it,
-        it if steers(it) => char::REPLACEMENT_CHARACTER,
+        it if is_terminal_control(it) => char::REPLACEMENT_CHARACTER,
         it => it,
     };
     lines.replace("\r\n", "\n").chars().map(plain).collect()
@@ -125,7 +125,7 @@ pub(crate) fn json_text(value: &Value) -> String {
 pub(crate) fn escaped(json: &str) -> String {
     let mut escaped = String::with_capacity(json.len());
     for it in json.chars() {
-        if steers(it) && it != '\n' {
+        if is_terminal_control(it) && it != '\n' {
             escaped.push_str(&format!("\\u{:04x}", u32::from(it)));
         } else {
             escaped.push(it);
@@ -177,12 +177,12 @@ fn envelope_text(envelope: &Value) -> String {
 mod tests {
     use serde_json::json;
 
-    use super::{harmless, one_line, result_text};
+    use super::{one_line, result_text, sanitized};
 
     #[test]
     fn nothing_that_steers_a_terminal_is_left() {
         assert_eq!(
-            harmless("a\tb\r\n\u{1b}]0;x\u{7}\u{9b}2J\rc\u{7f}\u{202e}d"),
+            sanitized("a\tb\r\n\u{1b}]0;x\u{7}\u{9b}2J\rc\u{7f}\u{202e}d"),
             "a\tb\n\u{fffd}]0;x\u{fffd}\u{fffd}2J\u{fffd}c\u{fffd}\u{fffd}d"
         );
         assert_eq!(one_line("a\nResult: 1\r\n\u{e9}"), "a Result: 1 \u{e9}");

@@ -13,18 +13,19 @@ use std::io::Write;
 use std::path::{Path, PathBuf};
 
 use clap::Command;
-use sdk::{Client, Named, Submission};
+use sdk::{Client, FileDigest, Submission};
 use shared::api::{JobCreated, Language, RunRequest};
 use shared::mnemonic::to_base64url;
 use tempfile::NamedTempFile;
 
-use crate::absence::Absence;
 use crate::entry::{named, number, option, repeated, switch};
 use crate::failure::Failure;
-use crate::manner::{self, with_manner};
+use crate::job_options;
+use crate::job_options::with_manner;
+use crate::outage::Outage;
 use crate::progress::Progress;
-use crate::sending::{Sender, unreadable};
 use crate::typed::Typed;
+use crate::upload::{Uploader, unreadable};
 use crate::{output, text_file, trial};
 
 /// What is longer travels as a stored file: servers take 32 KiB of code in a request, or what they are set to.
@@ -96,7 +97,7 @@ pub(crate) fn with_program(command: Command) -> Command {
 pub(crate) struct Program {
     pub(crate) request: RunRequest,
     /// The files whose hashes stand in the request.
-    files: BTreeMap<String, (PathBuf, Named)>,
+    files: BTreeMap<String, (PathBuf, FileDigest)>,
     /// What one of them is.
     code: Option<NamedTempFile>,
 }
@@ -105,7 +106,7 @@ impl Program {
     /// Reads everything that was named.
     pub(crate) fn read(args: &Typed) -> Result<Self, Failure> {
         let path = args.flag("program").ok_or_else(|| {
-            Failure::typed("Missing PROGRAM, the file with your script, such as score.js")
+            Failure::usage("Missing PROGRAM, the file with your script, such as score.js")
         })?;
         let reads_input = |name| args.flag(name) == Some("-");
         if ["program", "args-json", "input"]
@@ -114,7 +115,7 @@ impl Program {
             .count()
             > 1
         {
-            return Err(Failure::typed(
+            return Err(Failure::usage(
                 "Only one of PROGRAM, --args-json and --input can be standard input",
             ));
         }
@@ -134,7 +135,7 @@ impl Program {
             code: None,
         };
         redundancy::read(args, &mut program.request)?;
-        manner::read(args, &mut program.request)?;
+        job_options::read(args, &mut program.request)?;
         program.read_code(path)?;
         for file in args.all("file") {
             program.read_file(file)?;
@@ -190,18 +191,18 @@ impl Program {
                 (name, path)
             }
         };
-        let name = name.ok_or_else(|| Failure::typed(format!("--file {typed} is no file")))?;
+        let name = name.ok_or_else(|| Failure::usage(format!("--file {typed} is no file")))?;
         let hash = self.named_file(path)?;
         match self.request.files.insert(name.clone(), hash) {
             None => Ok(()),
-            Some(_) => Err(Failure::typed(format!(
+            Some(_) => Err(Failure::usage(format!(
                 "Two files are called {name}; give one another name, like --file other.json=PATH"
             ))),
         }
     }
 
     fn named_file(&mut self, path: &Path) -> Result<String, Failure> {
-        let named = File::open(path).and_then(Named::of);
+        let named = File::open(path).and_then(FileDigest::of);
         let named = named.map_err(|error| unreadable(path, &error))?;
         let hash = named.hash.to_string();
         self.files.insert(hash.clone(), (path.to_owned(), named));
@@ -211,9 +212,9 @@ impl Program {
     /// Sends all files that it names, as far as the server does not have them.
     pub(crate) fn send_files(&self, client: &Client) -> Result<(), Failure> {
         let progress = Progress::of("files");
-        let mut sender = Sender::new(client, &progress);
+        let mut uploader = Uploader::new(client, &progress);
         for (path, named) in self.files.values() {
-            sender.send(path, *named)?;
+            uploader.send(path, *named)?;
         }
         progress.clear();
         Ok(())
@@ -222,12 +223,11 @@ impl Program {
     /// Submits it, with those files that the server does not have. Returns the id of the job.
     pub(crate) fn submit(&self, client: &Client) -> Result<String, Failure> {
         let progress = Progress::of("files");
-        let mut sender = Sender::new(client, &progress);
-        let mut absence = Absence::default();
+        let mut uploader = Uploader::new(client, &progress);
+        let mut outage = Outage::default();
         let key = random_key()?;
         for _ in 0..MOST_TRIES {
-            let submission =
-                absence.outlast(client, &progress, || client.run(&self.request, &key))?;
+            let submission = outage.retry(client, &progress, || client.run(&self.request, &key))?;
             let missing = match submission {
                 Submission::Accepted(JobCreated { job_id, note, .. }) => {
                     output::err(&format!("Job {job_id}"));
@@ -239,7 +239,7 @@ impl Program {
                 Submission::Missing(missing) => missing,
             };
             for (path, named) in missing.iter().filter_map(|hash| self.files.get(hash)) {
-                sender.send(path, *named)?;
+                uploader.send(path, *named)?;
             }
             progress.clear();
         }
@@ -279,7 +279,7 @@ fn language_of(path: &str) -> Result<Option<Language>, Failure> {
         }
         Some(_) | None => return Ok(None),
     };
-    Err(Failure::typed(format!(
+    Err(Failure::usage(format!(
         "{path}: devices run JavaScript, Python and WebAssembly; {advice}"
     )))
 }

@@ -65,7 +65,7 @@ impl Progress {
                 self.count(completed, total, failed);
             }
             (_, _) => {
-                self.bar.set_message(output::one_line(standing(state)));
+                self.bar.set_message(output::one_line(status_text(state)));
                 self.bar.tick();
             }
         }
@@ -154,7 +154,7 @@ impl Progress {
 }
 
 /// How a job stands that runs as a whole.
-fn standing(state: &Value) -> &str {
+fn status_text(state: &Value) -> &str {
     let status = state["status"].as_str().unwrap_or("");
     match (status, state["controlState"].as_str()) {
         ("queued" | "running", Some("paused")) => "paused",

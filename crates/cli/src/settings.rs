@@ -51,7 +51,7 @@ pub(crate) fn server(args: &Typed) -> Result<Client, Failure> {
 }
 
 /// The same, once it has answered and accepted the key: whoever has been there may be waited for.
-pub(crate) fn answering_server(args: &Typed) -> Result<Client, Failure> {
+pub(crate) fn checked_server(args: &Typed) -> Result<Client, Failure> {
     let client = server(args)?;
     client.check_key::<IgnoredAny>()?;
     Ok(client)
@@ -69,7 +69,7 @@ pub(crate) fn server_by_env_file(args: &Typed) -> Result<Client, Failure> {
 fn server_with(args: &Typed, key: Option<String>) -> Result<Client, Failure> {
     let key = key.ok_or_else(|| {
         let text = "Missing client token. Provide --client-token or set CLIENT_API_KEY env var.";
-        Failure::Because(Reason::KeyRefused, text.to_owned())
+        Failure::WithReason(Reason::KeyRejected, text.to_owned())
     })?;
     check_key(&key)?;
     Ok(Client::new(host(args)?, &key).telling(tell_pause))
@@ -180,11 +180,11 @@ pub(crate) fn is_id(text: &str) -> bool {
 pub(crate) fn job(args: &Typed) -> Result<&str, Failure> {
     let job = args.flag("job").or_else(|| args.flag("job-id"));
     let job = job
-        .ok_or_else(|| Failure::typed("Missing JOB, the id of a job; `cluster jobs` lists them"))?;
+        .ok_or_else(|| Failure::usage("Missing JOB, the id of a job; `cluster jobs` lists them"))?;
     if is_id(job) {
         Ok(job)
     } else {
-        Err(Failure::typed(format!("'{job}' is not the id of a job")))
+        Err(Failure::usage(format!("'{job}' is not the id of a job")))
     }
 }
 

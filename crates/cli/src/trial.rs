@@ -12,7 +12,7 @@ use serde_json::json;
 use serde_json::value::RawValue;
 use shared::api::{DatasetItems, KnownRow, RunEnvelope};
 
-use crate::engine::{Engine, Unanswered};
+use crate::engine::{Engine, InspectorError};
 use crate::entry::switch;
 use crate::failure::{Failure, Reason};
 use crate::program::Program;
@@ -70,7 +70,7 @@ pub(crate) fn run_first(
         return Ok(());
     }
     if !program.request.packages.is_empty() {
-        return Err(Failure::typed(
+        return Err(Failure::usage(
             "--try knows no packages; leave it out, or try the program on a few items first",
         ));
     }
@@ -106,7 +106,12 @@ pub(crate) fn run_first(
         interrupt::check()?;
         tried.map_err(|error| untried(client, &error))
     })?;
-    let unread = |error| untried(client, &Unanswered::Refused(format!("it answers {error}")));
+    let unread = |error| {
+        untried(
+            client,
+            &InspectorError::Refused(format!("it answers {error}")),
+        )
+    };
     let Tried { run, request } = serde_json::from_value(tried).map_err(unread)?;
     let run: RunEnvelope = serde_json::from_str(&run).map_err(unread)?;
     let value = outcome::returned(&run)?;
@@ -122,10 +127,10 @@ pub(crate) fn run_first(
     Ok(())
 }
 
-fn untried(client: &Client, why: &Unanswered) -> Failure {
+fn untried(client: &Client, why: &InspectorError) -> Failure {
     let host = client.host();
-    Failure::Because(
-        Reason::Unreached,
+    Failure::WithReason(
+        Reason::Unreachable,
         output::one_line(&format!(
             "Cannot try it here with the page of {host}: {why}. Without --try the job goes to devices at once"
         )),

@@ -6,13 +6,13 @@ use clap::Command;
 use sdk::{CallError, Client, PollOptions};
 use serde_json::Value;
 
-use crate::absence::{Absence, FOREVER};
+use crate::blocked::BlockedNotice;
 use crate::entry::{flag, switch};
 use crate::failure::{Failure, Reason};
-use crate::obstacle::Obstacle;
+use crate::outage::{FOREVER, Outage};
 use crate::progress::Progress;
 use crate::typed::Typed;
-use crate::{interrupt, output, remarks, settings};
+use crate::{interrupt, output, run_notes, settings};
 
 const DEFAULT_LIMIT: Duration = Duration::from_secs(30);
 
@@ -22,7 +22,7 @@ const PAUSE: Duration = Duration::from_millis(700);
 /// How a job is waited for, and what is printed of it.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Wait {
-    patience: PollOptions,
+    poll: PollOptions,
     /// Nobody chose the limit: while a job cannot begin it does not count for people.
     is_usual: bool,
     /// Nothing but the job's last state, for programs.
@@ -60,7 +60,7 @@ impl Wait {
             },
         };
         Ok(Self {
-            patience: PollOptions {
+            poll: PollOptions {
                 limit,
                 pause: PAUSE,
                 listens: false,
@@ -74,7 +74,7 @@ impl Wait {
     /// However long it takes.
     pub(crate) fn to_the_end(args: &Typed) -> Self {
         Self {
-            patience: PollOptions {
+            poll: PollOptions {
                 limit: FOREVER,
                 pause: PAUSE,
                 listens: true,
@@ -110,12 +110,12 @@ pub(crate) fn for_result(client: &Client, created: &Value, wait: Wait) -> Result
 
 /// Prints each change of a job, then its result.
 pub(crate) fn follow(client: &Client, job: &str, mut wait: Wait) -> Result<(), Failure> {
-    let is_watched = output::has_reader();
+    let is_watched = output::is_interactive();
     if is_watched {
-        interrupt::end_with(format!("The job goes on. {}", ways_back(client, job)))?;
+        interrupt::end_with(format!("The job goes on. {}", next_steps(client, job)))?;
     }
     let progress = Progress::new();
-    let (mut seen, mut obstacle) = (None, Obstacle::default());
+    let (mut seen, mut blocked) = (None, BlockedNotice::default());
     let ended = loop {
         let ended = watch(client, job, &mut wait, &progress, |state, wait| {
             if has_ended(state) {
@@ -125,18 +125,18 @@ pub(crate) fn follow(client: &Client, job: &str, mut wait: Wait) -> Result<(), F
             if !has_ended(state) {
                 // Scripts know what is printed without it.
                 if is_watched {
-                    obstacle.tell(state["waiting"].as_str(), &progress);
+                    blocked.report(state["waiting"].as_str(), &progress);
                 }
                 progress.show(state);
             }
         });
-        let is_held_up = is_watched && wait.is_usual && obstacle.is_there();
+        let is_held_up = is_watched && wait.is_usual && blocked.is_there();
         if !matches!(ended, Ok(None)) || !is_held_up {
             break ended;
         }
     };
     progress.clear();
-    let state = ended?.ok_or_else(|| timed_out(client, job, wait.patience.limit))?;
+    let state = ended?.ok_or_else(|| timed_out(client, job, wait.poll.limit))?;
     if wait.is_json {
         output::json(&state);
         return judged(&state);
@@ -148,7 +148,7 @@ pub(crate) fn follow(client: &Client, job: &str, mut wait: Wait) -> Result<(), F
         "Result: {}",
         output::result_text(&state["result"])
     ));
-    remarks::tell(client, job, &state);
+    run_notes::report(client, job, &state);
     Ok(())
 }
 
@@ -160,8 +160,8 @@ fn watch(
     progress: &Progress,
     mut look: impl FnMut(&Value, Wait),
 ) -> Result<Option<Value>, Failure> {
-    let mut absence = Absence::default();
-    client.watch(job, wait.patience, |state: Result<&Value, &CallError>| {
+    let mut outage = Outage::default();
+    client.watch(job, wait.poll, |state: Result<&Value, &CallError>| {
         interrupt::check()?;
         match state {
             Ok(state) => {
@@ -171,10 +171,10 @@ fn watch(
             }
             Err(error @ CallError::Unreachable(_)) if !wait.is_there => {
                 let text = output::one_line(&error.to_string());
-                Err(Failure::Because(Reason::Unreached, text))
+                Err(Failure::WithReason(Reason::Unreachable, text))
             }
             Err(error) => {
-                absence.tell(client, error, progress);
+                outage.report(client, error, progress);
                 Ok(false)
             }
         }
@@ -186,12 +186,12 @@ fn watch(
 pub(crate) fn until_ended(
     client: &Client,
     job: &str,
-    patience: PollOptions,
+    poll: PollOptions,
     progress: &Progress,
     mut look: impl FnMut(&Value),
 ) -> Result<Option<Value>, Failure> {
     let mut wait = Wait {
-        patience,
+        poll,
         is_usual: false,
         is_json: false,
         is_there: true,
@@ -215,7 +215,7 @@ fn judged(state: &Value) -> Result<(), Failure> {
             Some("cancelled") => Reason::Cancelled,
             Some(_) | None => Reason::JobFailed,
         };
-        return Err(Failure::Because(reason, failed(state)));
+        return Err(Failure::WithReason(reason, failed(state)));
     }
     let run = &state["result"];
     if run["ok"] != false {
@@ -227,13 +227,13 @@ fn judged(state: &Value) -> Result<(), Failure> {
     };
     let message = run["error"]["message"].as_str().unwrap_or("unknown");
     let text = format!("The script failed: {}", output::one_line(message));
-    Err(Failure::Because(reason, text))
+    Err(Failure::WithReason(reason, text))
 }
 
 fn timed_out(client: &Client, job: &str, limit: Duration) -> Failure {
     let hint = output::hint(&format!(
         "the job goes on. {}; --timeout-ms only says how long to wait",
-        ways_back(client, job)
+        next_steps(client, job)
     ));
     let limit = limit.as_millis();
     Failure::message(format!(
@@ -242,7 +242,7 @@ fn timed_out(client: &Client, job: &str, limit: Duration) -> Failure {
 }
 
 /// What can be done about a job that nobody waits for.
-fn ways_back(client: &Client, job: &str) -> String {
+fn next_steps(client: &Client, job: &str) -> String {
     let (job, server) = (output::one_line(job), settings::same_server(client.host()));
     format!(
         "`cluster watch {job}{server}` shows its result; `cluster cancel {job}{server}` ends it"

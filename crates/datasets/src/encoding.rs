@@ -9,9 +9,9 @@ use encoding_rs::{Encoding, UTF_8, UTF_16BE, UTF_16LE};
 use crate::error::DatasetError;
 
 /// Read at once: large enough that calls cost nothing, small enough for the processor's cache.
-const PIECE: usize = 256 * 1024;
+const CHUNK_BYTES: usize = 256 * 1024;
 /// The same of the shortest files.
-const SHORTEST_PIECE: usize = 1024;
+const MIN_CHUNK_BYTES: usize = 1024;
 /// So much of a file that is no UTF-8 is looked at to find out what it is.
 const GUESS_BYTES: usize = 8 * 1024 * 1024;
 /// Letters of a text that may be control characters, in a hundred. Compressed data has eleven.
@@ -26,7 +26,7 @@ pub(crate) enum Content {
 pub(crate) struct Charset {
     pub(crate) encoding: &'static Encoding,
     /// Length of the byte order mark.
-    pub(crate) mark_bytes: u64,
+    pub(crate) bom_bytes: u64,
     /// Whether nothing in the file says so.
     pub(crate) is_guess: bool,
 }
@@ -52,9 +52,9 @@ const NO_TEXT: [(&[u8], &str, &str); 10] = [
 /// Finds out what `file` is. Reads all of it, so that UTF-8 needs no further check.
 pub(crate) fn detect(mut file: &File) -> Result<Content, DatasetError> {
     file.seek(SeekFrom::Start(0))?;
-    let mut piece = vec![0; piece_of(file)?];
-    let read = fill(file, &mut piece)?;
-    let start = &piece[..read];
+    let mut chunk = vec![0; chunk_size(file)?];
+    let read = fill(file, &mut chunk)?;
+    let start = &chunk[..read];
     if start.is_empty() {
         return Err(DatasetError::Empty);
     }
@@ -70,7 +70,7 @@ pub(crate) fn detect(mut file: &File) -> Result<Content, DatasetError> {
     {
         return Ok(Content::Text(Charset {
             encoding,
-            mark_bytes: length as u64,
+            bom_bytes: length as u64,
             is_guess: false,
         }));
     }
@@ -80,29 +80,29 @@ pub(crate) fn detect(mut file: &File) -> Result<Content, DatasetError> {
             advice: "send a table, JSON or lines of text",
         });
     }
-    let mark_bytes = marked.map_or(0, |(_, length)| length as u64);
-    match first_fault(file, piece, read)? {
+    let bom_bytes = marked.map_or(0, |(_, length)| length as u64);
+    match first_invalid(file, chunk, read)? {
         None => Ok(Content::Text(Charset {
             encoding: UTF_8,
-            mark_bytes,
+            bom_bytes,
             is_guess: false,
         })),
-        Some(fault) => {
-            let is_utf8 = mark_bytes > 0 || fault.is_behind_letters;
+        Some(invalid) => {
+            let is_utf8 = bom_bytes > 0 || invalid.is_behind_letters;
             let encoding = if is_utf8 {
                 UTF_8
             } else {
-                guess(file, fault.at)?
+                guess(file, invalid.at)?
             };
             if encoding == UTF_8 {
-                return Err(DatasetError::Letters {
-                    line: line_of(file, fault.at)?,
+                return Err(DatasetError::Encoding {
+                    line: line_of(file, invalid.at)?,
                     encoding: UTF_8.name(),
                 });
             }
             Ok(Content::Text(Charset {
                 encoding,
-                mark_bytes: 0,
+                bom_bytes: 0,
                 is_guess: true,
             }))
         }
@@ -110,22 +110,22 @@ pub(crate) fn detect(mut file: &File) -> Result<Content, DatasetError> {
 }
 
 /// Where a file stops being UTF-8.
-struct Fault {
+struct InvalidUtf8 {
     at: u64,
     /// Whether a whole piece before it has letters beyond ASCII, which is then no accident.
     is_behind_letters: bool,
 }
 
-/// Checks the text whose first `read` bytes are in `piece`.
-fn first_fault(
+/// Checks the text whose first `read` bytes are in `chunk`.
+fn first_invalid(
     file: &File,
-    mut piece: Vec<u8>,
+    mut chunk: Vec<u8>,
     mut read: usize,
-) -> Result<Option<Fault>, DatasetError> {
+) -> Result<Option<InvalidUtf8>, DatasetError> {
     let mut at = 0;
     let mut is_behind_letters = false;
     loop {
-        let text = &piece[..read];
+        let text = &chunk[..read];
         let (valid, is_cut) = match std::str::from_utf8(text) {
             Ok(_) => (read, false),
             // A letter may go on in the next piece, if there is one.
@@ -133,45 +133,45 @@ fn first_fault(
         };
         at += valid as u64;
         let rest = read - valid;
-        let fault = Fault {
+        let invalid = InvalidUtf8 {
             at,
             is_behind_letters,
         };
         if rest > 0 && !is_cut {
-            return Ok(Some(fault));
+            return Ok(Some(invalid));
         }
         is_behind_letters = is_behind_letters || !text[..valid].is_ascii();
-        piece.copy_within(valid..read, 0);
-        let more = fill(file, &mut piece[rest..])?;
+        chunk.copy_within(valid..read, 0);
+        let more = fill(file, &mut chunk[rest..])?;
         if more == 0 {
-            return Ok((rest > 0).then_some(fault));
+            return Ok((rest > 0).then_some(invalid));
         }
         read = rest + more;
     }
 }
 
-/// The encoding of a file that is no UTF-8 at `fault`: UTF-8 all the same if most letters around it are.
-fn guess(mut file: &File, fault: u64) -> Result<&'static Encoding, DatasetError> {
+/// The encoding of a file that is no UTF-8 at `invalid`: UTF-8 all the same if most letters around it are.
+fn guess(mut file: &File, invalid: u64) -> Result<&'static Encoding, DatasetError> {
     // From the beginning of a line, so that no letter is cut.
-    let start = fault.saturating_sub(PIECE as u64);
-    let before = usize::try_from(fault - start).unwrap_or(PIECE);
+    let start = invalid.saturating_sub(CHUNK_BYTES as u64);
+    let before = usize::try_from(invalid - start).unwrap_or(CHUNK_BYTES);
     file.seek(SeekFrom::Start(start))?;
-    let length = piece_of(file)?;
-    let mut piece = vec![0; before + length];
-    let read = fill(file, &mut piece)?;
-    let line = memchr::memrchr(b'\n', &piece[..before.min(read)]).map_or(0, |at| at + 1);
-    let mut text = &piece[line..read];
+    let length = chunk_size(file)?;
+    let mut chunk = vec![0; before + length];
+    let read = fill(file, &mut chunk)?;
+    let line = memchr::memrchr(b'\n', &chunk[..before.min(read)]).map_or(0, |at| at + 1);
+    let mut text = &chunk[line..read];
 
     let mut detector = EncodingDetector::new(Iso2022JpDetection::Deny);
     let is_letter = |byte: &&u8| **byte >= 0xC0;
-    let mut letters = piece[..line].iter().filter(is_letter).count();
-    let mut faults = 0;
+    let mut letters = chunk[..line].iter().filter(is_letter).count();
+    let mut errors = 0;
     let mut seen = 0;
     let mut next = vec![0; length];
     loop {
         for chunk in text.utf8_chunks() {
             letters += chunk.valid().chars().filter(|c| !c.is_ascii()).count();
-            faults += usize::from(!chunk.invalid().is_empty());
+            errors += usize::from(!chunk.invalid().is_empty());
         }
         detector.feed(text, false);
         seen += text.len();
@@ -182,7 +182,7 @@ fn guess(mut file: &File, fault: u64) -> Result<&'static Encoding, DatasetError>
         text = &next[..read];
     }
     // In other encodings, too, some letters look like UTF-8: about a third of Chinese ones.
-    if letters >= 3 * faults {
+    if letters >= 3 * errors {
         return Ok(UTF_8);
     }
     Ok(detector.guess(None, Utf8Detection::Deny))
@@ -210,22 +210,22 @@ fn is_binary(text: &[u8]) -> bool {
 
 fn line_of(mut file: &File, at: u64) -> Result<u64, DatasetError> {
     file.seek(SeekFrom::Start(0))?;
-    let mut piece = vec![0; piece_of(file)?];
+    let mut chunk = vec![0; chunk_size(file)?];
     let mut before = file.take(at);
     let mut lines = 1;
     loop {
-        let read = before.read(&mut piece)?;
+        let read = before.read(&mut chunk)?;
         if read == 0 {
             return Ok(lines);
         }
-        lines += memchr::memchr_iter(b'\n', &piece[..read]).count() as u64;
+        lines += memchr::memchr_iter(b'\n', &chunk[..read]).count() as u64;
     }
 }
 
 /// Bytes to read at once. A short file is one piece, with a byte to spare by which its end is seen.
-pub(crate) fn piece_of(file: &File) -> io::Result<usize> {
-    let bytes = usize::try_from(file.metadata()?.len()).unwrap_or(PIECE);
-    Ok(bytes.saturating_add(1).clamp(SHORTEST_PIECE, PIECE))
+pub(crate) fn chunk_size(file: &File) -> io::Result<usize> {
+    let bytes = usize::try_from(file.metadata()?.len()).unwrap_or(CHUNK_BYTES);
+    Ok(bytes.saturating_add(1).clamp(MIN_CHUNK_BYTES, CHUNK_BYTES))
 }
 
 /// Reads until `buffer` is full or the file ends.

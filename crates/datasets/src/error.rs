@@ -6,7 +6,7 @@ use std::io;
 use shared::api::ColumnType;
 
 /// Letters of a file that a message shows.
-const SHOWN: usize = 40;
+const EXCERPT_CHARS: usize = 40;
 
 /// Why a file did not become a data set.
 #[derive(Debug, thiserror::Error)]
@@ -45,7 +45,7 @@ pub enum DatasetError {
         "Line {line} has a byte that is no {encoding}, which the rest of the file is; correct that line, \
          or save the file as UTF-8."
     )]
-    Letters {
+    Encoding {
         /// Where, from 1.
         line: u64,
         /// What the text around it is in.
@@ -211,16 +211,16 @@ impl DatasetError {
 }
 
 /// The first letters of `text`, as messages show them: in one line.
-pub(crate) fn shown(text: &[u8]) -> String {
-    let some = &text[..text.len().min(SHOWN * 4)];
+pub(crate) fn excerpt(text: &[u8]) -> String {
+    let some = &text[..text.len().min(EXCERPT_CHARS * 4)];
     let some = String::from_utf8_lossy(some);
     let some = some.trim_end_matches(char::REPLACEMENT_CHARACTER);
     let line = some.trim().lines().next().unwrap_or_default();
-    let mut shown: String = line.chars().take(SHOWN).collect();
-    if shown.len() < text.trim_ascii().len() {
-        shown.push('…');
+    let mut excerpt: String = line.chars().take(EXCERPT_CHARS).collect();
+    if excerpt.len() < text.trim_ascii().len() {
+        excerpt.push('…');
     }
-    shown
+    excerpt
 }
 
 /// `1 cell`, `2 cells`

@@ -61,8 +61,8 @@ impl<'s> Items<'s> {
         }
         if self.sample.len() < SAMPLE_ITEMS && (self.sample.is_empty() || self.bytes < SAMPLE_BYTES)
         {
-            let shown = serde_json::from_slice(json).map_err(io::Error::from)?;
-            self.sample.push(shown);
+            let excerpt = serde_json::from_slice(json).map_err(io::Error::from)?;
+            self.sample.push(excerpt);
         }
         if self.count < SEARCHED_ITEMS && self.rounded.is_none() {
             self.rounded = long_integer(json).map(|number| {

@@ -8,7 +8,7 @@ use serde::de::IgnoredAny;
 use shared::api::DataFormat;
 
 use crate::encoding::Charset;
-use crate::error::{DatasetError, shown};
+use crate::error::{DatasetError, excerpt};
 use crate::items::Items;
 use crate::lines::Lines;
 use crate::text::Text;
@@ -65,7 +65,10 @@ fn check(json: &[u8], line: u64) -> Result<(), DatasetError> {
     Err(DatasetError::Json {
         line,
         cause: cause.to_owned(),
-        near: near.map_or_else(|| "its end".to_owned(), |near| format!("'{}'", shown(near))),
+        near: near.map_or_else(
+            || "its end".to_owned(),
+            |near| format!("'{}'", excerpt(near)),
+        ),
     })
 }
 
@@ -83,7 +86,7 @@ pub(crate) fn read_values(
         begins: 1,
         line: 1,
         depth: 0,
-        place: Place::Before,
+        state: State::Before,
         has_gap: false,
         needs_item: false,
     };
@@ -109,7 +112,7 @@ struct Values {
     line: u64,
     /// Brackets of the value that are open.
     depth: usize,
-    place: Place,
+    state: State,
     /// White space was left out behind the last token.
     has_gap: bool,
     /// A comma was the last token of the list.
@@ -117,7 +120,7 @@ struct Values {
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum Place {
+enum State {
     /// Before the list's bracket.
     Before,
     Between,
@@ -131,18 +134,18 @@ enum Place {
 impl Values {
     fn take(&mut self, mut text: &[u8], items: &mut Items<'_>) -> Result<(), DatasetError> {
         while let Some((&byte, rest)) = text.split_first() {
-            match self.place {
-                Place::InString => {
+            match self.state {
+                State::InString => {
                     let stop = memchr::memchr2(b'"', b'\\', text).unwrap_or(text.len());
                     self.item.extend_from_slice(&text[..stop]);
                     text = &text[stop..];
                     if let Some((&mark, rest)) = text.split_first() {
                         self.item.push(mark);
                         text = rest;
-                        self.place = if mark == b'"' {
-                            Place::Between
+                        self.state = if mark == b'"' {
+                            State::Between
                         } else {
-                            Place::Escaped
+                            State::Escaped
                         };
                     }
                     if self.item.len() > items.max_bytes() {
@@ -150,11 +153,11 @@ impl Values {
                     }
                     continue;
                 }
-                Place::Escaped => {
+                State::Escaped => {
                     self.item.push(byte);
-                    self.place = Place::InString;
+                    self.state = State::InString;
                 }
-                Place::Before | Place::Between | Place::After => self.token(byte, items)?,
+                State::Before | State::Between | State::After => self.token(byte, items)?,
             }
             text = rest;
         }
@@ -168,8 +171,8 @@ impl Values {
             self.has_gap = true;
             return Ok(());
         }
-        if self.place == Place::Before {
-            self.place = Place::Between;
+        if self.state == State::Before {
+            self.state = State::Between;
             if self.layout == Layout::Array {
                 return match byte {
                     b'[' => Ok(()),
@@ -179,7 +182,7 @@ impl Values {
                 };
             }
         }
-        if self.place == Place::After {
+        if self.state == State::After {
             return self.refuse("there is text behind the end of the list");
         }
         if self.depth == 0 && self.layout == Layout::Array && matches!(byte, b',' | b']') {
@@ -191,7 +194,7 @@ impl Values {
             }
             self.needs_item = byte == b',';
             if byte == b']' {
-                self.place = Place::After;
+                self.state = State::After;
             }
             return Ok(());
         }
@@ -207,7 +210,7 @@ impl Values {
         self.has_gap = false;
         self.item.push(byte);
         match byte {
-            b'"' => self.place = Place::InString,
+            b'"' => self.state = State::InString,
             b'{' | b'[' => self.depth += 1,
             b'}' | b']' => self.depth = self.depth.saturating_sub(1),
             _ => {}
@@ -229,8 +232,8 @@ impl Values {
     }
 
     fn end(mut self, items: &mut Items<'_>) -> Result<(), DatasetError> {
-        match (self.layout, self.place) {
-            (Layout::Array, Place::After) => Ok(()),
+        match (self.layout, self.state) {
+            (Layout::Array, State::After) => Ok(()),
             (Layout::Array, _) => {
                 self.refuse("the file ends before its list does; it may have been cut off")
             }

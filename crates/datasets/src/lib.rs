@@ -13,9 +13,9 @@ mod json;
 mod lines;
 mod options;
 mod string;
+mod swar;
 mod table;
 mod text;
-mod words;
 
 use std::fs::File;
 

@@ -1,6 +1,6 @@
 //! Strings of JSON.
 
-use crate::words::{eight, equal, find, less};
+use crate::swar::{eight, equal, find, less};
 
 /// The next byte that a string has to escape.
 fn escaped(text: &[u8]) -> Option<usize> {
@@ -12,12 +12,12 @@ fn escaped(text: &[u8]) -> Option<usize> {
 /// Appends `text`, which is UTF-8, as a string.
 pub(crate) fn write_text(text: &[u8], json: &mut Vec<u8>) {
     json.push(b'"');
-    write_letters(text, json);
+    write_escaped(text, json);
     json.push(b'"');
 }
 
 /// Appends `text` as a part of a string.
-pub(crate) fn write_letters(mut text: &[u8], json: &mut Vec<u8>) {
+pub(crate) fn write_escaped(mut text: &[u8], json: &mut Vec<u8>) {
     while let Some(at) = escaped(text) {
         json.extend_from_slice(&text[..at]);
         match text[at] {

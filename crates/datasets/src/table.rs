@@ -3,12 +3,12 @@
 //! The rows are read twice: once to find out what the cells of each column are, and once to write them. So
 //! no row is held, and what a column is never depends on its first rows.
 
+mod candidates;
 mod column;
 mod date;
 mod dialect;
 mod header;
 mod number;
-mod reading;
 mod record;
 mod row;
 mod text;
@@ -21,12 +21,12 @@ use shared::api::{Column as ColumnView, ColumnType, DataFormat, Understood};
 pub(crate) use dialect::Dialect;
 
 use crate::encoding::Charset;
-use crate::error::{DatasetError, shown};
+use crate::error::{DatasetError, excerpt};
 use crate::items::Items;
 use crate::options::Options;
 use crate::string::write_text;
-use column::{Column, Study};
-use header::{HEAD_BYTES, HEAD_ROWS, Kept, Layout};
+use column::{Column, Inference};
+use header::{HEAD_BYTES, HEAD_ROWS, Layout, OwnedRow};
 use row::{Row, Source};
 
 /// Beyond these, notes would hide what matters.
@@ -95,7 +95,7 @@ fn read(
     let mut head = Vec::with_capacity(HEAD_ROWS);
     let mut head_bytes = 0;
     table.each(&mut |row| {
-        let row = Kept::new(row);
+        let row = OwnedRow::new(row);
         head_bytes += row.bytes();
         head.push(row);
         Ok(head.len() < HEAD_ROWS && head_bytes < HEAD_BYTES)
@@ -106,7 +106,7 @@ fn read(
     let mut layout = header::find(&head, options.header, table.has_short_rows())?;
     drop(head);
     let mut notes = std::mem::take(&mut layout.notes);
-    let columns = study(table, &layout, options, &mut notes)?;
+    let columns = infer(table, &layout, options, &mut notes)?;
     write(table, &layout, &columns, &mut items)?;
     if items.count() == 0 {
         return Err(DatasetError::NoRows {
@@ -129,20 +129,20 @@ fn read(
 }
 
 /// Finds out what each column is. `None` for those without name and cells.
-fn study(
+fn infer(
     table: &mut dyn Source,
     layout: &Layout,
     options: &Options,
     notes: &mut Vec<String>,
 ) -> Result<Vec<Option<Column>>, DatasetError> {
-    let asked = |name: &String| {
+    let requested = |name: &String| {
         let mut types = options.types.iter();
         types
-            .find(|(asked, _)| asked == name)
+            .find(|(requested, _)| requested == name)
             .map(|(_, kind)| *kind)
     };
-    let study = |name: &String| Study::new(name.clone(), asked(name));
-    let mut columns: Vec<Study> = layout.names.iter().map(study).collect();
+    let infer = |name: &String| Inference::new(name.clone(), requested(name));
+    let mut columns: Vec<Inference> = layout.names.iter().map(infer).collect();
     check_types(&options.types, layout)?;
     let has_short_rows = table.has_short_rows();
     let mut total = None;
@@ -220,7 +220,7 @@ fn check_width(row: &Row<'_>, columns: usize, may_be_short: bool) -> Result<(), 
         line: row.line,
         cells: row.cells.len(),
         columns,
-        near: shown(&row.text[..end]),
+        near: excerpt(&row.text[..end]),
     })
 }
 

@@ -5,14 +5,14 @@ use std::io::{Seek, SeekFrom};
 
 use encoding_rs::{Decoder, DecoderResult, UTF_8};
 
-use crate::encoding::{Charset, fill, piece_of};
+use crate::encoding::{Charset, chunk_size, fill};
 use crate::error::DatasetError;
 
 /// A window that moves over the text.
 pub(crate) struct Text<'f> {
     file: &'f File,
     /// Bytes that are read at once.
-    piece: usize,
+    chunk: usize,
     /// `None` for UTF-8, which [`crate::encoding::detect`] has checked.
     decoding: Option<Decoding>,
     buffer: Vec<u8>,
@@ -32,17 +32,17 @@ struct Decoding {
 impl<'f> Text<'f> {
     /// From the file's first letter.
     pub(crate) fn open(mut file: &'f File, charset: &Charset) -> Result<Self, DatasetError> {
-        file.seek(SeekFrom::Start(charset.mark_bytes))?;
-        let piece = piece_of(file)?;
+        file.seek(SeekFrom::Start(charset.bom_bytes))?;
+        let chunk = chunk_size(file)?;
         let decoding = (charset.encoding != UTF_8).then(|| Decoding {
             decoder: charset.encoding.new_decoder_without_bom_handling(),
             encoding: charset.encoding.name(),
-            raw: vec![0; piece],
+            raw: vec![0; chunk],
             lines: 0,
         });
         Ok(Self {
             file,
-            piece,
+            chunk,
             decoding,
             buffer: Vec::new(),
             from: 0,
@@ -70,16 +70,16 @@ impl<'f> Text<'f> {
         self.buffer.copy_within(self.from..self.to, 0);
         self.to -= self.from;
         self.from = 0;
-        let room = match &self.decoding {
+        let remaining = match &self.decoding {
             Some(decoding) => {
                 let most = &decoding.decoder;
-                let most = most.max_utf8_buffer_length_without_replacement(self.piece);
-                most.unwrap_or(4 * self.piece)
+                let most = most.max_utf8_buffer_length_without_replacement(self.chunk);
+                most.unwrap_or(4 * self.chunk)
             }
-            None => self.piece,
+            None => self.chunk,
         };
-        if self.buffer.len() < self.to + room {
-            self.buffer.resize(self.to + room, 0);
+        if self.buffer.len() < self.to + remaining {
+            self.buffer.resize(self.to + remaining, 0);
         }
         let free = &mut self.buffer[self.to..];
         let Some(decoding) = &mut self.decoding else {
@@ -89,14 +89,14 @@ impl<'f> Text<'f> {
             return Ok(());
         };
         let read = fill(self.file, &mut decoding.raw)?;
-        self.is_whole = read < self.piece;
+        self.is_whole = read < self.chunk;
         let raw = &decoding.raw[..read];
         let decoder = &mut decoding.decoder;
         let (result, _, written) =
             decoder.decode_to_utf8_without_replacement(raw, free, self.is_whole);
         decoding.lines += memchr::memchr_iter(b'\n', &free[..written]).count() as u64;
         if result != DecoderResult::InputEmpty {
-            return Err(DatasetError::Letters {
+            return Err(DatasetError::Encoding {
                 line: decoding.lines + 1,
                 encoding: decoding.encoding,
             });

@@ -190,25 +190,25 @@ impl Client {
     ) -> Result<Submission<T>, CallError> {
         let body = serde_json::to_vec(request).expect("a request has no unserialisable part");
         let headers = [self.authorization(), ("idempotency-key", key)];
-        let answer = loop {
+        let response = loop {
             let body = Some(body.clone());
-            let answer = self
+            let response = self
                 .http
                 .send(Method::POST, "/api/jobs/run", &headers, body)?;
             // The server still works at what it was asked before the line broke.
-            let is_under_way =
-                answer.status == StatusCode::CONFLICT && answer.headers.contains_key(RETRY_AFTER);
+            let is_under_way = response.status == StatusCode::CONFLICT
+                && response.headers.contains_key(RETRY_AFTER);
             if !is_under_way {
-                break answer;
+                break response;
             }
             thread::sleep(UNDER_WAY_PAUSE);
         };
-        if answer.status == StatusCode::CONFLICT
-            && let Some(MissingFiles { missing }) = answer.json()
+        if response.status == StatusCode::CONFLICT
+            && let Some(MissingFiles { missing }) = response.json()
         {
             return Ok(Submission::Missing(missing));
         }
-        self.read(answer).map(Submission::Accepted)
+        self.read(response).map(Submission::Accepted)
     }
 
     /// The state of a job, with its result (`JobState`).
@@ -289,12 +289,12 @@ impl Client {
     /// [`CallError`]
     pub fn remove_key(&self, name: &str) -> Result<(), CallError> {
         let path = format!("/api/keys/{}", quoted(name));
-        let answer = self.ask(Method::DELETE, &path, None)?;
-        match answer.status.is_success() {
+        let response = self.ask(Method::DELETE, &path, None)?;
+        match response.status.is_success() {
             true => Ok(()),
             false => {
-                let again = answer.again();
-                Err(self.refusal(answer.status, &answer.body, answer.leads_to, again))
+                let again = response.again();
+                Err(self.refusal(response.status, &response.body, response.leads_to, again))
             }
         }
     }
@@ -355,19 +355,19 @@ impl Client {
     pub fn watch<T: DeserializeOwned, E: From<CallError>>(
         &self,
         job: &str,
-        patience: PollOptions,
+        poll: PollOptions,
         mut look: impl FnMut(Result<&T, &CallError>) -> Result<bool, E>,
     ) -> Result<Option<T>, E> {
         let path = format!("/api/jobs/{job}");
-        let mut pauses = patience.pauses();
-        let mut hearing = if patience.listens {
+        let mut pauses = poll.pauses();
+        let mut hearing = if poll.listens {
             Hearing::Untried
         } else {
             Hearing::Deaf
         };
         loop {
-            let answer = self.ask(Method::GET, &path, None);
-            let seen = answer.map_err(Into::into).and_then(|it| self.read(it));
+            let response = self.ask(Method::GET, &path, None);
+            let seen = response.map_err(Into::into).and_then(|it| self.read(it));
             let mut asked_pause = None;
             match seen {
                 Ok(state) => {
@@ -466,8 +466,8 @@ impl Client {
         body: Option<Vec<u8>>,
     ) -> Result<T, CallError> {
         loop {
-            let answer = self.ask(method.clone(), path, body.clone())?;
-            let error = match self.read(answer) {
+            let response = self.ask(method.clone(), path, body.clone())?;
+            let error = match self.read(response) {
                 Err(error) => error,
                 read => return read,
             };
@@ -482,11 +482,11 @@ impl Client {
         }
     }
 
-    pub(crate) fn read<T: DeserializeOwned>(&self, answer: Reply) -> Result<T, CallError> {
-        let read = answer.json().filter(|_| answer.status.is_success());
+    pub(crate) fn read<T: DeserializeOwned>(&self, response: Reply) -> Result<T, CallError> {
+        let read = response.json().filter(|_| response.status.is_success());
         read.ok_or_else(|| {
-            let again = answer.again();
-            self.refusal(answer.status, &answer.body, answer.leads_to, again)
+            let again = response.again();
+            self.refusal(response.status, &response.body, response.leads_to, again)
         })
     }
 

@@ -17,7 +17,7 @@ const READ_LIMIT: Duration = Duration::from_secs(3600);
 
 /// How a file is to be read, as its owner says. What is `None` the server finds out.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub struct Reading {
+pub struct ReadOptions {
     /// What the file is.
     pub format: Option<DataFormat>,
     /// Types of columns: `zip:text,price:number`.
@@ -30,7 +30,7 @@ pub struct Reading {
     pub sheet: Option<String>,
 }
 
-impl Reading {
+impl ReadOptions {
     fn query(&self) -> String {
         let format = self.format.map(|format| format.to_string());
         let members = [
@@ -55,14 +55,14 @@ impl Client {
     pub fn create_dataset<T: DeserializeOwned>(
         &self,
         pieces: &[Digest32],
-        reading: &Reading,
+        options: &ReadOptions,
     ) -> Result<T, CallError> {
         let files = pieces.iter().map(Digest32::to_string).collect();
         let body = serde_json::to_vec(&FilePieces { files }).expect("hashes can be written");
         let headers = [self.authorization(), ("content-type", PIECES_CONTENT_TYPE)];
-        let path = format!("/api/datasets?{}", reading.query());
+        let path = format!("/api/datasets?{}", options.query());
         let length = body.len() as u64;
-        let answer = self.http.upload(
+        let response = self.http.upload(
             Method::POST,
             &path,
             &headers,
@@ -70,7 +70,7 @@ impl Client {
             &mut Cursor::new(body),
             READ_LIMIT,
         );
-        self.read(answer?)
+        self.read(response?)
     }
 
     /// Some items of a data set, from an index on (`DatasetItems`).
@@ -95,14 +95,14 @@ mod tests {
 
     #[test]
     fn what_is_said_of_a_file_arrives_as_it_was_typed() {
-        let reading = Reading {
+        let options = ReadOptions {
             format: Some(DataFormat::Csv),
             types: Some("zip:text,größe:number".into()),
             delimiter: Some("&".into()),
-            ..Reading::default()
+            ..ReadOptions::default()
         };
         let query = "format=csv&types=zip%3Atext%2Cgr%C3%B6%C3%9Fe%3Anumber&delimiter=%26";
-        assert_eq!(reading.query(), query);
-        assert_eq!(Reading::default().query(), "");
+        assert_eq!(options.query(), query);
+        assert_eq!(ReadOptions::default().query(), "");
     }
 }

@@ -15,7 +15,7 @@ use ureq::unversioned::transport::{Connector, DefaultConnector, NextTimeout};
 use crate::error::Unreachable;
 use crate::forwarding::Forwarding;
 use crate::host::Host;
-use crate::http::{HttpOptions, LONGEST_STANDSTILL};
+use crate::http::{HttpOptions, WRITE_TIMEOUT};
 use crate::proxy::Proxy;
 use crate::trust;
 
@@ -36,14 +36,14 @@ pub(crate) struct Endpoint {
 }
 
 impl Endpoint {
-    pub(crate) fn new(host: Host, manner: &HttpOptions) -> Self {
-        let via = match manner.address {
+    pub(crate) fn new(host: Host, options: &HttpOptions) -> Self {
+        let via = match options.address {
             Some(_) => None,
             None => Proxy::of_environment(&host),
         };
         let login = host.login();
         Self {
-            agent: agent(&host, manner, via.as_ref()),
+            agent: agent(&host, options, via.as_ref()),
             via,
             login: login.map(|login| format!("Basic {}", BASE64.encode(login))),
             host,
@@ -51,12 +51,12 @@ impl Endpoint {
     }
 
     /// As this one, but for the path; or a new one.
-    pub(crate) fn moved_to(&self, host: Host, manner: &HttpOptions) -> Self {
+    pub(crate) fn moved_to(&self, host: Host, options: &HttpOptions) -> Self {
         if host.origin() == self.host.origin() {
-            let place = self.clone();
-            return Self { host, ..place };
+            let endpoint = self.clone();
+            return Self { host, ..endpoint };
         }
-        Self::new(host, manner)
+        Self::new(host, options)
     }
 
     /// Whether a cluster server answers here. It is shown no key.
@@ -69,8 +69,8 @@ impl Endpoint {
         let config: Option<Value> = config
             .call()
             .ok()
-            .filter(|answer| answer.status() == 200)
-            .and_then(|mut answer| answer.body_mut().read_json().ok());
+            .filter(|response| response.status() == 200)
+            .and_then(|mut response| response.body_mut().read_json().ok());
         config.is_some_and(|config| config["jobSigningPublicKeySpkiB64"].is_string())
     }
 
@@ -83,17 +83,17 @@ impl Endpoint {
     }
 }
 
-fn agent(host: &Host, manner: &HttpOptions, via: Option<&Proxy>) -> ureq::Agent {
+fn agent(host: &Host, options: &HttpOptions, via: Option<&Proxy>) -> ureq::Agent {
     let mut config = Config::builder()
         .http_status_as_error(false)
         .max_redirects(0)
         .max_redirects_will_error(false)
         .max_idle_age(LONGEST_IDLE)
         .timeout_connect(Some(CONNECT_LIMIT))
-        .timeout_recv_response(Some(manner.limit))
-        .timeout_per_read(Some(manner.limit))
-        .timeout_per_write(Some(LONGEST_STANDSTILL));
-    if manner.address.is_some() {
+        .timeout_recv_response(Some(options.limit))
+        .timeout_per_read(Some(options.limit))
+        .timeout_per_write(Some(WRITE_TIMEOUT));
+    if options.address.is_some() {
         let unchecked = TlsConfig::builder().disable_verification(true).build();
         config = config.tls_config(unchecked);
     } else if !host.is_plain() {
@@ -108,7 +108,7 @@ fn agent(host: &Host, manner: &HttpOptions, via: Option<&Proxy>) -> ureq::Agent 
         return ureq::Agent::with_parts(config, connector, to);
     }
     let config = config.proxy(via.map(|proxy| proxy.inner.clone())).build();
-    let to = manner.address.map_or(Meeting::Named, Meeting::Known);
+    let to = options.address.map_or(Meeting::FileDigest, Meeting::Known);
     ureq::Agent::with_parts(config, DefaultConnector::default(), to)
 }
 
@@ -116,7 +116,7 @@ fn agent(host: &Host, manner: &HttpOptions, via: Option<&Proxy>) -> ureq::Agent 
 #[derive(Debug)]
 enum Meeting {
     /// Whoever has the name.
-    Named,
+    FileDigest,
     /// Whoever has this address, whatever the name.
     Known(SocketAddr),
     /// A proxy, whatever the name.
@@ -132,7 +132,7 @@ impl Resolver for Meeting {
     ) -> Result<ResolvedSocketAddrs, ureq::Error> {
         let system = DefaultResolver::default();
         match self {
-            Self::Named => system.resolve(uri, config, timeout),
+            Self::FileDigest => system.resolve(uri, config, timeout),
             Self::Proxy(proxy) => system.resolve(proxy, config, timeout),
             Self::Known(address) => {
                 let mut addresses = self.empty();

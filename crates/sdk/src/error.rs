@@ -82,11 +82,11 @@ fn foreign(host: &str, status: StatusCode, leads_to: Option<&str>) -> String {
             "{host} answered with status {status}, but not as a cluster server does. {}",
             remedy(host, status)
         ),
-        Some(place) if place == host => format!(
+        Some(endpoint) if endpoint == host => format!(
             "{host} leads back to itself. Perhaps a proxy takes the base path off; `cluster doctor --host {host}` tells."
         ),
-        Some(place) => format!(
-            "{host} leads to {place}, where your key was not sent. If that is the server, set --host to it."
+        Some(endpoint) => format!(
+            "{host} leads to {endpoint}, where your key was not sent. If that is the server, set --host to it."
         ),
     }
 }

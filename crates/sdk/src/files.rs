@@ -17,22 +17,22 @@ use crate::http::Content;
 /// Large input is stored in pieces of this size: an upload that broke off goes on at the last of them.
 pub const PIECE_BYTES: usize = 8 << 20;
 /// What is smaller is sent sooner than asked for.
-const LEAST_ASKED: u64 = 64 << 10;
+const MIN_EXPECT_BYTES: u64 = 64 << 10;
 /// What becomes hardly smaller is not worth unpacking.
-const MOST_PACKED: f64 = 0.9;
+const MAX_COMPRESSION_RATIO: f64 = 0.9;
 /// The server has to write the last bytes to its disk.
 const STORE_LIMIT: Duration = Duration::from_secs(120);
 
 /// Bytes by the name that they have at the server.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct Named {
+pub struct FileDigest {
     /// Their SHA-256.
     pub hash: Digest32,
     /// How many there are.
     pub bytes: u64,
 }
 
-impl Named {
+impl FileDigest {
     /// Reads `content` to its end, a little at a time.
     ///
     /// # Errors
@@ -58,13 +58,17 @@ impl Named {
 }
 
 impl Client {
-    /// Sees to it that the server has what `named` names; `content` is read if it has not.
+    /// Sees to it that the server has what `digest` names; `content` is read if it has not.
     ///
     /// # Errors
     /// [`CallError`], also where `content` is something else by now.
-    pub fn store(&self, named: Named, mut content: impl Read + Seek) -> Result<(), CallError> {
+    pub fn store(
+        &self,
+        digest: FileDigest,
+        mut content: impl Read + Seek,
+    ) -> Result<(), CallError> {
         // What has become shorter is filled up: then the server refuses it for its hash, and does not wait.
-        self.put(named, &[], named.bytes, &mut content)
+        self.put(digest, &[], digest.bytes, &mut content)
     }
 
     /// As [`Self::store`], of bytes that are at hand. They are packed where the line may be slower than that.
@@ -72,40 +76,40 @@ impl Client {
     /// # Errors
     /// [`CallError`]
     pub fn store_bytes(&self, bytes: &[u8]) -> Result<Digest32, CallError> {
-        let named = Named {
+        let digest = FileDigest {
             hash: Digest32::of(bytes),
             bytes: bytes.len() as u64,
         };
-        let packed = match self.host().is_here() {
+        let compressed = match self.host().is_here() {
             true => None,
-            false => packed(bytes),
+            false => compressed(bytes),
         };
-        match packed {
-            Some(packed) => {
+        match compressed {
+            Some(compressed) => {
                 let encoding = [("content-encoding", "gzip")];
-                let length = packed.len() as u64;
-                self.put(named, &encoding, length, &mut Cursor::new(packed))?;
+                let length = compressed.len() as u64;
+                self.put(digest, &encoding, length, &mut Cursor::new(compressed))?;
             }
-            None => self.put(named, &[], named.bytes, &mut Cursor::new(bytes))?,
+            None => self.put(digest, &[], digest.bytes, &mut Cursor::new(bytes))?,
         }
-        Ok(named.hash)
+        Ok(digest.hash)
     }
 
     /// Sends `content`, which has `length` bytes. Of a large file the server is asked first whether it wants it.
     fn put(
         &self,
-        named: Named,
+        digest: FileDigest,
         headers: &[(&str, &str)],
         length: u64,
         content: &mut dyn Content,
     ) -> Result<(), CallError> {
-        let path = format!("/api/files/{}", named.hash);
+        let path = format!("/api/files/{}", digest.hash);
         let mut all = vec![
             self.authorization(),
             ("content-type", "application/octet-stream"),
         ];
         all.extend(headers);
-        if length >= LEAST_ASKED {
+        if length >= MIN_EXPECT_BYTES {
             all.push(("expect", "100-continue"));
         }
         let upload = self
@@ -116,11 +120,11 @@ impl Client {
 }
 
 /// `None` where that saves too little.
-fn packed(bytes: &[u8]) -> Option<Vec<u8>> {
+fn compressed(bytes: &[u8]) -> Option<Vec<u8>> {
     let mut encoder = GzEncoder::new(Vec::new(), Compression::fast());
     encoder.write_all(bytes).ok()?;
-    let packed = encoder.finish().ok()?;
-    ((packed.len() as f64) < MOST_PACKED * bytes.len() as f64).then_some(packed)
+    let compressed = encoder.finish().ok()?;
+    ((compressed.len() as f64) < MAX_COMPRESSION_RATIO * bytes.len() as f64).then_some(compressed)
 }
 
 #[cfg(test)]
@@ -129,11 +133,11 @@ mod tests {
 
     #[test]
     fn only_what_becomes_smaller_is_packed() {
-        assert!(packed(&[7; 1000]).is_some_and(|packed| packed.len() < 100));
+        assert!(compressed(&[7; 1000]).is_some_and(|compressed| compressed.len() < 100));
         let noise: Vec<u8> = (0..32)
             .flat_map(|i: u8| *Digest32::of(&[i]).as_bytes())
             .collect();
-        assert_eq!(packed(&noise), None);
-        assert_eq!(packed(&[]), None);
+        assert_eq!(compressed(&noise), None);
+        assert_eq!(compressed(&[]), None);
     }
 }

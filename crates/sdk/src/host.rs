@@ -76,8 +76,8 @@ impl FromStr for Host {
         let text = text.trim_end_matches('/');
         let (mut scheme, mut rest) = split_scheme(text);
         // Pasted behind one that was there.
-        if let (inner @ ("http" | "https"), place) = split_scheme(rest) {
-            (scheme, rest) = (inner, place);
+        if let (inner @ ("http" | "https"), endpoint) = split_scheme(rest) {
+            (scheme, rest) = (inner, endpoint);
         }
         let scheme = match scheme.to_ascii_lowercase().as_str() {
             "" => likely_scheme(rest),
@@ -88,8 +88,8 @@ impl FromStr for Host {
                 return Err(HostError::NoWebAddress { text, rest });
             }
         };
-        let (login, place) = split_login(rest);
-        let address = format!("{scheme}://{place}");
+        let (login, endpoint) = split_login(rest);
+        let address = format!("{scheme}://{endpoint}");
         let uri: Option<Uri> = address.parse().ok();
         let uri = uri.filter(|uri| has_name(uri) && has_real_port(uri));
         match uri.filter(|uri| uri.scheme().is_some() && uri.query().is_none()) {
@@ -265,7 +265,9 @@ fn split_scheme(text: &str) -> (&str, &str) {
     let (scheme, rest) = text.split_once(':').unwrap_or(("", text));
     let is_scheme = !scheme.is_empty() && scheme.bytes().all(|byte| byte.is_ascii_alphanumeric());
     match rest.trim_start_matches('/') {
-        place if is_scheme && (place.len() < rest.len() || rest.is_empty()) => (scheme, place),
+        endpoint if is_scheme && (endpoint.len() < rest.len() || rest.is_empty()) => {
+            (scheme, endpoint)
+        }
         _ => ("", text.trim_start_matches('/')),
     }
 }

@@ -1,6 +1,6 @@
 //! Asking one server over HTTP. What comes back is not judged here.
 //!
-//! Limits are for silence: an answer may take as long as it comes. Not here: where connections lead (`place`).
+//! Limits are for silence: an answer may take as long as it comes. Not here: where connections lead (`endpoint`).
 
 use std::io::{Read, Seek};
 use std::net::SocketAddr;
@@ -19,7 +19,7 @@ use crate::proxy::Proxy;
 use crate::reply::Reply;
 
 /// A body that nobody takes for longer is as good as stuck.
-pub(crate) const LONGEST_STANDSTILL: Duration = Duration::from_secs(60);
+pub(crate) const WRITE_TIMEOUT: Duration = Duration::from_secs(60);
 /// Redirects in a row that are followed.
 const MAX_REDIRECTS: usize = 5;
 /// Where the installer puts a server unless it is told otherwise.
@@ -56,7 +56,7 @@ impl Default for HttpOptions {
 pub struct Http {
     given: Endpoint,
     found: Arc<Found>,
-    manner: HttpOptions,
+    options: HttpOptions,
 }
 
 /// Where a server turned out to be.
@@ -77,34 +77,34 @@ type Send<'s> = dyn FnMut(&Endpoint, &str) -> Result<Response<ureq::Body>, ureq:
 
 /// What came.
 pub(crate) struct Arrived {
-    pub(crate) answer: Response<ureq::Body>,
+    pub(crate) response: Response<ureq::Body>,
     /// From where.
-    place: Endpoint,
+    endpoint: Endpoint,
     /// The server that it sends us to and that was not followed.
     pub(crate) leads_to: Option<String>,
 }
 
 impl Http {
     /// Nothing is asked yet.
-    pub fn new(host: Host, manner: &HttpOptions) -> Self {
+    pub fn new(host: Host, options: &HttpOptions) -> Self {
         Self {
-            given: Endpoint::new(host, manner),
+            given: Endpoint::new(host, options),
             found: Arc::default(),
-            manner: manner.clone(),
+            options: options.clone(),
         }
     }
 
     /// Who is asked: as it was given, until it turns out to be elsewhere on the same machine.
     pub fn host(&self) -> &Host {
-        &self.place().host
+        &self.endpoint().host
     }
 
     /// The proxy that this machine's environment names for it.
     pub fn via(&self) -> Option<&Proxy> {
-        self.place().via.as_ref()
+        self.endpoint().via.as_ref()
     }
 
-    fn place(&self) -> &Endpoint {
+    fn endpoint(&self) -> &Endpoint {
         let found = self.found.searched.get().or(self.found.led.get());
         found.unwrap_or(&self.given)
     }
@@ -124,21 +124,21 @@ impl Http {
     pub fn get_url(&self, url: &str, headers: &[(&str, &str)]) -> Result<Reply, Unreachable> {
         let origin = origin_of(url);
         let elsewhere = origin.parse().ok().filter(|host: &Host| {
-            host.origin() != self.host().origin() && self.manner.address.is_none()
+            host.origin() != self.host().origin() && self.options.address.is_none()
         });
-        let place = match elsewhere {
-            Some(host) => Endpoint::new(host, &self.manner),
-            None => self.place().clone(),
+        let endpoint = match elsewhere {
+            Some(host) => Endpoint::new(host, &self.options),
+            None => self.endpoint().clone(),
         };
         let here = Self {
-            given: place,
+            given: endpoint,
             found: Arc::default(),
-            manner: self.manner.clone(),
+            options: self.options.clone(),
         };
         here.whole(|| {
-            here.led(url.to_owned(), "", &mut |place, url| {
-                let request = place.request(Method::GET, url, headers);
-                place.agent.run(request.body(())?)
+            here.led(url.to_owned(), "", &mut |endpoint, url| {
+                let request = endpoint.request(Method::GET, url, headers);
+                endpoint.agent.run(request.body(())?)
             })
         })
     }
@@ -155,14 +155,14 @@ impl Http {
         json: Option<Vec<u8>>,
     ) -> Result<Reply, Unreachable> {
         self.whole(|| {
-            self.led_to(path, &mut |place, url| {
-                let request = place.request(method.clone(), url, headers);
+            self.led_to(path, &mut |endpoint, url| {
+                let request = endpoint.request(method.clone(), url, headers);
                 match &json {
                     Some(json) => {
                         let request = request.header("content-type", "application/json");
-                        place.agent.run(request.body(json.as_slice())?)
+                        endpoint.agent.run(request.body(json.as_slice())?)
                     }
-                    None => place.agent.run(request.body(())?),
+                    None => endpoint.agent.run(request.body(())?),
                 }
             })
         })
@@ -180,7 +180,7 @@ impl Http {
         silence: Duration,
     ) -> Result<Response<ureq::Body>, Unreachable> {
         let opened = self.open_led(path, headers, limit, silence);
-        opened.map(|arrived| arrived.answer)
+        opened.map(|arrived| arrived.response)
     }
 
     /// As [`Self::open`], with where it leads.
@@ -191,14 +191,14 @@ impl Http {
         limit: Duration,
         silence: Duration,
     ) -> Result<Arrived, Unreachable> {
-        self.led_to(path, &mut |place, url| {
-            let request = place.request(Method::GET, url, headers).body(())?;
-            let request = place.agent.configure_request(request);
+        self.led_to(path, &mut |endpoint, url| {
+            let request = endpoint.request(Method::GET, url, headers).body(())?;
+            let request = endpoint.agent.configure_request(request);
             let request = request
                 .timeout_global(Some(limit))
                 .timeout_recv_response(Some(silence))
                 .timeout_per_read(Some(silence));
-            place.agent.run(request.build())
+            endpoint.agent.run(request.build())
         })
     }
 
@@ -217,17 +217,17 @@ impl Http {
         limit: Duration,
     ) -> Result<Reply, Unreachable> {
         self.whole(|| {
-            self.led_to(path, &mut |place, url| {
+            self.led_to(path, &mut |endpoint, url| {
                 content.rewind()?;
                 let mut content = (&mut *content).chain(std::io::repeat(0)).take(length);
-                let request = place.request(method.clone(), url, headers);
+                let request = endpoint.request(method.clone(), url, headers);
                 let request = request.header("content-length", length);
                 let request = request.body(SendBody::from_reader(&mut content))?;
-                let request = place.agent.configure_request(request);
+                let request = endpoint.agent.configure_request(request);
                 let request = request
                     .timeout_recv_response(Some(limit))
                     .timeout_per_read(Some(limit));
-                place.agent.run(request.build())
+                endpoint.agent.run(request.build())
             })
         })
     }
@@ -245,31 +245,33 @@ impl Http {
         path: &str,
         send: &mut Send<'_>,
     ) -> Result<Arrived, Unreachable> {
-        let mut place = self.place().clone();
+        let mut endpoint = self.endpoint().clone();
         let mut redirects = 0;
         loop {
-            let answer = send(&place, &url).map_err(|cause| place.unreachable(cause))?;
-            let next = location(&url, &answer);
-            let to = next.as_deref().and_then(|next| place.sent_to(next, path));
-            let is_followed = self.manner.follows_redirects && redirects < MAX_REDIRECTS;
+            let response = send(&endpoint, &url).map_err(|cause| endpoint.unreachable(cause))?;
+            let next = location(&url, &response);
+            let to = next
+                .as_deref()
+                .and_then(|next| endpoint.sent_to(next, path));
+            let is_followed = self.options.follows_redirects && redirects < MAX_REDIRECTS;
             let (Some(next), Some(to), true) = (&next, to, is_followed) else {
                 let leads_to = next.map(|next| next.strip_suffix(path).unwrap_or(&next).to_owned());
                 return Ok(Arrived {
-                    answer,
-                    place,
+                    response,
+                    endpoint,
                     leads_to,
                 });
             };
             let next = next.clone();
             redirects += 1;
-            if to.origin() == place.host.origin() {
-                place.host = to;
+            if to.origin() == endpoint.host.origin() {
+                endpoint.host = to;
             } else {
-                place = Endpoint::new(to, &self.manner);
+                endpoint = Endpoint::new(to, &self.options);
             }
-            if !path.is_empty() && next == format!("{}{path}", place.host) {
+            if !path.is_empty() && next == format!("{}{path}", endpoint.host) {
                 // Another thread may have found it just now.
-                let _ = self.found.led.set(place.clone());
+                let _ = self.found.led.set(endpoint.clone());
             }
             url = next;
         }
@@ -278,7 +280,7 @@ impl Http {
     /// Looks for the server elsewhere on its machine: where the root leads, and where installers put it. Whether it was
     /// found only now.
     pub(crate) fn search(&self) -> bool {
-        if self.found.searched.get().is_some() || !self.manner.follows_redirects {
+        if self.found.searched.get().is_some() || !self.options.follows_redirects {
             return false;
         }
         let host = self.host();
@@ -290,21 +292,21 @@ impl Http {
         let mut places = places.into_iter().flatten();
         let found = places.find_map(|to| {
             let is_other = to.base_path() != host.base_path();
-            let place = self.place().moved_to(to, &self.manner);
-            (is_other && place.has_server()).then_some(place)
+            let endpoint = self.endpoint().moved_to(to, &self.options);
+            (is_other && endpoint.has_server()).then_some(endpoint)
         });
-        found.is_some_and(|place| self.found.searched.set(place).is_ok())
+        found.is_some_and(|endpoint| self.found.searched.set(endpoint).is_ok())
     }
 
     fn root_leads_to(&self) -> Option<Host> {
-        let place = self.place();
-        let root = format!("{}/", place.host.below("")?);
-        let request = place.request(Method::GET, &root, &[]).body(()).ok()?;
-        let answer = place.agent.run(request).ok()?;
-        let location = answer.headers().get(LOCATION)?.to_str().ok()?;
+        let endpoint = self.endpoint();
+        let root = format!("{}/", endpoint.host.below("")?);
+        let request = endpoint.request(Method::GET, &root, &[]).body(()).ok()?;
+        let response = endpoint.agent.run(request).ok()?;
+        let location = response.headers().get(LOCATION)?.to_str().ok()?;
         let to = Host::typed(&resolved(&root, location)).ok()?;
-        let to = place.host.moved_to(to.as_str())?;
-        place.host.may_lead_to(&to).then_some(to)
+        let to = endpoint.host.moved_to(to.as_str())?;
+        endpoint.host.may_lead_to(&to).then_some(to)
     }
 
     /// What `send` gets, with its body.
@@ -316,15 +318,15 @@ impl Http {
         let arrived = send()?;
         let took = began.elapsed();
         let Arrived {
-            answer,
-            place,
+            response,
+            endpoint,
             leads_to,
         } = arrived;
-        let (head, body) = answer.into_parts();
-        let body = body.into_with_config().limit(self.manner.max_bytes);
+        let (head, body) = response.into_parts();
+        let body = body.into_with_config().limit(self.options.max_bytes);
         let body = body
             .read_to_vec()
-            .map_err(|cause| place.unreachable(cause))?;
+            .map_err(|cause| endpoint.unreachable(cause))?;
         Ok(Reply {
             status: head.status,
             headers: head.headers,
@@ -336,20 +338,20 @@ impl Http {
     }
 
     pub(crate) fn unreachable(&self, cause: ureq::Error) -> Unreachable {
-        self.place().unreachable(cause)
+        self.endpoint().unreachable(cause)
     }
 }
 
 /// Where an answer to a request for `url` sends whoever asked. A login page (303) is not where the same is to be asked.
-fn location(url: &str, answer: &Response<ureq::Body>) -> Option<String> {
+fn location(url: &str, response: &Response<ureq::Body>) -> Option<String> {
     const OTHER_PLACES: [StatusCode; 4] = [
         StatusCode::MOVED_PERMANENTLY,
         StatusCode::FOUND,
         StatusCode::TEMPORARY_REDIRECT,
         StatusCode::PERMANENT_REDIRECT,
     ];
-    let location = answer.headers().get(LOCATION);
-    let location = location.filter(|_| OTHER_PLACES.contains(&answer.status()))?;
+    let location = response.headers().get(LOCATION);
+    let location = location.filter(|_| OTHER_PLACES.contains(&response.status()))?;
     Some(resolved(url, location.to_str().ok()?))
 }
 

@@ -43,7 +43,7 @@ impl PollOptions {
         loop {
             let error = match call() {
                 Err(error) if error.is_passing() => error,
-                answer => return Ok(answer?),
+                response => return Ok(response?),
             };
             told(&error)?;
             match pauses.next() {
@@ -90,18 +90,18 @@ mod tests {
 
     #[test]
     fn looks_become_rarer_and_the_last_one_is_at_the_end() {
-        let patience = |limit, pause| PollOptions {
+        let poll = |limit, pause| PollOptions {
             limit: Duration::from_millis(limit),
             pause: Duration::from_millis(pause),
             listens: false,
         };
-        let first: Vec<_> = patience(60_000, 700).pauses().take(9).collect();
+        let first: Vec<_> = poll(60_000, 700).pauses().take(9).collect();
         let first: Vec<_> = first.iter().map(Duration::as_millis).collect();
         assert_eq!(first, [50, 75, 112, 168, 253, 379, 569, 700, 700]);
-        let mut often = patience(60_000, 10).pauses();
+        let mut often = poll(60_000, 10).pauses();
         assert_eq!(often.next(), Some(Duration::from_millis(10)));
-        let mut brief = patience(20, 700).pauses();
+        let mut brief = poll(20, 700).pauses();
         assert!(brief.next().unwrap() <= Duration::from_millis(20));
-        assert_eq!(patience(0, 700).pauses().next(), None);
+        assert_eq!(poll(0, 700).pauses().next(), None);
     }
 }

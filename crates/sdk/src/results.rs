@@ -41,13 +41,13 @@ impl Client {
         format: &str,
         mut take: impl FnMut(&[u8]) -> io::Result<()>,
     ) -> Result<io::Result<()>, CallError> {
-        let mut answer = self.open_results(
+        let mut response = self.open_results(
             &format!("/api/jobs/{job}/results?format={format}"),
             LOOK_LIMIT,
         )?;
         let mut chunk = vec![0; CHUNK_BYTES];
         loop {
-            let taken = match answer.read(&mut chunk) {
+            let taken = match response.read(&mut chunk) {
                 Ok(0) => return Ok(Ok(())),
                 Ok(read) => take(&chunk[..read]),
                 Err(error) if error.kind() == io::ErrorKind::Interrupted => Ok(()),
@@ -69,13 +69,13 @@ impl Client {
         &self,
         job: &str,
         from: u64,
-        patience: PollOptions,
+        poll: PollOptions,
         mut hear: impl FnMut(Result<Line<'_>, &CallError>) -> Result<(), E>,
     ) -> Result<ResultsEnd, E> {
         let mut next = from;
         let mut hearing = Hearing::Untried;
         loop {
-            let opened = patience.insist(
+            let opened = poll.insist(
                 || self.open_from(job, next, &mut hearing),
                 |error| hear(Err(error)),
             )?;
@@ -100,7 +100,7 @@ impl Client {
                 hearing.learn(lines.has_come);
             }
             if next == first {
-                std::thread::sleep(patience.pause);
+                std::thread::sleep(poll.pause);
             }
         }
     }
@@ -161,7 +161,7 @@ impl Client {
     fn open_results(&self, path: &str, silence: Duration) -> Result<impl Read + use<>, CallError> {
         let headers = [self.authorization()];
         let arrived = self.http.open_led(path, &headers, READ_LIMIT, silence)?;
-        let (head, mut body) = arrived.answer.into_parts();
+        let (head, mut body) = arrived.response.into_parts();
         if head.status.is_success() {
             return Ok(body.into_reader());
         }

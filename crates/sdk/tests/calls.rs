@@ -17,7 +17,7 @@ fn client(server: &Server) -> Client {
     Client::new(server.host.parse().unwrap(), "key")
 }
 
-fn patience(limit_ms: u64) -> PollOptions {
+fn poll(limit_ms: u64) -> PollOptions {
     PollOptions {
         limit: Duration::from_millis(limit_ms),
         pause: Duration::from_millis(5),
@@ -30,10 +30,10 @@ fn an_answer_is_read_as_what_the_caller_asks_for() {
     let health = r#"{"ok":true,"now":"2026-01-01T00:00:00.000Z"}"#;
     let server = Server::answering(&[(200, health), (200, health), (200, "[1]"), (200, "{}")]);
     let http = Http::new(server.host.parse().unwrap(), &HttpOptions::default());
-    let answer = http.get("/health", &[]).unwrap();
-    assert!(answer.json::<Health>().unwrap().ok);
-    let answer = http.get("/health", &[]).unwrap();
-    assert_eq!(answer.json::<Value>().unwrap()["ok"], json!(true));
+    let response = http.get("/health", &[]).unwrap();
+    assert!(response.json::<Health>().unwrap().ok);
+    let response = http.get("/health", &[]).unwrap();
+    assert_eq!(response.json::<Value>().unwrap()["ok"], json!(true));
     let client = client(&server);
     assert_eq!(client.workers::<Value>().unwrap(), json!([1]));
     let other = client.workers::<shared::api::WorkerList>().unwrap_err();
@@ -70,16 +70,12 @@ fn a_job_outlives_a_server_that_cannot_tell_for_a_while() {
         (200, r#"{"status":"done"}"#),
     ]);
     let mut missed = Vec::new();
-    let ended = client(&server).watch(
-        "j",
-        patience(10_000),
-        |state: Result<&Value, &CallError>| {
-            missed.extend(state.err().map(ToString::to_string));
-            let status = state.ok().map(|state| state["status"].clone());
-            let status = status.and_then(|status| serde_json::from_value(status).ok());
-            Ok::<_, CallError>(status.is_some_and(JobStatus::is_final))
-        },
-    );
+    let ended = client(&server).watch("j", poll(10_000), |state: Result<&Value, &CallError>| {
+        missed.extend(state.err().map(ToString::to_string));
+        let status = state.ok().map(|state| state["status"].clone());
+        let status = status.and_then(|status| serde_json::from_value(status).ok());
+        Ok::<_, CallError>(status.is_some_and(JobStatus::is_final))
+    });
     assert_eq!(ended.unwrap().unwrap(), json!({"status": "done"}));
     assert_eq!((missed.len(), missed[1].as_str()), (2, "Too busy."));
 }
@@ -92,12 +88,12 @@ fn who_listens_hears_of_changes_and_gets_the_result_in_the_end() {
         (200, told),
         (200, r#"{"status":"done","result":7}"#),
     ]);
-    let patience = PollOptions {
+    let poll = PollOptions {
         listens: true,
-        ..patience(10_000)
+        ..poll(10_000)
     };
     let mut seen = Vec::new();
-    let ended = client(&server).watch("j", patience, |state: Result<&Value, &CallError>| {
+    let ended = client(&server).watch("j", poll, |state: Result<&Value, &CallError>| {
         let status = state.unwrap()["status"].clone();
         seen.push(status.clone());
         Ok::<_, CallError>(status == "done")
@@ -125,7 +121,7 @@ fn results_are_followed_to_their_end_over_however_many_connections() {
         client.follow_results(
             "j",
             3,
-            patience(10_000),
+            poll(10_000),
             |line: Result<Line<'_>, &CallError>| {
                 match line {
                     Ok(line) => heard += std::str::from_utf8(line.text).unwrap(),
@@ -160,7 +156,7 @@ fn trouble_at_the_first_look_does_not_end_a_wait_either() {
         missed += u32::from(state.is_err());
         Ok::<_, CallError>(state.is_ok())
     };
-    let ended = client(&server).watch("j", patience(10_000), look);
+    let ended = client(&server).watch("j", poll(10_000), look);
     assert_eq!(ended.unwrap().unwrap(), json!({"status": "done"}));
     assert_eq!(missed, 1);
 }
@@ -168,7 +164,7 @@ fn trouble_at_the_first_look_does_not_end_a_wait_either() {
 #[test]
 fn a_machine_is_asked_by_a_name_that_leads_elsewhere() {
     let server = Server::answering(&[(302, "{}")]);
-    let manner = HttpOptions {
+    let options = HttpOptions {
         address: Some(
             server
                 .host
@@ -181,7 +177,7 @@ fn a_machine_is_asked_by_a_name_that_leads_elsewhere() {
         ..HttpOptions::default()
     };
     let public: Host = "http://cluster.invalid/base".parse().unwrap();
-    let answer = Http::new(public, &manner).get("/readyz", &[]).unwrap();
-    assert_eq!(answer.status, 302);
+    let response = Http::new(public, &options).get("/readyz", &[]).unwrap();
+    assert_eq!(response.status, 302);
     assert!(server.asked()[0].starts_with("GET /base/readyz HTTP/1.1"));
 }

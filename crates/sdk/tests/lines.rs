@@ -19,7 +19,7 @@ fn client(host: &str) -> Client {
     Client::new(host.parse().unwrap(), "key")
 }
 
-fn patience(listens: bool) -> PollOptions {
+fn poll(listens: bool) -> PollOptions {
     PollOptions {
         limit: Duration::from_secs(60),
         pause: Duration::from_millis(20),
@@ -28,9 +28,9 @@ fn patience(listens: bool) -> PollOptions {
 }
 
 /// Answers by how often it was asked.
-fn by_turn(answer: impl Fn(usize) -> Reply + Send + Sync + 'static) -> Routes {
+fn by_turn(response: impl Fn(usize) -> Reply + Send + Sync + 'static) -> Routes {
     let turn = AtomicUsize::new(0);
-    Routes::new(move |_| answer(turn.fetch_add(1, Ordering::Relaxed)))
+    Routes::new(move |_| response(turn.fetch_add(1, Ordering::Relaxed)))
 }
 
 #[test]
@@ -42,7 +42,7 @@ fn a_cut_connection_and_a_proxy_that_restarts_do_not_end_a_wait() {
         _ => Reply::Json(200, r#"{"status":"done"}"#.into()),
     });
     let look = |state: Result<&Value, &CallError>| Ok::<_, CallError>(state.is_ok());
-    let ended = client(&server.host).watch("j", patience(false), look);
+    let ended = client(&server.host).watch("j", poll(false), look);
     assert_eq!(ended.unwrap().unwrap()["status"], "done");
 }
 
@@ -78,11 +78,11 @@ fn an_answer_may_take_as_long_as_it_comes() {
         std::thread::sleep(Duration::from_secs(3));
         drop(stream);
     });
-    let manner = HttpOptions {
+    let options = HttpOptions {
         limit: Duration::from_millis(800),
         ..HttpOptions::default()
     };
-    let http = Http::new(host.parse().unwrap(), &manner);
+    let http = Http::new(host.parse().unwrap(), &options);
     assert_eq!(http.get("/", &[]).unwrap().body, b"11111111");
     let start = Instant::now();
     http.get("/", &[]).unwrap_err();
@@ -116,7 +116,7 @@ fn where_events_are_held_back_the_server_is_asked_instead() {
     let look = |state: Result<&Value, &CallError>| {
         Ok::<_, CallError>(state.is_ok_and(|state| state["status"] == "done"))
     };
-    let ended = client(&server.host).watch("j", patience(true), look);
+    let ended = client(&server.host).watch("j", poll(true), look);
     assert_eq!(ended.unwrap().unwrap()["status"], "done");
     assert!(start.elapsed() < Duration::from_secs(12));
     assert_eq!(server.asked("get /api/jobs/j/stream").len(), 1);
@@ -162,7 +162,7 @@ fn where_followed_results_are_held_back_they_are_fetched_piece_by_piece() {
         heard.extend(line.ok().and_then(|line| line.result.index));
         Ok::<_, CallError>(())
     };
-    let end = client(&server.host).follow_results("j", 0, patience(false), hear);
+    let end = client(&server.host).follow_results("j", 0, poll(false), hear);
     assert_eq!(end.unwrap().items, 3);
     assert_eq!(heard, [0, 1, 2]);
 }

@@ -43,14 +43,14 @@ fn a_redirect_on_the_same_machine_keeps_method_key_and_body() {
 #[test]
 fn a_redirect_to_another_machine_is_told_and_gets_no_key() {
     let other = Routes::new(|_| Reply::Json(200, "[]".into()));
-    let place = format!("{}/base", other.host);
-    let to = format!("{place}/api/workers");
+    let endpoint = format!("{}/base", other.host);
+    let to = format!("{endpoint}/api/workers");
     let server = Routes::new(move |_| moved(302, &to));
     let error = client(&server.host).workers::<Value>().unwrap_err();
     assert_eq!(
         error.to_string(),
         format!(
-            "{} leads to {place}, where your key was not sent. If that is the server, set --host to it.",
+            "{} leads to {endpoint}, where your key was not sent. If that is the server, set --host to it.",
             server.host
         )
     );
@@ -61,10 +61,10 @@ fn a_redirect_to_another_machine_is_told_and_gets_no_key() {
 fn a_redirect_that_names_two_machines_gets_no_key() {
     let other = Routes::new(|_| Reply::Json(200, "[]".into()));
     let own = std::sync::Arc::new(std::sync::OnceLock::<String>::new());
-    let (place, named) = (other.host.clone(), own.clone());
+    let (endpoint, digest) = (other.host.clone(), own.clone());
     let server = Routes::new(move |_| {
-        let own = named.get().unwrap().trim_start_matches("http://");
-        moved(302, &format!("{place}?@{own}/api/workers"))
+        let own = digest.get().unwrap().trim_start_matches("http://");
+        moved(302, &format!("{endpoint}?@{own}/api/workers"))
     });
     own.set(server.host.clone()).unwrap();
     assert!(client(&server.host).workers::<Value>().is_err());
@@ -87,7 +87,7 @@ fn redirects_in_a_circle_end_and_are_named() {
 
 #[test]
 fn a_base_path_that_was_left_out_or_made_up_is_found() {
-    let answer = |request: &Request| match request.line.as_str() {
+    let response = |request: &Request| match request.line.as_str() {
         "get /grid/api/public-config" => {
             Reply::Json(200, r#"{"jobSigningPublicKeySpkiB64":"MIIB"}"#.into())
         }
@@ -95,7 +95,7 @@ fn a_base_path_that_was_left_out_or_made_up_is_found() {
         "get /" => moved(302, "/grid"),
         _ => Reply::Json(404, r#"{"error":"Not found."}"#.into()),
     };
-    let server = Routes::new(answer);
+    let server = Routes::new(response);
     for typed in ["", "/wrong"] {
         let client = client(&format!("{}{typed}", server.host));
         assert_eq!(client.workers::<Value>().unwrap(), json!([]));

@@ -8,7 +8,7 @@ mod job;
 mod local;
 mod numbers;
 mod options;
-mod outlets;
+mod outputs;
 mod presets;
 #[cfg(test)]
 mod recorded;
@@ -16,6 +16,7 @@ mod report;
 mod sizing;
 mod table;
 
+use crate::commands::bench::outputs::Outputs;
 use crate::entry::{Entry, with_server};
 use crate::failure::Failure;
 use crate::progress::Progress;
@@ -25,7 +26,6 @@ use cluster::Cluster;
 use job::{Job, Side, Size};
 use local::Local;
 use options::Options;
-use outlets::Outlets;
 use presets::Preset;
 use report::{Failed, Measured, Report, Row};
 
@@ -41,7 +41,7 @@ fn run(args: &Typed) -> Result<(), Failure> {
     let options = Options::read(args)?;
     let code = presets::script(args.flag("script"))?;
     let chosen = presets::select(args.flag("preset-file"), args.flag("benchmarks"))?;
-    let outlets = Outlets::read(args)?;
+    let outputs = Outputs::read(args)?;
     interrupt::notice()
         .map_err(|error| Failure::message(format!("Cannot listen for Ctrl-C: {error}")))?;
     let mut bench = Bench {
@@ -54,19 +54,19 @@ fn run(args: &Typed) -> Result<(), Failure> {
     let ended = bench.measure_all(chosen, &mut measured);
     bench.progress.clear();
     let report = Report::new(&bench.sides, measured);
-    tell(&outlets, &report, ended)
+    tell(&outputs, &report, ended)
 }
 
 /// Gives out the report, and fails if anything went wrong.
-fn tell(outlets: &Outlets, report: &Report, ended: Result<(), Failure>) -> Result<(), Failure> {
-    let mut faults = report.faults();
+fn tell(outputs: &Outputs, report: &Report, ended: Result<(), Failure>) -> Result<(), Failure> {
+    let mut errors = report.errors();
     if !report.is_empty() {
-        faults.extend(outlets.give(report));
+        errors.extend(outputs.give(report));
     }
-    faults.extend(ended.err().map(Failure::into_text));
-    match faults.is_empty() {
+    errors.extend(ended.err().map(Failure::into_text));
+    match errors.is_empty() {
         true => Ok(()),
-        false => Err(Failure::message(faults.join("\n"))),
+        false => Err(Failure::message(errors.join("\n"))),
     }
 }
 

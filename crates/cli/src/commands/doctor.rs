@@ -4,30 +4,30 @@
 //! the checks themselves (a file each), telling apart what can come back instead of an answer
 //! (`instead`, `unreached`), how findings are shown (`finding`). Nothing is changed on the server.
 
-mod asking;
 mod clock;
 mod events;
 mod files;
 mod finding;
-mod instead;
 mod invite;
 mod key;
 mod pages;
+mod probe;
 mod proxies;
 mod server;
 mod signing;
 mod socket;
-mod unreached;
+mod unexpected;
+mod unreachable;
 mod workers;
 
 use clap::Command;
 use sdk::Host;
 
+use crate::commands::doctor::probe::Probe;
 use crate::entry::{Entry, flag, with_server};
 use crate::failure::Failure;
 use crate::typed::Typed;
 use crate::{output, settings};
-use asking::Asking;
 use files::Files;
 use finding::{Finding, Report};
 
@@ -67,13 +67,13 @@ pub(super) const DOCTOR: Entry = Entry {
 /// Looks at everything and says what was found.
 ///
 /// # Errors
-/// Flags or files that cannot be read; [`Failure::Told`] if a check failed.
+/// Flags or files that cannot be read; [`Failure::Reported`] if a check failed.
 fn run(args: &Typed) -> Result<(), Failure> {
     let host = settings::host(args)?;
     let files = Files::read(args.flag("env-file"))?;
     let report = Doctor {
         host: &host,
-        asking: Asking::new(&host),
+        probe: Probe::new(&host),
         key: settings::client_key(args)?,
         invite: args.flag("invite"),
         files,
@@ -87,13 +87,13 @@ fn run(args: &Typed) -> Result<(), Failure> {
     if report.is_well() {
         Ok(())
     } else {
-        Err(Failure::Told)
+        Err(Failure::Reported)
     }
 }
 
 struct Doctor<'a> {
     host: &'a Host,
-    asking: Asking,
+    probe: Probe,
     key: Option<String>,
     invite: Option<&'a str>,
     files: Files,
@@ -102,8 +102,8 @@ struct Doctor<'a> {
 impl Doctor<'_> {
     fn examine(&self) -> Report {
         let mut report = Report::default();
-        let (asking, host) = (&self.asking, self.host);
-        let met = match server::check(asking, host) {
+        let (probe, host) = (&self.probe, self.host);
+        let met = match server::check(probe, host) {
             Ok((finding, met)) => {
                 report.add("server", finding);
                 met
@@ -117,17 +117,17 @@ impl Doctor<'_> {
             }
         };
         report.add("clock", clock::check(&met));
-        report.add("store", server::check_store(asking, host));
-        report.add("pages", pages::check(asking, host));
-        let key = key::check(asking, host, self.key.as_deref(), &self.files);
+        report.add("store", server::check_store(probe, host));
+        report.add("pages", pages::check(probe, host));
+        let key = key::check(probe, host, self.key.as_deref(), &self.files);
         let (key, accepted) = match key {
             Ok(accepted) => (Finding::ok("the server accepts it"), Some(accepted)),
             Err(finding) => (finding, None),
         };
         report.add("key", key);
         report.add("signing key", signing::check(&met.config, &self.files));
-        report.add("invite", invite::check(asking, host, self.invite, &met));
-        let [websocket, origin] = socket::check(host, asking.via());
+        report.add("invite", invite::check(probe, host, self.invite, &met));
+        let [websocket, origin] = socket::check(host, probe.via());
         report.add("websocket", websocket);
         report.add("origin", origin);
         match accepted {
@@ -142,9 +142,9 @@ impl Doctor<'_> {
     }
 
     fn examine_with(&self, key: &key::Accepted<'_>, report: &mut Report) {
-        report.add("events", events::check(&self.asking, key));
-        report.add("workers", workers::check(&self.asking, self.host, key));
-        let [proxy, address] = proxies::check(&self.asking, self.host, key);
+        report.add("events", events::check(&self.probe, key));
+        report.add("workers", workers::check(&self.probe, self.host, key));
+        let [proxy, address] = proxies::check(&self.probe, self.host, key);
         report.add("proxy", proxy);
         report.add("address", address);
     }

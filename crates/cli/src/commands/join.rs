@@ -10,7 +10,7 @@ use std::time::{Duration, Instant};
 use clap::Command;
 use serde_json::Value;
 
-use crate::engine::{Engine, Unanswered, is_root};
+use crate::engine::{Engine, InspectorError, is_root};
 use crate::entry::{Entry, named, number};
 use crate::failure::{Failure, Reason};
 use crate::listing::text;
@@ -58,13 +58,13 @@ pub(super) const JOIN: Entry = Entry {
 
 fn run(args: &Typed) -> Result<(), Failure> {
     let link = args.flag("link").ok_or_else(|| {
-        Failure::typed("Missing LINK, the link of an invite; `cluster invite` makes one")
+        Failure::usage("Missing LINK, the link of an invite; `cluster invite` makes one")
     })?;
     if !["http://", "https://"]
         .iter()
         .any(|it| link.starts_with(it))
     {
-        return Err(Failure::typed(format!(
+        return Err(Failure::usage(format!(
             "'{link}' is no link; it begins with https:// or http://"
         )));
     }
@@ -77,13 +77,13 @@ fn run(args: &Typed) -> Result<(), Failure> {
     interrupt::notice()
         .map_err(|error| Failure::message(format!("Cannot notice Ctrl-C: {error}")))?;
     let profile = Profile::take()?;
-    let engine = Engine::browser(Some(&profile.folder))?;
+    let engine = Engine::browser(Some(&profile.directory))?;
     let mut page = Page {
         engine,
         told: String::new(),
     };
     let ended = page.take_part(link, args.number("threads"));
-    if interrupt::is_wanted() {
+    if interrupt::is_requested() {
         page.engine
             .tell("document.getElementById('leave')?.click()");
         thread::sleep(LEAVING);
@@ -95,7 +95,7 @@ fn run(args: &Typed) -> Result<(), Failure> {
 
 /// Where the browser keeps the name of this machine, and what it has fetched.
 struct Profile {
-    folder: PathBuf,
+    directory: PathBuf,
     _lock: File,
 }
 
@@ -105,12 +105,13 @@ impl Profile {
             Failure::message(format!("Cannot keep what the browser stores: {error}"))
         };
         let data = dirs::data_local_dir().ok_or_else(|| unusable(&"this user has no home"))?;
-        let folder = data.join("cluster").join("browser");
-        fs::create_dir_all(&folder).map_err(|error| unusable(&error))?;
-        let lock = File::create(folder.with_extension("lock")).map_err(|error| unusable(&error))?;
+        let directory = data.join("cluster").join("browser");
+        fs::create_dir_all(&directory).map_err(|error| unusable(&error))?;
+        let lock =
+            File::create(directory.with_extension("lock")).map_err(|error| unusable(&error))?;
         match lock.try_lock() {
             Ok(()) => Ok(Self {
-                folder,
+                directory,
                 _lock: lock,
             }),
             Err(TryLockError::WouldBlock) => Err(Failure::message(
@@ -164,8 +165,8 @@ impl Page {
                 "ready" => break,
                 "blocked" => return Err(refused(&seen)),
                 _ if Instant::now() > deadline => {
-                    return Err(Failure::Because(
-                        Reason::Unreached,
+                    return Err(Failure::WithReason(
+                        Reason::Unreachable,
                         format!("No worker's page came up at this link. {}", self.told),
                     ));
                 }
@@ -207,7 +208,7 @@ impl Page {
 
     fn pause(&self, time: Duration) {
         let until = Instant::now() + time;
-        while Instant::now() < until && !interrupt::is_wanted() {
+        while Instant::now() < until && !interrupt::is_requested() {
             thread::sleep(LOOK / 10);
         }
     }
@@ -221,6 +222,6 @@ fn refused(seen: &Value) -> Failure {
     ))
 }
 
-fn broken(error: Unanswered) -> Failure {
+fn broken(error: InspectorError) -> Failure {
     Failure::message(format!("The browser does not answer: {error}"))
 }

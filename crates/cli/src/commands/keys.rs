@@ -51,10 +51,10 @@ fn run(args: &Typed) -> Result<(), Failure> {
             output::out(&format!("Key {name}: removed"));
             Ok(())
         }
-        (Some("add" | "remove"), None) => Err(Failure::typed(
+        (Some("add" | "remove"), None) => Err(Failure::usage(
             "Missing NAME, whose key it is: cluster keys add room-3",
         )),
-        (Some(other), _) => Err(Failure::typed(format!(
+        (Some(other), _) => Err(Failure::usage(format!(
             "'{other}' can not be done with keys: take add or remove"
         ))),
     }
@@ -63,7 +63,7 @@ fn run(args: &Typed) -> Result<(), Failure> {
 fn role(args: &Typed) -> Result<KeyRole, Failure> {
     let role = args.flag("role").unwrap_or("submit");
     role.parse()
-        .map_err(|error| Failure::typed(format!("--role {error}")))
+        .map_err(|error| Failure::usage(format!("--role {error}")))
 }
 
 fn columns(row: &Value) -> Vec<String> {

@@ -8,7 +8,7 @@ use shared::secrets;
 
 use crate::account::Account;
 use crate::entry::{Entry, with_server};
-use crate::failure::{Failure, KEY_PLACE, Reason};
+use crate::failure::{Failure, KEY_LOCATION, Reason};
 use crate::typed::Typed;
 use crate::{output, settings};
 
@@ -47,7 +47,7 @@ fn run(args: &Typed) -> Result<(), Failure> {
 /// Reads the key without showing it, or the first line of what is piped in.
 fn ask(host: &Host) -> Result<String, Failure> {
     output::err(&format!(
-        "Client key or its words for {host} ({KEY_PLACE}):"
+        "Client key or its words for {host} ({KEY_LOCATION}):"
     ));
     let line = if std::io::IsTerminal::is_terminal(&std::io::stdin()) {
         Term::stderr().read_secure_line()
@@ -59,7 +59,10 @@ fn ask(host: &Host) -> Result<String, Failure> {
     };
     let key = line.map_err(|error| Failure::message(format!("Cannot read the key: {error}")))?;
     if key.trim().is_empty() {
-        return Err(Failure::Because(Reason::Usage, "No key was given".into()));
+        return Err(Failure::WithReason(
+            Reason::Usage,
+            "No key was given".into(),
+        ));
     }
     Ok(key)
 }

@@ -7,8 +7,8 @@ use crate::output;
 pub(super) const MANUAL: Entry = Entry {
     define: || manpages::command().after_help("Example: cluster manual ~/.local/share"),
     run: |args| {
-        let folder = args.flag(manpages::FOLDER).unwrap_or_default();
-        let said = manpages::write(args.program.clone(), folder.as_ref());
+        let directory = args.flag(manpages::FOLDER).unwrap_or_default();
+        let said = manpages::write(args.program.clone(), directory.as_ref());
         output::out(&said.map_err(|error| Failure::message(error.to_string()))?);
         Ok(())
     },

@@ -2,11 +2,11 @@
 
 use clap::Command;
 
-use crate::delivery::{self, Place};
+use crate::delivery::{self, Destination};
 use crate::entry::{Entry, with_server};
 use crate::failure::Failure;
 use crate::input::{Input, with_input};
-use crate::outcome::{self, Wish};
+use crate::outcome::{self, OutputOptions};
 use crate::program::{Program, with_program};
 use crate::typed::Typed;
 use crate::{interrupt, settings, trial};
@@ -25,27 +25,27 @@ pub(super) const MAP: Entry = Entry {
 fn run(args: &Typed) -> Result<(), Failure> {
     let mut program = Program::read(args)?;
     let input = Input::read(args)?;
-    let place = Place::read(args.flag("output"), None, input.is_folder())?;
+    let destination = Destination::read(args.flag("output"), None, input.is_directory())?;
     let real = |name| {
         args.flag(name)
             .and_then(|path| std::fs::canonicalize(path).ok())
     };
     if real("input").is_some_and(|input| Some(input) == real("output")) {
-        return Err(Failure::typed(
+        return Err(Failure::usage(
             "--output is the same as --input, which would be lost: give it another name",
         ));
     }
-    let client = settings::answering_server(args)?;
+    let client = settings::checked_server(args)?;
     interrupt::end_with(
         "No job was submitted yet. The same command goes on where the upload stopped".into(),
     )?;
     program.request.items = Some(input.send(&client)?.to_string());
     trial::run_first(args, &mut program, &client)?;
     let job = program.submit(&client)?;
-    let wish = Wish {
-        place,
-        csv: delivery::CsvManner::read(args),
+    let options = OutputOptions {
+        destination,
+        csv: delivery::CsvOptions::read(args),
         with_state: args.is_set("json"),
     };
-    outcome::bring(&client, &job, &wish)
+    outcome::fetch(&client, &job, &options)
 }

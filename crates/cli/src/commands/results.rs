@@ -3,10 +3,10 @@
 use clap::Command;
 use shared::api::RESULT_FORMATS;
 
-use crate::delivery::{self, Place};
+use crate::delivery::{self, Destination};
 use crate::entry::{Entry, named, option, switch, with_server};
 use crate::failure::Failure;
-use crate::outcome::{self, Wish};
+use crate::outcome::{self, OutputOptions};
 use crate::settings;
 use crate::typed::Typed;
 
@@ -38,11 +38,11 @@ pub(super) const RESULTS: Entry = Entry {
 
 fn run(args: &Typed) -> Result<(), Failure> {
     let job = settings::job(args)?;
-    let place = Place::read(args.flag("output"), args.flag("format"), false)?;
-    let wish = Wish {
-        place,
-        csv: delivery::CsvManner::read(args),
+    let destination = Destination::read(args.flag("output"), args.flag("format"), false)?;
+    let options = OutputOptions {
+        destination,
+        csv: delivery::CsvOptions::read(args),
         with_state: args.is_set("json"),
     };
-    outcome::bring(&settings::server(args)?, job, &wish)
+    outcome::fetch(&settings::server(args)?, job, &options)
 }

@@ -2,10 +2,10 @@
 
 use clap::Command;
 
-use crate::delivery::Place;
+use crate::delivery::Destination;
 use crate::entry::{Entry, number, with_server};
 use crate::failure::Failure;
-use crate::outcome::{self, Wish};
+use crate::outcome::{self, OutputOptions};
 use crate::program::{Program, with_program};
 use crate::typed::Typed;
 use crate::{settings, trial};
@@ -35,13 +35,13 @@ fn run(args: &Typed) -> Result<(), Failure> {
     let mut program = Program::read(args)?;
     program.request.units = args.number("units");
     program.request.units_per_shard = args.number("units-per-shard");
-    let client = settings::answering_server(args)?;
+    let client = settings::checked_server(args)?;
     trial::run_first(args, &mut program, &client)?;
     let job = program.submit(&client)?;
-    let wish = Wish {
-        place: Place::stdout(),
+    let options = OutputOptions {
+        destination: Destination::stdout(),
         csv: Default::default(),
         with_state: args.is_set("json"),
     };
-    outcome::bring(&client, &job, &wish)
+    outcome::fetch(&client, &job, &options)
 }

@@ -8,10 +8,10 @@ use clap::Command;
 use serde_json::Value;
 use shared::api::{ClusterMetrics, WorkerMetrics};
 
-use crate::absence::Absence;
 use crate::entry::{Entry, with_server};
 use crate::failure::Failure;
 use crate::listing::{aligned, text};
+use crate::outage::Outage;
 use crate::progress::Progress;
 use crate::typed::Typed;
 use crate::{output, settings};
@@ -30,14 +30,13 @@ pub(super) const TOP: Entry = Entry {
 };
 
 fn run(args: &Typed) -> Result<(), Failure> {
-    let client = settings::answering_server(args)?;
-    let (mut absence, progress) = (Absence::default(), Progress::new());
+    let client = settings::checked_server(args)?;
+    let (mut outage, progress) = (Outage::default(), Progress::new());
     let mut before: Option<(Instant, u64)> = None;
     loop {
-        let (metrics, jobs): (ClusterMetrics, Value) =
-            absence.outlast(&client, &progress, || {
-                Ok((client.metrics()?, client.jobs(&FILTERS)?))
-            })?;
+        let (metrics, jobs): (ClusterMetrics, Value) = outage.retry(&client, &progress, || {
+            Ok((client.metrics()?, client.jobs(&FILTERS)?))
+        })?;
         let (now, done) = (Instant::now(), metrics.workers.totals.completed_jobs);
         let rate = before.map(|(then, had)| {
             done.saturating_sub(had) as f64 / now.duration_since(then).as_secs_f64()

@@ -49,8 +49,8 @@ impl<'c> Names<'c> {
     }
 
     fn in_page(&self, index: u64) -> Option<&Option<String>> {
-        let place = index.checked_sub(self.first)?;
-        self.page.get(usize::try_from(place).ok()?)
+        let destination = index.checked_sub(self.first)?;
+        self.page.get(usize::try_from(destination).ok()?)
     }
 }
 

@@ -5,13 +5,13 @@ use std::time::{Duration, Instant};
 
 use serde_json::{Value, json};
 
-use super::line::Line;
+use crate::engine::transport::Transport;
 use crate::interrupt;
 
 /// A connection to a browser or to Node.
 #[derive(Debug)]
 pub(super) struct Inspector {
-    line: Line,
+    line: Transport,
     /// The tab that is talked to; of a browser, until there is one, and of Node it is the program itself.
     tab: Option<String>,
     asked: u64,
@@ -19,7 +19,7 @@ pub(super) struct Inspector {
 
 /// Why there is no answer.
 #[derive(Debug, thiserror::Error)]
-pub(crate) enum Unanswered {
+pub(crate) enum InspectorError {
     /// The script threw, or the call was refused.
     #[error("{0}")]
     Refused(String),
@@ -31,14 +31,14 @@ pub(crate) enum Unanswered {
     Gone(String),
 }
 
-impl From<io::Error> for Unanswered {
+impl From<io::Error> for InspectorError {
     fn from(error: io::Error) -> Self {
         Self::Gone(error.to_string())
     }
 }
 
 impl Inspector {
-    pub(super) const fn new(line: Line) -> Self {
+    pub(super) const fn new(line: Transport) -> Self {
         Self {
             line,
             tab: None,
@@ -47,14 +47,10 @@ impl Inspector {
     }
 
     /// Opens an empty tab of a browser, which is talked to from then on.
-    pub(super) fn open_tab(&mut self, patience: Duration) -> Result<(), Unanswered> {
-        let target = self.call(
-            "Target.createTarget",
-            json!({"url": "about:blank"}),
-            patience,
-        )?;
+    pub(super) fn open_tab(&mut self, poll: Duration) -> Result<(), InspectorError> {
+        let target = self.call("Target.createTarget", json!({"url": "about:blank"}), poll)?;
         let attach = json!({"targetId": target["targetId"], "flatten": true});
-        let tab = self.call("Target.attachToTarget", attach, patience)?;
+        let tab = self.call("Target.attachToTarget", attach, poll)?;
         self.tab = tab["sessionId"].as_str().map(str::to_owned);
         Ok(())
     }
@@ -63,10 +59,10 @@ impl Inspector {
     pub(super) fn evaluate(
         &mut self,
         expression: &str,
-        patience: Duration,
-    ) -> Result<Value, Unanswered> {
+        poll: Duration,
+    ) -> Result<Value, InspectorError> {
         let params = json!({"expression": expression, "awaitPromise": true, "returnByValue": true});
-        let mut answer = self.call("Runtime.evaluate", params, patience)?;
+        let mut answer = self.call("Runtime.evaluate", params, poll)?;
         let thrown = &answer["exceptionDetails"];
         if thrown.is_null() {
             return Ok(answer["result"]["value"].take());
@@ -78,14 +74,14 @@ impl Inspector {
             .or(exception["value"].as_str());
         let text = text.unwrap_or("it failed without a word");
         let first = text.lines().next().unwrap_or_default();
-        Err(Unanswered::Refused(first.to_owned()))
+        Err(InspectorError::Refused(first.to_owned()))
     }
 
     /// Leads the tab to another page.
-    pub(super) fn navigate(&mut self, url: &str, patience: Duration) -> Result<(), Unanswered> {
-        let answer = self.call("Page.navigate", json!({"url": url}), patience)?;
+    pub(super) fn navigate(&mut self, url: &str, poll: Duration) -> Result<(), InspectorError> {
+        let answer = self.call("Page.navigate", json!({"url": url}), poll)?;
         match answer["errorText"].as_str() {
-            Some(why) => Err(Unanswered::Refused(why.to_owned())),
+            Some(why) => Err(InspectorError::Refused(why.to_owned())),
             None => Ok(()),
         }
     }
@@ -107,9 +103,9 @@ impl Inspector {
         &mut self,
         method: &str,
         params: Value,
-        patience: Duration,
-    ) -> Result<Value, Unanswered> {
-        let deadline = Instant::now() + patience;
+        poll: Duration,
+    ) -> Result<Value, InspectorError> {
+        let deadline = Instant::now() + poll;
         let id = self.send(method, params)?;
         while Instant::now() < deadline {
             let Some(mut message) = self.next()? else {
@@ -118,15 +114,15 @@ impl Inspector {
             // Everything else is news that nobody asked for.
             if message["id"] == id {
                 return match message["error"]["message"].as_str() {
-                    Some(refusal) => Err(Unanswered::Refused(refusal.to_owned())),
+                    Some(refusal) => Err(InspectorError::Refused(refusal.to_owned())),
                     None => Ok(message["result"].take()),
                 };
             }
         }
-        Err(Unanswered::Late)
+        Err(InspectorError::Late)
     }
 
-    fn send(&mut self, method: &str, params: Value) -> Result<u64, Unanswered> {
+    fn send(&mut self, method: &str, params: Value) -> Result<u64, InspectorError> {
         self.asked += 1;
         let mut message = json!({"id": self.asked, "method": method, "params": params});
         if let Some(tab) = &self.tab {
@@ -137,10 +133,12 @@ impl Inspector {
     }
 
     /// The next message; `None` if there was none for a moment.
-    fn next(&mut self) -> Result<Option<Value>, Unanswered> {
+    fn next(&mut self) -> Result<Option<Value>, InspectorError> {
         match self.line.next()? {
             Some(message) => Ok(serde_json::from_slice(&message).ok()),
-            None if interrupt::is_wanted() => Err(Unanswered::Gone("interrupted".to_owned())),
+            None if interrupt::is_requested() => {
+                Err(InspectorError::Gone("interrupted".to_owned()))
+            }
             None => Ok(None),
         }
     }

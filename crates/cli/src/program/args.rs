@@ -18,7 +18,7 @@ pub(super) fn read(typed: &Typed) -> Result<Option<Args>, Failure> {
     let mut object: Map<String, Value> = match whole {
         None => Map::new(),
         Some(whole) => serde_json::from_str(whole.text()).map_err(|_| {
-            Failure::typed("--args-json must be an object where there is --arg as well")
+            Failure::usage("--args-json must be an object where there is --arg as well")
         })?,
     };
     for member in members {
@@ -30,7 +30,7 @@ pub(super) fn read(typed: &Typed) -> Result<Option<Args>, Failure> {
 
 fn member(typed: &str) -> Result<(String, Value), Failure> {
     let (name, text) = typed.split_once('=').ok_or_else(|| {
-        Failure::typed(format!(
+        Failure::usage(format!(
             "--arg {typed} has no value; write --arg {typed}=VALUE"
         ))
     })?;

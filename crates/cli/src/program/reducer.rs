@@ -19,14 +19,14 @@ pub(super) fn read(typed: &str) -> Result<ReducerView, Failure> {
     if typed.trim_start().starts_with('{') {
         let whole = serde_json::from_str(typed);
         return whole
-            .map_err(|error| Failure::typed(format!("--reducer is no reducer in JSON: {error}")));
+            .map_err(|error| Failure::usage(format!("--reducer is no reducer in JSON: {error}")));
     }
     let (name, fields) = match typed.split_once(':') {
         Some((name, fields)) => (name.to_lowercase(), Some(fields)),
         None => (typed.to_lowercase(), None),
     };
     if !reduce::names().contains(&name.as_str()) {
-        return Err(Failure::typed(format!(
+        return Err(Failure::usage(format!(
             "--reducer must be one of: {}",
             reduce::names().join(", ")
         )));
@@ -40,7 +40,7 @@ pub(super) fn read(typed: &str) -> Result<ReducerView, Failure> {
             reducer.with("fields", Parameter::Texts(fields.collect()))
         }
         (name, Some(_)) => {
-            return Err(Failure::typed(format!(
+            return Err(Failure::usage(format!(
                 "--reducer {typed}: write it in JSON, like '{{\"type\": \"{name}\", …}}'"
             )));
         }

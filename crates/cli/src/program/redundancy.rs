@@ -11,7 +11,7 @@ pub(super) const HELP: &str = "Have other devices confirm results: quorum (two e
 
 /// Puts what was typed into the request.
 pub(super) fn read(args: &Typed, request: &mut RunRequest) -> Result<(), Failure> {
-    let refused = || Failure::typed("--redundancy takes none, quorum, quorum:3 or adaptive");
+    let refused = || Failure::usage("--redundancy takes none, quorum, quorum:3 or adaptive");
     if let Some(typed) = args.flag("redundancy") {
         let (name, equal) = match typed.split_once(':') {
             Some((name, equal)) => (name, Some(equal.parse().map_err(|_| refused())?)),
@@ -31,7 +31,7 @@ pub(super) fn read(args: &Typed, request: &mut RunRequest) -> Result<(), Failure
             None => rate.parse(),
         };
         let share =
-            share.map_err(|_| Failure::typed("--check-rate takes a share such as 0.05, or 5%"))?;
+            share.map_err(|_| Failure::usage("--check-rate takes a share such as 0.05, or 5%"))?;
         request.check_rate = Some(share);
     }
     Ok(())

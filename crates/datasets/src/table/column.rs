@@ -2,14 +2,14 @@
 
 use shared::api::ColumnType;
 
-use super::reading::{
-    COMMA, DAY_FIRST, FOREIGN, LIKE_AMOUNT, LIKE_CODE, MONTH_FIRST, POINT, Reading, SHEET_TIME,
-    TRUTH, TWO_DAYS, TWO_SIZES_COMMA, TWO_SIZES_POINT,
-};
 use super::row::Kind;
 use super::{date, number};
-use crate::error::{DatasetError, counted, shown};
-use crate::string::{write_letters, write_text};
+use crate::error::{DatasetError, counted, excerpt};
+use crate::string::{write_escaped, write_text};
+use crate::table::candidates::{
+    BOOLEAN, COMMA, Candidates, DAY_FIRST, FOREIGN, LIKE_AMOUNT, LIKE_CODE, MONTH_FIRST, POINT,
+    SHEET_TIME, TWO_DAYS, TWO_SIZES_COMMA, TWO_SIZES_POINT,
+};
 
 /// So many cells of a text column are looked at, to tell whether most are something else.
 const CELLS_OF_TEXTS: u64 = 1000;
@@ -24,12 +24,12 @@ const FALSEHOODS: [&[u8]; 5] = [b"false", b"f", b"no", b"n", b"0"];
 
 /// A column while its cells are looked at.
 #[derive(Debug)]
-pub(super) struct Study {
+pub(super) struct Inference {
     name: String,
-    asked: Option<ColumnType>,
-    reading: Reading,
+    requested: Option<ColumnType>,
+    candidates: Candidates,
     /// What it would be if a workbook's texts counted as what they look like.
-    look: Reading,
+    look: Candidates,
     filled: u64,
     /// Cells that were looked at, and those of them that can be more than text.
     seen: u64,
@@ -63,19 +63,19 @@ impl Example {
     fn new(line: u64, text: &[u8]) -> Self {
         Self {
             line,
-            text: shown(text),
+            text: excerpt(text),
         }
     }
 }
 
-impl Study {
-    /// `asked` is the type that the file's owner named.
-    pub(super) fn new(name: String, asked: Option<ColumnType>) -> Self {
+impl Inference {
+    /// `requested` is the type that the file's owner named.
+    pub(super) fn new(name: String, requested: Option<ColumnType>) -> Self {
         Self {
             name,
-            asked,
-            reading: Reading::ANY,
-            look: Reading::ANY,
+            requested,
+            candidates: Candidates::ANY,
+            look: Candidates::ANY,
             filled: 0,
             seen: 0,
             typed: 0,
@@ -93,19 +93,19 @@ impl Study {
     /// Takes a cell that is not empty.
     pub(super) fn add(&mut self, text: &[u8], kind: Kind, line: u64) -> Result<(), DatasetError> {
         self.filled += 1;
-        if self.reading.ways == 0 && self.seen >= CELLS_OF_TEXTS
-            || self.asked == Some(ColumnType::Text)
+        if self.candidates.ways == 0 && self.seen >= CELLS_OF_TEXTS
+            || self.requested == Some(ColumnType::Text)
         {
             return Ok(());
         }
         self.seen += 1;
-        let cell = match self.asked {
-            None => Reading::of(text, kind),
+        let cell = match self.requested {
+            None => Candidates::of(text, kind),
             Some(_) if is_one_of(text, &MISSING) => {
                 self.missing += 1;
                 return Ok(());
             }
-            Some(asked) => as_asked(text, kind, asked),
+            Some(requested) => as_requested(text, kind, requested),
         };
         if cell.ways == 0 {
             self.add_unit(text);
@@ -113,24 +113,24 @@ impl Study {
             self.typed += 1;
         }
         let look = if kind == Kind::Text && self.look.ways != 0 {
-            Reading::of(text, Kind::Plain)
+            Candidates::of(text, Kind::Plain)
         } else {
             cell
         };
         self.look = self.look.and(look);
-        let reading = self.reading.and(cell);
+        let candidates = self.candidates.and(cell);
         if self.unclear.is_none() && cell.has(TWO_DAYS | TWO_SIZES_COMMA | TWO_SIZES_POINT) {
             self.unclear = Some(Example::new(line, text));
         }
-        if reading.ways == 0 {
-            if let Some(asked) = self.asked {
-                return Err(self.refuse(&Example::new(line, text), asked));
+        if candidates.ways == 0 {
+            if let Some(requested) = self.requested {
+                return Err(self.refuse(&Example::new(line, text), requested));
             }
             if self.odd.is_none() {
                 self.odd = Some(Example::new(line, text));
             }
         }
-        self.reading = reading;
+        self.candidates = candidates;
         Ok(())
     }
 
@@ -145,7 +145,7 @@ impl Study {
                 self.unit = Some(Unit {
                     before: before.to_vec(),
                     after: after.to_vec(),
-                    example: shown(text),
+                    example: excerpt(text),
                     cells: 1,
                 });
             }
@@ -159,26 +159,27 @@ impl Study {
         has_decimal_points: bool,
         notes: &mut Vec<String>,
     ) -> Result<Column, DatasetError> {
-        let reading = self.reading;
-        let has_both = |ways| reading.ways & ways == ways;
+        let candidates = self.candidates;
+        let has_both = |ways| candidates.ways & ways == ways;
         let name = &self.name;
         let mut form = Form::Text;
-        if self.is_empty() || self.asked == Some(ColumnType::Text) || self.seen == self.missing {
+        if self.is_empty() || self.requested == Some(ColumnType::Text) || self.seen == self.missing
+        {
             // Text, as no cell says anything else.
-        } else if reading.ways & (POINT | COMMA) != 0 {
+        } else if candidates.ways & (POINT | COMMA) != 0 {
             let sizes = match has_decimal_points {
                 true => TWO_SIZES_COMMA,
                 false => TWO_SIZES_COMMA | TWO_SIZES_POINT,
             };
-            let is_unclear = has_both(POINT | COMMA) && reading.has(sizes);
-            let is_code = reading.has(LIKE_CODE) && !reading.has(LIKE_AMOUNT);
-            if self.asked.is_none() && is_unclear {
+            let is_unclear = has_both(POINT | COMMA) && candidates.has(sizes);
+            let is_code = candidates.has(LIKE_CODE) && !candidates.has(LIKE_AMOUNT);
+            if self.requested.is_none() && is_unclear {
                 notes.push(format!(
                     "Column '{name}' stays text, because {} has a decimal mark or one between thousands; \
                      types={name}:number reads a point as the decimal mark",
                     self.unclear()
                 ));
-            } else if self.asked.is_none() && is_code {
+            } else if self.requested.is_none() && is_code {
                 notes.push(format!(
                     "Column '{name}' stays text, because its cells may be codes; types={name}:number makes \
                      them numbers"
@@ -187,15 +188,15 @@ impl Study {
                 let way = if has_both(POINT) { POINT } else { COMMA };
                 form = Form::Number {
                     way,
-                    is_json: way == POINT && !reading.has(FOREIGN),
+                    is_json: way == POINT && !candidates.has(FOREIGN),
                 };
             }
-        } else if has_both(TRUTH) {
+        } else if has_both(BOOLEAN) {
             form = Form::Boolean;
-        } else if reading.ways & (DAY_FIRST | MONTH_FIRST) != 0 {
-            let is_unclear = has_both(DAY_FIRST | MONTH_FIRST) && reading.has(TWO_DAYS);
-            match (is_unclear, self.asked, &self.unclear) {
-                (true, Some(asked), Some(example)) => return Err(self.refuse(example, asked)),
+        } else if candidates.ways & (DAY_FIRST | MONTH_FIRST) != 0 {
+            let is_unclear = has_both(DAY_FIRST | MONTH_FIRST) && candidates.has(TWO_DAYS);
+            match (is_unclear, self.requested, &self.unclear) {
+                (true, Some(requested), Some(example)) => return Err(self.refuse(example, requested)),
                 (true, ..) => notes.push(format!(
                     "Column '{name}' stays text, because {} begins with a day or with a month; write dates \
                      like 2026-01-31",
@@ -203,15 +204,15 @@ impl Study {
                 )),
                 (false, ..) => {
                     form = Form::Date {
-                        way: reading.ways & DAY_FIRST | reading.ways & MONTH_FIRST,
-                        has_times: reading.has(SHEET_TIME),
+                        way: candidates.ways & DAY_FIRST | candidates.ways & MONTH_FIRST,
+                        has_times: candidates.has(SHEET_TIME),
                     };
                 }
             }
         } else if self.look.ways != 0 {
             let kind = if self.look.ways & (POINT | COMMA) != 0 {
                 ColumnType::Number
-            } else if self.look.ways & TRUTH != 0 {
+            } else if self.look.ways & BOOLEAN != 0 {
                 ColumnType::Boolean
             } else {
                 ColumnType::Date
@@ -256,38 +257,38 @@ impl Study {
         })
     }
 
-    fn refuse(&self, example: &Example, asked: ColumnType) -> DatasetError {
+    fn refuse(&self, example: &Example, requested: ColumnType) -> DatasetError {
         DatasetError::Cell {
             line: example.line,
             column: self.name.clone(),
             value: example.text.clone(),
-            kind: asked,
+            kind: requested,
         }
     }
 }
 
 /// In which ways a cell is of a type that its owner named. Letters count, also where a workbook has them as
 /// text.
-fn as_asked(text: &[u8], kind: Kind, asked: ColumnType) -> Reading {
+fn as_requested(text: &[u8], kind: Kind, requested: ColumnType) -> Candidates {
     let kind = if kind == Kind::Text {
         Kind::Plain
     } else {
         kind
     };
-    let mut reading = Reading::of(text, kind);
-    reading.ways &= match asked {
+    let mut candidates = Candidates::of(text, kind);
+    candidates.ways &= match requested {
         ColumnType::Text => 0,
         ColumnType::Number => POINT | COMMA,
         ColumnType::Date => DAY_FIRST | MONTH_FIRST,
         ColumnType::Boolean if is_one_of(text, &TRUTHS) || is_one_of(text, &FALSEHOODS) => {
-            return Reading {
-                ways: TRUTH,
+            return Candidates {
+                ways: BOOLEAN,
                 marks: 0,
             };
         }
         ColumnType::Boolean => 0,
     };
-    reading
+    candidates
 }
 
 fn is_one_of(text: &[u8], words: &[&[u8]]) -> bool {
@@ -366,9 +367,9 @@ impl Column {
 fn write_doubled(mut text: &[u8], json: &mut Vec<u8>) {
     json.push(b'"');
     while let Some(quote) = memchr::memchr(b'"', text) {
-        write_letters(&text[..=quote], json);
+        write_escaped(&text[..=quote], json);
         text = &text[(quote + 2).min(text.len())..];
     }
-    write_letters(text, json);
+    write_escaped(text, json);
     json.push(b'"');
 }

@@ -1,6 +1,6 @@
 //! Days and times as people and programs write them, turned into ISO 8601 text.
 
-use super::reading::{DAY_FIRST, MONTH_FIRST, Reading, TWO_DAYS};
+use crate::table::candidates::{Candidates, DAY_FIRST, MONTH_FIRST, TWO_DAYS};
 
 const MONTHS: [&[u8]; 12] = [
     b"january",
@@ -68,22 +68,22 @@ impl Written {
 }
 
 /// The ways in which `text` is a date; `None` if there are none.
-pub(super) fn read(text: &[u8]) -> Option<Reading> {
+pub(super) fn read(text: &[u8]) -> Option<Candidates> {
     let (written, time) = parse(text)?;
     Time::parse(time)?;
-    let mut reading = Reading { ways: 0, marks: 0 };
+    let mut candidates = Candidates { ways: 0, marks: 0 };
     for (way, is_day_first) in [(DAY_FIRST, true), (MONTH_FIRST, false)] {
         if written.day(is_day_first).exists() {
-            reading.ways |= way;
+            candidates.ways |= way;
         }
     }
     if let Written::Unclear { first, second, .. } = written
         && first != second
-        && reading.ways == DAY_FIRST | MONTH_FIRST
+        && candidates.ways == DAY_FIRST | MONTH_FIRST
     {
-        reading.marks = TWO_DAYS;
+        candidates.marks = TWO_DAYS;
     }
-    (reading.ways != 0).then_some(reading)
+    (candidates.ways != 0).then_some(candidates)
 }
 
 /// Appends `text`, which can be read in this `way`, as an ISO date, or as date and time.
@@ -312,7 +312,7 @@ mod tests {
 
     /// A text as ISO date, read with the day first, and with the month first.
     fn both(text: &str) -> (String, String) {
-        super::super::reading::in_both_ways(text, [DAY_FIRST, MONTH_FIRST], read, write)
+        crate::table::candidates::in_both_ways(text, [DAY_FIRST, MONTH_FIRST], read, write)
     }
 
     #[test]

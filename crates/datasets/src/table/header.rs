@@ -3,10 +3,10 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::dialect::usual;
-use super::reading::Reading;
 use super::row::{Cell, Kind, Row};
 use crate::error::{DatasetError, counted};
 use crate::options::Header;
+use crate::table::candidates::Candidates;
 
 /// Rows in which the header is looked for, unless they take more memory than [`HEAD_BYTES`].
 pub(super) const HEAD_ROWS: usize = 200;
@@ -14,13 +14,13 @@ pub(super) const HEAD_BYTES: usize = 4 * 1024 * 1024;
 
 /// A row that outlives its file's window.
 #[derive(Debug)]
-pub(super) struct Kept {
+pub(super) struct OwnedRow {
     line: u64,
     text: Vec<u8>,
     cells: Vec<Cell>,
 }
 
-impl Kept {
+impl OwnedRow {
     pub(super) fn new(row: &Row<'_>) -> Self {
         // Workbooks may have the cells of a row in any order.
         let end = row.cells.iter().map(|cell| cell.to).max().unwrap_or(0);
@@ -47,7 +47,7 @@ impl Kept {
     /// In which ways a cell is more than text.
     fn ways(&self, column: usize) -> u8 {
         let cell = self.cells.get(column).filter(|cell| cell.from < cell.to);
-        cell.map_or(0, |cell| Reading::of(self.text(column), cell.kind).ways)
+        cell.map_or(0, |cell| Candidates::of(self.text(column), cell.kind).ways)
     }
 
     fn name(&self, column: usize) -> String {
@@ -77,8 +77,8 @@ pub(super) struct Layout {
 
 /// Finds the header in the first rows of a table. They may be short if the table `has_short_rows`.
 pub(super) fn find(
-    head: &[Kept],
-    asked: Header,
+    head: &[OwnedRow],
+    requested: Header,
     has_short_rows: bool,
 ) -> Result<Layout, DatasetError> {
     let widths: Vec<usize> = head.iter().map(|row| row.cells.len()).collect();
@@ -88,7 +88,7 @@ pub(super) fn find(
         false => usual(widths).map_or(0, |(width, _)| width),
     };
     let mut notes = Vec::new();
-    let row = match asked {
+    let row = match requested {
         Header::None => return Ok(unnamed(width, 0, notes)),
         Header::Line(line) => {
             let found = head.iter().find(|row| row.line == line);
@@ -134,7 +134,7 @@ pub(super) fn find(
 
 /// The first rows of a table whose header nobody named.
 struct Head<'h> {
-    rows: &'h [Kept],
+    rows: &'h [OwnedRow],
     width: usize,
     has_short_rows: bool,
 }
@@ -142,11 +142,11 @@ struct Head<'h> {
 impl Head<'_> {
     /// The first row that is no title.
     fn first(&self) -> usize {
-        let is_wide = |row: &Kept| self.has_short_rows || row.cells.len() == self.width;
+        let is_wide = |row: &OwnedRow| self.has_short_rows || row.cells.len() == self.width;
         let wide = || self.rows.iter().enumerate().filter(|(_, row)| is_wide(row));
         let is_used = |column: &usize| wide().any(|(_, row)| row.is_filled(*column));
         let columns: Vec<usize> = (0..self.width).filter(is_used).collect();
-        let filled = |row: &Kept| {
+        let filled = |row: &OwnedRow| {
             columns
                 .iter()
                 .filter(|column| row.is_filled(**column))
@@ -160,7 +160,7 @@ impl Head<'_> {
                 return at;
             }
             // Names are missing, unless the next row has all: then this one has those of groups.
-            let has_all = |(_, row): (usize, &Kept)| {
+            let has_all = |(_, row): (usize, &OwnedRow)| {
                 filled(row) == columns.len() && columns.iter().all(|column| row.ways(*column) == 0)
             };
             let next = wide().find(|(other, _)| *other > at);
@@ -193,7 +193,7 @@ impl Head<'_> {
     }
 
     /// Whether a row has a name for each column but one.
-    fn is_short_header(&self, row: &Kept) -> bool {
+    fn is_short_header(&self, row: &OwnedRow) -> bool {
         let names = row.cells.len();
         names > 1
             && names + 1 == self.width
@@ -214,24 +214,24 @@ fn are_counted(values: &[&[u8]]) -> bool {
 fn unnamed(width: usize, last_line: u64, notes: Vec<String>) -> Layout {
     Layout {
         last_line,
-        names: (1..=width).map(made_up).collect(),
+        names: (1..=width).map(generated_name).collect(),
         is_unnamed: vec![true; width],
         notes,
     }
 }
 
-fn made_up(number: usize) -> String {
+fn generated_name(number: usize) -> String {
     format!("column{number}")
 }
 
 /// Names each column after its cell of the header, no two alike.
-fn named(header: &Kept, width: usize, mut notes: Vec<String>) -> Layout {
+fn named(header: &OwnedRow, width: usize, mut notes: Vec<String>) -> Layout {
     let written: Vec<String> = (0..width).map(|column| header.name(column)).collect();
     let mut names = Names::new(&written);
     let mut given = Vec::with_capacity(width);
     for (number, name) in (1..).zip(&written) {
         if name.is_empty() {
-            given.push(names.give(&made_up(number)));
+            given.push(names.give(&generated_name(number)));
             continue;
         }
         let own = names.give(name);

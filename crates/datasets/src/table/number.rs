@@ -2,8 +2,8 @@
 
 use std::io::Write;
 
-use super::reading::{
-    COMMA, FOREIGN, LIKE_AMOUNT, LIKE_CODE, POINT, Reading, TWO_SIZES_COMMA, TWO_SIZES_POINT,
+use crate::table::candidates::{
+    COMMA, Candidates, FOREIGN, LIKE_AMOUNT, LIKE_CODE, POINT, TWO_SIZES_COMMA, TWO_SIZES_POINT,
 };
 
 /// Any number of so many digits comes back from a double as it was.
@@ -29,11 +29,11 @@ const GROUP_MARKS: [&[u8]; 8] = [
 ];
 
 /// The ways in which `text` is a number; `None` if there are none.
-pub(super) fn read(text: &[u8]) -> Option<Reading> {
+pub(super) fn read(text: &[u8]) -> Option<Candidates> {
     let body = text.strip_prefix(b"-").unwrap_or(text);
     let (whole, rest) = digits(body);
     match rest {
-        [] => is_exact_whole(whole).then_some(Reading {
+        [] => is_exact_whole(whole).then_some(Candidates {
             ways: POINT | COMMA,
             marks: LIKE_AMOUNT,
         }),
@@ -63,7 +63,7 @@ fn is_exact_whole(digits: &[u8]) -> bool {
 }
 
 /// `1.5`, `.5`, and `1.234`, which is a number in either reading.
-fn one_mark(body: &[u8], whole: &[u8], mark: u8, fraction: &[u8]) -> Option<Reading> {
+fn one_mark(body: &[u8], whole: &[u8], mark: u8, fraction: &[u8]) -> Option<Candidates> {
     let (decimal, thousands, two_sizes) = match mark {
         b'.' => (POINT, COMMA, TWO_SIZES_POINT),
         _ => (COMMA, POINT, TWO_SIZES_COMMA),
@@ -72,27 +72,27 @@ fn one_mark(body: &[u8], whole: &[u8], mark: u8, fraction: &[u8]) -> Option<Read
         && (whole.is_empty() || is_whole(whole))
         && (body.len() <= SAFE_DIGITS || is_shortest(body) || is_exact(whole, fraction, 0));
     let is_grouped = fraction.len() == 3 && matches!(whole, [b'1'..=b'9', ..]) && whole.len() < 4;
-    let mut reading = Reading {
+    let mut candidates = Candidates {
         ways: 0,
         marks: LIKE_AMOUNT,
     };
     if is_decimal {
-        reading.ways |= decimal;
+        candidates.ways |= decimal;
     }
     if is_grouped {
-        reading.ways |= thousands;
+        candidates.ways |= thousands;
     }
     if is_decimal && is_grouped {
-        reading.marks |= two_sizes;
+        candidates.marks |= two_sizes;
     }
     if mark != b'.' || whole.is_empty() {
-        reading.marks |= FOREIGN;
+        candidates.marks |= FOREIGN;
     }
-    (reading.ways != 0).then_some(reading)
+    (candidates.ways != 0).then_some(candidates)
 }
 
 /// `1.5e-07`, with either decimal mark.
-fn scientific(body: &[u8]) -> Option<Reading> {
+fn scientific(body: &[u8]) -> Option<Candidates> {
     let number = Scientific::parse(body)?;
     if !is_exact(number.whole, number.fraction, number.exponent) {
         return None;
@@ -107,7 +107,7 @@ fn scientific(body: &[u8]) -> Option<Reading> {
         true => LIKE_AMOUNT,
         false => LIKE_CODE,
     };
-    Some(Reading {
+    Some(Candidates {
         ways,
         marks: marks | FOREIGN,
     })
@@ -199,15 +199,15 @@ fn write_into(
     buffer: &mut [u8],
     write: impl FnOnce(&mut &mut [u8]) -> std::io::Result<()>,
 ) -> Option<&[u8]> {
-    let room = buffer.len();
+    let remaining = buffer.len();
     let mut rest = &mut *buffer;
     write(&mut rest).ok()?;
-    let written = room - rest.len();
+    let written = remaining - rest.len();
     Some(&buffer[..written])
 }
 
 /// `1,234,567.8`, `1.234.567,8`, `1 234 567`, `1'234.50`
-fn grouped(body: &[u8]) -> Option<Reading> {
+fn grouped(body: &[u8]) -> Option<Candidates> {
     let (lead, mut rest) = digits(body);
     if lead.len() > 3 || !matches!(lead, [b'1'..=b'9', ..]) {
         return None;
@@ -238,7 +238,7 @@ fn grouped(body: &[u8]) -> Option<Reading> {
         true => LIKE_CODE,
         false => LIKE_AMOUNT,
     };
-    is_number.then_some(Reading {
+    is_number.then_some(Candidates {
         ways,
         marks: marks | FOREIGN,
     })
@@ -320,7 +320,7 @@ mod tests {
 
     /// The JSON numbers that a text is with a decimal point and with a decimal comma.
     fn both(text: &str) -> (String, String) {
-        super::super::reading::in_both_ways(text, [POINT, COMMA], read, write)
+        crate::table::candidates::in_both_ways(text, [POINT, COMMA], read, write)
     }
 
     #[test]

@@ -4,7 +4,7 @@
 //! mistakes, as they would otherwise swallow or shift cells unseen.
 
 use super::row::{Cell, Kind};
-use crate::words::{eight, equal, find};
+use crate::swar::{eight, equal, find};
 
 /// Cuts text into records.
 pub(super) struct Splitter {

@@ -6,7 +6,7 @@ use super::dialect::Dialect;
 use super::record::{Record, Splitter, line_breaks};
 use super::row::{Row, Source, Visit};
 use crate::encoding::Charset;
-use crate::error::{DatasetError, shown};
+use crate::error::{DatasetError, excerpt};
 use crate::text::Text;
 
 pub(super) struct TextTable<'f> {
@@ -59,7 +59,7 @@ impl Source for TextTable<'_> {
                 Record::AfterQuote(at) => {
                     return Err(DatasetError::AfterQuote {
                         line: line + line_breaks(&ahead[..at]),
-                        near: shown(&ahead[at..]),
+                        near: excerpt(&ahead[at..]),
                     });
                 }
             }

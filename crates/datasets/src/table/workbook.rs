@@ -52,18 +52,18 @@ impl<'f> Workbook<'f> {
                 advice: "unpack it, or save a spreadsheet as XLSX or CSV",
             });
         }
-        let (mut room, mut largest) = (MAX_BYTES, 1);
+        let (mut remaining, mut largest) = (MAX_BYTES, 1);
         for part in 0..archive.len() {
             let mut part = archive.by_index(part).map_err(broken_zip)?;
             // What the archive says of its sizes may be wrong.
             let said = part.size();
-            let bytes = match said > room {
+            let bytes = match said > remaining {
                 true => said,
-                false => io::copy(&mut part.by_ref().take(room + 1), &mut io::sink())
+                false => io::copy(&mut part.by_ref().take(remaining + 1), &mut io::sink())
                     .map_err(|error| broken(XlsxError::Io(error)))?,
             };
             largest = largest.max(bytes);
-            room = room
+            remaining = remaining
                 .checked_sub(bytes)
                 .ok_or(DatasetError::WorkbookTooLarge {
                     limit: "1 GiB unpacked",
@@ -82,14 +82,14 @@ impl<'f> Workbook<'f> {
     /// The sheet of this name, or else the first visible one with a table; then the note names the others.
     pub(super) fn sheet(
         &mut self,
-        asked: Option<&str>,
+        requested: Option<&str>,
     ) -> Result<(Sheet<'_, 'f>, Option<String>), DatasetError> {
         let sheets = self.book.sheets_metadata().iter();
         let sheets = sheets.filter(|sheet| sheet.typ == SheetType::WorkSheet);
         let is_visible = |visible| visible == SheetVisible::Visible;
         let mut all = sheets.map(|sheet| (sheet.name.clone(), is_visible(sheet.visible)));
         let mut sheets: Vec<(String, bool)> = all.by_ref().take(self.most_probed).collect();
-        sheets.extend(all.find(|(name, _)| Some(name.as_str()) == asked));
+        sheets.extend(all.find(|(name, _)| Some(name.as_str()) == requested));
         let mut filled = Vec::new();
         for (name, is_visible) in sheets {
             let mut rows = 0;
@@ -116,23 +116,23 @@ impl<'f> Workbook<'f> {
             names.join(", ")
         };
         let mut sheets = filled.iter();
-        let found = match asked {
-            Some(asked) => sheets.find(|(name, ..)| name == asked),
+        let found = match requested {
+            Some(requested) => sheets.find(|(name, ..)| name == requested),
             None => {
                 let table = sheets.find(|(_, is_visible, is_table)| *is_visible && *is_table);
                 table.or(filled.first())
             }
         };
         let Some((name, ..)) = found else {
-            return Err(match asked {
-                Some(asked) if !filled.is_empty() => DatasetError::UnknownSheet {
-                    name: asked.to_owned(),
+            return Err(match requested {
+                Some(requested) if !filled.is_empty() => DatasetError::UnknownSheet {
+                    name: requested.to_owned(),
                     sheets: names(""),
                 },
                 _ => DatasetError::Empty,
             });
         };
-        let note = (asked.is_none() && filled.len() > 1).then(|| {
+        let note = (requested.is_none() && filled.len() > 1).then(|| {
             format!(
                 "Only the sheet '{name}' was read; 'sheet' chooses another: {}",
                 names(name)
@@ -169,7 +169,7 @@ impl Source for Sheet<'_, '_> {
             .worksheet_cells_reader(&self.name)
             .map_err(broken)?;
         let mut line = 0;
-        let mut room = MAX_SHEET_BYTES;
+        let mut remaining = MAX_SHEET_BYTES;
         let mut text = Vec::new();
         let mut cells = Vec::new();
         loop {
@@ -186,8 +186,8 @@ impl Source for Sheet<'_, '_> {
                     return Ok(());
                 }
                 let taken = text.len() + size_of_val(cells.as_slice());
-                let left = room.checked_sub(taken as u64);
-                room = left.ok_or(DatasetError::WorkbookTooLarge {
+                let left = remaining.checked_sub(taken as u64);
+                remaining = left.ok_or(DatasetError::WorkbookTooLarge {
                     limit: "4 GiB in the cells of a sheet",
                 })?;
                 text.clear();

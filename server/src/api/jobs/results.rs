@@ -30,7 +30,7 @@ use crate::api::stream_permit::StreamPermit;
 use crate::app::App;
 use crate::dispatch::Watch;
 use crate::http::problem::ApiError;
-use table::csv::{self, Manner};
+use table::csv::{self, CsvOptions};
 use table::{Table, xlsx};
 
 /// Time between two looks at the store for somebody who follows.
@@ -58,17 +58,17 @@ enum Order {
 
 /// What is asked for.
 #[derive(Debug, Clone, Copy)]
-struct Question {
+struct Params {
     format: Format,
     order: Order,
     /// Lines that are passed over: up to this index, or as many.
     from: u64,
     limit: u64,
     follow: bool,
-    manner: Manner,
+    csv_options: CsvOptions,
 }
 
-impl Question {
+impl Params {
     fn read(query: &HashMap<String, String>) -> Result<Self, ApiError> {
         let format = match query.get("format").map(String::as_str) {
             None | Some("ndjson") => Format::Ndjson,
@@ -99,9 +99,9 @@ impl Question {
             from: number(query, start, 0)?,
             limit: number(query, "limit", u64::MAX)?,
             follow,
-            manner: Manner {
-                has_mark: flag(query, "bom")?,
-                keeps_formulas: match query.get("formulas").map(String::as_str) {
+            csv_options: CsvOptions {
+                bom: flag(query, "bom")?,
+                raw_formulas: match query.get("formulas").map(String::as_str) {
                     None | Some("") => false,
                     Some("raw") => true,
                     Some(_) => return Err(refused("formulas must be raw, or left out.")),
@@ -142,7 +142,7 @@ pub(crate) async fn results(
     Query(query): Query<HashMap<String, String>>,
 ) -> Result<Response, ApiError> {
     let job = lookup::job_id(job)?;
-    let question = Question::read(&query)?;
+    let params = Params::read(&query)?;
     let stored = app.store.job(job).await?.ok_or(ApiError::UnknownJob)?;
     let keeps_rows = stored.spec.reducer().is_some_and(|it| it.keeps_rows());
     if !keeps_rows && stored.spec.reducer().is_some() {
@@ -150,28 +150,28 @@ pub(crate) async fn results(
             "This job keeps no result of each shard: what they amount to is in GET /api/jobs/<id>.",
         ));
     }
-    let room = client.stream(&app)?;
-    if matches!(question.format, Format::Csv | Format::Xlsx) {
-        return table(app, &stored, question, (room, client.owner())).await;
+    let permit = client.stream(&app)?;
+    if matches!(params.format, Format::Csv | Format::Xlsx) {
+        return table(app, &stored, params, (permit, client.owner())).await;
     }
-    let watch = match question.follow {
+    let watch = match params.follow {
         true => app.dispatch.watch(job).await?,
         false => None,
     };
-    let end = question.from.saturating_add(question.limit);
+    let end = params.from.saturating_add(params.limit);
     let reader = Reader {
         total: stored.spec.plan().total_shards(),
         app,
         job,
         keeps_rows,
-        question,
-        next: question.from,
+        params,
+        next: params.from,
         end,
         watch,
         stage: Stage::First,
         silent_since: Instant::now(),
     };
-    let content_type = match question.format {
+    let content_type = match params.format {
         Format::Ndjson => "application/x-ndjson",
         Format::Json | Format::Csv | Format::Xlsx => "application/json",
     };
@@ -180,10 +180,10 @@ pub(crate) async fn results(
         // Whoever follows must not wait for a proxy's buffer to fill.
         (
             "x-accel-buffering",
-            if question.follow { "no" } else { "yes" },
+            if params.follow { "no" } else { "yes" },
         ),
     ];
-    let body = room.body(stream::try_unfold(reader, Reader::piece));
+    let body = permit.body(stream::try_unfold(reader, Reader::piece));
     Ok((headers, body).into_response())
 }
 
@@ -194,8 +194,8 @@ const XLSX: &str = "application/vnd.openxmlformats-officedocument.spreadsheetml.
 async fn table(
     app: App,
     stored: &StoredJob,
-    question: Question,
-    (room, key): (StreamPermit, String),
+    params: Params,
+    (permit, key): (StreamPermit, String),
 ) -> Result<Response, ApiError> {
     if stored.outcome.is_none() {
         return Err(ApiError::Conflict(
@@ -210,8 +210,8 @@ async fn table(
             "The data set of this job is deleted, and with it the columns; take the results as NDJSON (format=ndjson).",
         )
     })?;
-    let range = (question.from, question.from.saturating_add(question.limit));
-    let folder = match question.format {
+    let range = (params.from, params.from.saturating_add(params.limit));
+    let directory = match params.format {
         Format::Xlsx => Some((
             app.storage.workbooks.enter(key).await,
             app.storage.scratch_dir()?,
@@ -219,18 +219,18 @@ async fn table(
         Format::Ndjson | Format::Json | Format::Csv => None,
     };
     let table = Table::open(app, stored.job, items, range).await?;
-    let (content_type, name, body) = match folder {
+    let (content_type, name, body) = match directory {
         None => {
-            let reader = csv::Reader::new(table, question.manner);
-            let body = room.body(stream::try_unfold(reader, csv::Reader::piece));
+            let reader = csv::Reader::new(table, params.csv_options);
+            let body = permit.body(stream::try_unfold(reader, csv::Reader::piece));
             (CSV, "csv", body)
         }
-        Some((place, folder)) => {
-            let file = tokio::fs::File::from_std(xlsx::write(table, folder).await?);
+        Some((place, directory)) => {
+            let file = tokio::fs::File::from_std(xlsx::write(table, directory).await?);
             let pieces = ReaderStream::new(file).inspect(move |_| {
                 let _kept = &place;
             });
-            (XLSX, "xlsx", room.body(pieces))
+            (XLSX, "xlsx", permit.body(pieces))
         }
     };
     let disposition = format!("attachment; filename=\"results.{name}\"");
@@ -256,7 +256,7 @@ struct Reader {
     job: JobId,
     total: u64,
     keeps_rows: bool,
-    question: Question,
+    params: Params,
     /// The first place in the order that was not written.
     next: u64,
     /// The place after the last one that is wanted.
@@ -276,7 +276,7 @@ impl Reader {
                 return Ok(None);
             }
             // Asked before the store is read: what it has after the end is everything.
-            let has_ended = !self.question.follow || self.has_ended();
+            let has_ended = !self.params.follow || self.has_ended();
             let rows = self.rows().await?;
             let mut text = Vec::new();
             let written = self.write(&rows, has_ended, &mut text);
@@ -323,7 +323,7 @@ impl Reader {
             return Ok(Vec::new());
         }
         let store = &self.app.store;
-        if self.keeps_rows && self.question.order == Order::Done {
+        if self.keeps_rows && self.params.order == Order::Done {
             return store.arrivals(self.job, self.next).await;
         }
         // Of each in order of the shards the place is known, too.
@@ -349,17 +349,17 @@ impl Reader {
         let first = self.next;
         for row in rows {
             // In the order of the items some may still be missing.
-            let is_early = self.question.order == Order::Index && row.place > self.next + 1;
+            let is_early = self.params.order == Order::Index && row.place > self.next + 1;
             if row.place > self.end || (!has_ended && is_early) {
                 break;
             }
-            if self.question.format == Format::Json {
+            if self.params.format == Format::Json {
                 let is_first = std::mem::replace(&mut self.stage, Stage::Within) == Stage::First;
                 text.extend_from_slice(if is_first { b"[\n" } else { b",\n" });
             }
-            let seq = (self.question.order == Order::Done).then_some(row.place);
+            let seq = (self.params.order == Order::Done).then_some(row.place);
             lines::write(row.shard, seq, &row.result, text);
-            if self.question.format == Format::Ndjson {
+            if self.params.format == Format::Ndjson {
                 text.push(b'\n');
             }
             self.next = row.place;
@@ -369,10 +369,10 @@ impl Reader {
 
     /// Writes what comes after the last row.
     async fn close(&mut self, text: &mut Vec<u8>) -> Result<(), StoreError> {
-        match self.question.format {
+        match self.params.format {
             Format::Json if self.stage == Stage::First => text.extend_from_slice(b"[]\n"),
             Format::Json => text.extend_from_slice(b"\n]\n"),
-            Format::Ndjson if self.question.follow => {
+            Format::Ndjson if self.params.follow => {
                 // Without an outcome the server stops, and whoever follows is to come back.
                 if let Some(stored) = self.app.store.job(self.job).await?
                     && let Some(end) = end_of(&stored, self.total)

@@ -22,7 +22,7 @@ pub(super) struct Cluster {
     devices: u64,
     slots: u64,
     is_sharded: bool,
-    patience: PollOptions,
+    poll: PollOptions,
 }
 
 impl Cluster {
@@ -47,7 +47,7 @@ impl Cluster {
             devices,
             slots,
             is_sharded,
-            patience: PollOptions {
+            poll: PollOptions {
                 limit: options.limit,
                 pause: options.poll,
                 listens: false,
@@ -63,7 +63,7 @@ impl Cluster {
     fn request(&self, job: &Job<'_>) -> Result<RunJsRequest, Failure> {
         let mut args = job.args();
         let mut request = RunJsRequest::new(job.code);
-        request.timeout_ms = u64::try_from(self.patience.limit.as_millis()).ok();
+        request.timeout_ms = u64::try_from(self.poll.limit.as_millis()).ok();
         if self.is_sharded {
             let sharding = Sharding::new(job.size.units, job.size.units_per_shard);
             let sharding = sharding.map_err(|error| Failure::message(error.to_string()))?;
@@ -85,8 +85,8 @@ impl Cluster {
     fn ended(&self, id: &str, name: &str, progress: &Progress) -> Result<Value, Failure> {
         let mut waiting = String::new();
         let look = |state: &Value| {
-            let obstacle = state["waiting"].as_str();
-            waiting = obstacle.map_or_else(String::new, |what| format!(", waiting: {what}"));
+            let blocked = state["waiting"].as_str();
+            waiting = blocked.map_or_else(String::new, |what| format!(", waiting: {what}"));
             let shards = &state["task"]["shards"];
             let standing = match (shards["completed"].as_u64(), shards["total"].as_u64()) {
                 (Some(done), Some(all)) => format!("{done} of {all} shards"),
@@ -94,9 +94,9 @@ impl Cluster {
             };
             progress.say(&format!("cluster {name}: {standing}{waiting}"));
         };
-        let ended = waiting::until_ended(&self.client, id, self.patience, progress, look)?;
+        let ended = waiting::until_ended(&self.client, id, self.poll, progress, look)?;
         ended.ok_or_else(|| {
-            let limit = self.patience.limit.as_millis();
+            let limit = self.poll.limit.as_millis();
             let waiting = output::one_line(&waiting);
             Failure::message(format!(
                 "Timed out after {limit} ms waiting for {name} in the cluster{waiting}"

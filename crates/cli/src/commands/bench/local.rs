@@ -8,7 +8,7 @@ use std::time::Duration;
 use serde_json::json;
 
 use super::job::{Job, Outcome, Side, Size};
-use crate::engine::{Engine, Unanswered};
+use crate::engine::{Engine, InspectorError};
 use crate::failure::Failure;
 use crate::progress::Progress;
 use crate::{interrupt, output};
@@ -72,11 +72,11 @@ impl Side for Local {
         // Ctrl-C ends the engine, too, which then is not what went wrong.
         interrupt::check()?;
         let answer = answer.map_err(|error| match &error {
-            Unanswered::Late => Failure::message(format!(
+            InspectorError::Late => Failure::message(format!(
                 "Timed out after {} ms waiting for {name} on this machine: does the script end? --timeout-ms gives it longer",
                 self.limit.as_millis()
             )),
-            Unanswered::Refused(_) | Unanswered::Gone(_) => Failure::message(output::one_line(
+            InspectorError::Refused(_) | InspectorError::Gone(_) => Failure::message(output::one_line(
                 &format!("{name} on this machine: {error}"),
             )),
         })?;

@@ -12,7 +12,7 @@ use super::table::Table;
 /// Everything that was measured, and where.
 #[derive(Debug)]
 pub(super) struct Report {
-    sides: Vec<Place>,
+    sides: Vec<Destination>,
     measured: Measured,
 }
 
@@ -32,7 +32,7 @@ pub(super) struct Failed {
 
 /// A side, and what it is.
 #[derive(Debug)]
-struct Place {
+struct Destination {
     name: &'static str,
     about: String,
 }
@@ -75,7 +75,7 @@ impl Row {
     }
 
     /// The sums of its jobs, by size.
-    fn numbers(&self, sides: &[Place]) -> Vec<Numbers<'_>> {
+    fn numbers(&self, sides: &[Destination]) -> Vec<Numbers<'_>> {
         let trial = self.trial.iter();
         let trial = trial.map(|trial| (trial.units, trial.outcomes.chunks(1).collect()));
         let runs: Vec<&[Outcome]> = self.runs.iter().map(Vec::as_slice).collect();
@@ -88,7 +88,7 @@ impl Row {
     }
 
     /// Where the numbers are not what they must be, in words.
-    fn faults(&self, sides: &[Place]) -> Vec<String> {
+    fn errors(&self, sides: &[Destination]) -> Vec<String> {
         if self.preset.random {
             return Vec::new();
         }
@@ -99,12 +99,12 @@ impl Row {
             .collect()
     }
 
-    fn verdict(&self, sides: &[Place]) -> &'static str {
+    fn verdict(&self, sides: &[Destination]) -> &'static str {
         let mut numbers = self.numbers(sides);
         numbers.retain(Numbers::are_compared);
         if self.preset.random {
             "random"
-        } else if !self.faults(sides).is_empty() {
+        } else if !self.errors(sides).is_empty() {
             "DIFFERENT"
         } else if numbers.is_empty() {
             "not compared"
@@ -118,7 +118,7 @@ impl Row {
 
 /// The sums of each run, with the name of its side.
 fn named<'a>(
-    sides: &[Place],
+    sides: &[Destination],
     runs: Vec<&'a [Outcome]>,
 ) -> Vec<(&'static str, &'a Map<String, Value>)> {
     let runs = sides.iter().zip(runs);
@@ -129,7 +129,7 @@ fn named<'a>(
 impl Report {
     /// What was `measured` on `sides`, this machine first.
     pub(super) fn new(sides: &[Box<dyn Side>], measured: Measured) -> Self {
-        let places = sides.iter().map(|side| Place {
+        let places = sides.iter().map(|side| Destination {
             name: side.name(),
             about: side.about(),
         });
@@ -145,9 +145,9 @@ impl Report {
     }
 
     /// Every number that is not what it must be, and every benchmark that gave none.
-    pub(super) fn faults(&self) -> Vec<String> {
+    pub(super) fn errors(&self) -> Vec<String> {
         let rows = self.measured.rows.iter();
-        let wrong = rows.flat_map(|row| row.faults(&self.sides));
+        let wrong = rows.flat_map(|row| row.errors(&self.sides));
         let failed = self.measured.failed.iter().map(|failed| failed.why.clone());
         wrong.chain(failed).collect()
     }
@@ -312,7 +312,7 @@ mod tests {
             units,
             units_per_shard: 10,
         };
-        let sides = ["local", "cluster"].map(|name| Place {
+        let sides = ["local", "cluster"].map(|name| Destination {
             name,
             about: format!("the {name} one"),
         });
@@ -357,7 +357,7 @@ primes    3.000      0.750    4.00x  same, as recorded
         );
         assert!(report.text(true).contains("## CLUSTER VS LOCAL\n"));
         assert_eq!(report.json()["benchmarks"][0]["speedup"], 4.0);
-        assert!(report.faults().is_empty());
+        assert!(report.errors().is_empty());
     }
 
     #[test]
@@ -383,10 +383,10 @@ primes    3.000      0.750    4.00x  same, as recorded
     fn every_wrong_number_is_named() {
         let wrong = report([&[(1.0, 5963)], &[(1.0, 5963), (1.0, 5964)]], 90_000);
         let fault = "primes: primeCount is 5964 (cluster), not 5963 (recorded)";
-        assert_eq!(wrong.faults(), [fault]);
+        assert_eq!(wrong.errors(), [fault]);
         let wrong = report([&[(1.0, 7)], &[(1.0, 8)]], 90_001);
         let fault = "primes: primeCount is 8 (cluster), not 7 (local)";
-        assert_eq!(wrong.faults(), [fault]);
+        assert_eq!(wrong.errors(), [fault]);
         assert_eq!(wrong.json()["benchmarks"][0]["numbers"], "DIFFERENT");
     }
 }

@@ -2,16 +2,16 @@
 
 use std::time::Duration;
 
-use super::asking::Asking;
 use super::finding::Finding;
 use super::key::Accepted;
+use crate::commands::doctor::probe::Probe;
 
 const PATH: &str = "/api/connection/stream";
 /// The server sends its two events a second apart. What is collected on the way arrives together.
 const APART: Duration = Duration::from_millis(300);
 
-pub(super) fn check(asking: &Asking, key: &Accepted<'_>) -> Finding {
-    match asking.time_between_events(PATH, &[key.header()]) {
+pub(super) fn check(probe: &Probe, key: &Accepted<'_>) -> Finding {
+    match probe.time_between_events(PATH, &[key.header()]) {
         Ok(Some(apart)) if apart >= APART => Finding::ok("they arrive as they happen"),
         Ok(Some(_)) => Finding::warn(
             "they are held back on the way: pages and commands ask every few seconds instead",

@@ -6,11 +6,11 @@ use sdk::Host;
 use serde_json::Value;
 use shared::envelope::VerifyingKey;
 
-use super::asking::Asking;
 use super::finding::Finding;
-use super::instead;
 use super::server::Met;
 use super::signing::short;
+use crate::commands::doctor::probe::Probe;
+use crate::commands::doctor::unexpected;
 use crate::output::one_line;
 
 const MAKE_ANOTHER: &str = "make another with `cluster invite`";
@@ -20,18 +20,18 @@ const TOKEN_PARAMETER: &str = "invite=";
 const LINKS: [&str; 2] = ["/j/", "/p/"];
 
 /// `given` is a token, the worker page's address with one, or a link that leads there.
-pub(super) fn check(asking: &Asking, host: &Host, given: Option<&str>, met: &Met) -> Finding {
+pub(super) fn check(probe: &Probe, host: &Host, given: Option<&str>, met: &Met) -> Finding {
     let Some(given) = given else {
         return Finding::skipped("give one as --invite to have it looked at");
     };
-    let token = match token(asking, host, given) {
+    let token = match token(probe, host, given) {
         Ok(token) => token,
         Err(finding) => return finding,
     };
     let Some(claims) = claims(&token) else {
         return Finding::fail("that is no invite", MAKE_ANOTHER);
     };
-    match (judge(&claims, met), refusal(asking, &token)) {
+    match (judge(&claims, met), refusal(probe, &token)) {
         (Err(finding), _) => finding,
         (Ok(_), Some(reason)) => Finding::fail(in_words(&reason), MAKE_ANOTHER),
         (Ok(left_sec), None) => Finding::ok(format!(
@@ -41,10 +41,10 @@ pub(super) fn check(asking: &Asking, host: &Host, given: Option<&str>, met: &Met
 }
 
 /// The server's word for why the invite does not hold; `None` where it does, or nothing is known.
-fn refusal(asking: &Asking, token: &str) -> Option<String> {
+fn refusal(probe: &Probe, token: &str) -> Option<String> {
     let bearer = format!("Bearer {token}");
     let headers = [("authorization", bearer.as_str())];
-    let answer = asking.get("/api/worker/metrics", &headers).ok()?;
+    let answer = probe.get("/api/worker/metrics", &headers).ok()?;
     let error = answer.error()?;
     let (_, reason) = error.rsplit_once("worker invite: ")?;
     (answer.status == 401).then(|| reason.to_owned())
@@ -61,17 +61,17 @@ fn in_words(reason: &str) -> String {
     }
 }
 
-fn token(asking: &Asking, host: &Host, given: &str) -> Result<String, Finding> {
+fn token(probe: &Probe, host: &Host, given: &str) -> Result<String, Finding> {
     if !LINKS.iter().any(|path| given.contains(path)) {
         return Ok(token_in(given).unwrap_or(given).to_owned());
     }
-    let answer = asking.get_url(given, &[])?;
+    let answer = probe.get_url(given, &[])?;
     let token = answer.redirect().and_then(token_in);
     let token = token.map(str::to_owned);
     token.ok_or_else(|| match answer.status.as_u16() {
         404 => Finding::fail("the server does not know this link", MAKE_ANOTHER),
         410 => Finding::fail("the invite has expired", MAKE_ANOTHER),
-        _ => instead::judge(&answer, host),
+        _ => unexpected::judge(&answer, host),
     })
 }
 

@@ -4,10 +4,10 @@ use sdk::{Host, Reply};
 use shared::api::AuthCheck;
 use shared::mnemonic::ClientKey;
 
-use super::asking::Asking;
 use super::files::Files;
 use super::finding::Finding;
-use super::instead;
+use crate::commands::doctor::probe::Probe;
+use crate::commands::doctor::unexpected;
 use crate::settings;
 
 const PATH: &str = "/api/auth/check";
@@ -29,7 +29,7 @@ impl Accepted<'_> {
 
 /// The key, once the server has accepted it as other commands show it.
 pub(super) fn check<'k>(
-    asking: &Asking,
+    probe: &Probe,
     host: &Host,
     key: Option<&'k str>,
     files: &Files,
@@ -47,16 +47,16 @@ pub(super) fn check<'k>(
         Some(_) => (OTHER_HEADER, key),
         None => ("authorization", bearer.as_str()),
     };
-    let answer = asking.get(PATH, &[shown])?;
+    let answer = probe.get(PATH, &[shown])?;
     if answer.status == 429 {
         return Err(held_off(&answer, host));
     }
     let is_refused = answer.status == 401 && answer.error().is_some();
     if !is_refused {
-        return instead::read::<AuthCheck>(&answer, host).map(|_| Accepted { key });
+        return unexpected::read::<AuthCheck>(&answer, host).map(|_| Accepted { key });
     }
     // A second look costs nothing: the same key in another header.
-    let other = asking.get(PATH, &[(OTHER_HEADER, key)])?;
+    let other = probe.get(PATH, &[(OTHER_HEADER, key)])?;
     if other.status == 200 {
         return Err(Finding::fail(
             "the key is good, but the Authorization header does not arrive as it was sent",
@@ -80,7 +80,7 @@ fn no_key(files: &Files) -> Finding {
 /// A key that nobody throttles may still be one request too many for the whole API.
 fn held_off(answer: &Reply, host: &Host) -> Finding {
     if answer.header("ratelimit-remaining") == Some("0") {
-        return instead::judge(answer, host);
+        return unexpected::judge(answer, host);
     }
     let wait = answer.header("retry-after").unwrap_or("60");
     Finding::fail(
@@ -116,7 +116,7 @@ mod tests {
     fn a_key_that_no_header_can_carry_is_not_taken_for_a_fault_of_the_server() {
         // Nothing is asked: nothing listens there.
         let host = "http://127.0.0.1:1".parse().unwrap();
-        let seen = |key: &str| match check(&Asking::new(&host), &host, Some(key), &Files::default())
+        let seen = |key: &str| match check(&Probe::new(&host), &host, Some(key), &Files::default())
         {
             Err(Finding::Fail { seen, .. }) => seen,
             other => panic!("{other:?}"),

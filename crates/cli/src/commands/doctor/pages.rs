@@ -6,9 +6,9 @@
 use sdk::{Host, Reply};
 use sha2::{Digest, Sha256};
 
-use super::asking::Asking;
 use super::finding::Finding;
-use super::instead;
+use crate::commands::doctor::probe::Probe;
+use crate::commands::doctor::unexpected;
 
 const PATH: &str = "/client";
 /// Bytes of a SHA-256 that an `ETag` of the server has.
@@ -16,12 +16,12 @@ const TAG_BYTES: usize = 12;
 /// Compressed ones have a hash of their own.
 const PLAIN: (&str, &str) = ("accept-encoding", "identity");
 
-pub(super) fn check(asking: &Asking, host: &Host) -> Finding {
-    look(asking, host).unwrap_or_else(|finding| finding)
+pub(super) fn check(probe: &Probe, host: &Host) -> Finding {
+    look(probe, host).unwrap_or_else(|finding| finding)
 }
 
-fn look(asking: &Asking, host: &Host) -> Result<Finding, Finding> {
-    let page = asking.get(PATH, &[PLAIN])?;
+fn look(probe: &Probe, host: &Host) -> Result<Finding, Finding> {
+    let page = probe.get(PATH, &[PLAIN])?;
     if page.status == 503 && page.text().contains("not built") {
         return Err(Finding::fail(
             "the server was built without them",
@@ -29,7 +29,7 @@ fn look(asking: &Asking, host: &Host) -> Result<Finding, Finding> {
         ));
     }
     if page.status != 200 {
-        return Err(instead::judge(&page, host));
+        return Err(unexpected::judge(&page, host));
     }
     check_headers(&page)?;
     let text = page.text();
@@ -41,9 +41,9 @@ fn look(asking: &Asking, host: &Host) -> Result<Finding, Finding> {
     scripts.dedup();
     check_content("the client page", &page)?;
     for script in &scripts {
-        let answer = asking.get(&format!("/{script}"), &[PLAIN])?;
+        let answer = probe.get(&format!("/{script}"), &[PLAIN])?;
         if answer.status != 200 {
-            return Err(instead::judge(&answer, host));
+            return Err(unexpected::judge(&answer, host));
         }
         check_content(script, &answer)?;
     }

@@ -10,11 +10,11 @@ use std::net::{IpAddr, Ipv4Addr, SocketAddr, TcpStream};
 use sdk::Host;
 use shared::api::{Connection, ProxiesTrusted};
 
-use super::asking::Asking;
 use super::finding::Finding;
-use super::instead;
 use super::key::Accepted;
-use super::unreached::PATIENCE;
+use crate::commands::doctor::probe::Probe;
+use crate::commands::doctor::unexpected;
+use crate::commands::doctor::unreachable::POLL_FOREVER;
 
 const FORWARDED_FOR: &str = "x-forwarded-for";
 /// Of the block for documentation (RFC 5737): the address of nobody.
@@ -36,10 +36,10 @@ struct Seen {
 }
 
 /// Findings on `TRUST_PROXY`, and on the address that invites would have.
-pub(super) fn check(asking: &Asking, host: &Host, key: &Accepted<'_>) -> [Finding; 2] {
-    match look(asking, host, key) {
+pub(super) fn check(probe: &Probe, host: &Host, key: &Accepted<'_>) -> [Finding; 2] {
+    match look(probe, host, key) {
         Ok(seen) => [
-            match asking.via() {
+            match probe.via() {
                 None => judge(&seen),
                 Some(proxy) => Finding::skipped(format!(
                     "what {proxy} says, which {} names, cannot be told from what stands in front of the server",
@@ -55,9 +55,9 @@ pub(super) fn check(asking: &Asking, host: &Host, key: &Accepted<'_>) -> [Findin
     }
 }
 
-fn look(asking: &Asking, host: &Host, key: &Accepted<'_>) -> Result<Seen, Finding> {
+fn look(probe: &Probe, host: &Host, key: &Accepted<'_>) -> Result<Seen, Finding> {
     let path = "/api/connection";
-    let plain = asking.get(path, &[key.header()])?;
+    let plain = probe.get(path, &[key.header()])?;
     if plain.status == 404 && plain.error().is_some() {
         return Err(Finding::warn(
             "the server is too old to tell how a request reached it",
@@ -65,15 +65,15 @@ fn look(asking: &Asking, host: &Host, key: &Accepted<'_>) -> Result<Seen, Findin
         ));
     }
     let nobody = NOBODY.to_string();
-    let spoofed = asking.get(path, &[key.header(), (FORWARDED_FOR, &nobody)])?;
+    let spoofed = probe.get(path, &[key.header(), (FORWARDED_FOR, &nobody)])?;
     Ok(Seen {
-        own: match asking.via() {
+        own: match probe.via() {
             None => own_address(host),
             Some(_) => None,
         },
         is_https: !host.is_plain(),
-        plain: instead::read(&plain, host)?,
-        spoofed: instead::read(&spoofed, host)?,
+        plain: unexpected::read(&plain, host)?,
+        spoofed: unexpected::read(&spoofed, host)?,
     })
 }
 
@@ -81,7 +81,7 @@ fn look(asking: &Asking, host: &Host, key: &Accepted<'_>) -> Result<Seen, Findin
 fn own_address(host: &Host) -> Option<IpAddr> {
     use std::net::ToSocketAddrs;
     let mut addresses = (host.name(), host.port()).to_socket_addrs().ok()?;
-    let connected = |address: SocketAddr| TcpStream::connect_timeout(&address, PATIENCE).ok();
+    let connected = |address: SocketAddr| TcpStream::connect_timeout(&address, POLL_FOREVER).ok();
     let own = addresses.find_map(connected)?.local_addr().ok()?;
     Some(own.ip().to_canonical())
 }

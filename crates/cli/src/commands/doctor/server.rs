@@ -3,9 +3,9 @@
 use sdk::{Host, Reply};
 use shared::api::{Health, PublicConfig};
 
-use super::asking::Asking;
 use super::finding::Finding;
-use super::instead;
+use crate::commands::doctor::probe::Probe;
+use crate::commands::doctor::unexpected;
 
 /// A server that has answered.
 #[derive(Debug)]
@@ -17,18 +17,18 @@ pub(super) struct Met {
 }
 
 /// Whether the server answers. `/health` alone does not tell: it answers outside of BASE_PATH, too.
-pub(super) fn check(asking: &Asking, host: &Host) -> Result<(Finding, Met), Finding> {
-    let answer = asking.get("/health", &[])?;
-    let health: Health = match instead::read(&answer, host) {
+pub(super) fn check(probe: &Probe, host: &Host) -> Result<(Finding, Met), Finding> {
+    let answer = probe.get("/health", &[])?;
+    let health: Health = match unexpected::read(&answer, host) {
         Ok(health) => health,
-        Err(_) if is_elsewhere(&answer) => return Err(elsewhere(asking, host)),
+        Err(_) if is_elsewhere(&answer) => return Err(elsewhere(probe, host)),
         Err(finding) => return Err(finding),
     };
-    let config = asking.get("/api/public-config", &[])?;
+    let config = probe.get("/api/public-config", &[])?;
     if is_elsewhere(&config) {
-        return Err(elsewhere(asking, host));
+        return Err(elsewhere(probe, host));
     }
-    let config: PublicConfig = instead::read(&config, host)?;
+    let config: PublicConfig = unexpected::read(&config, host)?;
     let seen = format!("{host} answers in {} ms", answer.took.as_millis());
     let met = Met {
         health,
@@ -39,8 +39,8 @@ pub(super) fn check(asking: &Asking, host: &Host) -> Result<(Finding, Met), Find
 }
 
 /// `/readyz`
-pub(super) fn check_store(asking: &Asking, host: &Host) -> Finding {
-    let answer = match asking.get("/readyz", &[]) {
+pub(super) fn check_store(probe: &Probe, host: &Host) -> Finding {
+    let answer = match probe.get("/readyz", &[]) {
         Ok(answer) => answer,
         Err(finding) => return finding,
     };
@@ -50,7 +50,7 @@ pub(super) fn check_store(asking: &Asking, host: &Host) -> Finding {
             "see its log, and the space and permissions of its DATA_DIR",
         );
     }
-    match instead::read::<Health>(&answer, host) {
+    match unexpected::read::<Health>(&answer, host) {
         Ok(_) => Finding::ok("ready: work is taken and kept"),
         Err(finding) => finding,
     }
@@ -62,9 +62,9 @@ fn is_elsewhere(answer: &Reply) -> bool {
 }
 
 /// The root of a server with a BASE_PATH leads there.
-fn elsewhere(asking: &Asking, host: &Host) -> Finding {
+fn elsewhere(probe: &Probe, host: &Host) -> Finding {
     let (root, base) = (host.origin(), host.base_path());
-    let twice = asking.get(&format!("{base}/api/public-config"), &[]);
+    let twice = probe.get(&format!("{base}/api/public-config"), &[]);
     let is_cut_off = twice.is_ok_and(|answer| answer.json::<PublicConfig>().is_some());
     if !base.is_empty() && is_cut_off {
         return Finding::fail(
@@ -74,7 +74,7 @@ fn elsewhere(asking: &Asking, host: &Host) -> Finding {
         );
     }
     let seen = format!("{root} answers, but not below {}/", host.base_path());
-    let led = asking.get_url(&format!("{root}/"), &[]);
+    let led = probe.get_url(&format!("{root}/"), &[]);
     let base = led
         .ok()
         .and_then(|answer| answer.redirect().map(str::to_owned));

@@ -20,7 +20,7 @@ use tungstenite::http::header::{AUTHORIZATION, LOCATION, ORIGIN, SEC_WEBSOCKET_P
 use tungstenite::{HandshakeError, Message, WebSocket};
 
 use super::finding::Finding;
-use super::unreached::{PATIENCE, past, tls_error, tls_failed};
+use crate::commands::doctor::unreachable::{POLL_FOREVER, past, tls_error, tls_failed};
 
 const PATH: &str = "/ws/worker";
 const PING: &[u8] = b"doctor";
@@ -219,10 +219,10 @@ fn dig(tcp: &mut TcpStream, host: &Host, proxy: &Proxy, login: &str) -> Result<(
 fn connect_tcp(to: impl ToSocketAddrs) -> std::io::Result<TcpStream> {
     let mut failure = std::io::Error::other("the name has no address");
     for address in to.to_socket_addrs()? {
-        match TcpStream::connect_timeout(&address, PATIENCE) {
+        match TcpStream::connect_timeout(&address, POLL_FOREVER) {
             Ok(tcp) => {
-                tcp.set_read_timeout(Some(PATIENCE))?;
-                tcp.set_write_timeout(Some(PATIENCE))?;
+                tcp.set_read_timeout(Some(POLL_FOREVER))?;
+                tcp.set_write_timeout(Some(POLL_FOREVER))?;
                 return Ok(tcp);
             }
             Err(error) => failure = error,

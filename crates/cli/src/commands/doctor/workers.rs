@@ -3,15 +3,15 @@
 use sdk::Host;
 use serde_json::Value;
 
-use super::asking::Asking;
 use super::finding::Finding;
-use super::instead;
 use super::key::Accepted;
+use crate::commands::doctor::probe::Probe;
+use crate::commands::doctor::unexpected;
 
-pub(super) fn check(asking: &Asking, host: &Host, key: &Accepted<'_>) -> Finding {
-    let list = asking
+pub(super) fn check(probe: &Probe, host: &Host, key: &Accepted<'_>) -> Finding {
+    let list = probe
         .get("/api/workers", &[key.header()])
-        .and_then(|answer| instead::read::<Value>(&answer, host));
+        .and_then(|answer| unexpected::read::<Value>(&answer, host));
     let list = match list {
         Ok(list) => list,
         Err(finding) => return finding,

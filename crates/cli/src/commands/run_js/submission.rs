@@ -9,7 +9,7 @@ use shared::reduce;
 
 use crate::entry::flag;
 use crate::failure::Failure;
-use crate::manner::{priority, refused, seed, word};
+use crate::job_options::{priority, refused, seed, word};
 use crate::typed::Typed;
 use crate::{json_arg, output, settings, text_file};
 
@@ -147,7 +147,7 @@ pub(super) fn read(args: &Typed) -> Result<RunJsRequest<Value>, Failure> {
 fn waits_for_devices(args: &Typed) -> bool {
     match args.flag("no-downgrade") {
         Some(_) => args.is_set("no-downgrade"),
-        None => output::has_reader(),
+        None => output::is_interactive(),
     }
 }
 

@@ -39,7 +39,7 @@ const ERROR: &str = "error";
 /// The results of a job as a table, which is read once from its first row to its last.
 pub(super) struct Table {
     pub(super) columns: Vec<String>,
-    places: HashMap<String, usize>,
+    positions: HashMap<String, usize>,
     rows: Rows,
 }
 
@@ -170,7 +170,7 @@ impl Table {
         }
         Ok(Self {
             columns: columns.names,
-            places: columns.places,
+            positions: columns.positions,
             rows,
         })
     }
@@ -188,7 +188,7 @@ impl Table {
                 self.fill(item, ITEM, &mut cells);
             }
             if let Some(error) = ItemError::of(result) {
-                if let Some(place) = self.places.get(ERROR) {
+                if let Some(place) = self.positions.get(ERROR) {
                     cells[*place] = Cell::Error(format!("{}: {}", error.kind, error.message));
                 }
             } else {
@@ -201,13 +201,13 @@ impl Table {
 
     fn fill<'t>(&self, json: &'t str, whole: &str, cells: &mut [Cell<'t>]) {
         let mut set = |name: &str, value: &'t str| {
-            if let Some(place) = self.places.get(name) {
+            if let Some(place) = self.positions.get(name) {
                 cells[*place] = Cell::Json(value);
             }
         };
-        match serde_json::from_str::<Members<'t>>(json) {
-            Ok(Members(members)) => {
-                for (name, value) in members {
+        match serde_json::from_str::<Fields<'t>>(json) {
+            Ok(Fields(fields)) => {
+                for (name, value) in fields {
                     set(&name, value.get());
                 }
             }
@@ -220,7 +220,7 @@ impl Table {
 #[derive(Debug, Default)]
 struct Columns {
     names: Vec<String>,
-    places: HashMap<String, usize>,
+    positions: HashMap<String, usize>,
     /// Of all names, and of the longest.
     bytes: usize,
     longest: usize,
@@ -232,15 +232,15 @@ impl Columns {
     }
 
     fn note(&mut self, json: &str, whole: &str) {
-        match serde_json::from_str::<Members<'_>>(json) {
-            Ok(Members(members)) => members.iter().for_each(|(name, _)| self.add(name)),
+        match serde_json::from_str::<Fields<'_>>(json) {
+            Ok(Fields(fields)) => fields.iter().for_each(|(name, _)| self.add(name)),
             Err(_) => self.add(whole),
         }
     }
 
     fn add(&mut self, name: &str) {
-        if !self.places.contains_key(name) {
-            self.places.insert(name.to_owned(), self.names.len());
+        if !self.positions.contains_key(name) {
+            self.positions.insert(name.to_owned(), self.names.len());
             self.names.push(name.to_owned());
             self.bytes += name.len();
             self.longest = self.longest.max(name.len());
@@ -249,9 +249,9 @@ impl Columns {
 }
 
 /// The members of an object as they are written, in their order.
-struct Members<'t>(Vec<(Cow<'t, str>, &'t RawValue)>);
+struct Fields<'t>(Vec<(Cow<'t, str>, &'t RawValue)>);
 
-impl<'de: 't, 't> Deserialize<'de> for Members<'t> {
+impl<'de: 't, 't> Deserialize<'de> for Fields<'t> {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
         struct Reader;
         impl<'de> Visitor<'de> for Reader {
@@ -262,14 +262,14 @@ impl<'de: 't, 't> Deserialize<'de> for Members<'t> {
             }
 
             fn visit_map<A: MapAccess<'de>>(self, mut map: A) -> Result<Self::Value, A::Error> {
-                let mut members = Vec::new();
+                let mut fields = Vec::new();
                 while let Some((Name(name), value)) = map.next_entry()? {
-                    members.push((name, value));
+                    fields.push((name, value));
                 }
-                Ok(members)
+                Ok(fields)
             }
         }
-        deserializer.deserialize_map(Reader).map(Members)
+        deserializer.deserialize_map(Reader).map(Fields)
     }
 }
 

@@ -12,24 +12,24 @@ const BYTE_ORDER_MARK: &[u8] = b"\xef\xbb\xbf";
 
 /// How texts are written.
 #[derive(Debug, Clone, Copy)]
-pub(in super::super) struct Manner {
-    pub(in super::super) has_mark: bool,
+pub(in super::super) struct CsvOptions {
+    pub(in super::super) bom: bool,
     /// Texts that a spreadsheet would calculate stay as they are.
-    pub(in super::super) keeps_formulas: bool,
+    pub(in super::super) raw_formulas: bool,
 }
 
 /// One client that reads a table.
 pub(in super::super) struct Reader {
     table: Table,
-    manner: Manner,
+    csv_options: CsvOptions,
     is_begun: bool,
 }
 
 impl Reader {
-    pub(in super::super) const fn new(table: Table, manner: Manner) -> Self {
+    pub(in super::super) const fn new(table: Table, csv_options: CsvOptions) -> Self {
         Self {
             table,
-            manner,
+            csv_options,
             is_begun: false,
         }
     }
@@ -38,7 +38,7 @@ impl Reader {
     pub(in super::super) async fn piece(mut self) -> Result<Option<(Bytes, Self)>, StoreError> {
         let mut text = Vec::new();
         let is_first = !std::mem::replace(&mut self.is_begun, true);
-        if is_first && self.manner.has_mark {
+        if is_first && self.csv_options.bom {
             text.extend_from_slice(BYTE_ORDER_MARK);
         }
         let mut writer = csv::WriterBuilder::new()
@@ -47,12 +47,18 @@ impl Reader {
         let page = self.table.next().await?;
         if is_first {
             let names = self.table.columns.iter();
-            write(&mut writer, names.map(|name| self.manner.guarded(name)))?;
+            write(
+                &mut writer,
+                names.map(|name| self.csv_options.guarded(name)),
+            )?;
         } else if page.is_none() {
             return Ok(None);
         }
         for cells in page.iter().flat_map(|page| self.table.cells(page)) {
-            write(&mut writer, cells.iter().map(|cell| self.manner.cell(cell)))?;
+            write(
+                &mut writer,
+                cells.iter().map(|cell| self.csv_options.cell(cell)),
+            )?;
         }
         writer.flush().map_err(|_| StoreError::Failed)?;
         drop(writer);
@@ -70,7 +76,7 @@ fn write<T: AsRef<str>>(
         .map_err(|_| StoreError::Failed)
 }
 
-impl Manner {
+impl CsvOptions {
     /// A cell as text.
     fn cell<'c>(self, cell: &'c Cell<'_>) -> Cow<'c, str> {
         let json = match cell {
@@ -95,7 +101,7 @@ impl Manner {
             Some(b'+' | b'-') => text.parse::<f64>().is_err() && !is_telephone_number(text),
             Some(_) | None => false,
         };
-        if is_formula && !self.keeps_formulas {
+        if is_formula && !self.raw_formulas {
             Cow::Owned(format!("'{text}"))
         } else {
             Cow::Borrowed(text)
@@ -119,9 +125,9 @@ fn is_telephone_number(text: &str) -> bool {
 mod tests {
     use super::*;
 
-    const MANNER: Manner = Manner {
-        has_mark: false,
-        keeps_formulas: false,
+    const OPTIONS: CsvOptions = CsvOptions {
+        bom: false,
+        raw_formulas: false,
     };
 
     #[test]
@@ -140,11 +146,11 @@ mod tests {
             (r#""+49 (30) 1234-56""#, "+49 (30) 1234-56"),
             (r#""+1+2""#, "'+1+2"),
         ] {
-            assert_eq!(MANNER.cell(&Cell::Json(json)), cell, "{json}");
+            assert_eq!(OPTIONS.cell(&Cell::Json(json)), cell, "{json}");
         }
-        let raw = Manner {
-            keeps_formulas: true,
-            ..MANNER
+        let raw = CsvOptions {
+            raw_formulas: true,
+            ..OPTIONS
         };
         assert_eq!(raw.cell(&Cell::Json(r#""=1+1""#)), "=1+1");
     }

@@ -17,10 +17,10 @@ const MAX_DIGITS: usize = 15;
 /// Of a cell in the ZIP file beside its text: its place, and a number.
 const PACKED_CELL_BYTES: u64 = 16;
 
-/// Writes the table, in `folder` and with temporary files there. The file is at its beginning, and gone from the
+/// Writes the table, in `directory` and with temporary files there. The file is at its beginning, and gone from the
 /// folder.
-pub(in super::super) async fn write(table: Table, folder: TempDir) -> Result<File, ApiError> {
-    let mut sheet = blocking(move || Sheet::begin(table, folder)).await?;
+pub(in super::super) async fn write(table: Table, directory: TempDir) -> Result<File, ApiError> {
+    let mut sheet = blocking(move || Sheet::begin(table, directory)).await?;
     while let Some(page) = sheet.table.next().await? {
         sheet = blocking(move || sheet.add(&page)).await?;
         sheet
@@ -42,7 +42,7 @@ async fn blocking<T: Send + 'static>(
 
 struct Sheet {
     table: Table,
-    folder: TempDir,
+    directory: TempDir,
     workbook: Workbook,
     /// Rows that are written.
     rows: u64,
@@ -51,9 +51,9 @@ struct Sheet {
 }
 
 impl Sheet {
-    fn begin(table: Table, folder: TempDir) -> Result<Self, ApiError> {
+    fn begin(table: Table, directory: TempDir) -> Result<Self, ApiError> {
         let mut workbook = Workbook::new();
-        workbook.set_tempdir(folder.path()).map_err(unwritten)?;
+        workbook.set_tempdir(directory.path()).map_err(unwritten)?;
         let sheet = workbook
             .add_worksheet_with_constant_memory()
             .map_err(unwritten)?;
@@ -62,7 +62,7 @@ impl Sheet {
         }
         Ok(Self {
             table,
-            folder,
+            directory,
             workbook,
             rows: 1,
             packed_bytes: 0,
@@ -105,7 +105,7 @@ impl Sheet {
     }
 
     fn finish(mut self) -> Result<File, ApiError> {
-        let written = tempfile::tempfile_in(self.folder.path()).and_then(|mut file| {
+        let written = tempfile::tempfile_in(self.directory.path()).and_then(|mut file| {
             self.workbook
                 .save_to_writer(&file)
                 .map_err(io::Error::other)?;

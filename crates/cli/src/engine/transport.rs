@@ -16,13 +16,13 @@ use tungstenite::{Message, WebSocket};
 pub(super) const LOOK_UP: Duration = Duration::from_millis(200);
 
 #[derive(Debug)]
-pub(super) enum Line {
+pub(super) enum Transport {
     /// Each message ends with a zero byte.
     Pipes(ChildStdin, Receiver<Vec<u8>>),
     Socket(Box<WebSocket<TcpStream>>),
 }
 
-impl Line {
+impl Transport {
     pub(super) fn pipes((input, output): (ChildStdin, ChildStdout)) -> Self {
         let (sender, messages) = mpsc::channel();
         std::thread::spawn(move || {

@@ -10,7 +10,7 @@ use sdk::{Host, Proxy, Reply, Unreachable};
 use super::finding::Finding;
 
 /// Longest wait for one answer.
-pub(super) const PATIENCE: Duration = Duration::from_secs(10);
+pub(super) const POLL_FOREVER: Duration = Duration::from_secs(10);
 
 /// Why nothing answered.
 pub(super) fn judge(host: &Host, error: &Unreachable) -> Finding {
@@ -81,7 +81,10 @@ fn judge_direct(host: &Host, error: &ureq::Error) -> Finding {
     match error {
         ureq::Error::HostNotFound => unknown_name(host),
         ureq::Error::Timeout(_) => Finding::fail(
-            format!("{place} does not answer within {} s", PATIENCE.as_secs()),
+            format!(
+                "{place} does not answer within {} s",
+                POLL_FOREVER.as_secs()
+            ),
             "open the port in the firewall, and see whether the server's machine is up",
         ),
         ureq::Error::Io(error) if error.kind() == ErrorKind::ConnectionRefused => Finding::fail(

@@ -5,7 +5,7 @@ use serde::de::DeserializeOwned;
 use serde_json::Value;
 
 use super::finding::Finding;
-use super::unreached::not_plain;
+use crate::commands::doctor::unreachable::not_plain;
 
 /// Characters of what others wrote that are shown.
 const SHOWN_CHARS: usize = 120;

@@ -16,9 +16,9 @@ const KEPT_DIGITS: usize = 15;
 
 /// How it is written.
 #[derive(Debug, Clone, Copy, Default)]
-pub(crate) struct Manner {
-    has_mark: bool,
-    keeps_formulas: bool,
+pub(crate) struct CsvOptions {
+    bom: bool,
+    raw_formulas: bool,
 }
 
 pub(super) fn with_options(command: Command) -> Command {
@@ -33,20 +33,17 @@ pub(super) fn with_options(command: Command) -> Command {
         ))
 }
 
-impl Manner {
+impl CsvOptions {
     pub(crate) fn read(args: &Typed) -> Self {
         Self {
-            has_mark: args.is_set("bom"),
-            keeps_formulas: args.is_set("raw-formulas"),
+            bom: args.is_set("bom"),
+            raw_formulas: args.is_set("raw-formulas"),
         }
     }
 
     /// What is said to the server behind the format.
     pub(super) fn query(self) -> String {
-        let parts = [
-            (self.has_mark, "&bom=1"),
-            (self.keeps_formulas, "&formulas=raw"),
-        ];
+        let parts = [(self.bom, "&bom=1"), (self.raw_formulas, "&formulas=raw")];
         parts
             .iter()
             .filter(|(is_set, _)| *is_set)
@@ -55,7 +52,7 @@ impl Manner {
     }
 
     /// What its owner should know of a file that was written so.
-    pub(super) fn remarks(self, path: &Path) -> Vec<String> {
+    pub(super) fn warnings(self, path: &Path) -> Vec<String> {
         let mut head = Vec::new();
         let _ = File::open(path).and_then(|file| file.take(HEAD_BYTES).read_to_end(&mut head));
         let head = String::from_utf8_lossy(&head);
@@ -63,13 +60,13 @@ impl Manner {
             head.split([',', '\r', '\n'])
                 .map(|cell| cell.trim_start_matches('"'))
         };
-        let mut remarks = Vec::new();
+        let mut warnings = Vec::new();
         let is_guarded = |cell: &&str| {
             cell.strip_prefix('\'')
                 .is_some_and(|it| it.starts_with(['=', '@', '+', '-']))
         };
-        if let Some(cell) = cells().find(is_guarded).filter(|_| !self.keeps_formulas) {
-            remarks.push(format!(
+        if let Some(cell) = cells().find(is_guarded).filter(|_| !self.raw_formulas) {
+            warnings.push(format!(
                 "texts that a spreadsheet would calculate have a ' in front, such as {cell:.20}; --raw-formulas leaves them as they are"
             ));
         }
@@ -78,8 +75,8 @@ impl Manner {
             is_odd && cell.bytes().all(|byte| byte.is_ascii_digit())
         };
         if let Some(cell) = cells().find(loses_digits) {
-            remarks.push(format!("a spreadsheet that opens this changes cells such as {cell:.20}; in an .xlsx they stay as they are"));
+            warnings.push(format!("a spreadsheet that opens this changes cells such as {cell:.20}; in an .xlsx they stay as they are"));
         }
-        remarks
+        warnings
     }
 }

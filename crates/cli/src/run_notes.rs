@@ -11,20 +11,20 @@ use crate::output;
 const PLACE: &str = "job.js:";
 
 /// Tells of a job that is done.
-pub(crate) fn tell(client: &Client, job: &str, state: &Value) {
-    let remarks = match state["task"]["shards"]["failed"].as_u64() {
+pub(crate) fn report(client: &Client, job: &str, state: &Value) {
+    let notes = match state["task"]["shards"]["failed"].as_u64() {
         Some(failed) if failed > 0 => vec![of_shards(client, job, state, failed)],
         Some(_) => Vec::new(),
         None => of_run(&state["result"]),
     };
-    for remark in remarks {
-        output::err(&format!("Note: {}", output::one_line(&remark)));
+    for note in notes {
+        output::err(&format!("Note: {}", output::one_line(&note)));
     }
 }
 
 /// Of the envelope of a single run; nothing of another result.
 pub(crate) fn of_run(run: &Value) -> Vec<String> {
-    let mut remarks = Vec::new();
+    let mut notes = Vec::new();
     let stack = run["error"]["stack"].as_str().unwrap_or_default();
     // A compile error has its place in the message.
     if let Some((_, place)) = stack
@@ -33,23 +33,23 @@ pub(crate) fn of_run(run: &Value) -> Vec<String> {
     {
         let mut numbers = place.split(|it: char| !it.is_ascii_digit());
         if let (Some(line), Some(column)) = (numbers.next(), numbers.next()) {
-            remarks.push(format!("it was thrown in line {line}, column {column}"));
+            notes.push(format!("it was thrown in line {line}, column {column}"));
         }
     }
     let notes = run["notes"].as_array().into_iter().flatten();
-    remarks.extend(notes.filter_map(Value::as_str).map(str::to_owned));
+    notes.extend(notes.filter_map(Value::as_str).map(str::to_owned));
     let dropped = run["stats"]["droppedLogs"].as_u64().unwrap_or(0);
     if dropped > 0 {
         let kept = run["logs"].as_array().map_or(0, Vec::len);
         let dropped = HumanCount(dropped);
-        remarks.push(format!(
+        notes.push(format!(
             "{dropped} earlier lines of output were dropped; the last {kept} are kept"
         ));
     }
     if run["output"]["truncated"] == true {
-        remarks.push("the output was longer: this is its beginning".to_owned());
+        notes.push("the output was longer: this is its beginning".to_owned());
     }
-    remarks
+    notes
 }
 
 /// How many failed, and why the first one did, where the server still knows that.

@@ -9,24 +9,25 @@ use std::time::{Duration, Instant};
 use sdk::{Host, Http, HttpOptions, Proxy, Reply, Unreachable};
 
 use super::finding::Finding;
-use super::unreached::{self, PATIENCE};
+use crate::commands::doctor::unreachable;
+use crate::commands::doctor::unreachable::POLL_FOREVER;
 
 /// Bytes of an answer that are read; the server's are far smaller, but for lists of workers.
 const MAX_ANSWER_BYTES: u64 = 16 << 20;
 
 /// Asks one server.
 #[derive(Debug)]
-pub(super) struct Asking(Http);
+pub(super) struct Probe(Http);
 
-impl Asking {
+impl Probe {
     pub(super) fn new(host: &Host) -> Self {
-        let manner = HttpOptions {
-            limit: PATIENCE,
+        let options = HttpOptions {
+            limit: POLL_FOREVER,
             max_bytes: MAX_ANSWER_BYTES,
             follows_redirects: false,
             address: None,
         };
-        Self(Http::new(host.clone(), &manner))
+        Self(Http::new(host.clone(), &options))
     }
 
     /// The proxy that this machine's environment names for the server.
@@ -43,8 +44,8 @@ impl Asking {
         path: &str,
         headers: &[(&str, &str)],
     ) -> Result<Option<Duration>, Finding> {
-        let stream = self.0.open(path, headers, PATIENCE, PATIENCE);
-        let stream = stream.map_err(|error| unreached::judge(self.0.host(), &error))?;
+        let stream = self.0.open(path, headers, POLL_FOREVER, POLL_FOREVER);
+        let stream = stream.map_err(|error| unreachable::judge(self.0.host(), &error))?;
         let lines = BufReader::new(stream.into_body().into_reader()).lines();
         let mut events = lines
             .map_while(Result::ok)
@@ -69,10 +70,10 @@ impl Asking {
 
     fn judged(&self, answer: Result<Reply, Unreachable>) -> Result<Reply, Finding> {
         let host = self.0.host();
-        let answer = answer.map_err(|error| unreached::judge(host, &error))?;
+        let answer = answer.map_err(|error| unreachable::judge(host, &error))?;
         let refused = self
             .via()
-            .and_then(|proxy| unreached::refused_on_the_way(host, proxy, &answer));
+            .and_then(|proxy| unreachable::refused_on_the_way(host, proxy, &answer));
         refused.map_or(Ok(answer), Err)
     }
 }

@@ -6,9 +6,9 @@ use std::thread;
 use sdk::{CallError, Client};
 use shared::api::{ControlState, ItemError, JobState, JobStatus, TaskView};
 
-use crate::absence::{Absence, PATIENCE};
+use crate::blocked::BlockedNotice;
 use crate::failure::{Failure, Reason};
-use crate::obstacle::Obstacle;
+use crate::outage::{Outage, POLL_FOREVER};
 use crate::output;
 use crate::progress::Progress;
 
@@ -18,9 +18,9 @@ pub(crate) fn until_ended(
     job: &str,
     progress: &Progress,
 ) -> Result<JobState, Failure> {
-    let mut absence = Absence::default();
+    let mut outage = Outage::default();
     let ended = watch(client, job, progress, |error| {
-        absence.tell(client, error, progress)
+        outage.report(client, error, progress)
     });
     progress.clear();
     ended?.ok_or_else(|| Failure::message("The job does not end"))
@@ -33,7 +33,7 @@ pub(crate) fn judge(state: &JobState) -> Result<(), Failure> {
     }
     if state.control_state == ControlState::Cancelled {
         let text = format!("Job {} was cancelled", state.job_id);
-        return Err(Failure::Because(Reason::Cancelled, text));
+        return Err(Failure::WithReason(Reason::Cancelled, text));
     }
     let why = output::one_line(state.error.as_deref().unwrap_or("unknown"));
     let hint = match why.contains(" reducer field '")
@@ -45,7 +45,7 @@ pub(crate) fn judge(state: &JobState) -> Result<(), Failure> {
         }
         false => "",
     };
-    Err(Failure::Because(
+    Err(Failure::WithReason(
         Reason::JobFailed,
         format!("Job failed: {why}{hint}"),
     ))
@@ -59,7 +59,7 @@ pub(crate) fn reason(error: &ItemError) -> String {
 }
 
 /// Shows how a job goes on while its results are read.
-pub(crate) fn accompany(client: &Client, job: &str, progress: &Arc<Progress>) {
+pub(crate) fn show_progress(client: &Client, job: &str, progress: &Arc<Progress>) {
     let (client, job, progress) = (client.clone(), job.to_owned(), Arc::clone(progress));
     // Whoever reads the results is told of trouble by them.
     thread::spawn(move || watch(&client, &job, &progress, |_| ()));
@@ -71,12 +71,12 @@ fn watch(
     progress: &Progress,
     mut missed: impl FnMut(&CallError),
 ) -> Result<Option<JobState>, Failure> {
-    let mut obstacle = Obstacle::default();
+    let mut blocked = BlockedNotice::default();
     let mut is_explained = false;
-    client.watch(job, PATIENCE, |state: Result<&JobState, &CallError>| {
+    client.watch(job, POLL_FOREVER, |state: Result<&JobState, &CallError>| {
         match state {
             Ok(state) => {
-                obstacle.tell(state.waiting.as_deref(), progress);
+                blocked.report(state.waiting.as_deref(), progress);
                 if let TaskView::RunJs(task) = &state.task
                     && let Some(shards) = task.shards
                 {

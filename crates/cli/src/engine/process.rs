@@ -16,13 +16,13 @@ const GUARD: &str = r#"read -r _; kill -s KILL -- "-$1"; rm -rf -- "$2""#;
 
 /// A child that outlives neither its handle nor this program.
 #[derive(Debug)]
-pub(super) struct Program {
+pub(super) struct Process {
     child: Child,
     /// Ends the child and whatever that has started.
     guard: Option<Child>,
 }
 
-impl Program {
+impl Process {
     /// Starts it; `profile` is a folder of its own.
     pub(super) fn start(mut command: Command, profile: &Path) -> io::Result<Self> {
         by_itself(&mut command);
@@ -49,14 +49,14 @@ impl Program {
         let deadline = Instant::now() + STOP_LIMIT;
         while matches!(self.child.try_wait(), Ok(None))
             && Instant::now() < deadline
-            && !interrupt::is_wanted()
+            && !interrupt::is_requested()
         {
             std::thread::sleep(Duration::from_millis(10));
         }
     }
 }
 
-impl Drop for Program {
+impl Drop for Process {
     fn drop(&mut self) {
         self.wait();
         // These fail only for programs that have ended.

@@ -8,22 +8,22 @@ const NO_WORKER: &str = "no worker";
 
 /// Tells of each thing that a job waits for, once.
 #[derive(Debug, Default)]
-pub(crate) struct Obstacle {
-    told: Option<String>,
+pub(crate) struct BlockedNotice {
+    reported: Option<String>,
 }
 
-impl Obstacle {
+impl BlockedNotice {
     /// Whether there is one.
     pub(crate) fn is_there(&self) -> bool {
-        self.told.is_some()
+        self.reported.is_some()
     }
 
     /// `waiting` is what the job's state says.
-    pub(crate) fn tell(&mut self, waiting: Option<&str>, progress: &Progress) {
-        if self.told.as_deref() == waiting {
+    pub(crate) fn report(&mut self, waiting: Option<&str>, progress: &Progress) {
+        if self.reported.as_deref() == waiting {
             return;
         }
-        self.told = waiting.map(str::to_owned);
+        self.reported = waiting.map(str::to_owned);
         let note = match waiting {
             None => return,
             Some(NO_WORKER) => {

@@ -6,14 +6,14 @@ use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
 use std::{io, thread};
 
-use sdk::{Client, Named};
+use sdk::{Client, FileDigest};
 use serde_json::json;
 use shared::ids::Digest32;
 
 use crate::failure::Failure;
 use crate::output;
 use crate::progress::Progress;
-use crate::sending::{Pieces, Sender, unreadable};
+use crate::upload::{Pieces, Uploader, unreadable};
 
 /// Files that are on their way at the same time, as each waits for its answer.
 const AT_A_TIME: usize = 8;
@@ -22,13 +22,13 @@ const AT_A_TIME: usize = 8;
 pub(super) fn send(
     client: &Client,
     progress: &Progress,
-    folder: &Path,
+    directory: &Path,
 ) -> Result<Vec<Digest32>, Failure> {
-    let files = files_in(folder)?;
+    let files = files_in(directory)?;
     let hashes = send_files(client, progress, &files)?;
-    let mut list = Pieces::new(Sender::new(client, progress));
+    let mut list = Pieces::new(Uploader::new(client, progress));
     for (path, hash) in files.iter().zip(hashes) {
-        let item = json!({"name": name_in(folder, path), "file": {"$file": hash.to_string()}});
+        let item = json!({"name": name_in(directory, path), "file": {"$file": hash.to_string()}});
         list.push(format!("{item}\n").as_bytes())?;
     }
     list.finish()
@@ -42,16 +42,16 @@ fn send_files(
 ) -> Result<Vec<Digest32>, Failure> {
     let (next, done) = (AtomicUsize::new(0), AtomicU64::new(0));
     let send_some = || {
-        let mut sender = Sender::new(client, progress);
+        let mut uploader = Uploader::new(client, progress);
         let mut sent = Vec::new();
         loop {
             let index = next.fetch_add(1, Ordering::Relaxed);
             let Some(path) = files.get(index) else {
                 return Ok(sent);
             };
-            let named = File::open(path).and_then(Named::of);
+            let named = File::open(path).and_then(FileDigest::of);
             let named = named.map_err(|error| unreadable(path, &error));
-            let stored = named.and_then(|named| sender.send(path, named).map(|()| named.hash));
+            let stored = named.and_then(|named| uploader.send(path, named).map(|()| named.hash));
             if stored.is_err() {
                 // The others need not go on.
                 next.store(files.len(), Ordering::Relaxed);
@@ -65,7 +65,7 @@ fn send_files(
         let senders: Vec<_> = (0..AT_A_TIME).map(|_| scope.spawn(send_some)).collect();
         let sent = senders
             .into_iter()
-            .map(|sender| sender.join().expect("it does not panic"));
+            .map(|uploader| uploader.join().expect("it does not panic"));
         sent.collect::<Result<Vec<_>, Failure>>()
     });
     let mut sent = sent?.concat();
@@ -74,18 +74,18 @@ fn send_files(
 }
 
 /// Those in folders within it as well, ordered by their names. Hidden ones are the system's, not data.
-fn files_in(folder: &Path) -> Result<Vec<PathBuf>, Failure> {
+fn files_in(directory: &Path) -> Result<Vec<PathBuf>, Failure> {
     let mut files = Vec::new();
     let mut hidden = 0;
-    let mut folders = vec![folder.to_owned()];
-    while let Some(folder) = folders.pop() {
-        let entries = fs::read_dir(&folder).and_then(Iterator::collect::<io::Result<Vec<_>>>);
-        for entry in entries.map_err(|error| unreadable(&folder, &error))? {
+    let mut directories = vec![directory.to_owned()];
+    while let Some(directory) = directories.pop() {
+        let entries = fs::read_dir(&directory).and_then(Iterator::collect::<io::Result<Vec<_>>>);
+        for entry in entries.map_err(|error| unreadable(&directory, &error))? {
             let path = entry.path();
             if is_of_system(&entry.file_name()) {
                 hidden += 1;
             } else if entry.file_type().is_ok_and(|kind| kind.is_dir()) {
-                folders.push(path);
+                directories.push(path);
             } else if path.is_file() {
                 files.push(path);
             }
@@ -94,13 +94,13 @@ fn files_in(folder: &Path) -> Result<Vec<PathBuf>, Failure> {
     if hidden > 0 {
         output::err(&format!(
             "Note: {hidden} hidden files in {} were left out",
-            folder.display()
+            directory.display()
         ));
     }
     if files.is_empty() {
         return Err(Failure::message(format!(
             "{} has no files",
-            folder.display()
+            directory.display()
         )));
     }
     files.sort();
@@ -114,8 +114,8 @@ fn is_of_system(name: &OsStr) -> bool {
 }
 
 /// With `/` between its parts, wherever it was read.
-fn name_in(folder: &Path, path: &Path) -> String {
-    let inner = path.strip_prefix(folder).unwrap_or(path);
+fn name_in(directory: &Path, path: &Path) -> String {
+    let inner = path.strip_prefix(directory).unwrap_or(path);
     let parts = inner.iter().map(|part| part.to_string_lossy());
     parts.collect::<Vec<_>>().join("/")
 }

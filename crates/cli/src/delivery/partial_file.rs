@@ -7,32 +7,32 @@ use std::path::{Path, PathBuf};
 
 /// The results of a job on their way. What an attempt that broke off has left is gone on with.
 #[derive(Debug)]
-pub(super) struct Part {
+pub(super) struct PartialFile {
     file: BufWriter<File>,
-    beside: PathBuf,
-    place: PathBuf,
+    partial_path: PathBuf,
+    destination: PathBuf,
 }
 
-impl Part {
-    pub(super) fn open(place: &Path, job: &str) -> io::Result<Self> {
-        let mut beside = OsString::from(place);
-        beside.push(format!(".{job}.part"));
-        let beside = PathBuf::from(beside);
+impl PartialFile {
+    pub(super) fn open(destination: &Path, job: &str) -> io::Result<Self> {
+        let mut partial_path = OsString::from(destination);
+        partial_path.push(format!(".{job}.part"));
+        let partial_path = PathBuf::from(partial_path);
         let mut options = File::options();
         let file = options
             .read(true)
             .write(true)
             .create(true)
             .truncate(false)
-            .open(&beside)?;
+            .open(&partial_path)?;
         file.try_lock().map_err(|error| match error {
             TryLockError::WouldBlock => io::Error::other("another command is writing it"),
             TryLockError::Error(error) => error,
         })?;
         Ok(Self {
             file: BufWriter::new(file),
-            beside,
-            place: place.to_owned(),
+            partial_path,
+            destination: destination.to_owned(),
         })
     }
 
@@ -51,23 +51,23 @@ impl Part {
 
     /// Where it is until it is whole.
     pub(super) fn path(&self) -> &Path {
-        &self.beside
+        &self.partial_path
     }
 
     /// Removes it.
     pub(super) fn discard(self) -> io::Result<()> {
-        fs::remove_file(self.beside)
+        fs::remove_file(self.partial_path)
     }
 
     /// It is whole.
     pub(super) fn finish(self) -> io::Result<()> {
         let file = self.file.into_inner()?;
         file.sync_all()?;
-        fs::rename(self.beside, self.place)
+        fs::rename(self.partial_path, self.destination)
     }
 }
 
-impl Write for Part {
+impl Write for PartialFile {
     fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
         self.file.write(bytes)
     }
@@ -83,19 +83,22 @@ mod tests {
 
     #[test]
     fn what_is_left_of_an_attempt_is_gone_on_with() {
-        let folder = tempfile::tempdir().unwrap();
-        let place = folder.path().join("out");
-        fs::write(&place, "old").unwrap();
-        let mut part = Part::open(&place, "j").unwrap();
+        let directory = tempfile::tempdir().unwrap();
+        let destination = directory.path().join("out");
+        fs::write(&destination, "old").unwrap();
+        let mut part = PartialFile::open(&destination, "j").unwrap();
         part.write_all(b"1\n2\n3").unwrap();
-        assert!(Part::open(&place, "j").is_err(), "one at a time");
+        assert!(
+            PartialFile::open(&destination, "j").is_err(),
+            "one at a time"
+        );
         drop(part);
-        let mut part = Part::open(&place, "j").unwrap();
+        let mut part = PartialFile::open(&destination, "j").unwrap();
         part.keep(|line| line != b"2\n").unwrap();
         part.write_all(b"b\n").unwrap();
-        assert_eq!(fs::read(&place).unwrap(), b"old", "until it is whole");
+        assert_eq!(fs::read(&destination).unwrap(), b"old", "until it is whole");
         part.finish().unwrap();
-        assert_eq!(fs::read(&place).unwrap(), b"1\nb\n");
-        assert_eq!(fs::read_dir(folder.path()).unwrap().count(), 1);
+        assert_eq!(fs::read(&destination).unwrap(), b"1\nb\n");
+        assert_eq!(fs::read_dir(directory.path()).unwrap().count(), 1);
     }
 }

@@ -4,42 +4,42 @@ use std::fs::File;
 use std::io;
 use std::path::Path;
 
-use sdk::{CallError, Client, Named, PIECE_BYTES};
+use sdk::{CallError, Client, FileDigest, PIECE_BYTES};
 use shared::ids::Digest32;
 
-use crate::absence::Absence;
 use crate::failure::Failure;
+use crate::outage::Outage;
 use crate::output;
 use crate::progress::Progress;
 
 /// Sends one file after the other.
-pub(crate) struct Sender<'s> {
+pub(crate) struct Uploader<'s> {
     client: &'s Client,
     progress: &'s Progress,
-    absence: Absence,
+    outage: Outage,
 }
 
-impl<'s> Sender<'s> {
+impl<'s> Uploader<'s> {
     pub(crate) fn new(client: &'s Client, progress: &'s Progress) -> Self {
         Self {
             client,
             progress,
-            absence: Absence::default(),
+            outage: Outage::default(),
         }
     }
 
     /// The answer to a call that may be made again.
-    pub(crate) fn ask<T>(
+    pub(crate) fn retry<T>(
         &mut self,
         call: impl FnMut() -> Result<T, CallError>,
     ) -> Result<T, Failure> {
-        self.absence.outlast(self.client, self.progress, call)
+        self.outage.retry(self.client, self.progress, call)
     }
 
     /// Sends the file at `path` unless the server has it.
-    pub(crate) fn send(&mut self, path: &Path, named: Named) -> Result<(), Failure> {
+    pub(crate) fn send(&mut self, path: &Path, named: FileDigest) -> Result<(), Failure> {
         let client = self.client;
-        let sent = self.ask(|| match File::open(path) {
+        let sent = self.retry(|| match File::open(path) {
             Err(error) => Ok(Err(unreadable(path, &error))),
             Ok(file) => match client.store(named, file) {
                 Err(CallError::Refused { status, text, .. }) if status == 400 => {
@@ -57,15 +57,15 @@ impl<'s> Sender<'s> {
 
 /// Input on its way, of which never more than a piece is held here. What the server has of it is not sent again.
 pub(crate) struct Pieces<'s> {
-    sender: Sender<'s>,
+    uploader: Uploader<'s>,
     waiting: Vec<u8>,
     sent: Vec<Digest32>,
 }
 
 impl<'s> Pieces<'s> {
-    pub(crate) fn new(sender: Sender<'s>) -> Self {
+    pub(crate) fn new(uploader: Uploader<'s>) -> Self {
         Self {
-            sender,
+            uploader,
             waiting: Vec::new(),
             sent: Vec::new(),
         }
@@ -73,8 +73,8 @@ impl<'s> Pieces<'s> {
 
     pub(crate) fn push(&mut self, mut bytes: &[u8]) -> Result<(), Failure> {
         while !bytes.is_empty() {
-            let room = PIECE_BYTES - self.waiting.len();
-            let (now, later) = bytes.split_at(room.min(bytes.len()));
+            let capacity = PIECE_BYTES - self.waiting.len();
+            let (now, later) = bytes.split_at(capacity.min(bytes.len()));
             self.waiting.extend_from_slice(now);
             if self.waiting.len() == PIECE_BYTES {
                 self.send()?;
@@ -86,12 +86,12 @@ impl<'s> Pieces<'s> {
 
     fn send(&mut self) -> Result<(), Failure> {
         let Self {
-            sender,
+            uploader,
             waiting,
             sent,
         } = self;
-        let client = sender.client;
-        sent.push(sender.ask(|| client.store_bytes(waiting))?);
+        let client = uploader.client;
+        sent.push(uploader.retry(|| client.store_bytes(waiting))?);
         self.waiting.clear();
         Ok(())
     }

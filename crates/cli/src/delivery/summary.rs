@@ -3,11 +3,11 @@
 use shared::api::{ItemError, ResultLine, ResultsEnd, is_preview};
 
 use crate::failure::{Failure, Reason};
-use crate::{output, standing};
+use crate::{job_status, output};
 
 /// The first error of an item, if one was seen, and what the others are like.
 #[derive(Debug, Default)]
-pub(super) struct Tally {
+pub(super) struct Summary {
     first: Option<(u64, ItemError)>,
     seen: u64,
     nulls: u64,
@@ -17,7 +17,7 @@ pub(super) struct Tally {
     cut: Option<u64>,
 }
 
-impl Tally {
+impl Summary {
     pub(super) fn count(&mut self, result: &ResultLine) {
         self.seen += 1;
         let is_null = result
@@ -52,7 +52,7 @@ impl Tally {
     }
 
     /// What its owner may not have meant.
-    pub(super) fn oddity(&self) -> Option<String> {
+    pub(super) fn warning(&self) -> Option<String> {
         if let Some(change) = &self.change {
             return Some(output::one_line(change));
         }
@@ -76,16 +76,16 @@ impl Tally {
         if end.failed == 0 {
             return self.cut.map_or(Ok(()), |index| {
                 let text = format!("Only a preview of result {index} is there");
-                Err(Failure::Because(Reason::ItemsFailed, text))
+                Err(Failure::WithReason(Reason::ItemsFailed, text))
             });
         }
         let first = self.first.map_or_else(String::new, |(index, error)| {
             let name =
                 name.map_or_else(String::new, |name| format!(" ({})", output::one_line(name)));
-            let reason = standing::reason(&error);
+            let reason = job_status::reason(&error);
             format!("; the first is item {index}{name}: {reason}")
         });
-        Err(Failure::Because(
+        Err(Failure::WithReason(
             Reason::ItemsFailed,
             format!(
                 "{} of {} items failed{first}\n\

@@ -10,23 +10,23 @@ use crate::typed::Typed;
 
 /// What `--json` and `--md` ask for.
 #[derive(Debug)]
-pub(super) struct Outlets {
-    json: Outlet,
-    markdown: Outlet,
+pub(super) struct Outputs {
+    json: Output,
+    markdown: Output,
 }
 
 #[derive(Debug, PartialEq, Eq)]
-enum Outlet {
+enum Output {
     Closed,
     Stdout,
     File(String),
 }
 
-impl Outlets {
+impl Outputs {
     pub(super) fn read(args: &Typed) -> Result<Self, Failure> {
-        let json = Outlet::read(args, "json")?;
-        let markdown = Outlet::read(args, "md")?;
-        if json == Outlet::Stdout && markdown == Outlet::Stdout {
+        let json = Output::read(args, "json")?;
+        let markdown = Output::read(args, "md")?;
+        if json == Output::Stdout && markdown == Output::Stdout {
             return Err(Failure::message(
                 "--json and --md cannot both be printed; name a file for one of them",
             ));
@@ -41,14 +41,14 @@ impl Outlets {
             self.json.give(json),
             self.markdown.give(|| report.text(true)),
         ];
-        if self.json != Outlet::Stdout && self.markdown != Outlet::Stdout {
+        if self.json != Output::Stdout && self.markdown != Output::Stdout {
             output::out(report.text(false).trim_end());
         }
         given.into_iter().filter_map(Result::err).collect()
     }
 }
 
-impl Outlet {
+impl Output {
     fn read(args: &Typed, flag: &str) -> Result<Self, Failure> {
         match args.flag(flag) {
             None | Some("false") => Ok(Self::Closed),

@@ -5,9 +5,9 @@ use super::{date, number};
 
 /// Ways to read a cell, and what a column has to know of its cells.
 ///
-/// A column can be read in the ways in which all of its cells can ([`Reading::and`]).
+/// A column can be read in the ways in which all of its cells can ([`Candidates::and`]).
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) struct Reading {
+pub(super) struct Candidates {
     pub(super) ways: u8,
     pub(super) marks: u8,
 }
@@ -21,7 +21,7 @@ pub(super) const DAY_FIRST: u8 = 4;
 /// A date, the month before the day where the year is last.
 pub(super) const MONTH_FIRST: u8 = 8;
 /// `true` or `false`.
-pub(super) const TRUTH: u8 = 16;
+pub(super) const BOOLEAN: u8 = 16;
 
 /// The cell has a point, and is a number of another size if that is a decimal one: `1.234`.
 pub(super) const TWO_SIZES_POINT: u8 = 1;
@@ -38,12 +38,12 @@ pub(super) const LIKE_AMOUNT: u8 = 32;
 /// The cell is a time on a day, in a workbook.
 pub(super) const SHEET_TIME: u8 = 64;
 
-impl Reading {
+impl Candidates {
     /// Text, and nothing else.
     pub(super) const TEXT: Self = Self { ways: 0, marks: 0 };
     /// What a column without cells can be.
     pub(super) const ANY: Self = Self {
-        ways: POINT | COMMA | DAY_FIRST | MONTH_FIRST | TRUTH,
+        ways: POINT | COMMA | DAY_FIRST | MONTH_FIRST | BOOLEAN,
         marks: 0,
     };
 
@@ -57,7 +57,7 @@ impl Reading {
                 marks: LIKE_AMOUNT,
             },
             Kind::Boolean => Self {
-                ways: TRUTH,
+                ways: BOOLEAN,
                 marks: 0,
             },
             Kind::Date => Self {
@@ -73,8 +73,8 @@ impl Reading {
                 .or_else(|| date::read(text))
                 .unwrap_or(Self::TEXT),
             Some(b'-' | b'.' | b',') => number::read(text).unwrap_or(Self::TEXT),
-            Some(_) if is_truth(text) => Self {
-                ways: TRUTH,
+            Some(_) if is_boolean(text) => Self {
+                ways: BOOLEAN,
                 marks: 0,
             },
             // A month's name.
@@ -96,7 +96,7 @@ impl Reading {
 }
 
 /// `true` or `false` in any case of letters, as spreadsheets and programs write them.
-fn is_truth(text: &[u8]) -> bool {
+fn is_boolean(text: &[u8]) -> bool {
     text.eq_ignore_ascii_case(b"true") || text.eq_ignore_ascii_case(b"false")
 }
 
@@ -105,10 +105,10 @@ fn is_truth(text: &[u8]) -> bool {
 pub(super) fn in_both_ways(
     text: &str,
     both: [u8; 2],
-    read: fn(&[u8]) -> Option<Reading>,
+    read: fn(&[u8]) -> Option<Candidates>,
     write: fn(&[u8], u8, &mut Vec<u8>),
 ) -> (String, String) {
-    let ways = read(text.as_bytes()).map_or(0, |reading| reading.ways);
+    let ways = read(text.as_bytes()).map_or(0, |candidates| candidates.ways);
     let [first, second] = both.map(|way| {
         let mut json = Vec::new();
         if ways & way != 0 {

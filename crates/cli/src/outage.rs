@@ -12,7 +12,7 @@ use crate::progress::Progress;
 pub(crate) const FOREVER: Duration = Duration::from_secs(365 * 24 * 3600);
 
 /// How a server is waited for that was there.
-pub(crate) const PATIENCE: PollOptions = PollOptions {
+pub(crate) const POLL_FOREVER: PollOptions = PollOptions {
     limit: FOREVER,
     pause: Duration::from_secs(3),
     listens: true,
@@ -20,13 +20,13 @@ pub(crate) const PATIENCE: PollOptions = PollOptions {
 
 /// Tells once that somebody is waited for.
 #[derive(Debug, Default)]
-pub(crate) struct Absence {
-    is_told: bool,
+pub(crate) struct Outage {
+    is_reported: bool,
 }
 
-impl Absence {
-    pub(crate) fn tell(&mut self, client: &Client, error: &CallError, progress: &Progress) {
-        if std::mem::replace(&mut self.is_told, true) {
+impl Outage {
+    pub(crate) fn report(&mut self, client: &Client, error: &CallError, progress: &Progress) {
+        if std::mem::replace(&mut self.is_reported, true) {
             return;
         }
         let host = client.host();
@@ -44,14 +44,14 @@ impl Absence {
     }
 
     /// The answer to a call that may be made again, however long the server is away meanwhile.
-    pub(crate) fn outlast<T>(
+    pub(crate) fn retry<T>(
         &mut self,
         client: &Client,
         progress: &Progress,
         call: impl FnMut() -> Result<T, CallError>,
     ) -> Result<T, Failure> {
-        PATIENCE.insist(call, |error| {
-            self.tell(client, error, progress);
+        POLL_FOREVER.insist(call, |error| {
+            self.report(client, error, progress);
             Ok(())
         })
     }
