@@ -1,65 +1,87 @@
-//! The command line as a whole: all commands, and which of them was typed.
+//! Command-line parsing and dispatch.
 
-use std::ffi::OsString;
+use std::ffi::{OsStr, OsString};
 use std::process::ExitCode;
 
-use clap::Command;
+use clap::error::{ContextKind, ErrorKind};
+use clap::{CommandFactory, Parser};
 
-use crate::commands;
+use crate::commands::Command;
 use crate::exit_code::{self, ExitStyle};
 use crate::failure::Failure;
 use crate::output;
-use crate::typed::Typed;
 
-/// The program with all commands and flags.
-pub(crate) fn program() -> Command {
-    Command::new("cluster")
-        .about("Submits jobs to a cluster of browsers")
-        .version(env!("CARGO_PKG_VERSION"))
-        .disable_help_subcommand(true)
-        .subcommands(commands::all().map(|entry| (entry.define)()))
+/// Commands added after the first release. They always use detailed exit codes.
+const DETAILED: [&str; 9] = [
+    "map", "run", "results", "result", "retry", "login", "join", "keys", "top",
+];
+/// Commands of the first release that use detailed exit codes with `--json`.
+const DETAILED_WITH_JSON: [&str; 4] = ["submit", "run-js", "submit-js", "watch"];
+
+/// Runs jobs on a cluster of browsers
+#[derive(Debug, Parser)]
+#[command(
+    name = "cluster",
+    version,
+    disable_help_subcommand = true,
+    args_override_self = true
+)]
+pub(crate) struct Cli {
+    #[command(subcommand)]
+    command: Option<Command>,
 }
 
-/// Does what the command line says.
 pub(crate) fn run(args: &[OsString]) -> ExitCode {
-    let name = args.get(1).and_then(|name| name.to_str());
-    let is_late = name.is_some_and(|name| {
-        let mut late = commands::LATER.iter().map(|entry| (entry.define)());
-        late.any(|command| {
-            command.get_name() == name || command.get_all_aliases().any(|it| it == name)
-        })
-    });
-    // What came later than the first release may tell failures apart.
-    let submits = ["submit", "run-js", "submit-js", "watch"]
-        .map(Some)
-        .contains(&name);
-    let is_json = submits && args.iter().any(|arg| arg == "--json");
-    let style = if is_late || is_json {
-        ExitStyle::Detailed
-    } else {
-        ExitStyle::Legacy
+    // Decided before parsing, because it also applies to usage errors.
+    let name = args.get(1).and_then(|name| name.to_str()).unwrap_or("");
+    let has_json = args.iter().any(|arg| arg == "--json");
+    let style = match DETAILED.contains(&name) || (has_json && DETAILED_WITH_JSON.contains(&name)) {
+        true => ExitStyle::Detailed,
+        false => ExitStyle::Legacy,
     };
-    exit_code::of(outcome(args), style)
+    exit_code::of(
+        parse(args).and_then(|command| command.run(Cli::command)),
+        style,
+    )
 }
 
-/// Usage for no command, a message for one that does not exist, clap's words about a flag, or what comes of the
-/// command.
-fn outcome(args: &[OsString]) -> Result<(), Failure> {
-    let mut program = program();
-    let usage = program.render_help().to_string();
-    match Typed::read(program, args.iter().cloned()) {
-        Ok(Some(typed)) => {
-            let mut all = commands::all();
-            let entry = all.find(|entry| (entry.define)().get_name() == typed.command);
-            (entry.expect("clap knows the commands of the list").run)(&typed)
+fn parse(args: &[OsString]) -> Result<Command, Failure> {
+    let cli = Cli::try_parse_from(attach_values(args)).map_err(|error| parse_failure(&error))?;
+    cli.command.ok_or_else(|| Failure::Usage(usage()))
+}
+
+fn usage() -> String {
+    Cli::command().render_help().to_string()
+}
+
+/// Rewrites `--name -value` as `--name=-value`, so that a value may start with one hyphen. clap's
+/// `allow_hyphen_values` would also take the next `--flag` as a value.
+fn attach_values(args: &[OsString]) -> Vec<OsString> {
+    let cli = Cli::command();
+    let command = args.get(1).and_then(|name| cli.find_subcommand(name));
+    let is_long = |arg: &OsStr| arg.as_encoded_bytes().starts_with(b"--");
+    let takes_value = |arg: &OsStr| {
+        let name = arg.to_str().and_then(|arg| arg.strip_prefix("--"));
+        let mut known = command.into_iter().flat_map(clap::Command::get_arguments);
+        name.is_some_and(|name| !name.contains('='))
+            && !known.any(|it| it.get_long() == name && !it.get_action().takes_values())
+    };
+    let mut args = args.iter().cloned().peekable();
+    let mut attached = Vec::new();
+    while let Some(mut arg) = args.next() {
+        if takes_value(&arg)
+            && let Some(value) =
+                args.next_if(|next| next.as_encoded_bytes().starts_with(b"-") && !is_long(next))
+        {
+            arg.push("=");
+            arg.push(value);
         }
-        Ok(None) => Err(Failure::Usage(usage)),
-        Err(error) => Err(refusal(&error, &usage)),
+        attached.push(arg);
     }
+    attached
 }
 
-fn refusal(error: &clap::Error, usage: &str) -> Failure {
-    use clap::error::{ContextKind, ErrorKind};
+fn parse_failure(error: &clap::Error) -> Failure {
     if error.kind() == ErrorKind::InvalidSubcommand {
         let name = error.get(ContextKind::InvalidSubcommand);
         let name = name.map_or_else(String::new, ToString::to_string);
@@ -70,14 +92,12 @@ fn refusal(error: &clap::Error, usage: &str) -> Failure {
             hint.unwrap_or_default()
         ));
     }
-    // A complaint about a command has the usage of that; others come with the list of all.
-    let is_of_command = error.get(ContextKind::Usage).is_some();
     if !error.use_stderr() {
         Failure::Help(error.to_string())
-    } else if is_of_command {
+    } else if error.get(ContextKind::Usage).is_some() {
         Failure::Usage(error.to_string())
     } else {
-        Failure::Usage(format!("{error}\n{usage}"))
+        Failure::Usage(format!("{error}\n{}", usage()))
     }
 }
 
@@ -85,58 +105,82 @@ fn refusal(error: &clap::Error, usage: &str) -> Failure {
 mod tests {
     use super::*;
 
-    fn typed(args: &[&str]) -> Typed {
-        let typed = Typed::read(program(), args.iter().map(Into::into));
-        typed.unwrap().unwrap()
+    /// Asserts that the parsed command has these fields, in `Debug` notation.
+    fn assert_fields(args: &[&str], fields: &[&str]) {
+        let args: Vec<OsString> = ["cluster"].iter().chain(args).map(Into::into).collect();
+        let parsed = format!("{:?}", parse(&args).unwrap());
+        for field in fields {
+            assert!(parsed.contains(field), "{field} is not in {parsed}");
+        }
     }
 
     #[test]
     fn a_flag_without_value_is_true() {
-        let args = typed(&["cluster", "invite", "--qr", "--ttl-sec", "60"]);
-        assert!(args.is_set("qr"));
-        assert_eq!(args.flag("ttl-sec"), Some("60"));
-        assert_eq!(args.flag("label"), None);
-        assert!(!typed(&["cluster", "invite", "--qr", "false"]).is_set("qr"));
+        assert_fields(
+            &["invite", "--qr", "--ttl-sec", "60", "--host"],
+            &[
+                "qr: Some(true)",
+                r#"ttl_sec: Some("60")"#,
+                "label: None",
+                r#"host: Some("true")"#,
+            ],
+        );
+        assert_fields(&["invite", "--qr", "false"], &["qr: Some(false)"]);
     }
 
     #[test]
     fn a_switch_takes_no_value() {
-        let args = typed(&["cluster", "map", "--json", "score.js", "--arg", "a=-1"]);
-        assert!(args.is_set("json"));
-        assert_eq!(args.flag("program"), Some("score.js"));
-        assert_eq!(args.all("arg").collect::<Vec<_>>(), ["a=-1"]);
-        assert!(!typed(&["cluster", "map", "score.js"]).is_set("json"));
+        assert_fields(
+            &["map", "--json", "score.js", "--arg", "a=-1"],
+            &[
+                "json: true",
+                r#"program: Some("score.js")"#,
+                r#"arg: ["a=-1"]"#,
+            ],
+        );
+        assert_fields(&["map", "score.js"], &["json: false"]);
+    }
+
+    #[test]
+    fn the_last_value_wins_unless_the_flag_is_repeatable() {
+        assert_fields(
+            &[
+                "run", "--name", "a", "--name", "b", "--json", "--json", "--arg", "x=1", "--arg",
+                "y=2",
+            ],
+            &[r#"name: Some("b")"#, r#"arg: ["x=1", "y=2"]"#],
+        );
     }
 
     #[test]
     fn values_may_begin_with_a_hyphen() {
         for value in ["-5", "-x", "-"] {
-            let args = typed(&["cluster", "submit", "--a", value, "--b", "2"]);
-            assert_eq!((args.flag("a"), args.flag("b")), (Some(value), Some("2")));
+            let a = format!("a: Some({value:?})");
+            assert_fields(
+                &["submit", "--a", value, "--b", "2"],
+                &[&a, r#"b: Some("2")"#],
+            );
         }
     }
 
     #[test]
     fn values_may_hold_an_equals_sign() {
-        let code = "let a = 1; return a == 1";
-        let args = typed(&["cluster", "run-js", "--code", code, "--reducer=min"]);
-        assert_eq!(
-            (args.flag("code"), args.flag("reducer")),
-            (Some(code), Some("min"))
+        assert_fields(
+            &["run-js", "--code", "let a = 1", "--reducer=min"],
+            &[r#"code: Some("let a = 1")"#, r#"reducer: Some("min")"#],
         );
     }
 
     #[test]
     fn old_names_are_kept() {
-        let args = typed(&["cluster", "submit-js", "--args", "{}", "--code", "return 1"]);
-        assert_eq!(
-            (args.command.as_str(), args.flag("args-json")),
-            ("run-js", Some("{}"))
+        assert_fields(
+            &["submit-js", "--args", "{}"],
+            &["RunJs(", r#"args_json: Some("{}")"#],
         );
     }
 
     #[test]
     fn commands_are_well_formed() {
-        program().debug_assert();
+        Cli::command().debug_assert();
     }
 }

@@ -14,14 +14,12 @@ use std::io::{self, BufWriter, Write};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use clap::Command;
 use sdk::{Client, Line};
 use shared::api::{JobStatus, RESULT_FORMATS, ResultLine, ResultsEnd, TaskView};
 
 pub(crate) use crate::delivery::csv::CsvOptions;
 use crate::delivery::partial_file::PartialFile;
 use crate::delivery::summary::Summary;
-use crate::entry::option;
 use crate::failure::Failure;
 use crate::outage::{Outage, POLL_FOREVER};
 use crate::progress::Progress;
@@ -96,13 +94,19 @@ impl Destination {
     }
 }
 
-/// With the options of where results go, and how.
-pub(crate) fn with_output(command: Command) -> Command {
-    let output = option("output", "PATH", "").help(format!(
-        "Where the results go: a file whose name ends in one of {} (the best for spreadsheets); a folder; or - for standard output [default: -]",
+#[derive(Debug, clap::Args)]
+pub(crate) struct OutputArgs {
+    #[arg(long, value_name = "PATH", help = output_help())]
+    pub(crate) output: Option<String>,
+    #[command(flatten)]
+    pub(crate) csv: CsvOptions,
+}
+
+fn output_help() -> String {
+    format!(
+        "Where to write the results: a file ending in {} (use .xlsx for spreadsheets), a directory, or - for standard output [default: -]",
         Format::endings()
-    ));
-    csv::with_options(command.arg(output))
+    )
 }
 
 /// Brings the results of a job there, those of a running one as they come.

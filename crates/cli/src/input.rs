@@ -6,46 +6,38 @@ use std::fs::File;
 use std::io::{self, Read};
 use std::path::{Path, PathBuf};
 
-use clap::Command;
 use sdk::{Client, ReadOptions};
 use shared::api::{DataFormat, DatasetView};
 use shared::ids::{DatasetId, Digest32};
 
-use crate::entry::option;
 use crate::failure::Failure;
 use crate::output;
 use crate::progress::Progress;
-use crate::typed::Typed;
 use crate::upload::{Pieces, Uploader, unreadable};
 
 /// Bytes that are read at a time.
 const CHUNK_BYTES: usize = 64 << 10;
 
-/// With the options of what is read.
-pub(crate) fn with_input(command: Command) -> Command {
-    command
-        .arg(option(
-            "input",
-            "PATH",
-            "Whose items the program gets, one after the other: a file, a folder, or - for standard input (required)",
-        ))
-        .arg(option(
-            "format",
-            "FORMAT",
-            "What the input is: csv, ndjson, json, xlsx or lines [default: as its name and content say]",
-        ))
-        .arg(option(
-            "types",
-            "TYPES",
-            "Types of a table's columns, like zip:text,price:number (or boolean, date)",
-        ))
-        .arg(option("header", "LINE", "The line of a table's header, or none"))
-        .arg(option(
-            "delimiter",
-            "CHARACTER",
-            "What separates the cells of a table: a character, or tab",
-        ))
-        .arg(option("sheet", "NAME", "The sheet of a workbook"))
+#[derive(Debug, clap::Args)]
+pub(crate) struct InputArgs {
+    /// The data: a file, a directory, or - for standard input (required)
+    #[arg(long, value_name = "PATH")]
+    pub(crate) input: Option<String>,
+    /// Input format: csv, ndjson, json, xlsx or lines [default: detected from the name and content]
+    #[arg(long)]
+    format: Option<String>,
+    /// Column types, like zip:text,price:number (also boolean, date) [default: inferred]
+    #[arg(long)]
+    types: Option<String>,
+    /// Line number of the header row, or none [default: detected]
+    #[arg(long, value_name = "LINE")]
+    header: Option<String>,
+    /// Cell separator: one character, or tab [default: detected]
+    #[arg(long, value_name = "CHARACTER")]
+    delimiter: Option<String>,
+    /// Worksheet to read from an XLSX file [default: the first with a table]
+    #[arg(long, value_name = "NAME")]
+    sheet: Option<String>,
 }
 
 /// What was typed.
@@ -63,14 +55,13 @@ enum Source {
 }
 
 impl Input {
-    pub(crate) fn read(args: &Typed) -> Result<Self, Failure> {
-        let path = args.flag("input").ok_or_else(|| {
+    pub(crate) fn read(args: &InputArgs) -> Result<Self, Failure> {
+        let path = args.input.as_deref().ok_or_else(|| {
             Failure::usage(
                 "Missing --input, the file or folder with your data; - is standard input",
             )
         })?;
-        let text = |name| args.flag(name).map(str::to_owned);
-        let format = args.flag("format").map(str::parse).transpose();
+        let format = args.format.as_deref().map(str::parse).transpose();
         let format = format.map_err(|error| Failure::usage(format!("--format {error}")))?;
         let source = match Path::new(path) {
             _ if path == "-" => Source::Stdin,
@@ -86,10 +77,10 @@ impl Input {
             source,
             reading: ReadOptions {
                 format,
-                types: text("types"),
-                header: text("header"),
-                delimiter: text("delimiter"),
-                sheet: text("sheet"),
+                types: args.types.clone(),
+                header: args.header.clone(),
+                delimiter: args.delimiter.clone(),
+                sheet: args.sheet.clone(),
             },
         })
     }

@@ -1,71 +1,54 @@
 //! How a job runs beside others, and what becomes of shards that fail or dawdle: options of every program.
 
-use clap::Command;
 use serde::de::DeserializeOwned;
 use shared::api::RunRequest;
 use shared::job::{JobRequestError, Priority};
 
-use crate::entry::{option, switch};
 use crate::failure::Failure;
-use crate::settings;
-use crate::typed::Typed;
+use crate::flags;
 
-/// With the options.
-pub(crate) fn with_manner(command: Command) -> Command {
-    command
-        .arg(option(
-            "seed",
-            "N",
-            "Seed of random numbers: the same one gives the same numbers again [default: drawn by lot]",
-        ))
-        .arg(option(
-            "random",
-            "KIND",
-            "Where random numbers come from: seeded, or system for the browser's own [default: seeded]",
-        ))
-        .arg(option(
-            "priority",
-            "N",
-            "Weight beside other jobs, 1 to 100 [default: 1]",
-        ))
-        .arg(option(
-            "on-shard-error",
-            "WHAT",
-            "What becomes of an item or shard that failed everywhere: record, fold, fail or skip \
-             [default: record for items, else fold]",
-        ))
-        .arg(switch(
-            "no-speculation",
-            "Give no shard to a second device because the first takes too long",
-        ))
+#[derive(Debug, clap::Args)]
+pub(crate) struct JobOptions {
+    /// Random seed; the same seed reproduces the same numbers [default: random]
+    #[arg(long, value_name = "N")]
+    seed: Option<String>,
+    /// Source of random numbers: seeded, or system for the browser's own [default: seeded]
+    #[arg(long, value_name = "KIND")]
+    random: Option<String>,
+    /// Scheduling weight relative to other jobs, 1 to 100 [default: 1]
+    #[arg(long, value_name = "N")]
+    priority: Option<String>,
+    /// Policy for an item or shard that fails on every attempt: record, fold, fail or skip [default: record for items, else fold]
+    #[arg(long, value_name = "POLICY")]
+    on_shard_error: Option<String>,
+    /// Do not run a duplicate of a slow shard on a second device
+    #[arg(long)]
+    no_speculation: bool,
 }
 
-/// Puts what was typed into the request.
-pub(crate) fn read(args: &Typed, request: &mut RunRequest) -> Result<(), Failure> {
-    request.seed = seed(args)?.map(|seed| seed.to_string());
-    request.random = word(args, "random", &["seeded", "system"])?;
-    request.priority = priority(args)?;
-    let kinds = ["record", "fold", "fail", "skip"];
-    request.on_shard_error = word(args, "on-shard-error", &kinds)?;
-    request.speculation = args.is_set("no-speculation").then_some(false);
-    Ok(())
+impl JobOptions {
+    pub(crate) fn apply(&self, request: &mut RunRequest) -> Result<(), Failure> {
+        request.seed = seed(self.seed.as_deref())?.map(|seed| seed.to_string());
+        request.random = word("random", self.random.as_deref(), &["seeded", "system"])?;
+        request.priority = priority(self.priority.as_deref())?;
+        let policies = ["record", "fold", "fail", "skip"];
+        request.on_shard_error = word("on-shard-error", self.on_shard_error.as_deref(), &policies)?;
+        request.speculation = self.no_speculation.then_some(false);
+        Ok(())
+    }
 }
 
-/// `--seed`.
-pub(crate) fn seed(args: &Typed) -> Result<Option<u64>, Failure> {
-    let seed = args.flag("seed").map(str::parse).transpose();
-    seed.map_err(|_| {
-        let most = u64::MAX;
-        Failure::message(format!("--seed must be an integer from 0 to {most}"))
-    })
+pub(crate) fn seed(text: Option<&str>) -> Result<Option<u64>, Failure> {
+    text.map(str::parse)
+        .transpose()
+        .map_err(|_| Failure::message(format!("--seed must be an integer from 0 to {}", u64::MAX)))
 }
 
-/// `--priority`.
-pub(crate) fn priority(args: &Typed) -> Result<Option<Priority>, Failure> {
-    if args.flag("priority").is_none() {
+pub(crate) fn priority(text: Option<&str>) -> Result<Option<Priority>, Failure> {
+    if text.is_none() {
         return Ok(None);
     }
-    let weight = u8::try_from(settings::positive(args, "priority")?);
+    let weight = u8::try_from(flags::positive("priority", text)?);
     let priority = weight.ok().and_then(Priority::new);
     let priority = priority.ok_or_else(|| refused(&JobRequestError::Priority))?;
     Ok(Some(priority))
@@ -78,11 +61,11 @@ pub(crate) fn refused(error: &JobRequestError) -> Failure {
 
 /// One of `words`, which the API has as well, whatever the letter case.
 pub(crate) fn word<T: DeserializeOwned>(
-    args: &Typed,
     name: &str,
+    text: Option<&str>,
     words: &[&str],
 ) -> Result<Option<T>, Failure> {
-    let Some(typed) = args.flag(name) else {
+    let Some(typed) = text else {
         return Ok(None);
     };
     let word = serde_json::from_value(typed.to_lowercase().into());

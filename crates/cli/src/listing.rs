@@ -1,33 +1,42 @@
 //! Lists of what a server has: a line each, or its answer as JSON.
 
-use clap::Command;
 use serde_json::Value;
 
-use crate::entry::{flag, with_server};
-use crate::output;
-use crate::typed::Typed;
+use crate::settings::ServerArgs;
+use crate::{flags, output};
 
-/// A command that lists something.
-pub(crate) fn command(name: &'static str, about: &'static str) -> Command {
-    let json = flag("json", "Print the server's answer as JSON");
-    with_server(Command::new(name).about(about).arg(json))
+#[derive(Debug, clap::Args)]
+#[command(mut_args = flags::optional_value)]
+pub(crate) struct ListArgs {
+    /// Print the server's response as JSON
+    #[arg(long, value_parser = flags::truthy)]
+    json: Option<bool>,
+    #[command(flatten)]
+    pub(crate) server: ServerArgs,
 }
 
-/// Prints the rows that stand at `place` of an answer.
+impl ListArgs {
+    pub(crate) fn is_json(&self) -> bool {
+        self.json == Some(true)
+    }
+}
+
+/// Prints the array at a JSON `pointer` of a response. `noun` names its rows.
 pub(crate) fn show(
-    args: &Typed,
-    answer: &Value,
-    place: &str,
+    args: &ListArgs,
+    noun: &str,
+    response: &Value,
+    pointer: &str,
     columns: impl Fn(&Value) -> Vec<String>,
 ) {
-    if args.is_set("json") {
-        output::json(answer);
+    if args.is_json() {
+        output::json(response);
         return;
     }
-    let rows = answer.pointer(place).and_then(Value::as_array);
+    let rows = response.pointer(pointer).and_then(Value::as_array);
     let rows = rows.map_or(&[][..], Vec::as_slice);
     if rows.is_empty() {
-        output::out(&format!("No {}.", args.command));
+        output::out(&format!("No {noun}."));
     }
     let rows: Vec<_> = rows.iter().map(columns).collect();
     aligned(&rows)

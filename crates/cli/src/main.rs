@@ -1,7 +1,11 @@
-//! `cluster`: submits jobs to a server, waits for results, makes invites.
+//! The `cluster` command: submits jobs, fetches results and administers a server.
 //!
-//! Lives here: nothing. The list of all commands is in `commands`, what was typed in `typed`,
-//! what it means in `settings`, and only `output` prints.
+//! `commands` lists the subcommands. Only `output` prints.
+
+#![allow(
+    rustdoc::broken_intra_doc_links,
+    reason = "doc comments are help texts, with `[default: …]`"
+)]
 
 mod account;
 mod advice;
@@ -10,9 +14,9 @@ mod command_line;
 mod commands;
 mod delivery;
 mod engine;
-mod entry;
 mod exit_code;
 mod failure;
+mod flags;
 mod input;
 mod interrupt;
 mod job_options;
@@ -30,7 +34,6 @@ mod run_notes;
 mod settings;
 mod text_file;
 mod trial;
-mod typed;
 mod upload;
 mod verification;
 mod waiting;

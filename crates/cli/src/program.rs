@@ -12,21 +12,18 @@ use std::fs::File;
 use std::io::Write;
 use std::path::{Path, PathBuf};
 
-use clap::Command;
 use sdk::{Client, FileDigest, Submission};
 use shared::api::{JobCreated, Language, RunRequest};
 use shared::mnemonic::to_base64url;
 use tempfile::NamedTempFile;
 
-use crate::entry::{named, number, option, repeated, switch};
 use crate::failure::Failure;
 use crate::job_options;
-use crate::job_options::with_manner;
+use crate::job_options::JobOptions;
 use crate::outage::Outage;
 use crate::progress::Progress;
-use crate::typed::Typed;
 use crate::upload::{Uploader, unreadable};
-use crate::{output, text_file, trial};
+use crate::{flags, output, text_file};
 
 /// What is longer travels as a stored file: servers take 32 KiB of code in a request, or what they are set to.
 const LONGEST_IN_REQUEST: usize = 16 << 10;
@@ -35,61 +32,47 @@ const LONGEST_NAME: usize = 120;
 /// Between two tries the server may have thrown away what it was sent, to make room.
 const MOST_TRIES: usize = 3;
 
-/// With the options of a program.
-pub(crate) fn with_program(command: Command) -> Command {
-    let command = command
-        .arg(named(
-            "program",
-            "PROGRAM",
-            "The program: a .js, .py or .wasm file, or - for JavaScript on standard input (required)",
-        ))
-        .arg(repeated(
-            "arg",
-            "NAME=VALUE",
-            "What it gets as args.NAME: a number, true, false or null, else text; may be repeated",
-        ))
-        .arg(option(
-            "args-json",
-            "JSON",
-            "What it gets as args: JSON, @FILE, or - for standard input",
-        ))
-        .arg(repeated(
-            "file",
-            "[NAME=]PATH",
-            "A file that it reads as files[\"NAME\"]; may be repeated",
-        ))
-        .arg(repeated(
-            "package",
-            "NAME|WHEEL",
-            "A package for Python: one that the server has, or a .whl file; may be repeated",
-        ))
-        .arg(number(
-            "timeout-ms",
-            "N",
-            "Time limit of one run in milliseconds; 0 for none",
-        ))
-        .arg(option("reducer", "REDUCER", "").help(reducer::help()))
-        .arg(option("redundancy", "RULE", redundancy::HELP))
-        .arg(option(
-            "check-rate",
-            "SHARE",
-            "With adaptive, how much is checked of trusted devices, such as 0.05 or 5% [default: 1%]",
-        ))
-        .arg(switch(
-            "deterministic",
-            "Have clocks, too, follow from what the program does: its results do not depend on the time",
-        ))
-        .arg(option(
-            "name",
-            "NAME",
-            "What the job is called [default: the name of the program's file]",
-        ))
-        .arg(trial::option())
-        .arg(switch(
-            "json",
-            "Print the job's last state as JSON: instead of one result, or beside those of items",
-        ));
-    with_manner(command)
+#[derive(Debug, clap::Args)]
+pub(crate) struct ProgramArgs {
+    /// A .js, .py or .wasm file, or - for JavaScript on standard input (required)
+    pub(crate) program: Option<String>,
+    /// Set args.NAME to a number, true, false, null, or else a string (repeatable)
+    #[arg(long, value_name = "NAME=VALUE")]
+    arg: Vec<String>,
+    /// Set args from JSON, @FILE, or - for standard input
+    #[arg(long, value_name = "JSON")]
+    args_json: Option<String>,
+    /// Make a file available to the program as files["NAME"] (repeatable)
+    #[arg(long, value_name = "[NAME=]PATH")]
+    file: Vec<String>,
+    /// Load a Python package: one that the server provides, or a .whl file (repeatable)
+    #[arg(long, value_name = "NAME|WHEEL")]
+    package: Vec<String>,
+    /// Time limit for one run, in milliseconds; 0 for none
+    #[arg(long, value_name = "N", value_parser = flags::count)]
+    timeout_ms: Option<u64>,
+    #[arg(long, help = reducer::help())]
+    reducer: Option<String>,
+    /// Verify results on other devices: quorum (two matching results), quorum:N (2 to 5), or adaptive (new devices, and a sample of trusted ones) [default: none]
+    #[arg(long, value_name = "RULE")]
+    redundancy: Option<String>,
+    /// With --redundancy adaptive, the share of trusted devices' results to verify, such as 0.05 or 5% [default: 1%]
+    #[arg(long, value_name = "SHARE")]
+    check_rate: Option<String>,
+    /// Use a virtual clock, so that results do not depend on the real time
+    #[arg(long)]
+    deterministic: bool,
+    /// Job name [default: the program's file name]
+    #[arg(long)]
+    name: Option<String>,
+    /// First run one shard or item in a local browser, and submit only if it succeeds; with --redundancy, devices must reproduce its result
+    #[arg(long = "try")]
+    pub(crate) try_first: bool,
+    /// Print the job's final state as JSON, instead of a single result or in addition to per-item results
+    #[arg(long)]
+    pub(crate) json: bool,
+    #[command(flatten)]
+    options: JobOptions,
 }
 
 /// A program that can be submitted.
@@ -103,44 +86,40 @@ pub(crate) struct Program {
 }
 
 impl Program {
-    /// Reads everything that was named.
-    pub(crate) fn read(args: &Typed) -> Result<Self, Failure> {
-        let path = args.flag("program").ok_or_else(|| {
-            Failure::usage("Missing PROGRAM, the file with your script, such as score.js")
+    /// Reads the program and hashes its files. `stdin_inputs` counts the `--input -` arguments.
+    pub(crate) fn read(args: &ProgramArgs, stdin_inputs: usize) -> Result<Self, Failure> {
+        let path = args.program.as_deref().ok_or_else(|| {
+            Failure::usage("Missing PROGRAM, the file with your code, such as score.js")
         })?;
-        let reads_input = |name| args.flag(name) == Some("-");
-        if ["program", "args-json", "input"]
-            .into_iter()
-            .filter(|name| reads_input(name))
-            .count()
-            > 1
-        {
+        let args_json = args.args_json.as_deref();
+        if usize::from(path == "-") + usize::from(args_json == Some("-")) + stdin_inputs > 1 {
             return Err(Failure::usage(
                 "Only one of PROGRAM, --args-json and --input can be standard input",
             ));
         }
         let mut program = Self {
             request: RunRequest {
-                args: args::read(args)?,
-                timeout_ms: args.number("timeout-ms"),
-                deterministic: args.is_set("deterministic").then_some(true),
-                reducer: args.flag("reducer").map(reducer::read).transpose()?,
-                name: args
-                    .flag("name")
-                    .map(str::to_owned)
-                    .or_else(|| name_of(path)),
+                args: args::read(args_json, &args.arg)?,
+                timeout_ms: args.timeout_ms,
+                deterministic: args.deterministic.then_some(true),
+                reducer: args.reducer.as_deref().map(reducer::read).transpose()?,
+                name: args.name.clone().or_else(|| name_of(path)),
                 ..RunRequest::default()
             },
             files: BTreeMap::new(),
             code: None,
         };
-        redundancy::read(args, &mut program.request)?;
-        job_options::read(args, &mut program.request)?;
+        redundancy::read(
+            args.redundancy.as_deref(),
+            args.check_rate.as_deref(),
+            &mut program.request,
+        )?;
+        args.options.apply(&mut program.request)?;
         program.read_code(path)?;
-        for file in args.all("file") {
+        for file in &args.file {
             program.read_file(file)?;
         }
-        for package in args.all("package") {
+        for package in &args.package {
             let is_wheel = Path::new(package).extension().is_some_and(|it| it == "whl");
             let package = if is_wheel {
                 program.named_file(Path::new(package))?

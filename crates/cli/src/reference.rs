@@ -2,27 +2,27 @@
 
 use std::path::Path;
 
-use clap::{Arg, Command};
+use clap::{Arg, Args, Command, CommandFactory};
 
-use crate::command_line::program;
-use crate::entry::with_server;
+use crate::command_line::Cli;
+use crate::settings::ServerArgs;
 
 const HEAD: &str = "\
 # The command `cluster`
 
-<!-- Made from crates/cli/src/commands/ by `WRITE_CLI=1 cargo test -p cluster reference`. -->
+<!-- Generated from crates/cli/src/commands/ by `WRITE_CLI=1 cargo test -p cluster reference`. -->
 
-Flags are written `--name value` or `--name=value`; one without a value means `true`.
-[OUTPUT.md](OUTPUT.md) shows what commands print, and the codes they exit with.
+Flags are written `--name value` or `--name=value`; a flag without a value means `true`.
+[OUTPUT.md](OUTPUT.md) documents the output and the exit codes.
 
-Commands that talk to a server need to know where it is and your key:
+Commands that talk to a server take its address and your client key:
 
 ";
 
 fn page() -> String {
-    let common = with_server(Command::new("any"));
+    let common = ServerArgs::augment_args(Command::new("any"));
     let mut page = HEAD.to_owned() + &arguments(&common, |_| true);
-    for command in program().get_subcommands() {
+    for command in Cli::command().get_subcommands() {
         let about = text(command.get_about());
         let example = text(command.get_after_help());
         let example = example.strip_prefix("Example: ").expect("an example");

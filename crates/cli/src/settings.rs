@@ -10,21 +10,74 @@ use shared::{env_file, mnemonic, secrets};
 use crate::account::Account;
 use crate::failure::{Failure, Reason};
 use crate::output;
-use crate::typed::Typed;
-
-/// What help says of JOB, and one for examples.
-pub(crate) const JOB_HELP: &str = "Its id, as `cluster jobs` lists it (required)";
-pub(crate) const SOME_JOB: &str = "0b1e7c52-6f0a-4d3b-9a41-2c5d8e7f9013";
 
 /// The server's address in the environment.
 const HOST: &str = "CLUSTER_HOST";
 
-/// Where the server is.
-pub(crate) fn host(args: &Typed) -> Result<Host, Failure> {
-    match args.flag("host") {
-        Some(typed) => Ok(Host::typed(typed)?),
-        None => usual_host(),
+#[derive(Debug, clap::Args)]
+pub(crate) struct ServerArgs {
+    #[arg(long, num_args = 0..=1, default_missing_value = "true", value_name = "URL", help = "Server address [env: CLUSTER_HOST] [default: the one saved by `cluster login`, else http://127.0.0.1:8080]")]
+    host: Option<String>,
+    /// Client key or its mnemonic (required) [env: CLIENT_API_KEY] [default: the one saved by `cluster login`]
+    #[arg(long, num_args = 0..=1, default_missing_value = "true", value_name = "KEY")]
+    pub(crate) client_token: Option<String>,
+}
+
+impl ServerArgs {
+    pub(crate) fn host(&self) -> Result<Host, Failure> {
+        host(self.host.as_deref())
     }
+
+    pub(crate) fn key(&self) -> Result<Option<String>, Failure> {
+        client_key(self.client_token.as_deref(), self.host.as_deref())
+    }
+
+    pub(crate) fn client(&self) -> Result<Client, Failure> {
+        self.client_with(self.key()?)
+    }
+
+    /// A client whose server has accepted the key. Later failures are outages, and worth retrying.
+    pub(crate) fn checked_client(&self) -> Result<Client, Failure> {
+        let client = self.client()?;
+        client.check_key::<IgnoredAny>()?;
+        Ok(client)
+    }
+
+    /// A client that takes its key from `env_file`, unless `--client-token` is given.
+    pub(crate) fn client_from(&self, env_file: Option<&str>) -> Result<Client, Failure> {
+        match (&self.client_token, env_file) {
+            (None, Some(path)) => self.client_with(key_of_env_file(path)?),
+            (_, _) => self.client(),
+        }
+    }
+
+    fn client_with(&self, key: Option<String>) -> Result<Client, Failure> {
+        let key = key.ok_or_else(|| {
+            let text =
+                "Missing client token. Provide --client-token or set CLIENT_API_KEY env var.";
+            Failure::WithReason(Reason::KeyRejected, text.to_owned())
+        })?;
+        check_key(&key)?;
+        Ok(Client::new(self.host()?, &key).telling(tell_pause))
+    }
+}
+
+#[derive(Debug, clap::Args)]
+pub(crate) struct JobArgs {
+    /// Job id, as listed by `cluster jobs` (required)
+    pub(crate) job: Option<String>,
+    #[command(flatten)]
+    pub(crate) server: ServerArgs,
+}
+
+impl JobArgs {
+    pub(crate) fn id(&self) -> Result<&str, Failure> {
+        job_id(self.job.as_deref())
+    }
+}
+
+fn host(flag: Option<&str>) -> Result<Host, Failure> {
+    flag.map_or_else(usual_host, |flag| Ok(Host::typed(flag)?))
 }
 
 /// Where the environment says, else where `cluster login` was.
@@ -43,36 +96,6 @@ pub(crate) fn same_server(host: &Host) -> String {
         Ok(usual) if usual.as_str() == host.as_str() => String::new(),
         Ok(_) | Err(_) => format!(" --host {host}"),
     }
-}
-
-/// The server to talk to.
-pub(crate) fn server(args: &Typed) -> Result<Client, Failure> {
-    server_with(args, client_key(args)?)
-}
-
-/// The same, once it has answered and accepted the key: whoever has been there may be waited for.
-pub(crate) fn checked_server(args: &Typed) -> Result<Client, Failure> {
-    let client = server(args)?;
-    client.check_key::<IgnoredAny>()?;
-    Ok(client)
-}
-
-/// The server to talk to; its key may stand in the file of `--env-file`.
-pub(crate) fn server_by_env_file(args: &Typed) -> Result<Client, Failure> {
-    let key = match (args.flag("client-token"), args.flag("env-file")) {
-        (None, Some(path)) => key_of_env_file(path)?,
-        (_, _) => client_key(args)?,
-    };
-    server_with(args, key)
-}
-
-fn server_with(args: &Typed, key: Option<String>) -> Result<Client, Failure> {
-    let key = key.ok_or_else(|| {
-        let text = "Missing client token. Provide --client-token or set CLIENT_API_KEY env var.";
-        Failure::WithReason(Reason::KeyRejected, text.to_owned())
-    })?;
-    check_key(&key)?;
-    Ok(Client::new(host(args)?, &key).telling(tell_pause))
 }
 
 /// Waits of which nobody needs to be told, which are shorter.
@@ -149,8 +172,11 @@ fn mistyped_secret(name: &str) -> Option<&'static str> {
 ///
 /// # Errors
 /// What the environment holds is no text.
-pub(crate) fn client_key(args: &Typed) -> Result<Option<String>, Failure> {
-    let key = match args.flag("client-token") {
+pub(crate) fn client_key(
+    flag: Option<&str>,
+    host_flag: Option<&str>,
+) -> Result<Option<String>, Failure> {
+    let key = match flag {
         Some(key) => Some(key.to_owned()),
         None => variable(secrets::CLIENT_KEY)?,
     };
@@ -158,7 +184,7 @@ pub(crate) fn client_key(args: &Typed) -> Result<Option<String>, Failure> {
     match key.filter(|key| !key.is_empty()) {
         Some(key) => Ok(Some(key)),
         None => {
-            let host = host(args)?;
+            let host = host(host_flag)?;
             Ok(Account::read()?.and_then(|account| account.key_for(&host)))
         }
     }
@@ -176,9 +202,8 @@ pub(crate) fn is_id(text: &str) -> bool {
     !text.is_empty() && text.chars().all(is_of_ids)
 }
 
-/// The job that was named.
-pub(crate) fn job(args: &Typed) -> Result<&str, Failure> {
-    let job = args.flag("job").or_else(|| args.flag("job-id"));
+/// Validates the JOB argument.
+pub(crate) fn job_id(job: Option<&str>) -> Result<&str, Failure> {
     let job = job
         .ok_or_else(|| Failure::usage("Missing JOB, the id of a job; `cluster jobs` lists them"))?;
     if is_id(job) {
@@ -199,27 +224,4 @@ pub(crate) fn variable(name: &str) -> Result<Option<String>, Failure> {
             "{name} in the environment is not UTF-8; set it anew"
         ))
     })
-}
-
-/// An integer that must be there.
-pub(crate) fn required_integer(args: &Typed, name: &str) -> Result<i64, Failure> {
-    let text = args
-        .flag(name)
-        .ok_or_else(|| Failure::message(format!("Missing required flag --{name}")))?;
-    integer(name, text)
-}
-
-/// An integer, as the flag `name` has it.
-pub(crate) fn integer(name: &str, text: &str) -> Result<i64, Failure> {
-    shared::job::typed_integer(text).ok_or_else(|| {
-        let hint = output::hint("write it like 200000, with 18 digits at most");
-        Failure::message(format!("--{name} must be an integer{hint}"))
-    })
-}
-
-/// An integer of 1 or more that must be there.
-pub(crate) fn positive(args: &Typed, name: &str) -> Result<u64, Failure> {
-    let number = u64::try_from(required_integer(args, name)?).ok();
-    let number = number.filter(|number| *number > 0);
-    number.ok_or_else(|| Failure::message(format!("--{name} must be a positive integer")))
 }

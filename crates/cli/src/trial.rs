@@ -5,7 +5,6 @@
 
 use std::time::Duration;
 
-use clap::Arg;
 use sdk::Client;
 use serde::Deserialize;
 use serde_json::json;
@@ -13,11 +12,10 @@ use serde_json::value::RawValue;
 use shared::api::{DatasetItems, KnownRow, RunEnvelope};
 
 use crate::engine::{Engine, InspectorError};
-use crate::entry::switch;
 use crate::failure::{Failure, Reason};
 use crate::program::Program;
-use crate::typed::Typed;
-use crate::{interrupt, outcome, output, settings};
+use crate::settings::ServerArgs;
+use crate::{interrupt, outcome, output};
 
 /// For programs with a short time limit, and for those without one.
 const SHORTEST_RUN: Duration = Duration::from_secs(10);
@@ -51,24 +49,12 @@ struct Known {
     known_results: Vec<KnownRow>,
 }
 
-/// `--try`.
-pub(crate) fn option() -> Arg {
-    switch(
-        "try",
-        "First run one shard or item on this machine, in its installed browser: what fails there is not submitted, and \
-         --redundancy holds devices to what it returned",
-    )
-}
-
-/// Does so if it was typed.
+/// Runs the first shard or item locally, and records its result in the request.
 pub(crate) fn run_first(
-    args: &Typed,
+    server: &ServerArgs,
     program: &mut Program,
     client: &Client,
 ) -> Result<(), Failure> {
-    if !args.is_set("try") {
-        return Ok(());
-    }
     if !program.request.packages.is_empty() {
         return Err(Failure::usage(
             "--try knows no packages; leave it out, or try the program on a few items first",
@@ -95,7 +81,7 @@ pub(crate) fn run_first(
         "request": request,
         "more": {
             "item": item.as_deref().map(RawValue::get),
-            "key": settings::client_key(args)?,
+            "key": server.key()?,
             "longestMs": u64::try_from(longest.as_millis()).unwrap_or(u64::MAX),
         },
     });

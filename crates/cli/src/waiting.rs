@@ -2,17 +2,14 @@
 
 use std::time::Duration;
 
-use clap::Command;
 use sdk::{CallError, Client, PollOptions};
 use serde_json::Value;
 
 use crate::blocked::BlockedNotice;
-use crate::entry::{flag, switch};
 use crate::failure::{Failure, Reason};
 use crate::outage::{FOREVER, Outage};
 use crate::progress::Progress;
-use crate::typed::Typed;
-use crate::{interrupt, output, run_notes, settings};
+use crate::{flags, interrupt, output, run_notes, settings};
 
 const DEFAULT_LIMIT: Duration = Duration::from_secs(30);
 
@@ -31,27 +28,22 @@ pub(crate) struct Wait {
     is_there: bool,
 }
 
-/// With the option that [`Wait::until_limit`] reads, and the one for programs.
-pub(crate) fn with_limit(command: Command) -> Command {
-    with_json(command.arg(flag(
-        "timeout-ms",
-        "How long to wait for the result; 0 for as long as it takes [default: 30000]",
-    )))
-}
-
-/// With the option for programs.
-pub(crate) fn with_json(command: Command) -> Command {
-    command.arg(switch(
-        "json",
-        "Print the job's last state as JSON, and nothing else",
-    ))
+#[derive(Debug, clap::Args)]
+#[command(mut_args = flags::optional_value)]
+pub(crate) struct WaitArgs {
+    /// How long to wait for the result, in milliseconds; 0 for no limit [default: 30000]
+    #[arg(long, value_name = "N")]
+    timeout_ms: Option<String>,
+    /// Print only the job's final state, as JSON
+    #[arg(long)]
+    json: bool,
 }
 
 impl Wait {
     /// Until a limit that may have been typed.
-    pub(crate) fn until_limit(args: &Typed) -> Result<Self, Failure> {
-        let typed = args.flag("timeout-ms");
-        let limit = match typed.map(|text| settings::integer("timeout-ms", text)) {
+    pub(crate) fn until_limit(args: &WaitArgs) -> Result<Self, Failure> {
+        let typed = args.timeout_ms.as_deref();
+        let limit = match typed.map(|text| flags::integer("timeout-ms", Some(text))) {
             None => DEFAULT_LIMIT,
             Some(limit) => match u64::try_from(limit?) {
                 Ok(0) => FOREVER,
@@ -66,13 +58,13 @@ impl Wait {
                 listens: false,
             },
             is_usual: typed.is_none(),
-            is_json: args.is_set("json"),
+            is_json: args.json,
             is_there: true,
         })
     }
 
     /// However long it takes.
-    pub(crate) fn to_the_end(args: &Typed) -> Self {
+    pub(crate) fn to_the_end(is_json: bool) -> Self {
         Self {
             poll: PollOptions {
                 limit: FOREVER,
@@ -80,7 +72,7 @@ impl Wait {
                 listens: true,
             },
             is_usual: false,
-            is_json: args.is_set("json"),
+            is_json,
             is_there: false,
         }
     }

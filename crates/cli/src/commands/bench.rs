@@ -17,31 +17,22 @@ mod sizing;
 mod table;
 
 use crate::commands::bench::outputs::Outputs;
-use crate::entry::{Entry, with_server};
 use crate::failure::Failure;
+use crate::interrupt;
 use crate::progress::Progress;
-use crate::typed::Typed;
-use crate::{interrupt, settings};
 use cluster::Cluster;
 use job::{Job, Side, Size};
 use local::Local;
+pub(super) use options::BenchArgs;
 use options::Options;
 use presets::Preset;
 use report::{Failed, Measured, Report, Row};
 
-pub(super) const BENCH: Entry = Entry {
-    define: || {
-        with_server(options::command())
-            .after_help("Example: cluster bench --benchmarks pi,primes --runs 3")
-    },
-    run,
-};
-
-fn run(args: &Typed) -> Result<(), Failure> {
+pub(super) fn run(args: &BenchArgs) -> Result<(), Failure> {
     let options = Options::read(args)?;
-    let code = presets::script(args.flag("script"))?;
-    let chosen = presets::select(args.flag("preset-file"), args.flag("benchmarks"))?;
-    let outputs = Outputs::read(args)?;
+    let code = presets::script(args.script.as_deref())?;
+    let chosen = presets::select(args.preset_file.as_deref(), args.benchmarks.as_deref())?;
+    let outputs = Outputs::read(args.json.as_deref(), args.md.as_deref())?;
     interrupt::notice()
         .map_err(|error| Failure::message(format!("Cannot listen for Ctrl-C: {error}")))?;
     let mut bench = Bench {
@@ -71,11 +62,11 @@ fn tell(outputs: &Outputs, report: &Report, ended: Result<(), Failure>) -> Resul
 }
 
 /// Where to run, this machine first.
-fn sides(args: &Typed, options: &Options) -> Result<Vec<Box<dyn Side>>, Failure> {
+fn sides(args: &BenchArgs, options: &Options) -> Result<Vec<Box<dyn Side>>, Failure> {
     let mut sides: Vec<Box<dyn Side>> = Vec::new();
     let mut is_sharded = options.is_sharded;
     if options.is_cluster {
-        let cluster = Cluster::open(settings::server_by_env_file(args)?, options)?;
+        let cluster = Cluster::open(args.server.client_from(args.env_file.as_deref())?, options)?;
         is_sharded = cluster.is_sharded();
         sides.push(Box::new(cluster));
     }

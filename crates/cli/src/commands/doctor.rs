@@ -20,14 +20,12 @@ mod unexpected;
 mod unreachable;
 mod workers;
 
-use clap::Command;
 use sdk::Host;
 
 use crate::commands::doctor::probe::Probe;
-use crate::entry::{Entry, flag, with_server};
 use crate::failure::Failure;
-use crate::typed::Typed;
-use crate::{output, settings};
+use crate::settings::ServerArgs;
+use crate::{flags, output};
 use files::Files;
 use finding::{Finding, Report};
 
@@ -50,36 +48,38 @@ const OTHERS: [&str; 12] = [
     "address",
 ];
 
-pub(super) const DOCTOR: Entry = Entry {
-    define: || {
-        with_server(
-            Command::new("doctor")
-                .about("Says what is wrong between here and a server, and what to do")
-                .arg(flag("invite", "An invite to look at: a link or a token"))
-                .arg(flag("env-file", "The server's env file, to compare with"))
-                .arg(flag("json", "Print the findings as JSON")),
-        )
-        .after_help("Example: cluster doctor --host https://cluster.example.org")
-    },
-    run,
-};
+#[derive(Debug, clap::Args)]
+#[command(mut_args = flags::optional_value)]
+pub(crate) struct DoctorArgs {
+    /// An invite link or token to check
+    #[arg(long)]
+    invite: Option<String>,
+    /// The server's env file, to compare with the running server
+    #[arg(long, value_name = "PATH")]
+    env_file: Option<String>,
+    /// Print the findings as JSON
+    #[arg(long, value_parser = flags::truthy)]
+    json: Option<bool>,
+    #[command(flatten)]
+    server: ServerArgs,
+}
 
 /// Looks at everything and says what was found.
 ///
 /// # Errors
 /// Flags or files that cannot be read; [`Failure::Reported`] if a check failed.
-fn run(args: &Typed) -> Result<(), Failure> {
-    let host = settings::host(args)?;
-    let files = Files::read(args.flag("env-file"))?;
+pub(super) fn run(args: &DoctorArgs) -> Result<(), Failure> {
+    let host = args.server.host()?;
+    let files = Files::read(args.env_file.as_deref())?;
     let report = Doctor {
         host: &host,
         probe: Probe::new(&host),
-        key: settings::client_key(args)?,
-        invite: args.flag("invite"),
+        key: args.server.key()?,
+        invite: args.invite.as_deref(),
         files,
     }
     .examine();
-    if args.is_set("json") {
+    if args.json == Some(true) {
         output::json(&report.to_json(&host.to_string()));
     } else {
         output::out(&report.to_lines());

@@ -4,38 +4,39 @@ use std::path::{Path, PathBuf};
 
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD as BASE64;
-use clap::Command;
 use sdk::Host;
 use serde_json::{Map, Value};
 use shared::qr;
 
-use crate::entry::{Entry, flag, with_server};
 use crate::failure::Failure;
-use crate::typed::Typed;
-use crate::{output, settings};
+use crate::settings::ServerArgs;
+use crate::{flags, output};
 
-pub(super) const INVITE: Entry = Entry {
-    define: || {
-        with_server(
-            Command::new("invite")
-                .about("Makes an invite for workers")
-                .arg(flag("ttl-sec", "How long it lets workers in, 60 to 86400"))
-                .arg(flag("label", "A name for it, up to 64 characters"))
-                .arg(flag(
-                    "max-uses",
-                    "How many workers it lets in [default: any number]",
-                ))
-                .arg(flag("qr", "Show a QR code"))
-                .arg(flag("qr-file", "Write the QR code to this PNG file")),
-        )
-        .after_help("Example: cluster invite --label \"class 7\" --max-uses 30 --qr")
-    },
-    run,
-};
+#[derive(Debug, clap::Args)]
+#[command(mut_args = flags::optional_value)]
+pub(crate) struct InviteArgs {
+    /// How long the invite is valid, 60 to 86400 seconds
+    #[arg(long, value_name = "SECONDS")]
+    ttl_sec: Option<String>,
+    /// A label of up to 64 characters
+    #[arg(long)]
+    label: Option<String>,
+    /// Maximum number of workers that can use it [default: unlimited]
+    #[arg(long, value_name = "N")]
+    max_uses: Option<String>,
+    /// Print a QR code
+    #[arg(long, value_parser = flags::truthy)]
+    qr: Option<bool>,
+    /// Write the QR code to this PNG file
+    #[arg(long, value_name = "PATH")]
+    qr_file: Option<String>,
+    #[command(flatten)]
+    server: ServerArgs,
+}
 
-fn run(args: &Typed) -> Result<(), Failure> {
+pub(super) fn run(args: &InviteArgs) -> Result<(), Failure> {
     let body = request(args)?;
-    let invite: Value = settings::server(args)?.invite(&body)?;
+    let invite: Value = args.server.client()?.invite(&body)?;
     for (label, field) in [
         ("Invite URL", "inviteUrl"),
         ("Worker Phrase", "phraseCode"),
@@ -62,17 +63,17 @@ fn run(args: &Typed) -> Result<(), Failure> {
         output::out(&format!("Network Invite URL: {url}"));
     }
     let scanned = network.unwrap_or(&invite);
-    let is_scanned = args.is_set("qr") || args.flag("qr-file").is_some();
+    let is_scanned = args.qr == Some(true) || args.qr_file.is_some();
     if is_scanned && leads_nowhere(shortest_url(scanned)) {
         output::note(
             "this code leads each device to itself. Ask the server by an address that others can reach, such as \
              --host http://192.168.1.5:8080",
         );
     }
-    if args.is_set("qr") {
+    if args.qr == Some(true) {
         output::picture(&terminal_qr(scanned)?);
     }
-    if let Some(path) = args.flag("qr-file") {
+    if let Some(path) = args.qr_file.as_deref() {
         let written = write_png(scanned, Path::new(path))?;
         output::out(&format!("QR PNG: {}", written.display()));
     }
@@ -92,21 +93,21 @@ fn leads_nowhere(url: &str) -> bool {
     url.parse().is_ok_and(|url: Host| url.is_here())
 }
 
-fn request(args: &Typed) -> Result<Value, Failure> {
+fn request(args: &InviteArgs) -> Result<Value, Failure> {
     let mut body = Map::new();
-    if args.flag("ttl-sec").is_some() {
+    if args.ttl_sec.is_some() {
         body.insert(
             "ttlSec".into(),
-            settings::required_integer(args, "ttl-sec")?.into(),
+            flags::integer("ttl-sec", args.ttl_sec.as_deref())?.into(),
         );
     }
-    if args.flag("max-uses").is_some() {
+    if args.max_uses.is_some() {
         body.insert(
             "maxUses".into(),
-            settings::required_integer(args, "max-uses")?.into(),
+            flags::integer("max-uses", args.max_uses.as_deref())?.into(),
         );
     }
-    if let Some(label) = args.flag("label") {
+    if let Some(label) = args.label.as_deref() {
         body.insert("workerLabel".into(), label.into());
     }
     Ok(Value::Object(body))

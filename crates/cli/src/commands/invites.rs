@@ -1,38 +1,25 @@
 //! `cluster invites` and `revoke-invite`: who may come, and who no more.
 
-use clap::Command;
 use serde_json::Value;
 
-use crate::entry::{Entry, named, with_server};
 use crate::failure::Failure;
-use crate::listing::{self, text};
-use crate::typed::Typed;
+use crate::listing::{self, ListArgs, text};
+use crate::settings::ServerArgs;
 use crate::{output, settings};
 
-pub(super) const INVITES: Entry = Entry {
-    define: || {
-        listing::command("invites", "Lists invites, the newest first")
-            .after_help("Example: cluster invites")
-    },
-    run: |args| {
-        let invites = settings::server(args)?.invites()?;
-        listing::show(args, &invites, "/invites", columns);
-        Ok(())
-    },
-};
+#[derive(Debug, clap::Args)]
+pub(crate) struct RevokeArgs {
+    /// Invite id, as listed by `cluster invites` (required)
+    jti: Option<String>,
+    #[command(flatten)]
+    server: ServerArgs,
+}
 
-pub(super) const REVOKE_INVITE: Entry = Entry {
-    define: || {
-        let help = "Its id, as `cluster invites` lists it (required)";
-        with_server(
-            Command::new("revoke-invite")
-                .about("Withdraws an invite and disconnects who came by it")
-                .arg(named("jti", "JTI", help)),
-        )
-        .after_help("Example: cluster revoke-invite 5f0c2a7e-91d4-4b08-8c3f-7a6b1d2e4f50")
-    },
-    run: revoke,
-};
+pub(super) fn list(args: &ListArgs) -> Result<(), Failure> {
+    let invites = args.server.client()?.invites()?;
+    listing::show(args, "invites", &invites, "/invites", columns);
+    Ok(())
+}
 
 fn columns(row: &Value) -> Vec<String> {
     let uses = match row["maxUses"].as_u64() {
@@ -48,8 +35,8 @@ fn columns(row: &Value) -> Vec<String> {
     ]
 }
 
-fn revoke(args: &Typed) -> Result<(), Failure> {
-    let jti = args.flag("jti").ok_or_else(|| {
+pub(super) fn revoke(args: &RevokeArgs) -> Result<(), Failure> {
+    let jti = args.jti.as_deref().ok_or_else(|| {
         Failure::message("Missing JTI, the id of an invite; `cluster invites` lists them")
     })?;
     if !settings::is_id(jti) {
@@ -57,7 +44,7 @@ fn revoke(args: &Typed) -> Result<(), Failure> {
             "'{jti}' is not the id of an invite"
         )));
     }
-    let answer: Value = settings::server(args)?.revoke_invite(jti)?;
+    let answer: Value = args.server.client()?.revoke_invite(jti)?;
     output::out(&format!("Invite {jti}: revoked"));
     output::out(&format!("Disconnected workers: {}", answer["disconnected"]));
     Ok(())

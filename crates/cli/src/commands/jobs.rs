@@ -1,90 +1,85 @@
 //! `cluster jobs`, `watch`, `pause`, `resume`, `cancel` and `stop-all`: what jobs there are, how they go on, and
 //! what their owner may tell them.
 
-use clap::Command;
 use sdk::{CallError, JobAction};
 use serde_json::Value;
 
-use crate::entry::{Entry, flag, named, with_server};
 use crate::failure::Failure;
-use crate::listing::{self, text};
-use crate::settings::{JOB_HELP, SOME_JOB};
-use crate::typed::Typed;
+use crate::listing::{self, ListArgs, text};
+use crate::settings::{JobArgs, ServerArgs};
 use crate::waiting::{self, Wait};
-use crate::{output, settings};
+use crate::{flags, output, settings};
 
-/// Not all that the server has, but those that it tells of.
-pub(super) const JOBS: Entry = Entry {
-    define: || {
-        listing::command("jobs", "Lists jobs, those that changed last in front")
-            .arg(flag(
-                "status",
-                "Only those that are queued, running, done, failed, paused, cancelled or unfinished; the newest in front",
-            ))
-            .arg(flag("search", "Only those whose name has this text; the newest in front"))
-            .after_help("Example: cluster jobs --status failed")
-    },
-    run: |args| {
-        let client = settings::server(args)?;
-        let filters = [("status", args.flag("status")), ("q", args.flag("search"))];
-        let filters = filters
-            .iter()
-            .filter_map(|(name, value)| Some((*name, (*value)?)));
-        let filters: Vec<_> = filters.collect();
-        if filters.is_empty() {
-            listing::show(args, &client.metrics()?, "/runtime/jobs", columns);
-        } else {
-            let list: Value = client.jobs(&filters)?;
-            listing::show(args, &list, "/jobs", columns_with_name);
-            if list["next"].is_string() {
-                output::err(
-                    "Note: only the newest are listed; --status and --search narrow them down",
-                );
-            }
+#[derive(Debug, clap::Args)]
+#[command(mut_args = flags::optional_value)]
+pub(crate) struct JobsArgs {
+    /// Filter by status: queued, running, done, failed, paused, cancelled or unfinished (newest first)
+    #[arg(long)]
+    status: Option<String>,
+    /// Filter by a part of the job name (newest first)
+    #[arg(long, value_name = "TEXT")]
+    search: Option<String>,
+    #[command(flatten)]
+    list: ListArgs,
+}
+
+#[derive(Debug, clap::Args)]
+pub(crate) struct WatchArgs {
+    /// Print only the job's final state, as JSON
+    #[arg(long)]
+    json: bool,
+    #[command(flatten)]
+    target: JobArgs,
+}
+
+#[derive(Debug, clap::Args)]
+#[command(mut_args = flags::optional_value)]
+pub(crate) struct ControlArgs {
+    /// Job id, as an alternative to JOB
+    #[arg(long, value_name = "JOB")]
+    job_id: Option<String>,
+    #[command(flatten)]
+    target: JobArgs,
+}
+
+pub(super) fn list(args: &JobsArgs) -> Result<(), Failure> {
+    let client = args.list.server.client()?;
+    let filters: Vec<_> = [("status", &args.status), ("q", &args.search)]
+        .into_iter()
+        .filter_map(|(name, value)| Some((name, value.as_deref()?)))
+        .collect();
+    if filters.is_empty() {
+        listing::show(
+            &args.list,
+            "jobs",
+            &client.metrics()?,
+            "/runtime/jobs",
+            columns,
+        );
+    } else {
+        let list: Value = client.jobs(&filters)?;
+        listing::show(&args.list, "jobs", &list, "/jobs", columns_with_name);
+        if list["next"].is_string() {
+            output::err("Note: only the newest are listed; --status and --search narrow them down");
         }
-        Ok(())
-    },
-};
+    }
+    Ok(())
+}
 
-pub(super) const WATCH: Entry = Entry {
-    define: || {
-        let about = "Shows how a job goes on that was submitted before, and its result";
-        with_server(waiting::with_json(Command::new("watch").about(about)))
-            .arg(named("job", "JOB", JOB_HELP))
-            .after_help(format!("Example: cluster watch {SOME_JOB}"))
-    },
-    run: |args| {
-        let job = settings::job(args)?;
-        waiting::follow(&settings::server(args)?, job, Wait::to_the_end(args))
-    },
-};
+pub(super) fn watch(args: &WatchArgs) -> Result<(), Failure> {
+    let job = args.target.id()?;
+    waiting::follow(
+        &args.target.server.client()?,
+        job,
+        Wait::to_the_end(args.json),
+    )
+}
 
-pub(super) const PAUSE: Entry = Entry {
-    define: || order(JobAction::Pause, "Hands out no more shards of a job"),
-    run: |args| tell(args, JobAction::Pause),
-};
-
-pub(super) const RESUME: Entry = Entry {
-    define: || order(JobAction::Resume, "Hands out shards of a paused job again"),
-    run: |args| tell(args, JobAction::Resume),
-};
-
-pub(super) const CANCEL: Entry = Entry {
-    define: || order(JobAction::Cancel, "Ends a job without a result"),
-    run: |args| tell(args, JobAction::Cancel),
-};
-
-pub(super) const STOP_ALL: Entry = Entry {
-    define: || {
-        with_server(Command::new("stop-all").about("Cancels every job that has not ended"))
-            .after_help("Example: cluster stop-all")
-    },
-    run: |args| {
-        let answer: Value = settings::server(args)?.stop_all()?;
-        output::out(&format!("Stopped jobs: {}", answer["stopped"]));
-        Ok(())
-    },
-};
+pub(super) fn stop_all(server: &ServerArgs) -> Result<(), Failure> {
+    let response: Value = server.client()?.stop_all()?;
+    output::out(&format!("Stopped jobs: {}", response["stopped"]));
+    Ok(())
+}
 
 /// Of a job's state, which has its shards elsewhere.
 fn columns_with_name(state: &Value) -> Vec<String> {
@@ -118,18 +113,11 @@ fn columns(row: &Value) -> Vec<String> {
     ]
 }
 
-fn order(order: JobAction, about: &'static str) -> Command {
-    with_server(Command::new(order.to_string()).about(about))
-        .arg(named("job", "JOB", JOB_HELP))
-        .arg(flag("job-id", "The same as a flag"))
-        .after_help(format!("Example: cluster {order} {SOME_JOB}"))
-}
-
-fn tell(args: &Typed, order: JobAction) -> Result<(), Failure> {
-    let job = settings::job(args)?;
-    let answer = settings::server(args)?.control_job(job, order);
-    let answer: Value = answer.map_err(|error| explained(error, job))?;
-    let state = output::one_line(answer["controlState"].as_str().unwrap_or("unknown"));
+pub(super) fn control(args: &ControlArgs, action: JobAction) -> Result<(), Failure> {
+    let job = settings::job_id(args.target.job.as_deref().or(args.job_id.as_deref()))?;
+    let response = args.target.server.client()?.control_job(job, action);
+    let response: Value = response.map_err(|error| explained(error, job))?;
+    let state = output::one_line(response["controlState"].as_str().unwrap_or("unknown"));
     output::out(&format!("Job {job}: {state}"));
     Ok(())
 }

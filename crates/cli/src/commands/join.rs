@@ -7,15 +7,12 @@ use std::path::PathBuf;
 use std::thread;
 use std::time::{Duration, Instant};
 
-use clap::Command;
 use serde_json::Value;
 
 use crate::engine::{Engine, InspectorError, is_root};
-use crate::entry::{Entry, named, number};
 use crate::failure::{Failure, Reason};
 use crate::listing::text;
-use crate::typed::Typed;
-use crate::{interrupt, output};
+use crate::{flags, interrupt, output};
 
 /// Time between two looks at the page.
 const LOOK: Duration = Duration::from_secs(1);
@@ -36,28 +33,17 @@ const SEEN: &str = "(() => {
         explanation: text('explanation'), done: text('done-count'), canTryAgain: can('again') };
 })()";
 
-pub(super) const JOIN: Entry = Entry {
-    define: || {
-        let about = "Lends this machine's computing time to a cluster until Ctrl-C, in its installed browser without a window; once for each user";
-        Command::new("join")
-            .about(about)
-            .arg(named(
-                "link",
-                "LINK",
-                "The link that you were given (required)",
-            ))
-            .arg(number(
-                "threads",
-                "N",
-                "Pieces that run at the same time [default: as many as the machine bears]",
-            ))
-            .after_help("Example: cluster join https://cluster.example.org/j/k7m2xqa --threads 4")
-    },
-    run,
-};
+#[derive(Debug, clap::Args)]
+pub(crate) struct JoinArgs {
+    /// Invite link (required)
+    link: Option<String>,
+    /// Number of shards to run in parallel [default: chosen for this machine]
+    #[arg(long, value_name = "N", value_parser = flags::count)]
+    threads: Option<u64>,
+}
 
-fn run(args: &Typed) -> Result<(), Failure> {
-    let link = args.flag("link").ok_or_else(|| {
+pub(super) fn run(args: &JoinArgs) -> Result<(), Failure> {
+    let link = args.link.as_deref().ok_or_else(|| {
         Failure::usage("Missing LINK, the link of an invite; `cluster invite` makes one")
     })?;
     if !["http://", "https://"]
@@ -82,7 +68,7 @@ fn run(args: &Typed) -> Result<(), Failure> {
         engine,
         told: String::new(),
     };
-    let ended = page.take_part(link, args.number("threads"));
+    let ended = page.take_part(link, args.threads);
     if interrupt::is_requested() {
         page.engine
             .tell("document.getElementById('leave')?.click()");

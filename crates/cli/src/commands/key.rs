@@ -1,44 +1,40 @@
 //! `cluster token-mnemonic`, `cluster mnemonic-token`: the client key as words and back.
 
-use clap::Command;
 use shared::mnemonic;
 
-use crate::entry::{Entry, flag};
 use crate::failure::Failure;
-use crate::typed::Typed;
-use crate::{output, settings};
+use crate::{flags, output, settings};
 
-pub(super) const TOKEN_MNEMONIC: Entry = Entry {
-    define: || {
-        Command::new("token-mnemonic")
-            .about("Shows a client key as words")
-            .arg(flag("token", "The key"))
-            .arg(flag("env-file", "Take CLIENT_API_KEY from this file"))
-            .arg(flag("client-token", "The key [env: CLIENT_API_KEY]"))
-            .after_help("Example: cluster token-mnemonic --env-file .env")
-    },
-    run: to_mnemonic,
-};
+#[derive(Debug, clap::Args)]
+#[command(mut_args = flags::optional_value)]
+pub(crate) struct TokenArgs {
+    /// The client key
+    #[arg(long, value_name = "KEY")]
+    token: Option<String>,
+    /// Read CLIENT_API_KEY from this file
+    #[arg(long, value_name = "PATH")]
+    env_file: Option<String>,
+    /// The client key, as an alternative to --token [env: CLIENT_API_KEY]
+    #[arg(long, value_name = "KEY")]
+    client_token: Option<String>,
+}
 
-pub(super) const MNEMONIC_TOKEN: Entry = Entry {
-    define: || {
-        Command::new("mnemonic-token")
-            .about("Shows words as a client key")
-            .arg(flag("phrase", "12 to 24 words (required)"))
-            .arg(flag("format", "base64url or hex [default: base64url]"))
-            .after_help(
-                "Example: cluster mnemonic-token --phrase \"abandon amount liar amount expire adjust \
-                 cage candy arch gather drum buyer\"",
-            )
-    },
-    run: from_mnemonic,
-};
+#[derive(Debug, clap::Args)]
+#[command(mut_args = flags::optional_value)]
+pub(crate) struct MnemonicArgs {
+    /// The mnemonic, 12 to 24 words (required)
+    #[arg(long)]
+    phrase: Option<String>,
+    /// Output encoding: base64url or hex [default: base64url]
+    #[arg(long)]
+    format: Option<String>,
+}
 
-fn to_mnemonic(args: &Typed) -> Result<(), Failure> {
-    let key = match (args.flag("token"), args.flag("env-file")) {
+pub(super) fn to_mnemonic(args: &TokenArgs) -> Result<(), Failure> {
+    let key = match (args.token.as_deref(), args.env_file.as_deref()) {
         (Some(token), _) => Some(token.to_owned()),
         (None, Some(path)) => settings::key_of_env_file(path)?,
-        (None, None) => settings::client_key(args)?,
+        (None, None) => settings::client_key(args.client_token.as_deref(), None)?,
     };
     let key = key.ok_or_else(|| {
         Failure::message(
@@ -52,11 +48,12 @@ fn to_mnemonic(args: &Typed) -> Result<(), Failure> {
     Ok(())
 }
 
-fn from_mnemonic(args: &Typed) -> Result<(), Failure> {
+pub(super) fn from_mnemonic(args: &MnemonicArgs) -> Result<(), Failure> {
     let phrase = args
-        .flag("phrase")
+        .phrase
+        .as_deref()
         .ok_or_else(|| Failure::message("Missing required flag --phrase"))?;
-    let format = args.flag("format").unwrap_or("base64url").to_lowercase();
+    let format = args.format.as_deref().unwrap_or("base64url").to_lowercase();
     let bytes = mnemonic::from_words(phrase).map_err(|error| {
         Failure::message(format!("Could not convert mnemonic to token: {error}"))
     })?;

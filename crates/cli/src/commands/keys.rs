@@ -3,39 +3,33 @@
 use serde_json::Value;
 use shared::api::KeyRole;
 
-use crate::entry::{Entry, named, option};
 use crate::failure::Failure;
-use crate::listing::{self, text};
-use crate::typed::Typed;
-use crate::{output, settings};
+use crate::listing::{self, ListArgs, text};
+use crate::output;
 
-pub(super) const KEYS: Entry = Entry {
-    define: || {
-        let about = "Lists the keys that people were given, makes one (add NAME) or takes it back (remove NAME)";
-        let role = "What a new key is good for: read sees everything, submit also has jobs of its own, admin does everything [default: submit]";
-        listing::command("keys", about)
-            .arg(named(
-                "action",
-                "ACTION",
-                "add or remove; without it they are listed",
-            ))
-            .arg(named("name", "NAME", "Whose key it is, such as room-3"))
-            .arg(option("role", "ROLE", role))
-            .after_help("Example: cluster keys add room-3 --role submit")
-    },
-    run,
-};
+#[derive(Debug, clap::Args)]
+pub(crate) struct KeysArgs {
+    /// add or remove; omit it to list the keys
+    action: Option<String>,
+    /// Name of the key, such as room-3
+    name: Option<String>,
+    /// Role of a new key: read (view everything), submit (also run its own jobs) or admin [default: submit]
+    #[arg(long)]
+    role: Option<String>,
+    #[command(flatten)]
+    list: ListArgs,
+}
 
-fn run(args: &Typed) -> Result<(), Failure> {
-    let client = settings::server(args)?;
-    match (args.flag("action"), args.flag("name")) {
+pub(super) fn run(args: &KeysArgs) -> Result<(), Failure> {
+    let client = args.list.server.client()?;
+    match (args.action.as_deref(), args.name.as_deref()) {
         (None, _) => {
-            listing::show(args, &client.keys()?, "/keys", columns);
+            listing::show(&args.list, "keys", &client.keys()?, "/keys", columns);
             Ok(())
         }
         (Some("add"), Some(name)) => {
             let created: Value = client.add_key(name, role(args)?)?;
-            if args.is_set("json") {
+            if args.list.is_json() {
                 output::json(&created);
                 return Ok(());
             }
@@ -60,8 +54,8 @@ fn run(args: &Typed) -> Result<(), Failure> {
     }
 }
 
-fn role(args: &Typed) -> Result<KeyRole, Failure> {
-    let role = args.flag("role").unwrap_or("submit");
+fn role(args: &KeysArgs) -> Result<KeyRole, Failure> {
+    let role = args.role.as_deref().unwrap_or("submit");
     role.parse()
         .map_err(|error| Failure::usage(format!("--role {error}")))
 }

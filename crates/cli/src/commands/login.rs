@@ -1,29 +1,18 @@
 //! `cluster login`: keeps a server and the key to it for later calls.
 
-use clap::Command;
 use console::Term;
 use sdk::{Client, Host};
 use serde::de::IgnoredAny;
 use shared::secrets;
 
 use crate::account::Account;
-use crate::entry::{Entry, with_server};
 use crate::failure::{Failure, KEY_LOCATION, Reason};
-use crate::typed::Typed;
+use crate::settings::ServerArgs;
 use crate::{output, settings};
 
-pub(super) const LOGIN: Entry = Entry {
-    define: || {
-        let about = "Keeps a server's address and your key, so that later calls need neither";
-        with_server(Command::new("login").about(about))
-            .after_help("Example: cluster login --host https://cluster.example.org")
-    },
-    run,
-};
-
-fn run(args: &Typed) -> Result<(), Failure> {
-    let host = settings::host(args)?;
-    let key = match args.flag("client-token") {
+pub(super) fn run(args: &ServerArgs) -> Result<(), Failure> {
+    let host = args.host()?;
+    let key = match args.client_token.as_deref() {
         Some(key) => key.to_owned(),
         None => ask(&host)?,
     };

@@ -1,15 +1,18 @@
-//! `cluster manual`: man pages and completions, for who has installed the program alone.
+//! `cluster manual`: installs man pages and shell completions.
 
-use crate::entry::Entry;
+use std::path::PathBuf;
+
 use crate::failure::Failure;
 use crate::output;
 
-pub(super) const MANUAL: Entry = Entry {
-    define: || manpages::command().after_help("Example: cluster manual ~/.local/share"),
-    run: |args| {
-        let directory = args.flag(manpages::FOLDER).unwrap_or_default();
-        let said = manpages::write(args.program.clone(), directory.as_ref());
-        output::out(&said.map_err(|error| Failure::message(error.to_string()))?);
-        Ok(())
-    },
-};
+#[derive(Debug, clap::Args)]
+pub(crate) struct ManualArgs {
+    /// Data directory to install into: ~/.local/share, or /usr/local/share for all users
+    directory: PathBuf,
+}
+
+pub(super) fn run(args: &ManualArgs, cli: clap::Command) -> Result<(), Failure> {
+    let summary = manpages::write(cli, &args.directory);
+    output::out(&summary.map_err(|error| Failure::message(error.to_string()))?);
+    Ok(())
+}

@@ -1,48 +1,33 @@
 //! `cluster results`: what came out of a job that was submitted before.
 
-use clap::Command;
 use shared::api::RESULT_FORMATS;
 
-use crate::delivery::{self, Destination};
-use crate::entry::{Entry, named, option, switch, with_server};
+use crate::delivery::{Destination, OutputArgs};
 use crate::failure::Failure;
 use crate::outcome::{self, OutputOptions};
-use crate::settings;
-use crate::typed::Typed;
+use crate::settings::JobArgs;
 
-pub(super) const RESULTS: Entry = Entry {
-    define: || {
-        let about = "Brings the results of a job, those of a running one as they come";
-        let format = option(
-            "format",
-            "FORMAT",
-            "",
-        )
-        .help(format!(
-            "How they are written: {RESULT_FORMATS} [default: as the name of the output says, else ndjson]"
-        ));
-        let command = Command::new("results").alias("result").about(about);
-        let command = command.arg(named("job", "JOB", settings::JOB_HELP));
-        with_server(
-            delivery::with_output(command)
-                .arg(format)
-                .arg(switch("json", "Print the job's last state as JSON as well")),
-        )
-        .after_help(format!(
-            "Example: cluster results {} --output scored.csv",
-            settings::SOME_JOB
-        ))
-    },
-    run,
-};
+#[derive(Debug, clap::Args)]
+pub(crate) struct ResultsArgs {
+    #[command(flatten)]
+    target: JobArgs,
+    #[command(flatten)]
+    output: OutputArgs,
+    #[arg(long, help = format!("Output format: {RESULT_FORMATS} [default: from the name of --output, else ndjson]"))]
+    format: Option<String>,
+    /// Also print the job's final state as JSON
+    #[arg(long)]
+    json: bool,
+}
 
-fn run(args: &Typed) -> Result<(), Failure> {
-    let job = settings::job(args)?;
-    let destination = Destination::read(args.flag("output"), args.flag("format"), false)?;
+pub(super) fn run(args: &ResultsArgs) -> Result<(), Failure> {
+    let job = args.target.id()?;
+    let destination =
+        Destination::read(args.output.output.as_deref(), args.format.as_deref(), false)?;
     let options = OutputOptions {
         destination,
-        csv: delivery::CsvOptions::read(args),
-        with_state: args.is_set("json"),
+        csv: args.output.csv,
+        with_state: args.json,
     };
-    outcome::fetch(&settings::server(args)?, job, &options)
+    outcome::fetch(&args.target.server.client()?, job, &options)
 }

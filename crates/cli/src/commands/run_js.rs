@@ -2,27 +2,27 @@
 
 mod submission;
 
-use crate::entry::{Entry, with_server};
 use crate::failure::Failure;
-use crate::typed::Typed;
-use crate::waiting::{self, Wait};
-use crate::{output, settings};
+use crate::output;
+use crate::settings::ServerArgs;
+use crate::waiting::{self, Wait, WaitArgs};
+use submission::ScriptArgs;
 
-pub(super) const RUN_JS: Entry = Entry {
-    define: || {
-        with_server(waiting::with_limit(submission::command())).after_help(
-            "Example: cluster run-js --file examples/pi-sharded.js --execution-model sharded \
-             --total-units 1000000000 --units-per-shard 10000000",
-        )
-    },
-    run,
-};
+#[derive(Debug, clap::Args)]
+pub(crate) struct RunJsArgs {
+    #[command(flatten)]
+    script: ScriptArgs,
+    #[command(flatten)]
+    wait: WaitArgs,
+    #[command(flatten)]
+    server: ServerArgs,
+}
 
-fn run(args: &Typed) -> Result<(), Failure> {
-    let body = submission::read(args)?;
-    let wait = Wait::until_limit(args)?;
-    let client = settings::server(args)?;
-    if let Some(note) = submission::ignored(args) {
+pub(super) fn run(args: &RunJsArgs) -> Result<(), Failure> {
+    let body = submission::read(&args.script)?;
+    let wait = Wait::until_limit(&args.wait)?;
+    let client = args.server.client()?;
+    if let Some(note) = submission::ignored(&args.script) {
         output::err(&note);
     }
     wait.say(&format!("Submitting custom JS job to {}", client.host()));

@@ -1,33 +1,32 @@
 //! `cluster submit`: adds two integers.
 
-use clap::Command;
-
-use crate::entry::{Entry, flag, with_server};
 use crate::failure::Failure;
-use crate::settings;
-use crate::typed::Typed;
-use crate::waiting::{self, Wait};
+use crate::flags;
+use crate::settings::ServerArgs;
+use crate::waiting::{self, Wait, WaitArgs};
 
-pub(super) const SUBMIT: Entry = Entry {
-    define: || {
-        with_server(waiting::with_limit(
-            Command::new("submit")
-                .about("Adds two integers, to see that the cluster works")
-                .arg(flag("a", "First operand (required)"))
-                .arg(flag("b", "Second operand (required)")),
-        ))
-        .after_help("Example: cluster submit --a 2 --b 40")
-    },
-    run,
-};
+#[derive(Debug, clap::Args)]
+#[command(mut_args = flags::optional_value)]
+pub(crate) struct SubmitArgs {
+    /// First operand (required)
+    #[arg(long, value_name = "N")]
+    a: Option<String>,
+    /// Second operand (required)
+    #[arg(long, value_name = "N")]
+    b: Option<String>,
+    #[command(flatten)]
+    wait: WaitArgs,
+    #[command(flatten)]
+    server: ServerArgs,
+}
 
-fn run(args: &Typed) -> Result<(), Failure> {
+pub(super) fn run(args: &SubmitArgs) -> Result<(), Failure> {
     let (a, b) = (
-        settings::required_integer(args, "a")?,
-        settings::required_integer(args, "b")?,
+        flags::integer("a", args.a.as_deref())?,
+        flags::integer("b", args.b.as_deref())?,
     );
-    let wait = Wait::until_limit(args)?;
-    let client = settings::server(args)?;
+    let wait = Wait::until_limit(&args.wait)?;
+    let client = args.server.client()?;
     let host = client.host();
     wait.say(&format!("Submitting add job to {host}: {a} + {b}"));
     waiting::for_result(&client, &client.add(a, b)?, wait)

@@ -4,33 +4,22 @@ use std::io::IsTerminal;
 use std::thread;
 use std::time::{Duration, Instant};
 
-use clap::Command;
 use serde_json::Value;
 use shared::api::{ClusterMetrics, WorkerMetrics};
 
-use crate::entry::{Entry, with_server};
 use crate::failure::Failure;
 use crate::listing::{aligned, text};
 use crate::outage::Outage;
+use crate::output;
 use crate::progress::Progress;
-use crate::typed::Typed;
-use crate::{output, settings};
+use crate::settings::ServerArgs;
 
 const PACE: Duration = Duration::from_secs(1);
 /// Jobs that are asked for.
 const FILTERS: [(&str, &str); 2] = [("status", "unfinished"), ("limit", "20")];
 
-pub(super) const TOP: Entry = Entry {
-    define: || {
-        let about =
-            "Shows devices and unfinished jobs as they change; once, where no terminal is there";
-        with_server(Command::new("top").about(about)).after_help("Example: cluster top")
-    },
-    run,
-};
-
-fn run(args: &Typed) -> Result<(), Failure> {
-    let client = settings::checked_server(args)?;
+pub(super) fn run(args: &ServerArgs) -> Result<(), Failure> {
+    let client = args.checked_client()?;
     let (mut outage, progress) = (Outage::default(), Progress::new());
     let mut before: Option<(Instant, u64)> = None;
     loop {

@@ -1,72 +1,33 @@
 //! `cluster workers`, `drain`, `disconnect`, `ban` and `unban`: who works here, and who may.
 
-use clap::Command;
 use sdk::{CallError, WorkerAction};
 use serde_json::Value;
 use shared::ids::WorkerId;
 
-use crate::entry::{Entry, named, with_server};
 use crate::failure::Failure;
-use crate::listing::{self, text};
-use crate::typed::Typed;
-use crate::{output, settings};
+use crate::listing::{self, ListArgs, text};
+use crate::output;
+use crate::settings::ServerArgs;
 
-pub(super) const WORKERS: Entry = Entry {
-    define: || {
-        listing::command("workers", "Lists the workers that are connected")
-            .after_help("Example: cluster workers")
-    },
-    run: |args| {
-        let workers = settings::server(args)?.workers()?;
-        listing::show(args, &workers, "/workers", columns);
-        let banned = workers["banned"].as_array();
-        for device in banned
-            .into_iter()
-            .flatten()
-            .filter(|_| !args.is_set("json"))
-        {
-            let since = format!("banned since {}", text(&device["bannedAt"]));
-            let line = [text(&device["workerId"]), &since, &refuted(device)].join("  ");
-            output::out(&output::one_line(line.trim_end()));
-        }
-        Ok(())
-    },
-};
+#[derive(Debug, clap::Args)]
+pub(crate) struct WorkerArgs {
+    /// Worker id, as listed by `cluster workers` (required)
+    worker: Option<String>,
+    #[command(flatten)]
+    server: ServerArgs,
+}
 
-pub(super) const DRAIN: Entry = Entry {
-    define: || {
-        order(
-            WorkerAction::Drain,
-            "Disconnects a worker after what it runs",
-        )
-    },
-    run: |args| tell(args, WorkerAction::Drain),
-};
-
-pub(super) const DISCONNECT: Entry = Entry {
-    define: || {
-        order(
-            WorkerAction::Disconnect,
-            "Ends the session of a worker, which may join again by an invite",
-        )
-    },
-    run: |args| tell(args, WorkerAction::Disconnect),
-};
-
-pub(super) const BAN: Entry = Entry {
-    define: || {
-        order(
-            WorkerAction::Ban,
-            "Disconnects a worker and lets its browser in no more",
-        )
-    },
-    run: |args| tell(args, WorkerAction::Ban),
-};
-
-pub(super) const UNBAN: Entry = Entry {
-    define: || order(WorkerAction::Unban, "Lets a banned worker join again"),
-    run: |args| tell(args, WorkerAction::Unban),
-};
+pub(super) fn list(args: &ListArgs) -> Result<(), Failure> {
+    let workers = args.server.client()?.workers()?;
+    listing::show(args, "workers", &workers, "/workers", columns);
+    let banned = workers["banned"].as_array().filter(|_| !args.is_json());
+    for device in banned.into_iter().flatten() {
+        let since = format!("banned since {}", text(&device["bannedAt"]));
+        let line = [text(&device["workerId"]), &since, &refuted(device)].join("  ");
+        output::out(&output::one_line(line.trim_end()));
+    }
+    Ok(())
+}
 
 fn columns(row: &Value) -> Vec<String> {
     let is_draining = row["draining"] == true;
@@ -93,24 +54,20 @@ fn refuted(row: &Value) -> String {
     }
 }
 
-fn order(order: WorkerAction, about: &'static str) -> Command {
-    let help = "Its name, as `cluster workers` lists it (required)";
-    let command = Command::new(order.to_string()).about(about);
-    with_server(command.arg(named("worker", "WORKER", help)))
-        .after_help(format!("Example: cluster {order} worker-ab12cd"))
-}
-
-fn tell(args: &Typed, order: WorkerAction) -> Result<(), Failure> {
-    let worker = args.flag("worker").ok_or_else(|| {
+pub(super) fn control(args: &WorkerArgs, action: WorkerAction) -> Result<(), Failure> {
+    let worker = args.worker.as_deref().ok_or_else(|| {
         Failure::message("Missing WORKER, the name of a worker; `cluster workers` lists them")
     })?;
     let worker: WorkerId = worker.parse().map_err(|_| {
         let worker = output::one_line(worker);
         Failure::message(format!("'{worker}' is not the name of a worker"))
     })?;
-    let answer = settings::server(args)?.control_worker(worker.as_str(), order);
-    let answer: Value = answer.map_err(explained)?;
-    let state = output::one_line(text(&answer["state"]));
+    let response = args
+        .server
+        .client()?
+        .control_worker(worker.as_str(), action);
+    let response: Value = response.map_err(explained)?;
+    let state = output::one_line(text(&response["state"]));
     output::out(&format!("Worker {worker}: {state}"));
     Ok(())
 }

@@ -4,43 +4,22 @@ use std::fs::File;
 use std::io::Read;
 use std::path::Path;
 
-use clap::Command;
-
-use crate::entry::switch;
-use crate::typed::Typed;
-
 /// So much of a file is looked at.
 const HEAD_BYTES: u64 = 1 << 20;
 /// Digits that spreadsheets keep of a number.
 const KEPT_DIGITS: usize = 15;
 
-/// How it is written.
-#[derive(Debug, Clone, Copy, Default)]
+#[derive(Debug, Clone, Copy, Default, clap::Args)]
 pub(crate) struct CsvOptions {
+    /// Start CSV output with a byte order mark, so that spreadsheets read it as UTF-8
+    #[arg(long)]
     bom: bool,
+    /// Do not escape formula-like CSV cells with a leading '
+    #[arg(long)]
     raw_formulas: bool,
 }
 
-pub(super) fn with_options(command: Command) -> Command {
-    command
-        .arg(switch(
-            "bom",
-            "Begin CSV with a byte order mark, by which spreadsheets know that it is UTF-8",
-        ))
-        .arg(switch(
-            "raw-formulas",
-            "Put no ' in front of texts in CSV that a spreadsheet would calculate",
-        ))
-}
-
 impl CsvOptions {
-    pub(crate) fn read(args: &Typed) -> Self {
-        Self {
-            bom: args.is_set("bom"),
-            raw_formulas: args.is_set("raw-formulas"),
-        }
-    }
-
     /// What is said to the server behind the format.
     pub(super) fn query(self) -> String {
         let parts = [(self.bom, "&bom=1"), (self.raw_formulas, "&formulas=raw")];

@@ -6,12 +6,11 @@ use shared::limits::MAX_SAFE_INTEGER;
 
 use crate::failure::Failure;
 use crate::json_arg;
-use crate::typed::Typed;
 
 /// Both together are one object.
-pub(super) fn read(typed: &Typed) -> Result<Option<Args>, Failure> {
-    let whole = typed.flag("args-json").map(json_arg::read).transpose()?;
-    let mut members = typed.all("arg").map(member).peekable();
+pub(super) fn read(json: Option<&str>, pairs: &[String]) -> Result<Option<Args>, Failure> {
+    let whole = json.map(json_arg::read).transpose()?;
+    let mut members = pairs.iter().map(|pair| member(pair)).peekable();
     if members.peek().is_none() {
         return Ok(whole);
     }

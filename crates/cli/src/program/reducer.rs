@@ -8,8 +8,8 @@ use crate::failure::Failure;
 /// What there is to say of the option.
 pub(super) fn help() -> String {
     format!(
-        "What becomes of the results: {}, with fields like sum:hits,samples or min:value, or one in JSON \
-         [default: collect for items, sum:hits,samples for --units]",
+        "How to combine the results: {}. Takes fields, like sum:hits,samples or min:value, or JSON \
+         [default: collect for items, sum:hits,samples with --units]",
         reduce::names().join(", ")
     )
 }

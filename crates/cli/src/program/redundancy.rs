@@ -3,16 +3,14 @@
 use shared::api::{RedundancyName, RunRequest};
 
 use crate::failure::Failure;
-use crate::typed::Typed;
 
-/// What `--redundancy` takes.
-pub(super) const HELP: &str = "Have other devices confirm results: quorum (two equal answers), quorum:N (2 to 5), \
-     or adaptive (devices that have not proved themselves, and a sample of the others) [default: none]";
-
-/// Puts what was typed into the request.
-pub(super) fn read(args: &Typed, request: &mut RunRequest) -> Result<(), Failure> {
+pub(super) fn read(
+    rule: Option<&str>,
+    rate: Option<&str>,
+    request: &mut RunRequest,
+) -> Result<(), Failure> {
     let refused = || Failure::usage("--redundancy takes none, quorum, quorum:3 or adaptive");
-    if let Some(typed) = args.flag("redundancy") {
+    if let Some(typed) = rule {
         let (name, equal) = match typed.split_once(':') {
             Some((name, equal)) => (name, Some(equal.parse().map_err(|_| refused())?)),
             None => (typed, None),
@@ -25,7 +23,7 @@ pub(super) fn read(args: &Typed, request: &mut RunRequest) -> Result<(), Failure
             _ => return Err(refused()),
         });
     }
-    if let Some(rate) = args.flag("check-rate") {
+    if let Some(rate) = rate {
         let share = match rate.strip_suffix('%') {
             Some(percent) => percent.trim().parse::<f64>().map(|it| it / 100.0),
             None => rate.parse(),

@@ -4,69 +4,65 @@ use std::fmt::Display;
 use std::str::FromStr;
 use std::time::Duration;
 
-use clap::Command;
+use crate::flags;
+use crate::settings::ServerArgs;
 
 use super::sizing::Calibration;
-use crate::entry::flag;
 use crate::failure::Failure;
-use crate::typed::Typed;
 
-/// The flags.
-pub(super) fn command() -> Command {
-    Command::new("bench")
-        .about("Measures this machine and a cluster with the same jobs")
-        .arg(flag("mode", "local, cluster or both [default: both]"))
-        .arg(flag(
-            "benchmarks",
-            "Names, separated by commas, or suite for all in one job [default: each by itself]",
-        ))
-        .arg(flag(
-            "runs",
-            "Runs of each job; the middle one counts [default: 1]",
-        ))
-        .arg(flag(
-            "scale",
-            "Multiplies the units of every job [default: 1]",
-        ))
-        .arg(flag(
-            "calibrate",
-            "1 to find out how large jobs must be, 0 to take them as the presets say [default: 1]",
-        ))
-        .arg(flag(
-            "target-suite-seconds",
-            "With --calibrate 1, what one run of all jobs shall take, trials included [default: 75]",
-        ))
-        .arg(flag(
-            "calibration-fraction",
-            "The part of a preset's units that is tried first, or a little more if its sums are recorded [default: 0.02]",
-        ))
-        .arg(flag(
-            "min-calibration-units",
-            "Units that are tried first at least [default: 1000]",
-        ))
-        .arg(flag(
-            "cluster-execution",
-            "sharded, or single to compare one thread with one thread [default: sharded]",
-        ))
-        .arg(flag("script", "Another script than the built-in suite"))
-        .arg(flag("preset-file", "Other presets than the built-in ones"))
-        .arg(flag("env-file", "Take CLIENT_API_KEY from this file"))
-        .arg(flag(
-            "poll-ms",
-            "Time between looks at a job [default: 700]",
-        ))
-        .arg(flag(
-            "timeout-ms",
-            "How long one job may take [default: 600000]",
-        ))
-        .arg(flag(
-            "json",
-            "Print JSON instead, or write it to this file beside",
-        ))
-        .arg(flag(
-            "md",
-            "Print Markdown instead, or write it to this file beside",
-        ))
+#[derive(Debug, clap::Args)]
+#[command(mut_args = flags::optional_value)]
+pub(crate) struct BenchArgs {
+    /// What to measure: local, cluster or both [default: both]
+    #[arg(long)]
+    mode: Option<String>,
+    /// Comma-separated benchmark names, or suite for all in one job [default: each separately]
+    #[arg(long, value_name = "NAMES")]
+    pub(super) benchmarks: Option<String>,
+    /// Runs per job; the median is reported [default: 1]
+    #[arg(long, value_name = "N")]
+    runs: Option<String>,
+    /// Multiplier for the units of every job [default: 1]
+    #[arg(long, value_name = "FACTOR")]
+    scale: Option<String>,
+    /// 1 to size jobs with a calibration run, 0 to use the preset sizes [default: 1]
+    #[arg(long, value_name = "0|1")]
+    calibrate: Option<String>,
+    /// With --calibrate 1, the target duration of one run of all jobs, including calibration [default: 75]
+    #[arg(long, value_name = "SECONDS")]
+    target_suite_seconds: Option<String>,
+    /// Fraction of a preset's units in the calibration run, rounded up to a recorded checksum if there is one [default: 0.02]
+    #[arg(long, value_name = "FRACTION")]
+    calibration_fraction: Option<String>,
+    /// Minimum units in the calibration run [default: 1000]
+    #[arg(long, value_name = "N")]
+    min_calibration_units: Option<String>,
+    /// sharded, or single to compare one thread with one thread [default: sharded]
+    #[arg(long, value_name = "MODEL")]
+    cluster_execution: Option<String>,
+    /// Script to run instead of the built-in suite
+    #[arg(long, value_name = "PATH")]
+    pub(super) script: Option<String>,
+    /// Presets to use instead of the built-in ones
+    #[arg(long, value_name = "PATH")]
+    pub(super) preset_file: Option<String>,
+    /// Read CLIENT_API_KEY from this file
+    #[arg(long, value_name = "PATH")]
+    pub(super) env_file: Option<String>,
+    /// Interval between job status requests, in milliseconds [default: 700]
+    #[arg(long, value_name = "N")]
+    poll_ms: Option<String>,
+    /// Time limit for one job, in milliseconds [default: 600000]
+    #[arg(long, value_name = "N")]
+    timeout_ms: Option<String>,
+    /// Print JSON instead of tables, or also write it to this file
+    #[arg(long, value_name = "PATH")]
+    pub(super) json: Option<String>,
+    /// Print Markdown instead of tables, or also write it to this file
+    #[arg(long, value_name = "PATH")]
+    pub(super) md: Option<String>,
+    #[command(flatten)]
+    pub(super) server: ServerArgs,
 }
 
 /// How to measure.
@@ -91,30 +87,50 @@ pub(super) struct Options {
 }
 
 impl Options {
-    pub(super) fn read(args: &Typed) -> Result<Self, Failure> {
-        let mode = one_of(args, "mode", &["both", "local", "cluster"])?;
-        let execution = one_of(args, "cluster-execution", &["sharded", "single"])?;
+    pub(super) fn read(args: &BenchArgs) -> Result<Self, Failure> {
+        let mode = one_of("mode", args.mode.as_deref(), &["both", "local", "cluster"])?;
+        let execution = one_of(
+            "cluster-execution",
+            args.cluster_execution.as_deref(),
+            &["sharded", "single"],
+        )?;
         let calibration = Calibration {
-            seconds: positive(args, "target-suite-seconds", 75.0, 1e6)?,
-            fraction: positive(args, "calibration-fraction", 0.02, 1.0)?,
-            min_units: positive(args, "min-calibration-units", 1000, u32::MAX)?.into(),
+            seconds: positive(
+                "target-suite-seconds",
+                args.target_suite_seconds.as_deref(),
+                75.0,
+                1e6,
+            )?,
+            fraction: positive(
+                "calibration-fraction",
+                args.calibration_fraction.as_deref(),
+                0.02,
+                1.0,
+            )?,
+            min_units: positive(
+                "min-calibration-units",
+                args.min_calibration_units.as_deref(),
+                1000,
+                u32::MAX,
+            )?
+            .into(),
         };
         Ok(Self {
             is_local: mode != "cluster",
             is_cluster: mode != "local",
             is_sharded: execution == "sharded",
-            runs: positive(args, "runs", 1, 1000)?,
-            scale: positive(args, "scale", 1.0, 10_000.0)?,
-            calibration: switch(args, "calibrate")?.then_some(calibration),
-            poll: millis(args, "poll-ms", 700)?,
-            limit: millis(args, "timeout-ms", 600_000)?,
+            runs: positive("runs", args.runs.as_deref(), 1, 1000)?,
+            scale: positive("scale", args.scale.as_deref(), 1.0, 10_000.0)?,
+            calibration: switch("calibrate", args.calibrate.as_deref())?.then_some(calibration),
+            poll: millis("poll-ms", args.poll_ms.as_deref(), 700)?,
+            limit: millis("timeout-ms", args.timeout_ms.as_deref(), 600_000)?,
         })
     }
 }
 
 /// One of some words; the first of them unless it was typed.
-fn one_of(args: &Typed, name: &str, words: &[&'static str]) -> Result<&'static str, Failure> {
-    let Some(typed) = args.flag(name) else {
+fn one_of(name: &str, text: Option<&str>, words: &[&'static str]) -> Result<&'static str, Failure> {
+    let Some(typed) = text else {
         return Ok(words[0]);
     };
     let found = words.iter().find(|word| word.eq_ignore_ascii_case(typed));
@@ -123,16 +139,16 @@ fn one_of(args: &Typed, name: &str, words: &[&'static str]) -> Result<&'static s
         .ok_or_else(|| Failure::message(format!("--{name} must be one of: {}", words.join(", "))))
 }
 
-fn switch(args: &Typed, name: &str) -> Result<bool, Failure> {
-    match args.flag(name) {
+fn switch(name: &str, text: Option<&str>) -> Result<bool, Failure> {
+    match text {
         None | Some("1" | "true") => Ok(true),
         Some("0" | "false") => Ok(false),
         Some(_) => Err(Failure::message(format!("--{name} must be 1 or 0"))),
     }
 }
 
-fn millis(args: &Typed, name: &str, default: u32) -> Result<Duration, Failure> {
-    let millis: u32 = positive(args, name, default, u32::MAX)?;
+fn millis(name: &str, text: Option<&str>, default: u32) -> Result<Duration, Failure> {
+    let millis: u32 = positive(name, text, default, u32::MAX)?;
     Ok(Duration::from_millis(millis.into()))
 }
 
@@ -149,8 +165,8 @@ impl Number for f64 {
     const KIND: &'static str = "number";
 }
 
-fn positive<N: Number>(args: &Typed, name: &str, default: N, most: N) -> Result<N, Failure> {
-    let Some(typed) = args.flag(name) else {
+fn positive<N: Number>(name: &str, text: Option<&str>, default: N, most: N) -> Result<N, Failure> {
+    let Some(typed) = text else {
         return Ok(default);
     };
     let is_too_much = |number: f64| number.is_finite() && number > most.into();
@@ -167,10 +183,14 @@ mod tests {
     use super::*;
 
     fn read(flags: &[&str]) -> Result<Options, Failure> {
-        let program = Command::new("cluster").subcommand(command());
-        let line = ["cluster", "bench"].iter().chain(flags);
-        let typed = Typed::read(program, line.map(Into::into));
-        Options::read(&typed.unwrap().unwrap())
+        #[derive(clap::Parser)]
+        struct Cli {
+            #[command(flatten)]
+            args: BenchArgs,
+        }
+        let flags = flags.chunks(2).map(|pair| pair.join("="));
+        let cli: Cli = clap::Parser::parse_from(["bench".to_owned()].into_iter().chain(flags));
+        Options::read(&cli.args)
     }
 
     #[test]

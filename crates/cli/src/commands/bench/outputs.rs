@@ -6,7 +6,6 @@ use std::io;
 use super::report::Report;
 use crate::failure::Failure;
 use crate::output;
-use crate::typed::Typed;
 
 /// What `--json` and `--md` ask for.
 #[derive(Debug)]
@@ -23,9 +22,9 @@ enum Output {
 }
 
 impl Outputs {
-    pub(super) fn read(args: &Typed) -> Result<Self, Failure> {
-        let json = Output::read(args, "json")?;
-        let markdown = Output::read(args, "md")?;
+    pub(super) fn read(json: Option<&str>, markdown: Option<&str>) -> Result<Self, Failure> {
+        let json = Output::read(json)?;
+        let markdown = Output::read(markdown)?;
         if json == Output::Stdout && markdown == Output::Stdout {
             return Err(Failure::message(
                 "--json and --md cannot both be printed; name a file for one of them",
@@ -49,8 +48,8 @@ impl Outputs {
 }
 
 impl Output {
-    fn read(args: &Typed, flag: &str) -> Result<Self, Failure> {
-        match args.flag(flag) {
+    fn read(flag: Option<&str>) -> Result<Self, Failure> {
+        match flag {
             None | Some("false") => Ok(Self::Closed),
             Some("true") => Ok(Self::Stdout),
             Some(path) => {

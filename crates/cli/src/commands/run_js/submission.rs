@@ -1,108 +1,94 @@
 //! What the flags of `cluster run-js` submit. Error texts here are ones that scripts look for.
 
-use clap::Command;
 use serde_json::{Value, json};
 use shared::api::RunJsRequest;
 use shared::job::JobRequestError;
 use shared::plan::{Plan, PlanError, Sharding};
 use shared::reduce;
 
-use crate::entry::flag;
 use crate::failure::Failure;
 use crate::job_options::{priority, refused, seed, word};
-use crate::typed::Typed;
-use crate::{json_arg, output, settings, text_file};
+use crate::{flags, json_arg, output, text_file};
 
-/// The flags.
-pub(super) fn command() -> Command {
-    Command::new("run-js")
-        .alias("submit-js")
-        .about("Runs a script, as a whole or cut into shards")
-        .arg(flag(
-            "file",
-            "The script, or - for standard input (this or --code is required)",
-        ))
-        .arg(flag(
-            "code",
-            "The script itself (this or --file is required)",
-        ))
-        .arg(
-            flag(
-                "args-json",
-                "What the script gets as args: JSON, @FILE, or - for standard input",
-            )
-            .alias("args"),
-        )
-        .arg(flag(
-            "execution-model",
-            "single or sharded [default: single]",
-        ))
-        .arg(flag(
-            "total-units",
-            "Units of work in all shards (required with sharded)",
-        ))
-        .arg(flag(
-            "units-per-shard",
-            "Units of work in one shard (required with sharded)",
-        ))
-        .arg(flag("reducer", "").help(format!(
-            "{}, or one with its parameters in JSON [default: sum]",
-            reduce::names().join(", ")
-        )))
-        .arg(flag(
-            "sum-fields",
-            "Fields that sum and mean read [default: hits,samples]",
-        ))
-        .arg(flag(
-            "reducer-field",
-            "The field that min and max read [default: value]",
-        ))
-        .arg(flag("run-timeout-ms", "Time limit of one run; 0 for none"))
-        .arg(flag(
-            "seed",
-            "Seed of Math.random: the same one gives the same numbers again [default: drawn by lot]",
-        ))
-        .arg(flag(
-            "random",
-            "What Math.random is: seeded, or system for the browser's own [default: seeded]",
-        ))
-        .arg(flag(
-            "no-downgrade",
-            "Wait for enough slots rather than run a sharded job as a whole; false for the opposite [default: true at a terminal]",
-        ))
-        .arg(flag(
-            "priority",
-            "Weight beside other jobs, 1 to 100 [default: 1]",
-        ))
-        .arg(flag(
-            "on-shard-error",
-            "What a shard does that failed everywhere: fold, fail or skip [default: fold]",
-        ))
-        .arg(flag(
-            "no-speculation",
-            "Give no shard to a second worker because the first takes too long",
-        ))
+#[derive(Debug, clap::Args)]
+#[command(mut_args = flags::optional_value)]
+pub(super) struct ScriptArgs {
+    /// The script file, or - for standard input (this or --code is required)
+    #[arg(long, value_name = "PATH")]
+    file: Option<String>,
+    /// The script itself (this or --file is required)
+    #[arg(long)]
+    code: Option<String>,
+    /// Set args from JSON, @FILE, or - for standard input
+    #[arg(long, value_name = "JSON", alias = "args")]
+    args_json: Option<String>,
+    /// single or sharded [default: single]
+    #[arg(long, value_name = "MODEL")]
+    execution_model: Option<String>,
+    /// Total units of work (required with sharded)
+    #[arg(long, value_name = "N")]
+    total_units: Option<String>,
+    /// Units of work per shard (required with sharded)
+    #[arg(long, value_name = "K")]
+    units_per_shard: Option<String>,
+    #[arg(long, help = reducer_help())]
+    reducer: Option<String>,
+    /// Fields for the sum and mean reducers [default: hits,samples]
+    #[arg(long, value_name = "FIELDS")]
+    sum_fields: Option<String>,
+    /// Field for the min and max reducers [default: value]
+    #[arg(long, value_name = "FIELD")]
+    reducer_field: Option<String>,
+    /// Time limit for one run, in milliseconds; 0 for none
+    #[arg(long, value_name = "N")]
+    run_timeout_ms: Option<String>,
+    /// Seed for Math.random; the same seed reproduces the same numbers [default: random]
+    #[arg(long, value_name = "N")]
+    seed: Option<String>,
+    /// Source of Math.random: seeded, or system for the browser's own [default: seeded]
+    #[arg(long, value_name = "KIND")]
+    random: Option<String>,
+    /// Wait for enough slots instead of running a sharded job as a single run; false allows the downgrade [default: true on a terminal]
+    #[arg(long, value_parser = flags::truthy)]
+    no_downgrade: Option<bool>,
+    /// Scheduling weight relative to other jobs, 1 to 100 [default: 1]
+    #[arg(long, value_name = "N")]
+    priority: Option<String>,
+    /// Policy for a shard that fails on every attempt: fold, fail or skip [default: fold]
+    #[arg(long, value_name = "POLICY")]
+    on_shard_error: Option<String>,
+    /// Do not run a duplicate of a slow shard on a second worker
+    #[arg(long, value_parser = flags::truthy)]
+    no_speculation: Option<bool>,
 }
 
-/// Flags that mean something to a sharded job alone.
-const OF_SHARDS: [&str; 8] = [
-    "total-units",
-    "units-per-shard",
-    "reducer",
-    "sum-fields",
-    "reducer-field",
-    "no-downgrade",
-    "on-shard-error",
-    "no-speculation",
-];
+fn reducer_help() -> String {
+    let names = reduce::names().join(", ");
+    format!(
+        "How to combine shard results: {names}, or a reducer with parameters as JSON [default: sum]"
+    )
+}
 
 /// What was typed without effect, if anything: flags of shards for a job that has none.
-pub(super) fn ignored(args: &Typed) -> Option<String> {
+pub(super) fn ignored(args: &ScriptArgs) -> Option<String> {
     let is_sharded = args
-        .flag("execution-model")
+        .execution_model
+        .as_deref()
         .is_some_and(|model| model.eq_ignore_ascii_case("sharded"));
-    let given = OF_SHARDS.iter().filter(|name| args.flag(name).is_some());
-    let given: Vec<String> = given.map(|name| format!("--{name}")).collect();
+    let sharding_flags = [
+        ("--total-units", args.total_units.is_some()),
+        ("--units-per-shard", args.units_per_shard.is_some()),
+        ("--reducer", args.reducer.is_some()),
+        ("--sum-fields", args.sum_fields.is_some()),
+        ("--reducer-field", args.reducer_field.is_some()),
+        ("--no-downgrade", args.no_downgrade.is_some()),
+        ("--on-shard-error", args.on_shard_error.is_some()),
+        ("--no-speculation", args.no_speculation.is_some()),
+    ];
+    let given: Vec<&str> = sharding_flags
+        .into_iter()
+        .filter_map(|(name, is_given)| is_given.then_some(name))
+        .collect();
     (!is_sharded && !given.is_empty()).then(|| {
         format!(
             "Note: without --execution-model sharded the script runs as a whole; {} has no effect",
@@ -112,47 +98,44 @@ pub(super) fn ignored(args: &Typed) -> Option<String> {
 }
 
 /// What is sent. The server judges the parameters of the reducer.
-pub(super) fn read(args: &Typed) -> Result<RunJsRequest<Value>, Failure> {
-    if args.flag("file") == Some("-") && args.flag("args-json") == Some("-") {
+pub(super) fn read(args: &ScriptArgs) -> Result<RunJsRequest<Value>, Failure> {
+    if args.file.as_deref() == Some("-") && args.args_json.as_deref() == Some("-") {
         return Err(Failure::message(
             "Only one of --file and --args-json can be standard input",
         ));
     }
     let code = code(args)?;
-    let script_args = args.flag("args-json").map(json_arg::read).transpose()?;
+    let script_args = args.args_json.as_deref().map(json_arg::read).transpose()?;
     let timeout_ms = timeout_ms(args)?;
-    let priority = priority(args)?;
+    let priority = priority(args.priority.as_deref())?;
     let plan = plan(args)?;
     let is_sharded = plan.sharding().is_some();
+    // Scripts written for the first release rely on the downgrade; interactive users do not expect it.
+    let waits = args.no_downgrade.unwrap_or_else(output::is_interactive);
     Ok(RunJsRequest {
         code,
         args: script_args,
         timeout_ms,
         plan: Some(plan),
         reducer: is_sharded.then(|| reducer(args)).transpose()?,
-        allow_downgrade: (is_sharded && waits_for_devices(args)).then_some(false),
-        seed: seed(args)?,
-        random: word(args, "random", &["seeded", "system"])?,
+        allow_downgrade: (is_sharded && waits).then_some(false),
+        seed: seed(args.seed.as_deref())?,
+        random: word("random", args.random.as_deref(), &["seeded", "system"])?,
         priority,
         on_shard_error: match is_sharded {
-            true => word(args, "on-shard-error", &["fold", "fail", "skip"])?,
+            true => word(
+                "on-shard-error",
+                args.on_shard_error.as_deref(),
+                &["fold", "fail", "skip"],
+            )?,
             false => None,
         },
-        speculation: (is_sharded && args.is_set("no-speculation")).then_some(false),
+        speculation: (is_sharded && args.no_speculation == Some(true)).then_some(false),
     })
 }
 
-/// A sharded job that is sent too early runs as a whole, as programs of the first release expect it. Nobody who sits at
-/// a terminal does.
-fn waits_for_devices(args: &Typed) -> bool {
-    match args.flag("no-downgrade") {
-        Some(_) => args.is_set("no-downgrade"),
-        None => output::is_interactive(),
-    }
-}
-
-fn code(args: &Typed) -> Result<String, Failure> {
-    match (args.flag("file"), args.flag("code")) {
+fn code(args: &ScriptArgs) -> Result<String, Failure> {
+    match (args.file.as_deref(), args.code.as_deref()) {
         (Some(path), None) => text_file::read(path).map_err(|error| {
             Failure::message(format!("Failed to read script file '{path}': {error}"))
         }),
@@ -163,22 +146,23 @@ fn code(args: &Typed) -> Result<String, Failure> {
     }
 }
 
-fn timeout_ms(args: &Typed) -> Result<Option<u64>, Failure> {
-    let Some(text) = args.flag("run-timeout-ms") else {
+fn timeout_ms(args: &ScriptArgs) -> Result<Option<u64>, Failure> {
+    let Some(text) = args.run_timeout_ms.as_deref() else {
         return Ok(None);
     };
-    let timeout = u64::try_from(settings::integer("run-timeout-ms", text)?);
+    let timeout = u64::try_from(flags::integer("run-timeout-ms", Some(text))?);
     let timeout = timeout.map_err(|_| refused(&JobRequestError::TimeoutNegative))?;
     Ok(Some(timeout))
 }
 
-fn plan(args: &Typed) -> Result<Plan, Failure> {
-    let model = args.flag("execution-model").unwrap_or("single");
+fn plan(args: &ScriptArgs) -> Result<Plan, Failure> {
+    let model = args.execution_model.as_deref().unwrap_or("single");
     match model.to_lowercase().as_str() {
         "single" => Ok(Plan::Single),
         "sharded" => {
-            let total_units = settings::positive(args, "total-units")?;
-            let units_per_shard = settings::positive(args, "units-per-shard")?;
+            let total_units = flags::positive("total-units", args.total_units.as_deref())?;
+            let units_per_shard =
+                flags::positive("units-per-shard", args.units_per_shard.as_deref())?;
             let sharding = Sharding::new(total_units, units_per_shard);
             let sharding = sharding.map_err(|error| {
                 let name = match error {
@@ -198,8 +182,8 @@ fn plan(args: &Typed) -> Result<Plan, Failure> {
 /// A reducer with parameters that no flag has.
 const HISTOGRAM: &str = r#"'{"type": "histogram", "field": "x", "from": 0, "to": 1, "bins": 10}'"#;
 
-fn reducer(args: &Typed) -> Result<Value, Failure> {
-    let text = args.flag("reducer").unwrap_or("sum");
+fn reducer(args: &ScriptArgs) -> Result<Value, Failure> {
+    let text = args.reducer.as_deref().unwrap_or("sum");
     if text.trim_start().starts_with('{') {
         let whole = serde_json::from_str(text);
         return whole.map_err(|error| {
@@ -211,7 +195,7 @@ fn reducer(args: &Typed) -> Result<Value, Failure> {
     match name.as_str() {
         "sum" | "mean" => Ok(json!({"type": name, "fields": sum_fields(args)?})),
         "min" | "max" => {
-            let field = args.flag("reducer-field").unwrap_or("value");
+            let field = args.reducer_field.as_deref().unwrap_or("value");
             Ok(json!({"type": name, "field": field}))
         }
         "histogram" => Err(Failure::message(format!(
@@ -225,8 +209,8 @@ fn reducer(args: &Typed) -> Result<Value, Failure> {
     }
 }
 
-fn sum_fields(args: &Typed) -> Result<Vec<&str>, Failure> {
-    let text = args.flag("sum-fields").unwrap_or("hits,samples");
+fn sum_fields(args: &ScriptArgs) -> Result<Vec<&str>, Failure> {
+    let text = args.sum_fields.as_deref().unwrap_or("hits,samples");
     let fields: Vec<&str> = text
         .split(',')
         .map(str::trim)
