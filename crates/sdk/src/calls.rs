@@ -13,9 +13,10 @@ use ureq::http::header::RETRY_AFTER;
 use ureq::http::{Method, StatusCode};
 
 use crate::changes::Changes;
+use crate::endpoint::HttpOptions;
 use crate::error::{CallError, Unreachable};
 use crate::host::Host;
-use crate::http::{Http, HttpOptions};
+use crate::http::Http;
 use crate::poll::PollOptions;
 use crate::query::{query, quoted};
 use crate::reply::{Reply, error_text};

@@ -15,7 +15,6 @@ use ureq::unversioned::transport::{Connector, DefaultConnector, NextTimeout};
 use crate::error::Unreachable;
 use crate::forwarding::Forwarding;
 use crate::host::Host;
-use crate::http::{HttpOptions, WRITE_TIMEOUT};
 use crate::proxy::Proxy;
 use crate::trust;
 
@@ -24,6 +23,35 @@ const CONNECT_LIMIT: Duration = Duration::from_secs(10);
 /// Servers and proxies close connections that nobody uses, the most hasty after 5 s. A request on its way to one that
 /// is just being closed is lost.
 const LONGEST_IDLE: Duration = Duration::from_secs(4);
+
+/// An upload that makes no progress for this long has failed.
+const WRITE_TIMEOUT: Duration = Duration::from_secs(60);
+
+/// How a server is asked.
+#[derive(Debug, Clone)]
+pub struct HttpOptions {
+    /// Longest wait for an answer to begin, and for each next piece of it.
+    pub limit: Duration,
+    /// Bytes of an answer that are taken at most.
+    pub max_bytes: u64,
+    /// Whether redirects are followed within the same machine, or are the answer. Others always are.
+    pub follows_redirects: bool,
+    /// Where to connect, whatever the server's name resolves to. Certificates are not checked then, nor is a
+    /// proxy used: it is a machine that one knows, asked as if by its public name.
+    pub address: Option<SocketAddr>,
+}
+
+/// For everyday calls: a collected result may be large.
+impl Default for HttpOptions {
+    fn default() -> Self {
+        Self {
+            limit: Duration::from_secs(60),
+            max_bytes: 2 << 30,
+            follows_redirects: true,
+            address: None,
+        }
+    }
+}
 
 /// An address with its connections, which clones share.
 #[derive(Debug, Clone)]

@@ -3,7 +3,6 @@
 //! Limits are for silence: an answer may take as long as it comes. Not here: where connections lead (`endpoint`).
 
 use std::io::{Read, Seek};
-use std::net::SocketAddr;
 use std::sync::{Arc, OnceLock};
 use std::time::{Duration, Instant, SystemTime};
 
@@ -12,44 +11,16 @@ use ureq::http::header::{AUTHORIZATION, LOCATION};
 use ureq::http::request::Builder;
 use ureq::http::{Method, Request, Response, StatusCode};
 
-use crate::endpoint::{Endpoint, origin_of, resolved};
+use crate::endpoint::{Endpoint, HttpOptions, origin_of, resolved};
 use crate::error::Unreachable;
 use crate::host::Host;
 use crate::proxy::Proxy;
 use crate::reply::Reply;
 
-/// A body that nobody takes for longer is as good as stuck.
-pub(crate) const WRITE_TIMEOUT: Duration = Duration::from_secs(60);
 /// Redirects in a row that are followed.
 const MAX_REDIRECTS: usize = 5;
 /// Where the installer puts a server unless it is told otherwise.
 const INSTALLED_AT: &str = "/cluster";
-
-/// How a server is asked.
-#[derive(Debug, Clone)]
-pub struct HttpOptions {
-    /// Longest wait for an answer to begin, and for each next piece of it.
-    pub limit: Duration,
-    /// Bytes of an answer that are taken at most.
-    pub max_bytes: u64,
-    /// Whether redirects are followed within the same machine, or are the answer. Others always are.
-    pub follows_redirects: bool,
-    /// Where to connect, whatever the server's name resolves to. Certificates are not checked then, nor is a
-    /// proxy used: it is a machine that one knows, asked as if by its public name.
-    pub address: Option<SocketAddr>,
-}
-
-/// For everyday calls: a collected result may be large.
-impl Default for HttpOptions {
-    fn default() -> Self {
-        Self {
-            limit: Duration::from_secs(60),
-            max_bytes: 2 << 30,
-            follows_redirects: true,
-            address: None,
-        }
-    }
-}
 
 /// A server and how it is asked. Clones share its connections.
 #[derive(Debug, Clone)]
