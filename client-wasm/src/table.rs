@@ -68,6 +68,7 @@ fn summary(view: &DatasetView, name: &str) -> String {
     let kind = match view.format {
         DataFormat::Csv => "a table",
         DataFormat::Xlsx => "a workbook",
+        DataFormat::Parquet => "Parquet",
         DataFormat::Json => "a JSON array",
         DataFormat::Ndjson => "a JSON value a line",
         DataFormat::Lines | DataFormat::Auto => "lines of text",

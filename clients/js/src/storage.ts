@@ -12,7 +12,7 @@ type Bytes = Uint8Array<ArrayBuffer>;
 
 /** How the server is to read a file as a data set; what is left out, it finds out. */
 export interface Reading {
-  readonly format?: 'auto' | 'ndjson' | 'json' | 'csv' | 'xlsx' | 'lines';
+  readonly format?: 'auto' | 'ndjson' | 'json' | 'csv' | 'xlsx' | 'lines' | 'parquet';
   /** Types of columns, such as `zip:text,price:number`. */
   readonly types?: string;
   /** The line of a table's header, or `none`. */
@@ -21,6 +21,12 @@ export interface Reading {
   readonly delimiter?: string;
   /** The sheet of a workbook. */
   readonly sheet?: string;
+  /** The text encoding, such as `windows-1252`. */
+  readonly encoding?: string;
+  /** With `none`, `"` is an ordinary character. */
+  readonly quote?: 'auto' | 'double' | 'none';
+  /** Lines that start with this character are skipped. */
+  readonly comment?: string;
 }
 
 /** Items that the server has, and how it understood them. */

@@ -20,6 +20,7 @@ const CONTROL_PERCENT: usize = 5;
 pub(crate) enum Content {
     Text(Charset),
     Workbook,
+    Parquet,
 }
 
 /// How letters are written.
@@ -32,25 +33,35 @@ pub(crate) struct Charset {
 }
 
 /// Beginnings of files that people send by mistake.
-const NO_TEXT: [(&[u8], &str, &str); 10] = [
-    (b"\x1f\x8b", "a gzip archive", "unpack it"),
-    (b"\x28\xb5\x2f\xfd", "a zstd archive", "unpack it"),
-    (b"BZh", "a bzip2 archive", "unpack it"),
-    (b"\xfd7zXZ", "an xz archive", "unpack it"),
+const NO_TEXT: [(&[u8], &str, &str); 9] = [
+    (b"\x1f\x8b", "compressed twice", "decompress it"),
+    (b"\x28\xb5\x2f\xfd", "compressed twice", "decompress it"),
+    (
+        b"BZh",
+        "a bzip2 archive",
+        "decompress it, or use gzip or zstd",
+    ),
+    (
+        b"\xfd7zXZ",
+        "an xz archive",
+        "decompress it, or use gzip or zstd",
+    ),
     (
         b"\xd0\xcf\x11\xe0",
         "an old or encrypted Office document",
         "save it as XLSX without a password, or as CSV",
     ),
     (b"%PDF", "a PDF", "export the table as CSV"),
-    (b"PAR1", "a Parquet file", "write it as NDJSON or CSV"),
     (b"SQLite format 3", "a database", "export the table as CSV"),
-    (b"\xff\xfe\x00\x00", "text in UTF-32", "save it as UTF-8"),
-    (b"\x00\x00\xfe\xff", "text in UTF-32", "save it as UTF-8"),
+    (b"\xff\xfe\x00\x00", "UTF-32", "save it as UTF-8"),
+    (b"\x00\x00\xfe\xff", "UTF-32", "save it as UTF-8"),
 ];
 
 /// Finds out what `file` is. Reads all of it, so that UTF-8 needs no further check.
-pub(crate) fn detect(mut file: &File) -> Result<Content, DatasetError> {
+pub(crate) fn detect(
+    mut file: &File,
+    requested: Option<&'static Encoding>,
+) -> Result<Content, DatasetError> {
     file.seek(SeekFrom::Start(0))?;
     let mut chunk = vec![0; chunk_size(file)?];
     let read = fill(file, &mut chunk)?;
@@ -61,11 +72,16 @@ pub(crate) fn detect(mut file: &File) -> Result<Content, DatasetError> {
     if start.starts_with(b"PK\x03\x04") {
         return Ok(Content::Workbook);
     }
+    // A text may start with these letters too, but is not followed by a page header.
+    if start.starts_with(b"PAR1") && is_binary(&start[..start.len().min(32)]) {
+        return Ok(Content::Parquet);
+    }
     if let Some((_, found, advice)) = NO_TEXT.iter().find(|(mark, ..)| start.starts_with(mark)) {
         return Err(DatasetError::NotText { found, advice });
     }
     let marked = Encoding::for_bom(start);
-    if let Some((encoding, length)) = marked.or_else(|| unmarked_utf16(start))
+    let known = marked.or(requested.map(|encoding| (encoding, 0)));
+    if let Some((encoding, length)) = known.or_else(|| unmarked_utf16(start))
         && encoding != UTF_8
     {
         return Ok(Content::Text(Charset {
@@ -88,7 +104,7 @@ pub(crate) fn detect(mut file: &File) -> Result<Content, DatasetError> {
             is_guess: false,
         })),
         Some(invalid) => {
-            let is_utf8 = bom_bytes > 0 || invalid.is_behind_letters;
+            let is_utf8 = known.is_some() || invalid.is_behind_letters;
             let encoding = if is_utf8 {
                 UTF_8
             } else {
@@ -173,7 +189,7 @@ fn guess(mut file: &File, invalid: u64) -> Result<&'static Encoding, DatasetErro
             letters += chunk.valid().chars().filter(|c| !c.is_ascii()).count();
             errors += usize::from(!chunk.invalid().is_empty());
         }
-        detector.feed(text, false);
+        detector.feed(&without_symbols(text), false);
         seen += text.len();
         let read = fill(file, &mut next)?;
         if read == 0 || seen > GUESS_BYTES {
@@ -186,6 +202,19 @@ fn guess(mut file: &File, invalid: u64) -> Result<&'static Encoding, DatasetErro
         return Ok(UTF_8);
     }
     Ok(detector.guess(None, Utf8Detection::Deny))
+}
+
+/// Blanks out what is probably a symbol, as in `£5`, `£bn` or `m³`. The detector scores such a byte as a letter of
+/// another code page (`Ł`, `ł`), and would choose that page on no other evidence.
+fn without_symbols(text: &[u8]) -> Vec<u8> {
+    let mut text = text.to_vec();
+    for word in text.split_mut(|byte| byte.is_ascii() && !byte.is_ascii_alphabetic()) {
+        let mut high = word.iter().filter(|byte| !byte.is_ascii());
+        if word.len() <= 3 && matches!((high.next(), high.next()), (Some(0xA0..=0xBF), None)) {
+            word.fill(b' ');
+        }
+    }
+    text
 }
 
 /// UTF-16 without a mark: every other byte of Latin text is zero, and the others are text.

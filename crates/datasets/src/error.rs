@@ -3,7 +3,8 @@
 
 use std::io;
 
-use shared::api::ColumnType;
+use parquet::errors::ParquetError;
+use shared::api::{ColumnType, DataFormat};
 
 /// Letters of a file that a message shows.
 const EXCERPT_CHARS: usize = 40;
@@ -12,11 +13,13 @@ const EXCERPT_CHARS: usize = 40;
 #[derive(Debug, thiserror::Error)]
 pub enum DatasetError {
     /// Trouble of the disk, or of whoever takes the items.
-    #[error("The data set could not be read or stored: {0}.")]
+    #[error("The dataset could not be read or stored: {0}.")]
     Io(#[from] io::Error),
 
     /// An option that there is not.
-    #[error("There is no option '{0}'; a data set has format, types, header, delimiter and sheet.")]
+    #[error(
+        "Unknown option '{0}'; the options are format, types, header, delimiter, quote, comment, encoding and sheet."
+    )]
     UnknownOption(String),
     /// An option's value.
     #[error("{option} cannot be '{value}'; it must be {allowed}.")]
@@ -33,7 +36,7 @@ pub enum DatasetError {
     #[error("The file is empty, so there are no items.")]
     Empty,
     /// Not text, nor a workbook.
-    #[error("The file is no text but {found}; {advice}.")]
+    #[error("The file is {found}, not text; {advice}.")]
     NotText {
         /// What it seems to be.
         found: &'static str,
@@ -42,8 +45,7 @@ pub enum DatasetError {
     },
     /// Bytes that are no letters.
     #[error(
-        "Line {line} has a byte that is no {encoding}, which the rest of the file is; correct that line, \
-         or save the file as UTF-8."
+        "Line {line} is not valid {encoding}; correct that line, set encoding=NAME, or save the file as UTF-8."
     )]
     Encoding {
         /// Where, from 1.
@@ -64,7 +66,7 @@ pub enum DatasetError {
     },
 
     /// No JSON where there should be.
-    #[error("Line {line} is no JSON: {cause} at {near}.")]
+    #[error("Line {line} is not valid JSON: {cause} at {near}.")]
     Json {
         /// Where, from 1.
         line: u64,
@@ -84,8 +86,7 @@ pub enum DatasetError {
 
     /// A quote without its end.
     #[error(
-        "Line {line} opens a quote that is not closed; add the missing quote, or write a quote that belongs \
-         to the text twice."
+        "Line {line} opens a quote that is not closed; add the missing quote, or set quote=none if cells are not quoted."
     )]
     OpenQuote {
         /// Where it opens, from 1.
@@ -93,7 +94,7 @@ pub enum DatasetError {
     },
     /// Letters behind a closing quote.
     #[error(
-        "Line {line} has text behind a closing quote: '{near}'; write a quote that belongs to the text twice."
+        "Line {line} has text after a closing quote: '{near}'; double the quotes inside a quoted cell, or set quote=none if cells are not quoted."
     )]
     AfterQuote {
         /// Where, from 1.
@@ -103,7 +104,7 @@ pub enum DatasetError {
     },
     /// A row with too few or too many cells.
     #[error(
-        "Line {line} has {}, not {columns} as others: '{near}'; correct it, and put text that contains a \
+        "Line {line} has {}, not {columns} like the others: '{near}'; correct it, and put text that contains a \
          separator or a line break in quotes.",
         counted(*cells, "cell")
     )]
@@ -119,8 +120,7 @@ pub enum DatasetError {
     },
     /// A header with a name too few.
     #[error(
-        "Line {line} names {names} columns, but the rows below have {columns}; add the missing name, or say \
-         with 'header' which line has the names."
+        "Line {line} names {names} columns, but the rows below have {columns}; add the missing name, or set header=LINE."
     )]
     ShortHeader {
         /// Where, from 1.
@@ -155,7 +155,7 @@ pub enum DatasetError {
     /// A cell that is not of the type that was asked for.
     #[error(
         "Line {line} has '{value}' in column '{column}', which cannot be read as {kind} without doubt or \
-         loss; correct it, or let the column be text."
+         loss; correct it, or set types={column}:text."
     )]
     Cell {
         /// Where, from 1.
@@ -168,12 +168,63 @@ pub enum DatasetError {
         kind: ColumnType,
     },
 
-    /// A workbook where text was expected.
-    #[error("The file is a workbook; ask for the format xlsx or auto, or save it as CSV.")]
-    IsWorkbook,
-    /// Text where a workbook was expected.
-    #[error("The file is no workbook but text; ask for the format auto.")]
-    NotWorkbook,
+    /// A tab-separated file in which a quoted cell seems to have swallowed rows.
+    #[error(
+        "Lines {line} to {last} look like separate rows, but a quote joins them into one; set quote=none if the \
+         quote is part of the text, or quote=double if it encloses a cell."
+    )]
+    StrayQuote {
+        /// The first line, from 1.
+        line: u64,
+        /// The last line.
+        last: u64,
+    },
+
+    /// The content contradicts the `format` option.
+    #[error("The file is {found}, not {requested}; set format={found}.")]
+    WrongFormat {
+        /// The value of the option.
+        requested: DataFormat,
+        /// The detected format.
+        found: DataFormat,
+    },
+    /// An option that has no effect on this format.
+    #[error("{option} does not apply to {found} input; remove the option.")]
+    NotApplicable {
+        /// The option's name.
+        option: &'static str,
+        /// The detected format.
+        found: DataFormat,
+    },
+    /// Rows with an empty first cell would be taken for comments.
+    #[error("comment cannot be the same character as the delimiter.")]
+    CommentIsDelimiter,
+    /// A damaged or truncated compressed file or Parquet file.
+    #[error("The {format} file is damaged or incomplete ({cause}); copy or export it again.")]
+    Corrupt {
+        /// The name of the format.
+        format: &'static str,
+        /// The decoder's message.
+        cause: String,
+    },
+    /// A file over the limit after decompression.
+    #[error(
+        "The file is larger than {max} bytes after decompression, which is the limit; split it."
+    )]
+    DecompressedTooLarge {
+        /// The limit.
+        max: u64,
+    },
+    /// A Parquet file over one of the limits that bound memory use.
+    #[error(
+        "The Parquet file has more than {0}; write it with smaller row groups or fewer columns, or as NDJSON."
+    )]
+    ParquetTooLarge(&'static str),
+    /// A Parquet feature that is not implemented.
+    #[error(
+        "The Parquet file uses {0}, which is not supported; write it with default settings, or as NDJSON."
+    )]
+    ParquetUnsupported(String),
     /// A workbook over the limits.
     #[error("The workbook has more than {limit}; save it as CSV.")]
     WorkbookTooLarge {
@@ -193,7 +244,24 @@ pub enum DatasetError {
     },
 }
 
+impl From<ParquetError> for DatasetError {
+    fn from(error: ParquetError) -> Self {
+        if let ParquetError::External(error) = error {
+            // Errors of our own page reader pass through the crate.
+            return error.downcast().map_or_else(Self::parquet, |error| *error);
+        }
+        Self::parquet(error)
+    }
+}
+
 impl DatasetError {
+    pub(crate) fn parquet(cause: impl ToString) -> Self {
+        Self::Corrupt {
+            format: "Parquet",
+            cause: cause.to_string().chars().take(200).collect(),
+        }
+    }
+
     /// Whether the disk is to blame, not the file.
     #[must_use]
     pub fn is_io(&self) -> bool {
@@ -205,7 +273,10 @@ impl DatasetError {
     pub fn is_too_large(&self) -> bool {
         matches!(
             self,
-            Self::ItemTooLarge { .. } | Self::WorkbookTooLarge { .. }
+            Self::ItemTooLarge { .. }
+                | Self::WorkbookTooLarge { .. }
+                | Self::DecompressedTooLarge { .. }
+                | Self::ParquetTooLarge(_)
         )
     }
 }

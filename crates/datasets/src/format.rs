@@ -7,7 +7,7 @@ use shared::api::DataFormat;
 use crate::encoding::Charset;
 use crate::error::DatasetError;
 use crate::json::{Layout, is_value};
-use crate::options::{Header, Options};
+use crate::options::{Header, Options, Quoting};
 use crate::table::Dialect;
 use crate::text::Text;
 
@@ -19,6 +19,17 @@ pub(crate) enum Form {
     Lines,
     JsonLines,
     JsonValues(Layout),
+}
+
+impl Form {
+    pub(crate) fn format(&self) -> DataFormat {
+        match self {
+            Self::Table(_) => DataFormat::Csv,
+            Self::Lines => DataFormat::Lines,
+            Self::JsonLines => DataFormat::Ndjson,
+            Self::JsonValues(_) => DataFormat::Json,
+        }
+    }
 }
 
 /// Looks at the beginning of a text.
@@ -35,25 +46,38 @@ pub(crate) fn of(file: &File, charset: &Charset, options: &Options) -> Result<Fo
     if start.trim_ascii().is_empty() && text.is_whole() {
         return Err(DatasetError::Empty);
     }
-    let dialect = || Dialect::find(start, text.is_whole(), options.delimiter);
-    match options.format {
-        DataFormat::Xlsx => Err(DatasetError::NotWorkbook),
-        DataFormat::Csv => Ok(Form::Table(dialect().unwrap_or(Dialect::ONE_COLUMN))),
-        DataFormat::Lines => Ok(Form::Lines),
-        DataFormat::Ndjson | DataFormat::Json => {
-            let is_list = options.format == DataFormat::Json;
-            Ok(json(start, text.is_whole(), is_list))
+    let is_whole = text.is_whole();
+    let dialect = || Dialect::find(start, is_whole, options);
+    let table = || Form::Table(dialect().unwrap_or_else(|| Dialect::new(b',', options)));
+    let lines = start.split_inclusive(|byte| matches!(byte, b'\n' | b'\r'));
+    let uncommented: Vec<u8> = lines
+        .filter(|line| line.first() != options.comment.as_ref())
+        .flatten()
+        .copied()
+        .collect();
+    Ok(match options.format {
+        DataFormat::Csv => table(),
+        DataFormat::Lines => Form::Lines,
+        DataFormat::Ndjson => json(&uncommented, is_whole, false),
+        DataFormat::Json => json(&uncommented, is_whole, true),
+        // `Options::check` rejects text that was declared as XLSX or Parquet, and names the format detected here.
+        DataFormat::Auto | DataFormat::Xlsx | DataFormat::Parquet => {
+            if is_json(&uncommented) && options.delimiter.is_none() {
+                json(&uncommented, is_whole, true)
+            } else if is_about_tables(options) {
+                table()
+            } else {
+                dialect().map_or(Form::Lines, Form::Table)
+            }
         }
-        DataFormat::Auto if is_about_tables(options) => {
-            Ok(Form::Table(dialect().unwrap_or(Dialect::ONE_COLUMN)))
-        }
-        DataFormat::Auto if is_json(start) => Ok(json(start, text.is_whole(), true)),
-        DataFormat::Auto => Ok(dialect().map_or(Form::Lines, Form::Table)),
-    }
+    })
 }
 
 fn is_about_tables(options: &Options) -> bool {
-    options.delimiter.is_some() || !options.types.is_empty() || options.header != Header::Auto
+    options.delimiter.is_some()
+        || options.quoting != Quoting::Auto
+        || !options.types.is_empty()
+        || options.header != Header::Auto
 }
 
 /// Whether a text is meant to be JSON, even if it is not quite.
@@ -72,7 +96,7 @@ fn is_json(start: &[u8]) -> bool {
             // `[1, 2` is a list; `[2026-01-31 10:00]` and `[main]` are not.
             rest => {
                 let end = rest.iter().position(|byte| *byte == b',');
-                is_value(first) || end.is_some_and(|end| is_value(&rest[..end]))
+                is_value(first) || is_value(&rest[..end.unwrap_or(rest.len())])
             }
         },
         _ => false,

@@ -1,5 +1,6 @@
 //! The items on their way out: counted, bounded, and the first ones kept to be shown.
 
+use std::fs::File;
 use std::io;
 
 use serde_json::value::RawValue;
@@ -22,6 +23,22 @@ pub trait Sink {
     /// # Errors
     /// Ends the reading, and comes back as [`DatasetError::Io`].
     fn item(&mut self, json: &[u8]) -> io::Result<()>;
+
+    /// Creates the anonymous file that compressed input is decompressed into.
+    ///
+    /// # Errors
+    /// As for [`Self::item`].
+    fn temp_file(&mut self) -> io::Result<File> {
+        tempfile::tempfile()
+    }
+
+    /// Called before the temporary file grows by `bytes`, so that a quota can apply to it.
+    ///
+    /// # Errors
+    /// As for [`Self::item`].
+    fn reserve(&mut self, _bytes: u64) -> io::Result<()> {
+        Ok(())
+    }
 }
 
 pub(crate) struct Items<'s> {
@@ -66,7 +83,7 @@ impl<'s> Items<'s> {
         }
         if self.count < SEARCHED_ITEMS && self.rounded.is_none() {
             self.rounded = long_integer(json).map(|number| {
-                format!("Line {line} has the number {number:.40}, which a program in JavaScript gets rounded; write it in quotes to keep it")
+                format!("Line {line} has the number {number:.40}, which JavaScript rounds; store it as a string to keep every digit")
             });
         }
         self.sink.item(json)?;

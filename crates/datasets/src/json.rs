@@ -35,12 +35,13 @@ impl Layout {
 pub(crate) fn read_lines(
     file: &File,
     charset: &Charset,
+    comment: Option<u8>,
     items: &mut Items<'_>,
 ) -> Result<(), DatasetError> {
     let mut lines = Lines::new(Text::open(file, charset)?, items.max_bytes());
     while let Some(line) = lines.next()? {
         let json = line.text.trim_ascii();
-        if !json.is_empty() {
+        if !json.is_empty() && line.text.first() != comment.as_ref() {
             check(json, line.number)?;
             items.push(json, line.number)?;
         }
@@ -177,17 +178,17 @@ impl Values {
                 return match byte {
                     b'[' => Ok(()),
                     _ => self.refuse(
-                        "a list must begin with '['; use the format ndjson for values without one",
+                        "a list must begin with '['; set format=ndjson for values without one",
                     ),
                 };
             }
         }
         if self.state == State::After {
-            return self.refuse("there is text behind the end of the list");
+            return self.refuse("there is text after the end of the list");
         }
         if self.depth == 0 && self.layout == Layout::Array && matches!(byte, b',' | b']') {
             if self.item.is_empty() && (byte == b',' || self.needs_item) {
-                return self.refuse("an item is missing beside a comma");
+                return self.refuse("an item is missing next to a comma");
             }
             if !self.item.is_empty() {
                 self.finish(items)?;

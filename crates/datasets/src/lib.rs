@@ -1,10 +1,10 @@
-//! People's files as ordered lists of JSON values: tables in any dialect, NDJSON, JSON arrays, plain lines
-//! and workbooks.
+//! Dataset readers: turn a CSV, XLSX, Parquet, JSON, NDJSON or text file, optionally compressed, into JSON items.
 //!
-//! Lives here: what a file is, how its cells are to be read, and what to tell its owner about that. Not
-//! here: where files come from and where items go. Nothing is guessed in silence: what could be read in two
-//! ways stays text, and a note or an error says so.
+//! Nothing is guessed silently. A value that could be read in two ways stays text, and a note or an error says so.
+//! Messages give advice after their last semicolon, and write options there as `name=value`, which the CLI
+//! rewrites as flags.
 
+mod compression;
 mod encoding;
 mod error;
 mod format;
@@ -12,6 +12,7 @@ mod items;
 mod json;
 mod lines;
 mod options;
+mod parquet;
 mod string;
 mod swar;
 mod table;
@@ -23,39 +24,45 @@ use shared::api::{DataFormat, Understood};
 
 pub use error::DatasetError;
 pub use items::Sink;
-pub use options::{Header, Options};
+pub use options::{Header, Options, Quoting};
 
 use encoding::Content;
 use items::Items;
 
-/// Gives each item of `file` to `sink`. Reads the file from its start, up to three times; memory does not
-/// grow with it, except for a workbook's.
+/// Passes each item of `file` to `sink`. Reads the file from its start, up to three times. Memory use does not grow
+/// with the size of a text file, and is bounded for XLSX and Parquet.
 ///
 /// # Errors
-/// A [`DatasetError`] tells trouble of the disk from a mistake in the file. `sink` may have got items by then.
+/// [`DatasetError`]. `sink` may have received items by then.
 pub fn read(
     file: &File,
     options: &Options,
     sink: &mut dyn Sink,
 ) -> Result<Understood, DatasetError> {
+    let decompressed = compression::decompress(file, options.max_decompressed_bytes, sink)?;
+    let file = decompressed.as_ref().unwrap_or(file);
     let mut items = Items::new(sink, options.max_item_bytes);
-    let charset = match encoding::detect(file)? {
+    let charset = match encoding::detect(file, options.encoding)? {
         Content::Workbook => {
-            if !matches!(options.format, DataFormat::Auto | DataFormat::Xlsx) {
-                return Err(DatasetError::IsWorkbook);
-            }
+            options.check(DataFormat::Xlsx)?;
             return table::read_workbook(file, options, items);
+        }
+        Content::Parquet => {
+            options.check(DataFormat::Parquet)?;
+            return parquet::read(file, options.max_decompressed_bytes, items);
         }
         Content::Text(charset) => charset,
     };
-    let mut understood = match format::of(file, &charset, options)? {
+    let form = format::of(file, &charset, options)?;
+    options.check(form.format())?;
+    let mut understood = match form {
         format::Form::Table(dialect) => table::read_text(file, &charset, dialect, options, items)?,
         format::Form::Lines => {
-            lines::read(file, &charset, &mut items)?;
+            lines::read(file, &charset, options.comment, &mut items)?;
             items.finish(DataFormat::Lines)?
         }
         format::Form::JsonLines => {
-            json::read_lines(file, &charset, &mut items)?;
+            json::read_lines(file, &charset, options.comment, &mut items)?;
             items.finish(DataFormat::Ndjson)?
         }
         format::Form::JsonValues(layout) => {
@@ -65,7 +72,7 @@ pub fn read(
     };
     if charset.is_guess {
         understood.notes.push(format!(
-            "The text was read as {}; if letters look wrong, save the file as UTF-8",
+            "The text was read as {}; if characters look wrong, set encoding=NAME or save the file as UTF-8",
             charset.encoding.name()
         ));
     }

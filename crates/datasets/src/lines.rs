@@ -76,13 +76,14 @@ impl<'f> Lines<'f> {
 pub(crate) fn read(
     file: &File,
     charset: &Charset,
+    comment: Option<u8>,
     items: &mut Items<'_>,
 ) -> Result<(), DatasetError> {
     let mut lines = Lines::new(Text::open(file, charset)?, items.max_bytes());
     let mut json = Vec::new();
     while let Some(line) = lines.next()? {
         let text = line.text.trim_ascii_end();
-        if !text.is_empty() {
+        if !text.is_empty() && text.first() != comment.as_ref() {
             json.clear();
             write_text(text, &mut json);
             items.push(&json, line.number)?;

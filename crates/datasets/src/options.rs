@@ -2,6 +2,7 @@
 
 use std::str::FromStr;
 
+use encoding_rs::Encoding;
 use shared::api::{ColumnType, DataFormat};
 
 use crate::error::DatasetError;
@@ -19,8 +20,28 @@ pub struct Options {
     pub delimiter: Option<char>,
     /// `sheet`: a name in the workbook.
     pub sheet: Option<String>,
-    /// The largest item that is taken.
+    /// `encoding`: a WHATWG label. A byte order mark takes precedence.
+    pub encoding: Option<&'static Encoding>,
+    /// `quote`
+    pub quoting: Quoting,
+    /// `comment`: lines that start with this ASCII character are skipped.
+    pub comment: Option<u8>,
+    /// Size limit of one item.
     pub max_item_bytes: usize,
+    /// Size limit of a compressed file, or of the pages of a Parquet file, after decompression.
+    pub max_decompressed_bytes: u64,
+}
+
+/// Whether `"` encloses cells.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub enum Quoting {
+    /// Like `Double`, but a quoted cell that seems to have swallowed rows is reported.
+    #[default]
+    Auto,
+    /// As in RFC 4180.
+    Double,
+    /// `"` is an ordinary character.
+    None,
 }
 
 /// Where the names of the columns are.
@@ -43,7 +64,11 @@ impl Default for Options {
             header: Header::Auto,
             delimiter: None,
             sheet: None,
+            encoding: None,
+            quoting: Quoting::Auto,
+            comment: None,
             max_item_bytes: 1024 * 1024,
+            max_decompressed_bytes: 8 << 30,
         }
     }
 }
@@ -68,10 +93,49 @@ impl Options {
                 "header" => options.header = header(value)?,
                 "delimiter" => options.delimiter = Some(delimiter(value)?),
                 "sheet" => options.sheet = Some(value.to_owned()),
+                "encoding" => options.encoding = Some(encoding(value)?),
+                "quote" => options.quoting = quoting(value)?,
+                "comment" => options.comment = Some(comment(value)?),
                 _ => return Err(DatasetError::UnknownOption(name.to_owned())),
             }
         }
+        if options
+            .comment
+            .is_some_and(|comment| options.delimiter == Some(comment.into()))
+        {
+            return Err(DatasetError::CommentIsDelimiter);
+        }
         Ok(options)
+    }
+
+    /// Rejects options that would have no effect on a file of the `found` format.
+    pub(crate) fn check(&self, found: DataFormat) -> Result<(), DatasetError> {
+        use DataFormat::{Auto, Csv, Json, Lines, Ndjson, Parquet, Xlsx};
+        let is_binary = |format| matches!(format, Xlsx | Parquet);
+        let requested = self.format;
+        if requested != Auto && requested != found && (is_binary(requested) || is_binary(found)) {
+            return Err(DatasetError::WrongFormat { requested, found });
+        }
+        let rules: [(_, _, &[DataFormat]); 7] = [
+            ("types", !self.types.is_empty(), &[Csv, Xlsx]),
+            ("header", self.header != Header::Auto, &[Csv, Xlsx]),
+            ("delimiter", self.delimiter.is_some(), &[Csv]),
+            ("quote", self.quoting != Quoting::Auto, &[Csv]),
+            ("sheet", self.sheet.is_some(), &[Xlsx]),
+            (
+                "encoding",
+                self.encoding.is_some(),
+                &[Csv, Json, Ndjson, Lines],
+            ),
+            ("comment", self.comment.is_some(), &[Csv, Ndjson, Lines]),
+        ];
+        match rules
+            .iter()
+            .find(|(_, is_set, formats)| *is_set && !formats.contains(&found))
+        {
+            Some((option, ..)) => Err(DatasetError::NotApplicable { option, found }),
+            None => Ok(()),
+        }
     }
 }
 
@@ -140,6 +204,39 @@ fn delimiter(value: &str) -> Result<char, DatasetError> {
     }
 }
 
+fn encoding(value: &str) -> Result<&'static Encoding, DatasetError> {
+    let find = |label: &str| Encoding::for_label_no_replacement(label.as_bytes());
+    // Python spells some with a hyphen, such as latin-1.
+    let found = find(value).or_else(|| find(&value.replace('-', "")));
+    found.ok_or_else(|| {
+        refused(
+            "encoding",
+            value,
+            "a name such as utf-8, windows-1252, utf-16le or shift_jis",
+        )
+    })
+}
+
+fn quoting(value: &str) -> Result<Quoting, DatasetError> {
+    match value {
+        "auto" => Ok(Quoting::Auto),
+        "double" => Ok(Quoting::Double),
+        "none" => Ok(Quoting::None),
+        _ => Err(refused("quote", value, "one of: auto, double, none")),
+    }
+}
+
+fn comment(value: &str) -> Result<u8, DatasetError> {
+    match value.as_bytes() {
+        [one] if one.is_ascii_punctuation() && *one != b'"' => Ok(*one),
+        _ => Err(refused(
+            "comment",
+            value,
+            "one punctuation character other than a quote, such as #",
+        )),
+    }
+}
+
 fn refused(option: &'static str, value: &str, allowed: &str) -> DatasetError {
     DatasetError::OptionValue {
         option,
@@ -175,6 +272,7 @@ mod tests {
             delimiter: Some('\t'),
             sheet: None,
             max_item_bytes: 99,
+            ..Options::default()
         };
         assert_eq!(from(&query), Ok(expected));
     }
@@ -185,12 +283,15 @@ mod tests {
             (
                 "fromat",
                 "csv",
-                "format, types, header, delimiter and sheet",
+                "format, types, header, delimiter, quote, comment, encoding and sheet",
             ),
             ("format", "excel", "one of: auto, ndjson"),
             ("types", "zip:int", "one of: text, number"),
             ("types", "zip", "zip:text,price:number"),
             ("header", "0", "the number of the line"),
+            ("encoding", "klingon", "windows-1252"),
+            ("quote", "'", "auto, double, none"),
+            ("comment", "//", "one punctuation character"),
             ("delimiter", "::", "one ASCII character"),
         ] {
             let message = from(&[(name, value)]).unwrap_err();

@@ -4,6 +4,7 @@
 //! no row is held, and what a column is never depends on its first rows.
 
 mod candidates;
+mod classify;
 mod column;
 mod date;
 mod dialect;
@@ -61,8 +62,14 @@ pub(crate) fn read_text(
         charset,
         dialect,
         max_bytes: items.max_bytes(),
+        joined: None,
     };
     let mut understood = read(&mut table, options, items, DataFormat::Csv)?;
+    if let Some((line, last)) = table.joined {
+        understood.notes.push(format!(
+            "Lines {line} to {last} are one row, because a quote joins them; set quote=none if they are separate rows"
+        ));
+    }
     understood.delimiter = Some(char::from(dialect.delimiter).to_string());
     Ok(understood)
 }
@@ -162,7 +169,7 @@ fn infer(
     })?;
     if let Some(line) = total {
         notes.push(format!(
-            "Line {line} seems to have totals, and is an item like the others"
+            "Line {line} seems to have totals, but was read as an item"
         ));
     }
     let has_decimal_points = table.has_decimal_points();

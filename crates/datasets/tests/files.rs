@@ -28,10 +28,17 @@ fn read(
     query: &[(&str, &str)],
 ) -> Result<(Vec<String>, Understood), DatasetError> {
     let options = Options::from_query(query.iter().copied(), 1024 * 1024)?;
+    read_with(file, &options)
+}
+
+fn read_with(
+    file: impl AsRef<[u8]>,
+    options: &Options,
+) -> Result<(Vec<String>, Understood), DatasetError> {
     let mut stored = tempfile::tempfile()?;
     stored.write_all(file.as_ref())?;
     let mut items = Kept::default();
-    let understood = datasets::read(&stored, &options, &mut items)?;
+    let understood = datasets::read(&stored, options, &mut items)?;
     Ok((items.0, understood))
 }
 
@@ -61,6 +68,18 @@ fn encoded(text: &str, encoding: &'static Encoding) -> Vec<u8> {
     encoding.encode(text).0.into_owned()
 }
 
+fn gzip(bytes: &[u8]) -> Vec<u8> {
+    let mut encoder = flate2::write::GzEncoder::new(Vec::new(), flate2::Compression::fast());
+    encoder.write_all(bytes).unwrap();
+    encoder.finish().unwrap()
+}
+
+fn zstd(bytes: &[u8]) -> Vec<u8> {
+    ruzstd::encoding::compress_to_vec(bytes, ruzstd::encoding::CompressionLevel::Fastest)
+}
+
+const SKIPPABLE_FRAME: &[u8] = b"\x50\x2a\x4d\x18\x02\0\0\0ab";
+
 fn utf16(text: &str, mark: &[u8], bytes: fn(u16) -> [u8; 2]) -> Vec<u8> {
     let units = text.encode_utf16().flat_map(bytes);
     mark.iter().copied().chain(units).collect()
@@ -76,6 +95,22 @@ fn a_table_is_the_same_however_it_was_saved() {
         .replace("2026-01-31", "31.01.2026");
     let mut files: Vec<(&str, Vec<u8>)> = vec![
         ("clean", CLEAN.into()),
+        ("gzip", gzip(CLEAN.as_bytes())),
+        (
+            "gzip in two members",
+            [gzip(&CLEAN.as_bytes()[..40]), gzip(&CLEAN.as_bytes()[40..])].concat(),
+        ),
+        ("zstd", zstd(CLEAN.as_bytes())),
+        (
+            "zstd in several frames",
+            [
+                SKIPPABLE_FRAME.into(),
+                zstd(&CLEAN.as_bytes()[..40]),
+                SKIPPABLE_FRAME.into(),
+                zstd(&CLEAN.as_bytes()[40..]),
+            ]
+            .concat(),
+        ),
         ("byte order mark", format!("\u{feff}{CLEAN}").into()),
         ("UTF-16", utf16(&tabs, b"\xff\xfe", u16::to_le_bytes)),
         ("UTF-16BE", utf16(CLEAN, b"\xfe\xff", u16::to_be_bytes)),
@@ -167,7 +202,7 @@ fn what_is_not_clear_is_said() {
         (
             "a,b,a\n1,2,3\n",
             &[],
-            "Column 3 is called 'a' as one before it, and became 'a_2'",
+            "Column 3 repeats the name 'a', and became 'a_2'",
         ),
         (
             "a,b\nx,5 kg\ny,12 kg\n",
@@ -210,13 +245,13 @@ fn mistakes_are_refused_with_their_line() {
             &[("format", "csv")],
             "Line 1 has the names of the columns, but no rows",
         ),
-        (b"\x1f\x8b\x08\0", &[], "gzip archive; unpack it"),
+        (b"\x1f\x8b\x08\0", &[], "gzip file is damaged or incomplete"),
         (&[0, 1, 2, 3, 200, 7, 9, 250], &[], "binary data"),
-        (&broken, &[], "Line 5 has a byte that is no UTF-8"),
+        (&broken, &[], "Line 5 is not valid UTF-8"),
         (
             b"a,b\n1,2\n3\n",
             &[],
-            "Line 3 has 1 cell, not 2 as others: '3'",
+            "Line 3 has 1 cell, not 2 like the others: '3'",
         ),
         (b"a,b\n1,2\n3,4,5\n6,7\n", &[], "Line 3 has 3 cells, not 2"),
         (
@@ -227,7 +262,7 @@ fn mistakes_are_refused_with_their_line() {
         (
             b"a,b\n1,\"x\n2,\"y\"\n",
             &[],
-            "Line 3 has text behind a closing quote: 'y\"'",
+            "Line 3 has text after a closing quote: 'y\"'",
         ),
         (
             b"x y\n1 5 3\n",
@@ -248,7 +283,7 @@ fn mistakes_are_refused_with_their_line() {
         (
             b"{\"a\":1}\n{\"a\":NaN}\n",
             &[],
-            "Line 2 is no JSON: expected value at 'NaN}'",
+            "Line 2 is not valid JSON: expected value at 'NaN}'",
         ),
         (b"[1,\n2,\n]", &[], "Line 3: an item is missing"),
         (
@@ -256,7 +291,7 @@ fn mistakes_are_refused_with_their_line() {
             &[],
             "Line 2: the file ends before its list does",
         ),
-        (b"[1 2]", &[("format", "json")], "Line 1 is no JSON"),
+        (b"[1 2]", &[("format", "json")], "Line 1 is not valid JSON"),
         (
             long.as_bytes(),
             &[],
@@ -416,13 +451,13 @@ fn cells_of_a_workbook_keep_their_types() {
     );
     assert_eq!(understood.sheet.as_deref(), Some("Data"));
     assert!(
-        understood.notes[0].contains("chooses another: Notes"),
+        understood.notes[0].contains("choose another: Notes"),
         "{:?}",
         understood.notes
     );
     assert!(said(&file, &[("types", "zip:number")]).contains("Line 3 has '01234'"));
     assert!(said(&file, &[("sheet", "Dat")]).contains("there are: Notes, Data"));
-    assert!(said(&file, &[("format", "csv")]).contains("The file is a workbook"));
+    assert!(said(&file, &[("format", "csv")]).contains("The file is xlsx, not csv"));
 }
 
 #[test]
@@ -471,4 +506,255 @@ fn a_number_of_json_that_javascript_rounds_is_kept_and_told() {
     let file = "{\"id\":1}\n{\"id\":12345678901234567}\n";
     assert_eq!(items(file)[1], r#"{"id":12345678901234567}"#);
     assert!(said(file, &[]).contains("Line 2 has the number 12345678901234567, which"));
+}
+
+#[test]
+fn compressed_input_is_bounded_and_must_be_complete() {
+    let text = "line\n".repeat(1000);
+    let limit = |max_decompressed_bytes| Options {
+        max_decompressed_bytes,
+        ..Options::default()
+    };
+    for file in [gzip(text.as_bytes()), zstd(text.as_bytes())] {
+        assert_eq!(read_with(&file, &limit(5000)).unwrap().0.len(), 1000);
+        assert!(read_with(&file, &limit(4999)).unwrap_err().is_too_large());
+        for length in 4..file.len() {
+            assert!(
+                said(&file[..length], &[]).contains("damaged or incomplete"),
+                "{length}"
+            );
+        }
+        let mut wrong_checksum = file.clone();
+        *wrong_checksum.last_mut().unwrap() ^= 1;
+        assert!(said(wrong_checksum, &[]).contains("damaged or incomplete"));
+        assert!(said(gzip(&file), &[]).contains("compressed twice"));
+    }
+}
+
+#[test]
+fn symbols_in_english_text_are_not_foreign_letters() {
+    for (encoding, cell) in [
+        (WINDOWS_1252, "Pay Floor (£)"),
+        (WINDOWS_1252, "£5"),
+        (WINDOWS_1252, "Revenue £bn"),
+        (WINDOWS_1252, "Volume in m³"),
+        (WINDOWS_1252, "¥300 or ½ price"),
+        (WINDOWS_1252, "crème brûlée £5"),
+        (encoding_rs::WINDOWS_1250, "Łukasz był w Łodzi i Wrocławiu"),
+    ] {
+        let file = encoded(&format!("id,text\r\n1,{cell}\r\n2,{cell}\r\n"), encoding);
+        assert_eq!(items(file)[0], format!(r#"{{"id":1,"text":"{cell}"}}"#));
+    }
+}
+
+#[test]
+fn a_named_encoding_replaces_detection() {
+    let first = |file: &[u8], name| read(file, &[("encoding", name)]).unwrap().0.remove(0);
+    assert_eq!(first(b"\xa3\n", "windows-1250"), "\"Ł\"");
+    assert_eq!(first(b"\xc3\xa4\n", "latin-1"), "\"Ã¤\"");
+    assert_eq!(
+        first(&utf16("北京", b"", u16::to_le_bytes), "utf-16le"),
+        "\"北京\""
+    );
+    assert_eq!(first("\u{feff}ä".as_bytes(), "latin-1"), "\"ä\"");
+    assert_eq!(said(b"\xa3\n", &[("encoding", "cp1252")]), "");
+    assert!(said(b"a\n\xa3\n", &[("encoding", "utf-8")]).contains("Line 2 is not valid UTF-8"));
+}
+
+#[test]
+fn a_stray_quote_does_not_swallow_rows_silently() {
+    let tsv = "id\ttext\n1\t\"We begin here\n2\tplain\n3\ta pipe of 5\"\n4\tlast\n";
+    let error = read(tsv, &[]).unwrap_err().to_string();
+    assert!(
+        error.starts_with("Lines 2 to 4 look like separate rows"),
+        "{error}"
+    );
+    let rows = read(tsv, &[("quote", "none")]).unwrap().0;
+    assert_eq!(rows.len(), 4);
+    assert_eq!(rows[0], r#"{"id":1,"text":"\"We begin here"}"#);
+    assert_eq!(read(tsv, &[("quote", "double")]).unwrap().0.len(), 2);
+    assert!(said(tsv.replace('\t', ","), &[]).starts_with("Lines 2 to 4 are one row"));
+    assert_eq!(
+        items("id\ttext\n1\t\"two\nlines\"\n"),
+        [r#"{"id":1,"text":"two\nlines"}"#]
+    );
+}
+
+#[test]
+fn comment_lines_are_skipped() {
+    let skipping = |file: &str| read(file, &[("comment", "#")]).unwrap().0;
+    assert_eq!(
+        skipping("# a;b;\"c\r\n# d;e;f\r\nid,text\r\n1,\"x\n# kept\"\r\n#2,y\r\n3,# kept\r\n# end"),
+        [
+            r#"{"id":1,"text":"x\n# kept"}"#,
+            r##"{"id":3,"text":"# kept"}"##
+        ]
+    );
+    assert_eq!(
+        skipping("# a\n{\"a\":1}\n# b\n{\"a\":2}\n"),
+        [r#"{"a":1}"#, r#"{"a":2}"#]
+    );
+    assert_eq!(skipping("# a\none\n# b\ntwo\n"), ["\"one\"", "\"two\""]);
+}
+
+#[test]
+fn options_without_effect_are_rejected() {
+    let xlsx = workbook(&[("S", "<row><c><v>1</v></c></row>")]);
+    for (file, query, expected) in [
+        (
+            CLEAN.as_bytes(),
+            &[("sheet", "S")][..],
+            "sheet does not apply to csv",
+        ),
+        (
+            CLEAN.as_bytes(),
+            &[("format", "lines"), ("header", "1")],
+            "header does not apply to lines",
+        ),
+        (
+            CLEAN.as_bytes(),
+            &[("format", "parquet")],
+            "The file is csv, not parquet",
+        ),
+        (
+            CLEAN.as_bytes(),
+            &[("comment", ";"), ("delimiter", ";")],
+            "comment cannot be the same",
+        ),
+        (
+            b"{\"a\":1}\n",
+            &[("types", "a:text")],
+            "types does not apply to ndjson",
+        ),
+        (
+            b"[1,\n2]",
+            &[("comment", "#")],
+            "comment does not apply to json",
+        ),
+        (
+            &xlsx,
+            &[("delimiter", ";")],
+            "delimiter does not apply to xlsx",
+        ),
+        (
+            &fixture("snappy"),
+            &[("encoding", "utf-8")],
+            "encoding does not apply to parquet",
+        ),
+    ] {
+        let error = read(file, query).unwrap_err().to_string();
+        assert!(error.starts_with(expected), "{error}");
+    }
+}
+
+#[test]
+fn an_array_of_one_value_may_span_lines() {
+    assert_eq!(items("[1\n]\n"), ["1"]);
+    assert_eq!(items("[ true\n, null\n]\n"), ["true", "null"]);
+}
+
+#[test]
+fn a_workbook_whose_zip_headers_differ_in_time_is_read() {
+    let mut file = workbook(&[("S", "<row><c><v>7</v></c></row>")]);
+    file[10] ^= 1;
+    assert_eq!(items(file), [r#"{"column1":7}"#]);
+}
+
+/// Written by `fixtures/generate.py`.
+fn fixture(name: &str) -> Vec<u8> {
+    std::fs::read(format!(
+        "{}/tests/fixtures/{name}.parquet",
+        env!("CARGO_MANIFEST_DIR")
+    ))
+    .unwrap()
+}
+
+#[test]
+fn parquet_values_keep_their_meaning() {
+    for name in ["snappy", "zstd-v2", "gzip-int96"] {
+        let (items, understood) = read(fixture(name), &[]).unwrap();
+        let expected = [
+            r#"{"zip":"01234","count":1,"ratio":0.3333333333333333,"single":0.1,"price":9.50,"open":true,"day":"2026-01-31","at":"2026-01-31T10:00:00.005"}"#,
+            r#"{"zip":"Köln","count":null,"ratio":null,"single":null,"price":-0.05,"open":false,"day":"1969-12-31","at":"1969-12-31T23:59:00"}"#,
+            r#"{"zip":null,"count":4294967295,"ratio":null,"single":2.0,"price":null,"open":null,"day":null,"at":null}"#,
+        ];
+        assert_eq!(items, expected, "{name}");
+        let types: Vec<_> = understood
+            .columns
+            .iter()
+            .map(|it| it.kind.to_string())
+            .collect();
+        assert_eq!(
+            types.join(" "),
+            "text number number number number boolean date date"
+        );
+        assert_eq!(
+            understood.notes,
+            ["NaN and infinite values became null: 1 in total"]
+        );
+    }
+    assert_eq!(
+        items(fixture("nested")),
+        [
+            r#"{"matrix":[[1,null],[],null,[2]],"people":[{"name":"a","tags":["x","y"]},null],"map":[{"key":"k","value":1},{"key":"l","value":null}],"blob":{"$bytes":"AAEC"},"id":"00000000-0000-0000-0000-0000000000ff","utc":"1970-01-01T00:00:00Z","time":"09:30:00"}"#,
+            r#"{"matrix":[],"people":[{"name":null,"tags":[]}],"map":[],"blob":{"$bytes":""},"id":null,"utc":null,"time":null}"#,
+            r#"{"matrix":null,"people":null,"map":null,"blob":null,"id":null,"utc":null,"time":null}"#,
+        ]
+    );
+    assert_eq!(items("PAR1,PAR2\n1,2\n"), [r#"{"PAR1":1,"PAR2":2}"#]);
+}
+
+#[test]
+fn a_small_parquet_file_cannot_claim_much_memory() {
+    // The first page header starts with its type and its uncompressed size; this one claims 2 GiB.
+    let mut huge_page = fixture("snappy");
+    huge_page[4..20].copy_from_slice(b"\x15\x04\x15\xfe\xff\xff\xff\x0f\x15\x00\x00\0\0\0\0\0");
+    // 100 groups, each with the name "a" and one child.
+    let footer = [
+        &b"\x15\x02\x19\xfc\x64"[..],
+        &b"\x48\x01a\x15\x02\0".repeat(100),
+    ]
+    .concat();
+    let deep = [b"PAR1", &footer[..], &605_u32.to_le_bytes(), b"PAR1"].concat();
+    for (file, expected) in [
+        (huge_page, "512 MiB in the pages"),
+        (deep, "32 levels of nesting"),
+        (fixture("long-list"), "512 MiB in the pages"),
+        (fixture("repeated-text"), "larger than 1048576 bytes"),
+    ] {
+        let error = read(file, &[]).unwrap_err();
+        assert!(
+            error.is_too_large() && error.to_string().contains(expected),
+            "{error}"
+        );
+    }
+    let options = Options {
+        max_decompressed_bytes: 2000,
+        ..Options::default()
+    };
+    assert!(
+        read_with(fixture("snappy"), &options)
+            .unwrap_err()
+            .is_too_large()
+    );
+}
+
+#[test]
+fn a_damaged_parquet_file_gives_json_or_a_message() {
+    for name in ["zstd-v2", "nested"] {
+        let file = fixture(name);
+        for (at, byte) in (0..file.len()).flat_map(|at| [(at, 0xff), (at, file[at] ^ 2)]) {
+            let mut damaged = file.clone();
+            damaged[at] = byte;
+            match read(damaged, &[]) {
+                Ok((items, _)) => items.iter().for_each(|item| {
+                    assert!(
+                        serde_json::from_str::<&RawValue>(item).is_ok(),
+                        "{name} at {at}: {item}"
+                    );
+                }),
+                Err(error) => assert!(!error.is_io(), "{name} at {at}: {error}"),
+            }
+        }
+    }
 }

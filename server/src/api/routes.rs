@@ -261,13 +261,28 @@ fn data() -> Vec<Route> {
                 Operation::submit("Makes items of a file: a table, JSON or lines")
                     .query(
                         "format",
-                        one_of("auto, ndjson, json, csv, xlsx, lines"),
+                        one_of("auto, ndjson, json, csv, xlsx, lines, parquet"),
                         "what the file is",
                     )
                     .query("types", text(), "types of columns: zip:text,price:number")
                     .query("header", text(), "'none', or the number of its line")
                     .query("delimiter", text(), "'tab', or a character")
                     .query("sheet", text(), "the sheet of a workbook")
+                    .query(
+                        "encoding",
+                        text(),
+                        "the text encoding, such as windows-1252",
+                    )
+                    .query(
+                        "quote",
+                        one_of("auto, double, none"),
+                        "how cells are quoted",
+                    )
+                    .query(
+                        "comment",
+                        text(),
+                        "skips lines that start with this character",
+                    )
                     .takes_bytes()
                     .repeatable()
                     .gives::<DatasetView>(201)

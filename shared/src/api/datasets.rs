@@ -36,6 +36,8 @@ pub enum DataFormat {
     Xlsx,
     /// A text a line.
     Lines,
+    /// Apache Parquet; each row is an item.
+    Parquet,
 }
 
 /// What the cells of a column are.
@@ -55,13 +57,14 @@ pub enum ColumnType {
 
 names!(
     DataFormat,
-    "auto, ndjson, json, csv, xlsx, lines",
+    "auto, ndjson, json, csv, xlsx, lines, parquet",
     Auto = "auto",
     Ndjson = "ndjson",
     Json = "json",
     Csv = "csv",
     Xlsx = "xlsx",
-    Lines = "lines"
+    Lines = "lines",
+    Parquet = "parquet"
 );
 names!(
     ColumnType,

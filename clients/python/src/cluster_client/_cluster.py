@@ -155,10 +155,10 @@ class Cluster(Executor):
         return Job(self._calls, id)
 
     def dataset(self, source: str | Path | Iterable[Any], **reading: str | int) -> DataSet:
-        """Sends data: a file (CSV, XLSX, JSON, NDJSON or lines of text), or values.
+        """Sends data: a file (CSV, XLSX, Parquet, JSON, NDJSON or lines of text; also .gz or .zst), or values.
 
         `reading` says how to read a file where the server would guess wrong: `types="zip:text"`, `header=3`,
-        `delimiter="tab"`, `sheet="Prices"`, `format="lines"`.
+        `delimiter="tab"`, `sheet="Prices"`, `format="lines"`, `encoding="cp1252"`, `quote="none"`, `comment="#"`.
         """
         return store_data(self._calls, source, {name: str(value) for name, value in reading.items()})
 

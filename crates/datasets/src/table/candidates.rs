@@ -1,8 +1,5 @@
 //! In which ways the letters of a cell can be read.
 
-use super::row::Kind;
-use super::{date, number};
-
 /// Ways to read a cell, and what a column has to know of its cells.
 ///
 /// A column can be read in the ways in which all of its cells can ([`Candidates::and`]).
@@ -47,42 +44,6 @@ impl Candidates {
         marks: 0,
     };
 
-    /// In which ways a cell that is not empty can be read.
-    pub(super) fn of(text: &[u8], kind: Kind) -> Self {
-        match kind {
-            Kind::Plain | Kind::Quoted => Self::of_letters(text.trim_ascii()),
-            Kind::Doubled | Kind::Text => Self::TEXT,
-            Kind::Number => Self {
-                ways: POINT | COMMA,
-                marks: LIKE_AMOUNT,
-            },
-            Kind::Boolean => Self {
-                ways: BOOLEAN,
-                marks: 0,
-            },
-            Kind::Date => Self {
-                ways: DAY_FIRST | MONTH_FIRST,
-                marks: if text.contains(&b'T') { SHEET_TIME } else { 0 },
-            },
-        }
-    }
-
-    fn of_letters(text: &[u8]) -> Self {
-        match text.first() {
-            Some(b'0'..=b'9') => number::read(text)
-                .or_else(|| date::read(text))
-                .unwrap_or(Self::TEXT),
-            Some(b'-' | b'.' | b',') => number::read(text).unwrap_or(Self::TEXT),
-            Some(_) if is_boolean(text) => Self {
-                ways: BOOLEAN,
-                marks: 0,
-            },
-            // A month's name.
-            Some(b'A'..=b'S' | b'a'..=b's') => date::read(text).unwrap_or(Self::TEXT),
-            _ => Self::TEXT,
-        }
-    }
-
     pub(super) fn and(self, other: Self) -> Self {
         Self {
             ways: self.ways & other.ways,
@@ -93,11 +54,6 @@ impl Candidates {
     pub(super) fn has(self, mark: u8) -> bool {
         self.marks & mark != 0
     }
-}
-
-/// `true` or `false` in any case of letters, as spreadsheets and programs write them.
-fn is_boolean(text: &[u8]) -> bool {
-    text.eq_ignore_ascii_case(b"true") || text.eq_ignore_ascii_case(b"false")
 }
 
 /// What is written of a text in each of two ways to read it; nothing where it cannot be read so.

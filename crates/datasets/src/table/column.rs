@@ -2,6 +2,7 @@
 
 use shared::api::ColumnType;
 
+use super::classify::classify;
 use super::row::Kind;
 use super::{date, number};
 use crate::error::{DatasetError, counted, excerpt};
@@ -100,7 +101,7 @@ impl Inference {
         }
         self.seen += 1;
         let cell = match self.requested {
-            None => Candidates::of(text, kind),
+            None => classify(text, kind),
             Some(_) if is_one_of(text, &MISSING) => {
                 self.missing += 1;
                 return Ok(());
@@ -113,7 +114,7 @@ impl Inference {
             self.typed += 1;
         }
         let look = if kind == Kind::Text && self.look.ways != 0 {
-            Candidates::of(text, Kind::Plain)
+            classify(text, Kind::Plain)
         } else {
             cell
         };
@@ -218,7 +219,7 @@ impl Inference {
                 ColumnType::Date
             };
             notes.push(format!(
-                "Column '{name}' stays text, as the workbook says that it is; types={name}:{kind} changes that"
+                "Column '{name}' stays text, because the workbook stores it as text; types={name}:{kind} changes that"
             ));
         } else if let Some(odd) = &self.odd
             && 2 * self.typed > self.seen
@@ -275,7 +276,7 @@ fn as_requested(text: &[u8], kind: Kind, requested: ColumnType) -> Candidates {
     } else {
         kind
     };
-    let mut candidates = Candidates::of(text, kind);
+    let mut candidates = classify(text, kind);
     candidates.ways &= match requested {
         ColumnType::Text => 0,
         ColumnType::Number => POINT | COMMA,

@@ -1,6 +1,7 @@
 //! What separates the cells of a table that is text.
 
 use super::record::{Record, Splitter};
+use crate::options::{Options, Quoting};
 
 /// Rows that are looked at.
 const ROWS: usize = 200;
@@ -14,26 +15,41 @@ pub(crate) struct Dialect {
     pub(crate) delimiter: u8,
     /// Length of a first line such as `sep=;`, which tells spreadsheets the separator.
     pub(crate) hint_bytes: usize,
+    pub(crate) quoting: Quoting,
+    comment: Option<u8>,
 }
 
 impl Dialect {
-    /// Of a table in which nothing separates cells.
-    pub(crate) const ONE_COLUMN: Self = Self {
-        delimiter: b',',
-        hint_bytes: 0,
-    };
+    pub(crate) fn new(delimiter: u8, options: &Options) -> Self {
+        Self {
+            delimiter,
+            hint_bytes: 0,
+            quoting: options.quoting,
+            comment: options.comment,
+        }
+    }
+
+    pub(super) fn splitter(self) -> Splitter {
+        Splitter {
+            delimiter: self.delimiter,
+            has_quotes: self.quoting != Quoting::None,
+            comment: self.comment,
+        }
+    }
 
     /// The dialect of a text, of which `start` is the beginning, or all if it `is_whole`. `None` if it does
-    /// not look like a table. A `delimiter` that is given counts.
-    pub(crate) fn find(start: &[u8], is_whole: bool, delimiter: Option<char>) -> Option<Self> {
+    /// not look like a table. The `delimiter` option takes precedence.
+    pub(crate) fn find(start: &[u8], is_whole: bool, options: &Options) -> Option<Self> {
         let hint = hint(start);
         let hint_bytes = hint.map_or(0, |(_, bytes)| bytes);
-        let given = delimiter.and_then(|letter| u8::try_from(letter).ok());
+        let given = options
+            .delimiter
+            .and_then(|letter| u8::try_from(letter).ok());
         let delimiter = given.or(hint.map(|(delimiter, _)| delimiter));
-        let delimiter = delimiter.or_else(|| likeliest(start, is_whole))?;
+        let delimiter = delimiter.or_else(|| likeliest(start, is_whole, options))?;
         Some(Self {
-            delimiter,
             hint_bytes,
+            ..Self::new(delimiter, options)
         })
     }
 }
@@ -56,8 +72,9 @@ fn hint(start: &[u8]) -> Option<(u8, usize)> {
     }
 }
 
-fn likeliest(start: &[u8], is_whole: bool) -> Option<u8> {
-    let fits = DELIMITERS.map(|delimiter| Fit::of(start, is_whole, delimiter));
+fn likeliest(start: &[u8], is_whole: bool, options: &Options) -> Option<u8> {
+    let fits =
+        DELIMITERS.map(|delimiter| Fit::of(start, is_whole, Dialect::new(delimiter, options)));
     let fits = fits.into_iter().filter(Fit::is_table);
     let best = fits.reduce(|best, next| if next.is_better(&best) { next } else { best });
     best.map(|fit| fit.delimiter)
@@ -74,8 +91,8 @@ struct Fit {
 }
 
 impl Fit {
-    fn of(mut text: &[u8], is_whole: bool, delimiter: u8) -> Self {
-        let splitter = Splitter::new(delimiter);
+    fn of(mut text: &[u8], is_whole: bool, dialect: Dialect) -> Self {
+        let (delimiter, splitter) = (dialect.delimiter, dialect.splitter());
         let mut cells = Vec::new();
         let mut widths = Vec::new();
         let mut is_sound = true;

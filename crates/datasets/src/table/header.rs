@@ -2,11 +2,11 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use super::classify::classify;
 use super::dialect::usual;
 use super::row::{Cell, Kind, Row};
 use crate::error::{DatasetError, counted};
 use crate::options::Header;
-use crate::table::candidates::Candidates;
 
 /// Rows in which the header is looked for, unless they take more memory than [`HEAD_BYTES`].
 pub(super) const HEAD_ROWS: usize = 200;
@@ -47,7 +47,7 @@ impl OwnedRow {
     /// In which ways a cell is more than text.
     fn ways(&self, column: usize) -> u8 {
         let cell = self.cells.get(column).filter(|cell| cell.from < cell.to);
-        cell.map_or(0, |cell| Candidates::of(self.text(column), cell.kind).ways)
+        cell.map_or(0, |cell| classify(self.text(column), cell.kind).ways)
     }
 
     fn name(&self, column: usize) -> String {
@@ -237,7 +237,7 @@ fn named(header: &OwnedRow, width: usize, mut notes: Vec<String>) -> Layout {
         let own = names.give(name);
         if own != *name {
             notes.push(format!(
-                "Column {number} is called '{name}' as one before it, and became '{own}'"
+                "Column {number} repeats the name '{name}', and became '{own}'"
             ));
         }
         given.push(own);

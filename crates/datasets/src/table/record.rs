@@ -8,7 +8,10 @@ use crate::swar::{eight, equal, find};
 
 /// Cuts text into records.
 pub(super) struct Splitter {
-    delimiter: u8,
+    pub(super) delimiter: u8,
+    pub(super) has_quotes: bool,
+    /// A line that starts with this byte is a record without cells.
+    pub(super) comment: Option<u8>,
 }
 
 /// What was found at the beginning of a text.
@@ -27,10 +30,6 @@ pub(super) enum Record {
 }
 
 impl Splitter {
-    pub(super) fn new(delimiter: u8) -> Self {
-        Self { delimiter }
-    }
-
     /// Where a cell that is not in quotes ends.
     fn stop(&self, text: &[u8], from: usize) -> Option<usize> {
         let delimiter = eight(self.delimiter);
@@ -42,6 +41,16 @@ impl Splitter {
     /// Reads the record at the beginning of `text`, which `is_whole` if nothing follows it.
     pub(super) fn split(&self, text: &[u8], is_whole: bool, cells: &mut Vec<Cell>) -> Record {
         cells.clear();
+        if self.comment.is_some() && text.first() == self.comment.as_ref() {
+            let end = memchr::memchr2(b'\n', b'\r', text).unwrap_or(text.len());
+            let bytes = match &text[end..] {
+                [] | [b'\r'] if !is_whole => return Record::Cut { quote: None },
+                [] => end,
+                [b'\r', b'\n', ..] => end + 2,
+                _ => end + 1,
+            };
+            return Record::Whole { bytes, breaks: 0 };
+        }
         let mut breaks = 0;
         let mut at = 0;
         loop {
@@ -49,7 +58,7 @@ impl Splitter {
                 Some(b' ' | b'\t') => self.skip_blanks(text, at),
                 _ => at,
             };
-            let stop = if text.get(begin) == Some(&b'"') {
+            let stop = if self.has_quotes && text.get(begin) == Some(&b'"') {
                 match self.quoted(text, begin, is_whole) {
                     Ok((cell, stop)) => {
                         if cell.kind != Kind::Plain {
@@ -144,7 +153,11 @@ mod tests {
 
     /// All records, from a window that grows by `step` bytes when it does not hold the next one.
     fn records(text: &[u8], step: usize) -> Vec<Vec<String>> {
-        let splitter = Splitter::new(b',');
+        let splitter = Splitter {
+            delimiter: b',',
+            has_quotes: true,
+            comment: None,
+        };
         let mut cells = Vec::new();
         let mut records = Vec::new();
         let mut from = 0;

@@ -3,10 +3,11 @@
 use std::fs::File;
 
 use super::dialect::Dialect;
-use super::record::{Record, Splitter, line_breaks};
+use super::record::{Record, line_breaks};
 use super::row::{Row, Source, Visit};
 use crate::encoding::Charset;
 use crate::error::{DatasetError, excerpt};
+use crate::options::Quoting;
 use crate::text::Text;
 
 pub(super) struct TextTable<'f> {
@@ -15,6 +16,19 @@ pub(super) struct TextTable<'f> {
     pub(super) dialect: Dialect,
     /// The longest row that is read.
     pub(super) max_bytes: usize,
+    /// The first and last line of the first record that may have swallowed rows.
+    pub(super) joined: Option<(u64, u64)>,
+}
+
+impl TextTable<'_> {
+    /// Whether each line of a multi-line record would be a complete row if quotes were ordinary characters.
+    fn looks_like_rows(&self, record: &[u8], cells: usize) -> bool {
+        let lines = record.split(|byte| matches!(byte, b'\n' | b'\r'));
+        let mut lines = lines.filter(|line| !line.is_empty());
+        cells > 1
+            && lines
+                .all(|line| memchr::memchr_iter(self.dialect.delimiter, line).count() + 1 == cells)
+    }
 }
 
 impl Source for TextTable<'_> {
@@ -22,7 +36,7 @@ impl Source for TextTable<'_> {
         let mut text = Text::open(self.file, self.charset)?;
         text.more()?;
         text.consume(self.dialect.hint_bytes);
-        let splitter = Splitter::new(self.dialect.delimiter);
+        let splitter = self.dialect.splitter();
         let mut line = 1 + u64::from(self.dialect.hint_bytes > 0);
         let mut cells = Vec::new();
         loop {
@@ -32,6 +46,18 @@ impl Source for TextTable<'_> {
             }
             match splitter.split(ahead, text.is_whole(), &mut cells) {
                 Record::Whole { bytes, breaks } => {
+                    if breaks > 0
+                        && self.dialect.quoting == Quoting::Auto
+                        && self.looks_like_rows(&ahead[..bytes], cells.len())
+                    {
+                        let last = line + breaks;
+                        // TSV is often written without quoting, and its cells rarely contain tabs. In CSV, a comma and
+                        // a line break in one cell are common, so they only get a note.
+                        if self.dialect.delimiter == b'\t' {
+                            return Err(DatasetError::StrayQuote { line, last });
+                        }
+                        self.joined.get_or_insert((line, last));
+                    }
                     let row = Row {
                         line,
                         text: ahead,

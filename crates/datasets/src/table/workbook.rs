@@ -1,7 +1,7 @@
 //! Workbooks (XLSX): their cells have types, and their rows leave out what is empty.
 
 use std::fs::File;
-use std::io::{self, BufReader, Read, Seek, SeekFrom, Write};
+use std::io::{self, Cursor, Read, Seek, SeekFrom, Write};
 
 use calamine::{DataRef, ExcelDateTime, Reader, SheetType, SheetVisible, Xlsx, XlsxError};
 use zip::ZipArchive;
@@ -25,24 +25,30 @@ const MAX_COLUMNS: usize = 16_384;
 /// Numbers from 2⁵³ on lose digits in workbooks.
 const LARGEST_EXACT: f64 = 9_007_199_254_740_992.0;
 
-type Book<'f> = Xlsx<BufReader<&'f File>>;
+type Book = Xlsx<Cursor<Vec<u8>>>;
 
-pub(super) struct Workbook<'f> {
-    book: Book<'f>,
+pub(super) struct Workbook {
+    book: Book,
     /// The longest row that is read.
     max_bytes: usize,
     /// Sheets that are looked into.
     most_probed: usize,
 }
 
-impl<'f> Workbook<'f> {
+impl Workbook {
     /// Checks the size first, as a small file can unpack to a huge one.
-    pub(super) fn open(mut file: &'f File, max_bytes: usize) -> Result<Self, DatasetError> {
+    pub(super) fn open(mut file: &File, max_bytes: usize) -> Result<Self, DatasetError> {
         if file.metadata()?.len() > MAX_PACKED_BYTES {
             return Err(DatasetError::WorkbookTooLarge { limit: "64 MiB" });
         }
         file.seek(SeekFrom::Start(0))?;
-        let mut archive = ZipArchive::new(BufReader::new(file)).map_err(broken_zip)?;
+        let mut bytes = Vec::new();
+        file.read_to_end(&mut bytes)?;
+        let directory = ZipArchive::new(Cursor::new(&bytes))
+            .map_err(broken_zip)?
+            .central_directory_start();
+        align_times(&mut bytes, directory);
+        let mut archive = ZipArchive::new(Cursor::new(bytes)).map_err(broken_zip)?;
         if !archive
             .file_names()
             .any(|name| name.is_ok_and(|name| name.ends_with("workbook.xml")))
@@ -69,8 +75,7 @@ impl<'f> Workbook<'f> {
                     limit: "1 GiB unpacked",
                 })?;
         }
-        file.seek(SeekFrom::Start(0))?;
-        let book = Xlsx::new(BufReader::new(file)).map_err(broken)?;
+        let book = Xlsx::new(archive.into_inner()).map_err(broken)?;
         let most_probed = MAX_PROBED.min(MAX_PROBED_BYTES / largest) as usize;
         Ok(Self {
             book,
@@ -83,7 +88,7 @@ impl<'f> Workbook<'f> {
     pub(super) fn sheet(
         &mut self,
         requested: Option<&str>,
-    ) -> Result<(Sheet<'_, 'f>, Option<String>), DatasetError> {
+    ) -> Result<(Sheet<'_>, Option<String>), DatasetError> {
         let sheets = self.book.sheets_metadata().iter();
         let sheets = sheets.filter(|sheet| sheet.typ == SheetType::WorkSheet);
         let is_visible = |visible| visible == SheetVisible::Visible;
@@ -134,7 +139,7 @@ impl<'f> Workbook<'f> {
         };
         let note = (requested.is_none() && filled.len() > 1).then(|| {
             format!(
-                "Only the sheet '{name}' was read; 'sheet' chooses another: {}",
+                "Only the sheet '{name}' was read; set sheet=NAME to choose another: {}",
                 names(name)
             )
         });
@@ -143,16 +148,39 @@ impl<'f> Workbook<'f> {
     }
 }
 
-pub(super) struct Sheet<'w, 'f> {
-    book: &'w mut Book<'f>,
+/// Copies each entry's modification time from the central directory to its local header. Some writers read the clock
+/// twice, and the `zip` crate rejects the difference. Stops at anything unexpected, which that crate then reports.
+fn align_times(zip: &mut [u8], directory: u64) -> Option<()> {
+    let mut at = usize::try_from(directory).ok()?;
+    loop {
+        let entry: [u8; 46] = *zip.get(at..)?.first_chunk()?;
+        if !entry.starts_with(b"PK\x01\x02") {
+            return None;
+        }
+        let short = |at: usize| usize::from(u16::from_le_bytes([entry[at], entry[at + 1]]));
+        let offset = short(42) | short(44) << 16;
+        if let Some(local) = zip
+            .get_mut(offset..)
+            .and_then(<[u8]>::first_chunk_mut::<14>)
+            && local.starts_with(b"PK\x03\x04")
+        {
+            local[10..].copy_from_slice(&entry[12..16]);
+        }
+        // The name, the extra field and the comment follow.
+        at += entry.len() + short(28) + short(30) + short(32);
+    }
+}
+
+pub(super) struct Sheet<'w> {
+    book: &'w mut Book,
     pub(super) name: String,
     /// The first line with a number that may have lost digits.
     pub(super) rounded: Option<u64>,
     max_bytes: usize,
 }
 
-impl<'w, 'f> Sheet<'w, 'f> {
-    fn new(book: &'w mut Book<'f>, name: String, max_bytes: usize) -> Self {
+impl<'w> Sheet<'w> {
+    fn new(book: &'w mut Book, name: String, max_bytes: usize) -> Self {
         Self {
             book,
             name,
@@ -162,7 +190,7 @@ impl<'w, 'f> Sheet<'w, 'f> {
     }
 }
 
-impl Source for Sheet<'_, '_> {
+impl Source for Sheet<'_> {
     fn each(&mut self, visit: &mut Visit<'_>) -> Result<(), DatasetError> {
         let mut reader = self
             .book

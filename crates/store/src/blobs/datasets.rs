@@ -279,6 +279,15 @@ impl Sink for Reading {
     fn item(&mut self, json: &[u8]) -> io::Result<()> {
         Ok(self.add(json)?)
     }
+
+    fn temp_file(&mut self) -> io::Result<std::fs::File> {
+        tempfile::tempfile_in(self.folder.path())
+    }
+
+    fn reserve(&mut self, bytes: u64) -> io::Result<()> {
+        self.bytes += bytes;
+        Ok(self.room.reach(self.bytes)?)
+    }
 }
 
 /// Collects the hashes of all `{"$file": "<hash>"}` in an item.

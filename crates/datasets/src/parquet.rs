@@ -1,0 +1,71 @@
+//! Parquet reader: each row becomes a JSON object.
+//!
+//! The `parquet` crate decodes metadata and values. It trusts the sizes and counts in a file, and a failed allocation
+//! would abort the server, so `footer` checks the schema first, `pages` feeds it pages within a memory budget, and
+//! `rows` assembles nested values within the item size limit.
+
+mod column;
+mod footer;
+mod pages;
+mod rows;
+mod thrift;
+
+use std::fs::File;
+use std::panic::{AssertUnwindSafe, catch_unwind};
+
+use shared::api::{DataFormat, Understood};
+
+use crate::error::DatasetError;
+use crate::items::Items;
+use column::Column;
+use pages::{Budget, Pages};
+use rows::Node;
+
+pub(crate) fn read(
+    file: &File,
+    max_bytes: u64,
+    items: Items<'_>,
+) -> Result<Understood, DatasetError> {
+    // The crate panics on some malformed files.
+    let read = catch_unwind(AssertUnwindSafe(|| read_rows(file, max_bytes, items)));
+    read.unwrap_or_else(|_| Err(DatasetError::parquet("invalid structure")))
+}
+
+fn read_rows(
+    file: &File,
+    max_bytes: u64,
+    mut items: Items<'_>,
+) -> Result<Understood, DatasetError> {
+    let metadata = footer::read(file)?;
+    let schema = metadata.file_metadata().schema_descr();
+    let root = Node::root(schema.root_schema())?;
+    let budget = Budget::new(file.try_clone()?, max_bytes);
+    let mut json = Vec::new();
+    let mut non_finite = 0;
+    for group in metadata.row_groups() {
+        let columns = group
+            .columns()
+            .iter()
+            .map(|chunk| Column::new(chunk.column_descr_ptr(), Pages::new(chunk, &budget)));
+        let mut columns: Vec<Column> = columns.collect();
+        for _ in 0..group.num_rows() {
+            let row = items.count() + 1;
+            columns.iter_mut().try_for_each(Column::next_row)?;
+            json.clear();
+            root.write(&mut columns, &mut json, items.max_bytes())?;
+            items.push(&json, row)?;
+            budget.end_row();
+        }
+        non_finite += columns.iter().map(|column| column.non_finite).sum::<u64>();
+    }
+    let mut understood = items.finish(DataFormat::Parquet)?;
+    // `ColumnType` cannot describe nested or binary values.
+    let columns = schema.columns().iter().map(|column| column::view(column));
+    understood.columns = columns.collect::<Option<_>>().unwrap_or_default();
+    if non_finite > 0 {
+        understood.notes.push(format!(
+            "NaN and infinite values became null: {non_finite} in total"
+        ));
+    }
+    Ok(understood)
+}

@@ -1,0 +1,310 @@
+//! A Parquet page reader that charges each page to a memory budget before decompressing or decoding it.
+
+use std::fs::File;
+use std::io::{BufReader, Read, Seek, SeekFrom};
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
+
+use flate2::bufread::MultiGzDecoder;
+use parquet::basic::{Compression, Encoding, Type as Physical};
+use parquet::column::page::{Page, PageMetadata, PageReader};
+use parquet::errors::ParquetError;
+use parquet::file::metadata::ColumnChunkMetaData;
+
+use super::thrift::{self, Value};
+use crate::compression::Zstd;
+use crate::error::DatasetError;
+
+/// For the pages of all columns that one row needs.
+const MAX_MEMORY_BYTES: u64 = 512 << 20;
+/// Upper bound for a decoded list element with its levels.
+const ELEMENT_BYTES: u64 = 96;
+/// Charged for each page in addition to its size, so that the total also bounds the number of pages.
+const PAGE_OVERHEAD_BYTES: u64 = 1024;
+
+const DATA_PAGE: u32 = 0;
+const DICTIONARY_PAGE: u32 = 2;
+const DATA_PAGE_V2: u32 = 3;
+
+/// The file and the limits that all columns share. Atomics only because a `PageReader` must be `Send`.
+pub(super) struct Budget {
+    file: File,
+    max_total: u64,
+    /// Bytes read so far, after decompression.
+    total: AtomicU64,
+    held: AtomicU64,
+    /// The part of `held` for finished pages, which values of the current row may still refer to.
+    finished: AtomicU64,
+}
+
+impl Budget {
+    pub(super) fn new(file: File, max_total: u64) -> Arc<Self> {
+        Arc::new(Self {
+            file,
+            max_total,
+            total: 0.into(),
+            held: 0.into(),
+            finished: 0.into(),
+        })
+    }
+
+    pub(super) fn end_row(&self) {
+        self.held.fetch_sub(self.finished.swap(0, Relaxed), Relaxed);
+    }
+
+    fn charge(&self, bytes: u64, memory: u64) -> Result<(), DatasetError> {
+        if self.held.fetch_add(memory, Relaxed) + memory > MAX_MEMORY_BYTES {
+            return Err(DatasetError::ParquetTooLarge(
+                "512 MiB in the pages of one row",
+            ));
+        }
+        if self.total.fetch_add(bytes, Relaxed) + bytes > self.max_total {
+            return Err(DatasetError::DecompressedTooLarge {
+                max: self.max_total,
+            });
+        }
+        Ok(())
+    }
+}
+
+/// The integer and boolean fields of a page header, by field id: 1 to 3 at the top, the others in the struct for the
+/// page's type.
+#[derive(Default)]
+struct Header {
+    kind: u32,
+    uncompressed: u32,
+    compressed: u32,
+    fields: [u32; 7],
+    is_stored_raw: bool,
+}
+
+/// The pages of one column in one row group.
+pub(super) struct Pages {
+    budget: Arc<Budget>,
+    compression: Compression,
+    physical: Physical,
+    is_repeated: bool,
+    offset: u64,
+    end: u64,
+    /// Memory charged for the current data page, and for the dictionary.
+    page_memory: u64,
+    dictionary_memory: u64,
+}
+
+impl Pages {
+    pub(super) fn new(chunk: &ColumnChunkMetaData, budget: &Arc<Budget>) -> Self {
+        let (offset, length) = chunk.byte_range();
+        Self {
+            budget: Arc::clone(budget),
+            compression: chunk.compression(),
+            physical: chunk.column_type(),
+            is_repeated: chunk.column_descr().max_rep_level() > 0,
+            offset,
+            end: offset.saturating_add(length),
+            page_memory: 0,
+            dictionary_memory: 0,
+        }
+    }
+
+    fn read(&mut self) -> Result<Page, DatasetError> {
+        let budget = Arc::clone(&self.budget);
+        let mut file = &budget.file;
+        if self.end > file.metadata()?.len() {
+            return Err(DatasetError::parquet("a column is outside the file"));
+        }
+        file.seek(SeekFrom::Start(self.offset))?;
+        let mut input = BufReader::new(file).take(self.end - self.offset);
+        let header = header(&mut input)?;
+        if u64::from(header.compressed) > input.limit() {
+            return Err(DatasetError::parquet("a page is outside its column"));
+        }
+        let header_bytes = self.end - self.offset - input.limit();
+        self.offset += header_bytes + u64::from(header.compressed);
+        self.charge(&header, header_bytes)?;
+        let mut stored = vec![0; header.compressed as usize];
+        input.read_exact(&mut stored)?;
+        let buf = self.decompress(&header, stored)?.into();
+        let [_, num_values, second, third, fourth, fifth, sixth] = header.fields;
+        Ok(match header.kind {
+            DICTIONARY_PAGE => Page::DictionaryPage {
+                buf,
+                num_values,
+                encoding: encoding(second, self.physical)?,
+                is_sorted: false,
+            },
+            DATA_PAGE => Page::DataPage {
+                buf,
+                num_values,
+                encoding: encoding(second, self.physical)?,
+                def_level_encoding: encoding(third, self.physical)?,
+                rep_level_encoding: encoding(fourth, self.physical)?,
+                statistics: None,
+            },
+            DATA_PAGE_V2 => Page::DataPageV2 {
+                buf,
+                num_values,
+                num_nulls: second,
+                num_rows: third,
+                encoding: encoding(fourth, self.physical)?,
+                def_levels_byte_len: fifth,
+                rep_levels_byte_len: sixth,
+                is_compressed: false,
+                statistics: None,
+            },
+            other => {
+                return Err(DatasetError::ParquetUnsupported(format!(
+                    "page type {other}"
+                )));
+            }
+        })
+    }
+
+    fn charge(&mut self, header: &Header, header_bytes: u64) -> Result<(), DatasetError> {
+        let bytes = u64::from(header.uncompressed.max(header.compressed)) + PAGE_OVERHEAD_BYTES;
+        let values = u64::from(header.fields[1]);
+        let memory = if header.kind == DICTIONARY_PAGE {
+            // A dictionary is decoded at once. Byte arrays keep referring to the page; other types replace it.
+            let memory = match self.physical {
+                Physical::BYTE_ARRAY | Physical::FIXED_LEN_BYTE_ARRAY => bytes + values * 32,
+                Physical::INT96 => bytes.max(values * 12),
+                Physical::INT64 | Physical::DOUBLE => bytes.max(values * 8),
+                Physical::BOOLEAN | Physical::INT32 | Physical::FLOAT => bytes.max(values * 4),
+            };
+            self.dictionary_memory += memory;
+            memory
+        } else if self.is_repeated {
+            // A list is decoded at once, and may fill this page as well as the previous one.
+            self.budget.finished.fetch_add(self.page_memory, Relaxed);
+            self.page_memory = bytes + values * ELEMENT_BYTES;
+            self.page_memory
+        } else {
+            self.budget.held.fetch_sub(self.page_memory, Relaxed);
+            self.page_memory = bytes;
+            bytes
+        };
+        self.budget.charge(bytes + header_bytes, memory)
+    }
+
+    fn decompress(&self, header: &Header, stored: Vec<u8>) -> Result<Vec<u8>, DatasetError> {
+        let size = header.uncompressed as usize;
+        // In version 2, the levels come first and are never compressed.
+        let levels = match header.kind {
+            DATA_PAGE_V2 => header.fields[5] as usize + header.fields[6] as usize,
+            _ => 0,
+        };
+        if self.compression == Compression::UNCOMPRESSED || header.is_stored_raw {
+            return Ok(stored);
+        }
+        if levels > size.min(stored.len()) {
+            return Err(DatasetError::parquet("levels are outside their page"));
+        }
+        let mut page = vec![0; size];
+        page[..levels].copy_from_slice(&stored[..levels]);
+        let (from, to) = (&stored[levels..], &mut page[levels..]);
+        let done = match self.compression {
+            _ if to.is_empty() => Ok(()),
+            Compression::SNAPPY => match snap::raw::Decoder::new().decompress(from, to) {
+                Ok(written) if written == to.len() => Ok(()),
+                _ => Err(std::io::ErrorKind::InvalidData.into()),
+            },
+            Compression::GZIP(_) => MultiGzDecoder::new(from).read_exact(to),
+            Compression::ZSTD(_) => Zstd::new(from).read_exact(to),
+            Compression::BROTLI(_) => {
+                return Err(DatasetError::ParquetUnsupported(
+                    "Brotli compression".into(),
+                ));
+            }
+            Compression::UNCOMPRESSED
+            | Compression::LZO
+            | Compression::LZ4
+            | Compression::LZ4_RAW => {
+                return Err(DatasetError::ParquetUnsupported(format!(
+                    "{} compression",
+                    self.compression
+                )));
+            }
+        };
+        done.map(|()| page).map_err(DatasetError::parquet)
+    }
+}
+
+fn header(input: &mut impl Read) -> Result<Header, DatasetError> {
+    let mut header = Header::default();
+    thrift::scan(input, &mut Vec::new(), &mut |path, value| {
+        let (field, number) = match (path, value) {
+            ([1], Value::Integer(number)) => (&mut header.kind, number),
+            ([2], Value::Integer(number)) => (&mut header.uncompressed, number),
+            ([3], Value::Integer(number)) => (&mut header.compressed, number),
+            ([5 | 7 | 8, id @ 1..=6], Value::Integer(number)) => {
+                (&mut header.fields[id.unsigned_abs() as usize], number)
+            }
+            ([8, 7], Value::Bool(is_compressed)) => {
+                header.is_stored_raw = !is_compressed;
+                return Ok(());
+            }
+            _ => return Ok(()),
+        };
+        *field = u32::try_from(number).map_err(DatasetError::parquet)?;
+        Ok(())
+    })?;
+    Ok(header)
+}
+
+fn encoding(number: u32, physical: Physical) -> Result<Encoding, DatasetError> {
+    let known = Encoding::VARIANTS.iter().find(|it| **it as u32 == number);
+    match known {
+        // Their decoders allocate by a count inside the page data, which the budget cannot see.
+        Some(name @ (Encoding::DELTA_BYTE_ARRAY | Encoding::DELTA_LENGTH_BYTE_ARRAY)) => Err(
+            DatasetError::ParquetUnsupported(format!("the {name} encoding")),
+        ),
+        // This one allocates by the width that the schema declares.
+        Some(name @ Encoding::BYTE_STREAM_SPLIT) if physical == Physical::FIXED_LEN_BYTE_ARRAY => {
+            Err(DatasetError::ParquetUnsupported(format!(
+                "the {name} encoding for fixed-length values"
+            )))
+        }
+        // 9 is BYTE_STREAM_SPLIT, the last one whose decoder has been checked for that.
+        Some(encoding) if number <= 9 => Ok(*encoding),
+        _ => Err(DatasetError::ParquetUnsupported(format!(
+            "encoding {number}"
+        ))),
+    }
+}
+
+impl Drop for Pages {
+    fn drop(&mut self) {
+        self.budget
+            .held
+            .fetch_sub(self.page_memory + self.dictionary_memory, Relaxed);
+    }
+}
+
+impl Iterator for Pages {
+    type Item = Result<Page, ParquetError>;
+
+    fn next(&mut self) -> Option<Self::Item> {
+        (self.offset < self.end).then(|| {
+            self.read()
+                .map_err(|error| ParquetError::External(error.into()))
+        })
+    }
+}
+
+impl PageReader for Pages {
+    fn get_next_page(&mut self) -> Result<Option<Page>, ParquetError> {
+        self.next().transpose()
+    }
+
+    /// Only tells whether another page follows, which is all that reading without skipping asks.
+    fn peek_next_page(&mut self) -> Result<Option<PageMetadata>, ParquetError> {
+        Ok((self.offset < self.end).then_some(PageMetadata {
+            num_rows: None,
+            num_levels: None,
+            is_dict: false,
+        }))
+    }
+
+    fn skip_next_page(&mut self) -> Result<(), ParquetError> {
+        self.get_next_page().map(drop)
+    }
+}

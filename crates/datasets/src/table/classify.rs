@@ -1,0 +1,48 @@
+//! Classification of one cell: the types that its text can be read as.
+
+use super::candidates::{
+    BOOLEAN, COMMA, Candidates, DAY_FIRST, LIKE_AMOUNT, MONTH_FIRST, POINT, SHEET_TIME,
+};
+use super::row::Kind;
+use super::{date, number};
+
+/// `text` must not be empty.
+pub(super) fn classify(text: &[u8], kind: Kind) -> Candidates {
+    match kind {
+        Kind::Plain | Kind::Quoted => classify_text(text.trim_ascii()),
+        Kind::Doubled | Kind::Text => Candidates::TEXT,
+        Kind::Number => Candidates {
+            ways: POINT | COMMA,
+            marks: LIKE_AMOUNT,
+        },
+        Kind::Boolean => Candidates {
+            ways: BOOLEAN,
+            marks: 0,
+        },
+        Kind::Date => Candidates {
+            ways: DAY_FIRST | MONTH_FIRST,
+            marks: if text.contains(&b'T') { SHEET_TIME } else { 0 },
+        },
+    }
+}
+
+fn classify_text(text: &[u8]) -> Candidates {
+    match text.first() {
+        Some(b'0'..=b'9') => number::read(text)
+            .or_else(|| date::read(text))
+            .unwrap_or(Candidates::TEXT),
+        Some(b'-' | b'.' | b',') => number::read(text).unwrap_or(Candidates::TEXT),
+        Some(_) if is_boolean(text) => Candidates {
+            ways: BOOLEAN,
+            marks: 0,
+        },
+        // A month's name.
+        Some(b'A'..=b'S' | b'a'..=b's') => date::read(text).unwrap_or(Candidates::TEXT),
+        _ => Candidates::TEXT,
+    }
+}
+
+/// `true` or `false` in any case of letters, as spreadsheets and programs write them.
+fn is_boolean(text: &[u8]) -> bool {
+    text.eq_ignore_ascii_case(b"true") || text.eq_ignore_ascii_case(b"false")
+}
