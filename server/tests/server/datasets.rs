@@ -184,3 +184,32 @@ async fn a_list_of_very_wide_data_sets_has_shorter_pages_and_leaves_none_out() {
     assert_eq!(count, 16);
     assert_eq!(list(&format!("after={}", next.unwrap())).await, (4, None));
 }
+
+#[tokio::test]
+async fn results_written_as_parquet_or_xlsx_read_back_with_their_types() {
+    let server = TestServer::start().await;
+    let client = &server.client;
+    let items = "{\"id\":1,\"zip\":\"01234\",\"ok\":true,\"mixed\":1}\n{\"id\":2,\"zip\":null,\"ok\":false,\"mixed\":[2]}\n";
+    let job = json!({"code": "return 1", "items": id(&post(client, "", items.as_bytes()).await)});
+    let job = client.submit("/api/jobs/run", &job).await;
+    tokio::spawn(
+        server
+            .worker()
+            .await
+            .work(|shard| (shard as f64 / 3.0).to_string()),
+    );
+    let results = format!("/api/jobs/{job}/results");
+    client.get(&format!("{results}?follow=1")).await;
+    for format in ["parquet", "xlsx"] {
+        let table = client.download(&format!("{results}?format={format}")).await;
+        let read = post(client, "", &table).await.json();
+        assert_eq!(read["format"], format);
+        assert_eq!(read["items"], 2);
+        assert_eq!(read["sample"][0]["zip"], "01234");
+        assert_eq!(read["sample"][0]["mixed"], "1");
+        assert_eq!(
+            read["sample"][1],
+            json!({"id": 2, "zip": null, "ok": false, "mixed": "[2]", "result": 1.0 / 3.0})
+        );
+    }
+}

@@ -6,7 +6,7 @@ use serde_json::value::RawValue;
 use crate::wire::{ResultStatus, ShardResult};
 
 /// How results are written.
-pub const RESULT_FORMATS: &str = "ndjson, json, csv, xlsx";
+pub const RESULT_FORMATS: &str = "ndjson, json, csv, xlsx, parquet";
 
 /// A line of results: an item's value, or why it has none; or the end of what is followed.
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]

@@ -15,7 +15,7 @@ use axum::extract::rejection::PathRejection;
 use axum::extract::{Path, Query, State};
 use axum::http::header;
 use axum::response::{IntoResponse, Response};
-use futures_util::{StreamExt, stream};
+use futures_util::{StreamExt, TryStreamExt, stream};
 use scheduler::Ending;
 use shared::api::{RESULT_FORMATS, ResultsEnd};
 use shared::ids::{JobId, ShardIndex};
@@ -31,7 +31,7 @@ use crate::app::App;
 use crate::dispatch::Watch;
 use crate::http::problem::ApiError;
 use table::csv::{self, CsvOptions};
-use table::{Table, xlsx};
+use table::{Table, parquet, xlsx};
 
 /// Time between two looks at the store for somebody who follows.
 const PACE: Duration = Duration::from_millis(100);
@@ -45,6 +45,7 @@ enum Format {
     Json,
     Csv,
     Xlsx,
+    Parquet,
 }
 
 /// In which order lines come.
@@ -75,6 +76,7 @@ impl Params {
             Some("json") => Format::Json,
             Some("csv") => Format::Csv,
             Some("xlsx") => Format::Xlsx,
+            Some("parquet") => Format::Parquet,
             Some(_) => {
                 return Err(refused(&format!(
                     "format must be one of: {RESULT_FORMATS}."
@@ -151,7 +153,7 @@ pub(crate) async fn results(
         ));
     }
     let permit = client.stream(&app)?;
-    if matches!(params.format, Format::Csv | Format::Xlsx) {
+    if matches!(params.format, Format::Csv | Format::Xlsx | Format::Parquet) {
         return table(app, &stored, params, (permit, client.owner())).await;
     }
     let watch = match params.follow {
@@ -173,7 +175,7 @@ pub(crate) async fn results(
     };
     let content_type = match params.format {
         Format::Ndjson => "application/x-ndjson",
-        Format::Json | Format::Csv | Format::Xlsx => "application/json",
+        Format::Json | Format::Csv | Format::Xlsx | Format::Parquet => "application/json",
     };
     let headers = [
         (header::CONTENT_TYPE.as_str(), content_type),
@@ -189,6 +191,7 @@ pub(crate) async fn results(
 
 const CSV: &str = "text/csv; charset=utf-8";
 const XLSX: &str = "application/vnd.openxmlformats-officedocument.spreadsheetml.sheet";
+const PARQUET: &str = "application/vnd.apache.parquet";
 
 /// The results as a table, once all are there.
 async fn table(
@@ -199,38 +202,52 @@ async fn table(
 ) -> Result<Response, ApiError> {
     if stored.outcome.is_none() {
         return Err(ApiError::Conflict(
-            "Tables are given once the job has ended; until then take format=ndjson.",
+            "Tables are available once the job has ended; until then use format=ndjson.",
         ));
     }
     let data = stored.spec.program().and_then(|program| program.data);
     app.storage.bring_items(&stored.spec).await;
     let items = data.map(|data| app.storage.items(data.dataset)).transpose();
     let items = items.map_err(|_| {
-        ApiError::Gone(
-            "The data set of this job is deleted, and with it the columns; take the results as NDJSON (format=ndjson).",
-        )
+        ApiError::Gone("The job's dataset was deleted, so its columns are gone; use format=ndjson.")
     })?;
     let range = (params.from, params.from.saturating_add(params.limit));
-    let directory = match params.format {
-        Format::Xlsx => Some((
-            app.storage.workbooks.enter(key).await,
-            app.storage.scratch_dir()?,
-        )),
+    // XLSX and Parquet need scratch space or memory until the response ends, so only a few run at once.
+    let export = match params.format {
+        Format::Xlsx | Format::Parquet => Some(app.storage.workbooks.enter(key).await),
         Format::Ndjson | Format::Json | Format::Csv => None,
     };
-    let table = Table::open(app, stored.job, items, range).await?;
-    let (content_type, name, body) = match directory {
-        None => {
-            let reader = csv::Reader::new(table, params.csv_options);
-            let body = permit.body(stream::try_unfold(reader, csv::Reader::piece));
-            (CSV, "csv", body)
+    let table = Table::open(app.clone(), stored.job, items, range).await?;
+    let hold_export = move || {
+        let _held = &export;
+    };
+    let (content_type, name, body) = match params.format {
+        Format::Xlsx => {
+            let file = xlsx::write(table, app.storage.scratch_dir()?).await?;
+            let chunks = ReaderStream::new(tokio::fs::File::from_std(file));
+            (
+                XLSX,
+                "xlsx",
+                permit.body(chunks.inspect(move |_| hold_export())),
+            )
         }
-        Some((place, directory)) => {
-            let file = tokio::fs::File::from_std(xlsx::write(table, directory).await?);
-            let pieces = ReaderStream::new(file).inspect(move |_| {
-                let _kept = &place;
-            });
-            (XLSX, "xlsx", permit.body(pieces))
+        Format::Parquet => {
+            let chunks =
+                stream::try_unfold(parquet::Writer::new(table).await?, parquet::Writer::chunk);
+            let chunks = chunks.map_err(|_| StoreError::Failed);
+            (
+                PARQUET,
+                "parquet",
+                permit.body(chunks.inspect(move |_| hold_export())),
+            )
+        }
+        Format::Ndjson | Format::Json | Format::Csv => {
+            let reader = csv::Reader::new(table, params.csv_options);
+            (
+                CSV,
+                "csv",
+                permit.body(stream::try_unfold(reader, csv::Reader::piece)),
+            )
         }
     };
     let disposition = format!("attachment; filename=\"results.{name}\"");
@@ -380,7 +397,7 @@ impl Reader {
                     lines::write_end(end, text);
                 }
             }
-            Format::Ndjson | Format::Csv | Format::Xlsx => {}
+            Format::Ndjson | Format::Csv | Format::Xlsx | Format::Parquet => {}
         }
         self.stage = Stage::Over;
         Ok(())

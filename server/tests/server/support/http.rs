@@ -108,6 +108,21 @@ impl Client {
             .await
     }
 
+    /// The body of a successful response that is not text.
+    pub(crate) async fn download(&self, path: &str) -> Vec<u8> {
+        let request = self.agent.get(format!("{}{path}", self.base));
+        let request = request.header(
+            "authorization",
+            format!("Bearer {}", self.key.as_ref().unwrap()),
+        );
+        let body = tokio::task::spawn_blocking(move || {
+            let mut response = request.call().unwrap();
+            assert_eq!(response.status(), 200);
+            response.body_mut().read_to_vec().unwrap()
+        });
+        body.await.unwrap()
+    }
+
     pub(crate) async fn delete(&self, path: &str) -> Answer {
         self.send("DELETE", path, &[], Vec::new()).await
     }

@@ -5,6 +5,7 @@
 //! not with the rows.
 
 pub(super) mod csv;
+pub(super) mod parquet;
 pub(super) mod xlsx;
 
 use std::borrow::Cow;
@@ -148,12 +149,12 @@ impl Table {
             }
             if of_items.names.len() + of_results.names.len() > MAX_COLUMNS {
                 return Err(ApiError::BadRequest(format!(
-                    "The results have more than {MAX_COLUMNS} columns; take them as format=ndjson."
+                    "The results have more than {MAX_COLUMNS} columns; use format=ndjson."
                 )));
             }
             if of_items.are_too_long() || of_results.are_too_long() {
                 return Err(ApiError::BadRequest(
-                    "The names of the columns are too long for a table; take the results as format=ndjson.".into(),
+                    "The column names are too long for a table; use format=ndjson.".into(),
                 ));
             }
         }
@@ -178,6 +179,11 @@ impl Table {
     /// The next page; `None` after the last.
     pub(super) async fn next(&mut self) -> Result<Option<Page>, StoreError> {
         self.rows.next(PAGE_CELLS / self.columns.len().max(1)).await
+    }
+
+    /// Starts again at the first row.
+    fn rewind(&mut self) {
+        self.rows.next = self.rows.from;
     }
 
     /// The cells of a page, row by row.
@@ -214,6 +220,13 @@ impl Table {
             Err(_) => set(whole, json),
         }
     }
+}
+
+async fn blocking<T: Send + 'static>(
+    work: impl FnOnce() -> Result<T, ApiError> + Send + 'static,
+) -> Result<T, ApiError> {
+    let done = tokio::task::spawn_blocking(work).await;
+    done.unwrap_or(Err(ApiError::Internal))
 }
 
 /// Names in the order in which they came.

@@ -7,7 +7,7 @@ use rust_xlsxwriter::{Workbook, XlsxError};
 use store::blobs::BlobError;
 use tempfile::TempDir;
 
-use super::{Cell, Page, Table};
+use super::{Cell, Page, Table, blocking};
 use crate::http::problem::ApiError;
 
 /// What a sheet has room for, the header included.
@@ -31,13 +31,6 @@ pub(in super::super) async fn write(table: Table, directory: TempDir) -> Result<
             .check_disk(sheet.packed_bytes)?;
     }
     blocking(move || sheet.finish()).await
-}
-
-async fn blocking<T: Send + 'static>(
-    work: impl FnOnce() -> Result<T, ApiError> + Send + 'static,
-) -> Result<T, ApiError> {
-    let done = tokio::task::spawn_blocking(work).await;
-    done.unwrap_or(Err(ApiError::Internal))
 }
 
 struct Sheet {
@@ -74,7 +67,7 @@ impl Sheet {
         for cells in self.table.cells(page) {
             if self.rows == MAX_ROWS {
                 return Err(ApiError::BadRequest(format!(
-                    "A sheet has room for {} results; take a part of them (from, limit), or format=csv.",
+                    "The results exceed the {} rows of an XLSX sheet; use format=csv, or request a range with from and limit.",
                     MAX_ROWS - 1
                 )));
             }
@@ -92,7 +85,7 @@ impl Sheet {
                 self.packed_bytes += PACKED_CELL_BYTES;
                 if let Err(XlsxError::MaxStringLengthExceeded) = written {
                     return Err(ApiError::BadRequest(format!(
-                        "The text in row {}, column '{}' is longer than a cell may be; take format=csv.",
+                        "The text in row {}, column '{}' exceeds the 32,767 characters of an XLSX cell; use format=csv.",
                         row + 1,
                         self.table.columns[usize::from(column)]
                     )));
@@ -132,7 +125,7 @@ enum Value {
     Text(String),
 }
 
-/// What a cell holds. A number that the sheet would round is a text.
+/// The value of a cell. Long integers are usually ids, which a spreadsheet would show rounded, so they become text.
 fn value(cell: &Cell<'_>) -> Value {
     let json = match cell {
         Cell::Empty | Cell::Json("null") => return Value::None,
@@ -145,16 +138,13 @@ fn value(cell: &Cell<'_>) -> Value {
         return Value::Text(serde_json::from_str(json).unwrap_or_default());
     }
     match json.parse::<f64>() {
-        Ok(number) if number.is_finite() && digits(json) <= MAX_DIGITS => Value::Number(number),
+        Ok(number) if number.is_finite() && !is_long_integer(json) => Value::Number(number),
         Ok(_) | Err(_) => Value::Text(json.to_owned()),
     }
 }
 
-/// Digits of a number between the first and the last that is not 0.
-fn digits(number: &str) -> usize {
-    let mantissa = number.split(['e', 'E']).next().unwrap_or_default();
-    let digits: String = mantissa.chars().filter(char::is_ascii_digit).collect();
-    digits.trim_matches('0').len()
+fn is_long_integer(number: &str) -> bool {
+    !number.contains(['.', 'e', 'E']) && number.trim_matches(['-', '0']).len() > MAX_DIGITS
 }
 
 #[cfg(test)]
@@ -168,6 +158,13 @@ mod tests {
             ("null", Value::None),
             ("true", Value::Boolean(true)),
             ("-12.50", Value::Number(-12.5)),
+            ("3.3000000000000003", Value::Number(3.0 * 1.1)),
+            ("0.3333333333333333", Value::Number(1.0 / 3.0)),
+            (
+                "1.2345678901234567e-7",
+                Value::Number(1.234_567_890_123_456_7e-7),
+            ),
+            ("-1234567890123456", text("-1234567890123456")),
             ("1e300", Value::Number(1e300)),
             ("100000000000000000000", Value::Number(1e20)),
             ("12345678901234567", text("12345678901234567")),
