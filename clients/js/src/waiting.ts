@@ -55,19 +55,21 @@ export class Tie {
   }
 }
 
-/** Pauses between tries: each longer than the last, and none after `limitMs`. */
+/** Exponential backoff. It gives up `limitMs` after the first failure, however long the first attempt took. */
 export class Pauses {
-  readonly #deadline: number;
+  readonly #limitMs: number;
+  #deadline: number | undefined;
   readonly #longestMs: number;
   #nextMs = 100;
 
   constructor(limitMs: number, longestMs = 10_000) {
-    this.#deadline = Date.now() + limitMs;
+    this.#limitMs = limitMs;
     this.#longestMs = longestMs;
   }
 
   /** `null` once it is too late. `leastMs` is what the other side asked for. */
   next(leastMs = 0): number | null {
+    this.#deadline ??= Date.now() + this.#limitMs;
     // So that clients who lost the same server do not come back in the same instant.
     const pause = Math.max(this.#nextMs * (0.75 + Math.random() / 2), leastMs);
     this.#nextMs = Math.min(this.#nextMs * 2, this.#longestMs);

@@ -105,3 +105,15 @@ void test('addresses and keys that cannot be right are refused', () => {
   assert.throws(() => new Http('http://', 'key'), /no address of a server/);
   assert.throws(() => new Http('http://a', 'k\n'), /characters that no key has/);
 });
+
+void test('a request that first fails after a long wait is retried', async (t) => {
+  const now = Date.now.bind(Date);
+  let elapsedMs = 0;
+  t.mock.method(Date, 'now', () => now() + elapsedMs);
+  const server = await mock(t, (_, response) => {
+    if (elapsedMs > 0) json(response, 1);
+    else response.destroy();
+    elapsedMs = 10 * 60_000;
+  });
+  assert.equal(await new Http(server.address, 'key').ask({ path: '/' }), 1);
+});
