@@ -3,6 +3,7 @@
 //! Devices know neither: to them every program is `job.py` or the like, and was submitted over HTTP.
 
 use crate::failure::Failure;
+use crate::output;
 
 /// What devices call a program, by its language.
 const FILES: [&str; 3] = ["job.js", "job.py", "job.wasm"];
@@ -39,7 +40,7 @@ pub(crate) fn with(failure: Failure, name: Option<&str>) -> Failure {
     for file in FILES {
         let ending = file.trim_start_matches("job");
         if let Some(name) = name.filter(|name| name.ends_with(ending)) {
-            text = named(&text, file, &crate::output::one_line(name));
+            text = named(&text, file, &output::one_line(name));
         }
     }
     if let Some((_, advice)) = ADVICE.iter().find(|(words, _)| text.contains(words)) {
@@ -62,6 +63,44 @@ fn named(text: &str, file: &str, name: &str) -> String {
     }
 }
 
+/// Reading options, which have the same names as query parameters and as flags.
+const OPTIONS: [&str; 8] = [
+    "format",
+    "types",
+    "header",
+    "delimiter",
+    "quote",
+    "comment",
+    "encoding",
+    "sheet",
+];
+
+/// Rewrites the query parameters in a message about a dataset as flags: `header=3` becomes `--header 3`.
+///
+/// A message may start with the name of an option, and has its advice after the last semicolon. The rest can quote the
+/// user's data, and is left alone.
+pub(crate) fn with_flags(message: &str) -> String {
+    let (problem, advice) = message.split_at(message.rfind("; ").unwrap_or(message.len()));
+    let mut advice = advice.to_owned();
+    // A column name may need shell quoting.
+    if let Some((before, rest)) = advice.split_once(" types=")
+        && let Some((column, after)) = rest.rsplit_once(':')
+    {
+        advice = format!("{before} --types {}:{after}", output::shell_quoted(column));
+    }
+    for option in OPTIONS {
+        advice = advice.replace(&format!(" {option}="), &format!(" --{option} "));
+    }
+    let starts_with_option = problem
+        .split(' ')
+        .next()
+        .is_some_and(|word| OPTIONS.contains(&word));
+    format!(
+        "{}{problem}{advice}",
+        if starts_with_option { "--" } else { "" }
+    )
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -75,6 +114,30 @@ mod tests {
             panic!("it is of another kind");
         };
         text
+    }
+
+    #[test]
+    fn advice_names_flags_instead_of_query_parameters() {
+        for (message, expected) in [
+            (
+                "Line 1 is 'a header=1'; header=1 fixes it",
+                "Line 1 is 'a header=1'; --header 1 fixes it",
+            ),
+            (
+                "Text; types=Pay (£):number helps",
+                "Text; --types 'Pay (£)':number helps",
+            ),
+            (
+                "Odd; set quote=none, or quote=double.",
+                "Odd; set --quote none, or --quote double.",
+            ),
+            (
+                "sheet does not apply; remove it.",
+                "--sheet does not apply; remove it.",
+            ),
+        ] {
+            assert_eq!(with_flags(message), expected);
+        }
     }
 
     #[test]

@@ -70,8 +70,9 @@ fn attach_values(args: &[OsString]) -> Vec<OsString> {
     let mut attached = Vec::new();
     while let Some(mut arg) = args.next() {
         if takes_value(&arg)
-            && let Some(value) =
-                args.next_if(|next| next.as_encoded_bytes().starts_with(b"-") && !is_long(next))
+            && let Some(value) = args.next_if(|next| {
+                next.as_encoded_bytes().starts_with(b"-") && next != "-" && !is_long(next)
+            })
         {
             arg.push("=");
             arg.push(value);

@@ -24,8 +24,11 @@ use crate::failure::Failure;
 use crate::outage::{Outage, POLL_FOREVER};
 use crate::progress::Progress;
 use crate::{job_status, output, settings};
+use directory::Directory;
 pub(crate) use format::Format;
 use names::Names;
+
+const MAX_RENAME_NOTES: u64 = 10;
 
 /// Where results go.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -64,13 +67,13 @@ impl Destination {
             .is_some_and(|directory| directory != Path::new("") && !directory.is_dir())
         {
             return Err(Failure::usage(format!(
-                "--output {output}: there is no such folder"
+                "--output {output}: there is no such directory"
             )));
         }
         match format {
             Some(format) => Ok(Self::File(path.to_owned(), format)),
             None => Err(Failure::usage(format!(
-                "--output {output}: end the name in one of {}, which says how results are written, or in / for a folder",
+                "--output {output}: end the name in one of {}, to choose the format, or in / for a directory",
                 Format::endings()
             ))),
         }
@@ -81,6 +84,40 @@ impl Destination {
         Self::Stdout(Format::Ndjson)
     }
 
+    /// The path that is written. On Unix, that of standard output resolves to the file it is redirected to.
+    pub(crate) fn path(&self) -> &Path {
+        match self {
+            Self::Stdout(_) => Path::new("/dev/stdout"),
+            Self::File(path, _) | Self::Directory(path) => path,
+        }
+    }
+
+    /// Fails if CSV options were given for another format.
+    pub(crate) fn check_csv(&self, csv: CsvOptions) -> Result<(), Failure> {
+        let is_csv = matches!(
+            self,
+            Self::Stdout(Format::Whole("csv")) | Self::File(_, Format::Whole("csv"))
+        );
+        match is_csv || csv.query().is_empty() {
+            true => Ok(()),
+            false => Err(Failure::usage(
+                "--bom and --raw-formulas only apply to CSV output, such as --output results.csv",
+            )),
+        }
+    }
+
+    /// Fails unless a job's single result, which is text or JSON, can be written here.
+    pub(crate) fn check_single_result(&self) -> Result<(), Failure> {
+        match self {
+            Self::Stdout(Format::Ndjson | Format::Whole("json"))
+            | Self::File(_, Format::Ndjson | Format::Whole("json")) => Ok(()),
+            Self::Stdout(_) | Self::File(..) | Self::Directory(_) => Err(Failure::usage(
+                "The job has one result, not one per item, so it cannot be written as a table or a directory. \
+                 Use --output result.json, or omit --output",
+            )),
+        }
+    }
+
     pub(crate) fn is_stdout(&self) -> bool {
         matches!(self, Self::Stdout(_))
     }
@@ -89,7 +126,10 @@ impl Destination {
     pub(crate) fn option(&self) -> String {
         match self {
             Self::Stdout(_) => String::new(),
-            Self::File(path, _) | Self::Directory(path) => format!(" --output {}", quoted(path)),
+            Self::File(path, _) | Self::Directory(path) => format!(
+                " --output {}",
+                output::shell_quoted(&path.to_string_lossy())
+            ),
         }
     }
 }
@@ -131,7 +171,9 @@ pub(crate) fn deliver(
             let copied = client.results(job, &format!("{format}{}", csv.query()), |bytes| {
                 stdout.write_all(bytes)
             });
-            copied?.map_err(stdout_error)?;
+            copied
+                .map_err(|error| table_failure(client, job, error.into(), None))?
+                .map_err(stdout_error)?;
             end
         }
         Destination::File(path, Format::Whole(format)) => {
@@ -158,21 +200,34 @@ pub(crate) fn deliver(
             } else {
                 part.flush().map_err(unwritable)?;
                 let partial_path = part.path().display();
-                output::err(&format!(
-                    "Note: what there is of the results is in {partial_path}"
-                ));
+                output::err(&format!("Note: the results so far are in {partial_path}"));
             }
             end
         }
         Destination::Directory(path) => {
             let mut names = Names::of(client, job)?;
+            let (mut directory, mut renamed) = (Directory::new(path), 0);
             let end = follow(client, job, 0, &mut summary, |line| {
                 let (Some(index), Some(value)) = (line.result.index, &line.result.value) else {
                     return Ok(());
                 };
                 let name = names.get(index)?;
-                directory::write(path, &name, value).map_err(|error| unwritable(path, &error))
+                let note = directory
+                    .write(index, &name, value)
+                    .map_err(|error| unwritable(path, &error))?;
+                if let Some(note) = note {
+                    renamed += 1;
+                    if renamed <= MAX_RENAME_NOTES {
+                        output::err(&format!("Note: {}", output::one_line(&note)));
+                    }
+                }
+                Ok(())
             })?;
+            if renamed > MAX_RENAME_NOTES {
+                output::err(&format!(
+                    "Note: {renamed} results in total were written under another name"
+                ));
+            }
             if end.failed < end.items {
                 output::err(&format!("Wrote {}", path.display()));
             }
@@ -216,18 +271,10 @@ pub(crate) fn deliver_text(
     job: &str,
     destination: &Destination,
 ) -> Result<(), Failure> {
-    let path = match destination {
-        Destination::Stdout(_) => {
-            // A closed pipe is no error worth a message.
-            let _ = writeln!(output::results(), "{text}");
-            return Ok(());
-        }
-        Destination::File(path, _) => path,
-        Destination::Directory(_) => {
-            return Err(Failure::usage(format!(
-                "Job {job} has one result, not one for each file; `cluster results {job}` shows it"
-            )));
-        }
+    let Destination::File(path, _) = destination else {
+        // The job has ended, so a closed pipe needs no message.
+        let _ = writeln!(output::results(), "{text}");
+        return Ok(());
     };
     let written = PartialFile::open(path, job).and_then(|mut part| {
         part.keep(|_| false)?;
@@ -235,16 +282,6 @@ pub(crate) fn deliver_text(
         part.finish()
     });
     written.map_err(|error| unwritable(path, &error))
-}
-
-/// As shells read it.
-fn quoted(path: &Path) -> String {
-    let path = path.to_string_lossy();
-    let is_plain = |it: char| it.is_alphanumeric() || "/._-+=:,@%".contains(it);
-    match path.chars().all(is_plain) {
-        true => path.into_owned(),
-        false => format!("'{}'", path.replace('\'', r"'\''")),
-    }
 }
 
 /// Takes each result as it comes, until the job has ended.
@@ -312,11 +349,37 @@ fn download(client: &Client, job: &str, format: &str, path: &Path) -> Result<(),
             Ok(()) => client.results(job, format, |bytes| part.write_all(bytes)),
             Err(error) => Ok(Err(error)),
         }
-    })?;
+    });
+    let written = match written {
+        Ok(written) => written,
+        Err(failure) => {
+            let _ = part.discard();
+            return Err(table_failure(client, job, failure, Some(path)));
+        }
+    };
     written.map_err(unwritable)?;
     part.finish().map_err(unwritable)?;
     output::err(&format!("Wrote {}", path.display()));
     Ok(())
+}
+
+/// Replaces the server's advice to request another format with the command that does so.
+fn table_failure(client: &Client, job: &str, failure: Failure, path: Option<&Path>) -> Failure {
+    if let Failure::Message(text) = &failure
+        && let Some((problem, advice)) = text.rsplit_once("; ")
+        && let Some((_, format)) = advice.split_once("format=")
+        && let Some(format) = format.split(|it: char| !it.is_ascii_lowercase()).next()
+    {
+        let option = match path {
+            Some(path) => Destination::File(path.with_extension(format), Format::Ndjson).option(),
+            None => format!(" --format {format}"),
+        };
+        let server = settings::same_server(client.host());
+        return Failure::message(format!(
+            "{problem}. The results are kept: get them with `cluster results {job}{option}{server}`"
+        ));
+    }
+    failure
 }
 
 fn end_of(client: &Client, job: &str) -> Result<ResultsEnd, Failure> {

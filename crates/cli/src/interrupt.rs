@@ -2,7 +2,7 @@
 
 use std::io;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, Mutex, OnceLock, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
 use std::thread;
 use std::time::Duration;
 
@@ -16,7 +16,8 @@ use crate::output;
 const ENDED_BY_CTRL_C: i32 = 130;
 
 static REQUESTED: OnceLock<Arc<AtomicBool>> = OnceLock::new();
-static EXIT_MESSAGE: Mutex<String> = Mutex::new(String::new());
+type ExitAction = Box<dyn Fn() + Send>;
+static EXIT_ACTION: Mutex<Option<ExitAction>> = Mutex::new(None);
 /// Time between looks whether somebody wants the program to end.
 const PAUSE: Duration = Duration::from_millis(50);
 
@@ -63,13 +64,9 @@ pub(crate) fn is_requested() -> bool {
         .is_some_and(|wanted| wanted.load(Ordering::Relaxed))
 }
 
-/// Fails if somebody does. Who has last words ends the program by saying them.
+/// Fails if an interrupt was requested. If an exit action is set, waits for that to end the process instead.
 pub(crate) fn check() -> Result<(), Failure> {
-    let has_exit_message = || {
-        let words = EXIT_MESSAGE.lock().unwrap_or_else(PoisonError::into_inner);
-        !words.is_empty()
-    };
-    while is_requested() && has_exit_message() {
+    while is_requested() && exit_action().is_some() {
         thread::sleep(PAUSE);
     }
     match is_requested() {
@@ -78,22 +75,28 @@ pub(crate) fn check() -> Result<(), Failure> {
     }
 }
 
-/// From here on Ctrl-C ends the program with these words, whatever it is doing. Later ones replace them.
-pub(crate) fn end_with(exit_message: String) -> Result<(), Failure> {
-    let is_first = {
-        let mut kept = EXIT_MESSAGE.lock().unwrap_or_else(PoisonError::into_inner);
-        std::mem::replace(&mut *kept, exit_message).is_empty()
-    };
+/// From now on Ctrl-C runs `action` and exits, whatever the program is doing. A later call replaces the action.
+pub(crate) fn on_exit(action: impl Fn() + Send + 'static) -> Result<(), Failure> {
+    let is_first = exit_action().replace(Box::new(action)).is_none();
     if is_first {
-        notice().map_err(|error| Failure::message(format!("Cannot notice Ctrl-C: {error}")))?;
+        notice().map_err(|error| Failure::message(format!("Cannot handle Ctrl-C: {error}")))?;
         thread::spawn(|| {
             while !is_requested() {
                 thread::sleep(PAUSE);
             }
-            let words = EXIT_MESSAGE.lock().unwrap_or_else(PoisonError::into_inner);
-            output::err(&format!("\n{words}"));
+            let action = exit_action();
+            action.iter().for_each(|action| action());
             std::process::exit(ENDED_BY_CTRL_C);
         });
     }
     Ok(())
+}
+
+/// From now on Ctrl-C prints `message` and exits.
+pub(crate) fn end_with(message: String) -> Result<(), Failure> {
+    on_exit(move || output::err(&format!("\n{message}")))
+}
+
+fn exit_action() -> MutexGuard<'static, Option<ExitAction>> {
+    EXIT_ACTION.lock().unwrap_or_else(PoisonError::into_inner)
 }

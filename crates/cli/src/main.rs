@@ -30,6 +30,7 @@ mod program;
 mod progress;
 #[cfg(test)]
 mod reference;
+mod resume;
 mod run_notes;
 mod settings;
 mod text_file;

@@ -8,6 +8,7 @@ use shared::api::{JobState, RunEnvelope, TaskView, is_preview, long_integer};
 use crate::delivery::{self, CsvOptions, Destination};
 use crate::failure::{Failure, Reason};
 use crate::progress::Progress;
+use crate::resume::Bookmark;
 use crate::{advice, interrupt, job_status, output, settings, verification};
 
 /// How what came out is wanted.
@@ -19,21 +20,42 @@ pub(crate) struct OutputOptions {
     pub(crate) with_state: bool,
 }
 
-/// Brings what came out of a job: the results of its items, or else one value.
-pub(crate) fn fetch(client: &Client, job: &str, options: &OutputOptions) -> Result<(), Failure> {
-    let destination = &options.destination;
+/// Waits for a job and writes its results: one per item, or a single value.
+pub(crate) fn fetch(
+    client: &Client,
+    job: &str,
+    options: &OutputOptions,
+    bookmark: &Bookmark,
+) -> Result<(), Failure> {
     let server = settings::same_server(client.host());
-    let output = destination.option();
-    interrupt::end_with(format!(
-        "The job goes on. `cluster results {job}{output}{server}` brings its results; \
+    let output = options.destination.option();
+    let message = format!(
+        "The job goes on. `cluster results {job}{output}{server}` fetches its results; \
          `cluster cancel {job}{server}` ends it"
-    ))?;
+    );
+    let (saved, id) = (bookmark.clone(), job.to_owned());
+    let detach = move || match saved.save(&id) {
+        true => format!("{message}; the same command again resumes it"),
+        false => message.clone(),
+    };
+    let on_interrupt = detach.clone();
+    interrupt::on_exit(move || output::err(&format!("\n{}", on_interrupt())))?;
     let state: JobState = client.job(job)?;
     let name = match &state.task {
         TaskView::RunJs(task) => task.name.as_deref(),
         TaskView::Add { .. } => None,
     };
-    fetch_results(client, job, &state, options).map_err(|failure| advice::with(failure, name))
+    let fetched = fetch_results(client, job, &state, options);
+    let is_running = || {
+        !client
+            .job::<JobState>(job)
+            .is_ok_and(|state| state.status.is_final())
+    };
+    match fetched {
+        Err(Failure::PipeClosed) if is_running() => output::err(&detach()),
+        _ => bookmark.remove(),
+    }
+    fetched.map_err(|failure| advice::with(failure, name))
 }
 
 fn fetch_results(
@@ -57,6 +79,7 @@ fn fetch_results(
         }
         return delivered;
     }
+    destination.check_single_result()?;
     let state = job_status::until_ended(client, job, &Progress::of("shards"))?;
     verification::report(&state);
     let value = value_of(&state);

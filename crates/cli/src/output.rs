@@ -173,6 +173,15 @@ fn envelope_text(envelope: &Value) -> String {
     lines.join("\n")
 }
 
+/// Quotes a word for a POSIX shell, if it needs that.
+pub(crate) fn shell_quoted(word: &str) -> String {
+    let is_plain = |it: char| it.is_alphanumeric() || "/._-+=:,@%".contains(it);
+    match word.chars().all(is_plain) {
+        true => word.to_owned(),
+        false => format!("'{}'", word.replace('\'', r"'\''")),
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use serde_json::json;

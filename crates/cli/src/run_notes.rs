@@ -1,4 +1,4 @@
-//! What somebody who reads a result has to know beside it: what was changed or left out, and where a script failed.
+//! Notes printed after a `run-js` result: truncated output, failed shards, and the location of an error.
 
 use indicatif::HumanCount;
 use sdk::Client;
@@ -36,8 +36,8 @@ pub(crate) fn of_run(run: &Value) -> Vec<String> {
             notes.push(format!("it was thrown in line {line}, column {column}"));
         }
     }
-    let notes = run["notes"].as_array().into_iter().flatten();
-    notes.extend(notes.filter_map(Value::as_str).map(str::to_owned));
+    let reported = run["notes"].as_array().into_iter().flatten();
+    notes.extend(reported.filter_map(Value::as_str).map(str::to_owned));
     let dropped = run["stats"]["droppedLogs"].as_u64().unwrap_or(0);
     if dropped > 0 {
         let kept = run["logs"].as_array().map_or(0, Vec::len);

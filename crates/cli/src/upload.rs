@@ -36,22 +36,68 @@ impl<'s> Uploader<'s> {
         self.outage.retry(self.client, self.progress, call)
     }
 
-    /// Sends the file at `path` unless the server has it.
-    pub(crate) fn send(&mut self, path: &Path, named: FileDigest) -> Result<(), Failure> {
+    /// Uploads a file unless the server already has it.
+    pub(crate) fn send(&mut self, path: &Path, digest: FileDigest) -> Result<(), Failure> {
+        self.try_send(path, digest)?
+            .map_err(|error| Failure::message(error.describe(path)))
+    }
+
+    /// Like [`Self::send`], for callers that continue with other files.
+    pub(crate) fn try_send(&mut self, path: &Path, digest: FileDigest) -> FileResult<()> {
         let client = self.client;
-        let sent = self.retry(|| match File::open(path) {
-            Err(error) => Ok(Err(unreadable(path, &error))),
-            Ok(file) => match client.store(named, file) {
+        self.retry(|| match File::open(path) {
+            Err(error) => Ok(Err(error.into())),
+            Ok(file) => match client.store(digest, file) {
+                Ok(()) => Ok(Ok(())),
                 Err(CallError::Refused { status, text, .. }) if status == 400 => {
-                    Ok(Err(Failure::message(format!(
-                        "{} has changed while it was sent ({text}); run this again",
-                        output::one_line(&path.to_string_lossy())
-                    ))))
+                    Ok(Err(FileError {
+                        reason: format!(
+                            "it changed during the upload ({text}); run the command again"
+                        ),
+                    }))
                 }
-                sent => sent.map(Ok),
+                Err(error) => rejection(error).map(Err),
             },
-        });
-        sent?
+        })
+    }
+}
+
+/// The inner error concerns one file. The outer one, such as a full quota, concerns all.
+pub(crate) type FileResult<T> = Result<Result<T, FileError>, Failure>;
+
+#[derive(Debug)]
+pub(crate) struct FileError {
+    pub(crate) reason: String,
+}
+
+impl FileError {
+    pub(crate) fn describe(&self, path: &Path) -> String {
+        output::one_line(&format!("Cannot read {}: {}", path.display(), self.reason))
+    }
+}
+
+impl From<io::Error> for FileError {
+    fn from(error: io::Error) -> Self {
+        Self {
+            reason: error.to_string(),
+        }
+    }
+}
+
+/// Picks out the errors that mean a file is malformed or too large, and passes on the others.
+pub(crate) fn rejection(error: CallError) -> Result<FileError, CallError> {
+    match &error {
+        CallError::Refused { status, text, .. } if matches!(status.as_u16(), 400 | 413) => {
+            Ok(FileError {
+                reason: output::one_line(text),
+            })
+        }
+        CallError::NotUnderstood { status, .. } if *status == 413 => Ok(FileError {
+            reason: "it is larger than the proxy in front of the server allows (status 413)".into(),
+        }),
+        CallError::Refused { .. } | CallError::NotUnderstood { .. } | CallError::Unreachable(_) => {
+            Err(error)
+        }
     }
 }
 

@@ -381,6 +381,7 @@ fn a_run_prints_what_it_returned_and_sends_what_the_server_lacks() {
 fn each_kind_of_failure_has_its_exit_code() {
     let folder = tempfile::tempdir().unwrap();
     fs::write(folder.path().join("f.js"), "return 1").unwrap();
+    fs::write(folder.path().join("old.csv"), "a").unwrap();
     let fails = |server: &Routes, args: &[&str], code: i32, words: &str| {
         let output = cluster(server, folder.path(), args);
         assert_eq!(output.status.code(), Some(code), "{output:?}");
@@ -418,7 +419,46 @@ fn each_kind_of_failure_has_its_exit_code() {
         ),
         (
             &["map", "f.js", "--input", "f.js", "--output", "no/out.csv"],
-            "there is no such folder",
+            "there is no such directory",
+        ),
+        (
+            &["map", "f.js", "--input", "f.js", "."],
+            "mixes files and directories",
+        ),
+        (
+            &["map", "f.js", "--input", ".", "--delimiter", ";"],
+            "do not apply to a directory",
+        ),
+        (
+            &[
+                "map", "f.js", "--input", "f.js", "--output", "o.xlsx", "--bom",
+            ],
+            "only apply to CSV",
+        ),
+        (
+            &[
+                "map",
+                "f.js",
+                "--input",
+                "f.js",
+                "--output",
+                "o.csv",
+                "--reducer",
+                "count",
+            ],
+            "has one result",
+        ),
+        (
+            &[
+                "map",
+                "f.js",
+                "--input",
+                "f.js",
+                "old.csv",
+                "--output",
+                "./old.csv",
+            ],
+            "same as --input old.csv",
         ),
         (&["results", "../x"], "is not the id of a job"),
         (&["retry"], "Missing JOB"),
@@ -519,8 +559,212 @@ fn ctrl_c_tells_how_to_come_back() {
     let output = child.wait_with_output().unwrap();
     assert_eq!(output.status.code(), Some(130), "{output:?}");
     let back = format!(
-        "The job goes on. `cluster results {JOB} --output o.ndjson --host {}` brings its results",
+        "The job goes on. `cluster results {JOB} --output o.ndjson --host {}` fetches its results",
         server.host
     );
     assert!(stderr(&output).contains(&back), "{output:?}");
+}
+
+/// A job without failed items, which has ended.
+fn succeeding(request: &Request) -> Reply {
+    match request.line.contains("/results?follow=1") {
+        true => Reply::Json(
+            200,
+            "{\"index\":0,\"value\":1}\n{\"end\":{\"status\":\"done\",\"items\":1,\"failed\":0}}\n"
+                .into(),
+        ),
+        false => mapping(request),
+    }
+}
+
+#[test]
+fn whatever_is_left_out_of_a_directory_is_named_and_the_rest_is_processed() {
+    use std::os::unix::fs::symlink;
+
+    let folder = tempfile::tempdir().unwrap();
+    let input = folder.path().join("in");
+    fs::create_dir(&input).unwrap();
+    fs::write(folder.path().join("f.js"), "return 1").unwrap();
+    for name in [
+        "a.txt",
+        "film.bin",
+        ".hidden",
+        "out.ndjson",
+        "out.ndjson.job.part",
+    ] {
+        fs::write(input.join(name), name).unwrap();
+    }
+    symlink("nowhere", input.join("dangling")).unwrap();
+    symlink(".", input.join("loop")).unwrap();
+    std::os::unix::net::UnixListener::bind(input.join("socket")).unwrap();
+    let server = Routes::new(|request| match request.body == b"film.bin" {
+        true => Reply::Json(413, r#"{"error":"Too large."}"#.into()),
+        false => succeeding(request),
+    });
+    let output = cluster(
+        &server,
+        folder.path(),
+        &["map", "--input", "in", "f.js", "--output", "in/out.ndjson"],
+    );
+    assert_eq!(output.status.code(), Some(4), "{output:?}");
+    for line in [
+        "Cannot read in/film.bin: Too large.\n",
+        "Cannot read in/dangling: ",
+        "2 earlier results in in were left out: out.ndjson, out.ndjson.job.part\n",
+        "1 hidden files in in were left out: .hidden\n",
+        "1 symbolic links to directories in in were left out: loop\n",
+        "1 pipes, sockets or devices in in were left out: socket\n",
+        "2 input files could not be read",
+    ] {
+        assert!(
+            stderr(&output).contains(line),
+            "{line} is not in {}",
+            stderr(&output)
+        );
+    }
+    let list = server.asked("put /api/files/").pop().unwrap().body;
+    assert_eq!(
+        serde_json::from_slice::<Value>(&list).unwrap()["name"],
+        "a.txt"
+    );
+    assert_eq!(
+        fs::read(input.join("out.ndjson")).unwrap(),
+        b"{\"index\":0,\"value\":1}\n"
+    );
+}
+
+#[test]
+fn several_inputs_are_concatenated_in_order_without_the_malformed_one() {
+    let folder = tempfile::tempdir().unwrap();
+    for name in ["f.js", "a.csv", "b.csv", "bad.csv", "c.csv"] {
+        fs::write(folder.path().join(name), name).unwrap();
+    }
+    // Each file has one item: its content.
+    let last = std::sync::Mutex::new(String::new());
+    let server = Routes::new(move |request| {
+        let mut last = last.lock().unwrap();
+        if request.line.starts_with("put ") {
+            *last = String::from_utf8(request.body.clone()).unwrap();
+        }
+        match request.line.as_str() {
+            line if line.contains("/items?") => {
+                Reply::Json(200, json!({"items": [*last], "next": null}).to_string())
+            }
+            line if line.starts_with("post /api/datasets") && *last == "bad.csv" => {
+                Reply::Json(400, r#"{"error":"Line 2 is odd; set quote=none."}"#.into())
+            }
+            _ => succeeding(request),
+        }
+    });
+    let output = cluster(
+        &server,
+        folder.path(),
+        &[
+            "map", "f.js", "--input", "b.csv", "bad.csv", "a.csv", "--input", "c.csv",
+        ],
+    );
+    assert_eq!(output.status.code(), Some(4), "{output:?}");
+    assert!(
+        stderr(&output).contains("Cannot read bad.csv: Line 2 is odd; set --quote none.\n"),
+        "{output:?}"
+    );
+    assert_eq!(
+        server.asked("put /api/files/").pop().unwrap().body,
+        b"\"b.csv\"\n\"a.csv\"\n\"c.csv\"\n"
+    );
+    assert_eq!(server.asked("delete /api/datasets/").len(), 3);
+}
+
+#[test]
+fn a_table_that_cannot_be_written_names_the_command_that_works() {
+    let folder = tempfile::tempdir().unwrap();
+    let server = Routes::new(|request| match request.line.ends_with("format=xlsx") {
+        true => Reply::Json(
+            400,
+            r#"{"error":"A text is too long; use format=csv."}"#.into(),
+        ),
+        false => mapping(request),
+    });
+    let output = cluster(
+        &server,
+        folder.path(),
+        &["results", JOB, "--output", "out.xlsx"],
+    );
+    let expected = format!(
+        "A text is too long. The results are kept: get them with `cluster results {JOB} --output out.csv --host {}`\n",
+        server.host
+    );
+    assert_eq!((output.status.code(), stderr(&output)), (Some(1), expected));
+    assert_eq!(fs::read_dir(folder.path()).unwrap().count(), 0);
+}
+
+#[test]
+fn the_same_command_resumes_its_job_after_ctrl_c_or_a_closed_pipe() {
+    for is_ctrl_c in [true, false] {
+        let folder = tempfile::tempdir().unwrap();
+        fs::write(folder.path().join("f.js"), "return 1").unwrap();
+        fs::write(folder.path().join("in.txt"), "1").unwrap();
+        let has_ended = std::sync::Arc::new(AtomicBool::new(false));
+        let ended = has_ended.clone();
+        let server = Routes::new(move |request| match request.line.as_str() {
+            _ if ended.load(Ordering::Relaxed) => succeeding(request),
+            line if line.ends_with("follow=1&from=0") => {
+                Reply::Broken("{\"index\":0,\"value\":1}\n".into())
+            }
+            line if line.contains("follow=1") => Reply::Cut,
+            line if line == format!("get /api/jobs/{JOB}") => {
+                let shards = json!({"total": 2, "completed": 1, "failed": 0});
+                job("running", shards, &json!({"type": "collect"}), Value::Null)
+            }
+            _ => usual(request),
+        });
+        let map = ["map", "f.js", "--input", "in.txt"];
+        let (reader, writer) = std::io::pipe().unwrap();
+        let _reader = is_ctrl_c.then_some(reader);
+        let args = [&map[..], &["--host", &server.host, "--client-token", "key"]].concat();
+        let child = command(folder.path(), &args)
+            .stdout(writer)
+            .stderr(Stdio::piped())
+            .spawn()
+            .unwrap();
+        if is_ctrl_c {
+            while server
+                .asked(&format!("get /api/jobs/{JOB}/results"))
+                .is_empty()
+            {
+                std::thread::sleep(Duration::from_millis(10));
+            }
+            assert!(
+                Command::new("kill")
+                    .args(["-INT", &child.id().to_string()])
+                    .status()
+                    .unwrap()
+                    .success()
+            );
+        }
+        let output = child.wait_with_output().unwrap();
+        assert_eq!(
+            output.status.code(),
+            Some(if is_ctrl_c { 130 } else { 0 }),
+            "{output:?}"
+        );
+        assert!(stderr(&output).contains("The job goes on."), "{output:?}");
+
+        has_ended.store(true, Ordering::Relaxed);
+        let submits = |args: &[&str]| {
+            let before = server.asked("post /api/jobs/run").len();
+            let output = cluster(&server, folder.path(), args);
+            assert_eq!(output.stdout, b"{\"index\":0,\"value\":1}\n", "{output:?}");
+            server.asked("post /api/jobs/run").len() > before
+        };
+        assert!(
+            submits(&[&map[..], &["--arg", "n=2"]].concat()),
+            "other arguments"
+        );
+        fs::write(folder.path().join("in.txt"), "2").unwrap();
+        assert!(submits(&map), "other input");
+        fs::write(folder.path().join("in.txt"), "1").unwrap();
+        assert!(!submits(&map), "the same command");
+        assert!(submits(&map), "the job was fetched to its end");
+    }
 }

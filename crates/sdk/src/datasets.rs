@@ -28,6 +28,12 @@ pub struct ReadOptions {
     pub delimiter: Option<String>,
     /// The sheet of a workbook.
     pub sheet: Option<String>,
+    /// The text encoding, as a WHATWG label.
+    pub encoding: Option<String>,
+    /// `auto`, `double` or `none`.
+    pub quote: Option<String>,
+    /// The character that starts comment lines.
+    pub comment: Option<String>,
 }
 
 impl ReadOptions {
@@ -39,6 +45,9 @@ impl ReadOptions {
             ("header", &self.header),
             ("delimiter", &self.delimiter),
             ("sheet", &self.sheet),
+            ("encoding", &self.encoding),
+            ("quote", &self.quote),
+            ("comment", &self.comment),
         ];
         let said = members
             .iter()

@@ -1,12 +1,13 @@
 //! `cluster map`: runs a program on each item of a file or folder.
 
 use crate::delivery::{Destination, OutputArgs};
-use crate::failure::Failure;
-use crate::input::{Input, InputArgs};
+use crate::failure::{Failure, Reason};
+use crate::input::{self, Input, InputArgs};
 use crate::outcome::{self, OutputOptions};
 use crate::program::{Program, ProgramArgs};
+use crate::resume::Bookmark;
 use crate::settings::ServerArgs;
-use crate::{interrupt, trial};
+use crate::{interrupt, output, trial};
 
 #[derive(Debug, clap::Args)]
 pub(crate) struct MapArgs {
@@ -20,35 +21,55 @@ pub(crate) struct MapArgs {
     server: ServerArgs,
 }
 
-pub(super) fn run(args: MapArgs) -> Result<(), Failure> {
-    let mut program = Program::read(
-        &args.program,
-        usize::from(args.input.input.as_deref() == Some("-")),
-    )?;
+pub(super) fn run(mut args: MapArgs) -> Result<(), Failure> {
+    // In `map --input data.csv score.js`, --input has taken the program too.
+    if args.program.program.is_none() && args.input.input.len() > 1 {
+        args.program.program = args.input.input.pop();
+    }
+    let mut program = Program::read(&args.program, args.input.stdin_count())?;
     let input = Input::read(&args.input)?;
     let destination = Destination::read(args.output.output.as_deref(), None, input.is_directory())?;
-    let real = |path: &Option<String>| {
-        path.as_ref()
-            .and_then(|path| std::fs::canonicalize(path).ok())
-    };
-    if real(&args.input.input).is_some_and(|input| Some(input) == real(&args.output.output)) {
-        return Err(Failure::usage(
-            "--output is the same as --input, which would be lost: give it another name",
-        ));
+    destination.check_csv(args.output.csv)?;
+    if program
+        .request
+        .reducer
+        .as_ref()
+        .is_some_and(|reducer| reducer.name != "collect")
+    {
+        destination.check_single_result()?;
     }
+    input.check_output(destination.path())?;
     let client = args.server.checked_client()?;
-    interrupt::end_with(
-        "No job was submitted yet. The same command goes on where the upload stopped".into(),
-    )?;
-    program.request.items = Some(input.send(&client)?.to_string());
-    if args.program.try_first {
-        trial::run_first(&args.server, &mut program, &client)?;
-    }
-    let job = program.submit(&client)?;
+    interrupt::end_with("No job was submitted yet. The same command resumes the upload".into())?;
+    let uploaded = input.upload(&client, destination.path())?;
+    let bookmark = Bookmark::new(&client, &program.request, &uploaded.fingerprint);
+    let job = match bookmark.resume(&client)? {
+        Some(job) => {
+            input::discard(&client, uploaded.dataset);
+            job
+        }
+        None => {
+            program.request.items = Some(uploaded.dataset.to_string());
+            if args.program.try_first {
+                trial::run_first(&args.server, &mut program, &client)?;
+            }
+            program.submit(&client)?
+        }
+    };
     let options = OutputOptions {
         destination,
         csv: args.output.csv,
         with_state: args.program.json,
     };
-    outcome::fetch(&client, &job, &options)
+    outcome::fetch(&client, &job, &options, &bookmark)?;
+    match uploaded.failed_files {
+        0 => Ok(()),
+        failed => Err(Failure::WithReason(
+            Reason::ItemsFailed,
+            format!(
+                "{} could not be read, as listed above; the results cover the rest",
+                output::counted(failed, "input file")
+            ),
+        )),
+    }
 }

@@ -5,6 +5,7 @@ use shared::api::RESULT_FORMATS;
 use crate::delivery::{Destination, OutputArgs};
 use crate::failure::Failure;
 use crate::outcome::{self, OutputOptions};
+use crate::resume::Bookmark;
 use crate::settings::JobArgs;
 
 #[derive(Debug, clap::Args)]
@@ -24,10 +25,16 @@ pub(super) fn run(args: &ResultsArgs) -> Result<(), Failure> {
     let job = args.target.id()?;
     let destination =
         Destination::read(args.output.output.as_deref(), args.format.as_deref(), false)?;
+    destination.check_csv(args.output.csv)?;
     let options = OutputOptions {
         destination,
         csv: args.output.csv,
         with_state: args.json,
     };
-    outcome::fetch(&args.target.server.client()?, job, &options)
+    outcome::fetch(
+        &args.target.server.client()?,
+        job,
+        &options,
+        &Bookmark::default(),
+    )
 }

@@ -4,6 +4,7 @@ use crate::delivery::Destination;
 use crate::failure::Failure;
 use crate::outcome::{self, OutputOptions};
 use crate::program::{Program, ProgramArgs};
+use crate::resume::Bookmark;
 use crate::settings::ServerArgs;
 use crate::{flags, trial};
 
@@ -26,14 +27,20 @@ pub(super) fn run(args: &RunArgs) -> Result<(), Failure> {
     program.request.units = args.units;
     program.request.units_per_shard = args.units_per_shard;
     let client = args.server.checked_client()?;
-    if args.program.try_first {
-        trial::run_first(&args.server, &mut program, &client)?;
-    }
-    let job = program.submit(&client)?;
+    let bookmark = Bookmark::new(&client, &program.request, "");
+    let job = match bookmark.resume(&client)? {
+        Some(job) => job,
+        None => {
+            if args.program.try_first {
+                trial::run_first(&args.server, &mut program, &client)?;
+            }
+            program.submit(&client)?
+        }
+    };
     let options = OutputOptions {
         destination: Destination::stdout(),
         csv: Default::default(),
         with_state: args.program.json,
     };
-    outcome::fetch(&client, &job, &options)
+    outcome::fetch(&client, &job, &options, &bookmark)
 }

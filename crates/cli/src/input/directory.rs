@@ -1,5 +1,6 @@
-//! A folder as a data set: each file in it is an item that names it, `{"name": …, "file": {"$file": …}}`.
+//! Directories as input: each file becomes the item `{"name": …, "file": {"$file": …}}`.
 
+use std::collections::BTreeMap;
 use std::ffi::OsStr;
 use std::fs::{self, File};
 use std::path::{Path, PathBuf};
@@ -13,109 +14,178 @@ use shared::ids::Digest32;
 use crate::failure::Failure;
 use crate::output;
 use crate::progress::Progress;
-use crate::upload::{Pieces, Uploader, unreadable};
+use crate::upload::{FileError, Pieces, Uploader};
 
-/// Files that are on their way at the same time, as each waits for its answer.
-const AT_A_TIME: usize = 8;
+const PARALLEL_UPLOADS: usize = 8;
+/// Paths named in a note about skipped entries.
+const EXAMPLES: usize = 3;
 
-/// Sends all files. Returns the pieces that list them.
-pub(super) fn send(
+/// Uploads all files. Returns the pieces of the list of items, and the number of files that failed.
+pub(super) fn upload(
     client: &Client,
     progress: &Progress,
-    directory: &Path,
-) -> Result<Vec<Digest32>, Failure> {
-    let files = files_in(directory)?;
-    let hashes = send_files(client, progress, &files)?;
+    roots: &[PathBuf],
+    output: &Path,
+) -> Result<(Vec<Digest32>, u64), Failure> {
     let mut list = Pieces::new(Uploader::new(client, progress));
-    for (path, hash) in files.iter().zip(hashes) {
-        let item = json!({"name": name_in(directory, path), "file": {"$file": hash.to_string()}});
-        list.push(format!("{item}\n").as_bytes())?;
+    let (mut uploaded, mut failed) = (0, 0);
+    let mut report = |path: &Path, error: FileError| {
+        progress.suspend(|| output::err(&error.describe(path)));
+        failed += 1;
+    };
+    for root in roots {
+        let files = files_in(root, output, &mut report);
+        for (path, hash) in files.iter().zip(upload_files(client, progress, &files)?) {
+            match hash {
+                Ok(hash) => {
+                    let item =
+                        json!({"name": name_in(root, path), "file": {"$file": hash.to_string()}});
+                    list.push(format!("{item}\n").as_bytes())?;
+                    uploaded += 1;
+                }
+                Err(error) => report(path, error),
+            }
+        }
     }
-    list.finish()
+    if uploaded == 0 {
+        return Err(Failure::message(format!(
+            "{} has no files to process",
+            roots[0].display()
+        )));
+    }
+    Ok((list.finish()?, failed))
 }
 
-/// The files' hashes, in their order.
-fn send_files(
+/// The hash or error of each file, in order.
+fn upload_files(
     client: &Client,
     progress: &Progress,
     files: &[PathBuf],
-) -> Result<Vec<Digest32>, Failure> {
+) -> Result<Vec<Result<Digest32, FileError>>, Failure> {
     let (next, done) = (AtomicUsize::new(0), AtomicU64::new(0));
-    let send_some = || {
+    let upload_some = || {
         let mut uploader = Uploader::new(client, progress);
-        let mut sent = Vec::new();
+        let mut results = Vec::new();
         loop {
             let index = next.fetch_add(1, Ordering::Relaxed);
             let Some(path) = files.get(index) else {
-                return Ok(sent);
+                return Ok(results);
             };
-            let named = File::open(path).and_then(FileDigest::of);
-            let named = named.map_err(|error| unreadable(path, &error));
-            let stored = named.and_then(|named| uploader.send(path, named).map(|()| named.hash));
-            if stored.is_err() {
-                // The others need not go on.
-                next.store(files.len(), Ordering::Relaxed);
-            }
-            sent.push((index, stored?));
-            let done = done.fetch_add(1, Ordering::Relaxed) + 1;
-            progress.count(done, files.len() as u64, 0);
+            let result = match File::open(path).and_then(FileDigest::of) {
+                Ok(digest) => {
+                    // A failure that is not about this file stops the other threads too.
+                    let sent = uploader
+                        .try_send(path, digest)
+                        .inspect_err(|_| next.store(files.len(), Ordering::Relaxed));
+                    sent?.map(|()| digest.hash)
+                }
+                Err(error) => Err(error.into()),
+            };
+            results.push((index, result));
+            progress.count(
+                done.fetch_add(1, Ordering::Relaxed) + 1,
+                files.len() as u64,
+                0,
+            );
         }
     };
-    let sent = thread::scope(|scope| {
-        let senders: Vec<_> = (0..AT_A_TIME).map(|_| scope.spawn(send_some)).collect();
-        let sent = senders
+    let results = thread::scope(|scope| {
+        let threads: Vec<_> = (0..PARALLEL_UPLOADS)
+            .map(|_| scope.spawn(upload_some))
+            .collect();
+        let results = threads
             .into_iter()
-            .map(|uploader| uploader.join().expect("it does not panic"));
-        sent.collect::<Result<Vec<_>, Failure>>()
+            .map(|thread| thread.join().expect("an upload does not panic"));
+        results.collect::<Result<Vec<_>, Failure>>()
     });
-    let mut sent = sent?.concat();
-    sent.sort_unstable_by_key(|(index, _)| *index);
-    Ok(sent.into_iter().map(|(_, hash)| hash).collect())
+    let in_order: BTreeMap<_, _> = results?.into_iter().flatten().collect();
+    Ok(in_order.into_values().collect())
 }
 
-/// Those in folders within it as well, ordered by their names. Hidden ones are the system's, not data.
-fn files_in(directory: &Path) -> Result<Vec<PathBuf>, Failure> {
+/// All regular files below `root`, sorted by path. Prints a note for each kind of entry that is skipped.
+fn files_in(root: &Path, output: &Path, mut report: impl FnMut(&Path, FileError)) -> Vec<PathBuf> {
     let mut files = Vec::new();
-    let mut hidden = 0;
-    let mut directories = vec![directory.to_owned()];
+    let mut skipped: BTreeMap<&str, Vec<String>> = BTreeMap::new();
+    let output = resolved(output);
+    let mut directories = vec![root.to_owned()];
     while let Some(directory) = directories.pop() {
         let entries = fs::read_dir(&directory).and_then(Iterator::collect::<io::Result<Vec<_>>>);
-        for entry in entries.map_err(|error| unreadable(&directory, &error))? {
-            let path = entry.path();
-            if is_of_system(&entry.file_name()) {
-                hidden += 1;
-            } else if entry.file_type().is_ok_and(|kind| kind.is_dir()) {
-                directories.push(path);
-            } else if path.is_file() {
-                files.push(path);
-            }
+        let entries = entries.map_err(|error| report(&directory, error.into()));
+        let real = fs::canonicalize(&directory).unwrap_or_default();
+        for entry in entries.unwrap_or_default() {
+            let (path, name) = (entry.path(), entry.file_name());
+            let kind = match fs::metadata(&path) {
+                _ if output
+                    .as_ref()
+                    .is_some_and(|it| is_output(&real.join(&name), it)) =>
+                {
+                    "earlier results"
+                }
+                _ if is_hidden(&name) => "hidden files",
+                Err(error) => {
+                    report(&path, error.into());
+                    continue;
+                }
+                Ok(target) if target.is_file() => {
+                    files.push(path);
+                    continue;
+                }
+                // Following them could loop.
+                Ok(target) if target.is_dir() && path.is_symlink() => {
+                    "symbolic links to directories"
+                }
+                Ok(target) if target.is_dir() => {
+                    directories.push(path);
+                    continue;
+                }
+                Ok(_) => "pipes, sockets or devices",
+            };
+            skipped.entry(kind).or_default().push(name_in(root, &path));
         }
     }
-    if hidden > 0 {
-        output::err(&format!(
-            "Note: {hidden} hidden files in {} were left out",
-            directory.display()
-        ));
-    }
-    if files.is_empty() {
-        return Err(Failure::message(format!(
-            "{} has no files",
-            directory.display()
+    for (kind, mut names) in skipped {
+        names.sort();
+        let (count, root) = (names.len(), root.display());
+        let examples = names[..count.min(EXAMPLES)].join(", ");
+        let more = if count > EXAMPLES { ", …" } else { "" };
+        output::err(&output::one_line(&format!(
+            "Note: {count} {kind} in {root} were left out: {examples}{more}"
         )));
     }
     files.sort();
-    Ok(files)
+    files
 }
 
-/// Hidden files, and what Windows and macOS leave in folders.
-fn is_of_system(name: &OsStr) -> bool {
+/// The absolute path without symbolic links, also of a file that does not exist yet.
+fn resolved(path: &Path) -> Option<PathBuf> {
+    fs::canonicalize(path).ok().or_else(|| {
+        let path = std::path::absolute(path).ok()?;
+        Some(
+            fs::canonicalize(path.parent()?)
+                .ok()?
+                .join(path.file_name()?),
+        )
+    })
+}
+
+/// Whether `path` is the output, or its partial file `OUTPUT.JOB.part`.
+fn is_output(path: &Path, output: &Path) -> bool {
+    let rest = path
+        .as_os_str()
+        .as_encoded_bytes()
+        .strip_prefix(output.as_os_str().as_encoded_bytes());
+    rest.is_some_and(|rest| rest.is_empty() || (rest.starts_with(b".") && rest.ends_with(b".part")))
+}
+
+/// Dot files, and the metadata files of Windows.
+fn is_hidden(name: &OsStr) -> bool {
     let is = |other: &str| name.eq_ignore_ascii_case(other);
     name.as_encoded_bytes().starts_with(b".") || is("Thumbs.db") || is("desktop.ini")
 }
 
-/// With `/` between its parts, wherever it was read.
-fn name_in(directory: &Path, path: &Path) -> String {
-    let inner = path.strip_prefix(directory).unwrap_or(path);
+/// The relative path, with `/` as the separator on every platform.
+fn name_in(root: &Path, path: &Path) -> String {
+    let inner = path.strip_prefix(root).unwrap_or(path);
     let parts = inner.iter().map(|part| part.to_string_lossy());
     parts.collect::<Vec<_>>().join("/")
 }
