@@ -1,4 +1,4 @@
-//! The server and key that `cluster login` keeps for later calls.
+//! The server address and key saved by `cluster login`.
 
 use std::fs;
 use std::io::{self, Write};
@@ -50,7 +50,7 @@ impl Account {
 
     /// Keeps it instead of another one, and says where.
     pub(crate) fn write(&self) -> io::Result<PathBuf> {
-        let path = path().ok_or_else(|| io::Error::other("there is no home folder"))?;
+        let path = path().ok_or_else(|| io::Error::other("there is no home directory"))?;
         let directory = path.parent().expect("it is in a folder");
         fs::create_dir_all(directory)?;
         // Files of this kind are their owner's alone.

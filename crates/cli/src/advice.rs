@@ -1,6 +1,6 @@
-//! Errors of programs as somebody at a terminal needs them: with the name of their file, and what to change.
+//! Error messages adapted to the command line: they name the user's file, and the flags that help.
 //!
-//! Devices know neither: to them every program is `job.py` or the like, and was submitted over HTTP.
+//! Workers and the server know neither. To them every program is `job.py` or similar, and options are query parameters.
 
 use crate::failure::Failure;
 use crate::output;
@@ -12,7 +12,7 @@ const FILES: [&str; 3] = ["job.js", "job.py", "job.wasm"];
 const ADVICE: [(&str, &str); 6] = [
     (
         "Execution timeout exceeded",
-        "it ran longer than --timeout-ms allows: raise that, or look for a loop without end",
+        "it ran longer than --timeout-ms allows: raise that, or look for an infinite loop",
     ),
     (
         "in the job's `packages`",
@@ -20,7 +20,7 @@ const ADVICE: [(&str, &str); 6] = [
     ),
     (
         "index-sized integer",
-        "Python on devices has 32 bits: make nothing that takes 2 GB or more",
+        "Python on devices is 32-bit: keep each object below 2 GB",
     ),
     (
         "MemoryError",
@@ -29,8 +29,7 @@ const ADVICE: [(&str, &str); 6] = [
     ("maximum recursion depth", RECURSION),
     ("Maximum call stack size", RECURSION),
 ];
-const RECURSION: &str =
-    "a function calls itself too often: see that it comes to an end, or write a loop";
+const RECURSION: &str = "the recursion is too deep: check its base case, or use a loop";
 
 /// The failure of a job that is called `name`.
 pub(crate) fn with(failure: Failure, name: Option<&str>) -> Failure {

@@ -1,4 +1,4 @@
-//! What keeps a job from going on.
+//! Notes about why a job is blocked.
 
 use crate::output;
 use crate::progress::Progress;
@@ -27,7 +27,7 @@ impl BlockedNotice {
         let note = match waiting {
             None => return,
             Some(NO_WORKER) => {
-                "Note: the job waits, for no device is connected; `cluster invite --qr` lets some join".into()
+                "Note: the job is waiting because no device is connected; add some with `cluster invite --qr`".into()
             }
             Some(other) => format!("Note: the job waits for {}", output::one_line(other)),
         };

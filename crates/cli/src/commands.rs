@@ -1,4 +1,4 @@
-//! The commands: a file for each kind of thing that they are about, and a line for each in the list.
+//! The subcommands: their help, and dispatch to the modules that implement them.
 
 mod bench;
 mod doctor;
@@ -32,7 +32,7 @@ pub(crate) enum Command {
     #[command(
         after_help = "Example: cluster map score.js --input customers.csv --output scored.csv"
     )]
-    Map(map::MapArgs),
+    Map(Box<map::MapArgs>),
     /// Run a program, once or split into shards, and print its result
     #[command(
         after_help = "Example: cluster run examples/pi-sharded.js --units 1000000000 --reducer sum:hits,samples"
@@ -138,7 +138,7 @@ impl Command {
     /// `cli` builds the definition of the whole command line, from which the manual is generated.
     pub(crate) fn run(self, cli: fn() -> clap::Command) -> Result<(), Failure> {
         match self {
-            Self::Map(args) => map::run(args),
+            Self::Map(args) => map::run(*args),
             Self::Run(args) => run::run(&args),
             Self::Results(args) => results::run(&args),
             Self::Retry(args) => retry::run(&args),

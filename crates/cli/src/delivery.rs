@@ -1,7 +1,4 @@
-//! Bringing the results of a job to where its owner wants them.
-//!
-//! Lives here: places, and following a job that keeps a result of each item. Not here: what becomes of a file that
-//! is not whole yet (`part`), of bytes (`directory`), of failed items (`summary`), and what items are called (`names`).
+//! Result output: downloads a job's per-item results to standard output, a file or a directory.
 
 mod csv;
 mod directory;

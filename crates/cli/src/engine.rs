@@ -1,6 +1,6 @@
-//! The JavaScript engine of this machine: the one that workers have, never a slower one.
+//! A local JavaScript engine: headless Chromium or Chrome, or Node where no page is needed.
 //!
-//! Chromium or Chrome, without a window; for calculations alone also Node, which has the same engine.
+//! Both use V8, like most workers, so that local timings are comparable.
 
 mod inspector;
 mod process;
@@ -101,7 +101,7 @@ impl Engine {
             }
         }
         Err(Failure::message(format!(
-            "The local side needs Chrome or Chromium (install it, or set CHROMIUM to its path), or Node \
+            "Local runs need Chrome or Chromium (install it, or set CHROMIUM to its path), or Node \
              {OLDEST_NODE} or later. --mode cluster needs neither."
         )))
     }

@@ -1,4 +1,4 @@
-//! Exit codes: 0 for success, and for failures what the command's customs say.
+//! Exit codes, as documented in docs/OUTPUT.md.
 
 use std::process::ExitCode;
 

@@ -1,4 +1,4 @@
-//! How a command ends otherwise than by doing its work.
+//! The error type of all commands.
 
 use sdk::{CallError, HostError};
 
@@ -72,12 +72,14 @@ impl From<CallError> for Failure {
         let text = output::one_line(&error.to_string());
         match error {
             CallError::Refused { status, .. } if status == 401 => {
-                let hint = output::hint(&format!("{KEY_LOCATION}; `cluster login` keeps it here"));
+                let hint = output::hint(&format!(
+                    "{KEY_LOCATION}; `cluster login` saves it on this machine"
+                ));
                 Self::WithReason(Reason::KeyRejected, text + &hint)
             }
             CallError::Unreachable(_) => Self::WithReason(Reason::Unreachable, text),
             CallError::Refused { status, .. } if status == 404 && text == "Not found." => {
-                let hint = "the server has nothing at this address; `cluster doctor` with the same --host tells why";
+                let hint = "the server has nothing at this address; `cluster doctor` with the same --host shows why";
                 Self::Message(text + &output::hint(hint))
             }
             CallError::Refused { .. } | CallError::NotUnderstood { .. } => Self::Message(text),

@@ -1,4 +1,4 @@
-//! Ctrl-C and a terminal that is closed, for commands that have something to put away or to say before they end.
+//! Signal handling, for commands that clean up or print a message on Ctrl-C or when the terminal closes.
 
 use std::io;
 use std::sync::atomic::{AtomicBool, Ordering};

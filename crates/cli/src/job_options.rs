@@ -1,4 +1,4 @@
-//! How a job runs beside others, and what becomes of shards that fail or dawdle: options of every program.
+//! Scheduling flags shared by `run`, `map` and `run-js`: seed, priority, error policy and speculation.
 
 use serde::de::DeserializeOwned;
 use shared::api::RunRequest;

@@ -1,4 +1,4 @@
-//! How a job of a program goes on, for who waits for it.
+//! Job status polling for `run`, `map` and `results`.
 
 use std::sync::Arc;
 use std::thread;

@@ -1,4 +1,4 @@
-//! `--args-json`: JSON as it was typed and as shells leave it, `@FILE`, or `-` for standard input.
+//! The `--args-json` parser: inline JSON, `@FILE` or standard input. Undoes common shell quoting damage.
 
 use serde_json::error::Category;
 use shared::api::Args;

@@ -1,4 +1,4 @@
-//! Lists of what a server has: a line each, or its answer as JSON.
+//! Table and JSON output for the commands that list things.
 
 use serde_json::Value;
 

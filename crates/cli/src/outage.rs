@@ -1,4 +1,4 @@
-//! A server that was there, and cannot answer for a while.
+//! Retrying while a server that has responded before is unavailable.
 
 use std::time::Duration;
 
@@ -35,9 +35,7 @@ impl Outage {
                 format!("Note: {host} cannot be reached; waiting for it to come back")
             }
             CallError::Refused { status, .. } | CallError::NotUnderstood { status, .. } => {
-                format!(
-                    "Note: {host} cannot tell at the moment (status {status}); waiting until it can"
-                )
+                format!("Note: {host} is temporarily unavailable (status {status}); retrying")
             }
         };
         progress.suspend(|| output::err(&note));

@@ -1,4 +1,4 @@
-//! What came out of a program, as its owner wants to have it.
+//! The outcome of `run`, `map` and `results`: waits for the job, and prints or writes its results.
 
 use sdk::Client;
 use serde_json::Value;
@@ -138,7 +138,7 @@ pub(crate) fn returned(run: &RunEnvelope) -> Result<&RawValue, Failure> {
     let Some(error) = run.error.as_ref().filter(|_| !run.ok) else {
         let value = run.return_value.as_ref();
         if value.is_some_and(|value| is_preview(value.get(), &run.notes)) {
-            let text = "Only a preview of the result is there; `cluster watch` shows it";
+            let text = "Only a preview of the result is available; `cluster watch` shows it";
             return Err(Failure::WithReason(Reason::JobFailed, text.to_owned()));
         }
         return Ok(value.map_or(RawValue::NULL, |value| value));

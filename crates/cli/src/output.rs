@@ -1,8 +1,7 @@
-//! The only place that prints: results to stdout, everything else to stderr.
+//! Terminal output: results go to stdout, everything else to stderr.
 //!
-//! Servers, workers and scripts write much of what is shown. Nothing of it may steer the terminal:
-//! control characters, and signs that turn a line around, are replaced in whatever is printed, and
-//! [`one_line`] keeps a text from looking like lines of ours.
+//! Much of the text comes from servers, workers and programs. Control characters and bidirectional overrides are
+//! replaced in everything printed, and [`one_line`] stops untrusted text from imitating our own lines.
 
 use std::io::{self, IsTerminal, Write};
 

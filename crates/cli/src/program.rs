@@ -1,7 +1,4 @@
-//! A program as it is typed: where it is, what it gets, and how it runs.
-//!
-//! Lives here: the options, reading what they name, and submitting it. Not here: what `--arg` means (`args`) and
-//! `--reducer` (`reducer`), the data that it works on (`input`).
+//! The program of `run` and `map`: its flags, its files, and its submission.
 
 mod args;
 mod reducer;
@@ -18,7 +15,6 @@ use shared::mnemonic::to_base64url;
 use tempfile::NamedTempFile;
 
 use crate::failure::Failure;
-use crate::job_options;
 use crate::job_options::JobOptions;
 use crate::outage::Outage;
 use crate::progress::Progress;
@@ -150,7 +146,11 @@ impl Program {
 
     /// A long program, as it was understood: its file may be in another encoding.
     fn named_text(&mut self, code: &str) -> Result<String, Failure> {
-        let unkept = |error| Failure::message(format!("Cannot keep the program here: {error}"));
+        let unkept = |error| {
+            Failure::message(format!(
+                "Cannot write the program to a temporary file: {error}"
+            ))
+        };
         let mut file = NamedTempFile::new().map_err(unkept)?;
         file.write_all(code.as_bytes()).map_err(unkept)?;
         let hash = self.named_file(file.path())?;
@@ -170,7 +170,8 @@ impl Program {
                 (name, path)
             }
         };
-        let name = name.ok_or_else(|| Failure::usage(format!("--file {typed} is no file")))?;
+        let name =
+            name.ok_or_else(|| Failure::usage(format!("--file {typed} has no file name")))?;
         let hash = self.named_file(path)?;
         match self.request.files.insert(name.clone(), hash) {
             None => Ok(()),
@@ -223,7 +224,7 @@ impl Program {
             progress.clear();
         }
         Err(Failure::message(format!(
-            "{} does not keep the files that this job needs; has it room for them?",
+            "{} keeps evicting the files that this job needs; check its storage quota",
             client.host()
         )))
     }
@@ -232,8 +233,9 @@ impl Program {
 /// Nobody else submits anything by it.
 fn random_key() -> Result<String, Failure> {
     let mut key = [0; 16];
-    getrandom::fill(&mut key)
-        .map_err(|error| Failure::message(format!("The system gives no random bytes: {error}")))?;
+    getrandom::fill(&mut key).map_err(|error| {
+        Failure::message(format!("Cannot get random bytes from the system: {error}"))
+    })?;
     Ok(to_base64url(&key))
 }
 

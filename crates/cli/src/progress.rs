@@ -1,4 +1,4 @@
-//! Progress on stderr: a bar on a terminal, and elsewhere a line now and then, where that is wanted.
+//! Progress on stderr: a bar on a terminal, otherwise an occasional log line.
 
 use std::fmt::Write;
 use std::io::IsTerminal;

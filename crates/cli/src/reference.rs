@@ -1,4 +1,4 @@
-//! `docs/CLI.md`, made of what the commands say of themselves.
+//! The generator of `docs/CLI.md`, and the test that it is up to date.
 
 use std::path::Path;
 

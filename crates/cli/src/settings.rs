@@ -1,4 +1,4 @@
-//! What flags of several commands mean, and the environment. Error texts here are ones that scripts look for.
+//! Server address and client key, from flags, the environment or `cluster login`. Scripts match these error messages.
 
 use std::ffi::OsString;
 use std::time::Duration;
@@ -104,7 +104,7 @@ const NOTED_PAUSE: Duration = Duration::from_secs(2);
 fn tell_pause(host: &Host, pause: Duration) {
     if pause > NOTED_PAUSE {
         output::err(&format!(
-            "Note: {host} is asked too often from this address; going on in {} s, as it wants",
+            "Note: {host} is rate limiting this address; retrying in {} s",
             pause.as_secs()
         ));
     }
@@ -221,7 +221,7 @@ pub(crate) fn variable(name: &str) -> Result<Option<String>, Failure> {
     let text = std::env::var_os(name).map(OsString::into_string);
     text.transpose().map_err(|_| {
         Failure::message(format!(
-            "{name} in the environment is not UTF-8; set it anew"
+            "{name} in the environment is not UTF-8; set it again"
         ))
     })
 }

@@ -1,4 +1,4 @@
-//! Text that was typed into an editor, in whatever encoding that saved it.
+//! Text file decoding for programs and arguments: UTF-8, UTF-16 or Windows-1252.
 
 use std::fs;
 use std::io::{self, Read};

@@ -1,7 +1,7 @@
-//! `--try`: one shard or item on this machine, before others get the job.
+//! `--try`: runs one shard or item locally before the job is submitted.
 //!
-//! The client page runs it, as it does for who presses "Try it here": in the installed browser without a window, and in
-//! the sandbox that devices have. What it returned comes along with the job, whose devices are held to it.
+//! The dashboard runs it in a headless browser, in the same sandbox as on a worker. The result is submitted with the
+//! job, as a known result that devices must reproduce.
 
 use std::time::Duration;
 
@@ -26,7 +26,7 @@ const LONGEST_START: Duration = Duration::from_secs(180);
 /// Has the client page run a shard once it is there, for ten seconds at most.
 const TRY: &str = "async ({ request, more }) => {
     for (let looks = 0; typeof late !== 'function'; looks += 1) {
-        if (looks === 200) throw 'its client page cannot run anything';
+        if (looks === 200) throw 'its dashboard cannot run programs';
         await new Promise((next) => setTimeout(next, 50));
     }
     const run = await late('runShard', request, more);
@@ -57,7 +57,7 @@ pub(crate) fn run_first(
 ) -> Result<(), Failure> {
     if !program.request.packages.is_empty() {
         return Err(Failure::usage(
-            "--try knows no packages; leave it out, or try the program on a few items first",
+            "--try does not support packages; omit it, or try the program on a few items first",
         ));
     }
     let item = match &program.request.items {
@@ -118,7 +118,7 @@ fn untried(client: &Client, why: &InspectorError) -> Failure {
     Failure::WithReason(
         Reason::Unreachable,
         output::one_line(&format!(
-            "Cannot try it here with the page of {host}: {why}. Without --try the job goes to devices at once"
+            "Cannot try it here with the page of {host}: {why}. Omit --try to submit the job directly"
         )),
     )
 }

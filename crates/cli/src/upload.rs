@@ -1,4 +1,4 @@
-//! Sending files, however often the line breaks meanwhile.
+//! File uploads, retried after connection failures.
 
 use std::fs::File;
 use std::io;

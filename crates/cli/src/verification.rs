@@ -1,4 +1,4 @@
-//! What came of comparing the answers of devices, in a line.
+//! A one-line summary of redundant execution: how many results were confirmed or outvoted.
 
 use shared::api::{Checked, JobState};
 
@@ -15,14 +15,14 @@ fn line(checked: &Checked) -> String {
     let difference = checked.difference.as_deref().unwrap_or_default();
     if checked.is_unrepeatable {
         return format!(
-            "the program gives another result each time, such as {difference}; its results were not checked any further"
+            "the program returns a different result each time, such as {difference}; its results were not checked any further"
         );
     }
     let found = found(checked);
     match checked.wrong {
         None => found,
         Some(wrong) => format!(
-            "{found}; wrong results that may count all the same: {} on average, no more than {} in 19 of 20 jobs",
+            "{found}; estimated undetected wrong results: {} on average, no more than {} in 19 of 20 jobs",
             wrong.expected.0, wrong.at_most.0
         ),
     }
@@ -36,7 +36,7 @@ fn found(checked: &Checked) -> String {
             .map(|it| it.as_str())
             .collect();
         return format!(
-            "{} answers of {} were refuted by other devices and do not count, nor do {} others of theirs",
+            "{} results from {} were outvoted by other devices and discarded, along with {} others from the same workers",
             checked.refuted,
             workers.join(", "),
             checked.undone
@@ -44,7 +44,7 @@ fn found(checked: &Checked) -> String {
     }
     if checked.in_one_network > 0 {
         return format!(
-            "{} of {} checked results were confirmed only within one network, where all devices may be one person's",
+            "{} of {} checked results were confirmed only within one network, whose devices may all belong to one person",
             checked.in_one_network, checked.checked
         );
     }

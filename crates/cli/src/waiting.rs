@@ -1,4 +1,4 @@
-//! Waiting for a submitted job, and telling of it.
+//! Job status polling for `submit`, `run-js` and `watch`, with the output lines of the first release.
 
 use std::time::Duration;
 
@@ -89,7 +89,7 @@ impl Wait {
 pub(crate) fn for_result(client: &Client, created: &Value, wait: Wait) -> Result<(), Failure> {
     let Some(job) = created["jobId"].as_str() else {
         return Err(Failure::message(format!(
-            "{} answered without a job id",
+            "{} responded without a job id",
             client.host()
         )));
     };

@@ -1,4 +1,4 @@
-//! `cluster bench` where there is no browser, with scripts and presets of one's own, and with a scripted server.
+//! Tests of `cluster bench` without a browser, with custom scripts and presets, and against a mock server.
 
 #![allow(clippy::unwrap_used, reason = "a test")]
 

@@ -1,4 +1,4 @@
-//! The binary against a scripted server: lines, streams and exit codes that scripts rely on.
+//! Tests of the output lines, streams and exit codes that scripts rely on, against a mock server.
 
 #![allow(clippy::unwrap_used, reason = "a test")]
 
@@ -549,7 +549,7 @@ fn a_variable_that_is_no_text_is_named_and_not_taken_for_none() {
             .env(name, wrong)
             .output()
             .unwrap();
-        let told = format!("{name} in the environment is not UTF-8; set it anew\n");
+        let told = format!("{name} in the environment is not UTF-8; set it again\n");
         assert_output(&output, 1, "", &told);
     }
 }
@@ -653,7 +653,7 @@ fn jobs_are_steered_by_their_id() {
     assert_output(&run(&["stop-all"]), 0, "Stopped jobs: 3\n", "");
     let unknown = "job_not_found: the server knows no job j2\n";
     assert_output(&run(&["cancel", "j2"]), 1, "", unknown);
-    let whole = "not_sharded: only a job that is cut into shards can be paused; `cluster cancel` ends any\n";
+    let whole = "not_sharded: only a sharded job can be paused; `cluster cancel` ends any\n";
     assert_output(&run(&["pause", "j3"]), 1, "", whole);
     let asked = server.asked();
     assert!(

@@ -1,6 +1,4 @@
-//! `cluster doctor` where no server answers: each reason has a line and a fix of its own.
-//!
-//! Not here: what it says of a real server and of the proxies in front of one (`dev/e2e`).
+//! Tests of `cluster doctor` with unreachable servers. Those with real servers and proxies are in `dev/e2e`.
 
 #![allow(clippy::unwrap_used, reason = "a test")]
 
@@ -102,13 +100,13 @@ fn http_and_https_that_are_mixed_up_are_told_with_the_right_line() {
     let plain = answering("HTTP/1.1 400 Bad Request\r\nconnection: close\r\n\r\n");
     assert_server_fails(
         &format!("https://127.0.0.1:{plain}/base"),
-        "plain http is spoken there, not https",
+        "that port expects plain http, not https",
         &format!("--host http://127.0.0.1:{plain}/base"),
     );
     let secure = over_tls();
     assert_server_fails(
         &format!("http://127.0.0.1:{secure}"),
-        "https is spoken there, not plain http",
+        "that port expects https, not plain http",
         &format!("--host https://127.0.0.1:{secure}"),
     );
     let nginx = answering(
@@ -117,7 +115,7 @@ fn http_and_https_that_are_mixed_up_are_told_with_the_right_line() {
     );
     assert_server_fails(
         &format!("http://127.0.0.1:{nginx}"),
-        "https is spoken there, not plain http",
+        "that port expects https, not plain http",
         &format!("--host https://127.0.0.1:{nginx}"),
     );
 }
@@ -126,9 +124,9 @@ fn http_and_https_that_are_mixed_up_are_told_with_the_right_line() {
 fn a_certificate_of_nobody_is_named_as_that() {
     assert_server_fails(
         &format!("https://127.0.0.1:{}", over_tls()),
-        "its certificate is not signed by an authority that this machine trusts",
+        "its certificate is not signed by a certificate authority (CA) that this machine trusts",
         "let the proxy send the whole chain (fullchain.pem) of a public authority such as Let's \
-         Encrypt; an authority of your own must be trusted by every device, here by `update-ca-certificates` or \
+         Encrypt; a private CA must be trusted by every device, here by `update-ca-certificates` or \
          SSL_CERT_FILE",
     );
 }
@@ -140,7 +138,7 @@ fn who_hangs_up_is_told_from_who_answers() {
     });
     assert_server_fails(
         &format!("http://127.0.0.1:{port}"),
-        &format!("127.0.0.1:{port} hangs up without an answer"),
+        &format!("127.0.0.1:{port} closes the connection without a response"),
         &format!(
             "see whether it speaks https (--host https://127.0.0.1:{port}), and whether the proxy \
              there reaches the server"
@@ -154,7 +152,7 @@ fn other_programs_are_shown_by_what_they_say() {
     let host = format!("http://127.0.0.1:{json}");
     assert_server_fails(
         &host,
-        "other JSON (status 200) came instead of the server's answer: {\"status\":\"UP\"}",
+        "other JSON (status 200) came instead of the server's response: {\"status\":\"UP\"}",
         &format!(
             "{host} is another program, or a proxy that does not pass this path on: set --host to \
              the server with its BASE_PATH, and let the proxy pass on all below it"

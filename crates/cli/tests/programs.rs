@@ -1,4 +1,4 @@
-//! `cluster map`, `run`, `results` and `login` against a server that answers as the API says.
+//! Tests of `cluster map`, `run`, `results` and `login` against a mock server.
 
 #![allow(clippy::unwrap_used, reason = "a test")]
 

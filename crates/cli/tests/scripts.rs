@@ -1,4 +1,4 @@
-//! What `cluster run-js` makes of scripts, args and numbers as people have them, against a scripted server.
+//! Tests of how `cluster run-js` reads scripts, arguments and numbers, against a mock server.
 
 #![allow(clippy::unwrap_used, reason = "a test")]
 

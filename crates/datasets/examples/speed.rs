@@ -1,5 +1,4 @@
-//! States how fast files of each kind are read, from disk to items that nobody keeps, in time of the
-//! processor, so that a busy machine says the same (Linux):
+//! A throughput benchmark for each format, in CPU time so that load does not affect it (Linux):
 //! `cargo run --release -p datasets --example speed -- [MEGABYTES]`
 
 #![expect(clippy::print_stdout, reason = "a program that prints")]

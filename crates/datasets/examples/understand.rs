@@ -1,4 +1,4 @@
-//! Prints the items of a file, and on standard error how it was understood:
+//! A tool that prints a file's items, and on standard error how it was read:
 //! `cargo run -p datasets --example understand -- FILE [NAME=VALUE]…`
 
 use std::fs::File;

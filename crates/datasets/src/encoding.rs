@@ -1,4 +1,4 @@
-//! What the bytes of a file are: text in some encoding, a workbook, or neither.
+//! File type and text encoding detection.
 
 use std::fs::File;
 use std::io::{self, ErrorKind, Read, Seek, SeekFrom};

@@ -1,5 +1,4 @@
-//! What can be wrong with a file or with what was asked of it. Each message names cause and place, and says
-//! what to do.
+//! Dataset errors. Each message names the cause and the line, and says what to do.
 
 use std::io;
 

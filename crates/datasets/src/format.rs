@@ -1,4 +1,4 @@
-//! What kind of list a text is, if nobody says so.
+//! Format detection for text: table, JSON, NDJSON or lines.
 
 use std::fs::File;
 

@@ -1,4 +1,4 @@
-//! The items on their way out: counted, bounded, and the first ones kept to be shown.
+//! The item sink, with the size limit, the counts and the sample.
 
 use std::fs::File;
 use std::io;

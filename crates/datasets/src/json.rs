@@ -1,6 +1,6 @@
-//! JSON values in a row: one a line, or members of a list, which is never held as a whole.
+//! Streaming readers for NDJSON and JSON arrays.
 //!
-//! Values are checked, but not built: an item has the digits and letters of its file.
+//! Values are validated but not parsed, so an item keeps the exact digits and field order of its file.
 
 use std::fs::File;
 

@@ -1,4 +1,4 @@
-//! Text line by line, and files that are nothing else.
+//! A line reader, and the `lines` format.
 
 use std::fs::File;
 

@@ -1,4 +1,4 @@
-//! What the owner of a file says about it, as the query of a request has it.
+//! Reading options, parsed from a request's query.
 
 use std::str::FromStr;
 

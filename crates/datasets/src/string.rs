@@ -1,4 +1,4 @@
-//! Strings of JSON.
+//! JSON string escaping.
 
 use crate::swar::{eight, equal, find, less};
 

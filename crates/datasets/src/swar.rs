@@ -1,7 +1,7 @@
-//! Finds bytes eight at a time: cells and short texts end before wider registers pay.
+//! Byte search in 64-bit words (SWAR), which beats SIMD on texts as short as cells.
 //!
-//! In each word, a byte that is looked for leaves its highest bit, and so may bytes behind it; the first one
-//! is always right ("Bit Twiddling Hacks", S. E. Anderson, "Determine if a word has a zero byte").
+//! A match sets the high bit of its byte. Later bytes may be false positives, but the first match is exact ("Bit
+//! Twiddling Hacks", S. E. Anderson, "Determine if a word has a zero byte").
 
 const ONES: u64 = 0x0101_0101_0101_0101;
 const HIGHEST: u64 = 0x8080_8080_8080_8080;

@@ -1,7 +1,7 @@
-//! Tables: rows with the same columns, which become objects.
+//! The table reader for CSV and XLSX: each row becomes an object.
 //!
-//! The rows are read twice: once to find out what the cells of each column are, and once to write them. So
-//! no row is held, and what a column is never depends on its first rows.
+//! Rows are read twice, to infer the column types and then to write the items. No rows are kept in memory, and types
+//! depend on the whole column.
 
 mod candidates;
 mod classify;

@@ -1,4 +1,4 @@
-//! A file as UTF-8 text, piece by piece, whatever its encoding.
+//! A sliding window over a file, decoded to UTF-8.
 
 use std::fs::File;
 use std::io::{Seek, SeekFrom};

@@ -1,5 +1,4 @@
-//! Files as people and programs write them: each gives the items of the clean one, or a message that names
-//! cause and place.
+//! Tests with files as people and programs write them. Each must give the right items, or an error with a line number.
 
 #![allow(clippy::unwrap_used, reason = "the helpers of tests, too")]
 

@@ -1,4 +1,4 @@
-//! The server's routes as calls.
+//! The API client, with one method per route.
 
 use std::fmt;
 use std::thread;
@@ -149,7 +149,7 @@ impl Client {
         }
     }
 
-    /// Tells of each pause that the server asks for because this address has asked too often.
+    /// Tells of each pause that the server asks for because this address is rate limited.
     #[must_use]
     pub fn telling(self, told: fn(&Host, Duration)) -> Self {
         Self { told, ..self }

@@ -1,4 +1,4 @@
-//! A job's state as it changes, as the server tells of it.
+//! The server-sent event stream of a job's state.
 
 use std::collections::VecDeque;
 use std::io::Read;

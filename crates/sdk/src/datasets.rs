@@ -1,4 +1,4 @@
-//! Having stored files read as a data set.
+//! Dataset creation and item paging.
 
 use std::io::Cursor;
 use std::time::Duration;

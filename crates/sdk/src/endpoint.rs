@@ -1,4 +1,4 @@
-//! An address at which a server may be, and how connections get there.
+//! A server address with its connection pool and connection options.
 
 use std::net::SocketAddr;
 use std::time::Duration;

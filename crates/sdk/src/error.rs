@@ -1,4 +1,4 @@
-//! Why a call gave nothing, in words that say what to do.
+//! Errors of API calls, with messages that say what to do.
 
 use std::error::Error;
 use std::fmt;

@@ -1,4 +1,4 @@
-//! Sending people's files. The server names them by their hash, so what it has is not sent again.
+//! File uploads. Files are content-addressed, so one that the server already has is not sent again.
 
 use std::io::{self, Cursor, Read, Seek, Write};
 use std::time::Duration;

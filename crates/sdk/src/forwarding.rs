@@ -1,6 +1,6 @@
-//! Requests of plain http through a proxy that passes them on: each names its whole address (RFC 9112, 3.2.2).
+//! Plain HTTP through a forward proxy, with absolute-form requests (RFC 9112, 3.2.2).
 //!
-//! The library would ask for a tunnel instead, which many proxies allow to port 443 alone.
+//! ureq would use CONNECT, which many proxies allow only for port 443.
 
 use ureq::Error;
 use ureq::unversioned::transport::{Buffers, ConnectionDetails, Connector, NextTimeout, Transport};

@@ -1,4 +1,4 @@
-//! The server's address, as `--host` gives it.
+//! The server address, parsed from `--host`.
 
 use std::fmt;
 use std::net::IpAddr;
@@ -51,7 +51,7 @@ pub enum HostError {
         rest: String,
     },
     /// No host in it, or more than one can have.
-    #[error("--host {0} is no address of a server; write it like --host {DEFAULT}")]
+    #[error("--host {0} is not a server address; write it like --host {DEFAULT}")]
     NoAddress(String),
 }
 
@@ -364,7 +364,10 @@ mod tests {
             "http://h:808O",
             "http://h:80800",
         ] {
-            assert!(complaint(wrong).contains("is no address"), "{wrong}");
+            assert!(
+                complaint(wrong).contains("is not a server address"),
+                "{wrong}"
+            );
         }
         let exact: Host = "http://h/client".parse().unwrap();
         assert_eq!(exact.base_path(), "/client", "programs mean what they say");

@@ -1,6 +1,6 @@
-//! Asking one server over HTTP. What comes back is not judged here.
+//! The HTTP layer: sends requests and follows redirects, without interpreting responses.
 //!
-//! Limits are for silence: an answer may take as long as it comes. Not here: where connections lead (`endpoint`).
+//! Timeouts apply to inactivity, so a response may take any time while data keeps arriving.
 
 use std::io::{Read, Seek};
 use std::sync::{Arc, OnceLock};

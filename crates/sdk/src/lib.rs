@@ -1,12 +1,10 @@
-//! A cluster server as native programs call it.
+//! The Rust client for a Cluster server.
 //!
-//! Lives here: where a server is ([`Host`]), the way there with its proxies and authorities ([`Proxy`], [`tls`]), asking
-//! it anything ([`Http`]), its routes as calls ([`Client`]), and waiting for it or for a job ([`PollOptions`]). Not here:
-//! what is printed, and what came instead of a server's answer in words (`cluster doctor`).
+//! [`Client`] has a method for each route, on top of [`Http`], which handles redirects, proxies ([`Proxy`]) and TLS
+//! ([`tls`]). [`Host`] is a server address, and [`PollOptions`] controls waiting. Nothing here prints.
 //!
-//! A call gives its answer as the type that the caller asks for: one of `shared::api`, or a
-//! [`serde_json::Value`] for who shows what came, talks to servers that lack additions, or must notice a
-//! renamed member.
+//! Each call deserializes into the type that the caller chooses: one from `shared::api`, or a [`serde_json::Value`] to
+//! print the response, to tolerate older servers, or to detect a renamed field in a test.
 
 #![warn(missing_docs)]
 

@@ -1,4 +1,4 @@
-//! Looking at something that changes, until a deadline.
+//! Polling with backoff and a timeout.
 
 use std::thread;
 use std::time::{Duration, Instant};

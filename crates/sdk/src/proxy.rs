@@ -1,7 +1,4 @@
-//! The proxy that this machine's environment names for an address.
-//!
-//! Lives here: which variable counts, and what `NO_PROXY` exempts, in the ways that people write it. Not here: talking
-//! to a proxy (`forwarding`, and the library for what it tunnels).
+//! Proxy selection from the environment, including `NO_PROXY`.
 
 use std::fmt;
 use std::net::IpAddr;

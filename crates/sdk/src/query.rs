@@ -1,4 +1,4 @@
-//! The part of an address behind the question mark.
+//! Query string encoding.
 
 use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
 

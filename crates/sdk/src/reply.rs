@@ -1,4 +1,4 @@
-//! What came back, whoever wrote it.
+//! A raw HTTP response, from the server or from a proxy.
 
 use std::borrow::Cow;
 use std::time::{Duration, SystemTime};

@@ -1,4 +1,4 @@
-//! Reading what came out of a job's items or shards, at once or as it comes.
+//! Result downloads, complete or streamed while the job runs.
 
 use std::io::{self, BufRead, BufReader, Read};
 use std::time::Duration;

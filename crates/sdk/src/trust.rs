@@ -1,4 +1,4 @@
-//! Whose certificates are believed: those of the authorities that this machine trusts, as its browsers do.
+//! TLS configuration, with the certificate authorities that the operating system trusts.
 
 use std::sync::{Arc, OnceLock};
 

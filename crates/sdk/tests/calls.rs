@@ -1,4 +1,4 @@
-//! Calls against a scripted server.
+//! Tests of API calls against a mock server.
 
 #![allow(clippy::unwrap_used, reason = "a test")]
 

@@ -1,4 +1,4 @@
-//! Lines that are cut, held back or closed for a while.
+//! Tests of connections that are cut, stalled or refused for a while.
 
 #![allow(clippy::unwrap_used, reason = "a test")]
 

@@ -1,4 +1,4 @@
-//! A server that turns out to be elsewhere on its machine, and one that is on another.
+//! Tests of redirects, within the same host and to another one.
 
 #![allow(clippy::unwrap_used, reason = "a test")]
 

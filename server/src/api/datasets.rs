@@ -1,4 +1,4 @@
-//! Data sets: people's files as ordered lists of JSON values.
+//! Handlers of `/api/datasets`.
 
 use std::collections::HashMap;
 use std::sync::Arc;
@@ -76,7 +76,9 @@ fn pieces(list: &[u8]) -> Result<Vec<Digest32>, ApiError> {
     let hashes = list.files.iter().map(|hash| {
         hash.parse().map_err(|_| {
             let hash: String = hash.chars().take(SHOWN_CHARS).collect();
-            ApiError::BadRequest(format!("files names {hash:?}, which is no SHA-256."))
+            ApiError::BadRequest(format!(
+                "files names {hash:?}, which is not a SHA-256 hash."
+            ))
         })
     });
     hashes.collect()

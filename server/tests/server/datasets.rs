@@ -147,11 +147,7 @@ async fn a_table_of_long_items_is_whole_over_many_pages() {
 #[tokio::test]
 async fn results_with_endless_names_make_no_table() {
     let refused = table_of("{}\n", |_| format!("{{\"{}\":1}}", "x".repeat(40_000))).await;
-    assert!(
-        refused
-            .error(400)
-            .contains("names of the columns are too long")
-    );
+    assert!(refused.error(400).contains("column names are too long"));
 }
 
 #[tokio::test]

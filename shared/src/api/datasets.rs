@@ -1,4 +1,4 @@
-//! Data sets: people's files as ordered lists of JSON values, `/api/datasets`.
+//! Request and response types of `/api/datasets`.
 
 use serde::{Deserialize, Serialize};
 use serde_json::value::RawValue;
@@ -10,48 +10,48 @@ use crate::ids::DatasetId;
 /// Content type of a [`FilePieces`] body.
 pub const PIECES_CONTENT_TYPE: &str = "application/vnd.cluster.files+json";
 
-/// Names stored files whose bytes, in this order, are the file to be read.
+/// A file given as stored pieces, which are concatenated in this order.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct FilePieces {
-    /// Their hashes.
+    /// The SHA-256 hash of each piece.
     pub files: Vec<String>,
 }
 
-/// How a file is read.
+/// The format of an input file.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(rename_all = "lowercase")]
 pub enum DataFormat {
-    /// As its content says.
+    /// Detected from the content.
     #[default]
     Auto,
-    /// A JSON value a line.
+    /// One JSON value per line.
     Ndjson,
     /// One JSON array.
     Json,
-    /// A table as text, whatever separates its cells.
+    /// Delimited text, such as CSV or TSV.
     Csv,
     /// A sheet of a workbook.
     Xlsx,
-    /// A text a line.
+    /// One string per line.
     Lines,
     /// Apache Parquet; each row is an item.
     Parquet,
 }
 
-/// What the cells of a column are.
+/// The type of a column.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(rename_all = "lowercase")]
 pub enum ColumnType {
-    /// Texts, letter by letter.
+    /// Strings, unchanged.
     Text,
-    /// Numbers, none of which loses anything by it.
+    /// Numbers that keep all their digits.
     Number,
     /// True and false.
     Boolean,
-    /// Days or times as ISO text.
+    /// Dates or timestamps, as ISO 8601 strings.
     Date,
 }
 
@@ -79,48 +79,48 @@ names!(
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct Column {
-    /// The member of each item.
+    /// The name of the field in each item.
     pub name: String,
-    /// What its cells are.
+    /// The type of its values.
     #[serde(rename = "type")]
     pub kind: ColumnType,
 }
 
-/// How a file was understood. Its JSON is stored: what is added has a default.
+/// A description of a file that was read. It is stored as JSON, so a new field needs a default.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct Understood {
-    /// Items in it.
+    /// The number of items.
     pub items: u64,
-    /// Bytes that they take.
+    /// The total size of the items.
     pub bytes: u64,
     /// Never `auto`.
     pub format: DataFormat,
-    /// The text's encoding by its WHATWG name; `None` for workbooks.
+    /// The text's encoding by its WHATWG name; `None` for XLSX and Parquet.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub encoding: Option<String>,
-    /// What separates cells; only of tables that are text.
+    /// The cell separator of a CSV file.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub delimiter: Option<String>,
-    /// The sheet; only of workbooks.
+    /// The sheet of an XLSX file.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub sheet: Option<String>,
-    /// Only of tables.
+    /// The columns of a table.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub columns: Vec<Column>,
     /// The first items.
     pub sample: Vec<Box<RawValue>>,
-    /// What its owner should know, in whole sentences.
+    /// Warnings about how the file was read.
     pub notes: Vec<String>,
 }
 
-/// A stored data set: the answer to `POST /api/datasets` and to `GET /api/datasets/<id>`, and a row of a
+/// A stored dataset: the response of `POST /api/datasets` and to `GET /api/datasets/<id>`, and a row of a
 /// listing, which has no sample.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(rename_all = "camelCase")]
 pub struct DatasetView {
-    /// Names it.
+    /// Its id.
     #[serde(with = "super::text")]
     #[cfg_attr(feature = "schema", schemars(with = "String"))]
     pub dataset: DatasetId,
@@ -156,17 +156,17 @@ pub struct DatasetView {
     pub jobs: u64,
 }
 
-/// A page of the caller's data sets, the newest first.
+/// A page of the caller's datasets, newest first.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct DatasetList {
-    /// The data sets.
+    /// The datasets.
     pub datasets: Vec<DatasetView>,
     /// Where the next page begins (`after`); `None` on the last one.
     pub next: Option<String>,
 }
 
-/// A stretch of a data set.
+/// A page of a dataset's items.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct DatasetItems {

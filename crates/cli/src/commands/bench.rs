@@ -1,7 +1,4 @@
-//! `cluster bench`: the same jobs on this machine and in a cluster, and how long each takes.
-//!
-//! Lives here: the order of things. What is run is in `presets`, how much of it in `sizing`, where in
-//! `local` and `cluster`, and `report` judges.
+//! `cluster bench`: times the same jobs on this machine and on a cluster.
 
 mod cluster;
 mod job;

@@ -1,8 +1,6 @@
-//! `cluster doctor`: what is wrong between here and a server, and what to do about it.
+//! `cluster doctor`: runs read-only checks against a server, and suggests a fix for each problem.
 //!
-//! Lives here: which checks there are, in which order, and which need another's outcome. Not here:
-//! the checks themselves (a file each), telling apart what can come back instead of an answer
-//! (`instead`, `unreached`), how findings are shown (`finding`). Nothing is changed on the server.
+//! This module orders the checks and skips those whose prerequisites failed. Each check has its own submodule.
 
 mod clock;
 mod events;

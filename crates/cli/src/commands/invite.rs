@@ -1,4 +1,4 @@
-//! `cluster invite`: makes an invite for workers.
+//! `cluster invite`: creates an invite for workers.
 
 use std::path::{Path, PathBuf};
 
@@ -66,7 +66,7 @@ pub(super) fn run(args: &InviteArgs) -> Result<(), Failure> {
     let is_scanned = args.qr == Some(true) || args.qr_file.is_some();
     if is_scanned && leads_nowhere(shortest_url(scanned)) {
         output::note(
-            "this code leads each device to itself. Ask the server by an address that others can reach, such as \
+            "this QR code points to localhost, so other devices cannot use it. Use an address that others can reach, such as \
              --host http://192.168.1.5:8080",
         );
     }
@@ -84,7 +84,7 @@ pub(super) fn run(args: &InviteArgs) -> Result<(), Failure> {
 fn other_time(asked_sec: &Value, given_sec: &Value) -> Option<String> {
     let is_other = asked_sec.is_number() && given_sec.is_number() && asked_sec != given_sec;
     is_other.then(|| {
-        format!("the invite holds for {given_sec} s: the server does not allow {asked_sec} s")
+        format!("the invite is valid for {given_sec} s: the server does not allow {asked_sec} s")
     })
 }
 
@@ -150,7 +150,7 @@ mod tests {
         let told = other_time(&5.into(), &60.into()).unwrap();
         assert_eq!(
             told,
-            "the invite holds for 60 s: the server does not allow 5 s"
+            "the invite is valid for 60 s: the server does not allow 5 s"
         );
         assert_eq!(other_time(&60.into(), &60.into()), None);
         assert_eq!(other_time(&Value::Null, &3600.into()), None);

@@ -1,4 +1,4 @@
-//! `cluster invites` and `revoke-invite`: who may come, and who no more.
+//! `cluster invites` and `revoke-invite`: lists and revokes invites.
 
 use serde_json::Value;
 

@@ -1,5 +1,4 @@
-//! `cluster jobs`, `watch`, `pause`, `resume`, `cancel` and `stop-all`: what jobs there are, how they go on, and
-//! what their owner may tell them.
+//! `cluster jobs`, `watch`, `pause`, `resume`, `cancel` and `stop-all`: lists and controls jobs.
 
 use sdk::{CallError, JobAction};
 use serde_json::Value;
@@ -128,9 +127,7 @@ fn explained(error: CallError, job: &str) -> Failure {
         CallError::Refused { text, .. } => match text.as_str() {
             "terminal" => "the job has ended already".to_owned(),
             "job_not_found" => format!("the server knows no job {job}"),
-            "not_sharded" => {
-                "only a job that is cut into shards can be paused; `cluster cancel` ends any".into()
-            }
+            "not_sharded" => "only a sharded job can be paused; `cluster cancel` ends any".into(),
             _ => return error.into(),
         },
         CallError::NotUnderstood { .. } | CallError::Unreachable(_) => return error.into(),

@@ -1,6 +1,4 @@
-//! `cluster join`: this machine lends computing time, in its installed browser and without a window.
-//!
-//! The page does the work, as it does for volunteers; typing the command stands for pressing Start.
+//! `cluster join`: runs the worker page in a headless browser. Running the command counts as pressing Start.
 
 use std::fs::{self, File, TryLockError};
 use std::path::PathBuf;
@@ -51,7 +49,7 @@ pub(super) fn run(args: &JoinArgs) -> Result<(), Failure> {
         .any(|it| link.starts_with(it))
     {
         return Err(Failure::usage(format!(
-            "'{link}' is no link; it begins with https:// or http://"
+            "'{link}' is not a link; it must begin with https:// or http://"
         )));
     }
     if is_root() {
@@ -61,7 +59,7 @@ pub(super) fn run(args: &JoinArgs) -> Result<(), Failure> {
         ));
     }
     interrupt::notice()
-        .map_err(|error| Failure::message(format!("Cannot notice Ctrl-C: {error}")))?;
+        .map_err(|error| Failure::message(format!("Cannot handle Ctrl-C: {error}")))?;
     let profile = Profile::take()?;
     let engine = Engine::browser(Some(&profile.directory))?;
     let mut page = Page {
@@ -88,7 +86,7 @@ struct Profile {
 impl Profile {
     fn take() -> Result<Self, Failure> {
         let unusable = |error: &dyn std::fmt::Display| {
-            Failure::message(format!("Cannot keep what the browser stores: {error}"))
+            Failure::message(format!("Cannot create the browser profile: {error}"))
         };
         let data = dirs::data_local_dir().ok_or_else(|| unusable(&"this user has no home"))?;
         let directory = data.join("cluster").join("browser");
@@ -101,7 +99,7 @@ impl Profile {
                 _lock: lock,
             }),
             Err(TryLockError::WouldBlock) => Err(Failure::message(
-                "This user takes part already: one `cluster join` uses the whole machine",
+                "`cluster join` is already running for this user; one instance uses the whole machine",
             )),
             Err(TryLockError::Error(error)) => Err(unusable(&error)),
         }
@@ -153,7 +151,7 @@ impl Page {
                 _ if Instant::now() > deadline => {
                     return Err(Failure::WithReason(
                         Reason::Unreachable,
-                        format!("No worker's page came up at this link. {}", self.told),
+                        format!("The worker page did not load from this link. {}", self.told),
                     ));
                 }
                 _ => {
@@ -209,5 +207,5 @@ fn refused(seen: &Value) -> Failure {
 }
 
 fn broken(error: InspectorError) -> Failure {
-    Failure::message(format!("The browser does not answer: {error}"))
+    Failure::message(format!("The browser is not responding: {error}"))
 }

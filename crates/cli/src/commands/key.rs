@@ -1,4 +1,4 @@
-//! `cluster token-mnemonic`, `cluster mnemonic-token`: the client key as words and back.
+//! `cluster token-mnemonic` and `mnemonic-token`: converts between a client key and its mnemonic.
 
 use shared::mnemonic;
 

@@ -1,4 +1,4 @@
-//! `cluster keys`: who has which key, a new one, and no more of one.
+//! `cluster keys`: lists, creates and revokes client keys.
 
 use serde_json::Value;
 use shared::api::KeyRole;
@@ -34,7 +34,7 @@ pub(super) fn run(args: &KeysArgs) -> Result<(), Failure> {
                 return Ok(());
             }
             output::err(&format!(
-                "The key of {name}, which is shown only now. Its holder keeps it with `cluster login --host {}`:",
+                "The key of {name}, which is shown only now. Its holder can save it with `cluster login --host {}`:",
                 client.host()
             ));
             output::out(text(&created["key"]));
@@ -46,10 +46,10 @@ pub(super) fn run(args: &KeysArgs) -> Result<(), Failure> {
             Ok(())
         }
         (Some("add" | "remove"), None) => Err(Failure::usage(
-            "Missing NAME, whose key it is: cluster keys add room-3",
+            "Missing NAME, the name of the key: cluster keys add room-3",
         )),
         (Some(other), _) => Err(Failure::usage(format!(
-            "'{other}' can not be done with keys: take add or remove"
+            "'{other}' is not an action for keys: use add or remove"
         ))),
     }
 }

@@ -1,4 +1,4 @@
-//! `cluster login`: keeps a server and the key to it for later calls.
+//! `cluster login`: saves a server address and client key.
 
 use console::Term;
 use sdk::{Client, Host};
@@ -23,7 +23,7 @@ pub(super) fn run(args: &ServerArgs) -> Result<(), Failure> {
     let host = client.host();
     let path = Account::new(host, &key).write().map_err(|error| {
         Failure::message(format!(
-            "The server accepts the key, but it cannot be kept: {error}"
+            "The server accepts the key, but it cannot be saved: {error}"
         ))
     })?;
     output::err(&format!(

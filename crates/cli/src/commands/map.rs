@@ -1,4 +1,4 @@
-//! `cluster map`: runs a program on each item of a file or folder.
+//! `cluster map`: runs a program on each item of a dataset.
 
 use crate::delivery::{Destination, OutputArgs};
 use crate::failure::{Failure, Reason};

@@ -1,4 +1,4 @@
-//! `cluster results`: what came out of a job that was submitted before.
+//! `cluster results`: downloads the results of a submitted job.
 
 use shared::api::RESULT_FORMATS;
 

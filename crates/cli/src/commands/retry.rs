@@ -1,4 +1,4 @@
-//! `cluster retry`: tries again what failed of a job.
+//! `cluster retry`: retries a job's failed items or shards.
 
 use sdk::{CallError, JobAction};
 use serde_json::Value;
@@ -12,7 +12,7 @@ pub(super) fn run(args: &JobArgs) -> Result<(), Failure> {
     let answer: Result<Value, CallError> = args.server.client()?.control_job(job, JobAction::Retry);
     answer?;
     output::err(&format!(
-        "Job {job} tries what failed again; `cluster results {job}` brings its results"
+        "Job {job} is retrying its failed items; `cluster results {job}` fetches its results"
     ));
     Ok(())
 }

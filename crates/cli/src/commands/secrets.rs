@@ -1,4 +1,4 @@
-//! `cluster gen-secrets`: fresh secrets for a server, as the lines of its env file.
+//! `cluster gen-secrets`: prints new server secrets in env file format.
 
 use shared::secrets::Secrets;
 

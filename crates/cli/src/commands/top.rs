@@ -1,4 +1,4 @@
-//! `cluster top`: what the cluster is doing, as it changes.
+//! `cluster top`: a live view of workers and jobs.
 
 use std::io::IsTerminal;
 use std::thread;

@@ -1,4 +1,4 @@
-//! `cluster workers`, `drain`, `disconnect`, `ban` and `unban`: who works here, and who may.
+//! `cluster workers`, `drain`, `disconnect`, `ban` and `unban`: lists and controls workers.
 
 use sdk::{CallError, WorkerAction};
 use serde_json::Value;

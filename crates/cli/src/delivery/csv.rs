@@ -1,4 +1,4 @@
-//! Results as CSV, which people open in a spreadsheet: how it is written, and what such a program would make of it.
+//! CSV output flags, and warnings about cells that a spreadsheet would change.
 
 use std::fs::File;
 use std::io::Read;
@@ -46,7 +46,7 @@ impl CsvOptions {
         };
         if let Some(cell) = cells().find(is_guarded).filter(|_| !self.raw_formulas) {
             warnings.push(format!(
-                "texts that a spreadsheet would calculate have a ' in front, such as {cell:.20}; --raw-formulas leaves them as they are"
+                "formula-like cells were escaped with a leading ', such as {cell:.20}; --raw-formulas leaves them as they are"
             ));
         }
         let loses_digits = |cell: &&str| {

@@ -1,4 +1,4 @@
-//! How results are written.
+//! Output formats, by name and by file extension.
 
 use std::fmt;
 use std::path::Path;

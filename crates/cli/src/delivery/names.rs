@@ -1,4 +1,4 @@
-//! What the items of a job are called, for those that are files.
+//! Item names, fetched from the job's dataset page by page.
 
 use sdk::Client;
 use serde_json::Value;

@@ -1,4 +1,4 @@
-//! A file that is written beside its place, and takes it once it is whole.
+//! A resumable `.part` file that is renamed to its destination when it is complete.
 
 use std::ffi::OsString;
 use std::fs::{self, File, TryLockError};

@@ -1,4 +1,4 @@
-//! What there is to say of the results as a whole: which failed, and what is odd about them.
+//! The summary printed after the results: failed items and likely mistakes.
 
 use shared::api::{ItemError, ResultLine, ResultsEnd, is_preview};
 
@@ -75,7 +75,7 @@ impl Summary {
     ) -> Result<(), Failure> {
         if end.failed == 0 {
             return self.cut.map_or(Ok(()), |index| {
-                let text = format!("Only a preview of result {index} is there");
+                let text = format!("Only a preview of result {index} is available");
                 Err(Failure::WithReason(Reason::ItemsFailed, text))
             });
         }

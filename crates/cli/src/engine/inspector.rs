@@ -1,4 +1,4 @@
-//! The DevTools protocol, as Chromium and Node speak it, for asking one thing at a time.
+//! A minimal DevTools protocol client for Chromium and Node, with one request at a time.
 
 use std::io;
 use std::time::{Duration, Instant};
@@ -72,7 +72,7 @@ impl Inspector {
         let text = exception["description"]
             .as_str()
             .or(exception["value"].as_str());
-        let text = text.unwrap_or("it failed without a word");
+        let text = text.unwrap_or("it failed without a message");
         let first = text.lines().next().unwrap_or_default();
         Err(InspectorError::Refused(first.to_owned()))
     }

@@ -1,4 +1,4 @@
-//! A program that is gone when it is no longer needed, and when this one ends without a chance to end it.
+//! A child process that is killed when it is dropped, and also if this process dies.
 
 use std::io::{self, Read};
 use std::path::Path;

@@ -1,7 +1,6 @@
-//! How messages of the DevTools protocol get to a program and back.
+//! Transports for the DevTools protocol.
 //!
-//! By its standard input and output wherever that can be: whoever is logged in on the machine could use a port, and with it
-//! all that the program may do.
+//! Pipes are used where possible, because any local user could connect to a port and control the browser.
 
 use std::io::{self, BufRead, BufReader, ErrorKind, Write};
 use std::net::TcpStream;

@@ -1,4 +1,4 @@
-//! `--arg` and `--args-json`: what a program gets beside its item.
+//! `--arg` and `--args-json`: the program's `args` object.
 
 use serde_json::{Map, Number, Value};
 use shared::api::Args;
@@ -17,7 +17,7 @@ pub(super) fn read(json: Option<&str>, pairs: &[String]) -> Result<Option<Args>,
     let mut object: Map<String, Value> = match whole {
         None => Map::new(),
         Some(whole) => serde_json::from_str(whole.text()).map_err(|_| {
-            Failure::usage("--args-json must be an object where there is --arg as well")
+            Failure::usage("--args-json must be an object when --arg is also given")
         })?,
     };
     for member in members {

@@ -1,4 +1,4 @@
-//! `--reducer NAME:FIELDS`: what becomes of the results of shards.
+//! The `--reducer NAME:FIELDS` parser.
 
 use shared::api::ReducerView;
 use shared::reduce::{self, Parameter};
@@ -18,8 +18,9 @@ pub(super) fn help() -> String {
 pub(super) fn read(typed: &str) -> Result<ReducerView, Failure> {
     if typed.trim_start().starts_with('{') {
         let whole = serde_json::from_str(typed);
-        return whole
-            .map_err(|error| Failure::usage(format!("--reducer is no reducer in JSON: {error}")));
+        return whole.map_err(|error| {
+            Failure::usage(format!("--reducer is not a valid reducer in JSON: {error}"))
+        });
     }
     let (name, fields) = match typed.split_once(':') {
         Some((name, fields)) => (name.to_lowercase(), Some(fields)),

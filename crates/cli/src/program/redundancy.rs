@@ -1,4 +1,4 @@
-//! `--redundancy` and `--check-rate`: how much of what devices return is confirmed by others.
+//! The `--redundancy` and `--check-rate` parsers.
 
 use shared::api::{RedundancyName, RunRequest};
 

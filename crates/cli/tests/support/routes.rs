@@ -1,4 +1,4 @@
-//! A server that answers each request as a function says.
+//! A mock server whose responses come from a function.
 
 #![allow(dead_code, reason = "each test needs a part of it")]
 

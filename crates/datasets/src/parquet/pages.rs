@@ -6,7 +6,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 
 use flate2::bufread::MultiGzDecoder;
-use parquet::basic::{Compression, Encoding};
+use parquet::basic::{Compression, Encoding, Type as Physical};
 use parquet::column::page::{Page, PageMetadata, PageReader};
 use parquet::errors::ParquetError;
 use parquet::file::metadata::ColumnChunkMetaData;
@@ -17,8 +17,8 @@ use crate::error::DatasetError;
 
 /// For the pages of all columns that one row needs.
 const MAX_MEMORY_BYTES: u64 = 512 << 20;
-/// Upper bound for a decoded value with its levels.
-const VALUE_BYTES: u64 = 40;
+/// Upper bound for a decoded list element with its levels.
+const ELEMENT_BYTES: u64 = 96;
 /// Charged for each page in addition to its size, so that the total also bounds the number of pages.
 const PAGE_OVERHEAD_BYTES: u64 = 1024;
 
@@ -82,6 +82,7 @@ struct Header {
 pub(super) struct Pages {
     budget: Arc<Budget>,
     compression: Compression,
+    physical: Physical,
     is_repeated: bool,
     offset: u64,
     end: u64,
@@ -96,6 +97,7 @@ impl Pages {
         Self {
             budget: Arc::clone(budget),
             compression: chunk.compression(),
+            physical: chunk.column_type(),
             is_repeated: chunk.column_descr().max_rep_level() > 0,
             offset,
             end: offset.saturating_add(length),
@@ -127,15 +129,15 @@ impl Pages {
             DICTIONARY_PAGE => Page::DictionaryPage {
                 buf,
                 num_values,
-                encoding: encoding(second)?,
+                encoding: encoding(second, self.physical)?,
                 is_sorted: false,
             },
             DATA_PAGE => Page::DataPage {
                 buf,
                 num_values,
-                encoding: encoding(second)?,
-                def_level_encoding: encoding(third)?,
-                rep_level_encoding: encoding(fourth)?,
+                encoding: encoding(second, self.physical)?,
+                def_level_encoding: encoding(third, self.physical)?,
+                rep_level_encoding: encoding(fourth, self.physical)?,
                 statistics: None,
             },
             DATA_PAGE_V2 => Page::DataPageV2 {
@@ -143,7 +145,7 @@ impl Pages {
                 num_values,
                 num_nulls: second,
                 num_rows: third,
-                encoding: encoding(fourth)?,
+                encoding: encoding(fourth, self.physical)?,
                 def_levels_byte_len: fifth,
                 rep_levels_byte_len: sixth,
                 is_compressed: false,
@@ -159,21 +161,27 @@ impl Pages {
 
     fn charge(&mut self, header: &Header, header_bytes: u64) -> Result<(), DatasetError> {
         let bytes = u64::from(header.uncompressed.max(header.compressed)) + PAGE_OVERHEAD_BYTES;
-        let values = u64::from(header.fields[1]) * VALUE_BYTES;
-        // A dictionary is decoded at once, and so is a list, which may be as long as its page.
-        let is_dictionary = header.kind == DICTIONARY_PAGE;
-        let memory = bytes
-            + if is_dictionary || self.is_repeated {
-                values
-            } else {
-                0
+        let values = u64::from(header.fields[1]);
+        let memory = if header.kind == DICTIONARY_PAGE {
+            // A dictionary is decoded at once. Byte arrays keep referring to the page; other types replace it.
+            let memory = match self.physical {
+                Physical::BYTE_ARRAY | Physical::FIXED_LEN_BYTE_ARRAY => bytes + values * 32,
+                Physical::INT96 => bytes.max(values * 12),
+                Physical::INT64 | Physical::DOUBLE => bytes.max(values * 8),
+                Physical::BOOLEAN | Physical::INT32 | Physical::FLOAT => bytes.max(values * 4),
             };
-        if is_dictionary {
             self.dictionary_memory += memory;
+            memory
+        } else if self.is_repeated {
+            // A list is decoded at once, and may fill this page as well as the previous one.
+            self.budget.finished.fetch_add(self.page_memory, Relaxed);
+            self.page_memory = bytes + values * ELEMENT_BYTES;
+            self.page_memory
         } else {
-            let previous = std::mem::replace(&mut self.page_memory, memory);
-            self.budget.finished.fetch_add(previous, Relaxed);
-        }
+            self.budget.held.fetch_sub(self.page_memory, Relaxed);
+            self.page_memory = bytes;
+            bytes
+        };
         self.budget.charge(bytes + header_bytes, memory)
     }
 
@@ -184,7 +192,7 @@ impl Pages {
             DATA_PAGE_V2 => header.fields[5] as usize + header.fields[6] as usize,
             _ => 0,
         };
-        if self.compression == Compression::UNCOMPRESSED || header.is_stored_raw || levels == size {
+        if self.compression == Compression::UNCOMPRESSED || header.is_stored_raw {
             return Ok(stored);
         }
         if levels > size.min(stored.len()) {
@@ -194,6 +202,7 @@ impl Pages {
         page[..levels].copy_from_slice(&stored[..levels]);
         let (from, to) = (&stored[levels..], &mut page[levels..]);
         let done = match self.compression {
+            _ if to.is_empty() => Ok(()),
             Compression::SNAPPY => match snap::raw::Decoder::new().decompress(from, to) {
                 Ok(written) if written == to.len() => Ok(()),
                 _ => Err(std::io::ErrorKind::InvalidData.into()),
@@ -241,13 +250,19 @@ fn header(input: &mut impl Read) -> Result<Header, DatasetError> {
     Ok(header)
 }
 
-fn encoding(number: u32) -> Result<Encoding, DatasetError> {
+fn encoding(number: u32, physical: Physical) -> Result<Encoding, DatasetError> {
     let known = Encoding::VARIANTS.iter().find(|it| **it as u32 == number);
     match known {
         // Their decoders allocate by a count inside the page data, which the budget cannot see.
         Some(name @ (Encoding::DELTA_BYTE_ARRAY | Encoding::DELTA_LENGTH_BYTE_ARRAY)) => Err(
             DatasetError::ParquetUnsupported(format!("the {name} encoding")),
         ),
+        // This one allocates by the width that the schema declares.
+        Some(name @ Encoding::BYTE_STREAM_SPLIT) if physical == Physical::FIXED_LEN_BYTE_ARRAY => {
+            Err(DatasetError::ParquetUnsupported(format!(
+                "the {name} encoding for fixed-length values"
+            )))
+        }
         // 9 is BYTE_STREAM_SPLIT, the last one whose decoder has been checked for that.
         Some(encoding) if number <= 9 => Ok(*encoding),
         _ => Err(DatasetError::ParquetUnsupported(format!(

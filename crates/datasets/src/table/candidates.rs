@@ -1,4 +1,4 @@
-//! In which ways the letters of a cell can be read.
+//! The set of types that a cell or column can be read as.
 
 /// Ways to read a cell, and what a column has to know of its cells.
 ///

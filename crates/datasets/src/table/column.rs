@@ -1,4 +1,4 @@
-//! What the cells of a column are, and how each becomes JSON.
+//! Column type inference, and the conversion of cells to JSON.
 
 use shared::api::ColumnType;
 

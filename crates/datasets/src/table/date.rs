@@ -1,4 +1,4 @@
-//! Days and times as people and programs write them, turned into ISO 8601 text.
+//! Date and time parsing, with ISO 8601 output.
 
 use crate::table::candidates::{Candidates, DAY_FIRST, MONTH_FIRST, TWO_DAYS};
 

@@ -1,4 +1,4 @@
-//! What separates the cells of a table that is text.
+//! CSV dialect detection.
 
 use super::record::{Record, Splitter};
 use crate::options::{Options, Quoting};

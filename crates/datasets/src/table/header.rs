@@ -1,4 +1,4 @@
-//! Where a table begins, and what its columns are called.
+//! Header row detection and column naming.
 
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -1,4 +1,4 @@
-//! Numbers as people and programs write them, if none of their digits gets lost.
+//! Number parsing with either decimal separator. It accepts only numbers that keep all their digits.
 
 use std::io::Write;
 

@@ -1,7 +1,7 @@
-//! Rows of a table that is text (RFC 4180, with any separator and line end).
+//! The CSV record splitter (RFC 4180, with any delimiter and line ending).
 //!
-//! Stricter than most readers: what stands behind a closing quote, and a quote that is never closed, are
-//! mistakes, as they would otherwise swallow or shift cells unseen.
+//! It is stricter than most: an unclosed quote, or text after a closing quote, is an error, because either could
+//! silently swallow or shift cells.
 
 use super::row::{Cell, Kind};
 use crate::swar::{eight, equal, find};

@@ -1,4 +1,4 @@
-//! A row of any table, and who has rows.
+//! Rows and cells, and the `Source` trait for tables.
 
 use crate::error::DatasetError;
 

@@ -1,4 +1,4 @@
-//! Tables as text: CSV, TSV and their relatives.
+//! The row source for CSV and TSV.
 
 use std::fs::File;
 

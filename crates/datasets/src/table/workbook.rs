@@ -1,4 +1,4 @@
-//! Workbooks (XLSX): their cells have types, and their rows leave out what is empty.
+//! The row source for XLSX, with limits against zip bombs.
 
 use std::fs::File;
 use std::io::{self, Cursor, Read, Seek, SeekFrom, Write};

@@ -127,11 +127,11 @@ fn a_server_without_a_proxy_is_well_but_for_workers() -> Result<()> {
         [
             &format!("ok    server      {host} answers in … ms"),
             "ok    clock       the server's agrees with this one",
-            "ok    store       ready: work is taken and kept",
+            "ok    store       ready: jobs are accepted and stored",
             "ok    pages       they arrive as the server sends them",
             "ok    key         the server accepts it",
             "ok    signing key its id … fits",
-            "ok    invite      it names the server's signing key, lets devices in, and holds for … s",
+            "ok    invite      it names the server's signing key, lets devices in, and is valid for … s",
             "ok    websocket   /ws/worker opens, and a ping comes back",
             &format!("ok    origin      pages of http://127.0.0.1:{port} may open it"),
             "ok    events      they arrive as they happen",
@@ -231,8 +231,8 @@ fn no_key_a_wrong_key_and_too_many_wrong_ones_are_three_things() -> Result<()> {
     let throttled = ask(&host, &[])?;
     throttled.assert_fails(
         "key",
-        "this address has shown too many wrong keys (status 429)",
-        "then show the right one",
+        "this address has sent too many wrong keys (status 429)",
+        "then use the right one",
     );
     Ok(())
 }
@@ -244,7 +244,7 @@ fn an_address_that_asks_too_often_is_told_to_wait() -> Result<()> {
     let told = ask(&host, &[])?;
     told.assert_fails(
         "key",
-        "this address has asked too often (status 429)",
+        "this address is rate limited (status 429)",
         "API_RATE_LIMIT_MAX",
     );
     Ok(())
@@ -271,7 +271,7 @@ fn a_clock_that_is_off_is_told_whose_it_is() -> Result<()> {
     assert_eq!(told.code, Some(0), "{told:?}");
     let (line, fix) = told.lines_of("clock");
     assert!(
-        line.starts_with("warn the server's agrees with this one, but its answers are dated "),
+        line.starts_with("warn the server's agrees with this one, but its responses are dated "),
         "{line}"
     );
     assert!(line.ends_with(" h behind it"), "{line}");
@@ -313,7 +313,7 @@ fn a_redirect_a_login_a_page_and_a_dead_upstream_are_four_things() -> Result<()>
     )?;
     page.assert_fails(
         "server",
-        "a web page (status 200) came instead of the server's answer: <html><h1>Welcome to \
+        "a web page (status 200) came instead of the server's response: <html><h1>Welcome to \
          nginx!</h1></html>",
         "let the proxy pass on all below it",
     );
@@ -412,7 +412,7 @@ fn a_socket_that_opens_but_is_of_no_use_is_told() -> Result<()> {
     let told = ask(&proxy::start(base, page)?, &[])?;
     told.assert_fails(
         "websocket",
-        "something else than the server answers the handshake, with status 404",
+        "something other than the server answers the handshake, with status 404",
         "pass /ws/worker on",
     );
     Ok(())
@@ -426,7 +426,7 @@ fn a_proxy_that_changes_the_host_fails_browsers_and_invites_alone() -> Result<()
     let told = ask(&host, &[])?;
     told.assert_fails(
         "origin",
-        &format!("the server takes pages of {host} for those of a stranger"),
+        &format!("the server rejects Origin {host} (403)"),
         &format!("ALLOWED_ORIGINS={host}"),
     );
     told.assert_fails(
@@ -448,7 +448,7 @@ fn a_proxy_in_front_must_be_believed_and_only_for_what_it_saw() -> Result<()> {
     told.assert_fails(
         "proxy",
         "a proxy at 127.0.0.1 says that it serves 198.51.100.4, but is not believed: all its clients \
-         count as 127.0.0.1, which no limit holds for",
+         count as 127.0.0.1, which is exempt from rate limits",
         "set TRUST_PROXY=127.0.0.1, or to 1",
     );
     let trusting = serve(|setup| setup.env("TRUST_PROXY", "1"))?;
@@ -464,14 +464,14 @@ fn a_proxy_in_front_must_be_believed_and_only_for_what_it_saw() -> Result<()> {
     told.assert_fails(
         "proxy",
         "the proxy at 127.0.0.1 passes X-Forwarded-For on as it came, and the server believes it: \
-         anybody can pretend to be anybody",
+         any client can spoof its address",
         "$proxy_add_x_forwarded_for",
     );
     let silent = Rules::of_requests(|head| head.remove("X-Forwarded-For"));
     let told = ask(&proxy::start(base, silent)?, &[])?;
     told.assert_fails(
         "proxy",
-        "a proxy at 127.0.0.1 does not say whom it serves: all its clients count as 127.0.0.1",
+        "a proxy at 127.0.0.1 does not forward the client address: all its clients count as 127.0.0.1",
         "$proxy_add_x_forwarded_for",
     );
     let second = Rules::of_requests(|head| head.append("X-Forwarded-For", "192.0.2.9"));

@@ -1,7 +1,4 @@
-//! What came out of the items or shards of a job, a line each, however many there are.
-//!
-//! Lives here: the question, and reading the store page by page in step with the job. Not here: what a
-//! line looks like (`results/lines`), and tables (`results/table`).
+//! The handler of `GET /api/jobs/<id>/results`, which streams results page by page while the job runs.
 
 mod lines;
 mod table;
@@ -132,7 +129,7 @@ fn number<N: FromStr>(
 ) -> Result<N, ApiError> {
     query.get(name).map_or(Ok(usual), |text| {
         let number = text.parse();
-        number.map_err(|_| refused(&format!("{name} must be an integer from 0 on.")))
+        number.map_err(|_| refused(&format!("{name} must be a non-negative integer.")))
     })
 }
 
@@ -149,7 +146,7 @@ pub(crate) async fn results(
     let keeps_rows = stored.spec.reducer().is_some_and(|it| it.keeps_rows());
     if !keeps_rows && stored.spec.reducer().is_some() {
         return Err(refused(
-            "This job keeps no result of each shard: what they amount to is in GET /api/jobs/<id>.",
+            "This job does not keep per-shard results: its aggregate is in GET /api/jobs/<id>.",
         ));
     }
     let permit = client.stream(&app)?;

@@ -1,4 +1,4 @@
-//! A cluster, asked as any client would.
+//! The cluster side of a benchmark, which uses only the public API.
 
 use std::str::FromStr;
 use std::time::Instant;

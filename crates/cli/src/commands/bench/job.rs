@@ -1,4 +1,4 @@
-//! A job, and what every place has in common where it can run.
+//! A benchmark job, and the `Side` trait that runs it locally or on a cluster.
 
 use serde_json::{Map, Value};
 

@@ -1,7 +1,7 @@
-//! This machine as a user's own program would use it.
+//! The local side of a benchmark.
 //!
-//! What is compared must be alike: where the cluster has jobs in shards, all processors work on the same
-//! shards here; where it runs them as a whole, so does one thread.
+//! For a fair comparison, it runs the same shards on all CPU cores if the cluster runs shards, and otherwise uses one
+//! thread.
 
 use std::time::Duration;
 
@@ -45,7 +45,7 @@ impl Side for Local {
     fn about(&self) -> String {
         let threads = match self.threads {
             1 => "one thread".to_owned(),
-            threads => format!("{threads} threads, one for each processor"),
+            threads => format!("{threads} threads, one per CPU core"),
         };
         format!("{} on this machine, {threads}", self.engine.name())
     }

@@ -1,4 +1,4 @@
-//! Whether jobs that must come to the same numbers did.
+//! The check that local and cluster runs computed the same numbers.
 
 use std::collections::BTreeSet;
 

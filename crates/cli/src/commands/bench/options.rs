@@ -1,4 +1,4 @@
-//! What the flags of `cluster bench` mean.
+//! The flags of `cluster bench`, and their validation.
 
 use std::fmt::Display;
 use std::str::FromStr;

@@ -1,4 +1,4 @@
-//! Where a report goes: to files, which are tried before anything is measured, and to stdout.
+//! Report destinations: stdout, and files that are tested for writability before measuring starts.
 
 use std::fs::{self, OpenOptions};
 use std::io;

@@ -1,4 +1,4 @@
-//! What is measured: a script, and how much of it makes a job.
+//! Benchmark presets: the script and the job sizes.
 
 use std::collections::BTreeMap;
 use std::fs;
@@ -84,7 +84,7 @@ fn named(all: &[Preset], name: &str) -> Result<Preset, Failure> {
     found.cloned().ok_or_else(|| {
         let names: Vec<&str> = all.iter().map(|preset| preset.name.as_str()).collect();
         Failure::message(format!(
-            "--benchmarks: there is no '{name}'; choose of {}",
+            "--benchmarks: there is no '{name}'; choose from {}",
             names.join(", ")
         ))
     })
@@ -189,7 +189,7 @@ mod tests {
         assert!(!names(None).contains(&ALL_IN_ONE.to_owned()));
         assert_eq!(names(Some("sort, pi,")), ["sort", "pi"]);
         assert_eq!(names(Some("suite")), ["suite"]);
-        assert!(complaint("pi,pie").contains("there is no 'pie'; choose of pi, mandelbrot,"));
+        assert!(complaint("pi,pie").contains("there is no 'pie'; choose from pi, mandelbrot,"));
         assert!(complaint(",").contains("at least one name"));
         assert!(complaint("true").contains("at least one name"));
     }

@@ -1,4 +1,4 @@
-//! What `benchmarks/presets.json` records is right: other programs, by other ways, count the same.
+//! Tests that recompute the sums in `benchmarks/presets.json` with independent implementations.
 
 use serde_json::{Map, Value, json};
 use sha2::{Digest, Sha256};

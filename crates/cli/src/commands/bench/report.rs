@@ -1,4 +1,4 @@
-//! What was measured, as tables for people and as JSON for programs.
+//! The benchmark report, as tables and as JSON.
 
 use indicatif::HumanCount;
 use serde_json::{Map, Value, json};

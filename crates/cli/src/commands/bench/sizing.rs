@@ -1,4 +1,4 @@
-//! How many units a job has, and how many a shard.
+//! Calibration of job and shard sizes.
 
 use shared::limits::MAX_SAFE_INTEGER;
 

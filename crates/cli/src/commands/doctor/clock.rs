@@ -1,7 +1,6 @@
-//! Do the clocks agree? The server's own, and that of whoever wrote the Date of its answer.
+//! The clock check: compares the local time with the server's, and with the response's Date header.
 //!
-//! Workers do not need it: they go by times that the server signs. Invites, certificates and whoever
-//! compares logs do.
+//! Workers use times signed by the server, but invites, certificates and logs need correct clocks.
 
 use std::time::{Duration, SystemTime};
 
@@ -45,7 +44,7 @@ fn judge(server: Skew, date: Option<Skew>) -> Finding {
             None => Finding::ok("the server's agrees with this one"),
             Some(date) => Finding::warn(
                 format!(
-                    "the server's agrees with this one, but its answers are dated {} it",
+                    "the server's agrees with this one, but its responses are dated {} it",
                     date.in_words()
                 ),
                 "set the clock of the proxy in front (NTP)",

@@ -1,4 +1,4 @@
-//! Do events arrive when they happen?
+//! The events check: detects a proxy that buffers server-sent events.
 
 use std::time::Duration;
 
@@ -14,12 +14,12 @@ pub(super) fn check(probe: &Probe, key: &Accepted<'_>) -> Finding {
     match probe.time_between_events(PATH, &[key.header()]) {
         Ok(Some(apart)) if apart >= APART => Finding::ok("they arrive as they happen"),
         Ok(Some(_)) => Finding::warn(
-            "they are held back on the way: pages and commands ask every few seconds instead",
-            "let the proxy pass answers on as they come (nginx: `proxy_buffering off;`, and no \
+            "they are buffered on the way: pages and commands fall back to polling",
+            "turn off response buffering in the proxy (nginx: `proxy_buffering off;`, and no \
              `proxy_ignore_headers X-Accel-Buffering`)",
         ),
         Ok(None) => Finding::warn(
-            "the server tells none; pages and commands ask every few seconds instead",
+            "the server sends none; pages and commands fall back to polling",
             "install this version on the server, too",
         ),
         Err(finding) => finding,

@@ -1,7 +1,6 @@
-//! What lies here of a server's settings: the environment, env files, the secrets that it made.
+//! Local server settings: the environment, env files and generated secrets, in the server's order of precedence.
 //!
-//! They are read in the server's own order. They need not belong to the server that is asked: only a
-//! file that was named must.
+//! They may belong to another server than the one being checked, unless `--env-file` names them.
 
 use std::path::{Path, PathBuf};
 

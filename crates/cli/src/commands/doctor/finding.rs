@@ -1,4 +1,4 @@
-//! What a check found, and how all findings are shown.
+//! Check results, and the report that lists them.
 
 use serde_json::{Value, json};
 

@@ -1,4 +1,4 @@
-//! Does an invite that was handed out still lead to this server and its key?
+//! The invite check: whether an invite is valid for this server and its signing key.
 
 use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD as BASE64URL;
@@ -22,20 +22,20 @@ const LINKS: [&str; 2] = ["/j/", "/p/"];
 /// `given` is a token, the worker page's address with one, or a link that leads there.
 pub(super) fn check(probe: &Probe, host: &Host, given: Option<&str>, met: &Met) -> Finding {
     let Some(given) = given else {
-        return Finding::skipped("give one as --invite to have it looked at");
+        return Finding::skipped("pass one with --invite to check it");
     };
     let token = match token(probe, host, given) {
         Ok(token) => token,
         Err(finding) => return finding,
     };
     let Some(claims) = claims(&token) else {
-        return Finding::fail("that is no invite", MAKE_ANOTHER);
+        return Finding::fail("that is not an invite", MAKE_ANOTHER);
     };
     match (judge(&claims, met), refusal(probe, &token)) {
         (Err(finding), _) => finding,
         (Ok(_), Some(reason)) => Finding::fail(in_words(&reason), MAKE_ANOTHER),
         (Ok(left_sec), None) => Finding::ok(format!(
-            "it names the server's signing key, lets devices in, and holds for {left_sec} s"
+            "it names the server's signing key, lets devices in, and is valid for {left_sec} s"
         )),
     }
 }
@@ -54,10 +54,10 @@ fn in_words(reason: &str) -> String {
     match reason {
         "stale_token" => "it was replaced by a newer one".into(),
         "revoked_token" => "it was revoked".into(),
-        "used_up_token" => "it has let in as many devices as it may".into(),
+        "used_up_token" => "it has reached its maximum number of uses".into(),
         "expired_token" => "it has expired".into(),
         "invalid_signature" => "another server made it, or the secret was changed".into(),
-        other => format!("it does not hold: {}", one_line(other)),
+        other => format!("it is not valid: {}", one_line(other)),
     }
 }
 
@@ -116,7 +116,7 @@ fn judge(claims: &Value, met: &Met) -> Result<u64, Finding> {
     match left_sec {
         None => Err(Finding::fail("it has expired", MAKE_ANOTHER)),
         Some(left) if claims["kid"].is_null() => Err(Finding::warn(
-            format!("it names no signing key; it holds for {left} s"),
+            format!("it names no signing key; it is valid for {left} s"),
             MAKE_ANOTHER,
         )),
         Some(left) => Ok(left),

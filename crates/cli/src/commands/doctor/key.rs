@@ -1,4 +1,4 @@
-//! Is the client key good?
+//! The client key check.
 
 use sdk::{Host, Reply};
 use shared::api::AuthCheck;
@@ -38,7 +38,7 @@ pub(super) fn check<'k>(
     if !settings::is_presentable(key) {
         return Err(Finding::fail(
             "the key holds characters that no key has: it must be printable ASCII",
-            "copy it anew, without line breaks",
+            "copy it again, without line breaks",
         ));
     }
     let bearer = format!("Bearer {key}");
@@ -84,8 +84,8 @@ fn held_off(answer: &Reply, host: &Host) -> Finding {
     }
     let wait = answer.header("retry-after").unwrap_or("60");
     Finding::fail(
-        "this address has shown too many wrong keys (status 429)",
-        format!("wait {wait} s, then show the right one"),
+        "this address has sent too many wrong keys (status 429)",
+        format!("wait {wait} s, then use the right one"),
     )
 }
 

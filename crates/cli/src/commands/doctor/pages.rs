@@ -1,7 +1,6 @@
-//! Do the pages arrive as the server sends them?
+//! The pages check: detects a proxy that changes scripts, the Content-Security-Policy or caching headers.
 //!
-//! Proxies change scripts, add policies of the site, or say how long pages may be kept. Then they do not start, or old
-//! ones meet a new server. What the server sent is known by its `ETag`, which is a hash of it.
+//! The `ETag` is a hash of what the server sent, so a changed body no longer matches it.
 
 use sdk::{Host, Reply};
 use sha2::{Digest, Sha256};
@@ -61,7 +60,7 @@ fn check_headers(page: &Reply) -> Result<(), Finding> {
     if !caching.contains("no-cache") || caching.contains("max-age") {
         return Err(Finding::fail(
             format!(
-                "a proxy says how long they may be kept ({}), so browsers run old pages with a newer server",
+                "a proxy sets their cache lifetime ({}), so browsers run old pages with a newer server",
                 if caching.is_empty() {
                     "Cache-Control is missing"
                 } else {

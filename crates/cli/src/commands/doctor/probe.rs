@@ -1,7 +1,4 @@
-//! Asking the server.
-//!
-//! Nothing is followed and nothing is hidden here: a redirect, a page of a proxy and a refused
-//! connection are each a finding of their own.
+//! The doctor's HTTP client. It follows no redirects and does not retry, because each anomaly is a finding.
 
 use std::io::{BufRead, BufReader};
 use std::time::{Duration, Instant};

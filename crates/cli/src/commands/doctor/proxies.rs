@@ -1,9 +1,7 @@
-//! Does the server know whom it serves: is `TRUST_PROXY` right for what stands in front of it?
+//! The proxy check: whether `TRUST_PROXY` matches the reverse proxies in front of the server.
 //!
-//! The server tells how two requests of ours came in. The first says nothing about itself, so every
-//! forwarded header in it was written by a proxy. The second pretends to be forwarded for an address
-//! that nobody has; a server that believes it believes anybody. What cannot be told from here is said
-//! to be so.
+//! The server reports how it received two requests. The first has no forwarding headers, so a proxy added any that
+//! arrive. The second claims a documentation address; a server that accepts it lets any client spoof its address.
 
 use std::net::{IpAddr, Ipv4Addr, SocketAddr, TcpStream};
 
@@ -19,7 +17,7 @@ use crate::commands::doctor::unreachable::POLL_FOREVER;
 const FORWARDED_FOR: &str = "x-forwarded-for";
 /// Of the block for documentation (RFC 5737): the address of nobody.
 const NOBODY: IpAddr = IpAddr::V4(Ipv4Addr::new(203, 0, 113, 77));
-const TELL_CLIENT: &str = "let the proxy tell whom it serves (nginx: proxy_set_header \
+const TELL_CLIENT: &str = "make the proxy forward the client address (nginx: proxy_set_header \
      X-Forwarded-For $proxy_add_x_forwarded_for;)";
 
 /// What there is to judge by.
@@ -60,7 +58,7 @@ fn look(probe: &Probe, host: &Host, key: &Accepted<'_>) -> Result<Seen, Finding>
     let plain = probe.get(path, &[key.header()])?;
     if plain.status == 404 && plain.error().is_some() {
         return Err(Finding::warn(
-            "the server is too old to tell how a request reached it",
+            "the server is too old to report how a request reached it",
             "install this version on the server, too",
         ));
     }
@@ -103,7 +101,7 @@ fn judge(seen: &Seen) -> Finding {
                  count as {peer}{}",
                 hops[0],
                 if peer.is_loopback() {
-                    ", which no limit holds for"
+                    ", which is exempt from rate limits"
                 } else {
                     ""
                 }
@@ -125,7 +123,7 @@ fn judge(seen: &Seen) -> Finding {
         ProxiesTrusted::OneHop | ProxiesTrusted::Networks if client.is_unspecified() => {
             Finding::fail(
                 format!(
-                    "the proxy at {peer} says {:?}, which is no address",
+                    "the proxy at {peer} says {:?}, which is not an IP address",
                     hops.join(", ")
                 ),
                 TELL_CLIENT,
@@ -169,7 +167,7 @@ fn judge_believed(seen: &Seen) -> Finding {
         return Finding::fail(
             format!(
                 "the proxy at {} passes X-Forwarded-For on as it came, and the server believes it: \
-                 anybody can pretend to be anybody",
+                 any client can spoof its address",
                 plain.peer
             ),
             TELL_CLIENT,
@@ -197,7 +195,7 @@ fn judge_silent(seen: &Seen) -> Finding {
     if is_proxied(seen) {
         return Finding::fail(
             format!(
-                "a proxy at {peer} does not say whom it serves: all its clients count as {peer}"
+                "a proxy at {peer} does not forward the client address: all its clients count as {peer}"
             ),
             format!("{TELL_CLIENT}, and set TRUST_PROXY={peer}"),
         );
@@ -205,7 +203,7 @@ fn judge_silent(seen: &Seen) -> Finding {
     let seen_as = match seen.own {
         Some(own) if own == peer => format!("the server sees this machine as {peer}"),
         Some(own) => format!(
-            "the server sees {peer}; this machine calls itself {own}, so a router translates"
+            "the server sees {peer}; this machine calls itself {own}, so there is NAT in between"
         ),
         None => format!("the server sees {peer}"),
     };
@@ -387,7 +385,7 @@ mod tests {
             own: "192.168.1.5",
             ..direct()
         };
-        assert_found(&translated, "ok", "a router translates");
+        assert_found(&translated, "ok", "there is NAT in between");
         let believed = ["198.51.100.4", "203.0.113.77"];
         let anybody = Case {
             trust: ProxiesTrusted::OneHop,
@@ -420,7 +418,7 @@ mod tests {
             clients: ["127.0.0.1"; 2],
             ..base()
         };
-        assert_found(&local, "fail", "which no limit holds for");
+        assert_found(&local, "fail", "which is exempt from rate limits");
         let elsewhere = Case {
             trust: ProxiesTrusted::Networks,
             ..base()
@@ -456,7 +454,7 @@ mod tests {
             clients: ["0.0.0.0"; 2],
             ..parrot
         };
-        assert_found(&nameless, "fail", "which is no address");
+        assert_found(&nameless, "fail", "which is not an IP address");
     }
 
     #[test]
@@ -496,20 +494,24 @@ mod tests {
             is_https: true,
             ..silent
         };
-        assert_found(&over_tls, "fail", "does not say whom it serves");
+        assert_found(&over_tls, "fail", "does not forward the client address");
         let strips = Case {
             lines: ["", ""],
             is_https: false,
             ..over_tls
         };
-        assert_found(&strips, "fail", "does not say whom it serves");
+        assert_found(&strips, "fail", "does not forward the client address");
         let on_the_machine = Case {
             peer: "127.0.0.1",
             clients: ["127.0.0.1"; 2],
             lines: ["", "203.0.113.77"],
             ..strips
         };
-        assert_found(&on_the_machine, "fail", "does not say whom it serves");
+        assert_found(
+            &on_the_machine,
+            "fail",
+            "does not forward the client address",
+        );
     }
 
     #[test]

@@ -1,4 +1,4 @@
-//! Is there a server, below this very path, and can it work with its store?
+//! The server and database checks, including the base path.
 
 use sdk::{Host, Reply};
 use shared::api::{Health, PublicConfig};
@@ -46,12 +46,12 @@ pub(super) fn check_store(probe: &Probe, host: &Host) -> Finding {
     };
     if let Some(error) = answer.error().filter(|_| answer.status == 503) {
         return Finding::fail(
-            format!("the server takes no work: {error}"),
+            format!("the server is not accepting jobs: {error}"),
             "see its log, and the space and permissions of its DATA_DIR",
         );
     }
     match unexpected::read::<Health>(&answer, host) {
-        Ok(_) => Finding::ok("ready: work is taken and kept"),
+        Ok(_) => Finding::ok("ready: jobs are accepted and stored"),
         Err(finding) => finding,
     }
 }

@@ -1,4 +1,4 @@
-//! Is the key that signs assignments the one that it says it is, and the one that is set up here?
+//! The signing key check: compares the published key with its id and with the local settings.
 
 use std::fmt::Display;
 
@@ -47,7 +47,7 @@ pub(super) fn check(config: &PublicConfig, files: &Files) -> Finding {
     } else {
         Finding::warn(
             seen,
-            "if that file is this server's, start it again; else run the doctor in another folder",
+            "if that file is this server's, start it again; else run the doctor in another directory",
         )
     }
 }

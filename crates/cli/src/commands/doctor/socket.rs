@@ -1,7 +1,7 @@
-//! Does a worker's socket get through, and would a page's?
+//! The WebSocket and Origin checks.
 //!
-//! A real handshake on the real path, with a ping that must come back: proxies have been seen that
-//! answer 101 and pass nothing on. Nothing is said that would make a worker of us.
+//! They do a real handshake and wait for a pong, because some proxies respond with 101 and then forward nothing. No
+//! hello is sent, so the doctor does not become a worker.
 
 use std::io::{Read, Write};
 use std::net::{TcpStream, ToSocketAddrs};
@@ -84,7 +84,7 @@ fn check_origin(host: &Host, via: Option<&Proxy>) -> Finding {
             is_json: true,
             ..
         }) => Finding::fail(
-            format!("the server takes pages of {origin} for those of a stranger"),
+            format!("the server rejects Origin {origin} (403)"),
             format!(
                 "let the proxy pass on the name that browsers use (nginx: proxy_set_header Host \
                  $http_host;), or set ALLOWED_ORIGINS={origin}"
@@ -312,7 +312,7 @@ fn refused(host: &Host, status: u16, is_json: bool, location: Option<String>) ->
             "let the proxy pass the path on as it is".into(),
         ),
         (429 | 503, true) => (
-            format!("the server has no seat for it (status {status})"),
+            format!("the server's connection limit is reached (status {status})"),
             "wait until other sockets have said hello; WS_MAX_CONNECTIONS_PER_IP sets how many may \
              wait, and behind a proxy TRUST_PROXY whom they count for"
                 .into(),
@@ -326,7 +326,7 @@ fn refused(host: &Host, status: u16, is_json: bool, location: Option<String>) ->
             "see the server's log for the cause".into(),
         ),
         (status, false) => (
-            format!("something else than the server answers the handshake, with status {status}"),
+            format!("something other than the server answers the handshake, with status {status}"),
             format!("let the proxy pass {}{PATH} on; {PASS_UPGRADE}", host.base_path()),
         ),
     };

@@ -1,4 +1,4 @@
-//! What came instead of the server's answer, and what to do about it.
+//! Diagnosis of unexpected responses, such as a proxy's error page or a redirect.
 
 use sdk::{Host, Reply};
 use serde::de::DeserializeOwned;
@@ -43,7 +43,7 @@ pub(super) fn judge(answer: &Reply, host: &Host) -> Finding {
 fn asked_too_often(answer: &Reply) -> Finding {
     let wait = answer.header("retry-after").unwrap_or("60");
     Finding::fail(
-        "this address has asked too often (status 429)",
+        "this address is rate limited (status 429)",
         format!(
             "wait {wait} s and try again; API_RATE_LIMIT_MAX on the server sets how much is allowed"
         ),
@@ -70,7 +70,7 @@ fn not_ours(answer: &Reply, status: u16, host: &Host) -> Finding {
         ),
         _ => Finding::fail(
             format!(
-                "{} (status {status}) came instead of the server's answer: {}",
+                "{} (status {status}) came instead of the server's response: {}",
                 kind(answer),
                 shown(&answer.text())
             ),

@@ -1,4 +1,4 @@
-//! Why nothing answers, and what to do about it.
+//! Diagnosis of connection failures: DNS, TCP, TLS and HTTP proxies.
 
 use std::error::Error;
 use std::io::ErrorKind;
@@ -97,7 +97,7 @@ fn judge_direct(host: &Host, error: &ureq::Error) -> Finding {
             unknown_name(host)
         }
         other => Finding::fail(
-            format!("{place} cannot be asked: {other}"),
+            format!("{place} cannot be reached: {other}"),
             "check --host, and the network in between",
         ),
     }
@@ -106,7 +106,7 @@ fn judge_direct(host: &Host, error: &ureq::Error) -> Finding {
 /// Somebody speaks TLS where it was not expected.
 pub(super) fn not_plain(host: &Host) -> Finding {
     Finding::fail(
-        "https is spoken there, not plain http",
+        "that port expects https, not plain http",
         format!("--host {}", host.secure()),
     )
 }
@@ -126,7 +126,10 @@ const fn is_hung_up(kind: ErrorKind) -> bool {
 }
 
 fn hung_up(host: &Host) -> Finding {
-    let seen = format!("{} hangs up without an answer", host.authority());
+    let seen = format!(
+        "{} closes the connection without a response",
+        host.authority()
+    );
     let fix = if host.is_plain() {
         format!(
             "see whether it speaks https (--host {}), and whether the proxy there reaches the server",
@@ -158,7 +161,7 @@ pub(super) fn tls_error<'e>(error: &'e (dyn Error + 'static)) -> Option<&'e rust
 pub(super) fn tls_failed(host: &Host, error: &rustls::Error) -> Finding {
     match error {
         rustls::Error::InvalidMessage(_) => Finding::fail(
-            "plain http is spoken there, not https",
+            "that port expects plain http, not https",
             format!("--host {}", host.plain()),
         ),
         rustls::Error::InvalidCertificate(cause) => bad_certificate(host, cause),
@@ -190,9 +193,9 @@ fn bad_certificate(host: &Host, cause: &rustls::CertificateError) -> Finding {
             format!("set --host to a name in the certificate, or get one for {name}"),
         ),
         Bad::UnknownIssuer => Finding::fail(
-            "its certificate is not signed by an authority that this machine trusts",
+            "its certificate is not signed by a certificate authority (CA) that this machine trusts",
             "let the proxy send the whole chain (fullchain.pem) of a public authority such as Let's \
-             Encrypt; an authority of your own must be trusted by every device, here by `update-ca-certificates` or \
+             Encrypt; a private CA must be trusted by every device, here by `update-ca-certificates` or \
              SSL_CERT_FILE",
         ),
         other => Finding::fail(

@@ -1,4 +1,4 @@
-//! Is anybody here to do the work?
+//! The check for connected workers.
 
 use sdk::Host;
 use serde_json::Value;

@@ -1,4 +1,4 @@
-//! What the flags of `cluster run-js` submit. Error texts here are ones that scripts look for.
+//! The flags of `cluster run-js`, and the request built from them. Scripts match these error messages.
 
 use serde_json::{Value, json};
 use shared::api::RunJsRequest;
@@ -187,7 +187,8 @@ fn reducer(args: &ScriptArgs) -> Result<Value, Failure> {
     if text.trim_start().starts_with('{') {
         let whole = serde_json::from_str(text);
         return whole.map_err(|error| {
-            let message = format!("--reducer is no JSON ({error}); write it like {HISTOGRAM}");
+            let message =
+                format!("--reducer is not valid JSON ({error}); write it like {HISTOGRAM}");
             Failure::message(message)
         });
     }

@@ -118,7 +118,7 @@ fn what_the_site_of_an_nginx_does_to_pages_and_events_is_named_and_mended() {
                 "expires 30d;",
                 "",
                 "pages",
-                "fail a proxy says how long",
+                "fail a proxy sets their cache lifetime",
                 "expires off;",
             ),
             (
@@ -139,7 +139,7 @@ fn what_the_site_of_an_nginx_does_to_pages_and_events_is_named_and_mended() {
                 "",
                 "proxy_ignore_headers X-Accel-Buffering; gzip on; gzip_proxied any; gzip_types *;",
                 "events",
-                "warn they are held back",
+                "warn they are buffered",
                 "proxy_buffering off;",
             ),
         ];
@@ -203,7 +203,7 @@ fn an_authority_counts_once_this_machine_trusts_it_and_plain_http_leads_there() 
         let told = ask(&secure, &[]).unwrap();
         told.assert_fails(
             "server",
-            "its certificate is not signed by an authority that this machine trusts",
+            "its certificate is not signed by a certificate authority (CA) that this machine trusts",
             "SSL_CERT_FILE",
         );
         let trusts = [("SSL_CERT_FILE", "/etc/nginx/authority.pem")];

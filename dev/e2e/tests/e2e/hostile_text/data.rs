@@ -168,7 +168,8 @@ async fn on_the_terminal(cluster: &Cluster, table: &str, job: &str) -> Result<()
     let outside = json!({"name": format!("../{}", TEXTS[9])});
     std::fs::write(place("outside.ndjson"), format!("{outside}\n"))?;
     let said = map("return 1", "outside.ndjson", &place("out")).await?;
-    ensure!(said.contains("leads out of the folder"), "{said}");
+    ensure!(said.contains("cannot be used as a file name"), "{said}");
+    assert_eq!(std::fs::read(place("out/0.json"))?, b"1\n");
 
     // What is stored is saved by a browser, never shown.
     let files = cluster.api().get("/api/files")?.body;

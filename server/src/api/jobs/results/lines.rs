@@ -1,4 +1,4 @@
-//! A result as a line of JSON.
+//! Serialization of one result as a line of JSON.
 
 use std::borrow::Cow;
 use std::io::Write;

@@ -1,8 +1,7 @@
-//! Results as a table: the input's columns, then what job code returned, then errors. How it is written is in
-//! `csv` and `xlsx`.
+//! Results as a table: the input's columns, then the returned fields, then errors.
 //!
-//! Read twice: which columns there are is known only after the last row. Memory grows with the columns,
-//! not with the rows.
+//! Results are read twice, because the columns are known only after the last row. Memory use grows with the number of
+//! columns, not of rows.
 
 pub(super) mod csv;
 pub(super) mod parquet;

@@ -1,4 +1,4 @@
-//! A table as CSV, with texts that no spreadsheet takes for formulas.
+//! CSV output, with formula-like cells escaped.
 
 use std::borrow::Cow;
 

@@ -1,4 +1,4 @@
-//! A table as a workbook, where texts are texts whatever they look like. It is written as a whole, to the disk.
+//! XLSX output, written to a temporary file. Strings stay strings, whatever they look like.
 
 use std::fs::File;
 use std::io::{self, Seek, SeekFrom};
