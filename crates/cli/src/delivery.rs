@@ -232,7 +232,7 @@ pub(crate) fn deliver(
         }
     };
     if end.status != "done" {
-        return job_status::judge(&client.job(job)?);
+        return job_status::check_status(&client.job(job)?);
     }
     sample_results(client, job, &mut summary, &end);
     if let Some(warning) = summary.warning() {
@@ -243,7 +243,7 @@ pub(crate) fn deliver(
         names.and_then(|mut names| names.name(index)).ok().flatten()
     });
     let server = settings::same_server(client.host());
-    summary.judge(job, name.as_deref(), &server, &end)
+    summary.check_status(job, name.as_deref(), &server, &end)
 }
 
 /// Shows the tally what a table does not tell: the first failure, if there is one, and else some results.

@@ -17,7 +17,7 @@ use serde_json::Value;
 use tempfile::TempDir;
 
 use crate::engine::process::Process;
-use crate::engine::transport::{LOOK_UP, Transport};
+use crate::engine::transport::{READ_TIMEOUT, Transport};
 use crate::failure::Failure;
 use crate::{interrupt, output};
 use inspector::Inspector;
@@ -25,7 +25,7 @@ pub(crate) use inspector::InspectorError;
 
 const START_LIMIT: Duration = Duration::from_secs(30);
 /// Lines that are looked through for why it did not start.
-const MAX_COMPLAINTS: usize = 100;
+const MAX_STDERR_LINES: usize = 100;
 const OLDEST_NODE: u32 = 20;
 
 /// Its name and main version.
@@ -129,16 +129,16 @@ impl Engine {
         let command = kind.command(program, profile, scratch.path());
         let program = Process::start(command, scratch.path());
         let mut program = program.map_err(|error| text(&error))?;
-        let complaints = lines_of(program.stderr());
+        let stderr_lines = lines_of(program.stderr());
         let line = match kind.has_pipes() {
             true => Transport::pipes(program.pipes()),
-            false => Transport::socket(&announced(&complaints)?).map_err(|error| text(&error))?,
+            false => Transport::socket(&announced(&stderr_lines)?).map_err(|error| text(&error))?,
         };
         let mut inspector = Inspector::new(line);
         let unstarted = |error: InspectorError| {
-            let said = std::iter::from_fn(|| complaints.recv_timeout(LOOK_UP).ok());
+            let said = std::iter::from_fn(|| stderr_lines.recv_timeout(READ_TIMEOUT).ok());
             let last = said
-                .take(MAX_COMPLAINTS)
+                .take(MAX_STDERR_LINES)
                 .last()
                 .unwrap_or_else(|| text(&error));
             format!("it did not start: {last}")
@@ -295,7 +295,7 @@ fn announced(lines: &Receiver<String>) -> Result<String, String> {
     let deadline = Instant::now() + START_LIMIT;
     let mut last = "it printed no address".to_owned();
     while Instant::now() < deadline && !interrupt::is_requested() {
-        match lines.recv_timeout(LOOK_UP) {
+        match lines.recv_timeout(READ_TIMEOUT) {
             Ok(line) => match line.split_once(" listening on ") {
                 Some((_, address)) => return Ok(address.trim().to_owned()),
                 None => last = line,

@@ -27,7 +27,7 @@ pub(crate) fn until_ended(
 }
 
 /// Fails for a job that has ended without a result.
-pub(crate) fn judge(state: &JobState) -> Result<(), Failure> {
+pub(crate) fn check_status(state: &JobState) -> Result<(), Failure> {
     if state.status != JobStatus::Failed {
         return Ok(());
     }

@@ -9,7 +9,7 @@ use crate::{output, text_file};
 /// What scripts look for.
 const WRONG: &str = "--args-json must be valid JSON";
 /// Characters of it that are shown.
-const MOST_SHOWN: usize = 60;
+const MAX_SHOWN: usize = 60;
 
 /// Reads what was typed.
 pub(crate) fn read(typed: &str) -> Result<Args, Failure> {
@@ -53,7 +53,7 @@ fn explained(text: &str, error: &serde_json::Error) -> String {
     } else {
         ""
     };
-    let mut shown: String = output::one_line(text).chars().take(MOST_SHOWN).collect();
+    let mut shown: String = output::one_line(text).chars().take(MAX_SHOWN).collect();
     if shown.len() < text.len() {
         shown.push('…');
     }

@@ -102,7 +102,7 @@ fn keeps_results(state: &JobState) -> bool {
 
 /// What a job that has ended came to, as it is printed.
 fn value_of(state: &JobState) -> Result<String, Failure> {
-    job_status::judge(state)?;
+    job_status::check_status(state)?;
     if let Some(run) = state.envelope() {
         return returned(&run).map(printed);
     }

@@ -22,11 +22,11 @@ use crate::upload::{Uploader, unreadable};
 use crate::{flags, output, text_file};
 
 /// What is longer travels as a stored file: servers take 32 KiB of code in a request, or what they are set to.
-const LONGEST_IN_REQUEST: usize = 16 << 10;
+const MAX_INLINE_BYTES: usize = 16 << 10;
 /// As long as the server lets a job's name be.
-const LONGEST_NAME: usize = 120;
+const MAX_NAME_CHARS: usize = 120;
 /// Between two tries the server may have thrown away what it was sent, to make room.
-const MOST_TRIES: usize = 3;
+const MAX_ATTEMPTS: usize = 3;
 
 #[derive(Debug, clap::Args)]
 pub(crate) struct ProgramArgs {
@@ -136,7 +136,7 @@ impl Program {
         let code = text_file::read(path).map_err(|error| {
             Failure::message(format!("Cannot read the program '{path}': {error}"))
         })?;
-        if code.len() > LONGEST_IN_REQUEST {
+        if code.len() > MAX_INLINE_BYTES {
             self.request.program = Some(self.named_text(&code)?);
         } else {
             self.request.code = Some(code);
@@ -206,7 +206,7 @@ impl Program {
         let mut uploader = Uploader::new(client, &progress);
         let mut outage = Outage::default();
         let key = random_key()?;
-        for _ in 0..MOST_TRIES {
+        for _ in 0..MAX_ATTEMPTS {
             let submission = outage.retry(client, &progress, || client.run(&self.request, &key))?;
             let missing = match submission {
                 Submission::Accepted(JobCreated { job_id, note, .. }) => {
@@ -242,7 +242,12 @@ fn random_key() -> Result<String, Failure> {
 /// What the job is called unless somebody has a better name.
 fn name_of(path: &str) -> Option<String> {
     let name = Path::new(path).file_name().filter(|_| path != "-")?;
-    Some(name.to_string_lossy().chars().take(LONGEST_NAME).collect())
+    Some(
+        name.to_string_lossy()
+            .chars()
+            .take(MAX_NAME_CHARS)
+            .collect(),
+    )
 }
 
 /// The language follows from the name; `None` for JavaScript.

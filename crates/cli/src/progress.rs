@@ -14,7 +14,7 @@ use serde_json::Value;
 use crate::output;
 
 /// Time between two lines.
-const PACE: Duration = Duration::from_secs(10);
+const INTERVAL: Duration = Duration::from_secs(10);
 
 /// Progress of one thing after the other.
 #[derive(Debug)]
@@ -129,7 +129,7 @@ impl Progress {
     fn line(&self, text: impl FnOnce(&ProgressBar) -> String) {
         let Some(last) = &self.last_line else { return };
         let mut last = last.lock().unwrap_or_else(|poisoned| poisoned.into_inner());
-        if last.elapsed() >= PACE {
+        if last.elapsed() >= INTERVAL {
             *last = Instant::now();
             output::err(&text(&self.bar));
         }

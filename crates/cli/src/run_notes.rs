@@ -63,9 +63,9 @@ fn of_shards(client: &Client, job: &str, state: &Value, failed: u64) -> String {
 
 fn first_failure(client: &Client, job: &str) -> Option<(u64, String)> {
     /// Pages of events that are looked at.
-    const MOST_PAGES: usize = 40;
+    const MAX_PAGES: usize = 40;
     let mut after = 0;
-    for _ in 0..MOST_PAGES {
+    for _ in 0..MAX_PAGES {
         let path = format!("/api/jobs/{job}/events?limit=256&after={after}");
         let page: Value = client.ask(Method::GET, &path, None).ok()?.json()?;
         let events = page["events"].as_array()?;

@@ -58,7 +58,7 @@ impl ServerArgs {
             Failure::WithReason(Reason::KeyRejected, text.to_owned())
         })?;
         check_key(&key)?;
-        Ok(Client::new(self.host()?, &key).telling(tell_pause))
+        Ok(Client::new(self.host()?, &key).telling(report_rate_limit))
     }
 }
 
@@ -77,11 +77,11 @@ impl JobArgs {
 }
 
 fn host(flag: Option<&str>) -> Result<Host, Failure> {
-    flag.map_or_else(usual_host, |flag| Ok(Host::typed(flag)?))
+    flag.map_or_else(default_host, |flag| Ok(Host::typed(flag)?))
 }
 
 /// Where the environment says, else where `cluster login` was.
-fn usual_host() -> Result<Host, Failure> {
+fn default_host() -> Result<Host, Failure> {
     let named = variable(HOST)?.filter(|host| !host.is_empty());
     let host = match named {
         Some(host) => Some(host),
@@ -92,7 +92,7 @@ fn usual_host() -> Result<Host, Failure> {
 
 /// What has to be typed behind another command for the same server.
 pub(crate) fn same_server(host: &Host) -> String {
-    match usual_host() {
+    match default_host() {
         Ok(usual) if usual.as_str() == host.as_str() => String::new(),
         Ok(_) | Err(_) => format!(" --host {host}"),
     }
@@ -101,7 +101,7 @@ pub(crate) fn same_server(host: &Host) -> String {
 /// Waits of which nobody needs to be told, which are shorter.
 const NOTED_PAUSE: Duration = Duration::from_secs(2);
 
-fn tell_pause(host: &Host, pause: Duration) {
+fn report_rate_limit(host: &Host, pause: Duration) {
     if pause > NOTED_PAUSE {
         output::err(&format!(
             "Note: {host} is rate limiting this address; retrying in {} s",
@@ -112,7 +112,7 @@ fn tell_pause(host: &Host, pause: Duration) {
 
 /// Fails for what cannot be a key.
 pub(crate) fn check_key(key: &str) -> Result<(), Failure> {
-    if !is_presentable(key) {
+    if !is_header_safe(key) {
         return Err(Failure::message(
             "The client token holds characters that no key has: it must be printable ASCII",
         ));
@@ -191,7 +191,7 @@ pub(crate) fn client_key(
 }
 
 /// Whether a header can carry the key, as every server asks of its own.
-pub(crate) fn is_presentable(key: &str) -> bool {
+pub(crate) fn is_header_safe(key: &str) -> bool {
     key.bytes().all(|byte| matches!(byte, b' '..=b'~'))
 }
 

@@ -18,10 +18,10 @@ use crate::settings::ServerArgs;
 use crate::{interrupt, outcome, output};
 
 /// For programs with a short time limit, and for those without one.
-const SHORTEST_RUN: Duration = Duration::from_secs(10);
-const LONGEST_RUN: Duration = Duration::from_secs(600);
+const MIN_RUN_TIME: Duration = Duration::from_secs(10);
+const MAX_RUN_TIME: Duration = Duration::from_secs(600);
 /// For the page, for what runs Python, and for the files of the program.
-const LONGEST_START: Duration = Duration::from_secs(180);
+const MAX_START_TIME: Duration = Duration::from_secs(180);
 
 /// Has the client page run a shard once it is there, for ten seconds at most.
 const TRY: &str = "async ({ request, more }) => {
@@ -72,9 +72,9 @@ pub(crate) fn run_first(
     };
     program.send_files(client)?;
     let longest = match program.request.timeout_ms {
-        None | Some(0) => LONGEST_RUN,
+        None | Some(0) => MAX_RUN_TIME,
         // The start of its page counts.
-        Some(limit) => Duration::from_millis(limit).max(SHORTEST_RUN),
+        Some(limit) => Duration::from_millis(limit).max(MIN_RUN_TIME),
     };
     let request = serde_json::to_string(&program.request).expect("a request is JSON");
     let asked = json!({
@@ -88,12 +88,12 @@ pub(crate) fn run_first(
     let page = format!("{}/client", client.host().with_login());
     let tried = Engine::browser(None).and_then(|mut browser| {
         let opened = browser.open(&page);
-        let tried = opened.and_then(|()| browser.call(TRY, &asked, LONGEST_START + longest));
+        let tried = opened.and_then(|()| browser.call(TRY, &asked, MAX_START_TIME + longest));
         interrupt::check()?;
-        tried.map_err(|error| untried(client, &error))
+        tried.map_err(|error| trial_failure(client, &error))
     })?;
     let unread = |error| {
-        untried(
+        trial_failure(
             client,
             &InspectorError::Refused(format!("it answers {error}")),
         )
@@ -113,7 +113,7 @@ pub(crate) fn run_first(
     Ok(())
 }
 
-fn untried(client: &Client, why: &InspectorError) -> Failure {
+fn trial_failure(client: &Client, why: &InspectorError) -> Failure {
     let host = client.host();
     Failure::WithReason(
         Reason::Unreachable,

@@ -113,7 +113,7 @@ pub(crate) fn follow(client: &Client, job: &str, mut wait: Wait) -> Result<(), F
             if has_ended(state) {
                 progress.clear();
             }
-            progress.suspend(|| tell_changes(state, &mut seen, wait));
+            progress.suspend(|| print_changes(state, &mut seen, wait));
             if !has_ended(state) {
                 // Scripts know what is printed without it.
                 if is_watched {
@@ -131,7 +131,7 @@ pub(crate) fn follow(client: &Client, job: &str, mut wait: Wait) -> Result<(), F
     let state = ended?.ok_or_else(|| timed_out(client, job, wait.poll.limit))?;
     if wait.is_json {
         output::json(&state);
-        return judged(&state);
+        return check_outcome(&state);
     }
     if state["status"] == "failed" {
         return Err(Failure::message(failed(&state)));
@@ -201,7 +201,7 @@ fn failed(state: &Value) -> String {
 }
 
 /// Fails as the commands do that tell failures apart by their exit code.
-fn judged(state: &Value) -> Result<(), Failure> {
+fn check_outcome(state: &Value) -> Result<(), Failure> {
     if state["status"] == "failed" {
         let reason = match state["controlState"].as_str() {
             Some("cancelled") => Reason::Cancelled,
@@ -241,7 +241,7 @@ fn next_steps(client: &Client, job: &str) -> String {
     )
 }
 
-fn tell_changes(state: &Value, seen: &mut Option<(String, String)>, wait: Wait) {
+fn print_changes(state: &Value, seen: &mut Option<(String, String)>, wait: Wait) {
     let text = |name: &str| state[name].as_str().unwrap_or("unknown").to_owned();
     let current = (text("status"), text("executionModel"));
     if seen.as_ref() != Some(&current) {

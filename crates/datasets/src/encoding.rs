@@ -33,7 +33,7 @@ pub(crate) struct Charset {
 }
 
 /// Beginnings of files that people send by mistake.
-const NO_TEXT: [(&[u8], &str, &str); 9] = [
+const UNSUPPORTED: [(&[u8], &str, &str); 9] = [
     (b"\x1f\x8b", "compressed twice", "decompress it"),
     (b"\x28\xb5\x2f\xfd", "compressed twice", "decompress it"),
     (
@@ -76,7 +76,10 @@ pub(crate) fn detect(
     if start.starts_with(b"PAR1") && is_binary(&start[..start.len().min(32)]) {
         return Ok(Content::Parquet);
     }
-    if let Some((_, found, advice)) = NO_TEXT.iter().find(|(mark, ..)| start.starts_with(mark)) {
+    if let Some((_, found, advice)) = UNSUPPORTED
+        .iter()
+        .find(|(mark, ..)| start.starts_with(mark))
+    {
         return Err(DatasetError::NotText { found, advice });
     }
     let marked = Encoding::for_bom(start);

@@ -64,7 +64,7 @@ pub(crate) fn of(file: &File, charset: &Charset, options: &Options) -> Result<Fo
         DataFormat::Auto | DataFormat::Xlsx | DataFormat::Parquet => {
             if is_json(&uncommented) && options.delimiter.is_none() {
                 json(&uncommented, is_whole, true)
-            } else if is_about_tables(options) {
+            } else if has_table_options(options) {
                 table()
             } else {
                 dialect().map_or(Form::Lines, Form::Table)
@@ -73,7 +73,7 @@ pub(crate) fn of(file: &File, charset: &Charset, options: &Options) -> Result<Fo
     })
 }
 
-fn is_about_tables(options: &Options) -> bool {
+fn has_table_options(options: &Options) -> bool {
     options.delimiter.is_some()
         || options.quoting != Quoting::Auto
         || !options.types.is_empty()

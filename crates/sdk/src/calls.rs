@@ -22,15 +22,15 @@ use crate::query::{query, quoted};
 use crate::reply::{Reply, error_text};
 
 /// A stream that is silent for longer is as good as broken: the server sends comments meanwhile.
-pub(crate) const LONGEST_SILENCE: Duration = Duration::from_secs(45);
+pub(crate) const IDLE_TIMEOUT: Duration = Duration::from_secs(45);
 
 /// The server tells how a job stands at once. Where that does not arrive by then, a proxy holds it back.
-pub(crate) const FIRST_SILENCE: Duration = Duration::from_secs(5);
+pub(crate) const FIRST_EVENT_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// Between two looks at a submission that is being answered.
-const UNDER_WAY_PAUSE: Duration = Duration::from_secs(1);
+const IN_FLIGHT_PAUSE: Duration = Duration::from_secs(1);
 /// Who asks for a longer pause is not waited for by a single call.
-const LONGEST_PAUSE: Duration = Duration::from_secs(120);
+const MAX_PAUSE: Duration = Duration::from_secs(120);
 
 /// A server and the key to it. Clones share their connections.
 #[derive(Clone)]
@@ -43,7 +43,7 @@ pub struct Client {
 
 /// Whether what the server tells by itself gets here.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Hearing {
+pub(crate) enum StreamHealth {
     /// Not known yet.
     Untried,
     /// It does.
@@ -52,10 +52,10 @@ pub(crate) enum Hearing {
     Deaf,
 }
 
-impl Hearing {
+impl StreamHealth {
     /// After a while of listening. Who was heard once is only silent.
-    pub(crate) const fn learn(&mut self, is_heard: bool) {
-        *self = match (is_heard, *self) {
+    pub(crate) const fn learn(&mut self, has_events: bool) {
+        *self = match (has_events, *self) {
             (true, _) | (false, Self::Live) => Self::Live,
             (false, Self::Untried | Self::Deaf) => Self::Deaf,
         };
@@ -197,12 +197,12 @@ impl Client {
                 .http
                 .send(Method::POST, "/api/jobs/run", &headers, body)?;
             // The server still works at what it was asked before the line broke.
-            let is_under_way = response.status == StatusCode::CONFLICT
+            let is_in_flight = response.status == StatusCode::CONFLICT
                 && response.headers.contains_key(RETRY_AFTER);
-            if !is_under_way {
+            if !is_in_flight {
                 break response;
             }
-            thread::sleep(UNDER_WAY_PAUSE);
+            thread::sleep(IN_FLIGHT_PAUSE);
         };
         if response.status == StatusCode::CONFLICT
             && let Some(MissingFiles { missing }) = response.json()
@@ -362,9 +362,9 @@ impl Client {
         let path = format!("/api/jobs/{job}");
         let mut pauses = poll.pauses();
         let mut hearing = if poll.listens {
-            Hearing::Untried
+            StreamHealth::Untried
         } else {
-            Hearing::Deaf
+            StreamHealth::Deaf
         };
         loop {
             let response = self.ask(Method::GET, &path, None);
@@ -387,7 +387,7 @@ impl Client {
                 return Ok(None);
             };
             if asked_pause.is_none()
-                && hearing != Hearing::Deaf
+                && hearing != StreamHealth::Deaf
                 && self.listen::<T, E>(job, pauses.left(), &mut hearing, &mut look)?
             {
                 continue;
@@ -403,14 +403,14 @@ impl Client {
         &self,
         job: &str,
         limit: Duration,
-        hearing: &mut Hearing,
+        hearing: &mut StreamHealth,
         look: &mut impl FnMut(Result<&T, &CallError>) -> Result<bool, E>,
     ) -> Result<bool, E> {
         let path = format!("/api/jobs/{job}/stream");
         let headers = [self.authorization()];
         let silence = match hearing {
-            Hearing::Live => LONGEST_SILENCE,
-            Hearing::Untried | Hearing::Deaf => FIRST_SILENCE,
+            StreamHealth::Live => IDLE_TIMEOUT,
+            StreamHealth::Untried | StreamHealth::Deaf => FIRST_EVENT_TIMEOUT,
         };
         let stream = match self.http.open(&path, &headers, limit, silence) {
             Ok(stream) if stream.status() == 200 => stream,
@@ -420,14 +420,14 @@ impl Client {
             }
             Ok(_) | Err(_) => return Ok(false),
         };
-        let mut is_heard = false;
+        let mut has_events = false;
         for state in Changes::new(stream.into_body().into_reader()) {
-            is_heard = true;
+            has_events = true;
             if look(Ok(&state))? {
                 return Ok(true);
             }
         }
-        hearing.learn(is_heard);
+        hearing.learn(has_events);
         Ok(false)
     }
 
@@ -472,7 +472,7 @@ impl Client {
                 Err(error) => error,
                 read => return read,
             };
-            match error.pause().filter(|pause| *pause <= LONGEST_PAUSE) {
+            match error.pause().filter(|pause| *pause <= MAX_PAUSE) {
                 Some(pause) => {
                     (self.told)(self.host(), pause);
                     thread::sleep(pause);

@@ -22,7 +22,7 @@ use crate::trust;
 const CONNECT_LIMIT: Duration = Duration::from_secs(10);
 /// Servers and proxies close connections that nobody uses, the most hasty after 5 s. A request on its way to one that
 /// is just being closed is lost.
-const LONGEST_IDLE: Duration = Duration::from_secs(4);
+const MAX_IDLE: Duration = Duration::from_secs(4);
 
 /// An upload that makes no progress for this long has failed.
 const WRITE_TIMEOUT: Duration = Duration::from_secs(60);
@@ -116,7 +116,7 @@ fn agent(host: &Host, options: &HttpOptions, via: Option<&Proxy>) -> ureq::Agent
         .http_status_as_error(false)
         .max_redirects(0)
         .max_redirects_will_error(false)
-        .max_idle_age(LONGEST_IDLE)
+        .max_idle_age(MAX_IDLE)
         .timeout_connect(Some(CONNECT_LIMIT))
         .timeout_recv_response(Some(options.limit))
         .timeout_per_read(Some(options.limit))

@@ -34,7 +34,7 @@ pub struct Http {
 #[derive(Debug, Default)]
 struct Found {
     /// A redirect led there.
-    led: OnceLock<Endpoint>,
+    redirected: OnceLock<Endpoint>,
     /// It was looked for from there, and was below another path.
     searched: OnceLock<Endpoint>,
 }
@@ -76,7 +76,7 @@ impl Http {
     }
 
     fn endpoint(&self) -> &Endpoint {
-        let found = self.found.searched.get().or(self.found.led.get());
+        let found = self.found.searched.get().or(self.found.redirected.get());
         found.unwrap_or(&self.given)
     }
 
@@ -107,7 +107,7 @@ impl Http {
             options: self.options.clone(),
         };
         here.whole(|| {
-            here.led(url.to_owned(), "", &mut |endpoint, url| {
+            here.redirected(url.to_owned(), "", &mut |endpoint, url| {
                 let request = endpoint.request(Method::GET, url, headers);
                 endpoint.agent.run(request.body(())?)
             })
@@ -150,12 +150,12 @@ impl Http {
         limit: Duration,
         silence: Duration,
     ) -> Result<Response<ureq::Body>, Unreachable> {
-        let opened = self.open_led(path, headers, limit, silence);
+        let opened = self.open_redirected(path, headers, limit, silence);
         opened.map(|arrived| arrived.response)
     }
 
     /// As [`Self::open`], with where it leads.
-    pub(crate) fn open_led(
+    pub(crate) fn open_redirected(
         &self,
         path: &str,
         headers: &[(&str, &str)],
@@ -205,12 +205,12 @@ impl Http {
 
     /// What `send` gets from the server, wherever on its machine that leads.
     fn led_to(&self, path: &str, send: &mut Send<'_>) -> Result<Arrived, Unreachable> {
-        self.led(format!("{}{path}", self.host()), path, send)
+        self.redirected(format!("{}{path}", self.host()), path, send)
     }
 
     /// As [`Self::led_to`], beginning at `url`. Method, key and body stay what they are: this is no browser that goes
     /// from page to page, but a program that was sent to the server's other address.
-    fn led(
+    fn redirected(
         &self,
         mut url: String,
         path: &str,
@@ -242,7 +242,7 @@ impl Http {
             }
             if !path.is_empty() && next == format!("{}{path}", endpoint.host) {
                 // Another thread may have found it just now.
-                let _ = self.found.led.set(endpoint.clone());
+                let _ = self.found.redirected.set(endpoint.clone());
             }
             url = next;
         }
@@ -315,14 +315,14 @@ impl Http {
 
 /// Where an answer to a request for `url` sends whoever asked. A login page (303) is not where the same is to be asked.
 fn location(url: &str, response: &Response<ureq::Body>) -> Option<String> {
-    const OTHER_PLACES: [StatusCode; 4] = [
+    const OTHER_PATHS: [StatusCode; 4] = [
         StatusCode::MOVED_PERMANENTLY,
         StatusCode::FOUND,
         StatusCode::TEMPORARY_REDIRECT,
         StatusCode::PERMANENT_REDIRECT,
     ];
     let location = response.headers().get(LOCATION);
-    let location = location.filter(|_| OTHER_PLACES.contains(&response.status()))?;
+    let location = location.filter(|_| OTHER_PATHS.contains(&response.status()))?;
     Some(resolved(url, location.to_str().ok()?))
 }
 

@@ -6,7 +6,7 @@ use std::time::Duration;
 use shared::api::{ResultLine, ResultsEnd};
 use ureq::http::StatusCode;
 
-use crate::calls::{Client, Hearing, LONGEST_SILENCE};
+use crate::calls::{Client, IDLE_TIMEOUT, StreamHealth};
 use crate::error::CallError;
 use crate::poll::PollOptions;
 use crate::reply;
@@ -14,9 +14,9 @@ use crate::reply;
 /// Longest time for one connection. Who follows for longer connects anew.
 const READ_LIMIT: Duration = Duration::from_secs(24 * 3600);
 /// The server looks through all results before it writes the first row of a table.
-const LOOK_LIMIT: Duration = Duration::from_secs(600);
+const POLL_TIMEOUT: Duration = Duration::from_secs(600);
 /// The server writes something every 15 s. Where nothing arrives by then, a proxy holds it back.
-const FIRST_SILENCE: Duration = Duration::from_secs(20);
+const FIRST_EVENT_TIMEOUT: Duration = Duration::from_secs(20);
 const CHUNK_BYTES: usize = 64 << 10;
 
 /// A line of results that are followed.
@@ -43,7 +43,7 @@ impl Client {
     ) -> Result<io::Result<()>, CallError> {
         let mut response = self.open_results(
             &format!("/api/jobs/{job}/results?format={format}"),
-            LOOK_LIMIT,
+            POLL_TIMEOUT,
         )?;
         let mut chunk = vec![0; CHUNK_BYTES];
         loop {
@@ -73,7 +73,7 @@ impl Client {
         mut hear: impl FnMut(Result<Line<'_>, &CallError>) -> Result<(), E>,
     ) -> Result<ResultsEnd, E> {
         let mut next = from;
-        let mut hearing = Hearing::Untried;
+        let mut hearing = StreamHealth::Untried;
         loop {
             let opened = poll.insist(
                 || self.open_from(job, next, &mut hearing),
@@ -111,21 +111,21 @@ impl Client {
         &self,
         job: &str,
         next: u64,
-        hearing: &mut Hearing,
+        hearing: &mut StreamHealth,
     ) -> Result<Option<(impl Read + use<>, bool)>, CallError> {
-        let follows = *hearing != Hearing::Deaf || self.has_ended(job)?;
+        let follows = *hearing != StreamHealth::Deaf || self.has_ended(job)?;
         let silence = match hearing {
-            Hearing::Live => LONGEST_SILENCE,
-            Hearing::Untried | Hearing::Deaf => FIRST_SILENCE,
+            StreamHealth::Live => IDLE_TIMEOUT,
+            StreamHealth::Untried | StreamHealth::Deaf => FIRST_EVENT_TIMEOUT,
         };
         let follow = if follows { "follow=1&" } else { "" };
         let path = format!("/api/jobs/{job}/results?{follow}from={next}");
         match self.open_results(&path, silence) {
             Err(CallError::Unreachable(error))
-                if *hearing == Hearing::Untried
+                if *hearing == StreamHealth::Untried
                     && matches!(error.cause, ureq::Error::Timeout(_)) =>
             {
-                *hearing = Hearing::Deaf;
+                *hearing = StreamHealth::Deaf;
                 Ok(None)
             }
             stream => stream.map(|stream| Some((stream, follows))),
@@ -148,7 +148,7 @@ impl Client {
     /// [`CallError`].
     pub fn first_failure(&self, job: &str) -> Result<Option<ResultLine>, CallError> {
         let path = format!("/api/jobs/{job}/results?order=done");
-        let mut lines = Lines::new(self.open_results(&path, LOOK_LIMIT)?);
+        let mut lines = Lines::new(self.open_results(&path, POLL_TIMEOUT)?);
         while let Some(line) = lines.next() {
             let line = line.map_err(|_| self.foreign())?;
             if line.result.error.is_some() {
@@ -160,7 +160,9 @@ impl Client {
 
     fn open_results(&self, path: &str, silence: Duration) -> Result<impl Read + use<>, CallError> {
         let headers = [self.authorization()];
-        let arrived = self.http.open_led(path, &headers, READ_LIMIT, silence)?;
+        let arrived = self
+            .http
+            .open_redirected(path, &headers, READ_LIMIT, silence)?;
         let (head, mut body) = arrived.response.into_parts();
         if head.status.is_success() {
             return Ok(body.into_reader());

@@ -82,7 +82,7 @@ pub(super) fn run(args: &DoctorArgs) -> Result<(), Failure> {
     } else {
         output::out(&report.to_lines());
     }
-    if report.is_well() {
+    if report.is_healthy() {
         Ok(())
     } else {
         Err(Failure::Reported)

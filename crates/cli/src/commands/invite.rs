@@ -53,7 +53,7 @@ pub(super) fn run(args: &InviteArgs) -> Result<(), Failure> {
             output::out(&format!("{label}: {value}"));
         }
     }
-    if let Some(note) = other_time(&body["ttlSec"], &invite["ttlSec"]) {
+    if let Some(note) = ttl_note(&body["ttlSec"], &invite["ttlSec"]) {
         output::note(&note);
     }
     // Where the server was asked as localhost, no other device can open the links above.
@@ -64,7 +64,7 @@ pub(super) fn run(args: &InviteArgs) -> Result<(), Failure> {
     }
     let scanned = network.unwrap_or(&invite);
     let is_scanned = args.qr == Some(true) || args.qr_file.is_some();
-    if is_scanned && leads_nowhere(shortest_url(scanned)) {
+    if is_scanned && is_loopback_url(shortest_url(scanned)) {
         output::note(
             "this QR code points to localhost, so other devices cannot use it. Use an address that others can reach, such as \
              --host http://192.168.1.5:8080",
@@ -81,7 +81,7 @@ pub(super) fn run(args: &InviteArgs) -> Result<(), Failure> {
 }
 
 /// The server has bounds for how long an invite holds.
-fn other_time(asked_sec: &Value, given_sec: &Value) -> Option<String> {
+fn ttl_note(asked_sec: &Value, given_sec: &Value) -> Option<String> {
     let is_other = asked_sec.is_number() && given_sec.is_number() && asked_sec != given_sec;
     is_other.then(|| {
         format!("the invite is valid for {given_sec} s: the server does not allow {asked_sec} s")
@@ -89,7 +89,7 @@ fn other_time(asked_sec: &Value, given_sec: &Value) -> Option<String> {
 }
 
 /// Whether a link means every device itself.
-fn leads_nowhere(url: &str) -> bool {
+fn is_loopback_url(url: &str) -> bool {
     url.parse().is_ok_and(|url: Host| url.is_here())
 }
 
@@ -147,19 +147,19 @@ mod tests {
 
     #[test]
     fn what_is_other_than_one_expects_is_told() {
-        let told = other_time(&5.into(), &60.into()).unwrap();
+        let told = ttl_note(&5.into(), &60.into()).unwrap();
         assert_eq!(
             told,
             "the invite is valid for 60 s: the server does not allow 5 s"
         );
-        assert_eq!(other_time(&60.into(), &60.into()), None);
-        assert_eq!(other_time(&Value::Null, &3600.into()), None);
+        assert_eq!(ttl_note(&60.into(), &60.into()), None);
+        assert_eq!(ttl_note(&Value::Null, &3600.into()), None);
         for (url, is_none) in [
             ("http://127.0.0.1:8080/j/k7m2xqa", true),
             ("http://localhost/p/lamp-river", true),
             ("http://192.168.1.5:8080/j/k7m2xqa", false),
         ] {
-            assert_eq!(leads_nowhere(url), is_none, "{url}");
+            assert_eq!(is_loopback_url(url), is_none, "{url}");
         }
     }
 }

@@ -13,15 +13,15 @@ use crate::listing::text;
 use crate::{flags, interrupt, output};
 
 /// Time between two looks at the page.
-const LOOK: Duration = Duration::from_secs(1);
+const POLL_INTERVAL: Duration = Duration::from_secs(1);
 /// Longest time from opening the page until it can start.
 const READY_LIMIT: Duration = Duration::from_secs(120);
 /// Between two lines that tell how much was done.
-const TOLD_EVERY: Duration = Duration::from_secs(600);
+const REPORT_INTERVAL: Duration = Duration::from_secs(600);
 /// A cluster that has shut down or is full is asked again after this time.
-const AWAY_PAUSE: Duration = Duration::from_secs(60);
+const REJOIN_DELAY: Duration = Duration::from_secs(60);
 /// For the page to hand back what it has.
-const LEAVING: Duration = Duration::from_millis(500);
+const LEAVE_GRACE: Duration = Duration::from_millis(500);
 
 /// What the page says.
 const SEEN: &str = "(() => {
@@ -66,11 +66,11 @@ pub(super) fn run(args: &JoinArgs) -> Result<(), Failure> {
         engine,
         told: String::new(),
     };
-    let ended = page.take_part(link, args.threads);
+    let ended = page.participate(link, args.threads);
     if interrupt::is_requested() {
         page.engine
             .tell("document.getElementById('leave')?.click()");
-        thread::sleep(LEAVING);
+        thread::sleep(LEAVE_GRACE);
         output::err("You have left.");
         return Ok(());
     }
@@ -114,7 +114,7 @@ struct Page {
 
 impl Page {
     /// Until the page cannot go on, or somebody wants this to end.
-    fn take_part(&mut self, link: &str, threads: Option<u64>) -> Result<(), Failure> {
+    fn participate(&mut self, link: &str, threads: Option<u64>) -> Result<(), Failure> {
         self.engine.open(link).map_err(broken)?;
         self.start(threads)?;
         let (mut told, mut told_at) = (String::new(), Instant::now());
@@ -124,7 +124,7 @@ impl Page {
                 "left" => return Ok(()),
                 "dismissed" | "blocked" if seen["canTryAgain"] == true => {
                     self.tell(&seen);
-                    self.pause(AWAY_PAUSE);
+                    self.pause(REJOIN_DELAY);
                     self.engine.open(link).map_err(broken)?;
                     self.start(threads)?;
                 }
@@ -132,11 +132,11 @@ impl Page {
                 _ => self.tell(&seen),
             }
             let done = text(&seen["done"]);
-            if done != told && told_at.elapsed() >= TOLD_EVERY {
+            if done != told && told_at.elapsed() >= REPORT_INTERVAL {
                 output::err(&format!("{done} pieces done"));
                 (told, told_at) = (done.to_owned(), Instant::now());
             }
-            self.pause(LOOK);
+            self.pause(POLL_INTERVAL);
         }
     }
 
@@ -156,7 +156,7 @@ impl Page {
                 }
                 _ => {
                     self.tell(&seen);
-                    self.pause(LOOK / 4);
+                    self.pause(POLL_INTERVAL / 4);
                 }
             }
         }
@@ -193,7 +193,7 @@ impl Page {
     fn pause(&self, time: Duration) {
         let until = Instant::now() + time;
         while Instant::now() < until && !interrupt::is_requested() {
-            thread::sleep(LOOK / 10);
+            thread::sleep(POLL_INTERVAL / 10);
         }
     }
 }

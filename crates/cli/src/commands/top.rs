@@ -14,7 +14,7 @@ use crate::output;
 use crate::progress::Progress;
 use crate::settings::ServerArgs;
 
-const PACE: Duration = Duration::from_secs(1);
+const INTERVAL: Duration = Duration::from_secs(1);
 /// Jobs that are asked for.
 const FILTERS: [(&str, &str); 2] = [("status", "unfinished"), ("limit", "20")];
 
@@ -35,7 +35,7 @@ pub(super) fn run(args: &ServerArgs) -> Result<(), Failure> {
         if shown.is_err() || !std::io::stdout().is_terminal() {
             return Ok(());
         }
-        thread::sleep(PACE);
+        thread::sleep(INTERVAL);
     }
 }
 

@@ -7,7 +7,7 @@ use std::path::Path;
 /// So much of a file is looked at.
 const HEAD_BYTES: u64 = 1 << 20;
 /// Digits that spreadsheets keep of a number.
-const KEPT_DIGITS: usize = 15;
+const SPREADSHEET_DIGITS: usize = 15;
 
 #[derive(Debug, Clone, Copy, Default, clap::Args)]
 pub(crate) struct CsvOptions {
@@ -50,7 +50,8 @@ impl CsvOptions {
             ));
         }
         let loses_digits = |cell: &&str| {
-            let is_odd = cell.len() > KEPT_DIGITS || (cell.len() > 1 && cell.starts_with('0'));
+            let is_odd =
+                cell.len() > SPREADSHEET_DIGITS || (cell.len() > 1 && cell.starts_with('0'));
             is_odd && cell.bytes().all(|byte| byte.is_ascii_digit())
         };
         if let Some(cell) = cells().find(loses_digits) {

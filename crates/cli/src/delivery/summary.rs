@@ -66,7 +66,7 @@ impl Summary {
 
     /// Fails if items did. `name` is what the first of them is called, and `server` what has to be typed behind other
     /// commands.
-    pub(super) fn judge(
+    pub(super) fn check_status(
         self,
         job: &str,
         name: Option<&str>,

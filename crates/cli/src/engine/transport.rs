@@ -12,7 +12,7 @@ use tungstenite::http::Uri;
 use tungstenite::{Message, WebSocket};
 
 /// How long to wait for a message before looking whether anyone still wants it.
-pub(super) const LOOK_UP: Duration = Duration::from_millis(200);
+pub(super) const READ_TIMEOUT: Duration = Duration::from_millis(200);
 
 #[derive(Debug)]
 pub(super) enum Transport {
@@ -37,7 +37,7 @@ impl Transport {
         let authority = uri.authority().map_or("", |authority| authority.as_str());
         let stream = TcpStream::connect(authority)?;
         let (socket, _) = tungstenite::client(uri, stream).map_err(io::Error::other)?;
-        socket.get_ref().set_read_timeout(Some(LOOK_UP))?;
+        socket.get_ref().set_read_timeout(Some(READ_TIMEOUT))?;
         Ok(Self::Socket(Box::new(socket)))
     }
 
@@ -54,7 +54,7 @@ impl Transport {
     pub(super) fn next(&mut self) -> io::Result<Option<Vec<u8>>> {
         use ErrorKind::{Interrupted, TimedOut, WouldBlock};
         match self {
-            Self::Pipes(_, messages) => match messages.recv_timeout(LOOK_UP) {
+            Self::Pipes(_, messages) => match messages.recv_timeout(READ_TIMEOUT) {
                 Ok(message) => Ok(Some(message)),
                 Err(RecvTimeoutError::Timeout) => Ok(None),
                 Err(RecvTimeoutError::Disconnected) => Err(io::Error::other("it has ended")),

@@ -21,13 +21,13 @@ pub(super) const MONTH_FIRST: u8 = 8;
 pub(super) const BOOLEAN: u8 = 16;
 
 /// The cell has a point, and is a number of another size if that is a decimal one: `1.234`.
-pub(super) const TWO_SIZES_POINT: u8 = 1;
+pub(super) const AMBIGUOUS_POINT: u8 = 1;
 /// The same with a comma: `1,234`.
-pub(super) const TWO_SIZES_COMMA: u8 = 2;
+pub(super) const AMBIGUOUS_COMMA: u8 = 2;
 /// The cell is another day if the month comes first: `01/02/2026`.
-pub(super) const TWO_DAYS: u8 = 4;
+pub(super) const AMBIGUOUS_DATE: u8 = 4;
 /// The cell is no JSON number, even where it is one with a decimal point.
-pub(super) const FOREIGN: u8 = 8;
+pub(super) const NOT_JSON: u8 = 8;
 /// The cell may well be a code, such as `612 345 678` or `12E4`.
 pub(super) const LIKE_CODE: u8 = 16;
 /// The cell is a number that codes do not look like.

@@ -8,20 +8,20 @@ use super::{date, number};
 use crate::error::{DatasetError, counted, excerpt};
 use crate::string::{write_escaped, write_text};
 use crate::table::candidates::{
-    BOOLEAN, COMMA, Candidates, DAY_FIRST, FOREIGN, LIKE_AMOUNT, LIKE_CODE, MONTH_FIRST, POINT,
-    SHEET_TIME, TWO_DAYS, TWO_SIZES_COMMA, TWO_SIZES_POINT,
+    AMBIGUOUS_COMMA, AMBIGUOUS_DATE, AMBIGUOUS_POINT, BOOLEAN, COMMA, Candidates, DAY_FIRST,
+    LIKE_AMOUNT, LIKE_CODE, MONTH_FIRST, NOT_JSON, POINT, SHEET_TIME,
 };
 
 /// So many cells of a text column are looked at, to tell whether most are something else.
-const CELLS_OF_TEXTS: u64 = 1000;
+const TEXT_SAMPLE_CELLS: u64 = 1000;
 
 /// What programs write where there is no value; empty in columns whose type was asked for.
 const MISSING: [&[u8]; 8] = [
     b"na", b"n/a", b"#n/a", b"nan", b"null", b"none", b"nil", b"-",
 ];
 /// What stands for true and false in columns that were said to be boolean.
-const TRUTHS: [&[u8]; 5] = [b"true", b"t", b"yes", b"y", b"1"];
-const FALSEHOODS: [&[u8]; 5] = [b"false", b"f", b"no", b"n", b"0"];
+const TRUE_WORDS: [&[u8]; 5] = [b"true", b"t", b"yes", b"y", b"1"];
+const FALSE_WORDS: [&[u8]; 5] = [b"false", b"f", b"no", b"n", b"0"];
 
 /// A column while its cells are looked at.
 #[derive(Debug)]
@@ -94,7 +94,7 @@ impl Inference {
     /// Takes a cell that is not empty.
     pub(super) fn add(&mut self, text: &[u8], kind: Kind, line: u64) -> Result<(), DatasetError> {
         self.filled += 1;
-        if self.candidates.ways == 0 && self.seen >= CELLS_OF_TEXTS
+        if self.candidates.ways == 0 && self.seen >= TEXT_SAMPLE_CELLS
             || self.requested == Some(ColumnType::Text)
         {
             return Ok(());
@@ -120,7 +120,7 @@ impl Inference {
         };
         self.look = self.look.and(look);
         let candidates = self.candidates.and(cell);
-        if self.unclear.is_none() && cell.has(TWO_DAYS | TWO_SIZES_COMMA | TWO_SIZES_POINT) {
+        if self.unclear.is_none() && cell.has(AMBIGUOUS_DATE | AMBIGUOUS_COMMA | AMBIGUOUS_POINT) {
             self.unclear = Some(Example::new(line, text));
         }
         if candidates.ways == 0 {
@@ -169,8 +169,8 @@ impl Inference {
             // Text, as no cell says anything else.
         } else if candidates.ways & (POINT | COMMA) != 0 {
             let sizes = match has_decimal_points {
-                true => TWO_SIZES_COMMA,
-                false => TWO_SIZES_COMMA | TWO_SIZES_POINT,
+                true => AMBIGUOUS_COMMA,
+                false => AMBIGUOUS_COMMA | AMBIGUOUS_POINT,
             };
             let is_unclear = has_both(POINT | COMMA) && candidates.has(sizes);
             let is_code = candidates.has(LIKE_CODE) && !candidates.has(LIKE_AMOUNT);
@@ -189,13 +189,13 @@ impl Inference {
                 let way = if has_both(POINT) { POINT } else { COMMA };
                 form = Form::Number {
                     way,
-                    is_json: way == POINT && !candidates.has(FOREIGN),
+                    is_json: way == POINT && !candidates.has(NOT_JSON),
                 };
             }
         } else if has_both(BOOLEAN) {
             form = Form::Boolean;
         } else if candidates.ways & (DAY_FIRST | MONTH_FIRST) != 0 {
-            let is_unclear = has_both(DAY_FIRST | MONTH_FIRST) && candidates.has(TWO_DAYS);
+            let is_unclear = has_both(DAY_FIRST | MONTH_FIRST) && candidates.has(AMBIGUOUS_DATE);
             match (is_unclear, self.requested, &self.unclear) {
                 (true, Some(requested), Some(example)) => return Err(self.refuse(example, requested)),
                 (true, ..) => notes.push(format!(
@@ -281,7 +281,7 @@ fn as_requested(text: &[u8], kind: Kind, requested: ColumnType) -> Candidates {
         ColumnType::Text => 0,
         ColumnType::Number => POINT | COMMA,
         ColumnType::Date => DAY_FIRST | MONTH_FIRST,
-        ColumnType::Boolean if is_one_of(text, &TRUTHS) || is_one_of(text, &FALSEHOODS) => {
+        ColumnType::Boolean if is_one_of(text, &TRUE_WORDS) || is_one_of(text, &FALSE_WORDS) => {
             return Candidates {
                 ways: BOOLEAN,
                 marks: 0,
@@ -344,7 +344,7 @@ impl Column {
             Form::Number { is_json: true, .. } => json.extend_from_slice(text.trim_ascii()),
             Form::Number { .. } if kind == Kind::Number => json.extend_from_slice(text),
             Form::Number { way, .. } => number::write(text.trim_ascii(), way, json),
-            Form::Boolean => json.extend_from_slice(match is_one_of(text, &TRUTHS) {
+            Form::Boolean => json.extend_from_slice(match is_one_of(text, &TRUE_WORDS) {
                 true => b"true",
                 false => b"false",
             }),

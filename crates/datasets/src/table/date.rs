@@ -1,6 +1,6 @@
 //! Date and time parsing, with ISO 8601 output.
 
-use crate::table::candidates::{Candidates, DAY_FIRST, MONTH_FIRST, TWO_DAYS};
+use crate::table::candidates::{AMBIGUOUS_DATE, Candidates, DAY_FIRST, MONTH_FIRST};
 
 const MONTHS: [&[u8]; 12] = [
     b"january",
@@ -81,7 +81,7 @@ pub(super) fn read(text: &[u8]) -> Option<Candidates> {
         && first != second
         && candidates.ways == DAY_FIRST | MONTH_FIRST
     {
-        candidates.marks = TWO_DAYS;
+        candidates.marks = AMBIGUOUS_DATE;
     }
     (candidates.ways != 0).then_some(candidates)
 }

@@ -189,7 +189,7 @@ impl Head<'_> {
                 _ => values.push(row.text(column)),
             }
         }
-        !values.is_empty() && !are_counted(&values)
+        !values.is_empty() && !are_sequential(&values)
     }
 
     /// Whether a row has a name for each column but one.
@@ -202,7 +202,7 @@ impl Head<'_> {
 }
 
 /// Whether numbers are names: years, or the places 0, 1, 2 that programs write for want of names.
-fn are_counted(values: &[&[u8]]) -> bool {
+fn are_sequential(values: &[&[u8]]) -> bool {
     let number = |text: &&[u8]| std::str::from_utf8(text).ok()?.parse::<u32>().ok();
     let Some(numbers) = values.iter().map(number).collect::<Option<Vec<u32>>>() else {
         return false;

@@ -3,7 +3,7 @@
 use std::io::Write;
 
 use crate::table::candidates::{
-    COMMA, Candidates, FOREIGN, LIKE_AMOUNT, LIKE_CODE, POINT, TWO_SIZES_COMMA, TWO_SIZES_POINT,
+    AMBIGUOUS_COMMA, AMBIGUOUS_POINT, COMMA, Candidates, LIKE_AMOUNT, LIKE_CODE, NOT_JSON, POINT,
 };
 
 /// Any number of so many digits comes back from a double as it was.
@@ -65,8 +65,8 @@ fn is_exact_whole(digits: &[u8]) -> bool {
 /// `1.5`, `.5`, and `1.234`, which is a number in either reading.
 fn one_mark(body: &[u8], whole: &[u8], mark: u8, fraction: &[u8]) -> Option<Candidates> {
     let (decimal, thousands, two_sizes) = match mark {
-        b'.' => (POINT, COMMA, TWO_SIZES_POINT),
-        _ => (COMMA, POINT, TWO_SIZES_COMMA),
+        b'.' => (POINT, COMMA, AMBIGUOUS_POINT),
+        _ => (COMMA, POINT, AMBIGUOUS_COMMA),
     };
     let is_decimal = !fraction.is_empty()
         && (whole.is_empty() || is_whole(whole))
@@ -86,7 +86,7 @@ fn one_mark(body: &[u8], whole: &[u8], mark: u8, fraction: &[u8]) -> Option<Cand
         candidates.marks |= two_sizes;
     }
     if mark != b'.' || whole.is_empty() {
-        candidates.marks |= FOREIGN;
+        candidates.marks |= NOT_JSON;
     }
     (candidates.ways != 0).then_some(candidates)
 }
@@ -109,7 +109,7 @@ fn scientific(body: &[u8]) -> Option<Candidates> {
     };
     Some(Candidates {
         ways,
-        marks: marks | FOREIGN,
+        marks: marks | NOT_JSON,
     })
 }
 
@@ -240,7 +240,7 @@ fn grouped(body: &[u8]) -> Option<Candidates> {
     };
     is_number.then_some(Candidates {
         ways,
-        marks: marks | FOREIGN,
+        marks: marks | NOT_JSON,
     })
 }
 

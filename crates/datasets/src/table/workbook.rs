@@ -10,7 +10,7 @@ use zip::result::ZipError;
 use super::row::{Cell, Kind, Row, Source, Visit};
 use crate::error::DatasetError;
 
-const MAX_PACKED_BYTES: u64 = 64 * 1024 * 1024;
+const MAX_COMPRESSED_BYTES: u64 = 64 * 1024 * 1024;
 const MAX_BYTES: u64 = 1024 * 1024 * 1024;
 /// What the cells of a sheet take: many can share one long text, and one in the last column makes a row of thousands.
 const MAX_SHEET_BYTES: u64 = 4 * 1024 * 1024 * 1024;
@@ -38,7 +38,7 @@ pub(super) struct Workbook {
 impl Workbook {
     /// Checks the size first, as a small file can unpack to a huge one.
     pub(super) fn open(mut file: &File, max_bytes: usize) -> Result<Self, DatasetError> {
-        if file.metadata()?.len() > MAX_PACKED_BYTES {
+        if file.metadata()?.len() > MAX_COMPRESSED_BYTES {
             return Err(DatasetError::WorkbookTooLarge { limit: "64 MiB" });
         }
         file.seek(SeekFrom::Start(0))?;

@@ -9,9 +9,9 @@ use crate::progress::Progress;
 
 /// A job that ends sooner says little about the speed of a side: an engine begins slowly, and other programs
 /// come between.
-const TELLING_SECONDS: f64 = 0.1;
+const SIGNIFICANT_SECONDS: f64 = 0.1;
 /// Nor does one that takes a smaller part of what it is to foretell.
-const TELLING_PART: f64 = 0.1;
+const SIGNIFICANT_FRACTION: f64 = 0.1;
 /// A single job that takes so long tells enough: what it takes to begin is little of that.
 const LONG_SECONDS: f64 = 1.0;
 /// How much larger the next one is then.
@@ -75,7 +75,7 @@ impl Calibration {
         progress: &Progress,
     ) -> Result<(Size, Trial), Failure> {
         let slots = sides.iter().map(|side| side.slots()).max().unwrap_or(1);
-        let telling = TELLING_SECONDS.max(TELLING_PART * seconds / sides.len() as f64);
+        let telling = SIGNIFICANT_SECONDS.max(SIGNIFICANT_FRACTION * seconds / sides.len() as f64);
         let first = self.first_units(preset);
         let mut outcomes = Vec::new();
         let (mut spent, mut seconds_per_unit) = (0.0, 0.0);

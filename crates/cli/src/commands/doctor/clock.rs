@@ -5,7 +5,7 @@
 use std::time::{Duration, SystemTime};
 
 use super::finding::Finding;
-use super::server::Met;
+use super::server::ServerInfo;
 
 /// Beyond what a network delays. Date has whole seconds.
 const NOTABLE: Duration = Duration::from_secs(5);
@@ -19,12 +19,12 @@ struct Skew {
     is_ahead: bool,
 }
 
-pub(super) fn check(met: &Met) -> Finding {
+pub(super) fn check(met: &ServerInfo) -> Finding {
     let here = met.answer.midway;
     let server = SystemTime::UNIX_EPOCH + Duration::from_millis(met.health.now.0.0);
     let date = met.answer.header("date");
     let date = date.and_then(|date| httpdate::parse_http_date(date).ok());
-    judge(skew(server, here), date.map(|date| skew(date, here)))
+    check_status(skew(server, here), date.map(|date| skew(date, here)))
 }
 
 fn skew(other: SystemTime, here: SystemTime) -> Skew {
@@ -37,7 +37,7 @@ fn skew(other: SystemTime, here: SystemTime) -> Skew {
     }
 }
 
-fn judge(server: Skew, date: Option<Skew>) -> Finding {
+fn check_status(server: Skew, date: Option<Skew>) -> Finding {
     let odd_date = date.filter(|date| date.by > NOTABLE);
     if server.by <= NOTABLE {
         return match odd_date {
@@ -99,9 +99,9 @@ mod tests {
 
     #[test]
     fn seconds_are_worth_a_word_and_minutes_a_failure() {
-        assert!(matches!(judge(by(2), None), Finding::Ok(_)));
-        assert!(matches!(judge(by(-30), None), Finding::Warn { .. }));
-        let Finding::Fail { seen, .. } = judge(by(-180), None) else {
+        assert!(matches!(check_status(by(2), None), Finding::Ok(_)));
+        assert!(matches!(check_status(by(-30), None), Finding::Warn { .. }));
+        let Finding::Fail { seen, .. } = check_status(by(-180), None) else {
             panic!("three minutes");
         };
         assert!(
@@ -112,15 +112,15 @@ mod tests {
 
     #[test]
     fn of_three_clocks_the_odd_one_is_named() {
-        let Finding::Warn { fix, .. } = judge(by(0), Some(by(600))) else {
+        let Finding::Warn { fix, .. } = check_status(by(0), Some(by(600))) else {
             panic!("the proxy's alone is off");
         };
         assert!(fix.contains("proxy"), "{fix}");
-        let Finding::Fail { fix, .. } = judge(by(600), Some(by(1))) else {
+        let Finding::Fail { fix, .. } = check_status(by(600), Some(by(1))) else {
             panic!("the server's alone is off");
         };
         assert!(fix.contains("the server's machine"), "{fix}");
-        let Finding::Fail { fix, .. } = judge(by(600), Some(by(600))) else {
+        let Finding::Fail { fix, .. } = check_status(by(600), Some(by(600))) else {
             panic!("this one, or both of theirs");
         };
         assert!(fix.contains("of the two"), "{fix}");

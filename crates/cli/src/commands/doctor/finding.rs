@@ -89,7 +89,7 @@ impl Report {
     }
 
     /// Whether nothing failed.
-    pub(super) fn is_well(&self) -> bool {
+    pub(super) fn is_healthy(&self) -> bool {
         self.count("fail") == 0
     }
 
@@ -142,7 +142,7 @@ impl Report {
                 })
             })
             .collect();
-        json!({"host": host, "ok": self.is_well(), "checks": checks})
+        json!({"host": host, "ok": self.is_healthy(), "checks": checks})
     }
 
     fn sum(&self) -> String {
@@ -183,10 +183,10 @@ mod tests {
         let mut report = Report::default();
         report.add("server", Finding::ok("it answers"));
         report.add("workers", Finding::warn("none", "invite some"));
-        assert!(report.is_well());
+        assert!(report.is_healthy());
         report.add("key", Finding::fail("refused", "take another"));
         report.add("proxy", Finding::skipped("needs a key"));
-        assert!(!report.is_well());
+        assert!(!report.is_healthy());
         assert_eq!(
             report.to_lines(),
             "ok    server      it answers\n\

@@ -7,7 +7,7 @@ use serde_json::Value;
 use shared::envelope::VerifyingKey;
 
 use super::finding::Finding;
-use super::server::Met;
+use super::server::ServerInfo;
 use super::signing::short;
 use crate::commands::doctor::probe::Probe;
 use crate::commands::doctor::unexpected;
@@ -20,7 +20,7 @@ const TOKEN_PARAMETER: &str = "invite=";
 const LINKS: [&str; 2] = ["/j/", "/p/"];
 
 /// `given` is a token, the worker page's address with one, or a link that leads there.
-pub(super) fn check(probe: &Probe, host: &Host, given: Option<&str>, met: &Met) -> Finding {
+pub(super) fn check(probe: &Probe, host: &Host, given: Option<&str>, met: &ServerInfo) -> Finding {
     let Some(given) = given else {
         return Finding::skipped("pass one with --invite to check it");
     };
@@ -31,7 +31,7 @@ pub(super) fn check(probe: &Probe, host: &Host, given: Option<&str>, met: &Met) 
     let Some(claims) = claims(&token) else {
         return Finding::fail("that is not an invite", MAKE_ANOTHER);
     };
-    match (judge(&claims, met), refusal(probe, &token)) {
+    match (check_status(&claims, met), refusal(probe, &token)) {
         (Err(finding), _) => finding,
         (Ok(_), Some(reason)) => Finding::fail(in_words(&reason), MAKE_ANOTHER),
         (Ok(left_sec), None) => Finding::ok(format!(
@@ -71,7 +71,7 @@ fn token(probe: &Probe, host: &Host, given: &str) -> Result<String, Finding> {
     token.ok_or_else(|| match answer.status.as_u16() {
         404 => Finding::fail("the server does not know this link", MAKE_ANOTHER),
         410 => Finding::fail("the invite has expired", MAKE_ANOTHER),
-        _ => unexpected::judge(&answer, host),
+        _ => unexpected::check_status(&answer, host),
     })
 }
 
@@ -88,7 +88,7 @@ fn claims(token: &str) -> Option<Value> {
 }
 
 /// For how many seconds it holds, as far as it says itself.
-fn judge(claims: &Value, met: &Met) -> Result<u64, Finding> {
+fn check_status(claims: &Value, met: &ServerInfo) -> Result<u64, Finding> {
     let ours = met.config.job_signing_key_id;
     let previous = met
         .config

@@ -35,7 +35,7 @@ pub(super) fn check<'k>(
     files: &Files,
 ) -> Result<Accepted<'k>, Finding> {
     let key = key.ok_or_else(|| no_key(files))?;
-    if !settings::is_presentable(key) {
+    if !settings::is_header_safe(key) {
         return Err(Finding::fail(
             "the key holds characters that no key has: it must be printable ASCII",
             "copy it again, without line breaks",
@@ -80,7 +80,7 @@ fn no_key(files: &Files) -> Finding {
 /// A key that nobody throttles may still be one request too many for the whole API.
 fn held_off(answer: &Reply, host: &Host) -> Finding {
     if answer.header("ratelimit-remaining") == Some("0") {
-        return unexpected::judge(answer, host);
+        return unexpected::check_status(answer, host);
     }
     let wait = answer.header("retry-after").unwrap_or("60");
     Finding::fail(

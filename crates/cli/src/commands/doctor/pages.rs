@@ -28,7 +28,7 @@ fn look(probe: &Probe, host: &Host) -> Result<Finding, Finding> {
         ));
     }
     if page.status != 200 {
-        return Err(unexpected::judge(&page, host));
+        return Err(unexpected::check_status(&page, host));
     }
     check_headers(&page)?;
     let text = page.text();
@@ -42,7 +42,7 @@ fn look(probe: &Probe, host: &Host) -> Result<Finding, Finding> {
     for script in &scripts {
         let answer = probe.get(&format!("/{script}"), &[PLAIN])?;
         if answer.status != 200 {
-            return Err(unexpected::judge(&answer, host));
+            return Err(unexpected::check_status(&answer, host));
         }
         check_content(script, &answer)?;
     }

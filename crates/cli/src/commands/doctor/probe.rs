@@ -10,7 +10,7 @@ use crate::commands::doctor::unreachable;
 use crate::commands::doctor::unreachable::POLL_FOREVER;
 
 /// Bytes of an answer that are read; the server's are far smaller, but for lists of workers.
-const MAX_ANSWER_BYTES: u64 = 16 << 20;
+const MAX_RESPONSE_BYTES: u64 = 16 << 20;
 
 /// Asks one server.
 #[derive(Debug)]
@@ -20,7 +20,7 @@ impl Probe {
     pub(super) fn new(host: &Host) -> Self {
         let options = HttpOptions {
             limit: POLL_FOREVER,
-            max_bytes: MAX_ANSWER_BYTES,
+            max_bytes: MAX_RESPONSE_BYTES,
             follows_redirects: false,
             address: None,
         };
@@ -42,7 +42,7 @@ impl Probe {
         headers: &[(&str, &str)],
     ) -> Result<Option<Duration>, Finding> {
         let stream = self.0.open(path, headers, POLL_FOREVER, POLL_FOREVER);
-        let stream = stream.map_err(|error| unreachable::judge(self.0.host(), &error))?;
+        let stream = stream.map_err(|error| unreachable::check_status(self.0.host(), &error))?;
         let lines = BufReader::new(stream.into_body().into_reader()).lines();
         let mut events = lines
             .map_while(Result::ok)
@@ -57,17 +57,17 @@ impl Probe {
     /// # Errors
     /// Why there is none.
     pub(super) fn get(&self, path: &str, headers: &[(&str, &str)]) -> Result<Reply, Finding> {
-        self.judged(self.0.get(path, headers))
+        self.check_outcome(self.0.get(path, headers))
     }
 
     /// As [`Self::get`], of any address.
     pub(super) fn get_url(&self, url: &str, headers: &[(&str, &str)]) -> Result<Reply, Finding> {
-        self.judged(self.0.get_url(url, headers))
+        self.check_outcome(self.0.get_url(url, headers))
     }
 
-    fn judged(&self, answer: Result<Reply, Unreachable>) -> Result<Reply, Finding> {
+    fn check_outcome(&self, answer: Result<Reply, Unreachable>) -> Result<Reply, Finding> {
         let host = self.0.host();
-        let answer = answer.map_err(|error| unreachable::judge(host, &error))?;
+        let answer = answer.map_err(|error| unreachable::check_status(host, &error))?;
         let refused = self
             .via()
             .and_then(|proxy| unreachable::refused_on_the_way(host, proxy, &answer));

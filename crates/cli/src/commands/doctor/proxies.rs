@@ -16,8 +16,8 @@ use crate::commands::doctor::unreachable::POLL_FOREVER;
 
 const FORWARDED_FOR: &str = "x-forwarded-for";
 /// Of the block for documentation (RFC 5737): the address of nobody.
-const NOBODY: IpAddr = IpAddr::V4(Ipv4Addr::new(203, 0, 113, 77));
-const TELL_CLIENT: &str = "make the proxy forward the client address (nginx: proxy_set_header \
+const SPOOFED_ADDRESS: IpAddr = IpAddr::V4(Ipv4Addr::new(203, 0, 113, 77));
+const FORWARD_CLIENT: &str = "make the proxy forward the client address (nginx: proxy_set_header \
      X-Forwarded-For $proxy_add_x_forwarded_for;)";
 
 /// What there is to judge by.
@@ -29,7 +29,7 @@ struct Seen {
     is_https: bool,
     /// How a plain request came in.
     plain: Connection,
-    /// How one came in that pretends to be forwarded for [`NOBODY`].
+    /// How one came in that pretends to be forwarded for [`SPOOFED_ADDRESS`].
     spoofed: Connection,
 }
 
@@ -38,13 +38,13 @@ pub(super) fn check(probe: &Probe, host: &Host, key: &Accepted<'_>) -> [Finding;
     match look(probe, host, key) {
         Ok(seen) => [
             match probe.via() {
-                None => judge(&seen),
+                None => check_status(&seen),
                 Some(proxy) => Finding::skipped(format!(
                     "what {proxy} says, which {} names, cannot be told from what stands in front of the server",
                     proxy.variable
                 )),
             },
-            judge_address(host, &seen.plain.url),
+            check_address(host, &seen.plain.url),
         ],
         Err(finding) => [
             finding,
@@ -62,7 +62,7 @@ fn look(probe: &Probe, host: &Host, key: &Accepted<'_>) -> Result<Seen, Finding>
             "install this version on the server, too",
         ));
     }
-    let nobody = NOBODY.to_string();
+    let nobody = SPOOFED_ADDRESS.to_string();
     let spoofed = probe.get(path, &[key.header(), (FORWARDED_FOR, &nobody)])?;
     Ok(Seen {
         own: match probe.via() {
@@ -84,13 +84,13 @@ fn own_address(host: &Host) -> Option<IpAddr> {
     Some(own.ip().to_canonical())
 }
 
-fn judge(seen: &Seen) -> Finding {
-    if seen.spoofed.client == NOBODY {
-        return judge_believed(seen);
+fn check_status(seen: &Seen) -> Finding {
+    if seen.spoofed.client == SPOOFED_ADDRESS {
+        return check_trusted(seen);
     }
     let hops = hops(&seen.plain);
     if hops.is_empty() {
-        return judge_silent(seen);
+        return check_unforwarded(seen);
     }
     let plain = &seen.plain;
     let [peer, client] = [plain.peer, plain.client];
@@ -126,7 +126,7 @@ fn judge(seen: &Seen) -> Finding {
                     "the proxy at {peer} says {:?}, which is not an IP address",
                     hops.join(", ")
                 ),
-                TELL_CLIENT,
+                FORWARD_CLIENT,
             )
         }
         ProxiesTrusted::Networks if address(&hops[0]) != Some(client) => Finding::warn(
@@ -149,7 +149,7 @@ fn judge(seen: &Seen) -> Finding {
 }
 
 /// The server took our word for an address that is not ours.
-fn judge_believed(seen: &Seen) -> Finding {
+fn check_trusted(seen: &Seen) -> Finding {
     let plain = &seen.plain;
     let is_local = plain.peer.is_loopback() && seen.own.is_none_or(|own| own.is_loopback());
     let hops = hops(plain);
@@ -170,7 +170,7 @@ fn judge_believed(seen: &Seen) -> Finding {
                  any client can spoof its address",
                 plain.peer
             ),
-            TELL_CLIENT,
+            FORWARD_CLIENT,
         );
     }
     if is_local {
@@ -183,21 +183,21 @@ fn judge_believed(seen: &Seen) -> Finding {
     Finding::fail(
         format!(
             "no proxy stands between here and the server, but TRUST_PROXY=1: it believes whoever \
-             connects (it took this machine for {NOBODY})"
+             connects (it took this machine for {SPOOFED_ADDRESS})"
         ),
         "set TRUST_PROXY=0, or HOST=127.0.0.1 so that nobody reaches the server but through the proxy",
     )
 }
 
 /// Nobody has said whom a plain request is for.
-fn judge_silent(seen: &Seen) -> Finding {
+fn check_unforwarded(seen: &Seen) -> Finding {
     let peer = seen.plain.peer;
     if is_proxied(seen) {
         return Finding::fail(
             format!(
                 "a proxy at {peer} does not forward the client address: all its clients count as {peer}"
             ),
-            format!("{TELL_CLIENT}, and set TRUST_PROXY={peer}"),
+            format!("{FORWARD_CLIENT}, and set TRUST_PROXY={peer}"),
         );
     }
     let seen_as = match seen.own {
@@ -225,7 +225,7 @@ fn is_proxied(seen: &Seen) -> bool {
     let is_near = seen.own.is_some_and(|own| !own.is_loopback()) && seen.plain.peer.is_loopback();
     seen.is_https
         || !seen.plain.forwarded.is_empty()
-        || arrived.is_none_or(|line| *line != NOBODY.to_string())
+        || arrived.is_none_or(|line| *line != SPOOFED_ADDRESS.to_string())
         || is_near
 }
 
@@ -264,7 +264,7 @@ fn set_trust(peer: IpAddr, hops: &[String]) -> String {
 }
 
 /// Whether invites will have the address by which we came.
-fn judge_address(host: &Host, url: &str) -> Finding {
+fn check_address(host: &Host, url: &str) -> Finding {
     let ours = format!("{}{}", host.origin(), host.base_path());
     if url.eq_ignore_ascii_case(&ours) || is_same(url, host) {
         return Finding::ok(format!("invites begin with {url}"));
@@ -315,7 +315,7 @@ mod tests {
     }
 
     impl Case {
-        fn judge(&self) -> Finding {
+        fn check_status(&self) -> Finding {
             let connection = |place: usize| Connection {
                 peer: self.peer.parse().unwrap(),
                 client: self.clients[place].parse().unwrap(),
@@ -328,7 +328,7 @@ mod tests {
                     .into_iter()
                     .collect(),
             };
-            judge(&Seen {
+            check_status(&Seen {
                 own: self.own.parse().ok(),
                 is_https: self.is_https,
                 plain: connection(0),
@@ -360,7 +360,7 @@ mod tests {
 
     #[track_caller]
     fn assert_found(case: &Case, verdict: &str, words: &str) {
-        let finding = case.judge();
+        let finding = case.check_status();
         let (name, seen, fix) = match &finding {
             Finding::Ok(seen) => ("ok", seen.as_str(), ""),
             Finding::Warn { seen, fix } => ("warn", seen.as_str(), fix.as_str()),
@@ -516,16 +516,22 @@ mod tests {
 
     #[test]
     fn the_address_of_invites_is_compared_as_browsers_do() {
-        let judged = |host: &str, url: &str| {
+        let check_outcome = |host: &str, url: &str| {
             let host = host.parse().unwrap();
-            matches!(judge_address(&host, url), Finding::Ok(_))
+            matches!(check_address(&host, url), Finding::Ok(_))
         };
-        assert!(judged(
+        assert!(check_outcome(
             "https://Grid.example:443/Base",
             "https://grid.example/base"
         ));
-        assert!(judged("http://h:8080", "http://h:8080"));
-        assert!(!judged("https://grid.example", "http://grid.example"));
-        assert!(!judged("https://grid.example", "https://127.0.0.1:8080"));
+        assert!(check_outcome("http://h:8080", "http://h:8080"));
+        assert!(!check_outcome(
+            "https://grid.example",
+            "http://grid.example"
+        ));
+        assert!(!check_outcome(
+            "https://grid.example",
+            "https://127.0.0.1:8080"
+        ));
     }
 }

@@ -9,7 +9,7 @@ use crate::commands::doctor::unexpected;
 
 /// A server that has answered.
 #[derive(Debug)]
-pub(super) struct Met {
+pub(super) struct ServerInfo {
     pub(super) health: Health,
     pub(super) config: PublicConfig,
     /// The answer that held `health`.
@@ -17,7 +17,7 @@ pub(super) struct Met {
 }
 
 /// Whether the server answers. `/health` alone does not tell: it answers outside of BASE_PATH, too.
-pub(super) fn check(probe: &Probe, host: &Host) -> Result<(Finding, Met), Finding> {
+pub(super) fn check(probe: &Probe, host: &Host) -> Result<(Finding, ServerInfo), Finding> {
     let answer = probe.get("/health", &[])?;
     let health: Health = match unexpected::read(&answer, host) {
         Ok(health) => health,
@@ -30,7 +30,7 @@ pub(super) fn check(probe: &Probe, host: &Host) -> Result<(Finding, Met), Findin
     }
     let config: PublicConfig = unexpected::read(&config, host)?;
     let seen = format!("{host} answers in {} ms", answer.took.as_millis());
-    let met = Met {
+    let met = ServerInfo {
         health,
         config,
         answer,

@@ -16,17 +16,17 @@ const SHOWN_CHARS: usize = 120;
 /// What came instead.
 pub(super) fn read<T: DeserializeOwned>(answer: &Reply, host: &Host) -> Result<T, Finding> {
     let read = answer.json().filter(|_| answer.status == 200);
-    read.ok_or_else(|| judge(answer, host))
+    read.ok_or_else(|| check_status(answer, host))
 }
 
 /// What came instead of what was asked for.
-pub(super) fn judge(answer: &Reply, host: &Host) -> Finding {
+pub(super) fn check_status(answer: &Reply, host: &Host) -> Finding {
     let status = answer.status.as_u16();
     if let Some(to) = answer.redirect() {
         return redirected(host, to);
     }
     if status == 429 {
-        return asked_too_often(answer);
+        return rate_limited(answer);
     }
     if let Some(error) = answer.error() {
         return Finding::fail(
@@ -40,7 +40,7 @@ pub(super) fn judge(answer: &Reply, host: &Host) -> Finding {
     not_ours(answer, status, host)
 }
 
-fn asked_too_often(answer: &Reply) -> Finding {
+fn rate_limited(answer: &Reply) -> Finding {
     let wait = answer.header("retry-after").unwrap_or("60");
     Finding::fail(
         "this address is rate limited (status 429)",

@@ -13,13 +13,13 @@ use super::finding::Finding;
 pub(super) const POLL_FOREVER: Duration = Duration::from_secs(10);
 
 /// Why nothing answered.
-pub(super) fn judge(host: &Host, error: &Unreachable) -> Finding {
+pub(super) fn check_status(host: &Host, error: &Unreachable) -> Finding {
     if let Some(cause) = tls_error(&error.cause) {
         return tls_failed(host, cause);
     }
     match &error.via {
         Some(proxy) => lost_on_the_way(host, proxy, &error.cause),
-        None => judge_direct(host, &error.cause),
+        None => check_direct(host, &error.cause),
     }
 }
 
@@ -76,7 +76,7 @@ pub(super) fn past(host: &Host, proxy: &Proxy) -> String {
     clippy::wildcard_enum_match_arm,
     reason = "an enum of another crate, which grows"
 )]
-fn judge_direct(host: &Host, error: &ureq::Error) -> Finding {
+fn check_direct(host: &Host, error: &ureq::Error) -> Finding {
     let place = host.authority();
     match error {
         ureq::Error::HostNotFound => unknown_name(host),
