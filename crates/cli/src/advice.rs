@@ -1,8 +1,9 @@
-//! Errors of programs as somebody at a terminal needs them: with the name of their file, and what to change.
+//! Error messages adapted to the command line: they name the user's file, and the flags that help.
 //!
-//! Devices know neither: to them every program is `job.py` or the like, and was submitted over HTTP.
+//! Workers and the server know neither. To them every program is `job.py` or similar, and options are query parameters.
 
 use crate::failure::Failure;
+use crate::output;
 
 /// What devices call a program, by its language.
 const FILES: [&str; 3] = ["job.js", "job.py", "job.wasm"];
@@ -11,7 +12,7 @@ const FILES: [&str; 3] = ["job.js", "job.py", "job.wasm"];
 const ADVICE: [(&str, &str); 6] = [
     (
         "Execution timeout exceeded",
-        "it ran longer than --timeout-ms allows: raise that, or look for a loop without end",
+        "it ran longer than --timeout-ms allows: raise that, or look for an infinite loop",
     ),
     (
         "in the job's `packages`",
@@ -19,7 +20,7 @@ const ADVICE: [(&str, &str); 6] = [
     ),
     (
         "index-sized integer",
-        "Python on devices has 32 bits: make nothing that takes 2 GB or more",
+        "Python on devices is 32-bit: keep each object below 2 GB",
     ),
     (
         "MemoryError",
@@ -28,24 +29,23 @@ const ADVICE: [(&str, &str); 6] = [
     ("maximum recursion depth", RECURSION),
     ("Maximum call stack size", RECURSION),
 ];
-const RECURSION: &str =
-    "a function calls itself too often: see that it comes to an end, or write a loop";
+const RECURSION: &str = "the recursion is too deep: check its base case, or use a loop";
 
 /// The failure of a job that is called `name`.
 pub(crate) fn with(failure: Failure, name: Option<&str>) -> Failure {
-    let Failure::Because(reason, mut text) = failure else {
+    let Failure::WithReason(reason, mut text) = failure else {
         return failure;
     };
     for file in FILES {
         let ending = file.trim_start_matches("job");
         if let Some(name) = name.filter(|name| name.ends_with(ending)) {
-            text = named(&text, file, &crate::output::one_line(name));
+            text = named(&text, file, &output::one_line(name));
         }
     }
     if let Some((_, advice)) = ADVICE.iter().find(|(words, _)| text.contains(words)) {
         text = format!("{text}\nNote: {advice}");
     }
-    Failure::Because(reason, text)
+    Failure::WithReason(reason, text)
 }
 
 /// With `name` for `file`, and in front where no file is named but a line is.
@@ -62,18 +62,81 @@ fn named(text: &str, file: &str, name: &str) -> String {
     }
 }
 
+/// Reading options, which have the same names as query parameters and as flags.
+const OPTIONS: [&str; 8] = [
+    "format",
+    "types",
+    "header",
+    "delimiter",
+    "quote",
+    "comment",
+    "encoding",
+    "sheet",
+];
+
+/// Rewrites the query parameters in a message about a dataset as flags: `header=3` becomes `--header 3`.
+///
+/// A message may start with the name of an option, and has its advice after the last semicolon. The rest can quote the
+/// user's data, and is left alone.
+pub(crate) fn with_flags(message: &str) -> String {
+    let (problem, advice) = message.split_at(message.rfind("; ").unwrap_or(message.len()));
+    let mut advice = advice.to_owned();
+    // A column name may need shell quoting.
+    if let Some((before, rest)) = advice.split_once(" types=")
+        && let Some((column, after)) = rest.rsplit_once(':')
+    {
+        advice = format!("{before} --types {}:{after}", output::shell_quoted(column));
+    }
+    for option in OPTIONS {
+        advice = advice.replace(&format!(" {option}="), &format!(" --{option} "));
+    }
+    let starts_with_option = problem
+        .split(' ')
+        .next()
+        .is_some_and(|word| OPTIONS.contains(&word));
+    format!(
+        "{}{problem}{advice}",
+        if starts_with_option { "--" } else { "" }
+    )
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
     use crate::failure::Reason;
 
     fn told(text: &str, name: &str) -> String {
-        let Failure::Because(_, text) =
-            with(Failure::Because(Reason::JobFailed, text.into()), Some(name))
-        else {
+        let Failure::WithReason(_, text) = with(
+            Failure::WithReason(Reason::JobFailed, text.into()),
+            Some(name),
+        ) else {
             panic!("it is of another kind");
         };
         text
+    }
+
+    #[test]
+    fn advice_names_flags_instead_of_query_parameters() {
+        for (message, expected) in [
+            (
+                "Line 1 is 'a header=1'; header=1 fixes it",
+                "Line 1 is 'a header=1'; --header 1 fixes it",
+            ),
+            (
+                "Text; types=Pay (£):number helps",
+                "Text; --types 'Pay (£)':number helps",
+            ),
+            (
+                "Odd; set quote=none, or quote=double.",
+                "Odd; set --quote none, or --quote double.",
+            ),
+            (
+                "sheet does not apply; remove it.",
+                "--sheet does not apply; remove it.",
+            ),
+        ] {
+            assert_eq!(with_flags(message), expected);
+        }
     }
 
     #[test]

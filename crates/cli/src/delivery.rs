@@ -1,55 +1,53 @@
-//! Bringing the results of a job to where its owner wants them.
-//!
-//! Lives here: places, and following a job that keeps a result of each item. Not here: what becomes of a file that
-//! is not whole yet (`part`), of bytes (`folder`), of failed items (`tally`), and what items are called (`names`).
+//! Result output: downloads a job's per-item results to standard output, a file or a directory.
 
-mod folder;
+mod csv;
+mod directory;
 mod format;
 mod names;
-mod part;
-mod spreadsheet;
-mod tally;
+mod partial_file;
+mod summary;
 
 use std::io::{self, BufWriter, Write};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use clap::Command;
 use sdk::{Client, Line};
 use shared::api::{JobStatus, RESULT_FORMATS, ResultLine, ResultsEnd, TaskView};
 
-use crate::absence::{Absence, PATIENCE};
-use crate::entry::option;
+pub(crate) use crate::delivery::csv::CsvOptions;
+use crate::delivery::partial_file::PartialFile;
+use crate::delivery::summary::Summary;
 use crate::failure::Failure;
+use crate::outage::{Outage, POLL_FOREVER};
 use crate::progress::Progress;
-use crate::{output, settings, standing};
+use crate::{job_status, output, settings};
+use directory::Directory;
 pub(crate) use format::Format;
 use names::Names;
-use part::Part;
-pub(crate) use spreadsheet::Manner as CsvManner;
-use tally::Tally;
+
+const MAX_RENAME_NOTES: u64 = 10;
 
 /// Where results go.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) enum Place {
+pub(crate) enum Destination {
     /// To standard output.
     Stdout(Format),
     /// Into a file.
     File(PathBuf, Format),
     /// Into a file each.
-    Folder(PathBuf),
+    Directory(PathBuf),
 }
 
-impl Place {
-    /// What `--output` and `--format` mean; `from_folder` if the input was one.
+impl Destination {
+    /// What `--output` and `--format` mean; `from_directory` if the input was one.
     pub(crate) fn read(
         output: Option<&str>,
         format: Option<&str>,
-        from_folder: bool,
+        from_directory: bool,
     ) -> Result<Self, Failure> {
         let format = format.map(|format| {
             let known = format.parse();
-            known.map_err(|()| Failure::typed(format!("--format must be one of: {RESULT_FORMATS}")))
+            known.map_err(|()| Failure::usage(format!("--format must be one of: {RESULT_FORMATS}")))
         });
         let format: Option<Format> = format.transpose()?;
         let Some(output) = output.filter(|output| *output != "-") else {
@@ -57,22 +55,22 @@ impl Place {
         };
         let path = Path::new(output);
         let format = format.or_else(|| Format::of(path));
-        if path.is_dir() || output.ends_with('/') || (from_folder && format.is_none()) {
-            return Ok(Self::Folder(path.to_owned()));
+        if path.is_dir() || output.ends_with('/') || (from_directory && format.is_none()) {
+            return Ok(Self::Directory(path.to_owned()));
         }
         // The results would have no place to go to in the end.
         if path
             .parent()
-            .is_some_and(|folder| folder != Path::new("") && !folder.is_dir())
+            .is_some_and(|directory| directory != Path::new("") && !directory.is_dir())
         {
-            return Err(Failure::typed(format!(
-                "--output {output}: there is no such folder"
+            return Err(Failure::usage(format!(
+                "--output {output}: there is no such directory"
             )));
         }
         match format {
             Some(format) => Ok(Self::File(path.to_owned(), format)),
-            None => Err(Failure::typed(format!(
-                "--output {output}: end the name in one of {}, which says how results are written, or in / for a folder",
+            None => Err(Failure::usage(format!(
+                "--output {output}: end the name in one of {}, to choose the format, or in / for a directory",
                 Format::endings()
             ))),
         }
@@ -83,6 +81,40 @@ impl Place {
         Self::Stdout(Format::Ndjson)
     }
 
+    /// The path that is written. On Unix, that of standard output resolves to the file it is redirected to.
+    pub(crate) fn path(&self) -> &Path {
+        match self {
+            Self::Stdout(_) => Path::new("/dev/stdout"),
+            Self::File(path, _) | Self::Directory(path) => path,
+        }
+    }
+
+    /// Fails if CSV options were given for another format.
+    pub(crate) fn check_csv(&self, csv: CsvOptions) -> Result<(), Failure> {
+        let is_csv = matches!(
+            self,
+            Self::Stdout(Format::Whole("csv")) | Self::File(_, Format::Whole("csv"))
+        );
+        match is_csv || csv.query().is_empty() {
+            true => Ok(()),
+            false => Err(Failure::usage(
+                "--bom and --raw-formulas only apply to CSV output, such as --output results.csv",
+            )),
+        }
+    }
+
+    /// Fails unless a job's single result, which is text or JSON, can be written here.
+    pub(crate) fn check_single_result(&self) -> Result<(), Failure> {
+        match self {
+            Self::Stdout(Format::Ndjson | Format::Whole("json"))
+            | Self::File(_, Format::Ndjson | Format::Whole("json")) => Ok(()),
+            Self::Stdout(_) | Self::File(..) | Self::Directory(_) => Err(Failure::usage(
+                "The job has one result, not one per item, so it cannot be written as a table or a directory. \
+                 Use --output result.json, or omit --output",
+            )),
+        }
+    }
+
     pub(crate) fn is_stdout(&self) -> bool {
         matches!(self, Self::Stdout(_))
     }
@@ -91,84 +123,108 @@ impl Place {
     pub(crate) fn option(&self) -> String {
         match self {
             Self::Stdout(_) => String::new(),
-            Self::File(path, _) | Self::Folder(path) => format!(" --output {}", quoted(path)),
+            Self::File(path, _) | Self::Directory(path) => format!(
+                " --output {}",
+                output::shell_quoted(&path.to_string_lossy())
+            ),
         }
     }
 }
 
-/// With the options of where results go, and how.
-pub(crate) fn with_output(command: Command) -> Command {
-    let output = option("output", "PATH", "").help(format!(
-        "Where the results go: a file whose name ends in one of {} (the best for spreadsheets); a folder; or - for standard output [default: -]",
+#[derive(Debug, clap::Args)]
+pub(crate) struct OutputArgs {
+    #[arg(long, value_name = "PATH", help = output_help())]
+    pub(crate) output: Option<String>,
+    #[command(flatten)]
+    pub(crate) csv: CsvOptions,
+}
+
+fn output_help() -> String {
+    format!(
+        "Where to write the results: a file ending in {} (use .xlsx for spreadsheets), a directory, or - for standard output [default: -]",
         Format::endings()
-    ));
-    spreadsheet::with_options(command.arg(output))
+    )
 }
 
 /// Brings the results of a job there, those of a running one as they come.
 pub(crate) fn deliver(
     client: &Client,
     job: &str,
-    place: &Place,
-    csv: CsvManner,
+    destination: &Destination,
+    csv: CsvOptions,
 ) -> Result<(), Failure> {
-    let mut tally = Tally::default();
-    let end = match place {
-        Place::Stdout(Format::Ndjson) => {
+    let mut summary = Summary::default();
+    let end = match destination {
+        Destination::Stdout(Format::Ndjson) => {
             let mut stdout = BufWriter::new(output::results());
-            let written = follow(client, job, 0, &mut tally, |line| {
-                write_line(&mut stdout, line).map_err(unread)
+            let written = follow(client, job, 0, &mut summary, |line| {
+                write_line(&mut stdout, line).map_err(stdout_error)
             });
-            written.and_then(|end| stdout.flush().map_err(unread).map(|()| end))?
+            written.and_then(|end| stdout.flush().map_err(stdout_error).map(|()| end))?
         }
-        Place::Stdout(format) => {
+        Destination::Stdout(format) => {
             let end = end_of(client, job)?;
             let mut stdout = output::results();
             let copied = client.results(job, &format!("{format}{}", csv.query()), |bytes| {
                 stdout.write_all(bytes)
             });
-            copied?.map_err(unread)?;
+            copied
+                .map_err(|error| table_failure(client, job, error.into(), None))?
+                .map_err(stdout_error)?;
             end
         }
-        Place::File(path, Format::Whole(format)) => {
+        Destination::File(path, Format::Whole(format)) => {
             // Whether it can be written is good to know before the job has run.
-            let part = Part::open(path, job).and_then(Part::discard);
+            let part = PartialFile::open(path, job).and_then(PartialFile::discard);
             part.map_err(|error| unwritable(path, &error))?;
             let end = end_of(client, job)?;
             if end.status == "done" {
                 download(client, job, &format!("{format}{}", csv.query()), path)?;
-                let remarks = (*format == "csv").then(|| csv.remarks(path));
-                for remark in remarks.into_iter().flatten() {
-                    output::err(&format!("Note: {}", output::one_line(&remark)));
+                let warnings = (*format == "csv").then(|| csv.warnings(path));
+                for warning in warnings.into_iter().flatten() {
+                    output::err(&format!("Note: {}", output::one_line(&warning)));
                 }
             }
             end
         }
-        Place::File(path, Format::Ndjson) => {
+        Destination::File(path, Format::Ndjson) => {
             let unwritable = |error| unwritable(path, &error);
-            let mut part = Part::open(path, job).map_err(unwritable)?;
-            let end = follow_into(client, job, &mut part, &mut tally)?;
+            let mut part = PartialFile::open(path, job).map_err(unwritable)?;
+            let end = follow_into(client, job, &mut part, &mut summary)?;
             if end.status == "done" {
                 part.finish().map_err(unwritable)?;
                 output::err(&format!("Wrote {}", path.display()));
             } else {
                 part.flush().map_err(unwritable)?;
-                let beside = part.path().display();
-                output::err(&format!(
-                    "Note: what there is of the results is in {beside}"
-                ));
+                let partial_path = part.path().display();
+                output::err(&format!("Note: the results so far are in {partial_path}"));
             }
             end
         }
-        Place::Folder(path) => {
+        Destination::Directory(path) => {
             let mut names = Names::of(client, job)?;
-            let end = follow(client, job, 0, &mut tally, |line| {
+            let (mut directory, mut renamed) = (Directory::new(path), 0);
+            let end = follow(client, job, 0, &mut summary, |line| {
                 let (Some(index), Some(value)) = (line.result.index, &line.result.value) else {
                     return Ok(());
                 };
                 let name = names.get(index)?;
-                folder::write(path, &name, value).map_err(|error| unwritable(path, &error))
+                let note = directory
+                    .write(index, &name, value)
+                    .map_err(|error| unwritable(path, &error))?;
+                if let Some(note) = note {
+                    renamed += 1;
+                    if renamed <= MAX_RENAME_NOTES {
+                        output::err(&format!("Note: {}", output::one_line(&note)));
+                    }
+                }
+                Ok(())
             })?;
+            if renamed > MAX_RENAME_NOTES {
+                output::err(&format!(
+                    "Note: {renamed} results in total were written under another name"
+                ));
+            }
             if end.failed < end.items {
                 output::err(&format!("Wrote {}", path.display()));
             }
@@ -176,52 +232,48 @@ pub(crate) fn deliver(
         }
     };
     if end.status != "done" {
-        return standing::judge(&client.job(job)?);
+        return job_status::check_status(&client.job(job)?);
     }
-    look_into(client, job, &mut tally, &end);
-    if let Some(oddity) = tally.oddity() {
-        output::err(&format!("Note: {oddity}"));
+    sample_results(client, job, &mut summary, &end);
+    if let Some(warning) = summary.warning() {
+        output::err(&format!("Note: {warning}"));
     }
-    let name = tally.first_failed().and_then(|index| {
+    let name = summary.first_failed().and_then(|index| {
         let names = Names::of(client, job);
         names.and_then(|mut names| names.name(index)).ok().flatten()
     });
     let server = settings::same_server(client.host());
-    tally.judge(job, name.as_deref(), &server, &end)
+    summary.check_status(job, name.as_deref(), &server, &end)
 }
 
 /// Shows the tally what a table does not tell: the first failure, if there is one, and else some results.
-fn look_into(client: &Client, job: &str, tally: &mut Tally, end: &ResultsEnd) {
+fn sample_results(client: &Client, job: &str, summary: &mut Summary, end: &ResultsEnd) {
     const SOME: u64 = 100;
-    if tally.first_failed().is_some() || (end.failed == 0 && tally.seen() > 0) {
+    if summary.first_failed().is_some() || (end.failed == 0 && summary.seen() > 0) {
         return;
     }
     let mut seen = 0;
-    let _ = follow(client, job, 0, tally, |line| {
+    let _ = follow(client, job, 0, summary, |line| {
         seen += 1;
         match line.result.error.is_some() || (end.failed == 0 && seen == SOME) {
-            true => Err(Failure::Told),
+            true => Err(Failure::Reported),
             false => Ok(()),
         }
     });
 }
 
 /// Brings what a job came to as a whole there.
-pub(crate) fn deliver_text(text: &str, job: &str, place: &Place) -> Result<(), Failure> {
-    let path = match place {
-        Place::Stdout(_) => {
-            // A closed pipe is no error worth a message.
-            let _ = writeln!(output::results(), "{text}");
-            return Ok(());
-        }
-        Place::File(path, _) => path,
-        Place::Folder(_) => {
-            return Err(Failure::typed(format!(
-                "Job {job} has one result, not one for each file; `cluster results {job}` shows it"
-            )));
-        }
+pub(crate) fn deliver_text(
+    text: &str,
+    job: &str,
+    destination: &Destination,
+) -> Result<(), Failure> {
+    let Destination::File(path, _) = destination else {
+        // The job has ended, so a closed pipe needs no message.
+        let _ = writeln!(output::results(), "{text}");
+        return Ok(());
     };
-    let written = Part::open(path, job).and_then(|mut part| {
+    let written = PartialFile::open(path, job).and_then(|mut part| {
         part.keep(|_| false)?;
         writeln!(part, "{text}")?;
         part.finish()
@@ -229,34 +281,24 @@ pub(crate) fn deliver_text(text: &str, job: &str, place: &Place) -> Result<(), F
     written.map_err(|error| unwritable(path, &error))
 }
 
-/// As shells read it.
-fn quoted(path: &Path) -> String {
-    let path = path.to_string_lossy();
-    let is_plain = |it: char| it.is_alphanumeric() || "/._-+=:,@%".contains(it);
-    match path.chars().all(is_plain) {
-        true => path.into_owned(),
-        false => format!("'{}'", path.replace('\'', r"'\''")),
-    }
-}
-
 /// Takes each result as it comes, until the job has ended.
 fn follow(
     client: &Client,
     job: &str,
     from: u64,
-    tally: &mut Tally,
+    summary: &mut Summary,
     mut take: impl FnMut(&Line<'_>) -> Result<(), Failure>,
 ) -> Result<ResultsEnd, Failure> {
     let progress = Arc::new(Progress::of("items"));
-    standing::accompany(client, job, &progress);
-    let mut absence = Absence::default();
-    let end = client.follow_results(job, from, PATIENCE, |line| match line {
+    job_status::show_progress(client, job, &progress);
+    let mut outage = Outage::default();
+    let end = client.follow_results(job, from, POLL_FOREVER, |line| match line {
         Ok(line) => {
-            tally.count(&line.result);
+            summary.count(&line.result);
             take(&line)
         }
         Err(error) => {
-            absence.tell(client, error, &progress);
+            outage.report(client, error, &progress);
             Ok(())
         }
     });
@@ -268,8 +310,8 @@ fn follow(
 fn follow_into(
     client: &Client,
     job: &str,
-    part: &mut Part,
-    tally: &mut Tally,
+    part: &mut PartialFile,
+    summary: &mut Summary,
 ) -> Result<ResultsEnd, Failure> {
     let path = part.path().to_owned();
     let unwritable = |error| unwritable(&path, &error);
@@ -286,7 +328,7 @@ fn follow_into(
         Ok(_) | Err(_) => false,
     });
     kept.map_err(unwritable)?;
-    let end = follow(client, job, next, tally, |line| {
+    let end = follow(client, job, next, summary, |line| {
         write_line(part, line).map_err(unwritable)
     })?;
     Ok(end)
@@ -295,24 +337,50 @@ fn follow_into(
 /// A table or an array is there as a whole, once the job has ended.
 fn download(client: &Client, job: &str, format: &str, path: &Path) -> Result<(), Failure> {
     let unwritable = |error| unwritable(path, &error);
-    let mut part = Part::open(path, job).map_err(unwritable)?;
+    let mut part = PartialFile::open(path, job).map_err(unwritable)?;
     let progress = Progress::new();
-    let mut absence = Absence::default();
-    let written = absence.outlast(client, &progress, || {
+    let mut outage = Outage::default();
+    let written = outage.retry(client, &progress, || {
         let begun = part.keep(|_| false);
         match begun {
             Ok(()) => client.results(job, format, |bytes| part.write_all(bytes)),
             Err(error) => Ok(Err(error)),
         }
-    })?;
+    });
+    let written = match written {
+        Ok(written) => written,
+        Err(failure) => {
+            let _ = part.discard();
+            return Err(table_failure(client, job, failure, Some(path)));
+        }
+    };
     written.map_err(unwritable)?;
     part.finish().map_err(unwritable)?;
     output::err(&format!("Wrote {}", path.display()));
     Ok(())
 }
 
+/// Replaces the server's advice to request another format with the command that does so.
+fn table_failure(client: &Client, job: &str, failure: Failure, path: Option<&Path>) -> Failure {
+    if let Failure::Message(text) = &failure
+        && let Some((problem, advice)) = text.rsplit_once("; ")
+        && let Some((_, format)) = advice.split_once("format=")
+        && let Some(format) = format.split(|it: char| !it.is_ascii_lowercase()).next()
+    {
+        let option = match path {
+            Some(path) => Destination::File(path.with_extension(format), Format::Ndjson).option(),
+            None => format!(" --format {format}"),
+        };
+        let server = settings::same_server(client.host());
+        return Failure::message(format!(
+            "{problem}. The results are kept: get them with `cluster results {job}{option}{server}`"
+        ));
+    }
+    failure
+}
+
 fn end_of(client: &Client, job: &str) -> Result<ResultsEnd, Failure> {
-    let state = standing::until_ended(client, job, &Progress::of("items"))?;
+    let state = job_status::until_ended(client, job, &Progress::of("items"))?;
     let shards = match &state.task {
         TaskView::RunJs(task) => task.shards,
         TaskView::Add { .. } => None,
@@ -334,9 +402,9 @@ fn write_line(to: &mut impl Write, line: &Line<'_>) -> io::Result<()> {
     }
 }
 
-fn unread(error: io::Error) -> Failure {
+fn stdout_error(error: io::Error) -> Failure {
     if error.kind() == io::ErrorKind::BrokenPipe {
-        Failure::Unread
+        Failure::PipeClosed
     } else {
         Failure::message(format!("Cannot write the results: {error}"))
     }

@@ -1,10 +1,10 @@
-//! The JavaScript engine of this machine: the one that workers have, never a slower one.
+//! A local JavaScript engine: headless Chromium or Chrome, or Node where no page is needed.
 //!
-//! Chromium or Chrome, without a window; for calculations alone also Node, which has the same engine.
+//! Both use V8, like most workers, so that local timings are comparable.
 
 mod inspector;
-mod line;
-mod program;
+mod process;
+mod transport;
 
 use std::env;
 use std::io::{BufRead, BufReader, Read};
@@ -16,16 +16,16 @@ use std::time::{Duration, Instant};
 use serde_json::Value;
 use tempfile::TempDir;
 
+use crate::engine::process::Process;
+use crate::engine::transport::{READ_TIMEOUT, Transport};
 use crate::failure::Failure;
 use crate::{interrupt, output};
 use inspector::Inspector;
-pub(crate) use inspector::Unanswered;
-use line::{LOOK_UP, Line};
-use program::Program;
+pub(crate) use inspector::InspectorError;
 
 const START_LIMIT: Duration = Duration::from_secs(30);
 /// Lines that are looked through for why it did not start.
-const MAX_COMPLAINTS: usize = 100;
+const MAX_STDERR_LINES: usize = 100;
 const OLDEST_NODE: u32 = 20;
 
 /// Its name and main version.
@@ -79,7 +79,7 @@ pub(crate) struct Engine {
     kind: Kind,
     name: String,
     inspector: Inspector,
-    _program: Program,
+    _program: Process,
     /// Removed when the program has ended.
     _scratch: TempDir,
 }
@@ -101,7 +101,7 @@ impl Engine {
             }
         }
         Err(Failure::message(format!(
-            "The local side needs Chrome or Chromium (install it, or set CHROMIUM to its path), or Node \
+            "Local runs need Chrome or Chromium (install it, or set CHROMIUM to its path), or Node \
              {OLDEST_NODE} or later. --mode cluster needs neither."
         )))
     }
@@ -127,18 +127,18 @@ impl Engine {
         let text = |error: &dyn std::fmt::Display| error.to_string();
         let scratch = TempDir::with_prefix("cluster-browser-").map_err(|error| text(&error))?;
         let command = kind.command(program, profile, scratch.path());
-        let program = Program::start(command, scratch.path());
+        let program = Process::start(command, scratch.path());
         let mut program = program.map_err(|error| text(&error))?;
-        let complaints = lines_of(program.stderr());
+        let stderr_lines = lines_of(program.stderr());
         let line = match kind.has_pipes() {
-            true => Line::pipes(program.pipes()),
-            false => Line::socket(&announced(&complaints)?).map_err(|error| text(&error))?,
+            true => Transport::pipes(program.pipes()),
+            false => Transport::socket(&announced(&stderr_lines)?).map_err(|error| text(&error))?,
         };
         let mut inspector = Inspector::new(line);
-        let unstarted = |error: Unanswered| {
-            let said = std::iter::from_fn(|| complaints.recv_timeout(LOOK_UP).ok());
+        let unstarted = |error: InspectorError| {
+            let said = std::iter::from_fn(|| stderr_lines.recv_timeout(READ_TIMEOUT).ok());
             let last = said
-                .take(MAX_COMPLAINTS)
+                .take(MAX_STDERR_LINES)
                 .last()
                 .unwrap_or_else(|| text(&error));
             format!("it did not start: {last}")
@@ -165,12 +165,12 @@ impl Engine {
     }
 
     /// Opens a page.
-    pub(crate) fn open(&mut self, url: &str) -> Result<(), Unanswered> {
+    pub(crate) fn open(&mut self, url: &str) -> Result<(), InspectorError> {
         self.inspector.navigate(url, START_LIMIT)
     }
 
     /// What a JavaScript expression comes to in the page.
-    pub(crate) fn evaluate(&mut self, expression: &str) -> Result<Value, Unanswered> {
+    pub(crate) fn evaluate(&mut self, expression: &str) -> Result<Value, InspectorError> {
         self.inspector.evaluate(expression, START_LIMIT)
     }
 
@@ -189,10 +189,10 @@ impl Engine {
         &mut self,
         function: &str,
         argument: &Value,
-        patience: Duration,
-    ) -> Result<Value, Unanswered> {
+        poll: Duration,
+    ) -> Result<Value, InspectorError> {
         let expression = format!("({function})({argument})");
-        self.inspector.evaluate(&expression, patience)
+        self.inspector.evaluate(&expression, poll)
     }
 }
 
@@ -229,10 +229,12 @@ impl Kind {
             Self::Node => (&["node", "nodejs"], &[]),
         };
         let path = env::var_os("PATH").unwrap_or_default();
-        let folders: Vec<PathBuf> = env::split_paths(&path).collect();
+        let directories: Vec<PathBuf> = env::split_paths(&path).collect();
         let in_path = names.iter().flat_map(|name| {
             let file = format!("{name}{}", env::consts::EXE_SUFFIX);
-            folders.iter().map(move |folder| folder.join(&file))
+            directories
+                .iter()
+                .map(move |directory| directory.join(&file))
         });
         in_path
             .chain(paths.iter().map(PathBuf::from))
@@ -292,8 +294,8 @@ fn lines_of(stderr: impl Read + Send + 'static) -> Receiver<String> {
 fn announced(lines: &Receiver<String>) -> Result<String, String> {
     let deadline = Instant::now() + START_LIMIT;
     let mut last = "it printed no address".to_owned();
-    while Instant::now() < deadline && !interrupt::is_wanted() {
-        match lines.recv_timeout(LOOK_UP) {
+    while Instant::now() < deadline && !interrupt::is_requested() {
+        match lines.recv_timeout(READ_TIMEOUT) {
             Ok(line) => match line.split_once(" listening on ") {
                 Some((_, address)) => return Ok(address.trim().to_owned()),
                 None => last = line,

@@ -1,8 +1,8 @@
-//! Ctrl-C and a terminal that is closed, for commands that have something to put away or to say before they end.
+//! Signal handling, for commands that clean up or print a message on Ctrl-C or when the terminal closes.
 
 use std::io;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, Mutex, OnceLock, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
 use std::thread;
 use std::time::Duration;
 
@@ -15,15 +15,16 @@ use crate::output;
 /// What shells tell of a program that Ctrl-C ended.
 const ENDED_BY_CTRL_C: i32 = 130;
 
-static WANTED: OnceLock<Arc<AtomicBool>> = OnceLock::new();
-static LAST_WORDS: Mutex<String> = Mutex::new(String::new());
+static REQUESTED: OnceLock<Arc<AtomicBool>> = OnceLock::new();
+type ExitAction = Box<dyn Fn() + Send>;
+static EXIT_ACTION: Mutex<Option<ExitAction>> = Mutex::new(None);
 /// Time between looks whether somebody wants the program to end.
 const PAUSE: Duration = Duration::from_millis(50);
 
-/// From here on the first Ctrl-C only makes [`is_wanted`] true; a second one ends the program at once.
+/// From here on the first Ctrl-C only makes [`is_requested`] true; a second one ends the program at once.
 /// A terminal that is closed makes it true as well.
 pub(crate) fn notice() -> io::Result<()> {
-    let wanted = WANTED.get_or_init(Arc::default);
+    let wanted = REQUESTED.get_or_init(Arc::default);
     for signal in [SIGINT, SIGTERM] {
         flag::register_conditional_shutdown(signal, ENDED_BY_CTRL_C, Arc::clone(wanted))?;
         flag::register(signal, Arc::clone(wanted))?;
@@ -57,43 +58,45 @@ fn is_ignored(signal: i32) -> bool {
 }
 
 /// Whether somebody wants the program to end.
-pub(crate) fn is_wanted() -> bool {
-    WANTED
+pub(crate) fn is_requested() -> bool {
+    REQUESTED
         .get()
         .is_some_and(|wanted| wanted.load(Ordering::Relaxed))
 }
 
-/// Fails if somebody does. Who has last words ends the program by saying them.
+/// Fails if an interrupt was requested. If an exit action is set, waits for that to end the process instead.
 pub(crate) fn check() -> Result<(), Failure> {
-    let has_last_words = || {
-        let words = LAST_WORDS.lock().unwrap_or_else(PoisonError::into_inner);
-        !words.is_empty()
-    };
-    while is_wanted() && has_last_words() {
+    while is_requested() && exit_action().is_some() {
         thread::sleep(PAUSE);
     }
-    match is_wanted() {
+    match is_requested() {
         true => Err(Failure::message("Interrupted")),
         false => Ok(()),
     }
 }
 
-/// From here on Ctrl-C ends the program with these words, whatever it is doing. Later ones replace them.
-pub(crate) fn end_with(last_words: String) -> Result<(), Failure> {
-    let is_first = {
-        let mut kept = LAST_WORDS.lock().unwrap_or_else(PoisonError::into_inner);
-        std::mem::replace(&mut *kept, last_words).is_empty()
-    };
+/// From now on Ctrl-C runs `action` and exits, whatever the program is doing. A later call replaces the action.
+pub(crate) fn on_exit(action: impl Fn() + Send + 'static) -> Result<(), Failure> {
+    let is_first = exit_action().replace(Box::new(action)).is_none();
     if is_first {
-        notice().map_err(|error| Failure::message(format!("Cannot notice Ctrl-C: {error}")))?;
+        notice().map_err(|error| Failure::message(format!("Cannot handle Ctrl-C: {error}")))?;
         thread::spawn(|| {
-            while !is_wanted() {
+            while !is_requested() {
                 thread::sleep(PAUSE);
             }
-            let words = LAST_WORDS.lock().unwrap_or_else(PoisonError::into_inner);
-            output::err(&format!("\n{words}"));
+            let action = exit_action();
+            action.iter().for_each(|action| action());
             std::process::exit(ENDED_BY_CTRL_C);
         });
     }
     Ok(())
+}
+
+/// From now on Ctrl-C prints `message` and exits.
+pub(crate) fn end_with(message: String) -> Result<(), Failure> {
+    on_exit(move || output::err(&format!("\n{message}")))
+}
+
+fn exit_action() -> MutexGuard<'static, Option<ExitAction>> {
+    EXIT_ACTION.lock().unwrap_or_else(PoisonError::into_inner)
 }

@@ -1,4 +1,4 @@
-//! `--args-json`: JSON as it was typed and as shells leave it, `@FILE`, or `-` for standard input.
+//! The `--args-json` parser: inline JSON, `@FILE` or standard input. Undoes common shell quoting damage.
 
 use serde_json::error::Category;
 use shared::api::Args;
@@ -9,7 +9,7 @@ use crate::{output, text_file};
 /// What scripts look for.
 const WRONG: &str = "--args-json must be valid JSON";
 /// Characters of it that are shown.
-const MOST_SHOWN: usize = 60;
+const MAX_SHOWN: usize = 60;
 
 /// Reads what was typed.
 pub(crate) fn read(typed: &str) -> Result<Args, Failure> {
@@ -23,12 +23,12 @@ pub(crate) fn read(typed: &str) -> Result<Args, Failure> {
     let text = text.as_deref().unwrap_or(typed);
     let text = text.strip_prefix('\u{feff}').unwrap_or(text);
     let read = Args::from_text(text);
-    read.or_else(|error| mended(text).ok_or_else(|| Failure::typed(explained(text, &error))))
+    read.or_else(|error| repaired(text).ok_or_else(|| Failure::usage(explained(text, &error))))
 }
 
 /// What is meant beyond doubt: the Windows command line keeps single quotes, and old PowerShells the backslashes that
 /// were typed for newer ones.
-fn mended(text: &str) -> Option<Args> {
+fn repaired(text: &str) -> Option<Args> {
     let text = text.trim();
     let bare = text
         .strip_prefix('\'')
@@ -53,7 +53,7 @@ fn explained(text: &str, error: &serde_json::Error) -> String {
     } else {
         ""
     };
-    let mut shown: String = output::one_line(text).chars().take(MOST_SHOWN).collect();
+    let mut shown: String = output::one_line(text).chars().take(MAX_SHOWN).collect();
     if shown.len() < text.len() {
         shown.push('…');
     }

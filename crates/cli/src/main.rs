@@ -1,38 +1,42 @@
-//! `cluster`: submits jobs to a server, waits for results, makes invites.
+//! The `cluster` command: submits jobs, fetches results and administers a server.
 //!
-//! Lives here: nothing. The list of all commands is in `commands`, what was typed in `typed`,
-//! what it means in `settings`, and only `output` prints.
+//! `commands` lists the subcommands. Only `output` prints.
 
-mod absence;
+#![allow(
+    rustdoc::broken_intra_doc_links,
+    reason = "doc comments are help texts, with `[default: …]`"
+)]
+
 mod account;
 mod advice;
-mod checked;
+mod blocked;
 mod command_line;
 mod commands;
 mod delivery;
 mod engine;
-mod entry;
 mod exit_code;
 mod failure;
+mod flags;
 mod input;
 mod interrupt;
+mod job_options;
+mod job_status;
 mod json_arg;
 mod listing;
-mod manner;
-mod obstacle;
+mod outage;
 mod outcome;
 mod output;
 mod program;
 mod progress;
 #[cfg(test)]
 mod reference;
-mod remarks;
-mod sending;
+mod resume;
+mod run_notes;
 mod settings;
-mod standing;
 mod text_file;
 mod trial;
-mod typed;
+mod upload;
+mod verification;
 mod waiting;
 
 use std::process::ExitCode;

@@ -1,7 +1,4 @@
-//! A program as it is typed: where it is, what it gets, and how it runs.
-//!
-//! Lives here: the options, reading what they name, and submitting it. Not here: what `--arg` means (`args`) and
-//! `--reducer` (`reducer`), the data that it works on (`input`).
+//! The program of `run` and `map`: its flags, its files, and its submission.
 
 mod args;
 mod reducer;
@@ -12,83 +9,66 @@ use std::fs::File;
 use std::io::Write;
 use std::path::{Path, PathBuf};
 
-use clap::Command;
-use sdk::{Client, Named, Submission};
+use sdk::{Client, FileDigest, Submission};
 use shared::api::{JobCreated, Language, RunRequest};
 use shared::mnemonic::to_base64url;
 use tempfile::NamedTempFile;
 
-use crate::absence::Absence;
-use crate::entry::{named, number, option, repeated, switch};
 use crate::failure::Failure;
-use crate::manner::{self, with_manner};
+use crate::job_options::JobOptions;
+use crate::outage::Outage;
 use crate::progress::Progress;
-use crate::sending::{Sender, unreadable};
-use crate::typed::Typed;
-use crate::{output, text_file, trial};
+use crate::upload::{Uploader, unreadable};
+use crate::{flags, output, text_file};
 
 /// What is longer travels as a stored file: servers take 32 KiB of code in a request, or what they are set to.
-const LONGEST_IN_REQUEST: usize = 16 << 10;
+const MAX_INLINE_BYTES: usize = 16 << 10;
 /// As long as the server lets a job's name be.
-const LONGEST_NAME: usize = 120;
+const MAX_NAME_CHARS: usize = 120;
 /// Between two tries the server may have thrown away what it was sent, to make room.
-const MOST_TRIES: usize = 3;
+const MAX_ATTEMPTS: usize = 3;
 
-/// With the options of a program.
-pub(crate) fn with_program(command: Command) -> Command {
-    let command = command
-        .arg(named(
-            "program",
-            "PROGRAM",
-            "The program: a .js, .py or .wasm file, or - for JavaScript on standard input (required)",
-        ))
-        .arg(repeated(
-            "arg",
-            "NAME=VALUE",
-            "What it gets as args.NAME: a number, true, false or null, else text; may be repeated",
-        ))
-        .arg(option(
-            "args-json",
-            "JSON",
-            "What it gets as args: JSON, @FILE, or - for standard input",
-        ))
-        .arg(repeated(
-            "file",
-            "[NAME=]PATH",
-            "A file that it reads as files[\"NAME\"]; may be repeated",
-        ))
-        .arg(repeated(
-            "package",
-            "NAME|WHEEL",
-            "A package for Python: one that the server has, or a .whl file; may be repeated",
-        ))
-        .arg(number(
-            "timeout-ms",
-            "N",
-            "Time limit of one run in milliseconds; 0 for none",
-        ))
-        .arg(option("reducer", "REDUCER", "").help(reducer::help()))
-        .arg(option("redundancy", "RULE", redundancy::HELP))
-        .arg(option(
-            "check-rate",
-            "SHARE",
-            "With adaptive, how much is checked of trusted devices, such as 0.05 or 5% [default: 1%]",
-        ))
-        .arg(switch(
-            "deterministic",
-            "Have clocks, too, follow from what the program does: its results do not depend on the time",
-        ))
-        .arg(option(
-            "name",
-            "NAME",
-            "What the job is called [default: the name of the program's file]",
-        ))
-        .arg(trial::option())
-        .arg(switch(
-            "json",
-            "Print the job's last state as JSON: instead of one result, or beside those of items",
-        ));
-    with_manner(command)
+#[derive(Debug, clap::Args)]
+pub(crate) struct ProgramArgs {
+    /// A .js, .py or .wasm file, or - for JavaScript on standard input (required)
+    pub(crate) program: Option<String>,
+    /// Set args.NAME to a number, true, false, null, or else a string (repeatable)
+    #[arg(long, value_name = "NAME=VALUE")]
+    arg: Vec<String>,
+    /// Set args from JSON, @FILE, or - for standard input
+    #[arg(long, value_name = "JSON")]
+    args_json: Option<String>,
+    /// Make a file available to the program as files["NAME"] (repeatable)
+    #[arg(long, value_name = "[NAME=]PATH")]
+    file: Vec<String>,
+    /// Load a Python package: one that the server provides, or a .whl file (repeatable)
+    #[arg(long, value_name = "NAME|WHEEL")]
+    package: Vec<String>,
+    /// Time limit for one run, in milliseconds; 0 for none
+    #[arg(long, value_name = "N", value_parser = flags::count)]
+    timeout_ms: Option<u64>,
+    #[arg(long, help = reducer::help())]
+    reducer: Option<String>,
+    /// Verify results on other devices: quorum (two matching results), quorum:N (2 to 5), or adaptive (new devices, and a sample of trusted ones) [default: none]
+    #[arg(long, value_name = "RULE")]
+    redundancy: Option<String>,
+    /// With --redundancy adaptive, the share of trusted devices' results to verify, such as 0.05 or 5% [default: 1%]
+    #[arg(long, value_name = "SHARE")]
+    check_rate: Option<String>,
+    /// Use a virtual clock, so that results do not depend on the real time
+    #[arg(long)]
+    deterministic: bool,
+    /// Job name [default: the program's file name]
+    #[arg(long)]
+    name: Option<String>,
+    /// First run one shard or item in a local browser, and submit only if it succeeds; with --redundancy, devices must reproduce its result
+    #[arg(long = "try")]
+    pub(crate) try_first: bool,
+    /// Print the job's final state as JSON, instead of a single result or in addition to per-item results
+    #[arg(long)]
+    pub(crate) json: bool,
+    #[command(flatten)]
+    options: JobOptions,
 }
 
 /// A program that can be submitted.
@@ -96,50 +76,46 @@ pub(crate) fn with_program(command: Command) -> Command {
 pub(crate) struct Program {
     pub(crate) request: RunRequest,
     /// The files whose hashes stand in the request.
-    files: BTreeMap<String, (PathBuf, Named)>,
+    files: BTreeMap<String, (PathBuf, FileDigest)>,
     /// What one of them is.
     code: Option<NamedTempFile>,
 }
 
 impl Program {
-    /// Reads everything that was named.
-    pub(crate) fn read(args: &Typed) -> Result<Self, Failure> {
-        let path = args.flag("program").ok_or_else(|| {
-            Failure::typed("Missing PROGRAM, the file with your script, such as score.js")
+    /// Reads the program and hashes its files. `stdin_inputs` counts the `--input -` arguments.
+    pub(crate) fn read(args: &ProgramArgs, stdin_inputs: usize) -> Result<Self, Failure> {
+        let path = args.program.as_deref().ok_or_else(|| {
+            Failure::usage("Missing PROGRAM, the file with your code, such as score.js")
         })?;
-        let reads_input = |name| args.flag(name) == Some("-");
-        if ["program", "args-json", "input"]
-            .into_iter()
-            .filter(|name| reads_input(name))
-            .count()
-            > 1
-        {
-            return Err(Failure::typed(
+        let args_json = args.args_json.as_deref();
+        if usize::from(path == "-") + usize::from(args_json == Some("-")) + stdin_inputs > 1 {
+            return Err(Failure::usage(
                 "Only one of PROGRAM, --args-json and --input can be standard input",
             ));
         }
         let mut program = Self {
             request: RunRequest {
-                args: args::read(args)?,
-                timeout_ms: args.number("timeout-ms"),
-                deterministic: args.is_set("deterministic").then_some(true),
-                reducer: args.flag("reducer").map(reducer::read).transpose()?,
-                name: args
-                    .flag("name")
-                    .map(str::to_owned)
-                    .or_else(|| name_of(path)),
+                args: args::read(args_json, &args.arg)?,
+                timeout_ms: args.timeout_ms,
+                deterministic: args.deterministic.then_some(true),
+                reducer: args.reducer.as_deref().map(reducer::read).transpose()?,
+                name: args.name.clone().or_else(|| name_of(path)),
                 ..RunRequest::default()
             },
             files: BTreeMap::new(),
             code: None,
         };
-        redundancy::read(args, &mut program.request)?;
-        manner::read(args, &mut program.request)?;
+        redundancy::read(
+            args.redundancy.as_deref(),
+            args.check_rate.as_deref(),
+            &mut program.request,
+        )?;
+        args.options.apply(&mut program.request)?;
         program.read_code(path)?;
-        for file in args.all("file") {
+        for file in &args.file {
             program.read_file(file)?;
         }
-        for package in args.all("package") {
+        for package in &args.package {
             let is_wheel = Path::new(package).extension().is_some_and(|it| it == "whl");
             let package = if is_wheel {
                 program.named_file(Path::new(package))?
@@ -160,7 +136,7 @@ impl Program {
         let code = text_file::read(path).map_err(|error| {
             Failure::message(format!("Cannot read the program '{path}': {error}"))
         })?;
-        if code.len() > LONGEST_IN_REQUEST {
+        if code.len() > MAX_INLINE_BYTES {
             self.request.program = Some(self.named_text(&code)?);
         } else {
             self.request.code = Some(code);
@@ -170,7 +146,11 @@ impl Program {
 
     /// A long program, as it was understood: its file may be in another encoding.
     fn named_text(&mut self, code: &str) -> Result<String, Failure> {
-        let unkept = |error| Failure::message(format!("Cannot keep the program here: {error}"));
+        let unkept = |error| {
+            Failure::message(format!(
+                "Cannot write the program to a temporary file: {error}"
+            ))
+        };
         let mut file = NamedTempFile::new().map_err(unkept)?;
         file.write_all(code.as_bytes()).map_err(unkept)?;
         let hash = self.named_file(file.path())?;
@@ -190,18 +170,19 @@ impl Program {
                 (name, path)
             }
         };
-        let name = name.ok_or_else(|| Failure::typed(format!("--file {typed} is no file")))?;
+        let name =
+            name.ok_or_else(|| Failure::usage(format!("--file {typed} has no file name")))?;
         let hash = self.named_file(path)?;
         match self.request.files.insert(name.clone(), hash) {
             None => Ok(()),
-            Some(_) => Err(Failure::typed(format!(
+            Some(_) => Err(Failure::usage(format!(
                 "Two files are called {name}; give one another name, like --file other.json=PATH"
             ))),
         }
     }
 
     fn named_file(&mut self, path: &Path) -> Result<String, Failure> {
-        let named = File::open(path).and_then(Named::of);
+        let named = File::open(path).and_then(FileDigest::of);
         let named = named.map_err(|error| unreadable(path, &error))?;
         let hash = named.hash.to_string();
         self.files.insert(hash.clone(), (path.to_owned(), named));
@@ -211,9 +192,9 @@ impl Program {
     /// Sends all files that it names, as far as the server does not have them.
     pub(crate) fn send_files(&self, client: &Client) -> Result<(), Failure> {
         let progress = Progress::of("files");
-        let mut sender = Sender::new(client, &progress);
+        let mut uploader = Uploader::new(client, &progress);
         for (path, named) in self.files.values() {
-            sender.send(path, *named)?;
+            uploader.send(path, *named)?;
         }
         progress.clear();
         Ok(())
@@ -222,12 +203,11 @@ impl Program {
     /// Submits it, with those files that the server does not have. Returns the id of the job.
     pub(crate) fn submit(&self, client: &Client) -> Result<String, Failure> {
         let progress = Progress::of("files");
-        let mut sender = Sender::new(client, &progress);
-        let mut absence = Absence::default();
+        let mut uploader = Uploader::new(client, &progress);
+        let mut outage = Outage::default();
         let key = random_key()?;
-        for _ in 0..MOST_TRIES {
-            let submission =
-                absence.outlast(client, &progress, || client.run(&self.request, &key))?;
+        for _ in 0..MAX_ATTEMPTS {
+            let submission = outage.retry(client, &progress, || client.run(&self.request, &key))?;
             let missing = match submission {
                 Submission::Accepted(JobCreated { job_id, note, .. }) => {
                     output::err(&format!("Job {job_id}"));
@@ -239,12 +219,12 @@ impl Program {
                 Submission::Missing(missing) => missing,
             };
             for (path, named) in missing.iter().filter_map(|hash| self.files.get(hash)) {
-                sender.send(path, *named)?;
+                uploader.send(path, *named)?;
             }
             progress.clear();
         }
         Err(Failure::message(format!(
-            "{} does not keep the files that this job needs; has it room for them?",
+            "{} keeps evicting the files that this job needs; check its storage quota",
             client.host()
         )))
     }
@@ -253,15 +233,21 @@ impl Program {
 /// Nobody else submits anything by it.
 fn random_key() -> Result<String, Failure> {
     let mut key = [0; 16];
-    getrandom::fill(&mut key)
-        .map_err(|error| Failure::message(format!("The system gives no random bytes: {error}")))?;
+    getrandom::fill(&mut key).map_err(|error| {
+        Failure::message(format!("Cannot get random bytes from the system: {error}"))
+    })?;
     Ok(to_base64url(&key))
 }
 
 /// What the job is called unless somebody has a better name.
 fn name_of(path: &str) -> Option<String> {
     let name = Path::new(path).file_name().filter(|_| path != "-")?;
-    Some(name.to_string_lossy().chars().take(LONGEST_NAME).collect())
+    Some(
+        name.to_string_lossy()
+            .chars()
+            .take(MAX_NAME_CHARS)
+            .collect(),
+    )
 }
 
 /// The language follows from the name; `None` for JavaScript.
@@ -279,7 +265,7 @@ fn language_of(path: &str) -> Result<Option<Language>, Failure> {
         }
         Some(_) | None => return Ok(None),
     };
-    Err(Failure::typed(format!(
+    Err(Failure::usage(format!(
         "{path}: devices run JavaScript, Python and WebAssembly; {advice}"
     )))
 }

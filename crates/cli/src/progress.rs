@@ -1,4 +1,4 @@
-//! Progress on stderr: a bar on a terminal, and elsewhere a line now and then, where that is wanted.
+//! Progress on stderr: a bar on a terminal, otherwise an occasional log line.
 
 use std::fmt::Write;
 use std::io::IsTerminal;
@@ -14,7 +14,7 @@ use serde_json::Value;
 use crate::output;
 
 /// Time between two lines.
-const PACE: Duration = Duration::from_secs(10);
+const INTERVAL: Duration = Duration::from_secs(10);
 
 /// Progress of one thing after the other.
 #[derive(Debug)]
@@ -65,7 +65,7 @@ impl Progress {
                 self.count(completed, total, failed);
             }
             (_, _) => {
-                self.bar.set_message(output::one_line(standing(state)));
+                self.bar.set_message(output::one_line(status_text(state)));
                 self.bar.tick();
             }
         }
@@ -129,7 +129,7 @@ impl Progress {
     fn line(&self, text: impl FnOnce(&ProgressBar) -> String) {
         let Some(last) = &self.last_line else { return };
         let mut last = last.lock().unwrap_or_else(|poisoned| poisoned.into_inner());
-        if last.elapsed() >= PACE {
+        if last.elapsed() >= INTERVAL {
             *last = Instant::now();
             output::err(&text(&self.bar));
         }
@@ -154,7 +154,7 @@ impl Progress {
 }
 
 /// How a job stands that runs as a whole.
-fn standing(state: &Value) -> &str {
+fn status_text(state: &Value) -> &str {
     let status = state["status"].as_str().unwrap_or("");
     match (status, state["controlState"].as_str()) {
         ("queued" | "running", Some("paused")) => "paused",

@@ -1,34 +1,32 @@
-//! `--try`: one shard or item on this machine, before others get the job.
+//! `--try`: runs one shard or item locally before the job is submitted.
 //!
-//! The client page runs it, as it does for who presses "Try it here": in the installed browser without a window, and in
-//! the sandbox that devices have. What it returned comes along with the job, whose devices are held to it.
+//! The dashboard runs it in a headless browser, in the same sandbox as on a worker. The result is submitted with the
+//! job, as a known result that devices must reproduce.
 
 use std::time::Duration;
 
-use clap::Arg;
 use sdk::Client;
 use serde::Deserialize;
 use serde_json::json;
 use serde_json::value::RawValue;
 use shared::api::{DatasetItems, KnownRow, RunEnvelope};
 
-use crate::engine::{Engine, Unanswered};
-use crate::entry::switch;
+use crate::engine::{Engine, InspectorError};
 use crate::failure::{Failure, Reason};
 use crate::program::Program;
-use crate::typed::Typed;
-use crate::{interrupt, outcome, output, settings};
+use crate::settings::ServerArgs;
+use crate::{interrupt, outcome, output};
 
 /// For programs with a short time limit, and for those without one.
-const SHORTEST_RUN: Duration = Duration::from_secs(10);
-const LONGEST_RUN: Duration = Duration::from_secs(600);
+const MIN_RUN_TIME: Duration = Duration::from_secs(10);
+const MAX_RUN_TIME: Duration = Duration::from_secs(600);
 /// For the page, for what runs Python, and for the files of the program.
-const LONGEST_START: Duration = Duration::from_secs(180);
+const MAX_START_TIME: Duration = Duration::from_secs(180);
 
 /// Has the client page run a shard once it is there, for ten seconds at most.
 const TRY: &str = "async ({ request, more }) => {
     for (let looks = 0; typeof late !== 'function'; looks += 1) {
-        if (looks === 200) throw 'its client page cannot run anything';
+        if (looks === 200) throw 'its dashboard cannot run programs';
         await new Promise((next) => setTimeout(next, 50));
     }
     const run = await late('runShard', request, more);
@@ -51,27 +49,15 @@ struct Known {
     known_results: Vec<KnownRow>,
 }
 
-/// `--try`.
-pub(crate) fn option() -> Arg {
-    switch(
-        "try",
-        "First run one shard or item on this machine, in its installed browser: what fails there is not submitted, and \
-         --redundancy holds devices to what it returned",
-    )
-}
-
-/// Does so if it was typed.
+/// Runs the first shard or item locally, and records its result in the request.
 pub(crate) fn run_first(
-    args: &Typed,
+    server: &ServerArgs,
     program: &mut Program,
     client: &Client,
 ) -> Result<(), Failure> {
-    if !args.is_set("try") {
-        return Ok(());
-    }
     if !program.request.packages.is_empty() {
-        return Err(Failure::typed(
-            "--try knows no packages; leave it out, or try the program on a few items first",
+        return Err(Failure::usage(
+            "--try does not support packages; omit it, or try the program on a few items first",
         ));
     }
     let item = match &program.request.items {
@@ -86,27 +72,32 @@ pub(crate) fn run_first(
     };
     program.send_files(client)?;
     let longest = match program.request.timeout_ms {
-        None | Some(0) => LONGEST_RUN,
+        None | Some(0) => MAX_RUN_TIME,
         // The start of its page counts.
-        Some(limit) => Duration::from_millis(limit).max(SHORTEST_RUN),
+        Some(limit) => Duration::from_millis(limit).max(MIN_RUN_TIME),
     };
     let request = serde_json::to_string(&program.request).expect("a request is JSON");
     let asked = json!({
         "request": request,
         "more": {
             "item": item.as_deref().map(RawValue::get),
-            "key": settings::client_key(args)?,
+            "key": server.key()?,
             "longestMs": u64::try_from(longest.as_millis()).unwrap_or(u64::MAX),
         },
     });
     let page = format!("{}/client", client.host().with_login());
     let tried = Engine::browser(None).and_then(|mut browser| {
         let opened = browser.open(&page);
-        let tried = opened.and_then(|()| browser.call(TRY, &asked, LONGEST_START + longest));
+        let tried = opened.and_then(|()| browser.call(TRY, &asked, MAX_START_TIME + longest));
         interrupt::check()?;
-        tried.map_err(|error| untried(client, &error))
+        tried.map_err(|error| trial_failure(client, &error))
     })?;
-    let unread = |error| untried(client, &Unanswered::Refused(format!("it answers {error}")));
+    let unread = |error| {
+        trial_failure(
+            client,
+            &InspectorError::Refused(format!("it answers {error}")),
+        )
+    };
     let Tried { run, request } = serde_json::from_value(tried).map_err(unread)?;
     let run: RunEnvelope = serde_json::from_str(&run).map_err(unread)?;
     let value = outcome::returned(&run)?;
@@ -122,12 +113,12 @@ pub(crate) fn run_first(
     Ok(())
 }
 
-fn untried(client: &Client, why: &Unanswered) -> Failure {
+fn trial_failure(client: &Client, why: &InspectorError) -> Failure {
     let host = client.host();
-    Failure::Because(
-        Reason::Unreached,
+    Failure::WithReason(
+        Reason::Unreachable,
         output::one_line(&format!(
-            "Cannot try it here with the page of {host}: {why}. Without --try the job goes to devices at once"
+            "Cannot try it here with the page of {host}: {why}. Omit --try to submit the job directly"
         )),
     )
 }

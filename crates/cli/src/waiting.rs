@@ -1,18 +1,15 @@
-//! Waiting for a submitted job, and telling of it.
+//! Job status polling for `submit`, `run-js` and `watch`, with the output lines of the first release.
 
 use std::time::Duration;
 
-use clap::Command;
 use sdk::{CallError, Client, PollOptions};
 use serde_json::Value;
 
-use crate::absence::{Absence, FOREVER};
-use crate::entry::{flag, switch};
+use crate::blocked::BlockedNotice;
 use crate::failure::{Failure, Reason};
-use crate::obstacle::Obstacle;
+use crate::outage::{FOREVER, Outage};
 use crate::progress::Progress;
-use crate::typed::Typed;
-use crate::{interrupt, output, remarks, settings};
+use crate::{flags, interrupt, output, run_notes, settings};
 
 const DEFAULT_LIMIT: Duration = Duration::from_secs(30);
 
@@ -22,7 +19,7 @@ const PAUSE: Duration = Duration::from_millis(700);
 /// How a job is waited for, and what is printed of it.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Wait {
-    patience: PollOptions,
+    poll: PollOptions,
     /// Nobody chose the limit: while a job cannot begin it does not count for people.
     is_usual: bool,
     /// Nothing but the job's last state, for programs.
@@ -31,27 +28,22 @@ pub(crate) struct Wait {
     is_there: bool,
 }
 
-/// With the option that [`Wait::until_limit`] reads, and the one for programs.
-pub(crate) fn with_limit(command: Command) -> Command {
-    with_json(command.arg(flag(
-        "timeout-ms",
-        "How long to wait for the result; 0 for as long as it takes [default: 30000]",
-    )))
-}
-
-/// With the option for programs.
-pub(crate) fn with_json(command: Command) -> Command {
-    command.arg(switch(
-        "json",
-        "Print the job's last state as JSON, and nothing else",
-    ))
+#[derive(Debug, clap::Args)]
+#[command(mut_args = flags::optional_value)]
+pub(crate) struct WaitArgs {
+    /// How long to wait for the result, in milliseconds; 0 for no limit [default: 30000]
+    #[arg(long, value_name = "N")]
+    timeout_ms: Option<String>,
+    /// Print only the job's final state, as JSON
+    #[arg(long)]
+    json: bool,
 }
 
 impl Wait {
     /// Until a limit that may have been typed.
-    pub(crate) fn until_limit(args: &Typed) -> Result<Self, Failure> {
-        let typed = args.flag("timeout-ms");
-        let limit = match typed.map(|text| settings::integer("timeout-ms", text)) {
+    pub(crate) fn until_limit(args: &WaitArgs) -> Result<Self, Failure> {
+        let typed = args.timeout_ms.as_deref();
+        let limit = match typed.map(|text| flags::integer("timeout-ms", Some(text))) {
             None => DEFAULT_LIMIT,
             Some(limit) => match u64::try_from(limit?) {
                 Ok(0) => FOREVER,
@@ -60,27 +52,27 @@ impl Wait {
             },
         };
         Ok(Self {
-            patience: PollOptions {
+            poll: PollOptions {
                 limit,
                 pause: PAUSE,
                 listens: false,
             },
             is_usual: typed.is_none(),
-            is_json: args.is_set("json"),
+            is_json: args.json,
             is_there: true,
         })
     }
 
     /// However long it takes.
-    pub(crate) fn to_the_end(args: &Typed) -> Self {
+    pub(crate) fn to_the_end(is_json: bool) -> Self {
         Self {
-            patience: PollOptions {
+            poll: PollOptions {
                 limit: FOREVER,
                 pause: PAUSE,
                 listens: true,
             },
             is_usual: false,
-            is_json: args.is_set("json"),
+            is_json,
             is_there: false,
         }
     }
@@ -97,7 +89,7 @@ impl Wait {
 pub(crate) fn for_result(client: &Client, created: &Value, wait: Wait) -> Result<(), Failure> {
     let Some(job) = created["jobId"].as_str() else {
         return Err(Failure::message(format!(
-            "{} answered without a job id",
+            "{} responded without a job id",
             client.host()
         )));
     };
@@ -110,36 +102,36 @@ pub(crate) fn for_result(client: &Client, created: &Value, wait: Wait) -> Result
 
 /// Prints each change of a job, then its result.
 pub(crate) fn follow(client: &Client, job: &str, mut wait: Wait) -> Result<(), Failure> {
-    let is_watched = output::has_reader();
+    let is_watched = output::is_interactive();
     if is_watched {
-        interrupt::end_with(format!("The job goes on. {}", ways_back(client, job)))?;
+        interrupt::end_with(format!("The job goes on. {}", next_steps(client, job)))?;
     }
     let progress = Progress::new();
-    let (mut seen, mut obstacle) = (None, Obstacle::default());
+    let (mut seen, mut blocked) = (None, BlockedNotice::default());
     let ended = loop {
         let ended = watch(client, job, &mut wait, &progress, |state, wait| {
             if has_ended(state) {
                 progress.clear();
             }
-            progress.suspend(|| tell_changes(state, &mut seen, wait));
+            progress.suspend(|| print_changes(state, &mut seen, wait));
             if !has_ended(state) {
                 // Scripts know what is printed without it.
                 if is_watched {
-                    obstacle.tell(state["waiting"].as_str(), &progress);
+                    blocked.report(state["waiting"].as_str(), &progress);
                 }
                 progress.show(state);
             }
         });
-        let is_held_up = is_watched && wait.is_usual && obstacle.is_there();
+        let is_held_up = is_watched && wait.is_usual && blocked.is_there();
         if !matches!(ended, Ok(None)) || !is_held_up {
             break ended;
         }
     };
     progress.clear();
-    let state = ended?.ok_or_else(|| timed_out(client, job, wait.patience.limit))?;
+    let state = ended?.ok_or_else(|| timed_out(client, job, wait.poll.limit))?;
     if wait.is_json {
         output::json(&state);
-        return judged(&state);
+        return check_outcome(&state);
     }
     if state["status"] == "failed" {
         return Err(Failure::message(failed(&state)));
@@ -148,7 +140,7 @@ pub(crate) fn follow(client: &Client, job: &str, mut wait: Wait) -> Result<(), F
         "Result: {}",
         output::result_text(&state["result"])
     ));
-    remarks::tell(client, job, &state);
+    run_notes::report(client, job, &state);
     Ok(())
 }
 
@@ -160,8 +152,8 @@ fn watch(
     progress: &Progress,
     mut look: impl FnMut(&Value, Wait),
 ) -> Result<Option<Value>, Failure> {
-    let mut absence = Absence::default();
-    client.watch(job, wait.patience, |state: Result<&Value, &CallError>| {
+    let mut outage = Outage::default();
+    client.watch(job, wait.poll, |state: Result<&Value, &CallError>| {
         interrupt::check()?;
         match state {
             Ok(state) => {
@@ -171,10 +163,10 @@ fn watch(
             }
             Err(error @ CallError::Unreachable(_)) if !wait.is_there => {
                 let text = output::one_line(&error.to_string());
-                Err(Failure::Because(Reason::Unreached, text))
+                Err(Failure::WithReason(Reason::Unreachable, text))
             }
             Err(error) => {
-                absence.tell(client, error, progress);
+                outage.report(client, error, progress);
                 Ok(false)
             }
         }
@@ -186,12 +178,12 @@ fn watch(
 pub(crate) fn until_ended(
     client: &Client,
     job: &str,
-    patience: PollOptions,
+    poll: PollOptions,
     progress: &Progress,
     mut look: impl FnMut(&Value),
 ) -> Result<Option<Value>, Failure> {
     let mut wait = Wait {
-        patience,
+        poll,
         is_usual: false,
         is_json: false,
         is_there: true,
@@ -209,13 +201,13 @@ fn failed(state: &Value) -> String {
 }
 
 /// Fails as the commands do that tell failures apart by their exit code.
-fn judged(state: &Value) -> Result<(), Failure> {
+fn check_outcome(state: &Value) -> Result<(), Failure> {
     if state["status"] == "failed" {
         let reason = match state["controlState"].as_str() {
             Some("cancelled") => Reason::Cancelled,
             Some(_) | None => Reason::JobFailed,
         };
-        return Err(Failure::Because(reason, failed(state)));
+        return Err(Failure::WithReason(reason, failed(state)));
     }
     let run = &state["result"];
     if run["ok"] != false {
@@ -227,13 +219,13 @@ fn judged(state: &Value) -> Result<(), Failure> {
     };
     let message = run["error"]["message"].as_str().unwrap_or("unknown");
     let text = format!("The script failed: {}", output::one_line(message));
-    Err(Failure::Because(reason, text))
+    Err(Failure::WithReason(reason, text))
 }
 
 fn timed_out(client: &Client, job: &str, limit: Duration) -> Failure {
     let hint = output::hint(&format!(
         "the job goes on. {}; --timeout-ms only says how long to wait",
-        ways_back(client, job)
+        next_steps(client, job)
     ));
     let limit = limit.as_millis();
     Failure::message(format!(
@@ -242,14 +234,14 @@ fn timed_out(client: &Client, job: &str, limit: Duration) -> Failure {
 }
 
 /// What can be done about a job that nobody waits for.
-fn ways_back(client: &Client, job: &str) -> String {
+fn next_steps(client: &Client, job: &str) -> String {
     let (job, server) = (output::one_line(job), settings::same_server(client.host()));
     format!(
         "`cluster watch {job}{server}` shows its result; `cluster cancel {job}{server}` ends it"
     )
 }
 
-fn tell_changes(state: &Value, seen: &mut Option<(String, String)>, wait: Wait) {
+fn print_changes(state: &Value, seen: &mut Option<(String, String)>, wait: Wait) {
     let text = |name: &str| state[name].as_str().unwrap_or("unknown").to_owned();
     let current = (text("status"), text("executionModel"));
     if seen.as_ref() != Some(&current) {

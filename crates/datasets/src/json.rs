@@ -1,6 +1,6 @@
-//! JSON values in a row: one a line, or members of a list, which is never held as a whole.
+//! Streaming readers for NDJSON and JSON arrays.
 //!
-//! Values are checked, but not built: an item has the digits and letters of its file.
+//! Values are validated but not parsed, so an item keeps the exact digits and field order of its file.
 
 use std::fs::File;
 
@@ -8,7 +8,7 @@ use serde::de::IgnoredAny;
 use shared::api::DataFormat;
 
 use crate::encoding::Charset;
-use crate::error::{DatasetError, shown};
+use crate::error::{DatasetError, excerpt};
 use crate::items::Items;
 use crate::lines::Lines;
 use crate::text::Text;
@@ -35,12 +35,13 @@ impl Layout {
 pub(crate) fn read_lines(
     file: &File,
     charset: &Charset,
+    comment: Option<u8>,
     items: &mut Items<'_>,
 ) -> Result<(), DatasetError> {
     let mut lines = Lines::new(Text::open(file, charset)?, items.max_bytes());
     while let Some(line) = lines.next()? {
         let json = line.text.trim_ascii();
-        if !json.is_empty() {
+        if !json.is_empty() && line.text.first() != comment.as_ref() {
             check(json, line.number)?;
             items.push(json, line.number)?;
         }
@@ -65,7 +66,10 @@ fn check(json: &[u8], line: u64) -> Result<(), DatasetError> {
     Err(DatasetError::Json {
         line,
         cause: cause.to_owned(),
-        near: near.map_or_else(|| "its end".to_owned(), |near| format!("'{}'", shown(near))),
+        near: near.map_or_else(
+            || "its end".to_owned(),
+            |near| format!("'{}'", excerpt(near)),
+        ),
     })
 }
 
@@ -83,7 +87,7 @@ pub(crate) fn read_values(
         begins: 1,
         line: 1,
         depth: 0,
-        place: Place::Before,
+        state: State::Before,
         has_gap: false,
         needs_item: false,
     };
@@ -109,7 +113,7 @@ struct Values {
     line: u64,
     /// Brackets of the value that are open.
     depth: usize,
-    place: Place,
+    state: State,
     /// White space was left out behind the last token.
     has_gap: bool,
     /// A comma was the last token of the list.
@@ -117,7 +121,7 @@ struct Values {
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum Place {
+enum State {
     /// Before the list's bracket.
     Before,
     Between,
@@ -131,18 +135,18 @@ enum Place {
 impl Values {
     fn take(&mut self, mut text: &[u8], items: &mut Items<'_>) -> Result<(), DatasetError> {
         while let Some((&byte, rest)) = text.split_first() {
-            match self.place {
-                Place::InString => {
+            match self.state {
+                State::InString => {
                     let stop = memchr::memchr2(b'"', b'\\', text).unwrap_or(text.len());
                     self.item.extend_from_slice(&text[..stop]);
                     text = &text[stop..];
                     if let Some((&mark, rest)) = text.split_first() {
                         self.item.push(mark);
                         text = rest;
-                        self.place = if mark == b'"' {
-                            Place::Between
+                        self.state = if mark == b'"' {
+                            State::Between
                         } else {
-                            Place::Escaped
+                            State::Escaped
                         };
                     }
                     if self.item.len() > items.max_bytes() {
@@ -150,11 +154,11 @@ impl Values {
                     }
                     continue;
                 }
-                Place::Escaped => {
+                State::Escaped => {
                     self.item.push(byte);
-                    self.place = Place::InString;
+                    self.state = State::InString;
                 }
-                Place::Before | Place::Between | Place::After => self.token(byte, items)?,
+                State::Before | State::Between | State::After => self.token(byte, items)?,
             }
             text = rest;
         }
@@ -168,30 +172,30 @@ impl Values {
             self.has_gap = true;
             return Ok(());
         }
-        if self.place == Place::Before {
-            self.place = Place::Between;
+        if self.state == State::Before {
+            self.state = State::Between;
             if self.layout == Layout::Array {
                 return match byte {
                     b'[' => Ok(()),
                     _ => self.refuse(
-                        "a list must begin with '['; use the format ndjson for values without one",
+                        "a list must begin with '['; set format=ndjson for values without one",
                     ),
                 };
             }
         }
-        if self.place == Place::After {
-            return self.refuse("there is text behind the end of the list");
+        if self.state == State::After {
+            return self.refuse("there is text after the end of the list");
         }
         if self.depth == 0 && self.layout == Layout::Array && matches!(byte, b',' | b']') {
             if self.item.is_empty() && (byte == b',' || self.needs_item) {
-                return self.refuse("an item is missing beside a comma");
+                return self.refuse("an item is missing next to a comma");
             }
             if !self.item.is_empty() {
                 self.finish(items)?;
             }
             self.needs_item = byte == b',';
             if byte == b']' {
-                self.place = Place::After;
+                self.state = State::After;
             }
             return Ok(());
         }
@@ -207,7 +211,7 @@ impl Values {
         self.has_gap = false;
         self.item.push(byte);
         match byte {
-            b'"' => self.place = Place::InString,
+            b'"' => self.state = State::InString,
             b'{' | b'[' => self.depth += 1,
             b'}' | b']' => self.depth = self.depth.saturating_sub(1),
             _ => {}
@@ -229,8 +233,8 @@ impl Values {
     }
 
     fn end(mut self, items: &mut Items<'_>) -> Result<(), DatasetError> {
-        match (self.layout, self.place) {
-            (Layout::Array, Place::After) => Ok(()),
+        match (self.layout, self.state) {
+            (Layout::Array, State::After) => Ok(()),
             (Layout::Array, _) => {
                 self.refuse("the file ends before its list does; it may have been cut off")
             }

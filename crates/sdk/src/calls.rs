@@ -1,4 +1,4 @@
-//! The server's routes as calls.
+//! The API client, with one method per route.
 
 use std::fmt;
 use std::thread;
@@ -13,23 +13,24 @@ use ureq::http::header::RETRY_AFTER;
 use ureq::http::{Method, StatusCode};
 
 use crate::changes::Changes;
+use crate::endpoint::HttpOptions;
 use crate::error::{CallError, Unreachable};
 use crate::host::Host;
-use crate::http::{Http, HttpOptions};
+use crate::http::Http;
 use crate::poll::PollOptions;
 use crate::query::{query, quoted};
 use crate::reply::{Reply, error_text};
 
 /// A stream that is silent for longer is as good as broken: the server sends comments meanwhile.
-pub(crate) const LONGEST_SILENCE: Duration = Duration::from_secs(45);
+pub(crate) const IDLE_TIMEOUT: Duration = Duration::from_secs(45);
 
 /// The server tells how a job stands at once. Where that does not arrive by then, a proxy holds it back.
-pub(crate) const FIRST_SILENCE: Duration = Duration::from_secs(5);
+pub(crate) const FIRST_EVENT_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// Between two looks at a submission that is being answered.
-const UNDER_WAY_PAUSE: Duration = Duration::from_secs(1);
+const IN_FLIGHT_PAUSE: Duration = Duration::from_secs(1);
 /// Who asks for a longer pause is not waited for by a single call.
-const LONGEST_PAUSE: Duration = Duration::from_secs(120);
+const MAX_PAUSE: Duration = Duration::from_secs(120);
 
 /// A server and the key to it. Clones share their connections.
 #[derive(Clone)]
@@ -42,7 +43,7 @@ pub struct Client {
 
 /// Whether what the server tells by itself gets here.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Hearing {
+pub(crate) enum StreamHealth {
     /// Not known yet.
     Untried,
     /// It does.
@@ -51,10 +52,10 @@ pub(crate) enum Hearing {
     Deaf,
 }
 
-impl Hearing {
+impl StreamHealth {
     /// After a while of listening. Who was heard once is only silent.
-    pub(crate) const fn learn(&mut self, is_heard: bool) {
-        *self = match (is_heard, *self) {
+    pub(crate) const fn learn(&mut self, has_events: bool) {
+        *self = match (has_events, *self) {
             (true, _) | (false, Self::Live) => Self::Live,
             (false, Self::Untried | Self::Deaf) => Self::Deaf,
         };
@@ -148,7 +149,7 @@ impl Client {
         }
     }
 
-    /// Tells of each pause that the server asks for because this address has asked too often.
+    /// Tells of each pause that the server asks for because this address is rate limited.
     #[must_use]
     pub fn telling(self, told: fn(&Host, Duration)) -> Self {
         Self { told, ..self }
@@ -190,25 +191,25 @@ impl Client {
     ) -> Result<Submission<T>, CallError> {
         let body = serde_json::to_vec(request).expect("a request has no unserialisable part");
         let headers = [self.authorization(), ("idempotency-key", key)];
-        let answer = loop {
+        let response = loop {
             let body = Some(body.clone());
-            let answer = self
+            let response = self
                 .http
                 .send(Method::POST, "/api/jobs/run", &headers, body)?;
             // The server still works at what it was asked before the line broke.
-            let is_under_way =
-                answer.status == StatusCode::CONFLICT && answer.headers.contains_key(RETRY_AFTER);
-            if !is_under_way {
-                break answer;
+            let is_in_flight = response.status == StatusCode::CONFLICT
+                && response.headers.contains_key(RETRY_AFTER);
+            if !is_in_flight {
+                break response;
             }
-            thread::sleep(UNDER_WAY_PAUSE);
+            thread::sleep(IN_FLIGHT_PAUSE);
         };
-        if answer.status == StatusCode::CONFLICT
-            && let Some(MissingFiles { missing }) = answer.json()
+        if response.status == StatusCode::CONFLICT
+            && let Some(MissingFiles { missing }) = response.json()
         {
             return Ok(Submission::Missing(missing));
         }
-        self.read(answer).map(Submission::Accepted)
+        self.read(response).map(Submission::Accepted)
     }
 
     /// The state of a job, with its result (`JobState`).
@@ -289,12 +290,12 @@ impl Client {
     /// [`CallError`]
     pub fn remove_key(&self, name: &str) -> Result<(), CallError> {
         let path = format!("/api/keys/{}", quoted(name));
-        let answer = self.ask(Method::DELETE, &path, None)?;
-        match answer.status.is_success() {
+        let response = self.ask(Method::DELETE, &path, None)?;
+        match response.status.is_success() {
             true => Ok(()),
             false => {
-                let again = answer.again();
-                Err(self.refusal(answer.status, &answer.body, answer.leads_to, again))
+                let again = response.again();
+                Err(self.refusal(response.status, &response.body, response.leads_to, again))
             }
         }
     }
@@ -355,19 +356,19 @@ impl Client {
     pub fn watch<T: DeserializeOwned, E: From<CallError>>(
         &self,
         job: &str,
-        patience: PollOptions,
+        poll: PollOptions,
         mut look: impl FnMut(Result<&T, &CallError>) -> Result<bool, E>,
     ) -> Result<Option<T>, E> {
         let path = format!("/api/jobs/{job}");
-        let mut pauses = patience.pauses();
-        let mut hearing = if patience.listens {
-            Hearing::Untried
+        let mut pauses = poll.pauses();
+        let mut hearing = if poll.listens {
+            StreamHealth::Untried
         } else {
-            Hearing::Deaf
+            StreamHealth::Deaf
         };
         loop {
-            let answer = self.ask(Method::GET, &path, None);
-            let seen = answer.map_err(Into::into).and_then(|it| self.read(it));
+            let response = self.ask(Method::GET, &path, None);
+            let seen = response.map_err(Into::into).and_then(|it| self.read(it));
             let mut asked_pause = None;
             match seen {
                 Ok(state) => {
@@ -386,7 +387,7 @@ impl Client {
                 return Ok(None);
             };
             if asked_pause.is_none()
-                && hearing != Hearing::Deaf
+                && hearing != StreamHealth::Deaf
                 && self.listen::<T, E>(job, pauses.left(), &mut hearing, &mut look)?
             {
                 continue;
@@ -402,14 +403,14 @@ impl Client {
         &self,
         job: &str,
         limit: Duration,
-        hearing: &mut Hearing,
+        hearing: &mut StreamHealth,
         look: &mut impl FnMut(Result<&T, &CallError>) -> Result<bool, E>,
     ) -> Result<bool, E> {
         let path = format!("/api/jobs/{job}/stream");
         let headers = [self.authorization()];
         let silence = match hearing {
-            Hearing::Live => LONGEST_SILENCE,
-            Hearing::Untried | Hearing::Deaf => FIRST_SILENCE,
+            StreamHealth::Live => IDLE_TIMEOUT,
+            StreamHealth::Untried | StreamHealth::Deaf => FIRST_EVENT_TIMEOUT,
         };
         let stream = match self.http.open(&path, &headers, limit, silence) {
             Ok(stream) if stream.status() == 200 => stream,
@@ -419,14 +420,14 @@ impl Client {
             }
             Ok(_) | Err(_) => return Ok(false),
         };
-        let mut is_heard = false;
+        let mut has_events = false;
         for state in Changes::new(stream.into_body().into_reader()) {
-            is_heard = true;
+            has_events = true;
             if look(Ok(&state))? {
                 return Ok(true);
             }
         }
-        hearing.learn(is_heard);
+        hearing.learn(has_events);
         Ok(false)
     }
 
@@ -466,12 +467,12 @@ impl Client {
         body: Option<Vec<u8>>,
     ) -> Result<T, CallError> {
         loop {
-            let answer = self.ask(method.clone(), path, body.clone())?;
-            let error = match self.read(answer) {
+            let response = self.ask(method.clone(), path, body.clone())?;
+            let error = match self.read(response) {
                 Err(error) => error,
                 read => return read,
             };
-            match error.pause().filter(|pause| *pause <= LONGEST_PAUSE) {
+            match error.pause().filter(|pause| *pause <= MAX_PAUSE) {
                 Some(pause) => {
                     (self.told)(self.host(), pause);
                     thread::sleep(pause);
@@ -482,11 +483,11 @@ impl Client {
         }
     }
 
-    pub(crate) fn read<T: DeserializeOwned>(&self, answer: Reply) -> Result<T, CallError> {
-        let read = answer.json().filter(|_| answer.status.is_success());
+    pub(crate) fn read<T: DeserializeOwned>(&self, response: Reply) -> Result<T, CallError> {
+        let read = response.json().filter(|_| response.status.is_success());
         read.ok_or_else(|| {
-            let again = answer.again();
-            self.refusal(answer.status, &answer.body, answer.leads_to, again)
+            let again = response.again();
+            self.refusal(response.status, &response.body, response.leads_to, again)
         })
     }
 

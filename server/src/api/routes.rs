@@ -280,7 +280,7 @@ fn data() -> Vec<Route> {
                 Operation::submit("Creates a dataset from a table, JSON or lines of text")
                     .query(
                         "format",
-                        one_of("auto, ndjson, json, csv, xlsx, lines"),
+                        one_of("auto, ndjson, json, csv, xlsx, lines, parquet"),
                         "input format",
                     )
                     .query(
@@ -291,6 +291,21 @@ fn data() -> Vec<Route> {
                     .query("header", text(), "'none', or the line number of the header")
                     .query("delimiter", text(), "'tab', or a character")
                     .query("sheet", text(), "the sheet of a workbook")
+                    .query(
+                        "encoding",
+                        text(),
+                        "the text encoding, such as windows-1252",
+                    )
+                    .query(
+                        "quote",
+                        one_of("auto, double, none"),
+                        "how cells are quoted",
+                    )
+                    .query(
+                        "comment",
+                        text(),
+                        "skips lines that start with this character",
+                    )
                     .takes_bytes()
                     .repeatable()
                     .gives::<DatasetView>(201)

@@ -6,7 +6,7 @@ use serde_json::value::RawValue;
 use crate::wire::{ResultStatus, ShardResult};
 
 /// The supported result formats.
-pub const RESULT_FORMATS: &str = "ndjson, json, csv, xlsx";
+pub const RESULT_FORMATS: &str = "ndjson, json, csv, xlsx, parquet";
 
 /// A line of results: an item's value, its error, or the end marker of a followed stream.
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]

@@ -1,14 +1,11 @@
-//! `cluster bench`: the same jobs on this machine and in a cluster, and how long each takes.
-//!
-//! Lives here: the order of things. What is run is in `presets`, how much of it in `sizing`, where in
-//! `local` and `cluster`, and `report` judges.
+//! `cluster bench`: times the same jobs on this machine and on a cluster.
 
 mod cluster;
 mod job;
 mod local;
 mod numbers;
 mod options;
-mod outlets;
+mod outputs;
 mod presets;
 #[cfg(test)]
 mod recorded;
@@ -16,32 +13,23 @@ mod report;
 mod sizing;
 mod table;
 
-use crate::entry::{Entry, with_server};
+use crate::commands::bench::outputs::Outputs;
 use crate::failure::Failure;
+use crate::interrupt;
 use crate::progress::Progress;
-use crate::typed::Typed;
-use crate::{interrupt, settings};
 use cluster::Cluster;
 use job::{Job, Side, Size};
 use local::Local;
+pub(super) use options::BenchArgs;
 use options::Options;
-use outlets::Outlets;
 use presets::Preset;
 use report::{Failed, Measured, Report, Row};
 
-pub(super) const BENCH: Entry = Entry {
-    define: || {
-        with_server(options::command())
-            .after_help("Example: cluster bench --benchmarks pi,primes --runs 3")
-    },
-    run,
-};
-
-fn run(args: &Typed) -> Result<(), Failure> {
+pub(super) fn run(args: &BenchArgs) -> Result<(), Failure> {
     let options = Options::read(args)?;
-    let code = presets::script(args.flag("script"))?;
-    let chosen = presets::select(args.flag("preset-file"), args.flag("benchmarks"))?;
-    let outlets = Outlets::read(args)?;
+    let code = presets::script(args.script.as_deref())?;
+    let chosen = presets::select(args.preset_file.as_deref(), args.benchmarks.as_deref())?;
+    let outputs = Outputs::read(args.json.as_deref(), args.md.as_deref())?;
     interrupt::notice()
         .map_err(|error| Failure::message(format!("Cannot listen for Ctrl-C: {error}")))?;
     let mut bench = Bench {
@@ -54,28 +42,28 @@ fn run(args: &Typed) -> Result<(), Failure> {
     let ended = bench.measure_all(chosen, &mut measured);
     bench.progress.clear();
     let report = Report::new(&bench.sides, measured);
-    tell(&outlets, &report, ended)
+    tell(&outputs, &report, ended)
 }
 
 /// Gives out the report, and fails if anything went wrong.
-fn tell(outlets: &Outlets, report: &Report, ended: Result<(), Failure>) -> Result<(), Failure> {
-    let mut faults = report.faults();
+fn tell(outputs: &Outputs, report: &Report, ended: Result<(), Failure>) -> Result<(), Failure> {
+    let mut errors = report.errors();
     if !report.is_empty() {
-        faults.extend(outlets.give(report));
+        errors.extend(outputs.give(report));
     }
-    faults.extend(ended.err().map(Failure::into_text));
-    match faults.is_empty() {
+    errors.extend(ended.err().map(Failure::into_text));
+    match errors.is_empty() {
         true => Ok(()),
-        false => Err(Failure::message(faults.join("\n"))),
+        false => Err(Failure::message(errors.join("\n"))),
     }
 }
 
 /// Where to run, this machine first.
-fn sides(args: &Typed, options: &Options) -> Result<Vec<Box<dyn Side>>, Failure> {
+fn sides(args: &BenchArgs, options: &Options) -> Result<Vec<Box<dyn Side>>, Failure> {
     let mut sides: Vec<Box<dyn Side>> = Vec::new();
     let mut is_sharded = options.is_sharded;
     if options.is_cluster {
-        let cluster = Cluster::open(settings::server_by_env_file(args)?, options)?;
+        let cluster = Cluster::open(args.server.client_from(args.env_file.as_deref())?, options)?;
         is_sharded = cluster.is_sharded();
         sides.push(Box::new(cluster));
     }

@@ -1,33 +1,29 @@
-//! `cluster doctor`: what is wrong between here and a server, and what to do about it.
+//! `cluster doctor`: runs read-only checks against a server, and suggests a fix for each problem.
 //!
-//! Lives here: which checks there are, in which order, and which need another's outcome. Not here:
-//! the checks themselves (a file each), telling apart what can come back instead of an answer
-//! (`instead`, `unreached`), how findings are shown (`finding`). Nothing is changed on the server.
+//! This module orders the checks and skips those whose prerequisites failed. Each check has its own submodule.
 
-mod asking;
 mod clock;
 mod events;
 mod files;
 mod finding;
-mod instead;
 mod invite;
 mod key;
 mod pages;
+mod probe;
 mod proxies;
 mod server;
 mod signing;
 mod socket;
-mod unreached;
+mod unexpected;
+mod unreachable;
 mod workers;
 
-use clap::Command;
 use sdk::Host;
 
-use crate::entry::{Entry, flag, with_server};
+use crate::commands::doctor::probe::Probe;
 use crate::failure::Failure;
-use crate::typed::Typed;
-use crate::{output, settings};
-use asking::Asking;
+use crate::settings::ServerArgs;
+use crate::{flags, output};
 use files::Files;
 use finding::{Finding, Report};
 
@@ -50,50 +46,52 @@ const OTHERS: [&str; 12] = [
     "address",
 ];
 
-pub(super) const DOCTOR: Entry = Entry {
-    define: || {
-        with_server(
-            Command::new("doctor")
-                .about("Says what is wrong between here and a server, and what to do")
-                .arg(flag("invite", "An invite to look at: a link or a token"))
-                .arg(flag("env-file", "The server's env file, to compare with"))
-                .arg(flag("json", "Print the findings as JSON")),
-        )
-        .after_help("Example: cluster doctor --host https://cluster.example.org")
-    },
-    run,
-};
+#[derive(Debug, clap::Args)]
+#[command(mut_args = flags::optional_value)]
+pub(crate) struct DoctorArgs {
+    /// An invite link or token to check
+    #[arg(long)]
+    invite: Option<String>,
+    /// The server's env file, to compare with the running server
+    #[arg(long, value_name = "PATH")]
+    env_file: Option<String>,
+    /// Print the findings as JSON
+    #[arg(long, value_parser = flags::truthy)]
+    json: Option<bool>,
+    #[command(flatten)]
+    server: ServerArgs,
+}
 
 /// Looks at everything and says what was found.
 ///
 /// # Errors
-/// Flags or files that cannot be read; [`Failure::Told`] if a check failed.
-fn run(args: &Typed) -> Result<(), Failure> {
-    let host = settings::host(args)?;
-    let files = Files::read(args.flag("env-file"))?;
+/// Flags or files that cannot be read; [`Failure::Reported`] if a check failed.
+pub(super) fn run(args: &DoctorArgs) -> Result<(), Failure> {
+    let host = args.server.host()?;
+    let files = Files::read(args.env_file.as_deref())?;
     let report = Doctor {
         host: &host,
-        asking: Asking::new(&host),
-        key: settings::client_key(args)?,
-        invite: args.flag("invite"),
+        probe: Probe::new(&host),
+        key: args.server.key()?,
+        invite: args.invite.as_deref(),
         files,
     }
     .examine();
-    if args.is_set("json") {
+    if args.json == Some(true) {
         output::json(&report.to_json(&host.to_string()));
     } else {
         output::out(&report.to_lines());
     }
-    if report.is_well() {
+    if report.is_healthy() {
         Ok(())
     } else {
-        Err(Failure::Told)
+        Err(Failure::Reported)
     }
 }
 
 struct Doctor<'a> {
     host: &'a Host,
-    asking: Asking,
+    probe: Probe,
     key: Option<String>,
     invite: Option<&'a str>,
     files: Files,
@@ -102,8 +100,8 @@ struct Doctor<'a> {
 impl Doctor<'_> {
     fn examine(&self) -> Report {
         let mut report = Report::default();
-        let (asking, host) = (&self.asking, self.host);
-        let met = match server::check(asking, host) {
+        let (probe, host) = (&self.probe, self.host);
+        let met = match server::check(probe, host) {
             Ok((finding, met)) => {
                 report.add("server", finding);
                 met
@@ -117,17 +115,17 @@ impl Doctor<'_> {
             }
         };
         report.add("clock", clock::check(&met));
-        report.add("store", server::check_store(asking, host));
-        report.add("pages", pages::check(asking, host));
-        let key = key::check(asking, host, self.key.as_deref(), &self.files);
+        report.add("store", server::check_store(probe, host));
+        report.add("pages", pages::check(probe, host));
+        let key = key::check(probe, host, self.key.as_deref(), &self.files);
         let (key, accepted) = match key {
             Ok(accepted) => (Finding::ok("the server accepts it"), Some(accepted)),
             Err(finding) => (finding, None),
         };
         report.add("key", key);
         report.add("signing key", signing::check(&met.config, &self.files));
-        report.add("invite", invite::check(asking, host, self.invite, &met));
-        let [websocket, origin] = socket::check(host, asking.via());
+        report.add("invite", invite::check(probe, host, self.invite, &met));
+        let [websocket, origin] = socket::check(host, probe.via());
         report.add("websocket", websocket);
         report.add("origin", origin);
         match accepted {
@@ -142,9 +140,9 @@ impl Doctor<'_> {
     }
 
     fn examine_with(&self, key: &key::Accepted<'_>, report: &mut Report) {
-        report.add("events", events::check(&self.asking, key));
-        report.add("workers", workers::check(&self.asking, self.host, key));
-        let [proxy, address] = proxies::check(&self.asking, self.host, key);
+        report.add("events", events::check(&self.probe, key));
+        report.add("workers", workers::check(&self.probe, self.host, key));
+        let [proxy, address] = proxies::check(&self.probe, self.host, key);
         report.add("proxy", proxy);
         report.add("address", address);
     }

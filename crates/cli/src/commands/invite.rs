@@ -1,41 +1,42 @@
-//! `cluster invite`: makes an invite for workers.
+//! `cluster invite`: creates an invite for workers.
 
 use std::path::{Path, PathBuf};
 
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD as BASE64;
-use clap::Command;
 use sdk::Host;
 use serde_json::{Map, Value};
 use shared::qr;
 
-use crate::entry::{Entry, flag, with_server};
 use crate::failure::Failure;
-use crate::typed::Typed;
-use crate::{output, settings};
+use crate::settings::ServerArgs;
+use crate::{flags, output};
 
-pub(super) const INVITE: Entry = Entry {
-    define: || {
-        with_server(
-            Command::new("invite")
-                .about("Makes an invite for workers")
-                .arg(flag("ttl-sec", "How long it lets workers in, 60 to 86400"))
-                .arg(flag("label", "A name for it, up to 64 characters"))
-                .arg(flag(
-                    "max-uses",
-                    "How many workers it lets in [default: any number]",
-                ))
-                .arg(flag("qr", "Show a QR code"))
-                .arg(flag("qr-file", "Write the QR code to this PNG file")),
-        )
-        .after_help("Example: cluster invite --label \"class 7\" --max-uses 30 --qr")
-    },
-    run,
-};
+#[derive(Debug, clap::Args)]
+#[command(mut_args = flags::optional_value)]
+pub(crate) struct InviteArgs {
+    /// How long the invite is valid, 60 to 86400 seconds
+    #[arg(long, value_name = "SECONDS")]
+    ttl_sec: Option<String>,
+    /// A label of up to 64 characters
+    #[arg(long)]
+    label: Option<String>,
+    /// Maximum number of workers that can use it [default: unlimited]
+    #[arg(long, value_name = "N")]
+    max_uses: Option<String>,
+    /// Print a QR code
+    #[arg(long, value_parser = flags::truthy)]
+    qr: Option<bool>,
+    /// Write the QR code to this PNG file
+    #[arg(long, value_name = "PATH")]
+    qr_file: Option<String>,
+    #[command(flatten)]
+    server: ServerArgs,
+}
 
-fn run(args: &Typed) -> Result<(), Failure> {
+pub(super) fn run(args: &InviteArgs) -> Result<(), Failure> {
     let body = request(args)?;
-    let invite: Value = settings::server(args)?.invite(&body)?;
+    let invite: Value = args.server.client()?.invite(&body)?;
     for (label, field) in [
         ("Invite URL", "inviteUrl"),
         ("Worker Phrase", "phraseCode"),
@@ -52,7 +53,7 @@ fn run(args: &Typed) -> Result<(), Failure> {
             output::out(&format!("{label}: {value}"));
         }
     }
-    if let Some(note) = other_time(&body["ttlSec"], &invite["ttlSec"]) {
+    if let Some(note) = ttl_note(&body["ttlSec"], &invite["ttlSec"]) {
         output::note(&note);
     }
     // Where the server was asked as localhost, no other device can open the links above.
@@ -62,17 +63,17 @@ fn run(args: &Typed) -> Result<(), Failure> {
         output::out(&format!("Network Invite URL: {url}"));
     }
     let scanned = network.unwrap_or(&invite);
-    let is_scanned = args.is_set("qr") || args.flag("qr-file").is_some();
-    if is_scanned && leads_nowhere(shortest_url(scanned)) {
+    let is_scanned = args.qr == Some(true) || args.qr_file.is_some();
+    if is_scanned && is_loopback_url(shortest_url(scanned)) {
         output::note(
-            "this code leads each device to itself. Ask the server by an address that others can reach, such as \
+            "this QR code points to localhost, so other devices cannot use it. Use an address that others can reach, such as \
              --host http://192.168.1.5:8080",
         );
     }
-    if args.is_set("qr") {
+    if args.qr == Some(true) {
         output::picture(&terminal_qr(scanned)?);
     }
-    if let Some(path) = args.flag("qr-file") {
+    if let Some(path) = args.qr_file.as_deref() {
         let written = write_png(scanned, Path::new(path))?;
         output::out(&format!("QR PNG: {}", written.display()));
     }
@@ -80,33 +81,33 @@ fn run(args: &Typed) -> Result<(), Failure> {
 }
 
 /// The server has bounds for how long an invite holds.
-fn other_time(asked_sec: &Value, given_sec: &Value) -> Option<String> {
+fn ttl_note(asked_sec: &Value, given_sec: &Value) -> Option<String> {
     let is_other = asked_sec.is_number() && given_sec.is_number() && asked_sec != given_sec;
     is_other.then(|| {
-        format!("the invite holds for {given_sec} s: the server does not allow {asked_sec} s")
+        format!("the invite is valid for {given_sec} s: the server does not allow {asked_sec} s")
     })
 }
 
 /// Whether a link means every device itself.
-fn leads_nowhere(url: &str) -> bool {
+fn is_loopback_url(url: &str) -> bool {
     url.parse().is_ok_and(|url: Host| url.is_here())
 }
 
-fn request(args: &Typed) -> Result<Value, Failure> {
+fn request(args: &InviteArgs) -> Result<Value, Failure> {
     let mut body = Map::new();
-    if args.flag("ttl-sec").is_some() {
+    if args.ttl_sec.is_some() {
         body.insert(
             "ttlSec".into(),
-            settings::required_integer(args, "ttl-sec")?.into(),
+            flags::integer("ttl-sec", args.ttl_sec.as_deref())?.into(),
         );
     }
-    if args.flag("max-uses").is_some() {
+    if args.max_uses.is_some() {
         body.insert(
             "maxUses".into(),
-            settings::required_integer(args, "max-uses")?.into(),
+            flags::integer("max-uses", args.max_uses.as_deref())?.into(),
         );
     }
-    if let Some(label) = args.flag("label") {
+    if let Some(label) = args.label.as_deref() {
         body.insert("workerLabel".into(), label.into());
     }
     Ok(Value::Object(body))
@@ -146,19 +147,19 @@ mod tests {
 
     #[test]
     fn what_is_other_than_one_expects_is_told() {
-        let told = other_time(&5.into(), &60.into()).unwrap();
+        let told = ttl_note(&5.into(), &60.into()).unwrap();
         assert_eq!(
             told,
-            "the invite holds for 60 s: the server does not allow 5 s"
+            "the invite is valid for 60 s: the server does not allow 5 s"
         );
-        assert_eq!(other_time(&60.into(), &60.into()), None);
-        assert_eq!(other_time(&Value::Null, &3600.into()), None);
+        assert_eq!(ttl_note(&60.into(), &60.into()), None);
+        assert_eq!(ttl_note(&Value::Null, &3600.into()), None);
         for (url, is_none) in [
             ("http://127.0.0.1:8080/j/k7m2xqa", true),
             ("http://localhost/p/lamp-river", true),
             ("http://192.168.1.5:8080/j/k7m2xqa", false),
         ] {
-            assert_eq!(leads_nowhere(url), is_none, "{url}");
+            assert_eq!(is_loopback_url(url), is_none, "{url}");
         }
     }
 }

@@ -1,32 +1,27 @@
-//! `cluster join`: this machine lends computing time, in its installed browser and without a window.
-//!
-//! The page does the work, as it does for volunteers; typing the command stands for pressing Start.
+//! `cluster join`: runs the worker page in a headless browser. Running the command counts as pressing Start.
 
 use std::fs::{self, File, TryLockError};
 use std::path::PathBuf;
 use std::thread;
 use std::time::{Duration, Instant};
 
-use clap::Command;
 use serde_json::Value;
 
-use crate::engine::{Engine, Unanswered, is_root};
-use crate::entry::{Entry, named, number};
+use crate::engine::{Engine, InspectorError, is_root};
 use crate::failure::{Failure, Reason};
 use crate::listing::text;
-use crate::typed::Typed;
-use crate::{interrupt, output};
+use crate::{flags, interrupt, output};
 
 /// Time between two looks at the page.
-const LOOK: Duration = Duration::from_secs(1);
+const POLL_INTERVAL: Duration = Duration::from_secs(1);
 /// Longest time from opening the page until it can start.
 const READY_LIMIT: Duration = Duration::from_secs(120);
 /// Between two lines that tell how much was done.
-const TOLD_EVERY: Duration = Duration::from_secs(600);
+const REPORT_INTERVAL: Duration = Duration::from_secs(600);
 /// A cluster that has shut down or is full is asked again after this time.
-const AWAY_PAUSE: Duration = Duration::from_secs(60);
+const REJOIN_DELAY: Duration = Duration::from_secs(60);
 /// For the page to hand back what it has.
-const LEAVING: Duration = Duration::from_millis(500);
+const LEAVE_GRACE: Duration = Duration::from_millis(500);
 
 /// What the page says.
 const SEEN: &str = "(() => {
@@ -36,36 +31,25 @@ const SEEN: &str = "(() => {
         explanation: text('explanation'), done: text('done-count'), canTryAgain: can('again') };
 })()";
 
-pub(super) const JOIN: Entry = Entry {
-    define: || {
-        let about = "Lends this machine's computing time to a cluster until Ctrl-C, in its installed browser without a window; once for each user";
-        Command::new("join")
-            .about(about)
-            .arg(named(
-                "link",
-                "LINK",
-                "The link that you were given (required)",
-            ))
-            .arg(number(
-                "threads",
-                "N",
-                "Pieces that run at the same time [default: as many as the machine bears]",
-            ))
-            .after_help("Example: cluster join https://cluster.example.org/j/k7m2xqa --threads 4")
-    },
-    run,
-};
+#[derive(Debug, clap::Args)]
+pub(crate) struct JoinArgs {
+    /// Invite link (required)
+    link: Option<String>,
+    /// Number of shards to run in parallel [default: chosen for this machine]
+    #[arg(long, value_name = "N", value_parser = flags::count)]
+    threads: Option<u64>,
+}
 
-fn run(args: &Typed) -> Result<(), Failure> {
-    let link = args.flag("link").ok_or_else(|| {
-        Failure::typed("Missing LINK, the link of an invite; `cluster invite` makes one")
+pub(super) fn run(args: &JoinArgs) -> Result<(), Failure> {
+    let link = args.link.as_deref().ok_or_else(|| {
+        Failure::usage("Missing LINK, the link of an invite; `cluster invite` makes one")
     })?;
     if !["http://", "https://"]
         .iter()
         .any(|it| link.starts_with(it))
     {
-        return Err(Failure::typed(format!(
-            "'{link}' is no link; it begins with https:// or http://"
+        return Err(Failure::usage(format!(
+            "'{link}' is not a link; it must begin with https:// or http://"
         )));
     }
     if is_root() {
@@ -75,18 +59,18 @@ fn run(args: &Typed) -> Result<(), Failure> {
         ));
     }
     interrupt::notice()
-        .map_err(|error| Failure::message(format!("Cannot notice Ctrl-C: {error}")))?;
+        .map_err(|error| Failure::message(format!("Cannot handle Ctrl-C: {error}")))?;
     let profile = Profile::take()?;
-    let engine = Engine::browser(Some(&profile.folder))?;
+    let engine = Engine::browser(Some(&profile.directory))?;
     let mut page = Page {
         engine,
         told: String::new(),
     };
-    let ended = page.take_part(link, args.number("threads"));
-    if interrupt::is_wanted() {
+    let ended = page.participate(link, args.threads);
+    if interrupt::is_requested() {
         page.engine
             .tell("document.getElementById('leave')?.click()");
-        thread::sleep(LEAVING);
+        thread::sleep(LEAVE_GRACE);
         output::err("You have left.");
         return Ok(());
     }
@@ -95,26 +79,27 @@ fn run(args: &Typed) -> Result<(), Failure> {
 
 /// Where the browser keeps the name of this machine, and what it has fetched.
 struct Profile {
-    folder: PathBuf,
+    directory: PathBuf,
     _lock: File,
 }
 
 impl Profile {
     fn take() -> Result<Self, Failure> {
         let unusable = |error: &dyn std::fmt::Display| {
-            Failure::message(format!("Cannot keep what the browser stores: {error}"))
+            Failure::message(format!("Cannot create the browser profile: {error}"))
         };
         let data = dirs::data_local_dir().ok_or_else(|| unusable(&"this user has no home"))?;
-        let folder = data.join("cluster").join("browser");
-        fs::create_dir_all(&folder).map_err(|error| unusable(&error))?;
-        let lock = File::create(folder.with_extension("lock")).map_err(|error| unusable(&error))?;
+        let directory = data.join("cluster").join("browser");
+        fs::create_dir_all(&directory).map_err(|error| unusable(&error))?;
+        let lock =
+            File::create(directory.with_extension("lock")).map_err(|error| unusable(&error))?;
         match lock.try_lock() {
             Ok(()) => Ok(Self {
-                folder,
+                directory,
                 _lock: lock,
             }),
             Err(TryLockError::WouldBlock) => Err(Failure::message(
-                "This user takes part already: one `cluster join` uses the whole machine",
+                "`cluster join` is already running for this user; one instance uses the whole machine",
             )),
             Err(TryLockError::Error(error)) => Err(unusable(&error)),
         }
@@ -129,7 +114,7 @@ struct Page {
 
 impl Page {
     /// Until the page cannot go on, or somebody wants this to end.
-    fn take_part(&mut self, link: &str, threads: Option<u64>) -> Result<(), Failure> {
+    fn participate(&mut self, link: &str, threads: Option<u64>) -> Result<(), Failure> {
         self.engine.open(link).map_err(broken)?;
         self.start(threads)?;
         let (mut told, mut told_at) = (String::new(), Instant::now());
@@ -139,7 +124,7 @@ impl Page {
                 "left" => return Ok(()),
                 "dismissed" | "blocked" if seen["canTryAgain"] == true => {
                     self.tell(&seen);
-                    self.pause(AWAY_PAUSE);
+                    self.pause(REJOIN_DELAY);
                     self.engine.open(link).map_err(broken)?;
                     self.start(threads)?;
                 }
@@ -147,11 +132,11 @@ impl Page {
                 _ => self.tell(&seen),
             }
             let done = text(&seen["done"]);
-            if done != told && told_at.elapsed() >= TOLD_EVERY {
+            if done != told && told_at.elapsed() >= REPORT_INTERVAL {
                 output::err(&format!("{done} pieces done"));
                 (told, told_at) = (done.to_owned(), Instant::now());
             }
-            self.pause(LOOK);
+            self.pause(POLL_INTERVAL);
         }
     }
 
@@ -164,14 +149,14 @@ impl Page {
                 "ready" => break,
                 "blocked" => return Err(refused(&seen)),
                 _ if Instant::now() > deadline => {
-                    return Err(Failure::Because(
-                        Reason::Unreached,
-                        format!("No worker's page came up at this link. {}", self.told),
+                    return Err(Failure::WithReason(
+                        Reason::Unreachable,
+                        format!("The worker page did not load from this link. {}", self.told),
                     ));
                 }
                 _ => {
                     self.tell(&seen);
-                    self.pause(LOOK / 4);
+                    self.pause(POLL_INTERVAL / 4);
                 }
             }
         }
@@ -207,8 +192,8 @@ impl Page {
 
     fn pause(&self, time: Duration) {
         let until = Instant::now() + time;
-        while Instant::now() < until && !interrupt::is_wanted() {
-            thread::sleep(LOOK / 10);
+        while Instant::now() < until && !interrupt::is_requested() {
+            thread::sleep(POLL_INTERVAL / 10);
         }
     }
 }
@@ -221,6 +206,6 @@ fn refused(seen: &Value) -> Failure {
     ))
 }
 
-fn broken(error: Unanswered) -> Failure {
-    Failure::message(format!("The browser does not answer: {error}"))
+fn broken(error: InspectorError) -> Failure {
+    Failure::message(format!("The browser is not responding: {error}"))
 }

@@ -1,46 +1,40 @@
-//! `cluster keys`: who has which key, a new one, and no more of one.
+//! `cluster keys`: lists, creates and revokes client keys.
 
 use serde_json::Value;
 use shared::api::KeyRole;
 
-use crate::entry::{Entry, named, option};
 use crate::failure::Failure;
-use crate::listing::{self, text};
-use crate::typed::Typed;
-use crate::{output, settings};
+use crate::listing::{self, ListArgs, text};
+use crate::output;
 
-pub(super) const KEYS: Entry = Entry {
-    define: || {
-        let about = "Lists the keys that people were given, makes one (add NAME) or takes it back (remove NAME)";
-        let role = "What a new key is good for: read sees everything, submit also has jobs of its own, admin does everything [default: submit]";
-        listing::command("keys", about)
-            .arg(named(
-                "action",
-                "ACTION",
-                "add or remove; without it they are listed",
-            ))
-            .arg(named("name", "NAME", "Whose key it is, such as room-3"))
-            .arg(option("role", "ROLE", role))
-            .after_help("Example: cluster keys add room-3 --role submit")
-    },
-    run,
-};
+#[derive(Debug, clap::Args)]
+pub(crate) struct KeysArgs {
+    /// add or remove; omit it to list the keys
+    action: Option<String>,
+    /// Name of the key, such as room-3
+    name: Option<String>,
+    /// Role of a new key: read (view everything), submit (also run its own jobs) or admin [default: submit]
+    #[arg(long)]
+    role: Option<String>,
+    #[command(flatten)]
+    list: ListArgs,
+}
 
-fn run(args: &Typed) -> Result<(), Failure> {
-    let client = settings::server(args)?;
-    match (args.flag("action"), args.flag("name")) {
+pub(super) fn run(args: &KeysArgs) -> Result<(), Failure> {
+    let client = args.list.server.client()?;
+    match (args.action.as_deref(), args.name.as_deref()) {
         (None, _) => {
-            listing::show(args, &client.keys()?, "/keys", columns);
+            listing::show(&args.list, "keys", &client.keys()?, "/keys", columns);
             Ok(())
         }
         (Some("add"), Some(name)) => {
             let created: Value = client.add_key(name, role(args)?)?;
-            if args.is_set("json") {
+            if args.list.is_json() {
                 output::json(&created);
                 return Ok(());
             }
             output::err(&format!(
-                "The key of {name}, which is shown only now. Its holder keeps it with `cluster login --host {}`:",
+                "The key of {name}, which is shown only now. Its holder can save it with `cluster login --host {}`:",
                 client.host()
             ));
             output::out(text(&created["key"]));
@@ -51,19 +45,19 @@ fn run(args: &Typed) -> Result<(), Failure> {
             output::out(&format!("Key {name}: removed"));
             Ok(())
         }
-        (Some("add" | "remove"), None) => Err(Failure::typed(
-            "Missing NAME, whose key it is: cluster keys add room-3",
+        (Some("add" | "remove"), None) => Err(Failure::usage(
+            "Missing NAME, the name of the key: cluster keys add room-3",
         )),
-        (Some(other), _) => Err(Failure::typed(format!(
-            "'{other}' can not be done with keys: take add or remove"
+        (Some(other), _) => Err(Failure::usage(format!(
+            "'{other}' is not an action for keys: use add or remove"
         ))),
     }
 }
 
-fn role(args: &Typed) -> Result<KeyRole, Failure> {
-    let role = args.flag("role").unwrap_or("submit");
+fn role(args: &KeysArgs) -> Result<KeyRole, Failure> {
+    let role = args.role.as_deref().unwrap_or("submit");
     role.parse()
-        .map_err(|error| Failure::typed(format!("--role {error}")))
+        .map_err(|error| Failure::usage(format!("--role {error}")))
 }
 
 fn columns(row: &Value) -> Vec<String> {

@@ -1,29 +1,18 @@
-//! `cluster login`: keeps a server and the key to it for later calls.
+//! `cluster login`: saves a server address and client key.
 
-use clap::Command;
 use console::Term;
 use sdk::{Client, Host};
 use serde::de::IgnoredAny;
 use shared::secrets;
 
 use crate::account::Account;
-use crate::entry::{Entry, with_server};
-use crate::failure::{Failure, KEY_PLACE, Reason};
-use crate::typed::Typed;
+use crate::failure::{Failure, KEY_LOCATION, Reason};
+use crate::settings::ServerArgs;
 use crate::{output, settings};
 
-pub(super) const LOGIN: Entry = Entry {
-    define: || {
-        let about = "Keeps a server's address and your key, so that later calls need neither";
-        with_server(Command::new("login").about(about))
-            .after_help("Example: cluster login --host https://cluster.example.org")
-    },
-    run,
-};
-
-fn run(args: &Typed) -> Result<(), Failure> {
-    let host = settings::host(args)?;
-    let key = match args.flag("client-token") {
+pub(super) fn run(args: &ServerArgs) -> Result<(), Failure> {
+    let host = args.host()?;
+    let key = match args.client_token.as_deref() {
         Some(key) => key.to_owned(),
         None => ask(&host)?,
     };
@@ -34,7 +23,7 @@ fn run(args: &Typed) -> Result<(), Failure> {
     let host = client.host();
     let path = Account::new(host, &key).write().map_err(|error| {
         Failure::message(format!(
-            "The server accepts the key, but it cannot be kept: {error}"
+            "The server accepts the key, but it cannot be saved: {error}"
         ))
     })?;
     output::err(&format!(
@@ -47,7 +36,7 @@ fn run(args: &Typed) -> Result<(), Failure> {
 /// Reads the key without showing it, or the first line of what is piped in.
 fn ask(host: &Host) -> Result<String, Failure> {
     output::err(&format!(
-        "Client key or its words for {host} ({KEY_PLACE}):"
+        "Client key or its words for {host} ({KEY_LOCATION}):"
     ));
     let line = if std::io::IsTerminal::is_terminal(&std::io::stdin()) {
         Term::stderr().read_secure_line()
@@ -59,7 +48,10 @@ fn ask(host: &Host) -> Result<String, Failure> {
     };
     let key = line.map_err(|error| Failure::message(format!("Cannot read the key: {error}")))?;
     if key.trim().is_empty() {
-        return Err(Failure::Because(Reason::Usage, "No key was given".into()));
+        return Err(Failure::WithReason(
+            Reason::Usage,
+            "No key was given".into(),
+        ));
     }
     Ok(key)
 }

@@ -1,51 +1,75 @@
-//! `cluster map`: runs a program on each item of a file or folder.
+//! `cluster map`: runs a program on each item of a dataset.
 
-use clap::Command;
+use crate::delivery::{Destination, OutputArgs};
+use crate::failure::{Failure, Reason};
+use crate::input::{self, Input, InputArgs};
+use crate::outcome::{self, OutputOptions};
+use crate::program::{Program, ProgramArgs};
+use crate::resume::Bookmark;
+use crate::settings::ServerArgs;
+use crate::{interrupt, output, trial};
 
-use crate::delivery::{self, Place};
-use crate::entry::{Entry, with_server};
-use crate::failure::Failure;
-use crate::input::{Input, with_input};
-use crate::outcome::{self, Wish};
-use crate::program::{Program, with_program};
-use crate::typed::Typed;
-use crate::{interrupt, settings, trial};
+#[derive(Debug, clap::Args)]
+pub(crate) struct MapArgs {
+    #[command(flatten)]
+    program: ProgramArgs,
+    #[command(flatten)]
+    input: InputArgs,
+    #[command(flatten)]
+    output: OutputArgs,
+    #[command(flatten)]
+    server: ServerArgs,
+}
 
-pub(super) const MAP: Entry = Entry {
-    define: || {
-        let about =
-            "Runs a program on each item of your data: rows of a table, lines, files of a folder";
-        let command = with_input(with_program(Command::new("map").about(about)));
-        with_server(delivery::with_output(command))
-            .after_help("Example: cluster map score.js --input customers.csv --output scored.csv")
-    },
-    run,
-};
-
-fn run(args: &Typed) -> Result<(), Failure> {
-    let mut program = Program::read(args)?;
-    let input = Input::read(args)?;
-    let place = Place::read(args.flag("output"), None, input.is_folder())?;
-    let real = |name| {
-        args.flag(name)
-            .and_then(|path| std::fs::canonicalize(path).ok())
-    };
-    if real("input").is_some_and(|input| Some(input) == real("output")) {
-        return Err(Failure::typed(
-            "--output is the same as --input, which would be lost: give it another name",
-        ));
+pub(super) fn run(mut args: MapArgs) -> Result<(), Failure> {
+    // In `map --input data.csv score.js`, --input has taken the program too.
+    if args.program.program.is_none() && args.input.input.len() > 1 {
+        args.program.program = args.input.input.pop();
     }
-    let client = settings::answering_server(args)?;
-    interrupt::end_with(
-        "No job was submitted yet. The same command goes on where the upload stopped".into(),
-    )?;
-    program.request.items = Some(input.send(&client)?.to_string());
-    trial::run_first(args, &mut program, &client)?;
-    let job = program.submit(&client)?;
-    let wish = Wish {
-        place,
-        csv: delivery::CsvManner::read(args),
-        with_state: args.is_set("json"),
+    let mut program = Program::read(&args.program, args.input.stdin_count())?;
+    let input = Input::read(&args.input)?;
+    let destination = Destination::read(args.output.output.as_deref(), None, input.is_directory())?;
+    destination.check_csv(args.output.csv)?;
+    if program
+        .request
+        .reducer
+        .as_ref()
+        .is_some_and(|reducer| reducer.name != "collect")
+    {
+        destination.check_single_result()?;
+    }
+    input.check_output(destination.path())?;
+    let client = args.server.checked_client()?;
+    interrupt::end_with("No job was submitted yet. The same command resumes the upload".into())?;
+    let uploaded = input.upload(&client, destination.path())?;
+    let bookmark = Bookmark::new(&client, &program.request, &uploaded.fingerprint);
+    let job = match bookmark.resume(&client)? {
+        Some(job) => {
+            input::discard(&client, uploaded.dataset);
+            job
+        }
+        None => {
+            program.request.items = Some(uploaded.dataset.to_string());
+            if args.program.try_first {
+                trial::run_first(&args.server, &mut program, &client)?;
+            }
+            program.submit(&client)?
+        }
     };
-    outcome::bring(&client, &job, &wish)
+    let options = OutputOptions {
+        destination,
+        csv: args.output.csv,
+        with_state: args.program.json,
+    };
+    outcome::fetch(&client, &job, &options, &bookmark)?;
+    match uploaded.failed_files {
+        0 => Ok(()),
+        failed => Err(Failure::WithReason(
+            Reason::ItemsFailed,
+            format!(
+                "{} could not be read, as listed above; the results cover the rest",
+                output::counted(failed, "input file")
+            ),
+        )),
+    }
 }

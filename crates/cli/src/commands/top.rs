@@ -1,43 +1,31 @@
-//! `cluster top`: what the cluster is doing, as it changes.
+//! `cluster top`: a live view of workers and jobs.
 
 use std::io::IsTerminal;
 use std::thread;
 use std::time::{Duration, Instant};
 
-use clap::Command;
 use serde_json::Value;
 use shared::api::{ClusterMetrics, WorkerMetrics};
 
-use crate::absence::Absence;
-use crate::entry::{Entry, with_server};
 use crate::failure::Failure;
 use crate::listing::{aligned, text};
+use crate::outage::Outage;
+use crate::output;
 use crate::progress::Progress;
-use crate::typed::Typed;
-use crate::{output, settings};
+use crate::settings::ServerArgs;
 
-const PACE: Duration = Duration::from_secs(1);
+const INTERVAL: Duration = Duration::from_secs(1);
 /// Jobs that are asked for.
 const FILTERS: [(&str, &str); 2] = [("status", "unfinished"), ("limit", "20")];
 
-pub(super) const TOP: Entry = Entry {
-    define: || {
-        let about =
-            "Shows devices and unfinished jobs as they change; once, where no terminal is there";
-        with_server(Command::new("top").about(about)).after_help("Example: cluster top")
-    },
-    run,
-};
-
-fn run(args: &Typed) -> Result<(), Failure> {
-    let client = settings::answering_server(args)?;
-    let (mut absence, progress) = (Absence::default(), Progress::new());
+pub(super) fn run(args: &ServerArgs) -> Result<(), Failure> {
+    let client = args.checked_client()?;
+    let (mut outage, progress) = (Outage::default(), Progress::new());
     let mut before: Option<(Instant, u64)> = None;
     loop {
-        let (metrics, jobs): (ClusterMetrics, Value) =
-            absence.outlast(&client, &progress, || {
-                Ok((client.metrics()?, client.jobs(&FILTERS)?))
-            })?;
+        let (metrics, jobs): (ClusterMetrics, Value) = outage.retry(&client, &progress, || {
+            Ok((client.metrics()?, client.jobs(&FILTERS)?))
+        })?;
         let (now, done) = (Instant::now(), metrics.workers.totals.completed_jobs);
         let rate = before.map(|(then, had)| {
             done.saturating_sub(had) as f64 / now.duration_since(then).as_secs_f64()
@@ -47,7 +35,7 @@ fn run(args: &Typed) -> Result<(), Failure> {
         if shown.is_err() || !std::io::stdout().is_terminal() {
             return Ok(());
         }
-        thread::sleep(PACE);
+        thread::sleep(INTERVAL);
     }
 }
 

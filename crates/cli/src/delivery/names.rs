@@ -1,4 +1,4 @@
-//! What the items of a job are called, for those that are files.
+//! Item names, fetched from the job's dataset page by page.
 
 use sdk::Client;
 use serde_json::Value;
@@ -49,8 +49,8 @@ impl<'c> Names<'c> {
     }
 
     fn in_page(&self, index: u64) -> Option<&Option<String>> {
-        let place = index.checked_sub(self.first)?;
-        self.page.get(usize::try_from(place).ok()?)
+        let destination = index.checked_sub(self.first)?;
+        self.page.get(usize::try_from(destination).ok()?)
     }
 }
 

@@ -1,4 +1,4 @@
-//! `--arg` and `--args-json`: what a program gets beside its item.
+//! `--arg` and `--args-json`: the program's `args` object.
 
 use serde_json::{Map, Number, Value};
 use shared::api::Args;
@@ -6,19 +6,18 @@ use shared::limits::MAX_SAFE_INTEGER;
 
 use crate::failure::Failure;
 use crate::json_arg;
-use crate::typed::Typed;
 
 /// Both together are one object.
-pub(super) fn read(typed: &Typed) -> Result<Option<Args>, Failure> {
-    let whole = typed.flag("args-json").map(json_arg::read).transpose()?;
-    let mut members = typed.all("arg").map(member).peekable();
+pub(super) fn read(json: Option<&str>, pairs: &[String]) -> Result<Option<Args>, Failure> {
+    let whole = json.map(json_arg::read).transpose()?;
+    let mut members = pairs.iter().map(|pair| member(pair)).peekable();
     if members.peek().is_none() {
         return Ok(whole);
     }
     let mut object: Map<String, Value> = match whole {
         None => Map::new(),
         Some(whole) => serde_json::from_str(whole.text()).map_err(|_| {
-            Failure::typed("--args-json must be an object where there is --arg as well")
+            Failure::usage("--args-json must be an object when --arg is also given")
         })?,
     };
     for member in members {
@@ -30,7 +29,7 @@ pub(super) fn read(typed: &Typed) -> Result<Option<Args>, Failure> {
 
 fn member(typed: &str) -> Result<(String, Value), Failure> {
     let (name, text) = typed.split_once('=').ok_or_else(|| {
-        Failure::typed(format!(
+        Failure::usage(format!(
             "--arg {typed} has no value; write --arg {typed}=VALUE"
         ))
     })?;

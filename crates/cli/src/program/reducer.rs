@@ -1,4 +1,4 @@
-//! `--reducer NAME:FIELDS`: what becomes of the results of shards.
+//! The `--reducer NAME:FIELDS` parser.
 
 use shared::api::ReducerView;
 use shared::reduce::{self, Parameter};
@@ -8,8 +8,8 @@ use crate::failure::Failure;
 /// What there is to say of the option.
 pub(super) fn help() -> String {
     format!(
-        "What becomes of the results: {}, with fields like sum:hits,samples or min:value, or one in JSON \
-         [default: collect for items, sum:hits,samples for --units]",
+        "How to combine the results: {}. Takes fields, like sum:hits,samples or min:value, or JSON \
+         [default: collect for items, sum:hits,samples with --units]",
         reduce::names().join(", ")
     )
 }
@@ -18,15 +18,16 @@ pub(super) fn help() -> String {
 pub(super) fn read(typed: &str) -> Result<ReducerView, Failure> {
     if typed.trim_start().starts_with('{') {
         let whole = serde_json::from_str(typed);
-        return whole
-            .map_err(|error| Failure::typed(format!("--reducer is no reducer in JSON: {error}")));
+        return whole.map_err(|error| {
+            Failure::usage(format!("--reducer is not a valid reducer in JSON: {error}"))
+        });
     }
     let (name, fields) = match typed.split_once(':') {
         Some((name, fields)) => (name.to_lowercase(), Some(fields)),
         None => (typed.to_lowercase(), None),
     };
     if !reduce::names().contains(&name.as_str()) {
-        return Err(Failure::typed(format!(
+        return Err(Failure::usage(format!(
             "--reducer must be one of: {}",
             reduce::names().join(", ")
         )));
@@ -40,7 +41,7 @@ pub(super) fn read(typed: &str) -> Result<ReducerView, Failure> {
             reducer.with("fields", Parameter::Texts(fields.collect()))
         }
         (name, Some(_)) => {
-            return Err(Failure::typed(format!(
+            return Err(Failure::usage(format!(
                 "--reducer {typed}: write it in JSON, like '{{\"type\": \"{name}\", …}}'"
             )));
         }

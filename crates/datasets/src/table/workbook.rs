@@ -1,7 +1,7 @@
-//! Workbooks (XLSX): their cells have types, and their rows leave out what is empty.
+//! The row source for XLSX, with limits against zip bombs.
 
 use std::fs::File;
-use std::io::{self, BufReader, Read, Seek, SeekFrom, Write};
+use std::io::{self, Cursor, Read, Seek, SeekFrom, Write};
 
 use calamine::{DataRef, ExcelDateTime, Reader, SheetType, SheetVisible, Xlsx, XlsxError};
 use zip::ZipArchive;
@@ -10,7 +10,7 @@ use zip::result::ZipError;
 use super::row::{Cell, Kind, Row, Source, Visit};
 use crate::error::DatasetError;
 
-const MAX_PACKED_BYTES: u64 = 64 * 1024 * 1024;
+const MAX_COMPRESSED_BYTES: u64 = 64 * 1024 * 1024;
 const MAX_BYTES: u64 = 1024 * 1024 * 1024;
 /// What the cells of a sheet take: many can share one long text, and one in the last column makes a row of thousands.
 const MAX_SHEET_BYTES: u64 = 4 * 1024 * 1024 * 1024;
@@ -25,24 +25,30 @@ const MAX_COLUMNS: usize = 16_384;
 /// Numbers from 2⁵³ on lose digits in workbooks.
 const LARGEST_EXACT: f64 = 9_007_199_254_740_992.0;
 
-type Book<'f> = Xlsx<BufReader<&'f File>>;
+type Book = Xlsx<Cursor<Vec<u8>>>;
 
-pub(super) struct Workbook<'f> {
-    book: Book<'f>,
+pub(super) struct Workbook {
+    book: Book,
     /// The longest row that is read.
     max_bytes: usize,
     /// Sheets that are looked into.
     most_probed: usize,
 }
 
-impl<'f> Workbook<'f> {
+impl Workbook {
     /// Checks the size first, as a small file can unpack to a huge one.
-    pub(super) fn open(mut file: &'f File, max_bytes: usize) -> Result<Self, DatasetError> {
-        if file.metadata()?.len() > MAX_PACKED_BYTES {
+    pub(super) fn open(mut file: &File, max_bytes: usize) -> Result<Self, DatasetError> {
+        if file.metadata()?.len() > MAX_COMPRESSED_BYTES {
             return Err(DatasetError::WorkbookTooLarge { limit: "64 MiB" });
         }
         file.seek(SeekFrom::Start(0))?;
-        let mut archive = ZipArchive::new(BufReader::new(file)).map_err(broken_zip)?;
+        let mut bytes = Vec::new();
+        file.read_to_end(&mut bytes)?;
+        let directory = ZipArchive::new(Cursor::new(&bytes))
+            .map_err(broken_zip)?
+            .central_directory_start();
+        align_times(&mut bytes, directory);
+        let mut archive = ZipArchive::new(Cursor::new(bytes)).map_err(broken_zip)?;
         if !archive
             .file_names()
             .any(|name| name.is_ok_and(|name| name.ends_with("workbook.xml")))
@@ -52,25 +58,24 @@ impl<'f> Workbook<'f> {
                 advice: "unpack it, or save a spreadsheet as XLSX or CSV",
             });
         }
-        let (mut room, mut largest) = (MAX_BYTES, 1);
+        let (mut remaining, mut largest) = (MAX_BYTES, 1);
         for part in 0..archive.len() {
             let mut part = archive.by_index(part).map_err(broken_zip)?;
             // What the archive says of its sizes may be wrong.
             let said = part.size();
-            let bytes = match said > room {
+            let bytes = match said > remaining {
                 true => said,
-                false => io::copy(&mut part.by_ref().take(room + 1), &mut io::sink())
+                false => io::copy(&mut part.by_ref().take(remaining + 1), &mut io::sink())
                     .map_err(|error| broken(XlsxError::Io(error)))?,
             };
             largest = largest.max(bytes);
-            room = room
+            remaining = remaining
                 .checked_sub(bytes)
                 .ok_or(DatasetError::WorkbookTooLarge {
                     limit: "1 GiB unpacked",
                 })?;
         }
-        file.seek(SeekFrom::Start(0))?;
-        let book = Xlsx::new(BufReader::new(file)).map_err(broken)?;
+        let book = Xlsx::new(archive.into_inner()).map_err(broken)?;
         let most_probed = MAX_PROBED.min(MAX_PROBED_BYTES / largest) as usize;
         Ok(Self {
             book,
@@ -82,14 +87,14 @@ impl<'f> Workbook<'f> {
     /// The sheet of this name, or else the first visible one with a table; then the note names the others.
     pub(super) fn sheet(
         &mut self,
-        asked: Option<&str>,
-    ) -> Result<(Sheet<'_, 'f>, Option<String>), DatasetError> {
+        requested: Option<&str>,
+    ) -> Result<(Sheet<'_>, Option<String>), DatasetError> {
         let sheets = self.book.sheets_metadata().iter();
         let sheets = sheets.filter(|sheet| sheet.typ == SheetType::WorkSheet);
         let is_visible = |visible| visible == SheetVisible::Visible;
         let mut all = sheets.map(|sheet| (sheet.name.clone(), is_visible(sheet.visible)));
         let mut sheets: Vec<(String, bool)> = all.by_ref().take(self.most_probed).collect();
-        sheets.extend(all.find(|(name, _)| Some(name.as_str()) == asked));
+        sheets.extend(all.find(|(name, _)| Some(name.as_str()) == requested));
         let mut filled = Vec::new();
         for (name, is_visible) in sheets {
             let mut rows = 0;
@@ -116,25 +121,25 @@ impl<'f> Workbook<'f> {
             names.join(", ")
         };
         let mut sheets = filled.iter();
-        let found = match asked {
-            Some(asked) => sheets.find(|(name, ..)| name == asked),
+        let found = match requested {
+            Some(requested) => sheets.find(|(name, ..)| name == requested),
             None => {
                 let table = sheets.find(|(_, is_visible, is_table)| *is_visible && *is_table);
                 table.or(filled.first())
             }
         };
         let Some((name, ..)) = found else {
-            return Err(match asked {
-                Some(asked) if !filled.is_empty() => DatasetError::UnknownSheet {
-                    name: asked.to_owned(),
+            return Err(match requested {
+                Some(requested) if !filled.is_empty() => DatasetError::UnknownSheet {
+                    name: requested.to_owned(),
                     sheets: names(""),
                 },
                 _ => DatasetError::Empty,
             });
         };
-        let note = (asked.is_none() && filled.len() > 1).then(|| {
+        let note = (requested.is_none() && filled.len() > 1).then(|| {
             format!(
-                "Only the sheet '{name}' was read; 'sheet' chooses another: {}",
+                "Only the sheet '{name}' was read; set sheet=NAME to choose another: {}",
                 names(name)
             )
         });
@@ -143,16 +148,39 @@ impl<'f> Workbook<'f> {
     }
 }
 
-pub(super) struct Sheet<'w, 'f> {
-    book: &'w mut Book<'f>,
+/// Copies each entry's modification time from the central directory to its local header. Some writers read the clock
+/// twice, and the `zip` crate rejects the difference. Stops at anything unexpected, which that crate then reports.
+fn align_times(zip: &mut [u8], directory: u64) -> Option<()> {
+    let mut at = usize::try_from(directory).ok()?;
+    loop {
+        let entry: [u8; 46] = *zip.get(at..)?.first_chunk()?;
+        if !entry.starts_with(b"PK\x01\x02") {
+            return None;
+        }
+        let short = |at: usize| usize::from(u16::from_le_bytes([entry[at], entry[at + 1]]));
+        let offset = short(42) | short(44) << 16;
+        if let Some(local) = zip
+            .get_mut(offset..)
+            .and_then(<[u8]>::first_chunk_mut::<14>)
+            && local.starts_with(b"PK\x03\x04")
+        {
+            local[10..].copy_from_slice(&entry[12..16]);
+        }
+        // The name, the extra field and the comment follow.
+        at += entry.len() + short(28) + short(30) + short(32);
+    }
+}
+
+pub(super) struct Sheet<'w> {
+    book: &'w mut Book,
     pub(super) name: String,
     /// The first line with a number that may have lost digits.
     pub(super) rounded: Option<u64>,
     max_bytes: usize,
 }
 
-impl<'w, 'f> Sheet<'w, 'f> {
-    fn new(book: &'w mut Book<'f>, name: String, max_bytes: usize) -> Self {
+impl<'w> Sheet<'w> {
+    fn new(book: &'w mut Book, name: String, max_bytes: usize) -> Self {
         Self {
             book,
             name,
@@ -162,14 +190,14 @@ impl<'w, 'f> Sheet<'w, 'f> {
     }
 }
 
-impl Source for Sheet<'_, '_> {
+impl Source for Sheet<'_> {
     fn each(&mut self, visit: &mut Visit<'_>) -> Result<(), DatasetError> {
         let mut reader = self
             .book
             .worksheet_cells_reader(&self.name)
             .map_err(broken)?;
         let mut line = 0;
-        let mut room = MAX_SHEET_BYTES;
+        let mut remaining = MAX_SHEET_BYTES;
         let mut text = Vec::new();
         let mut cells = Vec::new();
         loop {
@@ -186,8 +214,8 @@ impl Source for Sheet<'_, '_> {
                     return Ok(());
                 }
                 let taken = text.len() + size_of_val(cells.as_slice());
-                let left = room.checked_sub(taken as u64);
-                room = left.ok_or(DatasetError::WorkbookTooLarge {
+                let left = remaining.checked_sub(taken as u64);
+                remaining = left.ok_or(DatasetError::WorkbookTooLarge {
                     limit: "4 GiB in the cells of a sheet",
                 })?;
                 text.clear();

@@ -15,7 +15,7 @@ use axum::extract::rejection::PathRejection;
 use axum::extract::{Path, Query, State};
 use axum::http::header;
 use axum::response::{IntoResponse, Response};
-use futures_util::{StreamExt, stream};
+use futures_util::{StreamExt, TryStreamExt, stream};
 use scheduler::Ending;
 use shared::api::{RESULT_FORMATS, ResultsEnd};
 use shared::ids::{JobId, ShardIndex};
@@ -30,8 +30,8 @@ use crate::api::stream_permit::StreamPermit;
 use crate::app::App;
 use crate::dispatch::Watch;
 use crate::http::problem::ApiError;
-use table::csv::{self, Manner};
-use table::{Table, xlsx};
+use table::csv::{self, CsvOptions};
+use table::{Table, parquet, xlsx};
 
 /// Time between two looks at the store for somebody who follows.
 const PACE: Duration = Duration::from_millis(100);
@@ -45,6 +45,7 @@ enum Format {
     Json,
     Csv,
     Xlsx,
+    Parquet,
 }
 
 /// In which order lines come.
@@ -58,23 +59,24 @@ enum Order {
 
 /// What is asked for.
 #[derive(Debug, Clone, Copy)]
-struct Question {
+struct Params {
     format: Format,
     order: Order,
     /// Lines that are passed over: up to this index, or as many.
     from: u64,
     limit: u64,
     follow: bool,
-    manner: Manner,
+    csv_options: CsvOptions,
 }
 
-impl Question {
+impl Params {
     fn read(query: &HashMap<String, String>) -> Result<Self, ApiError> {
         let format = match query.get("format").map(String::as_str) {
             None | Some("ndjson") => Format::Ndjson,
             Some("json") => Format::Json,
             Some("csv") => Format::Csv,
             Some("xlsx") => Format::Xlsx,
+            Some("parquet") => Format::Parquet,
             Some(_) => {
                 return Err(refused(&format!(
                     "format must be one of: {RESULT_FORMATS}."
@@ -99,9 +101,9 @@ impl Question {
             from: number(query, start, 0)?,
             limit: number(query, "limit", u64::MAX)?,
             follow,
-            manner: Manner {
-                has_mark: flag(query, "bom")?,
-                keeps_formulas: match query.get("formulas").map(String::as_str) {
+            csv_options: CsvOptions {
+                bom: flag(query, "bom")?,
+                raw_formulas: match query.get("formulas").map(String::as_str) {
                     None | Some("") => false,
                     Some("raw") => true,
                     Some(_) => return Err(refused("formulas must be raw, or left out.")),
@@ -130,7 +132,7 @@ fn number<N: FromStr>(
 ) -> Result<N, ApiError> {
     query.get(name).map_or(Ok(usual), |text| {
         let number = text.parse();
-        number.map_err(|_| refused(&format!("{name} must be an integer from 0 on.")))
+        number.map_err(|_| refused(&format!("{name} must be a non-negative integer.")))
     })
 }
 
@@ -142,95 +144,110 @@ pub(crate) async fn results(
     Query(query): Query<HashMap<String, String>>,
 ) -> Result<Response, ApiError> {
     let job = lookup::job_id(job)?;
-    let question = Question::read(&query)?;
+    let params = Params::read(&query)?;
     let stored = app.store.job(job).await?.ok_or(ApiError::UnknownJob)?;
     let keeps_rows = stored.spec.reducer().is_some_and(|it| it.keeps_rows());
     if !keeps_rows && stored.spec.reducer().is_some() {
         return Err(refused(
-            "This job keeps no result of each shard: what they amount to is in GET /api/jobs/<id>.",
+            "This job does not keep per-shard results: its aggregate is in GET /api/jobs/<id>.",
         ));
     }
-    let room = client.stream(&app)?;
-    if matches!(question.format, Format::Csv | Format::Xlsx) {
-        return table(app, &stored, question, (room, client.owner())).await;
+    let permit = client.stream(&app)?;
+    if matches!(params.format, Format::Csv | Format::Xlsx | Format::Parquet) {
+        return table(app, &stored, params, (permit, client.owner())).await;
     }
-    let watch = match question.follow {
+    let watch = match params.follow {
         true => app.dispatch.watch(job).await?,
         false => None,
     };
-    let end = question.from.saturating_add(question.limit);
+    let end = params.from.saturating_add(params.limit);
     let reader = Reader {
         total: stored.spec.plan().total_shards(),
         app,
         job,
         keeps_rows,
-        question,
-        next: question.from,
+        params,
+        next: params.from,
         end,
         watch,
         stage: Stage::First,
         silent_since: Instant::now(),
     };
-    let content_type = match question.format {
+    let content_type = match params.format {
         Format::Ndjson => "application/x-ndjson",
-        Format::Json | Format::Csv | Format::Xlsx => "application/json",
+        Format::Json | Format::Csv | Format::Xlsx | Format::Parquet => "application/json",
     };
     let headers = [
         (header::CONTENT_TYPE.as_str(), content_type),
         // Whoever follows must not wait for a proxy's buffer to fill.
         (
             "x-accel-buffering",
-            if question.follow { "no" } else { "yes" },
+            if params.follow { "no" } else { "yes" },
         ),
     ];
-    let body = room.body(stream::try_unfold(reader, Reader::piece));
+    let body = permit.body(stream::try_unfold(reader, Reader::piece));
     Ok((headers, body).into_response())
 }
 
 const CSV: &str = "text/csv; charset=utf-8";
 const XLSX: &str = "application/vnd.openxmlformats-officedocument.spreadsheetml.sheet";
+const PARQUET: &str = "application/vnd.apache.parquet";
 
 /// The results as a table, once all are there.
 async fn table(
     app: App,
     stored: &StoredJob,
-    question: Question,
-    (room, key): (StreamPermit, String),
+    params: Params,
+    (permit, key): (StreamPermit, String),
 ) -> Result<Response, ApiError> {
     if stored.outcome.is_none() {
         return Err(ApiError::Conflict(
-            "Tables are given once the job has ended; until then take format=ndjson.",
+            "Tables are available once the job has ended; until then use format=ndjson.",
         ));
     }
     let data = stored.spec.program().and_then(|program| program.data);
     app.storage.bring_items(&stored.spec).await;
     let items = data.map(|data| app.storage.items(data.dataset)).transpose();
     let items = items.map_err(|_| {
-        ApiError::Gone(
-            "The data set of this job is deleted, and with it the columns; take the results as NDJSON (format=ndjson).",
-        )
+        ApiError::Gone("The job's dataset was deleted, so its columns are gone; use format=ndjson.")
     })?;
-    let range = (question.from, question.from.saturating_add(question.limit));
-    let folder = match question.format {
-        Format::Xlsx => Some((
-            app.storage.workbooks.acquire(key).await,
-            app.storage.scratch_dir()?,
-        )),
+    let range = (params.from, params.from.saturating_add(params.limit));
+    // XLSX and Parquet need scratch space or memory until the response ends, so only a few run at once.
+    let export = match params.format {
+        Format::Xlsx | Format::Parquet => Some(app.storage.workbooks.acquire(key).await),
         Format::Ndjson | Format::Json | Format::Csv => None,
     };
-    let table = Table::open(app, stored.job, items, range).await?;
-    let (content_type, name, body) = match folder {
-        None => {
-            let reader = csv::Reader::new(table, question.manner);
-            let body = room.body(stream::try_unfold(reader, csv::Reader::piece));
-            (CSV, "csv", body)
+    let table = Table::open(app.clone(), stored.job, items, range).await?;
+    let hold_export = move || {
+        let _held = &export;
+    };
+    let (content_type, name, body) = match params.format {
+        Format::Xlsx => {
+            let file = xlsx::write(table, app.storage.scratch_dir()?).await?;
+            let chunks = ReaderStream::new(tokio::fs::File::from_std(file));
+            (
+                XLSX,
+                "xlsx",
+                permit.body(chunks.inspect(move |_| hold_export())),
+            )
         }
-        Some((place, folder)) => {
-            let file = tokio::fs::File::from_std(xlsx::write(table, folder).await?);
-            let pieces = ReaderStream::new(file).inspect(move |_| {
-                let _kept = &place;
-            });
-            (XLSX, "xlsx", room.body(pieces))
+        Format::Parquet => {
+            let chunks =
+                stream::try_unfold(parquet::Writer::new(table).await?, parquet::Writer::chunk);
+            let chunks = chunks.map_err(|_| StoreError::Failed);
+            (
+                PARQUET,
+                "parquet",
+                permit.body(chunks.inspect(move |_| hold_export())),
+            )
+        }
+        Format::Ndjson | Format::Json | Format::Csv => {
+            let reader = csv::Reader::new(table, params.csv_options);
+            (
+                CSV,
+                "csv",
+                permit.body(stream::try_unfold(reader, csv::Reader::piece)),
+            )
         }
     };
     let disposition = format!("attachment; filename=\"results.{name}\"");
@@ -256,7 +273,7 @@ struct Reader {
     job: JobId,
     total: u64,
     keeps_rows: bool,
-    question: Question,
+    params: Params,
     /// The first place in the order that was not written.
     next: u64,
     /// The place after the last one that is wanted.
@@ -276,7 +293,7 @@ impl Reader {
                 return Ok(None);
             }
             // Asked before the store is read: what it has after the end is everything.
-            let has_ended = !self.question.follow || self.has_ended();
+            let has_ended = !self.params.follow || self.has_ended();
             let rows = self.rows().await?;
             let mut text = Vec::new();
             let written = self.write(&rows, has_ended, &mut text);
@@ -323,7 +340,7 @@ impl Reader {
             return Ok(Vec::new());
         }
         let store = &self.app.store;
-        if self.keeps_rows && self.question.order == Order::Done {
+        if self.keeps_rows && self.params.order == Order::Done {
             return store.arrivals(self.job, self.next).await;
         }
         // Of each in order of the shards the place is known, too.
@@ -349,17 +366,17 @@ impl Reader {
         let first = self.next;
         for row in rows {
             // In the order of the items some may still be missing.
-            let is_early = self.question.order == Order::Index && row.place > self.next + 1;
+            let is_early = self.params.order == Order::Index && row.place > self.next + 1;
             if row.place > self.end || (!has_ended && is_early) {
                 break;
             }
-            if self.question.format == Format::Json {
+            if self.params.format == Format::Json {
                 let is_first = std::mem::replace(&mut self.stage, Stage::Within) == Stage::First;
                 text.extend_from_slice(if is_first { b"[\n" } else { b",\n" });
             }
-            let seq = (self.question.order == Order::Done).then_some(row.place);
+            let seq = (self.params.order == Order::Done).then_some(row.place);
             lines::write(row.shard, seq, &row.result, text);
-            if self.question.format == Format::Ndjson {
+            if self.params.format == Format::Ndjson {
                 text.push(b'\n');
             }
             self.next = row.place;
@@ -369,10 +386,10 @@ impl Reader {
 
     /// Writes what comes after the last row.
     async fn close(&mut self, text: &mut Vec<u8>) -> Result<(), StoreError> {
-        match self.question.format {
+        match self.params.format {
             Format::Json if self.stage == Stage::First => text.extend_from_slice(b"[]\n"),
             Format::Json => text.extend_from_slice(b"\n]\n"),
-            Format::Ndjson if self.question.follow => {
+            Format::Ndjson if self.params.follow => {
                 // Without an outcome the server stops, and whoever follows is to come back.
                 if let Some(stored) = self.app.store.job(self.job).await?
                     && let Some(end) = end_of(&stored, self.total)
@@ -380,7 +397,7 @@ impl Reader {
                     lines::write_end(end, text);
                 }
             }
-            Format::Ndjson | Format::Csv | Format::Xlsx => {}
+            Format::Ndjson | Format::Csv | Format::Xlsx | Format::Parquet => {}
         }
         self.stage = Stage::Over;
         Ok(())

@@ -1,14 +1,14 @@
-//! This machine as a user's own program would use it.
+//! The local side of a benchmark.
 //!
-//! What is compared must be alike: where the cluster has jobs in shards, all processors work on the same
-//! shards here; where it runs them as a whole, so does one thread.
+//! For a fair comparison, it runs the same shards on all CPU cores if the cluster runs shards, and otherwise uses one
+//! thread.
 
 use std::time::Duration;
 
 use serde_json::json;
 
 use super::job::{Job, Outcome, Side, Size};
-use crate::engine::{Engine, Unanswered};
+use crate::engine::{Engine, InspectorError};
 use crate::failure::Failure;
 use crate::progress::Progress;
 use crate::{interrupt, output};
@@ -45,7 +45,7 @@ impl Side for Local {
     fn about(&self) -> String {
         let threads = match self.threads {
             1 => "one thread".to_owned(),
-            threads => format!("{threads} threads, one for each processor"),
+            threads => format!("{threads} threads, one per CPU core"),
         };
         format!("{} on this machine, {threads}", self.engine.name())
     }
@@ -72,11 +72,11 @@ impl Side for Local {
         // Ctrl-C ends the engine, too, which then is not what went wrong.
         interrupt::check()?;
         let answer = answer.map_err(|error| match &error {
-            Unanswered::Late => Failure::message(format!(
+            InspectorError::Late => Failure::message(format!(
                 "Timed out after {} ms waiting for {name} on this machine: does the script end? --timeout-ms gives it longer",
                 self.limit.as_millis()
             )),
-            Unanswered::Refused(_) | Unanswered::Gone(_) => Failure::message(output::one_line(
+            InspectorError::Refused(_) | InspectorError::Gone(_) => Failure::message(output::one_line(
                 &format!("{name} on this machine: {error}"),
             )),
         })?;

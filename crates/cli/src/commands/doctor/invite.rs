@@ -1,4 +1,4 @@
-//! Does an invite that was handed out still lead to this server and its key?
+//! The invite check: whether an invite is valid for this server and its signing key.
 
 use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD as BASE64URL;
@@ -6,11 +6,11 @@ use sdk::Host;
 use serde_json::Value;
 use shared::envelope::VerifyingKey;
 
-use super::asking::Asking;
 use super::finding::Finding;
-use super::instead;
-use super::server::Met;
+use super::server::ServerInfo;
 use super::signing::short;
+use crate::commands::doctor::probe::Probe;
+use crate::commands::doctor::unexpected;
 use crate::output::one_line;
 
 const MAKE_ANOTHER: &str = "make another with `cluster invite`";
@@ -20,31 +20,31 @@ const TOKEN_PARAMETER: &str = "invite=";
 const LINKS: [&str; 2] = ["/j/", "/p/"];
 
 /// `given` is a token, the worker page's address with one, or a link that leads there.
-pub(super) fn check(asking: &Asking, host: &Host, given: Option<&str>, met: &Met) -> Finding {
+pub(super) fn check(probe: &Probe, host: &Host, given: Option<&str>, met: &ServerInfo) -> Finding {
     let Some(given) = given else {
-        return Finding::skipped("give one as --invite to have it looked at");
+        return Finding::skipped("pass one with --invite to check it");
     };
-    let token = match token(asking, host, given) {
+    let token = match token(probe, host, given) {
         Ok(token) => token,
         Err(finding) => return finding,
     };
     let Some(claims) = claims(&token) else {
-        return Finding::fail("that is no invite", MAKE_ANOTHER);
+        return Finding::fail("that is not an invite", MAKE_ANOTHER);
     };
-    match (judge(&claims, met), refusal(asking, &token)) {
+    match (check_status(&claims, met), refusal(probe, &token)) {
         (Err(finding), _) => finding,
         (Ok(_), Some(reason)) => Finding::fail(in_words(&reason), MAKE_ANOTHER),
         (Ok(left_sec), None) => Finding::ok(format!(
-            "it names the server's signing key, lets devices in, and holds for {left_sec} s"
+            "it names the server's signing key, lets devices in, and is valid for {left_sec} s"
         )),
     }
 }
 
 /// The server's word for why the invite does not hold; `None` where it does, or nothing is known.
-fn refusal(asking: &Asking, token: &str) -> Option<String> {
+fn refusal(probe: &Probe, token: &str) -> Option<String> {
     let bearer = format!("Bearer {token}");
     let headers = [("authorization", bearer.as_str())];
-    let answer = asking.get("/api/worker/metrics", &headers).ok()?;
+    let answer = probe.get("/api/worker/metrics", &headers).ok()?;
     let error = answer.error()?;
     let (_, reason) = error.rsplit_once("worker invite: ")?;
     (answer.status == 401).then(|| reason.to_owned())
@@ -54,24 +54,24 @@ fn in_words(reason: &str) -> String {
     match reason {
         "stale_token" => "it was replaced by a newer one".into(),
         "revoked_token" => "it was revoked".into(),
-        "used_up_token" => "it has let in as many devices as it may".into(),
+        "used_up_token" => "it has reached its maximum number of uses".into(),
         "expired_token" => "it has expired".into(),
         "invalid_signature" => "another server made it, or the secret was changed".into(),
-        other => format!("it does not hold: {}", one_line(other)),
+        other => format!("it is not valid: {}", one_line(other)),
     }
 }
 
-fn token(asking: &Asking, host: &Host, given: &str) -> Result<String, Finding> {
+fn token(probe: &Probe, host: &Host, given: &str) -> Result<String, Finding> {
     if !LINKS.iter().any(|path| given.contains(path)) {
         return Ok(token_in(given).unwrap_or(given).to_owned());
     }
-    let answer = asking.get_url(given, &[])?;
+    let answer = probe.get_url(given, &[])?;
     let token = answer.redirect().and_then(token_in);
     let token = token.map(str::to_owned);
     token.ok_or_else(|| match answer.status.as_u16() {
         404 => Finding::fail("the server does not know this link", MAKE_ANOTHER),
         410 => Finding::fail("the invite has expired", MAKE_ANOTHER),
-        _ => instead::judge(&answer, host),
+        _ => unexpected::check_status(&answer, host),
     })
 }
 
@@ -88,7 +88,7 @@ fn claims(token: &str) -> Option<Value> {
 }
 
 /// For how many seconds it holds, as far as it says itself.
-fn judge(claims: &Value, met: &Met) -> Result<u64, Finding> {
+fn check_status(claims: &Value, met: &ServerInfo) -> Result<u64, Finding> {
     let ours = met.config.job_signing_key_id;
     let previous = met
         .config
@@ -116,7 +116,7 @@ fn judge(claims: &Value, met: &Met) -> Result<u64, Finding> {
     match left_sec {
         None => Err(Finding::fail("it has expired", MAKE_ANOTHER)),
         Some(left) if claims["kid"].is_null() => Err(Finding::warn(
-            format!("it names no signing key; it holds for {left} s"),
+            format!("it names no signing key; it is valid for {left} s"),
             MAKE_ANOTHER,
         )),
         Some(left) => Ok(left),

@@ -1,25 +1,23 @@
-//! Does the server know whom it serves: is `TRUST_PROXY` right for what stands in front of it?
+//! The proxy check: whether `TRUST_PROXY` matches the reverse proxies in front of the server.
 //!
-//! The server tells how two requests of ours came in. The first says nothing about itself, so every
-//! forwarded header in it was written by a proxy. The second pretends to be forwarded for an address
-//! that nobody has; a server that believes it believes anybody. What cannot be told from here is said
-//! to be so.
+//! The server reports how it received two requests. The first has no forwarding headers, so a proxy added any that
+//! arrive. The second claims a documentation address; a server that accepts it lets any client spoof its address.
 
 use std::net::{IpAddr, Ipv4Addr, SocketAddr, TcpStream};
 
 use sdk::Host;
 use shared::api::{Connection, ProxiesTrusted};
 
-use super::asking::Asking;
 use super::finding::Finding;
-use super::instead;
 use super::key::Accepted;
-use super::unreached::PATIENCE;
+use crate::commands::doctor::probe::Probe;
+use crate::commands::doctor::unexpected;
+use crate::commands::doctor::unreachable::POLL_FOREVER;
 
 const FORWARDED_FOR: &str = "x-forwarded-for";
 /// Of the block for documentation (RFC 5737): the address of nobody.
-const NOBODY: IpAddr = IpAddr::V4(Ipv4Addr::new(203, 0, 113, 77));
-const TELL_CLIENT: &str = "let the proxy tell whom it serves (nginx: proxy_set_header \
+const SPOOFED_ADDRESS: IpAddr = IpAddr::V4(Ipv4Addr::new(203, 0, 113, 77));
+const FORWARD_CLIENT: &str = "make the proxy forward the client address (nginx: proxy_set_header \
      X-Forwarded-For $proxy_add_x_forwarded_for;)";
 
 /// What there is to judge by.
@@ -31,22 +29,22 @@ struct Seen {
     is_https: bool,
     /// How a plain request came in.
     plain: Connection,
-    /// How one came in that pretends to be forwarded for [`NOBODY`].
+    /// How one came in that pretends to be forwarded for [`SPOOFED_ADDRESS`].
     spoofed: Connection,
 }
 
 /// Findings on `TRUST_PROXY`, and on the address that invites would have.
-pub(super) fn check(asking: &Asking, host: &Host, key: &Accepted<'_>) -> [Finding; 2] {
-    match look(asking, host, key) {
+pub(super) fn check(probe: &Probe, host: &Host, key: &Accepted<'_>) -> [Finding; 2] {
+    match look(probe, host, key) {
         Ok(seen) => [
-            match asking.via() {
-                None => judge(&seen),
+            match probe.via() {
+                None => check_status(&seen),
                 Some(proxy) => Finding::skipped(format!(
                     "what {proxy} says, which {} names, cannot be told from what stands in front of the server",
                     proxy.variable
                 )),
             },
-            judge_address(host, &seen.plain.url),
+            check_address(host, &seen.plain.url),
         ],
         Err(finding) => [
             finding,
@@ -55,25 +53,25 @@ pub(super) fn check(asking: &Asking, host: &Host, key: &Accepted<'_>) -> [Findin
     }
 }
 
-fn look(asking: &Asking, host: &Host, key: &Accepted<'_>) -> Result<Seen, Finding> {
+fn look(probe: &Probe, host: &Host, key: &Accepted<'_>) -> Result<Seen, Finding> {
     let path = "/api/connection";
-    let plain = asking.get(path, &[key.header()])?;
+    let plain = probe.get(path, &[key.header()])?;
     if plain.status == 404 && plain.error().is_some() {
         return Err(Finding::warn(
-            "the server is too old to tell how a request reached it",
+            "the server is too old to report how a request reached it",
             "install this version on the server, too",
         ));
     }
-    let nobody = NOBODY.to_string();
-    let spoofed = asking.get(path, &[key.header(), (FORWARDED_FOR, &nobody)])?;
+    let nobody = SPOOFED_ADDRESS.to_string();
+    let spoofed = probe.get(path, &[key.header(), (FORWARDED_FOR, &nobody)])?;
     Ok(Seen {
-        own: match asking.via() {
+        own: match probe.via() {
             None => own_address(host),
             Some(_) => None,
         },
         is_https: !host.is_plain(),
-        plain: instead::read(&plain, host)?,
-        spoofed: instead::read(&spoofed, host)?,
+        plain: unexpected::read(&plain, host)?,
+        spoofed: unexpected::read(&spoofed, host)?,
     })
 }
 
@@ -81,18 +79,18 @@ fn look(asking: &Asking, host: &Host, key: &Accepted<'_>) -> Result<Seen, Findin
 fn own_address(host: &Host) -> Option<IpAddr> {
     use std::net::ToSocketAddrs;
     let mut addresses = (host.name(), host.port()).to_socket_addrs().ok()?;
-    let connected = |address: SocketAddr| TcpStream::connect_timeout(&address, PATIENCE).ok();
+    let connected = |address: SocketAddr| TcpStream::connect_timeout(&address, POLL_FOREVER).ok();
     let own = addresses.find_map(connected)?.local_addr().ok()?;
     Some(own.ip().to_canonical())
 }
 
-fn judge(seen: &Seen) -> Finding {
-    if seen.spoofed.client == NOBODY {
-        return judge_believed(seen);
+fn check_status(seen: &Seen) -> Finding {
+    if seen.spoofed.client == SPOOFED_ADDRESS {
+        return check_trusted(seen);
     }
     let hops = hops(&seen.plain);
     if hops.is_empty() {
-        return judge_silent(seen);
+        return check_unforwarded(seen);
     }
     let plain = &seen.plain;
     let [peer, client] = [plain.peer, plain.client];
@@ -103,7 +101,7 @@ fn judge(seen: &Seen) -> Finding {
                  count as {peer}{}",
                 hops[0],
                 if peer.is_loopback() {
-                    ", which no limit holds for"
+                    ", which is exempt from rate limits"
                 } else {
                     ""
                 }
@@ -125,10 +123,10 @@ fn judge(seen: &Seen) -> Finding {
         ProxiesTrusted::OneHop | ProxiesTrusted::Networks if client.is_unspecified() => {
             Finding::fail(
                 format!(
-                    "the proxy at {peer} says {:?}, which is no address",
+                    "the proxy at {peer} says {:?}, which is not an IP address",
                     hops.join(", ")
                 ),
-                TELL_CLIENT,
+                FORWARD_CLIENT,
             )
         }
         ProxiesTrusted::Networks if address(&hops[0]) != Some(client) => Finding::warn(
@@ -151,7 +149,7 @@ fn judge(seen: &Seen) -> Finding {
 }
 
 /// The server took our word for an address that is not ours.
-fn judge_believed(seen: &Seen) -> Finding {
+fn check_trusted(seen: &Seen) -> Finding {
     let plain = &seen.plain;
     let is_local = plain.peer.is_loopback() && seen.own.is_none_or(|own| own.is_loopback());
     let hops = hops(plain);
@@ -169,10 +167,10 @@ fn judge_believed(seen: &Seen) -> Finding {
         return Finding::fail(
             format!(
                 "the proxy at {} passes X-Forwarded-For on as it came, and the server believes it: \
-                 anybody can pretend to be anybody",
+                 any client can spoof its address",
                 plain.peer
             ),
-            TELL_CLIENT,
+            FORWARD_CLIENT,
         );
     }
     if is_local {
@@ -185,27 +183,27 @@ fn judge_believed(seen: &Seen) -> Finding {
     Finding::fail(
         format!(
             "no proxy stands between here and the server, but TRUST_PROXY=1: it believes whoever \
-             connects (it took this machine for {NOBODY})"
+             connects (it took this machine for {SPOOFED_ADDRESS})"
         ),
         "set TRUST_PROXY=0, or HOST=127.0.0.1 so that nobody reaches the server but through the proxy",
     )
 }
 
 /// Nobody has said whom a plain request is for.
-fn judge_silent(seen: &Seen) -> Finding {
+fn check_unforwarded(seen: &Seen) -> Finding {
     let peer = seen.plain.peer;
     if is_proxied(seen) {
         return Finding::fail(
             format!(
-                "a proxy at {peer} does not say whom it serves: all its clients count as {peer}"
+                "a proxy at {peer} does not forward the client address: all its clients count as {peer}"
             ),
-            format!("{TELL_CLIENT}, and set TRUST_PROXY={peer}"),
+            format!("{FORWARD_CLIENT}, and set TRUST_PROXY={peer}"),
         );
     }
     let seen_as = match seen.own {
         Some(own) if own == peer => format!("the server sees this machine as {peer}"),
         Some(own) => format!(
-            "the server sees {peer}; this machine calls itself {own}, so a router translates"
+            "the server sees {peer}; this machine calls itself {own}, so there is NAT in between"
         ),
         None => format!("the server sees {peer}"),
     };
@@ -227,7 +225,7 @@ fn is_proxied(seen: &Seen) -> bool {
     let is_near = seen.own.is_some_and(|own| !own.is_loopback()) && seen.plain.peer.is_loopback();
     seen.is_https
         || !seen.plain.forwarded.is_empty()
-        || arrived.is_none_or(|line| *line != NOBODY.to_string())
+        || arrived.is_none_or(|line| *line != SPOOFED_ADDRESS.to_string())
         || is_near
 }
 
@@ -266,7 +264,7 @@ fn set_trust(peer: IpAddr, hops: &[String]) -> String {
 }
 
 /// Whether invites will have the address by which we came.
-fn judge_address(host: &Host, url: &str) -> Finding {
+fn check_address(host: &Host, url: &str) -> Finding {
     let ours = format!("{}{}", host.origin(), host.base_path());
     if url.eq_ignore_ascii_case(&ours) || is_same(url, host) {
         return Finding::ok(format!("invites begin with {url}"));
@@ -317,7 +315,7 @@ mod tests {
     }
 
     impl Case {
-        fn judge(&self) -> Finding {
+        fn check_status(&self) -> Finding {
             let connection = |place: usize| Connection {
                 peer: self.peer.parse().unwrap(),
                 client: self.clients[place].parse().unwrap(),
@@ -330,7 +328,7 @@ mod tests {
                     .into_iter()
                     .collect(),
             };
-            judge(&Seen {
+            check_status(&Seen {
                 own: self.own.parse().ok(),
                 is_https: self.is_https,
                 plain: connection(0),
@@ -362,7 +360,7 @@ mod tests {
 
     #[track_caller]
     fn assert_found(case: &Case, verdict: &str, words: &str) {
-        let finding = case.judge();
+        let finding = case.check_status();
         let (name, seen, fix) = match &finding {
             Finding::Ok(seen) => ("ok", seen.as_str(), ""),
             Finding::Warn { seen, fix } => ("warn", seen.as_str(), fix.as_str()),
@@ -387,7 +385,7 @@ mod tests {
             own: "192.168.1.5",
             ..direct()
         };
-        assert_found(&translated, "ok", "a router translates");
+        assert_found(&translated, "ok", "there is NAT in between");
         let believed = ["198.51.100.4", "203.0.113.77"];
         let anybody = Case {
             trust: ProxiesTrusted::OneHop,
@@ -420,7 +418,7 @@ mod tests {
             clients: ["127.0.0.1"; 2],
             ..base()
         };
-        assert_found(&local, "fail", "which no limit holds for");
+        assert_found(&local, "fail", "which is exempt from rate limits");
         let elsewhere = Case {
             trust: ProxiesTrusted::Networks,
             ..base()
@@ -456,7 +454,7 @@ mod tests {
             clients: ["0.0.0.0"; 2],
             ..parrot
         };
-        assert_found(&nameless, "fail", "which is no address");
+        assert_found(&nameless, "fail", "which is not an IP address");
     }
 
     #[test]
@@ -496,34 +494,44 @@ mod tests {
             is_https: true,
             ..silent
         };
-        assert_found(&over_tls, "fail", "does not say whom it serves");
+        assert_found(&over_tls, "fail", "does not forward the client address");
         let strips = Case {
             lines: ["", ""],
             is_https: false,
             ..over_tls
         };
-        assert_found(&strips, "fail", "does not say whom it serves");
+        assert_found(&strips, "fail", "does not forward the client address");
         let on_the_machine = Case {
             peer: "127.0.0.1",
             clients: ["127.0.0.1"; 2],
             lines: ["", "203.0.113.77"],
             ..strips
         };
-        assert_found(&on_the_machine, "fail", "does not say whom it serves");
+        assert_found(
+            &on_the_machine,
+            "fail",
+            "does not forward the client address",
+        );
     }
 
     #[test]
     fn the_address_of_invites_is_compared_as_browsers_do() {
-        let judged = |host: &str, url: &str| {
+        let check_outcome = |host: &str, url: &str| {
             let host = host.parse().unwrap();
-            matches!(judge_address(&host, url), Finding::Ok(_))
+            matches!(check_address(&host, url), Finding::Ok(_))
         };
-        assert!(judged(
+        assert!(check_outcome(
             "https://Grid.example:443/Base",
             "https://grid.example/base"
         ));
-        assert!(judged("http://h:8080", "http://h:8080"));
-        assert!(!judged("https://grid.example", "http://grid.example"));
-        assert!(!judged("https://grid.example", "https://127.0.0.1:8080"));
+        assert!(check_outcome("http://h:8080", "http://h:8080"));
+        assert!(!check_outcome(
+            "https://grid.example",
+            "http://grid.example"
+        ));
+        assert!(!check_outcome(
+            "https://grid.example",
+            "https://127.0.0.1:8080"
+        ));
     }
 }

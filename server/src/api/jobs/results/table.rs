@@ -1,10 +1,10 @@
-//! Results as a table: the input's columns, then what job code returned, then errors. How it is written is in
-//! `csv` and `xlsx`.
+//! Results as a table: the input's columns, then the returned fields, then errors.
 //!
-//! Read twice: which columns there are is known only after the last row. Memory grows with the columns,
-//! not with the rows.
+//! Results are read twice, because the columns are known only after the last row. Memory use grows with the number of
+//! columns, not of rows.
 
 pub(super) mod csv;
+pub(super) mod parquet;
 pub(super) mod xlsx;
 
 use std::borrow::Cow;
@@ -39,7 +39,7 @@ const ERROR: &str = "error";
 /// The results of a job as a table, which is read once from its first row to its last.
 pub(super) struct Table {
     pub(super) columns: Vec<String>,
-    places: HashMap<String, usize>,
+    positions: HashMap<String, usize>,
     rows: Rows,
 }
 
@@ -148,12 +148,12 @@ impl Table {
             }
             if of_items.names.len() + of_results.names.len() > MAX_COLUMNS {
                 return Err(ApiError::BadRequest(format!(
-                    "The results have more than {MAX_COLUMNS} columns; take them as format=ndjson."
+                    "The results have more than {MAX_COLUMNS} columns; use format=ndjson."
                 )));
             }
             if of_items.are_too_long() || of_results.are_too_long() {
                 return Err(ApiError::BadRequest(
-                    "The names of the columns are too long for a table; take the results as format=ndjson.".into(),
+                    "The column names are too long for a table; use format=ndjson.".into(),
                 ));
             }
         }
@@ -170,7 +170,7 @@ impl Table {
         }
         Ok(Self {
             columns: columns.names,
-            places: columns.places,
+            positions: columns.positions,
             rows,
         })
     }
@@ -178,6 +178,11 @@ impl Table {
     /// The next page; `None` after the last.
     pub(super) async fn next(&mut self) -> Result<Option<Page>, StoreError> {
         self.rows.next(PAGE_CELLS / self.columns.len().max(1)).await
+    }
+
+    /// Starts again at the first row.
+    fn rewind(&mut self) {
+        self.rows.next = self.rows.from;
     }
 
     /// The cells of a page, row by row.
@@ -188,7 +193,7 @@ impl Table {
                 self.fill(item, ITEM, &mut cells);
             }
             if let Some(error) = ItemError::of(result) {
-                if let Some(place) = self.places.get(ERROR) {
+                if let Some(place) = self.positions.get(ERROR) {
                     cells[*place] = Cell::Error(format!("{}: {}", error.kind, error.message));
                 }
             } else {
@@ -201,13 +206,13 @@ impl Table {
 
     fn fill<'t>(&self, json: &'t str, whole: &str, cells: &mut [Cell<'t>]) {
         let mut set = |name: &str, value: &'t str| {
-            if let Some(place) = self.places.get(name) {
+            if let Some(place) = self.positions.get(name) {
                 cells[*place] = Cell::Json(value);
             }
         };
-        match serde_json::from_str::<Members<'t>>(json) {
-            Ok(Members(members)) => {
-                for (name, value) in members {
+        match serde_json::from_str::<Fields<'t>>(json) {
+            Ok(Fields(fields)) => {
+                for (name, value) in fields {
                     set(&name, value.get());
                 }
             }
@@ -216,11 +221,18 @@ impl Table {
     }
 }
 
+async fn blocking<T: Send + 'static>(
+    work: impl FnOnce() -> Result<T, ApiError> + Send + 'static,
+) -> Result<T, ApiError> {
+    let done = tokio::task::spawn_blocking(work).await;
+    done.unwrap_or(Err(ApiError::Internal))
+}
+
 /// Names in the order in which they came.
 #[derive(Debug, Default)]
 struct Columns {
     names: Vec<String>,
-    places: HashMap<String, usize>,
+    positions: HashMap<String, usize>,
     /// Of all names, and of the longest.
     bytes: usize,
     longest: usize,
@@ -232,15 +244,15 @@ impl Columns {
     }
 
     fn note(&mut self, json: &str, whole: &str) {
-        match serde_json::from_str::<Members<'_>>(json) {
-            Ok(Members(members)) => members.iter().for_each(|(name, _)| self.add(name)),
+        match serde_json::from_str::<Fields<'_>>(json) {
+            Ok(Fields(fields)) => fields.iter().for_each(|(name, _)| self.add(name)),
             Err(_) => self.add(whole),
         }
     }
 
     fn add(&mut self, name: &str) {
-        if !self.places.contains_key(name) {
-            self.places.insert(name.to_owned(), self.names.len());
+        if !self.positions.contains_key(name) {
+            self.positions.insert(name.to_owned(), self.names.len());
             self.names.push(name.to_owned());
             self.bytes += name.len();
             self.longest = self.longest.max(name.len());
@@ -249,9 +261,9 @@ impl Columns {
 }
 
 /// The members of an object as they are written, in their order.
-struct Members<'t>(Vec<(Cow<'t, str>, &'t RawValue)>);
+struct Fields<'t>(Vec<(Cow<'t, str>, &'t RawValue)>);
 
-impl<'de: 't, 't> Deserialize<'de> for Members<'t> {
+impl<'de: 't, 't> Deserialize<'de> for Fields<'t> {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
         struct Reader;
         impl<'de> Visitor<'de> for Reader {
@@ -262,14 +274,14 @@ impl<'de: 't, 't> Deserialize<'de> for Members<'t> {
             }
 
             fn visit_map<A: MapAccess<'de>>(self, mut map: A) -> Result<Self::Value, A::Error> {
-                let mut members = Vec::new();
+                let mut fields = Vec::new();
                 while let Some((Name(name), value)) = map.next_entry()? {
-                    members.push((name, value));
+                    fields.push((name, value));
                 }
-                Ok(members)
+                Ok(fields)
             }
         }
-        deserializer.deserialize_map(Reader).map(Members)
+        deserializer.deserialize_map(Reader).map(Fields)
     }
 }
 

@@ -1,4 +1,4 @@
-//! A table as a workbook, where texts are texts whatever they look like. It is written as a whole, to the disk.
+//! XLSX output, written to a temporary file. Strings stay strings, whatever they look like.
 
 use std::fs::File;
 use std::io::{self, Seek, SeekFrom};
@@ -7,7 +7,7 @@ use rust_xlsxwriter::{Workbook, XlsxError};
 use store::blobs::BlobError;
 use tempfile::TempDir;
 
-use super::{Cell, Page, Table};
+use super::{Cell, Page, Table, blocking};
 use crate::http::problem::ApiError;
 
 /// What a sheet has room for, the header included.
@@ -17,10 +17,10 @@ const MAX_DIGITS: usize = 15;
 /// Of a cell in the ZIP file beside its text: its place, and a number.
 const PACKED_CELL_BYTES: u64 = 16;
 
-/// Writes the table, in `folder` and with temporary files there. The file is at its beginning, and gone from the
+/// Writes the table, in `directory` and with temporary files there. The file is at its beginning, and gone from the
 /// folder.
-pub(in super::super) async fn write(table: Table, folder: TempDir) -> Result<File, ApiError> {
-    let mut sheet = blocking(move || Sheet::begin(table, folder)).await?;
+pub(in super::super) async fn write(table: Table, directory: TempDir) -> Result<File, ApiError> {
+    let mut sheet = blocking(move || Sheet::begin(table, directory)).await?;
     while let Some(page) = sheet.table.next().await? {
         sheet = blocking(move || sheet.add(&page)).await?;
         sheet
@@ -33,16 +33,9 @@ pub(in super::super) async fn write(table: Table, folder: TempDir) -> Result<Fil
     blocking(move || sheet.finish()).await
 }
 
-async fn blocking<T: Send + 'static>(
-    work: impl FnOnce() -> Result<T, ApiError> + Send + 'static,
-) -> Result<T, ApiError> {
-    let done = tokio::task::spawn_blocking(work).await;
-    done.unwrap_or(Err(ApiError::Internal))
-}
-
 struct Sheet {
     table: Table,
-    folder: TempDir,
+    directory: TempDir,
     workbook: Workbook,
     /// Rows that are written.
     rows: u64,
@@ -51,9 +44,9 @@ struct Sheet {
 }
 
 impl Sheet {
-    fn begin(table: Table, folder: TempDir) -> Result<Self, ApiError> {
+    fn begin(table: Table, directory: TempDir) -> Result<Self, ApiError> {
         let mut workbook = Workbook::new();
-        workbook.set_tempdir(folder.path()).map_err(unwritten)?;
+        workbook.set_tempdir(directory.path()).map_err(unwritten)?;
         let sheet = workbook
             .add_worksheet_with_constant_memory()
             .map_err(unwritten)?;
@@ -62,7 +55,7 @@ impl Sheet {
         }
         Ok(Self {
             table,
-            folder,
+            directory,
             workbook,
             rows: 1,
             packed_bytes: 0,
@@ -74,7 +67,7 @@ impl Sheet {
         for cells in self.table.cells(page) {
             if self.rows == MAX_ROWS {
                 return Err(ApiError::BadRequest(format!(
-                    "A sheet has room for {} results; take a part of them (from, limit), or format=csv.",
+                    "The results exceed the {} rows of an XLSX sheet; use format=csv, or request a range with from and limit.",
                     MAX_ROWS - 1
                 )));
             }
@@ -92,7 +85,7 @@ impl Sheet {
                 self.packed_bytes += PACKED_CELL_BYTES;
                 if let Err(XlsxError::MaxStringLengthExceeded) = written {
                     return Err(ApiError::BadRequest(format!(
-                        "The text in row {}, column '{}' is longer than a cell may be; take format=csv.",
+                        "The text in row {}, column '{}' exceeds the 32,767 characters of an XLSX cell; use format=csv.",
                         row + 1,
                         self.table.columns[usize::from(column)]
                     )));
@@ -105,7 +98,7 @@ impl Sheet {
     }
 
     fn finish(mut self) -> Result<File, ApiError> {
-        let written = tempfile::tempfile_in(self.folder.path()).and_then(|mut file| {
+        let written = tempfile::tempfile_in(self.directory.path()).and_then(|mut file| {
             self.workbook
                 .save_to_writer(&file)
                 .map_err(io::Error::other)?;
@@ -132,7 +125,7 @@ enum Value {
     Text(String),
 }
 
-/// What a cell holds. A number that the sheet would round is a text.
+/// The value of a cell. Long integers are usually ids, which a spreadsheet would show rounded, so they become text.
 fn value(cell: &Cell<'_>) -> Value {
     let json = match cell {
         Cell::Empty | Cell::Json("null") => return Value::None,
@@ -145,16 +138,13 @@ fn value(cell: &Cell<'_>) -> Value {
         return Value::Text(serde_json::from_str(json).unwrap_or_default());
     }
     match json.parse::<f64>() {
-        Ok(number) if number.is_finite() && digits(json) <= MAX_DIGITS => Value::Number(number),
+        Ok(number) if number.is_finite() && !is_long_integer(json) => Value::Number(number),
         Ok(_) | Err(_) => Value::Text(json.to_owned()),
     }
 }
 
-/// Digits of a number between the first and the last that is not 0.
-fn digits(number: &str) -> usize {
-    let mantissa = number.split(['e', 'E']).next().unwrap_or_default();
-    let digits: String = mantissa.chars().filter(char::is_ascii_digit).collect();
-    digits.trim_matches('0').len()
+fn is_long_integer(number: &str) -> bool {
+    !number.contains(['.', 'e', 'E']) && number.trim_matches(['-', '0']).len() > MAX_DIGITS
 }
 
 #[cfg(test)]
@@ -168,6 +158,13 @@ mod tests {
             ("null", Value::None),
             ("true", Value::Boolean(true)),
             ("-12.50", Value::Number(-12.5)),
+            ("3.3000000000000003", Value::Number(3.0 * 1.1)),
+            ("0.3333333333333333", Value::Number(1.0 / 3.0)),
+            (
+                "1.2345678901234567e-7",
+                Value::Number(1.234_567_890_123_456_7e-7),
+            ),
+            ("-1234567890123456", text("-1234567890123456")),
             ("1e300", Value::Number(1e300)),
             ("100000000000000000000", Value::Number(1e20)),
             ("12345678901234567", text("12345678901234567")),

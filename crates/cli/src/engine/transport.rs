@@ -1,7 +1,6 @@
-//! How messages of the DevTools protocol get to a program and back.
+//! Transports for the DevTools protocol.
 //!
-//! By its standard input and output wherever that can be: whoever is logged in on the machine could use a port, and with it
-//! all that the program may do.
+//! Pipes are used where possible, because any local user could connect to a port and control the browser.
 
 use std::io::{self, BufRead, BufReader, ErrorKind, Write};
 use std::net::TcpStream;
@@ -13,16 +12,16 @@ use tungstenite::http::Uri;
 use tungstenite::{Message, WebSocket};
 
 /// How long to wait for a message before looking whether anyone still wants it.
-pub(super) const LOOK_UP: Duration = Duration::from_millis(200);
+pub(super) const READ_TIMEOUT: Duration = Duration::from_millis(200);
 
 #[derive(Debug)]
-pub(super) enum Line {
+pub(super) enum Transport {
     /// Each message ends with a zero byte.
     Pipes(ChildStdin, Receiver<Vec<u8>>),
     Socket(Box<WebSocket<TcpStream>>),
 }
 
-impl Line {
+impl Transport {
     pub(super) fn pipes((input, output): (ChildStdin, ChildStdout)) -> Self {
         let (sender, messages) = mpsc::channel();
         std::thread::spawn(move || {
@@ -38,7 +37,7 @@ impl Line {
         let authority = uri.authority().map_or("", |authority| authority.as_str());
         let stream = TcpStream::connect(authority)?;
         let (socket, _) = tungstenite::client(uri, stream).map_err(io::Error::other)?;
-        socket.get_ref().set_read_timeout(Some(LOOK_UP))?;
+        socket.get_ref().set_read_timeout(Some(READ_TIMEOUT))?;
         Ok(Self::Socket(Box::new(socket)))
     }
 
@@ -55,7 +54,7 @@ impl Line {
     pub(super) fn next(&mut self) -> io::Result<Option<Vec<u8>>> {
         use ErrorKind::{Interrupted, TimedOut, WouldBlock};
         match self {
-            Self::Pipes(_, messages) => match messages.recv_timeout(LOOK_UP) {
+            Self::Pipes(_, messages) => match messages.recv_timeout(READ_TIMEOUT) {
                 Ok(message) => Ok(Some(message)),
                 Err(RecvTimeoutError::Timeout) => Ok(None),
                 Err(RecvTimeoutError::Disconnected) => Err(io::Error::other("it has ended")),

@@ -1,11 +1,11 @@
-//! What came instead of the server's answer, and what to do about it.
+//! Diagnosis of unexpected responses, such as a proxy's error page or a redirect.
 
 use sdk::{Host, Reply};
 use serde::de::DeserializeOwned;
 use serde_json::Value;
 
 use super::finding::Finding;
-use super::unreached::not_plain;
+use crate::commands::doctor::unreachable::not_plain;
 
 /// Characters of what others wrote that are shown.
 const SHOWN_CHARS: usize = 120;
@@ -16,17 +16,17 @@ const SHOWN_CHARS: usize = 120;
 /// What came instead.
 pub(super) fn read<T: DeserializeOwned>(answer: &Reply, host: &Host) -> Result<T, Finding> {
     let read = answer.json().filter(|_| answer.status == 200);
-    read.ok_or_else(|| judge(answer, host))
+    read.ok_or_else(|| check_status(answer, host))
 }
 
 /// What came instead of what was asked for.
-pub(super) fn judge(answer: &Reply, host: &Host) -> Finding {
+pub(super) fn check_status(answer: &Reply, host: &Host) -> Finding {
     let status = answer.status.as_u16();
     if let Some(to) = answer.redirect() {
         return redirected(host, to);
     }
     if status == 429 {
-        return asked_too_often(answer);
+        return rate_limited(answer);
     }
     if let Some(error) = answer.error() {
         return Finding::fail(
@@ -40,10 +40,10 @@ pub(super) fn judge(answer: &Reply, host: &Host) -> Finding {
     not_ours(answer, status, host)
 }
 
-fn asked_too_often(answer: &Reply) -> Finding {
+fn rate_limited(answer: &Reply) -> Finding {
     let wait = answer.header("retry-after").unwrap_or("60");
     Finding::fail(
-        "this address has asked too often (status 429)",
+        "this address is rate limited (status 429)",
         format!(
             "wait {wait} s and try again; API_RATE_LIMIT_MAX on the server sets how much is allowed"
         ),
@@ -70,7 +70,7 @@ fn not_ours(answer: &Reply, status: u16, host: &Host) -> Finding {
         ),
         _ => Finding::fail(
             format!(
-                "{} (status {status}) came instead of the server's answer: {}",
+                "{} (status {status}) came instead of the server's response: {}",
                 kind(answer),
                 shown(&answer.text())
             ),

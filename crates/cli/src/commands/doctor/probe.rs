@@ -1,7 +1,4 @@
-//! Asking the server.
-//!
-//! Nothing is followed and nothing is hidden here: a redirect, a page of a proxy and a refused
-//! connection are each a finding of their own.
+//! The doctor's HTTP client. It follows no redirects and does not retry, because each anomaly is a finding.
 
 use std::io::{BufRead, BufReader};
 use std::time::{Duration, Instant};
@@ -9,24 +6,25 @@ use std::time::{Duration, Instant};
 use sdk::{Host, Http, HttpOptions, Proxy, Reply, Unreachable};
 
 use super::finding::Finding;
-use super::unreached::{self, PATIENCE};
+use crate::commands::doctor::unreachable;
+use crate::commands::doctor::unreachable::POLL_FOREVER;
 
 /// Bytes of an answer that are read; the server's are far smaller, but for lists of workers.
-const MAX_ANSWER_BYTES: u64 = 16 << 20;
+const MAX_RESPONSE_BYTES: u64 = 16 << 20;
 
 /// Asks one server.
 #[derive(Debug)]
-pub(super) struct Asking(Http);
+pub(super) struct Probe(Http);
 
-impl Asking {
+impl Probe {
     pub(super) fn new(host: &Host) -> Self {
-        let manner = HttpOptions {
-            limit: PATIENCE,
-            max_bytes: MAX_ANSWER_BYTES,
+        let options = HttpOptions {
+            limit: POLL_FOREVER,
+            max_bytes: MAX_RESPONSE_BYTES,
             follows_redirects: false,
             address: None,
         };
-        Self(Http::new(host.clone(), &manner))
+        Self(Http::new(host.clone(), &options))
     }
 
     /// The proxy that this machine's environment names for the server.
@@ -43,8 +41,8 @@ impl Asking {
         path: &str,
         headers: &[(&str, &str)],
     ) -> Result<Option<Duration>, Finding> {
-        let stream = self.0.open(path, headers, PATIENCE, PATIENCE);
-        let stream = stream.map_err(|error| unreached::judge(self.0.host(), &error))?;
+        let stream = self.0.open(path, headers, POLL_FOREVER, POLL_FOREVER);
+        let stream = stream.map_err(|error| unreachable::check_status(self.0.host(), &error))?;
         let lines = BufReader::new(stream.into_body().into_reader()).lines();
         let mut events = lines
             .map_while(Result::ok)
@@ -59,20 +57,20 @@ impl Asking {
     /// # Errors
     /// Why there is none.
     pub(super) fn get(&self, path: &str, headers: &[(&str, &str)]) -> Result<Reply, Finding> {
-        self.judged(self.0.get(path, headers))
+        self.check_outcome(self.0.get(path, headers))
     }
 
     /// As [`Self::get`], of any address.
     pub(super) fn get_url(&self, url: &str, headers: &[(&str, &str)]) -> Result<Reply, Finding> {
-        self.judged(self.0.get_url(url, headers))
+        self.check_outcome(self.0.get_url(url, headers))
     }
 
-    fn judged(&self, answer: Result<Reply, Unreachable>) -> Result<Reply, Finding> {
+    fn check_outcome(&self, answer: Result<Reply, Unreachable>) -> Result<Reply, Finding> {
         let host = self.0.host();
-        let answer = answer.map_err(|error| unreached::judge(host, &error))?;
+        let answer = answer.map_err(|error| unreachable::check_status(host, &error))?;
         let refused = self
             .via()
-            .and_then(|proxy| unreached::refused_on_the_way(host, proxy, &answer));
+            .and_then(|proxy| unreachable::refused_on_the_way(host, proxy, &answer));
         refused.map_or(Ok(answer), Err)
     }
 }

@@ -1,4 +1,4 @@
-//! Where a report goes: to files, which are tried before anything is measured, and to stdout.
+//! Report destinations: stdout, and files that are tested for writability before measuring starts.
 
 use std::fs::{self, OpenOptions};
 use std::io;
@@ -6,27 +6,26 @@ use std::io;
 use super::report::Report;
 use crate::failure::Failure;
 use crate::output;
-use crate::typed::Typed;
 
 /// What `--json` and `--md` ask for.
 #[derive(Debug)]
-pub(super) struct Outlets {
-    json: Outlet,
-    markdown: Outlet,
+pub(super) struct Outputs {
+    json: Output,
+    markdown: Output,
 }
 
 #[derive(Debug, PartialEq, Eq)]
-enum Outlet {
+enum Output {
     Closed,
     Stdout,
     File(String),
 }
 
-impl Outlets {
-    pub(super) fn read(args: &Typed) -> Result<Self, Failure> {
-        let json = Outlet::read(args, "json")?;
-        let markdown = Outlet::read(args, "md")?;
-        if json == Outlet::Stdout && markdown == Outlet::Stdout {
+impl Outputs {
+    pub(super) fn read(json: Option<&str>, markdown: Option<&str>) -> Result<Self, Failure> {
+        let json = Output::read(json)?;
+        let markdown = Output::read(markdown)?;
+        if json == Output::Stdout && markdown == Output::Stdout {
             return Err(Failure::message(
                 "--json and --md cannot both be printed; name a file for one of them",
             ));
@@ -41,16 +40,16 @@ impl Outlets {
             self.json.give(json),
             self.markdown.give(|| report.text(true)),
         ];
-        if self.json != Outlet::Stdout && self.markdown != Outlet::Stdout {
+        if self.json != Output::Stdout && self.markdown != Output::Stdout {
             output::out(report.text(false).trim_end());
         }
         given.into_iter().filter_map(Result::err).collect()
     }
 }
 
-impl Outlet {
-    fn read(args: &Typed, flag: &str) -> Result<Self, Failure> {
-        match args.flag(flag) {
+impl Output {
+    fn read(flag: Option<&str>) -> Result<Self, Failure> {
+        match flag {
             None | Some("false") => Ok(Self::Closed),
             Some("true") => Ok(Self::Stdout),
             Some(path) => {
