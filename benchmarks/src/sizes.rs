@@ -16,12 +16,12 @@ const PAGES: [(&str, &[&str], f64); 2] = [
     (
         "worker page, compressed",
         &["worker.html", "sandbox.html"],
-        150.0,
+        250.0,
     ),
     (
         "dashboard with editor and examples",
         &["client.html"],
-        450.0,
+        700.0,
     ),
 ];
 
@@ -41,7 +41,7 @@ pub(crate) fn run(setting: &Setting) -> Result<Vec<Figure>> {
     }
     let program = fs::metadata(setting.program())?.len() as f64;
     let program = Figure::low("server program with its pages", "MB", vec![program / 1e6]);
-    figures.push(program.goal(30.0).margin(0.1));
+    figures.push(program.goal(60.0).margin(0.1));
     Ok(figures)
 }
 

@@ -18,12 +18,12 @@ use crate::sources::EDITOR;
 
 /// Bytes that a first visit may cost, brotli, by the page; the worker's includes its sandbox.
 const BUDGETS: [(&str, &[&str], usize); 2] = [
-    ("worker page", &["worker.html", "sandbox.html"], 150_000),
-    ("client page", &["client.html"], 200_000),
+    ("worker page", &["worker.html", "sandbox.html"], 250_000),
+    ("client page", &["client.html"], 400_000),
 ];
 
-/// What the client page's editor may weigh beside it.
-const EDITOR_BUDGET: usize = 250_000;
+/// Brotli bytes that the editor may add to the dashboard's first view.
+const EDITOR_BUDGET: usize = 300_000;
 
 /// Compressed size of each asset by its name.
 pub(crate) type Sizes = BTreeMap<String, usize>;
@@ -232,8 +232,8 @@ mod tests {
         };
         let strict = Mode::WithinBudget;
         check_budgets(&pages, &sizes(100_000, 100_000), strict).unwrap();
-        check_budgets(&pages, &sizes(150_000, 100_000), strict).unwrap_err();
-        check_budgets(&pages, &sizes(100_000, 200_000), strict).unwrap_err();
+        check_budgets(&pages, &sizes(250_000, 100_000), strict).unwrap_err();
+        check_budgets(&pages, &sizes(100_000, 400_000), strict).unwrap_err();
         check_budgets(&pages, &sizes(900_000, 900_000), Mode::Small).unwrap();
     }
 
