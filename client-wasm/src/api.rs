@@ -4,10 +4,8 @@ mod bytes;
 mod call;
 mod data;
 
-use std::collections::BTreeMap;
-
+use serde::Deserialize;
 use serde::de::DeserializeOwned;
-use serde_json::value::RawValue;
 use shared::api::Members;
 use shared::ids::JobId;
 use wasm_bindgen::JsCast;
@@ -20,7 +18,6 @@ pub(crate) use data::{dataset, results, send_file};
 
 use call::{Body, answer, told, understood};
 
-use crate::read::read;
 use crate::state::{Key, Order};
 
 /// Bytes of a job's answer that are read to show its result; of what is longer, only the beginning.
@@ -52,12 +49,14 @@ pub(crate) async fn submit(
     path: &str,
     body: &str,
 ) -> Result<(JobId, Option<String>), CallError> {
-    let created: BTreeMap<String, Box<RawValue>> = post(key, path, body).await?;
-    let member = |name| created.get(name).map(|member| member.get());
-    let id = member("jobId").ok_or(CallError::NotUnderstood)?;
-    let note = member("note").and_then(|note| read(note).ok());
-    let id: String = understood(id)?;
-    Ok((id.parse().map_err(|_| CallError::NotUnderstood)?, note))
+    #[derive(Deserialize)]
+    #[serde(rename_all = "camelCase")]
+    struct Created {
+        job_id: String,
+        note: Option<String>,
+    }
+    let Created { job_id, note } = post(key, path, body).await?;
+    Ok((job_id.parse().map_err(|_| CallError::NotUnderstood)?, note))
 }
 
 /// Tells the server what the owner of a job wants.

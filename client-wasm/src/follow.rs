@@ -15,7 +15,6 @@ use shared::sse::{Message, Parser};
 use crate::api::{self, Bytes, CallError, Caller};
 use crate::browser;
 use crate::following::{Control, Following};
-use crate::read::read;
 use crate::retry::Retry;
 use crate::state::{Awaited, Event, JobEvent, Key, Link, Outcome};
 use crate::store::Store;
@@ -145,7 +144,7 @@ impl Follower {
             // A later server may tell more.
             _ => return Ok(()),
         };
-        let members = read(&message.data).map_err(|_| CallError::NotUnderstood)?;
+        let members = serde_json::from_str(&message.data).map_err(|_| CallError::NotUnderstood)?;
         self.is_heard = true;
         self.retry.succeeded();
         self.tell(into(members));

@@ -21,7 +21,6 @@ pub mod format;
 pub mod json;
 pub mod pace;
 pub mod place;
-pub mod read;
 pub mod retry;
 pub mod state;
 pub mod table;

@@ -7,7 +7,6 @@ use shared::api::{ColumnType, DataFormat, DatasetView};
 
 use crate::format;
 use crate::json;
-use crate::read::read;
 
 /// Items that are shown.
 const MAX_ROWS: usize = 5;
@@ -96,7 +95,8 @@ fn cells(item: &RawValue, columns: &[&str]) -> Vec<String> {
     if columns.is_empty() {
         return vec![shown(item)];
     }
-    let members: BTreeMap<String, Box<RawValue>> = read(item.get()).unwrap_or_default();
+    let members: BTreeMap<String, Box<RawValue>> =
+        serde_json::from_str(item.get()).unwrap_or_default();
     let cell = |name: &&str| members.get(*name).map_or_else(String::new, |it| shown(it));
     columns.iter().map(cell).collect()
 }
@@ -105,7 +105,7 @@ fn cells(item: &RawValue, columns: &[&str]) -> Vec<String> {
 fn shown(value: &RawValue) -> String {
     let text = match value.get() {
         "null" => String::new(),
-        json => read(json).unwrap_or_else(|_| json.to_owned()),
+        json => serde_json::from_str(json).unwrap_or_else(|_| json.to_owned()),
     };
     json::preview(&text, MAX_CELL_CHARS)
 }

@@ -5,7 +5,6 @@ use shared::api::RunEnvelope;
 use wasm_bindgen::JsValue;
 
 use crate::late::late;
-use crate::read::read;
 use crate::state::Key;
 
 /// Runs what `request` asks for, a body of `POST /api/jobs/run`, for one item of its data, a JSON text, in a sandbox of
@@ -38,5 +37,5 @@ pub(crate) async fn with_known(body: String) -> String {
 }
 
 async fn run(name: &str, given: &[JsValue]) -> Option<RunEnvelope> {
-    read(&late(name, given).await?.as_string()?).ok()
+    serde_json::from_str(&late(name, given).await?.as_string()?).ok()
 }

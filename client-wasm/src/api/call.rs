@@ -6,7 +6,6 @@ use wasm_bindgen::{JsCast, JsValue};
 use wasm_bindgen_futures::JsFuture;
 use web_sys::{AbortSignal, Request, RequestInit, Response};
 
-use crate::read::read;
 use crate::state::Key;
 
 /// What to tell whose key is wrong.
@@ -57,7 +56,7 @@ impl<'a> From<&'a Key> for Caller<'a> {
 }
 
 pub(super) fn understood<T: DeserializeOwned>(answer: &str) -> Result<T, CallError> {
-    read(answer).map_err(|_| CallError::NotUnderstood)
+    serde_json::from_str(answer).map_err(|_| CallError::NotUnderstood)
 }
 
 /// What a request has beside its address.
@@ -117,7 +116,7 @@ struct Told {
 }
 
 fn refusal(status: u16, body: Option<String>) -> CallError {
-    let told: Option<Told> = body.and_then(|body| read(&body).ok());
+    let told: Option<Told> = body.and_then(|body| serde_json::from_str(&body).ok());
     let (text, hint) = told.map_or_else(
         || (format!("The server answered with status {status}."), None),
         |told| (told.error, told.hint),

@@ -8,7 +8,6 @@ use shared::reduce::Parameter;
 
 use super::draft::Draft;
 use super::field::{Field, FieldError};
-use crate::read::read;
 
 /// Characters that the name of a job may have.
 const MAX_NAME_CHARS: usize = 120;
@@ -188,8 +187,15 @@ impl Draft {
     /// They are no JSON.
     pub fn args(&self, field: Field) -> Result<Args, FieldError> {
         let is_empty = self.typed(field).is_empty();
-        read(if is_empty { "{}" } else { &self[field] }).map_err(|place| {
-            FieldError::new(field, format!("Not JSON: something is wrong at {place}."))
+        let json = if is_empty { "{}" } else { &self[field] };
+        serde_json::from_str(json).map_err(|error| {
+            // serde_json counts bytes, and the editor counts characters.
+            let line = error.line();
+            let text = json.lines().nth(line.saturating_sub(1)).unwrap_or_default();
+            let before = text.char_indices().filter(|(at, _)| *at < error.column());
+            let column = before.count() + usize::from(error.is_eof());
+            let message = format!("Not JSON: something is wrong at line {line}, column {column}.");
+            FieldError::new(field, message)
         })
     }
 
@@ -274,7 +280,7 @@ impl Draft {
 
     /// A number of a histogram. Whether they fit together is for the server to say.
     fn bound(&self, field: Field) -> Result<Parameter, FieldError> {
-        read(self.typed(field))
+        serde_json::from_str(self.typed(field))
             .ok()
             .filter(|bound| matches!(bound, Parameter::Number(_)))
             .ok_or_else(|| FieldError::new(field, "A number is needed, such as 10 or -0.5."))
@@ -519,6 +525,8 @@ mod tests {
         for (args, place) in [
             ("{\n  \"a\": }", "line 2, column 8"),
             ("\n{x}", "line 2, column 2"),
+            ("[\"\u{e9}\", x]", "line 1, column 7"),
+            ("{\"a\":", "line 1, column 6"),
         ] {
             let error = form(&[(Field::Args, args)]).program().unwrap_err();
             assert_eq!(

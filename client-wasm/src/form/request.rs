@@ -7,21 +7,20 @@ use serde_json::value::RawValue;
 use super::draft::Draft;
 use super::field::Field;
 use crate::format;
-use crate::read::read;
 
 /// The members of an object as they are written.
 struct Members(BTreeMap<String, Box<RawValue>>);
 
 impl Members {
     fn of(text: &str) -> Option<Self> {
-        read(text).ok().map(Self)
+        serde_json::from_str(text).ok().map(Self)
     }
 
     /// The member as somebody would type it; empty where there is none.
     fn typed(&self, name: &str) -> String {
         match self.0.get(name).map_or("null", |value| value.get()) {
             "null" => String::new(),
-            value => read(value).unwrap_or_else(|_| value.to_owned()),
+            value => serde_json::from_str(value).unwrap_or_else(|_| value.to_owned()),
         }
     }
 
@@ -137,7 +136,7 @@ impl Draft {
             }
         }
         if let Some(fields) = reducer.0.get("fields") {
-            let fields: Vec<String> = read(fields.get()).unwrap_or_default();
+            let fields: Vec<String> = serde_json::from_str(fields.get()).unwrap_or_default();
             draft[Field::SumFields] = fields.join(", ");
         }
         // What the form says by its usual choice.
@@ -170,7 +169,10 @@ impl Draft {
             return String::new();
         };
         let files: Vec<String> = kept.object("files").0.into_keys().collect();
-        let packages = kept.0.get("packages").map(|it| read(it.get()));
+        let packages = kept
+            .0
+            .get("packages")
+            .map(|it| serde_json::from_str(it.get()));
         let packages: Vec<String> = packages.and_then(Result::ok).unwrap_or_default();
         let files = (!files.is_empty()).then(|| format!("the files {}", files.join(", ")));
         let packages =

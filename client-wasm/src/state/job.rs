@@ -9,7 +9,6 @@ use shared::time::UnixMillis;
 use super::Outcome;
 use crate::form::is_example;
 use crate::pace::{Estimate, Pace};
-use crate::read::read;
 
 /// What is known of the job.
 #[derive(Debug, Clone)]
@@ -257,7 +256,7 @@ impl FollowedJob {
 
 /// The state that `members` are those of.
 pub fn state_of(members: &Members) -> Option<JobState> {
-    read(&serde_json::to_string(members).ok()?).ok()
+    serde_json::from_str(&serde_json::to_string(members).ok()?).ok()
 }
 
 /// Whether it stands still for a reason of its own.

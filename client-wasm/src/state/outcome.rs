@@ -7,8 +7,6 @@ use serde::Deserializer;
 use serde::de::{DeserializeSeed, Error, IgnoredAny, MapAccess, SeqAccess, Visitor};
 use shared::api::{ItemsResult, JobState, ReducedResult, RunEnvelope, TaskView};
 
-use crate::read::{Reader, read};
-
 /// Rows of a collected result that are kept.
 pub const MAX_ROWS: usize = 100;
 
@@ -50,7 +48,7 @@ impl Outcome {
     /// nothing was collected.
     pub fn read(state: &JobState, answer: &[u8]) -> Result<Self, NotReadable> {
         let answer = whole_characters(answer);
-        let done = read::<JobState>(answer).map_err(|_| NotReadable);
+        let done = serde_json::from_str::<JobState>(answer).map_err(|_| NotReadable);
         if done.as_ref().is_ok_and(keeps_results_apart) {
             return Ok(Self::Items);
         }
@@ -61,8 +59,10 @@ impl Outcome {
         let result = done.result.as_ref().ok_or(NotReadable)?.get();
         let result = match &done.task {
             TaskView::Add { .. } => Ok(Self::Sum(result.to_owned())),
-            TaskView::RunJs(task) if task.shards.is_some() => read(result).map(Self::Reduced),
-            TaskView::RunJs(_) => read(result).map(Self::Run),
+            TaskView::RunJs(task) if task.shards.is_some() => {
+                serde_json::from_str(result).map(Self::Reduced)
+            }
+            TaskView::RunJs(_) => serde_json::from_str(result).map(Self::Run),
         };
         result.map_err(|_| NotReadable)
     }
@@ -71,7 +71,7 @@ impl Outcome {
 /// Whether the job's results are not in its state.
 fn keeps_results_apart(done: &JobState) -> bool {
     let result = done.result.as_ref();
-    result.is_some_and(|result| read::<ItemsResult>(result.get()).is_ok())
+    result.is_some_and(|result| serde_json::from_str::<ItemsResult>(result.get()).is_ok())
 }
 
 /// The number of results, if the job collects them.
@@ -100,9 +100,10 @@ fn first_rows(answer: &str, total: u64) -> Result<Collected, NotReadable> {
         path: &["result", "aggregate"],
         rows: &mut rows,
     };
-    let mut reader = Reader::of(answer);
-    match at_rows.deserialize(&mut reader) {
-        Err(_) if !reader.is_at_end() => Err(NotReadable),
+    // serde_json reports a number that is cut after one of these as invalid, not as cut.
+    let answer = answer.trim_end_matches(['-', '+', '.', 'e', 'E']);
+    match at_rows.deserialize(&mut serde_json::Deserializer::from_str(answer)) {
+        Err(error) if !error.is_eof() => Err(NotReadable),
         Ok(()) | Err(_) => Ok(Collected { rows, total }),
     }
 }
@@ -266,6 +267,21 @@ mod tests {
         assert_eq!(rows(start + row * 3 / 2).rows.len(), 1);
         assert_eq!(rows(start + row * 5).rows.len(), 5);
         assert_eq!(rows(whole.len() - 1).rows.len(), MAX_ROWS);
+    }
+
+    #[test]
+    fn a_cut_inside_any_token_keeps_the_rows_before_it() {
+        let mut row = envelope(0);
+        row["returnValue"] = json!([-1.5e-30, 1e30, true, null, "\u{1}\u{e9}\""]);
+        let mut few = collected();
+        few["result"]["aggregate"] = json!([envelope(3), row]);
+        let whole = few.to_string();
+        for length in whole.rfind("returnValue").unwrap()..whole.len() {
+            let Ok(Outcome::Collected(collected)) = read(&few, length) else {
+                panic!("unreadable when cut at byte {length} of {whole}");
+            };
+            assert!(!collected.rows.is_empty(), "{length}");
+        }
     }
 
     #[test]
