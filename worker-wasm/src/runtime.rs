@@ -6,7 +6,6 @@
 
 mod governor;
 mod heartbeat;
-mod json_text;
 mod pool;
 mod report;
 mod self_test;

@@ -10,10 +10,14 @@ pub(super) fn tidy(text: &str) -> &str {
     text[..end].trim_end_matches(|c: char| !c.is_ascii_alphanumeric())
 }
 
-/// The claims of an invitation as JSON; `None` where it has none that can be read.
-pub(super) fn claims(invite: &str) -> Option<String> {
-    let payload = invite.split('.').nth(1)?;
-    String::from_utf8(URL_SAFE_NO_PAD.decode(payload).ok()?).ok()
+/// The id of the signing key that an invite names, if it names one.
+pub(super) fn key_id(invite: &str) -> Option<String> {
+    #[derive(serde::Deserialize)]
+    struct Claims {
+        kid: String,
+    }
+    let payload = URL_SAFE_NO_PAD.decode(invite.split('.').nth(1)?).ok()?;
+    Some(serde_json::from_slice::<Claims>(&payload).ok()?.kid)
 }
 
 #[cfg(test)]
@@ -21,10 +25,10 @@ mod tests {
     use super::*;
 
     #[test]
-    fn claims_are_the_middle_part() {
+    fn the_key_id_is_in_the_middle_part() {
         let payload = URL_SAFE_NO_PAD.encode(r#"{"kid":"ab"}"#);
         let invite = ["v1.", &payload, ".signature"].concat();
-        assert_eq!(claims(&invite).as_deref(), Some(r#"{"kid":"ab"}"#));
+        assert_eq!(key_id(&invite).as_deref(), Some("ab"));
     }
 
     #[test]
@@ -46,7 +50,7 @@ mod tests {
     #[test]
     fn what_is_no_invitation_has_none() {
         for text in ["", "v1", "v1.%.x", "v1._w.x"] {
-            assert_eq!(claims(text), None, "{text}");
+            assert_eq!(key_id(text), None, "{text}");
         }
     }
 }

@@ -6,8 +6,6 @@
 use shared::limits::{MAX_ERROR_CHARS, MAX_LOG_LINE_CHARS, MAX_LOG_LINES, MAX_RESULT_DEPTH};
 use shared::wire::{ErrorText, ResultDetails, ResultStatus, ShardResult};
 
-use super::json_text::unquoted;
-
 const READY: &str = "ready";
 /// Sentences about truncation in one result at most.
 const MAX_NOTES: usize = 4;
@@ -136,7 +134,7 @@ fn add_detail(details: &mut ResultDetails, field: &str) -> Option<()> {
         details.dropped_logs = json.parse().ok()?;
         return Some(());
     }
-    let text = unquoted(json)?;
+    let text = serde_json::from_str(json).ok()?;
     match letter {
         "t" => details.return_type = Some(text),
         "m" => error_of(details).message = cut(text, MAX_ERROR_CHARS),

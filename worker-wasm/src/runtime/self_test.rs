@@ -12,7 +12,6 @@ use shared::ids::{AttemptId, Nonce};
 use shared::time::Millis;
 use shared::wire::{ResultStatus, ShardResult};
 
-use super::json_text::unquoted;
 use super::report::{ReadyReport, Report};
 use super::work::{Load, Shard};
 use crate::messages::SelfTestOutcome;
@@ -154,7 +153,7 @@ impl SelfTest {
     fn checked(&mut self, result: Option<&ShardResult>) -> Step {
         let returned = result
             .filter(|result| result.status == ResultStatus::Returned)
-            .and_then(|result| unquoted(result.value.as_deref()?));
+            .and_then(|result| serde_json::from_str::<String>(result.value.as_deref()?).ok());
         let mut words = returned.iter().flat_map(|text| text.split(' '));
         let Some(probes) = words.next().and_then(|count| count.parse().ok()) else {
             return self.fail("the check did not run");

@@ -2,7 +2,9 @@
 
 use std::rc::Rc;
 
-use js_sys::{Promise, Reflect};
+use js_sys::Promise;
+use serde::Deserialize;
+use shared::api::WorkerEntry;
 use shared::envelope::{KeyRing, VerifyingKey};
 use shared::wire::Credential;
 use wasm_bindgen::prelude::*;
@@ -21,17 +23,15 @@ const RETRY_MS: i32 = 4_000;
 const CONFIG_PATH: &str = "api/public-config";
 /// Tells whether the server would let us in under this name, by what is shown.
 const ENTRY_PATH: &str = "api/worker/entry?worker=";
-/// The members of its answer: why an invitation lets nobody in, and whether there is no room.
-const REFUSAL: &str = "refusal";
-const IS_FULL: &str = "isFull";
 
-/// The member of the server's public configuration that a worker needs.
-const SIGNING_KEY: &str = "jobSigningPublicKeySpkiB64";
-/// Those that tell of the key before it, and what that one says of it.
-const PREVIOUS_KEY: &str = "previousJobSigningPublicKeySpkiB64";
-const ANNOUNCEMENT: &str = "jobSigningKeyAnnouncement";
-/// The member of an invitation that names the signing key, where it does.
-const KEY_ID: &str = "kid";
+/// The fields of [`shared::api::PublicConfig`] that a worker needs.
+#[derive(Default, Deserialize)]
+#[serde(rename_all = "camelCase")]
+struct KeyConfig {
+    job_signing_public_key_spki_b64: String,
+    previous_job_signing_public_key_spki_b64: Option<String>,
+    job_signing_key_announcement: Option<String>,
+}
 
 impl Host {
     /// What the server will be shown.
@@ -63,11 +63,11 @@ impl Host {
     /// An invitation that has ended since is not missed by who has joined. One that holds stands in for a
     /// session that is over.
     pub(super) fn entry_told(&mut self, answer: Option<&str>) {
-        let member = |name| answer.and_then(|json| member_of(json, name));
-        let is_full = member(IS_FULL) == Some(JsValue::TRUE);
+        let entry: Option<WorkerEntry> = answer.and_then(|json| serde_json::from_str(json).ok());
+        let is_full = entry.as_ref().is_some_and(|entry| entry.is_full);
         let is_there = answer.is_some();
         self.state.apply(Event::Asked { is_there, is_full });
-        let refusal = member(REFUSAL).and_then(|it| it.as_string());
+        let refusal = entry.and_then(|entry| entry.refusal);
         let Some(reason) = refusal.filter(|_| !self.is_working) else {
             return;
         };
@@ -135,13 +135,14 @@ impl Host {
             self.state.apply(Event::ServerUnreachable);
             return self.ask_later();
         };
-        let key = text_in(json, SIGNING_KEY).unwrap_or_default();
+        let config: KeyConfig = serde_json::from_str(json).unwrap_or_default();
+        let key = config.job_signing_public_key_spki_b64.clone();
         let event = match VerifyingKey::from_spki_b64(&key) {
             Err(_) => Event::Blocked(Obstacle::BadKey),
             Ok(known) => {
                 let fingerprint = known.kid().to_string();
                 let objection = self.objection(&key, &fingerprint);
-                match objection.filter(|_| self.is_vouched_for(&known, json) != Some(true)) {
+                match objection.filter(|_| self.is_vouched_for(&known, &config) != Some(true)) {
                     Some(objection) => Event::Blocked(objection),
                     None => Event::KeyKnown { fingerprint },
                 }
@@ -152,19 +153,19 @@ impl Host {
     }
 
     /// Whether a key has taken the place of one that would be taken; `None` where the configuration tells of no such.
-    fn is_vouched_for(&self, key: &VerifyingKey, json: &str) -> Option<bool> {
-        let text = text_in(json, PREVIOUS_KEY)?;
-        let previous = VerifyingKey::from_spki_b64(&text).ok()?;
-        let is_known = self.objection(&text, &previous.kid().to_string()).is_none();
-        let announced = KeyRing::new(previous).accept(&text_in(json, ANNOUNCEMENT)?);
+    fn is_vouched_for(&self, key: &VerifyingKey, config: &KeyConfig) -> Option<bool> {
+        let text = config.previous_job_signing_public_key_spki_b64.as_ref()?;
+        let previous = VerifyingKey::from_spki_b64(text).ok()?;
+        let is_known = self.objection(text, &previous.kid().to_string()).is_none();
+        let announced =
+            KeyRing::new(previous).accept(config.job_signing_key_announcement.as_ref()?);
         Some(is_known && announced == Ok(key.kid()))
     }
 
     /// A key must be the one that the invitation names, or have taken its place since. Where none names any, it must be
     /// the one that this device has worked for before.
     pub(super) fn objection(&self, key: &str, fingerprint: &str) -> Option<Obstacle> {
-        let claims = self.keepsakes.invite().and_then(|it| invite::claims(&it));
-        match claims.and_then(|claims| text_in(&claims, KEY_ID)) {
+        match self.keepsakes.invite().and_then(|it| invite::key_id(&it)) {
             Some(named) => (named != fingerprint && !self.keepsakes.has_worked_for(key))
                 .then_some(Obstacle::OtherKey),
             None => self
@@ -182,14 +183,4 @@ impl Host {
             .set_timeout_with_callback_and_timeout_and_arguments_0(again, RETRY_MS)
             .expect_throw("functions can be timed");
     }
-}
-
-/// A member of a JSON object that is a text.
-fn text_in(json: &str, member: &str) -> Option<String> {
-    member_of(json, member)?.as_string()
-}
-
-fn member_of(json: &str, member: &str) -> Option<JsValue> {
-    let object = js_sys::JSON::parse(json).ok()?;
-    Reflect::get(&object, &member.into()).ok()
 }
