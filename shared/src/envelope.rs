@@ -13,7 +13,6 @@ mod freshness;
 mod jws;
 mod keys;
 mod leaf;
-mod members;
 mod public_key;
 mod rotation;
 mod seal;
@@ -174,13 +173,13 @@ impl Envelope<Unverified> {
         if root.len() > MAX_JWS_BYTES {
             return Err(JwsError::Malformed.into());
         }
-        let claims = jws::open(root, seal::ROOT_TYPE, keys)?;
-        let claims = seal::RootClaims::read(&claims).ok_or(JwsError::Malformed)?;
+        let claims: seal::RootClaims = jws::open(root, seal::ROOT_TYPE, keys)?;
+        let signed_root = claims.root().ok_or(JwsError::Malformed)?;
         if !claims.is_known_version() {
             return Err(JwsError::WrongType.into());
         }
         let proved = merkle::root_from_path(merkle::leaf_hash(leaf), *index, claims.size, path);
-        if proved.is_none_or(|root| root != claims.root) {
+        if proved.is_none_or(|root| root != signed_root) {
             return Err(EnvelopeError::NotInTree);
         }
         let leaf = Leaf::decode(leaf)?;

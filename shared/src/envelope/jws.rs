@@ -6,9 +6,10 @@
 
 use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD as BASE64URL;
+use serde::de::DeserializeOwned;
+use serde::{Deserialize, Serialize};
 
 use super::keys::{KeyRing, VerifyingKey};
-use super::members::Members;
 use crate::ids::Digest32;
 use crate::wire::RefusalReason;
 
@@ -47,12 +48,31 @@ impl JwsError {
     }
 }
 
+#[derive(Serialize, Deserialize)]
+struct Header {
+    alg: String,
+    typ: String,
+    kid: String,
+}
+
 fn header_part(typ: &str, kid: Digest32) -> String {
-    let header = Members::default()
-        .with_text("alg", ALGORITHM)
-        .with_text("typ", typ)
-        .with_text("kid", &kid.to_string());
-    BASE64URL.encode(header.to_json())
+    BASE64URL.encode(to_json(&Header {
+        alg: ALGORITHM.into(),
+        typ: typ.into(),
+        kid: kid.to_string(),
+    }))
+}
+
+fn to_json(value: &impl Serialize) -> Vec<u8> {
+    serde_json::to_vec(value).expect("strings and integers serialise")
+}
+
+/// Parses claims that are byte for byte what [`sign`] writes, in ASCII without escapes. This rules out whitespace,
+/// other spellings of a number, and unknown, repeated or reordered fields.
+fn parse_claims<T: Serialize + DeserializeOwned>(json: &[u8]) -> Option<T> {
+    let is_plain = |byte: &u8| matches!(byte, b' '..=b'~') && *byte != b'\\';
+    let claims = serde_json::from_slice(json).ok()?;
+    (json.iter().all(is_plain) && to_json(&claims) == json).then_some(claims)
 }
 
 /// Signs `claims` as a token of purpose `typ`. `sign` is RSASSA-PKCS1-v1_5 with SHA-256 over the
@@ -60,12 +80,12 @@ fn header_part(typ: &str, kid: Digest32) -> String {
 pub(super) fn sign<E>(
     typ: &str,
     kid: Digest32,
-    claims: &Members,
+    claims: &impl Serialize,
     sign: impl FnOnce(&[u8]) -> Result<Vec<u8>, E>,
 ) -> Result<String, E> {
     let mut token = header_part(typ, kid);
     token.push('.');
-    BASE64URL.encode_string(claims.to_json(), &mut token);
+    BASE64URL.encode_string(to_json(claims), &mut token);
     let signature = sign(token.as_bytes())?;
     token.push('.');
     BASE64URL.encode_string(signature, &mut token);
@@ -73,7 +93,11 @@ pub(super) fn sign<E>(
 }
 
 /// Checks a token of purpose `typ` and reads its claims.
-pub(super) fn open(token: &str, typ: &str, keys: &KeyRing) -> Result<Members, JwsError> {
+pub(super) fn open<T: Serialize + DeserializeOwned>(
+    token: &str,
+    typ: &str,
+    keys: &KeyRing,
+) -> Result<T, JwsError> {
     let (signed, signature) = token.rsplit_once('.').ok_or(JwsError::Malformed)?;
     let (header, payload) = signed.split_once('.').ok_or(JwsError::Malformed)?;
     let key = signer(header, typ, keys)?;
@@ -84,7 +108,7 @@ pub(super) fn open(token: &str, typ: &str, keys: &KeyRing) -> Result<Members, Jw
         return Err(JwsError::BadSignature);
     }
     let payload = BASE64URL.decode(payload).map_err(|_| JwsError::Malformed)?;
-    Members::from_json(&payload).ok_or(JwsError::Malformed)
+    parse_claims(&payload).ok_or(JwsError::Malformed)
 }
 
 fn signer<'k>(header: &str, typ: &str, keys: &'k KeyRing) -> Result<&'k VerifyingKey, JwsError> {
@@ -95,12 +119,66 @@ fn signer<'k>(header: &str, typ: &str, keys: &'k KeyRing) -> Result<&'k Verifyin
 
 fn why_unknown(header: &str, typ: &str) -> JwsError {
     let header = BASE64URL.decode(header).ok();
-    let header = header.and_then(|json| Members::from_json(&json));
-    let said = |name| header.as_ref().and_then(|header| header.text(name));
-    match (said("alg"), said("typ"), said("kid")) {
-        (Some(alg), Some(_), Some(_)) if alg != ALGORITHM => JwsError::WrongAlgorithm,
-        (Some(_), Some(other), Some(_)) if other != typ => JwsError::WrongType,
-        (Some(_), Some(_), Some(_)) => JwsError::UnknownKey,
-        (_, _, _) => JwsError::Malformed,
+    match header.and_then(|json| serde_json::from_slice::<Header>(&json).ok()) {
+        Some(header) if header.alg != ALGORITHM => JwsError::WrongAlgorithm,
+        Some(header) if header.typ != typ => JwsError::WrongType,
+        Some(_) => JwsError::UnknownKey,
+        None => JwsError::Malformed,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[derive(Debug, PartialEq, Serialize, Deserialize)]
+    struct Claims {
+        a: u64,
+        b: String,
+    }
+
+    const GOOD: &str = r#"{"a":1,"b":"x"}"#;
+
+    #[test]
+    fn claims_round_trip() {
+        for a in [0, u64::MAX] {
+            let claims = Claims { a, b: "x".into() };
+            assert_eq!(parse_claims(&to_json(&claims)), Some(claims));
+        }
+    }
+
+    #[test]
+    fn any_other_spelling_is_rejected() {
+        assert!(parse_claims::<Claims>(GOOD.as_bytes()).is_some());
+        let numbers = [
+            "01",
+            "-1",
+            "1.0",
+            "1e0",
+            " 1",
+            "18446744073709551616",
+            "null",
+            "{}",
+        ];
+        let strings = [r"\n", r"\u0078", "\u{e4}", "\u{7f}"];
+        let ends = ["", "}x", "} ", ",}", r#","a":1}"#, r#","c":1}"#];
+        let others = [
+            "",
+            "{}",
+            "{",
+            r#"[1,"x"]"#,
+            r#"{a:1,"b":"x"}"#,
+            r#"{"b":"x","a":1}"#,
+        ];
+        let all = [
+            &numbers.map(|it| GOOD.replace('1', it))[..],
+            &strings.map(|it| GOOD.replace('x', it)),
+            &ends.map(|it| GOOD.replace('}', it)),
+            &others.map(String::from),
+        ];
+        for bad in all.concat() {
+            assert_eq!(parse_claims::<Claims>(bad.as_bytes()), None, "{bad}");
+        }
+        assert_eq!(parse_claims::<Claims>(b"{\"a\":1,\"b\":\"\xff\"}"), None);
     }
 }

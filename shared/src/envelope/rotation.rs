@@ -1,13 +1,20 @@
 //! Announcing a new signing key by the old one (`cluster-key+jws`).
 
+use serde::{Deserialize, Serialize};
+
 use super::jws::{self, JwsError};
 use super::keys::{KeyRing, VerifyingKey};
-use super::members::Members;
 use crate::ids::Digest32;
 use crate::limits::MAX_JWS_BYTES;
 
 const KEY_TYPE: &str = "cluster-key+jws";
 const VERSION: u64 = 1;
+
+#[derive(Serialize, Deserialize)]
+struct KeyClaims {
+    v: u64,
+    spki: String,
+}
 
 /// Vouches for `new` with the key `kid`, whose raw signature `sign` makes.
 ///
@@ -18,9 +25,10 @@ pub fn announce_key<E>(
     kid: Digest32,
     sign: impl FnOnce(&[u8]) -> Result<Vec<u8>, E>,
 ) -> Result<String, E> {
-    let claims = Members::default()
-        .with_number("v", VERSION)
-        .with_text("spki", &new.to_spki_b64());
+    let claims = KeyClaims {
+        v: VERSION,
+        spki: new.to_spki_b64(),
+    };
     jws::sign(KEY_TYPE, kid, &claims, sign)
 }
 
@@ -41,12 +49,9 @@ impl KeyRing {
 }
 
 fn announced_key(token: &str, keys: &KeyRing) -> Result<VerifyingKey, JwsError> {
-    let claims = jws::open(token, KEY_TYPE, keys)?;
-    let (Some(version), Some(spki)) = (claims.number("v"), claims.text("spki")) else {
-        return Err(JwsError::Malformed);
-    };
-    if version != VERSION {
+    let KeyClaims { v, spki } = jws::open(token, KEY_TYPE, keys)?;
+    if v != VERSION {
         return Err(JwsError::WrongType);
     }
-    VerifyingKey::from_spki_b64(spki).map_err(|_| JwsError::Malformed)
+    VerifyingKey::from_spki_b64(&spki).map_err(|_| JwsError::Malformed)
 }

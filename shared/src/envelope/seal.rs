@@ -2,10 +2,10 @@
 
 use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD as BASE64URL;
+use serde::{Deserialize, Serialize};
 
 use super::jws;
 use super::leaf::Leaf;
-use super::members::Members;
 use crate::ids::Digest32;
 use crate::merkle::{self, Hash, Tree, TreeError};
 use crate::time::UnixMillis;
@@ -26,36 +26,19 @@ pub enum SealError<E: std::error::Error + 'static> {
 }
 
 /// What the root signature says. Times are whole seconds around those of the leaves.
-#[derive(Debug)]
+#[derive(Debug, Serialize, Deserialize)]
 pub(super) struct RootClaims {
     v: u64,
-    pub(super) root: Hash,
+    pub(super) root: String,
     pub(super) size: u32,
     iat: u64,
     exp: u64,
 }
 
 impl RootClaims {
-    /// Reads the claims: these members and no other.
-    pub(super) fn read(members: &Members) -> Option<Self> {
-        let root = BASE64URL.decode(members.text("root")?).ok()?;
-        let claims = Self {
-            v: members.number("v")?,
-            root: Hash(root.try_into().ok()?),
-            size: u32::try_from(members.number("size")?).ok()?,
-            iat: members.number("iat")?,
-            exp: members.number("exp")?,
-        };
-        (members.len() == 5).then_some(claims)
-    }
-
-    fn write(&self) -> Members {
-        Members::default()
-            .with_number("v", self.v)
-            .with_text("root", &BASE64URL.encode(self.root.0))
-            .with_number("size", self.size.into())
-            .with_number("iat", self.iat)
-            .with_number("exp", self.exp)
+    /// The Merkle root; `None` if it is not a hash in base64url.
+    pub(super) fn root(&self) -> Option<Hash> {
+        Some(Hash(BASE64URL.decode(&self.root).ok()?.try_into().ok()?))
     }
 
     pub(super) const fn covers(&self, from: UnixMillis, until: UnixMillis) -> bool {
@@ -82,7 +65,7 @@ pub fn seal<E: std::error::Error>(
     let lifetimes = || leaves.iter().map(Leaf::lifetime);
     let claims = RootClaims {
         v: VERSION,
-        root: tree.root(),
+        root: BASE64URL.encode(tree.root().0),
         size: u32::try_from(tree.size()).expect("MAX_LEAVES_PER_TREE fits u32"),
         iat: lifetimes()
             .map(|(from, _)| from.0 / 1000)
@@ -93,7 +76,7 @@ pub fn seal<E: std::error::Error>(
             .max()
             .unwrap_or(0),
     };
-    let root = jws::sign(ROOT_TYPE, kid, &claims.write(), sign).map_err(SealError::Sign)?;
+    let root = jws::sign(ROOT_TYPE, kid, &claims, sign).map_err(SealError::Sign)?;
     Ok(encoded
         .into_iter()
         .zip(0_u32..)

@@ -1,56 +1,16 @@
-//! Reads an RSA public key from SPKI DER, in which servers publish theirs.
-//!
-//! Reads this one form and nothing else: a general reader of DER would be a thirtieth of what a volunteer's browser has
-//! to load before it can verify anything.
+//! Decoding of an RSA public key from SPKI DER, the form in which servers publish theirs.
+
+use rsa::pkcs1::{ALGORITHM_ID, RsaPublicKeyRef};
+use rsa::pkcs8::SubjectPublicKeyInfoRef;
 
 use super::public_key::PublicKey;
 
-const INTEGER: u8 = 0x02;
-const BIT_STRING: u8 = 0x03;
-const SEQUENCE: u8 = 0x30;
-
-/// The algorithm: RSA by its object identifier, with NULL for parameters (RFC 3279, section 2.3.1).
-const RSA: &[u8] = &[
-    SEQUENCE, 13, 0x06, 9, 0x2a, 0x86, 0x48, 0x86, 0xf7, 0x0d, 1, 1, 1, 0x05, 0,
-];
-
-/// The key; `None` for anything that is not exactly one.
+/// The key; `None` unless `spki` is exactly one RSA key.
 pub(super) fn read(spki: &[u8]) -> Option<PublicKey> {
-    let info = only(SEQUENCE, spki)?;
-    let bits = only(BIT_STRING, info.strip_prefix(RSA)?)?;
-    // The first byte tells how many bits of the last are unused.
-    let key = only(SEQUENCE, bits.strip_prefix(&[0])?)?;
-    let (modulus, rest) = take(INTEGER, key)?;
-    let exponent = only(INTEGER, rest)?;
-    PublicKey::new(number(modulus)?, number(exponent)?)
-}
-
-/// The content of a value with nothing behind it.
-fn only(tag: u8, der: &[u8]) -> Option<&[u8]> {
-    let (content, rest) = take(tag, der)?;
-    rest.is_empty().then_some(content)
-}
-
-/// The content of the first value, and what follows it. A length has one form, the shortest (X.690, section 10.1).
-fn take(tag: u8, der: &[u8]) -> Option<(&[u8], &[u8])> {
-    let (length, rest) = match der.strip_prefix(&[tag])? {
-        [short @ 0..=0x7f, rest @ ..] => (usize::from(*short), rest),
-        [0x81, long @ 0x80..=0xff, rest @ ..] => (usize::from(*long), rest),
-        [0x82, high @ 1..=0xff, low, rest @ ..] => {
-            (usize::from(u16::from_be_bytes([*high, *low])), rest)
-        }
-        _ => return None,
-    };
-    rest.split_at_checked(length)
-}
-
-/// The bytes of a number that is not negative, in its shortest form (X.690, section 8.3).
-fn number(content: &[u8]) -> Option<&[u8]> {
-    match content {
-        [0, digits @ ..] if digits.first().is_some_and(|first| *first >= 0x80) => Some(digits),
-        [1..=0x7f, ..] => Some(content),
-        _ => None,
-    }
+    let info = SubjectPublicKeyInfoRef::try_from(spki).ok();
+    let info = info.filter(|info| info.algorithm == ALGORITHM_ID)?;
+    let key = RsaPublicKeyRef::try_from(info.subject_public_key.as_bytes()?).ok()?;
+    PublicKey::new(key.modulus.as_bytes(), key.public_exponent.as_bytes())
 }
 
 #[cfg(test)]

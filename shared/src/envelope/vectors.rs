@@ -357,8 +357,9 @@ fn with_header(token: &str, header: &str, sign: &dyn Fn(&[u8]) -> Vec<u8>) -> St
 
 fn with_payload(token: &str, payload: &str, signers: &TestSigners<'_>) -> String {
     let keys = KeyRing::new(signers.trusted.clone());
-    let claims = jws::open(token, super::seal::ROOT_TYPE, &keys).expect("an honest token");
-    let payload = payload.replace("ROOT", claims.text("root").unwrap_or(""));
+    let claims: super::seal::RootClaims =
+        jws::open(token, super::seal::ROOT_TYPE, &keys).expect("an honest token");
+    let payload = payload.replace("ROOT", &claims.root);
     let header = token.split('.').next().unwrap_or("");
     let signed = format!("{header}.{}", base64url(payload.as_bytes()));
     format!("{signed}.{}", base64url(&(signers.sign)(signed.as_bytes())))
