@@ -16,7 +16,6 @@ mod rules;
 mod runtime;
 mod settings;
 mod slots;
-mod small_map;
 
 /// Draws the page and starts the runtime.
 #[cfg(target_family = "wasm")]

@@ -1,10 +1,11 @@
 //! Freshness: for me, in time, and not seen before.
 
+use std::collections::BTreeMap;
+
 use super::EnvelopeError;
 use super::leaf::AssignLeaf;
 use crate::ids::{Nonce, SessionId, WorkerId};
 use crate::limits::{MAX_FUTURE_SKEW_MS, MAX_SIGNED_TTL_MS};
-use crate::sorted_map::SortedMap;
 use crate::time::UnixMillis;
 use crate::wire::ProtocolVersion;
 
@@ -59,7 +60,7 @@ const FIRST_SWEEP: usize = 64;
 #[derive(Debug, Clone)]
 pub struct NonceCache {
     capacity: usize,
-    expiry_of: SortedMap<Nonce, UnixMillis>,
+    expiry_of: BTreeMap<Nonce, UnixMillis>,
     /// With how many nonces the expired ones are looked for: so seldom that a nonce costs the same
     /// however many there are.
     sweep_at: usize,
@@ -73,7 +74,7 @@ impl NonceCache {
     pub fn new(capacity: usize) -> Self {
         Self {
             capacity,
-            expiry_of: SortedMap::new(),
+            expiry_of: BTreeMap::new(),
             sweep_at: capacity.min(FIRST_SWEEP),
             forgotten_until: UnixMillis(0),
         }
@@ -103,7 +104,7 @@ impl NonceCache {
         if self.len() >= self.sweep_at {
             self.forget_expired(now);
         }
-        if self.expiry_of.contains(nonce) {
+        if self.expiry_of.contains_key(&nonce) {
             return Err(EnvelopeError::Replayed);
         }
         if expires_at <= self.forgotten_until {

@@ -4,13 +4,12 @@
 //! takes it away, or when it is given back. A leaf is forgotten with its last attempt.
 
 use std::borrow::Cow;
-use std::collections::VecDeque;
+use std::collections::{BTreeMap, VecDeque};
 
 use super::contents::ContentCache;
 use crate::envelope::{Assignment, Contents, LeafJob, NamedFile, Run, StartError, Tries};
 use crate::ids::{AttemptId, Digest32, JobId, Nonce};
 use crate::limits::MIN_FRAME_BYTES;
-use crate::sorted_map::SortedMap;
 use crate::time::{Millis, UnixMillis};
 use crate::wire::{
     self, AttemptRange, Held, ResultBatch, ResultRow, ResultStatus, ShardResult, SignedLeaf, Stage,
@@ -65,7 +64,7 @@ struct Pace {
 
 #[derive(Debug, Default)]
 pub(super) struct Batches {
-    by_nonce: SortedMap<Nonce, Batch>,
+    by_nonce: BTreeMap<Nonce, Batch>,
     /// Leaves with waiting attempts, oldest first.
     queue: VecDeque<Nonce>,
     counts: Counts,
@@ -134,7 +133,7 @@ impl Batches {
     pub(super) fn files_ahead(&mut self, contents: &Contents) -> Vec<Digest32> {
         let mut ahead = Vec::new();
         for nonce in &self.queue {
-            let Some(batch) = self.by_nonce.get_mut(*nonce) else {
+            let Some(batch) = self.by_nonce.get_mut(nonce) else {
                 continue;
             };
             if batch.files.is_none() {
@@ -159,11 +158,11 @@ impl Batches {
         let by_nonce = &self.by_nonce;
         self.queue.retain(|nonce| {
             by_nonce
-                .get(*nonce)
+                .get(nonce)
                 .is_some_and(|batch| !batch.assignment.is_empty())
         });
         self.queue.iter().copied().find(|nonce| {
-            let batch = self.by_nonce.get(*nonce);
+            let batch = self.by_nonce.get(nonce);
             batch.is_some_and(|batch| batch.ready(cache) > 0)
         })
     }
@@ -171,7 +170,7 @@ impl Batches {
     /// The job whose turn it is, and whether its next attempts are the first of their shards.
     pub(super) fn next_job(&mut self, cache: &ContentCache) -> Option<(&LeafJob, Tries)> {
         let nonce = self.next_ready(cache)?;
-        self.by_nonce.get(nonce)?.assignment.next_job()
+        self.by_nonce.get(&nonce)?.assignment.next_job()
     }
 
     pub(super) fn start(
@@ -181,7 +180,7 @@ impl Batches {
         now: UnixMillis,
         cache: &ContentCache,
     ) -> Result<Run, StartError> {
-        let batch = self.by_nonce.get_mut(nonce).ok_or(StartError::Empty)?;
+        let batch = self.by_nonce.get_mut(&nonce).ok_or(StartError::Empty)?;
         let most = most.min(batch.ready(cache));
         let run = batch.assignment.start(most, now, cache.known())?;
         for shard in run.shards() {
@@ -196,7 +195,7 @@ impl Batches {
     pub(super) fn finish(&mut self, attempt: AttemptId, result: ShardResult) {
         let place = self
             .by_nonce
-            .get_mut(attempt.nonce)
+            .get_mut(&attempt.nonce)
             .and_then(|batch| batch.attempts.get_mut(attempt.index as usize))
             .filter(|place| matches!(place, Attempt::Running));
         let Some(place) = place else {
@@ -272,7 +271,7 @@ impl Batches {
     fn unsent_result(&self, attempt: AttemptId) -> Option<&ShardResult> {
         match self
             .by_nonce
-            .get(attempt.nonce)?
+            .get(&attempt.nonce)?
             .attempts
             .get(attempt.index as usize)?
         {
@@ -290,7 +289,7 @@ impl Batches {
     fn mark_sent(&mut self, attempt: AttemptId) {
         let place = self
             .by_nonce
-            .get_mut(attempt.nonce)
+            .get_mut(&attempt.nonce)
             .and_then(|batch| batch.attempts.get_mut(attempt.index as usize));
         if let Some(Attempt::Finished { is_sent, .. }) = place {
             *is_sent = true;
@@ -300,7 +299,7 @@ impl Batches {
     /// Sends every result again that is still here: the connection they went over is gone.
     pub(super) fn resend_finished(&mut self) {
         self.unsent.clear();
-        for (nonce, batch) in self.by_nonce.iter_mut() {
+        for (&nonce, batch) in &mut self.by_nonce {
             for (attempt, index) in batch.attempts.iter_mut().zip(0..) {
                 if let Attempt::Finished { is_sent, .. } = attempt {
                     *is_sent = false;
@@ -314,7 +313,7 @@ impl Batches {
     /// Everything held in the stages that `filter` lets through.
     pub(super) fn held(&self, filter: impl Fn(Stage) -> bool) -> Vec<Held> {
         let mut held: Vec<Held> = Vec::new();
-        for (nonce, batch) in self.by_nonce.iter() {
+        for (&nonce, batch) in &self.by_nonce {
             for (attempt, index) in batch.attempts.iter().zip(0..) {
                 let Some(stage) = attempt.stage().filter(|stage| filter(*stage)) else {
                     continue;
@@ -339,7 +338,7 @@ impl Batches {
 
     pub(super) fn ticket(&self, nonce: Nonce) -> Option<SignedLeaf> {
         self.by_nonce
-            .get(nonce)
+            .get(&nonce)
             .map(|batch| batch.assignment.ticket().clone())
     }
 
@@ -353,7 +352,7 @@ impl Batches {
     pub(super) fn running_of(&self, job: JobId) -> Vec<AttemptId> {
         let mut running = self.running();
         running.retain(|attempt| {
-            let batch = self.by_nonce.get(attempt.nonce);
+            let batch = self.by_nonce.get(&attempt.nonce);
             batch.and_then(|batch| batch.assignment.job_of(attempt.index)) == Some(job)
         });
         running
@@ -365,7 +364,7 @@ impl Batches {
         nonce: Nonce,
         is_meant: impl Fn(JobId) -> bool,
     ) -> Vec<AttemptId> {
-        let Some(batch) = self.by_nonce.get(nonce) else {
+        let Some(batch) = self.by_nonce.get(&nonce) else {
             return Vec::new();
         };
         let meant: Vec<AttemptId> = batch
@@ -398,7 +397,7 @@ impl Batches {
     /// Takes the waiting attempts out that read this file.
     pub(super) fn withdraw_reading(&mut self, file: Digest32) -> Vec<AttemptId> {
         let mut meant = Vec::new();
-        for (nonce, batch) in self.by_nonce.iter() {
+        for (&nonce, batch) in &self.by_nonce {
             for attempt in batch.assignment.waiting() {
                 let mut files = batch.files.iter().flatten();
                 if files.any(|(of, hash)| *hash == file && of.contains(&attempt.index)) {
@@ -432,7 +431,7 @@ impl Batches {
     /// Forgets attempts, in whatever stage they are; unknown ones are passed over.
     pub(super) fn forget(&mut self, range: AttemptRange) -> Forgotten {
         let mut forgotten = Forgotten::default();
-        let Some(batch) = self.by_nonce.get_mut(range.nonce) else {
+        let Some(batch) = self.by_nonce.get_mut(&range.nonce) else {
             return forgotten;
         };
         let end = range.indices().end.min(batch.attempts.len() as u32);
@@ -460,7 +459,7 @@ impl Batches {
             batch.held -= 1;
         }
         if batch.held == 0 {
-            self.by_nonce.remove(range.nonce);
+            self.by_nonce.remove(&range.nonce);
         }
         forgotten
     }

@@ -1,9 +1,10 @@
 //! Code and args that assignments need: which are known, and which are to be fetched.
 
+use std::collections::BTreeMap;
+
 use super::types::Action;
 use crate::envelope::Contents;
 use crate::ids::Digest32;
-use crate::sorted_map::SortedMap;
 use crate::time::Millis;
 use crate::wire::RefusalReason;
 
@@ -28,8 +29,8 @@ struct Wanted {
 pub(super) struct ContentCache {
     known: Contents,
     /// Files that were fetched, each with its length. Whoever fetched them has them.
-    files: SortedMap<Digest32, u64>,
-    wanted: SortedMap<Digest32, Wanted>,
+    files: BTreeMap<Digest32, u64>,
+    wanted: BTreeMap<Digest32, Wanted>,
 }
 
 impl ContentCache {
@@ -41,7 +42,7 @@ impl ContentCache {
     pub(super) fn offer(&mut self, texts: &[String]) {
         for text in texts {
             let hash = self.known.insert(text);
-            self.wanted.remove(hash);
+            self.wanted.remove(&hash);
         }
     }
 
@@ -68,18 +69,15 @@ impl ContentCache {
     }
 
     fn want_one(&mut self, hash: Digest32, is_file: bool, now: Millis) {
-        if !self.wanted.contains(hash) {
-            let wanted = Wanted {
-                is_file,
-                tries: 0,
-                fetch_at: Some(now),
-            };
-            self.wanted.insert(hash, wanted);
-        }
+        self.wanted.entry(hash).or_insert(Wanted {
+            is_file,
+            tries: 0,
+            fetch_at: Some(now),
+        });
     }
 
     pub(super) fn has_file(&self, hash: Digest32) -> bool {
-        self.files.contains(hash)
+        self.files.contains_key(&hash)
     }
 
     /// Forgets a file that `is_needed` denies, where there are too many.
@@ -90,16 +88,15 @@ impl ContentCache {
         if self.has_room() {
             return None;
         }
-        let surplus = |hash| (!is_needed(hash)).then_some(hash);
-        let surplus = self.files.iter().find_map(|(hash, _)| surplus(hash))?;
-        self.files.remove(surplus);
+        let surplus = *self.files.keys().find(|hash| !is_needed(**hash))?;
+        self.files.remove(&surplus);
         Some(surplus)
     }
 
     pub(super) fn due_fetches(&mut self, now: Millis, is_joined: bool) -> Vec<Action> {
         let due = |wanted: &Wanted| is_joined && wanted.fetch_at.is_some_and(|at| at <= now);
         let mut hashes = Vec::new();
-        for (hash, wanted) in self.wanted.iter_mut().filter(|(_, wanted)| due(wanted)) {
+        for (&hash, wanted) in self.wanted.iter_mut().filter(|(_, wanted)| due(wanted)) {
             wanted.fetch_at = None;
             wanted.tries += 1;
             hashes.push(if wanted.is_file {
@@ -118,15 +115,15 @@ impl ContentCache {
         text: Option<&str>,
         now: Millis,
     ) -> Option<RefusalReason> {
-        self.wanted.get(hash)?;
+        self.wanted.get(&hash)?;
         match text {
             Some(text) if Digest32::of(text.as_bytes()) == hash => {
                 self.known.insert(text);
-                self.wanted.remove(hash);
+                self.wanted.remove(&hash);
                 None
             }
             Some(_) => {
-                self.wanted.remove(hash);
+                self.wanted.remove(&hash);
                 Some(RefusalReason::WrongContent)
             }
             None => self.missed(hash, now),
@@ -144,17 +141,17 @@ impl ContentCache {
             return self.missed(hash, now);
         };
         self.files.insert(hash, bytes);
-        self.wanted.remove(hash);
+        self.wanted.remove(&hash);
         None
     }
 
     fn missed(&mut self, hash: Digest32, now: Millis) -> Option<RefusalReason> {
-        let wanted = self.wanted.get_mut(hash)?;
+        let wanted = self.wanted.get_mut(&hash)?;
         if wanted.tries < MAX_TRIES {
             wanted.fetch_at = Some(now.plus(RETRY_MS << (wanted.tries - 1)));
             return None;
         }
-        self.wanted.remove(hash);
+        self.wanted.remove(&hash);
         Some(RefusalReason::ContentUnavailable)
     }
 
@@ -169,6 +166,6 @@ impl ContentCache {
         if self.known.bytes() > KEEP_BYTES {
             self.known.retain(&is_needed);
         }
-        self.wanted.retain(|hash, _| is_needed(hash));
+        self.wanted.retain(|hash, _| is_needed(*hash));
     }
 }

@@ -14,10 +14,11 @@ mod pace;
 mod recent;
 mod rests;
 
-use std::collections::VecDeque;
+use std::collections::{BTreeMap, VecDeque};
 use std::rc::Rc;
 use std::sync::Arc;
 
+use indexmap::IndexMap;
 use shared::api::Language;
 use shared::ids::{AttemptId, JobId};
 use shared::time::Millis;
@@ -31,7 +32,6 @@ use rests::Rests;
 
 use super::report::{ReadyReport, Report};
 use super::work::{Load, Purpose, Work};
-use crate::small_map::SmallMap;
 
 /// A terminated busy loop spins on for this long in Chromium, in milliseconds.
 const SPIN_AFTER_KILL_MS: u64 = 2_000;
@@ -54,7 +54,7 @@ const RENEW_EVERY_STARTS: u64 = 25;
 const MAX_ROWS: u64 = 50_000;
 
 /// Names an executor towards the frame. Never used twice.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct ExecutorId(pub(crate) u32);
 
 /// What is to be done.
@@ -95,7 +95,7 @@ pub(crate) struct Pool {
     /// Executors that may have an interpreter in them.
     most_interpreters: usize,
     frame: Frame,
-    executors: SmallMap<ExecutorId, Executor>,
+    executors: BTreeMap<ExecutorId, Executor>,
     next_id: u32,
     /// Until when terminated executors may still burn a processor.
     spinning: Vec<Millis>,
@@ -109,8 +109,8 @@ pub(crate) struct Pool {
     renewed: Option<Millis>,
     /// What the start of one took last, in milliseconds.
     start_ms: u64,
-    paces: SmallMap<JobId, Pace>,
-    deaths: SmallMap<JobId, u32>,
+    paces: IndexMap<JobId, Pace>,
+    deaths: IndexMap<JobId, u32>,
     commands: VecDeque<Command>,
 }
 
@@ -128,7 +128,7 @@ impl Pool {
             slots: usize::from(slots),
             most_interpreters: usize::MAX,
             frame: Frame::Closed,
-            executors: SmallMap::default(),
+            executors: BTreeMap::default(),
             next_id: 1,
             spinning: Vec::new(),
             ended_in_wasm: 0,
@@ -138,8 +138,8 @@ impl Pool {
             failed_starts: 0,
             renewed: None,
             start_ms: 0,
-            paces: SmallMap::default(),
-            deaths: SmallMap::default(),
+            paces: IndexMap::default(),
+            deaths: IndexMap::default(),
             commands: VecDeque::new(),
         }
     }
@@ -215,7 +215,7 @@ impl Pool {
     fn remove_idle(&mut self, is_meant: impl Fn(JobId) -> bool) {
         let idle = self.executors.iter();
         let idle = idle.filter(|(_, it)| it.job().is_some_and(&is_meant) && !it.is_busy());
-        let idle: Vec<ExecutorId> = idle.map(|(id, _)| id).collect();
+        let idle: Vec<ExecutorId> = idle.map(|(id, _)| *id).collect();
         for id in idle {
             self.remove(id);
         }
@@ -233,7 +233,7 @@ impl Pool {
     pub(crate) fn frame_lost(&mut self, now: Millis) {
         let jobs: Vec<JobId> = self.busy_jobs();
         let is_clear = jobs.len() == 1;
-        for (_, executor) in std::mem::take(&mut self.executors) {
+        for executor in std::mem::take(&mut self.executors).into_values() {
             let cause = Failure::Died("the sandbox stopped answering");
             self.settle(executor, is_clear.then_some(cause));
         }
@@ -258,7 +258,7 @@ impl Pool {
     pub(crate) fn bears_interpreter(&self, job: JobId) -> bool {
         let is_own = |id| {
             self.executors
-                .get(id)
+                .get(&id)
                 .is_some_and(|it| it.job() == Some(job))
         };
         let purpose = Purpose { job, checks: false };
@@ -284,7 +284,7 @@ impl Pool {
             Some(Place::Existing(id)) => id,
             Some(Place::New) | None => self.spawn(now),
         };
-        let executor = self.executors.get_mut(id).expect("chosen or just made");
+        let executor = self.executors.get_mut(&id).expect("chosen or just made");
         for (load, rows, items) in executor.give(now, &work) {
             self.commands.push_back(Command::Post {
                 executor: id,
@@ -302,7 +302,7 @@ impl Pool {
         match report {
             Report::Ready(ready) => self.ready(now, id, &ready),
             Report::Outcomes(outcomes) => {
-                let Some(executor) = self.executors.get_mut(id) else {
+                let Some(executor) = self.executors.get_mut(&id) else {
                     return;
                 };
                 let (job, was_busy) = (executor.job(), executor.is_busy());
@@ -356,7 +356,7 @@ impl Pool {
     /// Forgets attempts, and stops them where nothing else runs beside them.
     pub(crate) fn stop(&mut self, now: Millis, attempts: &[AttemptId]) {
         let mut idle_work = Vec::new();
-        for (id, executor) in self.executors.iter_mut() {
+        for (&id, executor) in &mut self.executors {
             if executor.forget(attempts) && executor.is_running_unwanted() {
                 idle_work.push(id);
             }
@@ -383,7 +383,7 @@ impl Pool {
             it.loading_since()
                 .is_some_and(|since| now.since(since) >= LOAD_TIMEOUT_MS)
         });
-        let overdue: Vec<ExecutorId> = overdue.map(|(id, _)| id).collect();
+        let overdue: Vec<ExecutorId> = overdue.map(|(id, _)| *id).collect();
         for id in overdue {
             self.died(now, id, "it did not load");
         }
@@ -418,7 +418,7 @@ impl Pool {
     }
 
     fn ready(&mut self, now: Millis, id: ExecutorId, report: &ReadyReport) {
-        let Some(executor) = self.executors.get_mut(id) else {
+        let Some(executor) = self.executors.get_mut(&id) else {
             return;
         };
         if let Some(left) = report.left.first() {
@@ -435,13 +435,13 @@ impl Pool {
     }
 
     fn pace(&self, job: JobId) -> Pace {
-        self.paces.get(job).copied().unwrap_or_default()
+        self.paces.get(&job).copied().unwrap_or_default()
     }
 
     /// A job that has killed an executor runs one shard at a time and nothing beside it, so that the
     /// next death leaves no doubt.
     fn is_suspect(&self, job: JobId) -> bool {
-        self.deaths.get(job).is_some_and(|deaths| *deaths > 0)
+        self.deaths.get(&job).is_some_and(|deaths| *deaths > 0)
     }
 
     fn place_for(&self, purpose: Purpose) -> Option<Place> {
@@ -468,7 +468,7 @@ impl Pool {
                 .executors
                 .iter()
                 .find(|(_, it)| !it.is_busy() && wanted(it));
-            found.map(|(id, _)| Place::Existing(id))
+            found.map(|(id, _)| Place::Existing(*id))
         };
         find(&|it| it.purpose() == Some(purpose))
             .or_else(|| find(&|it| it.job().is_none()))
@@ -487,7 +487,7 @@ impl Pool {
                 it.is_busy() && it.purpose() == Some(purpose) && it.outstanding() <= ahead
             })
             .min_by_key(|(_, it)| it.outstanding())
-            .map(|(id, _)| id)
+            .map(|(id, _)| *id)
     }
 
     /// Executors with an interpreter in them that `are_meant`.
@@ -503,7 +503,7 @@ impl Pool {
             let is_left =
                 |it: &Executor| it.has_interpreter() && !it.is_busy() && it.job() != Some(job);
             let left = self.executors.iter().find(|(_, it)| is_left(it));
-            let Some(id) = left.map(|(id, _)| id) else {
+            let Some(id) = left.map(|(id, _)| *id) else {
                 return;
             };
             self.remove(id);
@@ -511,7 +511,7 @@ impl Pool {
     }
 
     fn is_used_and_idle(&self, id: ExecutorId) -> bool {
-        let executor = self.executors.get(id);
+        let executor = self.executors.get(&id);
         executor.is_some_and(|it| it.rows_sent() > 0 && !it.is_busy())
     }
 
@@ -564,7 +564,7 @@ impl Pool {
             for _ in 0..surplus {
                 let idle = self.executors.iter().filter(|(_, it)| is_meant(it));
                 let oldest = idle
-                    .filter_map(|(id, it)| it.idle_since().map(|since| (since, id)))
+                    .filter_map(|(id, it)| it.idle_since().map(|since| (since, *id)))
                     .min_by_key(|(since, _)| *since);
                 if let Some((_, id)) = oldest {
                     self.remove(id);
@@ -579,7 +579,7 @@ impl Pool {
                 .is_some_and(|since| now.since(since) >= KEEP_IDLE_MS)
         };
         let old = self.executors.iter().filter(|(_, it)| is_old(it));
-        let old: Vec<ExecutorId> = old.map(|(id, _)| id).collect();
+        let old: Vec<ExecutorId> = old.map(|(id, _)| *id).collect();
         for id in old {
             self.remove(id);
         }
@@ -607,7 +607,7 @@ impl Pool {
         let checked = self.executors.iter_mut();
         checked
             .filter_map(|(id, it)| match it.check_deadline(now) {
-                Overdue::Yes => Some(id),
+                Overdue::Yes => Some(*id),
                 Overdue::No => None,
             })
             .collect()
@@ -631,7 +631,7 @@ impl Pool {
     }
 
     fn remove(&mut self, id: ExecutorId) -> Option<Executor> {
-        let executor = self.executors.remove(id)?;
+        let executor = self.executors.remove(&id)?;
         self.commands.push_back(Command::Kill(id));
         Some(executor)
     }

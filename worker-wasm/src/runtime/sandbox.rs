@@ -3,6 +3,7 @@
 //! Lives here: what crosses the ports. What comes from an executor is a text or it is nothing; it is
 //! read elsewhere (`report`).
 
+use std::collections::BTreeMap;
 use std::rc::Rc;
 
 use js_sys::{Array, Float64Array, Object, Reflect};
@@ -14,7 +15,6 @@ use web_sys::{MessageChannel, MessageEvent, MessagePort};
 use super::event::{Emit, Event, SandboxEvent};
 use super::pool::ExecutorId;
 use super::work::{COLUMNS, Load};
-use crate::small_map::SmallMap;
 
 /// A port and what listens on it.
 #[derive(Debug)]
@@ -73,8 +73,8 @@ fn set_onclose(port: &MessagePort, listener: &JsValue) {
 pub(super) struct Sandbox {
     emit: Emit,
     control: Option<(Ear, End)>,
-    executors: SmallMap<ExecutorId, Ear>,
-    files: SmallMap<Digest32, JsValue>,
+    executors: BTreeMap<ExecutorId, Ear>,
+    files: BTreeMap<Digest32, JsValue>,
 }
 
 impl Sandbox {
@@ -82,8 +82,8 @@ impl Sandbox {
         Self {
             emit: Rc::clone(emit),
             control: None,
-            executors: SmallMap::default(),
-            files: SmallMap::default(),
+            executors: BTreeMap::default(),
+            files: BTreeMap::default(),
         }
     }
 
@@ -127,7 +127,7 @@ impl Sandbox {
 
     /// Lets the frame terminate an executor; nothing is heard of it any more.
     pub(super) fn kill(&mut self, id: ExecutorId) {
-        self.executors.remove(id);
+        self.executors.remove(&id);
         self.command(&record([("type", "kill".into()), ("id", id.0.into())]), &[]);
     }
 
@@ -144,7 +144,7 @@ impl Sandbox {
         rows: &[f64],
         items: Option<&str>,
     ) {
-        let Some(executor) = self.executors.get(id) else {
+        let Some(executor) = self.executors.get(&id) else {
             return;
         };
         let message = record([
@@ -169,7 +169,7 @@ impl Sandbox {
     }
 
     pub(super) fn forget_file(&mut self, hash: Digest32) {
-        self.files.remove(hash);
+        self.files.remove(&hash);
     }
 
     /// The files that items name, each after its hash.
@@ -181,7 +181,7 @@ impl Sandbox {
     fn named_files<N: Into<JsValue>>(&self, names: impl Iterator<Item = (N, Digest32)>) -> JsValue {
         let list = Array::new();
         for (name, hash) in names {
-            if let Some(file) = self.files.get(hash) {
+            if let Some(file) = self.files.get(&hash) {
                 list.push(&name.into());
                 list.push(file);
             }

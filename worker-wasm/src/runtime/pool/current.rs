@@ -2,11 +2,11 @@
 
 use std::rc::Rc;
 
+use indexmap::IndexMap;
 use shared::ids::JobId;
 use shared::time::Millis;
 
 use crate::runtime::work::{Load, Work};
-use crate::small_map::SmallMap;
 
 /// What had work this recently counts as current, in milliseconds: short shards come and go.
 pub(super) const CURRENT_MS: u64 = 2_000;
@@ -14,7 +14,7 @@ pub(super) const CURRENT_MS: u64 = 2_000;
 const MAX_CURRENT: usize = 4;
 
 #[derive(Debug, Default)]
-pub(super) struct CurrentJobs(SmallMap<JobId, Current>);
+pub(super) struct CurrentJobs(IndexMap<JobId, Current>);
 
 /// A job as it was given last.
 #[derive(Debug)]
@@ -31,26 +31,26 @@ impl CurrentJobs {
         is_running: impl Fn(JobId) -> bool,
     ) -> impl Iterator<Item = JobId> {
         let jobs = self.0.iter();
-        jobs.filter(move |(job, it)| now.since(it.at) < CURRENT_MS || is_running(*job))
-            .map(|(job, _)| job)
+        jobs.filter(move |(job, it)| now.since(it.at) < CURRENT_MS || is_running(**job))
+            .map(|(job, _)| *job)
     }
 
     pub(super) fn load_of(&self, job: JobId) -> Option<&Load> {
-        self.0.get(job).map(|it| &*it.load)
+        self.0.get(&job).map(|it| &*it.load)
     }
 
     /// Work of a job has come.
     pub(super) fn note(&mut self, now: Millis, work: &Work) {
         let (job, load) = (work.job, Rc::clone(&work.load));
-        if self.0.get(job).is_none() && self.0.len() == MAX_CURRENT {
-            self.0.forget_first();
+        if !self.0.contains_key(&job) && self.0.len() == MAX_CURRENT {
+            self.0.shift_remove_index(0);
         }
         self.0.insert(job, Current { load, at: now });
     }
 
     /// Results of a job have come.
     pub(super) fn touch(&mut self, now: Millis, job: JobId) {
-        if let Some(current) = self.0.get_mut(job) {
+        if let Some(current) = self.0.get_mut(&job) {
             current.at = now;
         }
     }
@@ -59,10 +59,10 @@ impl CurrentJobs {
     pub(super) fn idle_since(&self, now: Millis, idle_ms: u64) -> Option<JobId> {
         let mut jobs = self.0.iter();
         let idle = jobs.find(|(_, it)| now.since(it.at) >= idle_ms);
-        idle.map(|(job, _)| job)
+        idle.map(|(job, _)| *job)
     }
 
     pub(super) fn forget(&mut self, job: JobId) {
-        self.0.remove(job);
+        self.0.shift_remove(&job);
     }
 }
