@@ -21,7 +21,7 @@ pub(super) fn take_invite(window: &Window) -> Option<String> {
     let invite = invite::tidy(&found);
     params.delete(INVITE);
     url.set_hash(&if device::hands_on(window) {
-        [IN_FRAGMENT, invite].concat()
+        format!("{IN_FRAGMENT}{invite}")
     } else {
         String::new()
     });

@@ -90,11 +90,5 @@ pub(super) fn is_webkit(window: &Window) -> bool {
 /// Whether the browser's name for itself holds one of these.
 fn is_one_of(navigator: &JsValue, marks: &[&str]) -> bool {
     text(navigator, "userAgent", 512)
-        .is_some_and(|agent| marks.iter().any(|mark| has(&agent, mark)))
-}
-
-/// The library's own search is made for long texts and weighs more than this whole file.
-fn has(text: &str, mark: &str) -> bool {
-    let mut windows = text.as_bytes().windows(mark.len());
-    windows.any(|window| window == mark.as_bytes())
+        .is_some_and(|agent| marks.iter().any(|mark| agent.contains(mark)))
 }

@@ -55,7 +55,7 @@ impl Dom {
         }
         if old.headline != new.headline {
             // For who looks at another tab.
-            let title = [&new.headline, " \u{b7} Lend computing time"].concat();
+            let title = format!("{} \u{b7} Lend computing time", new.headline);
             self.document.set_title(&title);
         }
         if old.chart != new.chart
@@ -206,7 +206,7 @@ impl Dom {
 
 /// The id of the text of a job's line.
 fn text_of(line: &JobLine) -> String {
-    ["job-", &line.job.to_string()].concat()
+    format!("job-{}", line.job)
 }
 
 fn set_attribute(element: &Element, name: &str, value: &str) {

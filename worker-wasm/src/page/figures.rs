@@ -1,26 +1,14 @@
 //! Numbers, times and lists, as people read them.
 
-/// `one, two, three`.
-pub(super) fn listed<'a>(items: impl Iterator<Item = &'a str>) -> String {
-    let mut list = String::new();
-    for item in items {
-        if !list.is_empty() {
-            list += ", ";
-        }
-        list += item;
-    }
-    list
-}
-
 /// `1 h 05 min`, `5 min 07 s`, `7 s`.
 pub(super) fn duration(seconds: u64) -> String {
     let (hours, minutes, rest) = (seconds / 3600, seconds / 60 % 60, seconds % 60);
     if hours > 0 {
-        [&hours.to_string(), " h ", &two_digits(minutes), " min"].concat()
+        format!("{hours} h {minutes:02} min")
     } else if minutes > 0 {
-        [&minutes.to_string(), " min ", &two_digits(rest), " s"].concat()
+        format!("{minutes} min {rest:02} s")
     } else {
-        [&rest.to_string(), " s"].concat()
+        format!("{rest} s")
     }
 }
 
@@ -40,20 +28,10 @@ pub(super) fn grouped(number: u64) -> String {
 /// `999 kB`, `12.3 MB`.
 pub(super) fn bytes(bytes: u64) -> String {
     if bytes < 1_000_000 {
-        return [&bytes.div_ceil(1_000).to_string(), " kB"].concat();
+        return format!("{} kB", bytes.div_ceil(1_000));
     }
     let tenths = bytes / 100_000;
-    let (whole, tenth) = (grouped(tenths / 10), (tenths % 10).to_string());
-    [&whole, ".", &tenth, " MB"].concat()
-}
-
-fn two_digits(number: u64) -> String {
-    let text = number.to_string();
-    if number < 10 {
-        ["0", &text].concat()
-    } else {
-        text
-    }
+    format!("{}.{} MB", grouped(tenths / 10), tenths % 10)
 }
 
 /// Hex in groups of four, so that people can compare it.

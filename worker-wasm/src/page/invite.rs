@@ -27,7 +27,7 @@ mod tests {
     #[test]
     fn the_key_id_is_in_the_middle_part() {
         let payload = URL_SAFE_NO_PAD.encode(r#"{"kid":"ab"}"#);
-        let invite = ["v1.", &payload, ".signature"].concat();
+        let invite = format!("v1.{payload}.signature");
         assert_eq!(key_id(&invite).as_deref(), Some("ab"));
     }
 
@@ -43,7 +43,7 @@ mod tests {
             ">, see you",
             "&amp;x=1",
         ] {
-            assert_eq!(tidy(&["v1.a-_b.c", behind].concat()), "v1.a-_b.c");
+            assert_eq!(tidy(&format!("v1.a-_b.c{behind}")), "v1.a-_b.c");
         }
     }
 

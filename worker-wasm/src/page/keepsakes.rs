@@ -97,7 +97,7 @@ impl<S: Shelf> Keepsakes<S> {
             bytes.parse::<u64>().ok().filter(|_| is_of_day)
         });
         let bytes = kept.unwrap_or(0).saturating_add(more);
-        let text = [&day.to_string(), " ", &bytes.to_string()].concat();
+        let text = format!("{day} {bytes}");
         self.device.set(TRAFFIC, &text);
         bytes
     }

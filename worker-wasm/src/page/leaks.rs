@@ -1,7 +1,5 @@
 //! What a failed self-test means for a person: its probes, by what they tried to reach.
 
-use super::figures::listed;
-
 /// What could be reached, and the probes of `sandbox/broker.js` and `sandbox/trampoline/` that tell.
 const REACHES: [(&str, &str); 4] = [
     ("the network", " fetch xhr webSocket eventSource "),
@@ -31,16 +29,13 @@ pub(super) fn told(open: &[String]) -> String {
     let meaning = if reached.is_empty() {
         "The sandbox could not be tested in this browser".to_owned()
     } else {
-        let reached = listed(reached.into_iter());
-        ["In this browser a program could reach ", &reached].concat()
+        format!(
+            "In this browser a program could reach {}",
+            reached.join(", ")
+        )
     };
-    [
-        &meaning,
-        ", so nothing will run here. Another browser may do. For a report: ",
-        &listed(open.iter().map(String::as_str)),
-        ".",
-    ]
-    .concat()
+    let report = open.join(", ");
+    format!("{meaning}, so nothing will run here. Another browser may do. For a report: {report}.")
 }
 
 /// What a probe could reach; `None` where it is the test itself that failed.
@@ -50,7 +45,7 @@ fn reach(probe: &str) -> Option<&'static str> {
     if name.contains(' ') {
         return None;
     }
-    let padded = [" ", name, " "].concat();
+    let padded = format!(" {name} ");
     let known = REACHES.iter().find(|(_, probes)| probes.contains(&padded));
     Some(known.map_or(REST, |(what, _)| what))
 }

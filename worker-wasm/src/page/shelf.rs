@@ -1,6 +1,7 @@
 //! Browser storage as a shelf. Where it is blocked or full, memory stands in for it.
 
 use std::cell::RefCell;
+use std::collections::BTreeMap;
 
 use wasm_bindgen::JsValue;
 use web_sys::Storage;
@@ -10,7 +11,7 @@ use super::keepsakes::Shelf;
 /// See the module.
 pub(super) struct StorageShelf {
     storage: Option<Storage>,
-    memory: RefCell<Vec<(String, String)>>,
+    memory: RefCell<BTreeMap<String, String>>,
 }
 
 impl StorageShelf {
@@ -25,18 +26,14 @@ impl StorageShelf {
 
 impl Shelf for StorageShelf {
     fn get(&self, key: &str) -> Option<String> {
-        let memory = self.memory.borrow();
-        let kept = memory.iter().find(|(known, _)| known == key);
-        let kept = kept.map(|(_, value)| value.clone());
+        let kept = self.memory.borrow().get(key).cloned();
         kept.or_else(|| self.storage.as_ref()?.get_item(key).ok()?)
     }
 
     fn set(&self, key: &str, value: &str) {
         let stored = self.storage.as_ref().map(|it| it.set_item(key, value));
         if !matches!(stored, Some(Ok(()))) {
-            let mut memory = self.memory.borrow_mut();
-            memory.retain(|(known, _)| known != key);
-            memory.push((key.into(), value.into()));
+            self.memory.borrow_mut().insert(key.into(), value.into());
         }
     }
 }

@@ -42,7 +42,7 @@ impl Source {
     }
 
     pub(super) fn view(&self) -> SourceView {
-        let title = ["Job ", &self.job.to_string()].concat();
+        let title = format!("Job {}", self.job);
         let Some((code, args)) = &self.texts else {
             return SourceView {
                 title,

@@ -10,7 +10,7 @@ pub(super) fn path(text: &str) -> Option<String> {
     }
     // What chats add to a link is no part of it.
     let typed = last.split(['?', '#']).next()?;
-    (!typed.is_empty()).then(|| ["j/", typed].concat())
+    (!typed.is_empty()).then(|| format!("j/{typed}"))
 }
 
 #[cfg(test)]

@@ -44,7 +44,7 @@ pub(super) fn fetch(
     emit: &Emit,
 ) {
     let is_file = form != Form::Text;
-    let url = [url, &hash.to_string()].concat();
+    let url = format!("{url}{hash}");
     let request = request(&url, token.unwrap_or_default());
     let scope = scope.clone();
     let emit = Rc::clone(emit);

@@ -422,7 +422,7 @@ impl Pool {
             return;
         };
         if let Some(left) = report.left.first() {
-            let reason = ["it could not be prepared: ", left].concat();
+            let reason = format!("it could not be prepared: {left}");
             return self.died(now, id, &reason);
         }
         if let Some(since) = executor.loading_since()

@@ -84,7 +84,7 @@ impl SelfTest {
         }
         self.note(
             FRAME_PROBES,
-            doors.iter().map(|door| ["frame ", door].concat()),
+            doors.iter().map(|door| format!("frame {door}")),
         );
         self.stage = Stage::Probing;
         self.due = now.plus(LIMIT_MS);
@@ -142,7 +142,7 @@ impl SelfTest {
             .filter(|(_, answer)| *answer != "blocked");
         self.note(
             ready.probes.len(),
-            unblocked.map(|(name, answer)| [name, ": ", answer].concat()),
+            unblocked.map(|(name, answer)| format!("{name}: {answer}")),
         );
         self.note(1, ready.left);
         self.stage = Stage::Checking;

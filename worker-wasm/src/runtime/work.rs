@@ -41,10 +41,7 @@ pub(crate) struct Load {
 impl Load {
     /// Whether it may run WebAssembly: what runs its language is such, or its code speaks of it.
     pub(crate) fn has_wasm(&self) -> bool {
-        const NAME: &[u8] = b"WebAssembly";
-        // The library's own search weighs more.
-        let mut windows = self.code.as_bytes().windows(NAME.len());
-        self.language.needs_runtime() || windows.any(|window| window == NAME)
+        self.language.needs_runtime() || self.code.contains("WebAssembly")
     }
 }
 

@@ -53,7 +53,7 @@ impl Host {
 
     pub(super) fn ask_entry_by(&self, pass: &str) {
         let worker = self.keepsakes.worker(&self.random16());
-        let path = [ENTRY_PATH, worker.as_str()].concat();
+        let path = format!("{ENTRY_PATH}{worker}");
         if let Ok(request) = request(&path, pass) {
             let promise = self.window.fetch_with_request(&request);
             self.when_answered(promise, Happening::Entry);

@@ -276,11 +276,10 @@ impl State {
                 } else {
                     "Reconnecting"
                 },
-                [
-                    self.why_lost(),
-                    " Finished results are kept and sent again.",
-                ]
-                .concat(),
+                format!(
+                    "{} Finished results are kept and sent again.",
+                    self.why_lost()
+                ),
             ),
             Mode::Left => (
                 "You have left",
@@ -310,12 +309,12 @@ impl State {
     fn countdown(&self) -> String {
         let ends_in_s = self.pause().and_then(|it| it.ends_in_s);
         if let Some(seconds) = ends_in_s.filter(|_| self.mode() == Mode::Paused) {
-            return ["Goes on in ", &figures::duration(seconds.into()), "."].concat();
+            return format!("Goes on in {}.", figures::duration(seconds.into()));
         }
         match self.status.as_ref().map(|status| &status.link) {
             Some(LinkView::Waiting { retry_in_ms, .. }) if !self.is_leaving => {
                 let seconds = u64::from(retry_in_ms.div_ceil(1000));
-                ["Next try in ", &figures::duration(seconds), "."].concat()
+                format!("Next try in {}.", figures::duration(seconds))
             }
             Some(
                 LinkView::Waiting { .. }
@@ -332,12 +331,7 @@ impl State {
         let Some(probes) = self.probes else {
             return "Testing the sealed part on this device.".into();
         };
-        [
-            "Sealed part tested on this device: all ",
-            &figures::grouped(probes.into()),
-            " attempts to get out were blocked.",
-        ]
-        .concat()
+        format!("Sealed part tested on this device: all {probes} attempts to get out were blocked.")
     }
 
     /// Nothing that the headline says already.
@@ -348,7 +342,7 @@ impl State {
         let line = |refusal: &Refusal| {
             let words = texts::refusal(refusal.reason);
             let times = figures::grouped(refusal.times.into());
-            [&times, "\u{d7} ", words, " (", &refusal.detail, ")"].concat()
+            format!("{times}\u{d7} {words} ({})", refusal.detail)
         };
         self.refusals.iter().map(line).collect()
     }
@@ -356,12 +350,9 @@ impl State {
 
 pub(super) fn line_of(job: &JobView) -> JobLine {
     let id = job.job.to_string();
-    let mut text = ["Job ", id.get(..8).unwrap_or_default()].concat();
-    // The library's sorting weighs more than the rest of this file's texts.
-    let mut shards = Vec::new();
-    for shard in &job.shards {
-        shards.insert(shards.partition_point(|it| it < shard), *shard);
-    }
+    let mut text = format!("Job {}", id.get(..8).unwrap_or_default());
+    let mut shards = job.shards.clone();
+    shards.sort_unstable();
     for (place, shard) in shards.iter().enumerate() {
         text += match place {
             0 if shards.len() == 1 => ", piece ",

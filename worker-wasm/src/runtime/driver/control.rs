@@ -63,7 +63,7 @@ impl Runtime {
         self.input(now, Input::RefuseJob(job));
         self.tell(&FromRuntime::Refused {
             reason: RefusalReason::JobRefused,
-            detail: [why, ": job ", &job.to_string()].concat(),
+            detail: format!("{why}: job {job}"),
         });
     }
 

@@ -20,7 +20,7 @@ impl Failure<'_> {
             Self::Died(reason) => (
                 ResultStatus::ExecutorFailed,
                 0,
-                ["Executor failed: ", reason].concat(),
+                format!("Executor failed: {reason}"),
             ),
         };
         ShardResult::failed(status, duration_us, message)
