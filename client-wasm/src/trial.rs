@@ -1,6 +1,6 @@
 //! Runs a program once on this device, so that its author sees what it does, or that it cannot run at all.
 
-use js_sys::{Object, Reflect};
+use serde::Serialize;
 use shared::api::RunEnvelope;
 use wasm_bindgen::JsValue;
 
@@ -10,18 +10,13 @@ use crate::state::Key;
 /// Runs what `request` asks for, a body of `POST /api/jobs/run`, for one item of its data, a JSON text, in a sandbox of
 /// this tab. `None` where there can be none.
 pub(crate) async fn run_item(request: &str, item: &str, key: &Key) -> Option<RunEnvelope> {
-    let given = more(&[("item", item), ("key", &key.0)]);
-    run("runShard", &[request.into(), given]).await
-}
-
-/// An object.
-fn more(members: &[(&str, &str)]) -> JsValue {
-    let object = Object::new();
-    for (name, value) in members {
-        Reflect::set(&object, &(*name).into(), &(*value).into())
-            .expect("a new object takes any member");
+    #[derive(Serialize)]
+    struct Options<'a> {
+        item: &'a str,
+        key: &'a str,
     }
-    object.into()
+    let given = serde_wasm_bindgen::to_value(&Options { item, key: &key.0 }).ok()?;
+    run("runShard", &[request.into(), given]).await
 }
 
 /// Why no device could even compile `code`, as far as this one can tell.

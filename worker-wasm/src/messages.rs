@@ -1,14 +1,13 @@
-//! What page and runtime say to one another inside a tab.
+//! Control messages between the page and the runtime of one tab.
 //!
-//! Values cross as bytes in the codec of the socket, whose code is here anyway; one for JavaScript
-//! values would add a fifth to what a volunteer has to load. A port, where one belongs to a message,
-//! is transferred beside it.
+//! They are posted as JavaScript values. A port that belongs to a message is transferred beside it.
 
 use serde::{Deserialize, Serialize};
 use shared::ids::{JobId, WorkerId, WorkerSecret};
 use shared::wire::{ByeReason, Credential, DeviceFacts, RefusalReason};
 
 use crate::rules::PauseCause;
+use crate::settings::Settings;
 
 /// Page -> runtime.
 #[derive(Debug, Clone, Serialize, Deserialize)]
@@ -23,8 +22,8 @@ pub(crate) enum ToRuntime {
     Frozen(bool),
     /// Give everything back and stop.
     Leave,
-    /// What the volunteer allows, as [`crate::settings::Settings::line`].
-    Settings(String),
+    /// The volunteer's settings.
+    Settings(Settings),
     /// What all tabs of this device have carried on a day.
     Traffic {
         /// Number of the day, counted from 1970, local time.
@@ -191,23 +190,15 @@ pub(crate) enum LinkView {
     Dismissed(ByeReason),
 }
 
-/// Messages as JavaScript values.
+/// Converts a control message for `postMessage`.
 #[cfg(target_family = "wasm")]
-pub(crate) mod crossing {
-    use js_sys::Uint8Array;
-    use serde::Serialize;
-    use serde::de::DeserializeOwned;
-    use shared::wire;
-    use wasm_bindgen::{JsCast, JsValue};
+pub(crate) fn to_js(message: &impl Serialize) -> wasm_bindgen::JsValue {
+    use wasm_bindgen::UnwrapThrowExt;
 
-    /// What to post.
-    pub(crate) fn to_value<T: Serialize>(message: &T) -> JsValue {
-        Uint8Array::from(wire::encode(message).as_slice()).into()
-    }
-
-    /// What was posted; `None` where it is no such message.
-    pub(crate) fn from_value<T: DeserializeOwned>(value: JsValue) -> Option<T> {
-        let bytes = value.dyn_into::<Uint8Array>().ok()?.to_vec();
-        wire::decode(&bytes, bytes.len()).ok()
-    }
+    // A counter may exceed 2^53, which would be an error as a JavaScript number.
+    let serializer =
+        serde_wasm_bindgen::Serializer::new().serialize_large_number_types_as_bigints(true);
+    message
+        .serialize(&serializer)
+        .expect_throw("control messages are plain data")
 }

@@ -1,5 +1,6 @@
-//! What the volunteer allows, as it is kept and as it crosses from the page to the runtime: a line
-//! of numbers. Not here: what follows from it (`rules`, `runtime::pool`).
+//! The volunteer's settings, stored as a line of numbers. `rules` and `runtime::pool` apply them.
+
+use serde::{Deserialize, Serialize};
 
 /// Numbers in the line.
 pub(crate) const COUNT: usize = 9;
@@ -7,7 +8,7 @@ pub(crate) const COUNT: usize = 9;
 const LAST_MINUTE: u32 = 24 * 60 - 1;
 
 /// See the module.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Settings {
     /// Shards at the same time; 0 for as many as the device allows.
     pub(crate) threads: u16,

@@ -28,7 +28,7 @@ use super::self_test::SelfTest;
 use super::socket::Socket;
 use super::strain::Strain;
 use super::traffic::Traffic;
-use crate::messages::{FromRuntime, JoinOrder, RuntimeStatus, SelfTestOutcome, crossing};
+use crate::messages::{FromRuntime, JoinOrder, RuntimeStatus, SelfTestOutcome, to_js};
 
 /// Time between two statuses for the page, in milliseconds.
 const STATUS_MS: u64 = 1_000;
@@ -55,7 +55,7 @@ fn listen_to_page(platform: &Platform, emit: &Emit) {
     let emit = Rc::clone(emit);
     let listener = Closure::<dyn FnMut(MessageEvent)>::new(move |event: MessageEvent| {
         let port = event.ports().get(0).dyn_into().ok();
-        if let Some(message) = crossing::from_value(event.data()) {
+        if let Ok(message) = serde_wasm_bindgen::from_value(event.data()) {
             emit(Event::Page(message, port));
         }
     });
@@ -216,7 +216,7 @@ impl Runtime {
     fn tell(&self, message: &FromRuntime) {
         self.platform
             .scope()
-            .post_message(&crossing::to_value(message))
+            .post_message(&to_js(message))
             .expect_throw("our messages can be cloned");
     }
 }

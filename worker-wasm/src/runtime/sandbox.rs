@@ -7,6 +7,7 @@ use std::collections::BTreeMap;
 use std::rc::Rc;
 
 use js_sys::{Array, Float64Array, Object, Reflect};
+use serde::{Deserialize, Serialize};
 use shared::ids::Digest32;
 use shared::job::{files_of_items, read_file_list};
 use wasm_bindgen::prelude::*;
@@ -15,6 +16,38 @@ use web_sys::{MessageChannel, MessageEvent, MessagePort};
 use super::event::{Emit, Event, SandboxEvent};
 use super::pool::ExecutorId;
 use super::work::{COLUMNS, Load};
+use crate::messages::to_js;
+
+/// A message to `sandbox/broker.js`.
+#[derive(Serialize)]
+#[serde(
+    tag = "type",
+    rename_all = "camelCase",
+    rename_all_fields = "camelCase"
+)]
+enum BrokerCommand {
+    Spawn {
+        id: u32,
+        is_probe: bool,
+        #[serde(with = "serde_wasm_bindgen::preserve")]
+        port: MessagePort,
+    },
+    Kill {
+        id: u32,
+    },
+    Ping {
+        id: u32,
+    },
+}
+
+/// A message from it.
+#[derive(Deserialize)]
+#[serde(tag = "type", rename_all = "camelCase")]
+enum BrokerMessage {
+    Open { doors: Vec<String> },
+    Pong,
+    Died { id: u32, reason: String },
+}
 
 /// A port and what listens on it.
 #[derive(Debug)]
@@ -93,9 +126,18 @@ impl Sandbox {
         let emit = Rc::clone(&self.emit);
         let end = End::of(control.clone(), &self.emit);
         let ear = Ear::on(control, move |event| {
-            if let Some(event) = broker_event(&event.data()) {
-                emit(Event::Sandbox(event));
-            }
+            // The broker runs next to untrusted code, so malformed messages are dropped.
+            let Ok(message) = serde_wasm_bindgen::from_value(event.data()) else {
+                return;
+            };
+            emit(Event::Sandbox(match message {
+                BrokerMessage::Open { doors } => SandboxEvent::Opened { doors },
+                BrokerMessage::Pong => SandboxEvent::Pong,
+                BrokerMessage::Died { id, reason } => SandboxEvent::Died {
+                    id: ExecutorId(id),
+                    reason,
+                },
+            }));
         });
         self.control = Some((ear, end));
     }
@@ -116,24 +158,23 @@ impl Sandbox {
         });
         self.executors.insert(id, ear);
         let port = channel.port2();
-        let command = record([
-            ("type", "spawn".into()),
-            ("id", id.0.into()),
-            ("isProbe", is_probe.into()),
-            ("port", port.clone().into()),
-        ]);
+        let command = BrokerCommand::Spawn {
+            id: id.0,
+            is_probe,
+            port: port.clone(),
+        };
         self.command(&command, &[port]);
     }
 
     /// Lets the frame terminate an executor; nothing is heard of it any more.
     pub(super) fn kill(&mut self, id: ExecutorId) {
         self.executors.remove(&id);
-        self.command(&record([("type", "kill".into()), ("id", id.0.into())]), &[]);
+        self.command(&BrokerCommand::Kill { id: id.0 }, &[]);
     }
 
     /// Asks the frame whether it is alive.
     pub(super) fn ping(&self) {
-        self.command(&record([("type", "ping".into()), ("id", 0.into())]), &[]);
+        self.command(&BrokerCommand::Ping { id: 0 }, &[]);
     }
 
     /// Sends rows to an executor, with their items, and before them what they share.
@@ -213,37 +254,19 @@ impl Sandbox {
         ])
     }
 
-    fn command(&self, command: &JsValue, ports: &[MessagePort]) {
+    fn command(&self, command: &BrokerCommand, ports: &[MessagePort]) {
         let Some((control, _)) = &self.control else {
             return;
         };
         let transfer: Array = ports.iter().collect();
         control
             .port
-            .post_message_with_transferable(command, &transfer)
+            .post_message_with_transferable(&to_js(command), &transfer)
             .expect_throw("commands can be cloned, and their ports are fresh");
     }
 }
 
-/// Reads what the broker says. It is our own script, but it lives next to strangers' code.
-fn broker_event(message: &JsValue) -> Option<SandboxEvent> {
-    let member = |name: &str| Reflect::get(message, &name.into()).ok();
-    match member("type")?.as_string()?.as_str() {
-        "open" => {
-            let doors = Array::from(&member("doors")?);
-            Some(SandboxEvent::Opened {
-                doors: doors.iter().filter_map(|door| door.as_string()).collect(),
-            })
-        }
-        "pong" => Some(SandboxEvent::Pong),
-        "died" => Some(SandboxEvent::Died {
-            id: ExecutorId(member("id")?.as_f64()? as u32),
-            reason: member("reason")?.as_string()?,
-        }),
-        _ => None,
-    }
-}
-
+/// Builds an object directly: messages to executors are on the per-shard path.
 fn record<const N: usize>(members: [(&str, JsValue); N]) -> JsValue {
     let record = Object::new();
     for (name, value) in members {

@@ -83,7 +83,7 @@ impl Host {
         self.settings = form::read(&self.dom, &self.settings, self.slots);
         self.keepsakes.keep_settings(&self.settings);
         form::show(&self.dom, &self.settings, self.slots);
-        self.tell(&ToRuntime::Settings(self.settings.line()));
+        self.tell(&ToRuntime::Settings(self.settings));
         self.keep_awake();
     }
 

@@ -7,7 +7,7 @@ use wasm_bindgen::prelude::*;
 use web_sys::{MessageEvent, MessagePort, Worker};
 
 use super::{Happening, Host};
-use crate::messages::{FromRuntime, JoinOrder, LinkView, RuntimeStatus, ToRuntime, crossing};
+use crate::messages::{FromRuntime, JoinOrder, LinkView, RuntimeStatus, ToRuntime, to_js};
 use crate::page::obstacle::Obstacle;
 use crate::page::state::Event;
 use crate::page::{address, device};
@@ -28,7 +28,7 @@ impl Host {
         let worker = start_worker()?;
         let emit = Rc::clone(&self.emit);
         let said = Closure::<dyn FnMut(MessageEvent)>::new(move |event: MessageEvent| {
-            if let Some(message) = crossing::from_value(event.data()) {
+            if let Ok(message) = serde_wasm_bindgen::from_value(event.data()) {
                 emit(Happening::Runtime(message));
             }
         });
@@ -120,7 +120,7 @@ impl Host {
 
     /// What a volunteer has said before holds again.
     pub(super) fn remind_runtime(&mut self) {
-        self.tell(&ToRuntime::Settings(self.settings.line()));
+        self.tell(&ToRuntime::Settings(self.settings));
         if let Some(until) = self.keepsakes.pause() {
             self.tell(&ToRuntime::Pause { until });
         }
@@ -191,7 +191,7 @@ impl Host {
         };
         let transfer: Array = ports.iter().collect();
         runtime
-            .post_message_with_transfer(&crossing::to_value(message), &transfer)
+            .post_message_with_transfer(&to_js(message), &transfer)
             .expect_throw("our messages can be cloned");
     }
 }

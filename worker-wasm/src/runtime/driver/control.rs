@@ -11,7 +11,6 @@ use crate::messages::{FromRuntime, ToRuntime};
 use crate::rules::Situation;
 use crate::runtime::governor::{Held, MINUTES_A_DAY, Order};
 use crate::runtime::traffic::Traffic;
-use crate::settings::Settings;
 use crate::slots::{interpreters_of, slots_of};
 
 impl Runtime {
@@ -34,8 +33,8 @@ impl Runtime {
             }
             ToRuntime::Frozen(is_frozen) => self.governor.is_frozen = is_frozen,
             ToRuntime::Leave => self.input(now, Input::Leave),
-            ToRuntime::Settings(line) => {
-                self.governor.settings = Settings::parse(&line);
+            ToRuntime::Settings(settings) => {
+                self.governor.settings = settings;
                 self.pool.set_duty(self.governor.settings.duty);
             }
             ToRuntime::Traffic { day, bytes } => self.traffic.correct(Traffic { day, bytes }),
