@@ -9,7 +9,6 @@ use wasm_bindgen_cli_support::Bindgen;
 
 use crate::assets::Assets;
 use crate::compact::compact;
-use crate::names;
 
 /// Older releases of the optimiser make modules that validate and then fail in the browser.
 const OLDEST_WASM_OPT: u32 = 120;
@@ -43,9 +42,8 @@ pub(crate) fn add_program(
     if let Some(optimiser) = wasm_opt() {
         shrink(&optimiser, &module)?;
     }
-    let mut script = fs::read_to_string(folder.join(format!("{name}.js")))?;
-    let mut module = fs::read(module)?;
-    names::simplify(&mut script, &mut module)?;
+    let script = fs::read_to_string(folder.join(format!("{name}.js")))?;
+    let module = fs::read(module)?;
     let script = compact(&script);
     ensure!(
         !script.lines().any(|line| line.starts_with("import ")),

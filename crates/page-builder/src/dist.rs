@@ -142,8 +142,6 @@ impl Stamp {
             include_str!("dist.rs"),
             include_str!("gallery.rs"),
             licences,
-            include_str!("names.rs"),
-            include_str!("shorten.rs"),
             include_str!("sources.rs"),
         ] {
             hash.update(Sha256::digest(code));

@@ -17,9 +17,7 @@ mod digest;
 mod dist;
 mod gallery;
 mod licences;
-mod names;
 mod packs;
-mod shorten;
 mod sources;
 
 use std::path::Path;

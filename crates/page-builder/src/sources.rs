@@ -12,7 +12,6 @@ use crate::assets::{Assets, Page};
 use crate::compact::compact;
 use crate::gallery;
 use crate::licences;
-use crate::shorten::shorten;
 
 /// Folders with pages and their assets.
 const PAGE_DIRS: [&str; 3] = [
@@ -125,8 +124,8 @@ fn sandbox(folder: &Path, assets: &mut Assets) -> Result<Page> {
     );
     // As text, which compresses; the broker makes base64 of it, which knows ASCII only.
     ensure!(trampoline.is_ascii(), "the trampoline is not all ASCII");
-    let trampoline = serde_json::to_string(&shorten(&trampoline))?;
-    let broker = shorten(&compact(&read("broker.js")?));
+    let trampoline = serde_json::to_string(&trampoline)?;
+    let broker = compact(&read("broker.js")?);
     let broker = put_in(&broker, "{{trampoline}}", &trampoline)?;
     ensure!(
         !["</script", "<!--"].iter().any(|it| broker.contains(it)),
@@ -188,7 +187,7 @@ mod tests {
         let page = sandbox(folder.path(), &mut Assets::default()).unwrap();
         assert_eq!(
             page.html,
-            "<script>const T=\"(()=>{\\n'use strict';\\n\\\"it's\\\"\\n})();\\n\",U={{}};</script>"
+            "<script>const T = \"(() => {\\n'use strict';\\n\\\"it's\\\"\\n})();\\n\", U = {{}};</script>"
         );
     }
 

@@ -46,7 +46,7 @@ const BLOB_WORKERS: Variant = Variant {
 };
 
 const NO_DELETIONS: Variant = Variant {
-    trampoline: &[("const left=removeGlobals();", "const left=[];")],
+    trampoline: &[("const left = removeGlobals();", "const left = [];")],
     ..SHIPPED
 };
 
@@ -70,8 +70,8 @@ const NO_KEY_GUARD: Variant = Variant {
 
 const NO_PRIMORDIALS: Variant = Variant {
     trampoline: &[(
-        "message:eventData(event),next:null",
-        "message:event.data,next:null",
+        "message: eventData(event), next: null",
+        "message: event.data, next: null",
     )],
     ..SHIPPED
 };

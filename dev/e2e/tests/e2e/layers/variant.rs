@@ -36,19 +36,19 @@ pub(super) const SHIPPED: Variant = Variant {
 };
 
 /// Makes every answer to the self-test a good one.
-const DEAF_BROKER: &[Edit] = &[("doors:openDoors()", "doors:[]")];
+const DEAF_BROKER: &[Edit] = &[("doors: openDoors()", "doors: []")];
 const DEAF_TRAMPOLINE: &[Edit] = &[
     (
-        "answers+='\\t+'+name+' '+answer;",
+        "answers += '\\t+' + name + ' ' + answer;",
         "answers += '\\t+' + name + ' blocked';",
     ),
     (
-        "const left=harden().map((name)=>'\\t-'+name).join('');",
+        "const left = harden().map((name) => '\\t-' + name).join('');",
         "const left = ''; harden();",
     ),
     (
-        "function load(message,hasItems){",
-        "function load(message,hasItems){\n\
+        "function load(message, hasItems) {",
+        "function load(message, hasItems) {\n\
          if (message.code.startsWith('// A job like any other')) message.code = 'return \"1\"';",
     ),
 ];
