@@ -212,11 +212,7 @@ async fn each_layer_is_missed_or_covered(kind: BrowserKind) -> Result<()> {
 
 async fn look_at(layer: &Layer, kind: BrowserKind, browser: &Browser) -> Result<()> {
     let served = Served::new(&layer.without)?;
-    let mut open = served.found_open(browser).await?.unwrap_or_default();
-    if open == "no answer" {
-        // The self-test gives up on a browser that takes too long, as a busy machine makes it do.
-        open = served.found_open(browser).await?.unwrap_or_default();
-    }
+    let open = served.found_open(browser).await?.unwrap_or_default();
     let open: Vec<&str> = open.split(", ").collect();
     for name in layer.open {
         assert!(open.contains(name), "{name} is not in {open:?}");
