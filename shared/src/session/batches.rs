@@ -420,7 +420,7 @@ impl Batches {
             .by_nonce
             .iter()
             .filter(|(_, batch)| is_meant(&batch.assignment))
-            .map(|(nonce, _)| nonce)
+            .map(|(nonce, _)| *nonce)
             .collect();
         nonces
             .into_iter()
