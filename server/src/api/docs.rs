@@ -9,7 +9,7 @@ use crate::api::response_budget::InMemory;
 use crate::app::App;
 use crate::net::proxy::Caller;
 
-/// Stands where the server's address goes, which each reader knows by another name.
+/// Placeholder for the server's URL, which depends on the request.
 pub(super) const HOST_MARK: &str = "__HOST__";
 
 /// `GET /api/openapi.json`
@@ -30,7 +30,7 @@ pub(crate) async fn page(State(app): State<App>, caller: Caller, headers: Header
         .with_content(caller, &headers, "api.html", &content)
 }
 
-pub(super) fn escaped(text: &str) -> String {
+fn escaped(text: &str) -> String {
     text.replace('&', "&amp;")
         .replace('<', "&lt;")
         .replace('"', "&quot;")

@@ -1,4 +1,4 @@
-//! The API's description of itself, made of its routes: as OpenAPI 3.1, and as a page (`openapi/page`).
+//! The OpenAPI 3.1 document, generated from the route table. `page` renders it as HTML.
 
 mod page;
 
@@ -14,25 +14,25 @@ use super::route::{Content, Operation, Route};
 use super::routes::routes;
 use crate::app::ApiDocs;
 
-/// Refusals that every request can meet, and when.
+/// Errors that any request can get.
 const ANY: [(u16, &str); 2] = [
     (
         429,
-        "too many requests; 'Retry-After' says when to come back",
+        "too many requests; retry after the time in 'Retry-After'",
     ),
-    (503, "the server has too much to do, or cannot use its disk"),
+    (503, "the server is overloaded, or cannot use its disk"),
 ];
-/// Those of requests with a body.
+/// Errors of requests with a body.
 const WITH_BODY: [(u16, &str); 4] = [
-    (400, "the body is no JSON, or of the wrong kind"),
-    (408, "the body came too slowly"),
+    (400, "the body is not valid JSON, or has the wrong type"),
+    (408, "the body arrived too slowly"),
     (413, "the body is too large"),
-    (415, "its Content-Encoding is neither gzip nor identity"),
+    (415, "the Content-Encoding is neither gzip nor identity"),
 ];
-/// Those of requests that may come again.
+/// Errors of requests with an idempotency key.
 const REPEATABLE: [(u16, &str); 2] = [
-    (409, "a request with this Idempotency-Key is being answered"),
-    (422, "another request had this Idempotency-Key"),
+    (409, "a request with this Idempotency-Key is in progress"),
+    (422, "a different request used this Idempotency-Key"),
 ];
 
 /// Renders the reference of all routes below a base path.
@@ -78,11 +78,11 @@ fn describe(base_path: &str, routes: &[Route]) -> Value {
         "components": {
             "schemas": schemas,
             "securitySchemes": {
-                "key": {"type": "http", "scheme": "bearer", "description": "CLIENT_API_KEY, or a key of /api/keys"},
+                "key": {"type": "http", "scheme": "bearer", "description": "CLIENT_API_KEY, or a key from /api/keys"},
             },
             "responses": {
                 "Refusal": {
-                    "description": "What is wrong, in 'error'",
+                    "description": "An error; the message is in 'error'",
                     "content": {"application/json": {"schema": problem}},
                 },
             },
@@ -90,8 +90,7 @@ fn describe(base_path: &str, routes: &[Route]) -> Value {
     })
 }
 
-/// Comments in our source are written for who reads that: links, the language's own words, and what came later than the
-/// first release mean nothing to others.
+/// Removes rustdoc links and Rust terms from descriptions, which come from doc comments.
 fn reword(schema: &mut Value) {
     match schema {
         Value::Object(members) => {
@@ -135,7 +134,8 @@ fn describe_operation(
     });
     if let Some(role) = operation.role {
         described["security"] = json!([{"key": []}]);
-        described["description"] = format!("Takes a key with the role '{role}' or more.").into();
+        described["description"] =
+            format!("Requires a key with the role '{role}' or higher.").into();
     }
     if let Some(body) = &operation.body {
         described["requestBody"] = json!({"required": true, "content": content(body, generator)});
@@ -173,7 +173,7 @@ fn parameters(path: &str, operation: &Operation) -> Vec<Value> {
     let key = operation.is_repeatable.then(|| {
         json!({
             "name": "Idempotency-Key", "in": "header",
-            "description": "a random text: the same request with it is carried out once",
+            "description": "a random string; a request that is repeated with the same key is executed once",
             "schema": {"type": "string", "minLength": 1, "maxLength": 255, "pattern": "^[!-~]+$"},
         })
     });
@@ -183,7 +183,7 @@ fn parameters(path: &str, operation: &Operation) -> Vec<Value> {
 fn responses(operation: &Operation, generator: &mut SchemaGenerator) -> BTreeMap<String, Value> {
     let mut responses = BTreeMap::new();
     for (status, answer) in &operation.answers {
-        let mut described = json!({"description": "As asked for"});
+        let mut described = json!({"description": "Success"});
         if let Some(answer) = answer {
             described["content"] = content(answer, generator);
         }
@@ -192,8 +192,8 @@ fn responses(operation: &Operation, generator: &mut SchemaGenerator) -> BTreeMap
     let mut reasons: BTreeMap<u16, Vec<&str>> = BTreeMap::new();
     let key = operation.role.map(|role| {
         let is_any = role == shared::api::KeyRole::Read;
-        let forbidden = (!is_any).then_some((403, "the key's role does not allow it"));
-        std::iter::once((401, "no key, or one that is not accepted")).chain(forbidden)
+        let forbidden = (!is_any).then_some((403, "the key's role does not allow this"));
+        std::iter::once((401, "the key is missing or invalid")).chain(forbidden)
     });
     let body = operation.body.iter().flat_map(|_| WITH_BODY);
     let repeated = operation.is_repeatable.then_some(REPEATABLE);
@@ -227,7 +227,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn comments_are_told_without_what_only_their_authors_need() {
+    fn descriptions_have_no_rustdoc_syntax() {
         let comment = "At most [`MOST`](crate::MOST) in a\n[`Row`], or `None` (addition).\n\n```\nuse x;\n```";
         assert_eq!(reworded(comment), "At most `MOST` in a `Row`, or null.");
     }
