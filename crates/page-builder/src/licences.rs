@@ -2,7 +2,6 @@
 //! unfolds.
 
 use std::collections::BTreeMap;
-use std::fmt::Write;
 use std::path::Path;
 
 use anyhow::Result;
@@ -18,15 +17,15 @@ type Belongs = fn(&Package) -> bool;
 const SECTIONS: [(&str, &str, Belongs); 3] = [
     (
         "Programs",
-        "Built into the server, into what it gives to browsers, or into the command <code>cluster</code>.",
+        "Built into the server, its pages, or the <code>cluster</code> command.",
         |it| !is_in(it, Place::Editor) && !is_in(it, Place::Python),
     ),
     (
         "Editor",
-        "What the editor of the client page is made of.",
+        "Bundled into the dashboard's code editor.",
         |it| is_in(it, Place::Editor),
     ),
-    ("Python", "What devices load to run jobs in Python.", |it| {
+    ("Python", "Loaded by devices to run Python jobs.", |it| {
         is_in(it, Place::Python)
     }),
 ];
@@ -45,28 +44,23 @@ fn page(packages: &[Package]) -> String {
         "<nav id=\"contents\" aria-label=\"Sections\"><h2><a href=\"licences#Cluster\">Cluster</a></h2>",
     );
     for (title, ..) in SECTIONS {
-        put(
-            &mut html,
-            format_args!("<h2><a href=\"licences#{title}\">{title}</a></h2>"),
-        );
+        html.push_str(&format!(
+            "<h2><a href=\"licences#{title}\">{title}</a></h2>"
+        ));
     }
     let own = escaped(include_str!("../../../LICENSE"));
     let count = packages.len();
-    put(
-        &mut html,
-        format_args!(
+    html.push_str(&format!(
             "</nav><div id=\"routes\"><section id=\"Cluster\"><h2>Cluster</h2>\
-             <p>It is free software, and contains {count} packages by others, who are named below with their licences.</p>\
+             <p>Cluster is free software. It contains {count} third-party packages, listed below with their licences.</p>\
              <details class=\"route\"><summary><b>Cluster</b> <span>MIT</span></summary>\
              <div id=\"MIT\"><pre>{own}</pre></div></details></section>"
-        ),
-    );
+        ));
     let mut shown = BTreeMap::new();
     for (title, says, belongs) in SECTIONS {
-        put(
-            &mut html,
-            format_args!("<section id=\"{title}\"><h2>{title}</h2><p class=\"hint\">{says}</p>"),
-        );
+        html.push_str(&format!(
+            "<section id=\"{title}\"><h2>{title}</h2><p class=\"hint\">{says}</p>"
+        ));
         for package in packages.iter().filter(|package| belongs(package)) {
             entry(&mut html, package, &mut shown);
         }
@@ -85,41 +79,28 @@ fn entry<'p>(html: &mut String, package: &'p Package, shown: &mut BTreeMap<&'p s
         &package.source,
     ]
     .map(|text| escaped(text));
-    put(
-        html,
-        format_args!(
+    html.push_str(&format!(
             "<details class=\"route\"><summary><b>{name} <small>{version}</small></b> <span>{licence}</span></summary><div>"
-        ),
-    );
+        ));
     if !source.is_empty() {
-        put(
-            html,
-            format_args!("<p><a href=\"{source}\" rel=\"noreferrer\">{source}</a></p>"),
-        );
+        html.push_str(&format!(
+            "<p><a href=\"{source}\" rel=\"noreferrer\">{source}</a></p>"
+        ));
     }
     for text in &package.texts {
         // Most packages are under this one, which stands above.
         if let Some(notice) = without_mit(text) {
             let notice = escaped(notice);
-            put(
-                html,
-                format_args!(
-                    "<pre>{notice}</pre><p>Under the <a href=\"licences#MIT\">MIT licence</a>.</p>"
-                ),
-            );
+            html.push_str(&format!(
+                "<pre>{notice}</pre><p>Under the <a href=\"licences#MIT\">MIT licence</a>.</p>"
+            ));
         } else if let Some(name) = shown.get(text.as_str()) {
-            put(
-                html,
-                format_args!(
-                    "<p>Under <a href=\"licences#{name}\">this licence</a>, word for word.</p>"
-                ),
-            );
+            html.push_str(&format!(
+                "<p>Under <a href=\"licences#{name}\">this licence</a>, word for word.</p>"
+            ));
         } else {
             let name = format!("text-{}", shown.len() + 1);
-            put(
-                html,
-                format_args!("<pre id=\"{name}\">{}</pre>", escaped(text)),
-            );
+            html.push_str(&format!("<pre id=\"{name}\">{}</pre>", escaped(text)));
             shown.insert(text, name);
         }
     }
@@ -143,10 +124,6 @@ fn escaped(text: &str) -> String {
     text.replace('&', "&amp;")
         .replace('<', "&lt;")
         .replace('"', "&quot;")
-}
-
-fn put(html: &mut String, text: std::fmt::Arguments<'_>) {
-    html.write_fmt(text).expect("a text takes all");
 }
 
 #[cfg(test)]
