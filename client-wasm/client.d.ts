@@ -1,4 +1,6 @@
-// What the program of the page has for its scripts: `src/desk.rs`.
+// Exports of the dashboard's WebAssembly module: `src/lib.rs` and `src/desk.rs`.
+export default function init(): Promise<unknown>;
+export function start_page(): void;
 export function take_request(request: string): void;
 export function asked_request(isQuiet: boolean): string | undefined;
 export function check_args(): void;

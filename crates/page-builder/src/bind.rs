@@ -29,7 +29,7 @@ const WASM_OPT_FLAGS: &[&str] = &[
 const MAKES_MARKUP: &str = "makes elements of HTML, which the policy of pages forbids (Trusted Types): \
     give each element of a `view!` that is all literals a property, like <h3 prop:textContent=\"Sum\"></h3>";
 
-/// Adds `<name>.js`, `<name>.wasm` and the scripts that start the program to `assets`.
+/// Adds `<name>.js` and `<name>_bg.wasm` to `assets`.
 pub(crate) fn add_program(
     name: &str,
     program: &Path,
@@ -53,63 +53,7 @@ pub(crate) fn add_program(
     let module_name = format!("{name}_bg.wasm");
     assets.add(&module_name, module)?;
     assets.add_generated(format!("{name}.js"), script, &module_name)?;
-    for (loader, start) in loaders(name) {
-        assets.add_template(*loader, loader_script(name, start))?;
-    }
     Ok(())
-}
-
-/// Scripts that start a program, each with the function that it calls.
-fn loaders(program: &str) -> &'static [(&'static str, &'static str)] {
-    match program {
-        "worker" => &[
-            ("worker-page.js", "start_page"),
-            ("worker-runtime.js", "start_runtime"),
-        ],
-        "client" => &[("client-page.js", "start_page")],
-        // Its users start it.
-        _ => &[],
-    }
-}
-
-/// What the runtime calls with a packed file, and where no WebSocket opens.
-const HELP: &str = "self.unpack = (packed, hash) => new Promise((resolve, reject) => {
-const worker = startWorker();
-worker.onmessage = ({ data }) => data ? resolve(data) : reject();
-worker.onerror = () => { worker.terminate(); reject(); };
-worker.postMessage({ packed, hash });
-});
-self.detour = (url, protocol) => {
-const socket = { send() {}, close() { socket.isClosed = true; } };
-import('{{later:detour.js}}').then(({ connect }) => connect(socket, url, protocol), () => socket.onclose?.());
-return socket;
-};
-";
-
-/// `startWorker()`, which starts `script`: the page's one policy of Trusted Types knows no other address.
-fn starter(script: &str) -> String {
-    format!(
-        "const address = new URL('{script}', import.meta.url).href;
-const policy = self.trustedTypes?.createPolicy('worker', {{ createScriptURL: () => address }});
-self.startWorker = () => new Worker(policy?.createScriptURL('') ?? address, {{ type: 'module' }});
-"
-    )
-}
-
-fn loader_script(program: &str, start: &str) -> String {
-    let begin = format!("await init();\n{start}();\n");
-    let begin = match (program, start) {
-        ("worker", "start_runtime") => {
-            format!("{}{HELP}{begin}", starter("{{later:unpack.js}}"))
-        }
-        // Where `pages/floor.js` has found the browser too old, the program would only fail aloud.
-        ("worker", "start_page") => {
-            let starter = starter("{{sibling:worker-runtime.js}}");
-            format!("{starter}if (document.body.dataset.state !== 'blocked') {{\n{begin}}}\n")
-        }
-        _ => begin,
-    };
-    format!("import init, {{ {start} }} from '{{{{sibling:{program}.js}}}}';\n{begin}")
 }
 
 fn bind(name: &str, program: &Path, folder: &Path) -> Result<()> {
@@ -167,20 +111,5 @@ mod tests {
         assert_eq!(version("wasm-opt version 108"), Some(108));
         assert_eq!(version("wasm-opt version 123 (version_123)"), Some(123));
         assert_eq!(version("something else"), None);
-    }
-
-    #[test]
-    fn each_loader_calls_its_function() {
-        let script = loader_script("worker", "start_runtime");
-        assert!(script.contains("'{{sibling:worker.js}}'"));
-        assert!(script.ends_with("await init();\nstart_runtime();\n"));
-    }
-
-    #[test]
-    fn a_worker_page_that_was_given_up_starts_nothing() {
-        let script = loader_script("worker", "start_page");
-        let start = "'blocked') {\nawait init();\nstart_page();\n}\n";
-        assert!(script.ends_with(start), "{script}");
-        assert!(!loader_script("client", "start_page").contains("blocked"));
     }
 }
