@@ -8,6 +8,7 @@
 #![warn(missing_docs)]
 
 pub mod api;
+pub mod ellipsis;
 pub mod env_file;
 pub mod envelope;
 pub mod ids;

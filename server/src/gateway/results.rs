@@ -3,6 +3,7 @@
 //! A result that is not becomes one that says so. It ends that attempt as an error of the job, as if
 //! the executor had broken, so it can neither wedge the shard nor reach a client.
 
+use shared::ellipsis::truncate;
 use shared::limits::{MAX_ERROR_CHARS, MAX_LOG_LINE_CHARS, MAX_LOG_LINES};
 use shared::reduce::check_value;
 use shared::wire::{ResultDetails, ResultRow, ResultStatus, ShardResult};
@@ -59,28 +60,21 @@ fn cut(details: &mut ResultDetails) {
     details
         .logs
         .iter_mut()
-        .for_each(|line| cut_text(line, MAX_LOG_LINE_CHARS));
+        .for_each(|line| truncate(line, MAX_LOG_LINE_CHARS));
     details.notes.truncate(MAX_NOTES);
     details.notes.shrink_to_fit();
     details
         .notes
         .iter_mut()
-        .for_each(|note| cut_text(note, MAX_LOG_LINE_CHARS));
+        .for_each(|note| truncate(note, MAX_LOG_LINE_CHARS));
     if let Some(error) = &mut details.error {
-        cut_text(&mut error.message, MAX_ERROR_CHARS);
+        truncate(&mut error.message, MAX_ERROR_CHARS);
         if let Some(stack) = &mut error.stack {
-            cut_text(stack, MAX_ERROR_CHARS);
+            truncate(stack, MAX_ERROR_CHARS);
         }
     }
     if let Some(return_type) = &mut details.return_type {
-        cut_text(return_type, MAX_TYPE_CHARS);
-    }
-}
-
-fn cut_text(text: &mut String, max_chars: usize) {
-    if let Some((end, _)) = text.char_indices().nth(max_chars) {
-        text.truncate(end);
-        text.shrink_to_fit();
+        truncate(return_type, MAX_TYPE_CHARS);
     }
 }
 
@@ -178,6 +172,18 @@ mod tests {
         assert_eq!(details.logs.len(), MAX_LOG_LINES);
         assert_eq!(details.logs[0], "[log] 5");
         assert_eq!(details.dropped_logs, 5);
+    }
+
+    #[test]
+    fn a_long_console_line_ends_in_an_ellipsis() {
+        let mut row = returned("1");
+        row.result.details = Some(Box::new(ResultDetails {
+            logs: vec!["x".repeat(280), "x".repeat(281)],
+            ..ResultDetails::default()
+        }));
+        make_harmless(&mut row, 1_000_000);
+        let logs = row.result.details.unwrap().logs;
+        assert_eq!(logs, ["x".repeat(280), "x".repeat(279) + "…"]);
     }
 
     #[test]

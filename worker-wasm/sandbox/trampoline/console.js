@@ -19,7 +19,7 @@ function writeLine(level, values, first) {
     next += 1;
     text += ' ';
     // Values take the places of `%d` and its like.
-    for (let i = 0; i < format.length && text.length < MAX_LINE; i += 1) {
+    for (let i = 0; i < format.length && text.length <= MAX_LINE; i += 1) {
       const letter = format[i] === '%' && i + 1 < format.length ? format[i + 1] : ' ';
       if (indexOf('%sdifjoOc', letter) < 0 || (letter !== '%' && next >= values.length)) {
         text += format[i];
@@ -33,9 +33,9 @@ function writeLine(level, values, first) {
       }
     }
   }
-  for (; next < values.length && text.length < MAX_LINE; next += 1) text += ' ' + shown(values[next]);
+  for (; next < values.length && text.length <= MAX_LINE; next += 1) text += ' ' + shown(values[next]);
   const place = linesWritten % MAX_LINES;
-  lineLengths[place] = copyCodes(text, lineCodes, place * MAX_LINE, MAX_LINE);
+  lineLengths[place] = copyMarked(text, lineCodes, place * MAX_LINE, MAX_LINE);
   linesWritten += 1;
 }
 

@@ -3,7 +3,7 @@
 function describe(thrown) {
   try {
     if (typeof thrown !== 'object' || thrown === null) return textOf(thrown);
-    if (!('message' in thrown)) return looked(thrown, MAX_PREVIEW);
+    if (!('message' in thrown)) return excerpt(looked(thrown, MAX_PREVIEW + 1), MAX_PREVIEW);
     const { name, message, cause } = thrown;
     const text = typeof name === 'string' ? name + ': ' + message : textOf(message);
     return cause === undefined ? text : text + ' (caused by ' + describe(cause) + ')';

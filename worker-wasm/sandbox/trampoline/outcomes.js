@@ -52,9 +52,9 @@ function isTooDeep(text) {
 }
 
 // As much of `text` as fits in `room` bytes, as JSON.
-function quoted(text, mostChars, room) {
+function quoted(text, mostChars, room, copy) {
   for (let length = mostChars; length > 0; length >>= 1) {
-    const json = stringify(excerpt(text, length));
+    const json = stringify(excerpt(text, length, copy));
     if (json.length * 3 <= room || utf8Bytes(json) <= room) return json;
   }
   return '""';
@@ -94,7 +94,7 @@ function noteOf(text) {
 function nonSerializable(value, type, why) {
   const preview = type === 'object' ? looked(value, MAX_PREVIEW) : printed(value);
   return succeeded(
-    '{"nonSerializable":true,"type":' + stringify(type) + ',"preview":' + quoted(preview, MAX_PREVIEW, job.budget / 2) + '}',
+    '{"nonSerializable":true,"type":' + stringify(type) + ',"preview":' + quoted(preview, MAX_PREVIEW, job.budget / 2, copyCodes) + '}',
     type,
     'The return value is not serialisable: ' + why,
   );
@@ -103,7 +103,7 @@ function nonSerializable(value, type, why) {
 function truncated(text, type, bytes) {
   return succeeded(
     '{"truncated":true,"type":' + stringify(type) + ',"totalSerializedBytes":' + bytes + ',"preview":'
-      + quoted(text, MAX_PREVIEW, job.budget / 2) + '}',
+      + quoted(text, MAX_PREVIEW, job.budget / 2, copyCodes) + '}',
     type,
     'The return value was too large: ' + excess(bytes),
   );

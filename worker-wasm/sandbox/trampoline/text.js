@@ -13,11 +13,20 @@ function copyCodes(text, into, at, most) {
   return length;
 }
 
+// Like `copyCodes`, but a text that does not fit ends in an ellipsis, which never splits a surrogate pair.
+function copyMarked(text, into, at, most) {
+  if (text.length <= most) return copyCodes(text, into, at, most);
+  const splitsPair = (charCodeAt(text, most - 2) & 0xfc00) === 0xd800;
+  const length = copyCodes(text, into, at, splitsPair ? most - 2 : most - 1);
+  into[at + length] = 0x2026;
+  return length + 1;
+}
+
 const decoded = (buffer, at, length) => decode(utf16, new Codes(buffer, at * 2, length));
 
 // The first `most` characters, well formed, and without a reference to the whole.
-function excerpt(text, most) {
-  return decoded(scratchBuffer, 0, copyCodes(text, scratch, 0, most < MAX_TEXT ? most : MAX_TEXT));
+function excerpt(text, most, copy = copyMarked) {
+  return decoded(scratchBuffer, 0, copy(text, scratch, 0, most < MAX_TEXT ? most : MAX_TEXT));
 }
 
 const utf8Bytes = (text) => byteLength(encode(utf8, text));

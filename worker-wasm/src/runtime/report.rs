@@ -168,9 +168,7 @@ fn error_of(details: &mut ResultDetails) -> &mut ErrorText {
 }
 
 fn cut(mut text: String, max_chars: usize) -> String {
-    if let Some((end, _)) = text.char_indices().nth(max_chars) {
-        text.truncate(end);
-    }
+    shared::ellipsis::truncate(&mut text, max_chars);
     text
 }
 
@@ -207,11 +205,12 @@ mod tests {
         assert_eq!(all[0].result.status, ResultStatus::Threw);
         assert_eq!(details.return_type.as_deref(), Some("undefined"));
         assert_eq!(
-            details.error.as_ref().unwrap().message.len(),
+            details.error.as_ref().unwrap().message.chars().count(),
             MAX_ERROR_CHARS
         );
         assert_eq!(details.logs[0], "[log] \n\u{e4}");
         assert_eq!(details.logs[1].chars().count(), MAX_LOG_LINE_CHARS);
+        assert!(details.logs[1].ends_with('…'));
         assert_eq!(details.dropped_logs, 3);
     }
 
