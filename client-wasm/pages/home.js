@@ -1,8 +1,8 @@
 // The cluster at a glance.
 
-import { follow } from '{{sibling:calls.js}}';
+import { explain, follow } from '{{sibling:calls.js}}';
 import { keyed, make, put, to } from '{{sibling:dom.js}}';
-import { ago, brief, count, counted, left, nameOf, standing } from '{{sibling:words.js}}';
+import { ago, brief, count, counted, left, nameOf, standing, waitReason } from '{{sibling:words.js}}';
 import { sparkline } from '{{sibling:sparkline.js}}';
 
 const ROWS = 8;
@@ -51,7 +51,7 @@ const row = (first) => {
       const done = has ? `${count(job.completedShards)} of ${counted(job.totalShards, 'shard')}` : '';
       const failed = job.failedShards > 0 ? `, ${count(job.failedShards)} failed` : '';
       const isGoing = has && job.status === 'running';
-      put(said, [done + failed, (isGoing && timeLeft(job)) || ago(job.seenAt - Date.parse(job.updatedAt))].filter(Boolean).join(' · '));
+      put(said, [done + failed, waitReason(job) || (isGoing && timeLeft(job)) || ago(job.seenAt - Date.parse(job.updatedAt))].filter(Boolean).join(' · '));
     },
   };
 };
@@ -64,7 +64,7 @@ const firstDevice = async (root, host) => {
   const { inviting } = await import('{{later:invite.js}}');
   root.prepend(make('section', { id: 'first-devices', 'aria-labelledby': 'first-devices-title' },
     make('h2', { id: 'first-devices-title' }, 'Add the first device'),
-    make('p.hint', {}, 'Any device with a browser can compute: this one, a phone, a TV. Open the link there, and press Start.'),
+    make('p.hint', {}, 'Any device with a browser can compute: a laptop, a phone, a TV. Open the link there and press Start.'),
     inviting(host, true)));
 };
 
@@ -80,10 +80,23 @@ export default (root, host) => {
   slots.element.append(busy);
   const list = make('ul.jobs', { id: 'recent' });
   const none = make('p.hint', { hidden: true }, 'No job yet. ', make('a', { href: to('new') }, 'Run the first one'), ': an example is ready.');
+  const joinError = make('p.error', { id: 'join-error', role: 'alert', hidden: true });
+  const join = async () => {
+    joinError.hidden = true;
+    try {
+      const { joinHere } = await import('{{later:invite.js}}');
+      await joinHere(host);
+    } catch (thrown) {
+      joinError.hidden = false;
+      put(joinError, explain(thrown));
+    }
+  };
   root.append(
     make('div.starts', {},
       make('a.button.primary', { href: to('new') }, 'New job'),
-      make('a.button', { href: to('invites') }, 'Add devices')),
+      make('a.button', { href: to('invites') }, 'Add devices'),
+      make('button', { id: 'join-here', type: 'button', onclick: join }, 'Join this computer')),
+    joinError,
     make('div.tiles', {}, devices.element, slots.element, speed.element, jobs.element),
     make('section', { 'aria-labelledby': 'recent-title' },
       make('div.heading', {},
@@ -112,7 +125,7 @@ export default (root, host) => {
     put(speed.value, brief(rates.at(-2) ?? 0));
     put(speed.more, `Last ${Math.max(1, Math.round((rates.length * seconds) / 60))} min`);
     line.show(rates.slice(0, -1));
-    put(jobs.value, `${count(counters.running + counters.queued)} going`);
+    put(jobs.value, `${count(counters.running + counters.queued)} active`);
     put(jobs.more, `${count(counters.done)} done, ${count(counters.failed)} failed`);
     const latest = runtime.jobs.map((/** @type {any} */ job) => ({ ...job, seenAt: Date.parse(now) }));
     show(latest);

@@ -1,8 +1,8 @@
 // Making an invite, and passing it on: the QR code, links, and words to say aloud.
 
-import { call, explain } from '{{sibling:calls.js}}';
+import { ask, call, explain } from '{{sibling:calls.js}}';
 import { copy } from '{{sibling:copying.js}}';
-import { make, put, to } from '{{sibling:dom.js}}';
+import { confirmed, make, put, to } from '{{sibling:dom.js}}';
 import { counted } from '{{sibling:words.js}}';
 
 /** @typedef {import('{{sibling:parts.js}}').Host} Host */
@@ -26,6 +26,47 @@ const recall = () => {
     made = JSON.parse(sessionStorage.getItem(KEPT) ?? 'null');
   } catch {}
   return made;
+};
+
+/**
+ * Creates an invite and remembers it. Resolves with false if `onlyIfNone` was set and one is already active.
+ * @param {Host} host
+ * @param {{ workerLabel?: string, ttlSec?: number, maxUses?: number, onlyIfNone?: boolean }} options
+ */
+const create = async (host, options) => {
+  const created = await call(host, 'invites/worker', 'POST', options);
+  if (created === null) return false;
+  made = { label: options.workerLabel ?? '', endsAt: Date.now() + created.ttlSec * 1000, created };
+  try {
+    sessionStorage.setItem(KEPT, JSON.stringify(made));
+  } catch {}
+  dispatchEvent(new Event('invited'));
+  return true;
+};
+
+/**
+ * Opens the volunteer's page in a new tab. A new invite may end the one that others were sent, so this reuses the last
+ * one while it is valid, and asks before it replaces one that was created elsewhere.
+ * @param {Host} host
+ */
+export const joinHere = async (host) => {
+  const token = recall()?.created.inviteToken;
+  const entry = token && await (await ask(host, 'worker/entry', {}, { 'x-worker-token': token })).json();
+  if (entry?.refusal !== null && !(await create(host, { onlyIfNone: true }))) {
+    const detail = 'An invite that was created elsewhere is active. Unless the server is set otherwise, a new one ends it. '
+      + 'Connected devices stay connected.';
+    if (!(await confirmed('Replace the active invite?', detail, 'Replace and join'))) return;
+    await create(host, {});
+  }
+  // Without `noopener` the new tab would get a copy of this tab's storage, which holds the API key.
+  open(`worker?invite=${made?.created.inviteToken}`, '_blank', 'noopener');
+};
+
+/** `1 hour`, `90 minutes`, in the largest unit that is exact.
+ * @param {number} seconds */
+const lifetime = (seconds) => {
+  const [size, unit] = /** @type {const} */ ([[86400, 'day'], [3600, 'hour'], [60, 'minute']]).find(([size]) => seconds % size === 0) ?? [1, 'second'];
+  return counted(seconds / size, unit);
 };
 
 /**
@@ -141,11 +182,11 @@ const clock = (ms) => {
  */
 export const inviting = (host, isAtOnce, onMade) => {
   const label = make('input', { id: 'invite-label', maxLength: 64, autocomplete: 'off' });
-  const times = [['', 'the usual time'], ['900', '15 minutes'], ['3600', '1 hour'], ['28800', '8 hours'], ['86400', '1 day']];
-  const ttl = make('select', { id: 'invite-ttl' }, ...times.map(([value, name]) => make('option', { value }, name)));
+  const times = [900, 3600, 28800, 86400].map((value) => make('option', { value }, lifetime(value)));
+  const ttl = make('select', { id: 'invite-ttl' }, make('option', { value: '' }, 'Server default'), ...times);
   const uses = make('input', { id: 'invite-uses', type: 'number', min: 1, max: MAX_USES, placeholder: 'any number', autocomplete: 'off' });
   const wrong = make('p.error.answer', { id: 'invite-error', role: 'alert' });
-  const button = make('button.primary', { id: 'make-invite' }, 'Add devices');
+  const button = make('button.primary', { id: 'make-invite' }, 'Create invite');
   const place = make('div');
   const form = make('form', { onsubmit: (/** @type {Event} */ event) => { event.preventDefault(); invite(); } },
     make('div.row', {},
@@ -174,23 +215,18 @@ export const inviting = (host, isAtOnce, onMade) => {
     button.ariaDisabled = 'true';
     put(wrong, '');
     try {
-      const name = label.value.trim();
-      const wish = { workerLabel: name || undefined, ttlSec: Number(ttl.value) || undefined, maxUses: Number(uses.value) || undefined, onlyIfNone };
-      const created = await call(host, 'invites/worker', 'POST', wish);
-      if (created !== null) {
-        made = { label: name, endsAt: Date.now() + created.ttlSec * 1000, created };
-        try {
-          sessionStorage.setItem(KEPT, JSON.stringify(made));
-        } catch {}
-        show();
-        onMade?.();
-      }
+      const workerLabel = label.value.trim() || undefined;
+      const options = { workerLabel, ttlSec: Number(ttl.value) || undefined, maxUses: Number(uses.value) || undefined, onlyIfNone };
+      if (await create(host, options)) onMade?.();
     } catch (thrown) {
       // Who may not do it is told once they ask for it.
       if (!onlyIfNone) put(wrong, explain(thrown));
     }
     button.ariaDisabled = 'false';
   };
+  // A key that may not list invites may not create one either, and is told so when it tries.
+  call(host, 'invites').then(({ defaultTtlSec }) => put(ttl.options[0], `${lifetime(defaultTtlSec)} (default)`), () => {});
+  addEventListener('invited', show, { signal: host.signal });
   recall();
   const timer = setInterval(tell, 1000);
   host.signal.addEventListener('abort', () => clearInterval(timer), { once: true });

@@ -2,7 +2,7 @@
 
 import { call, explain, now, watch } from '{{sibling:calls.js}}';
 import { confirmed, keyed, make, put, to } from '{{sibling:dom.js}}';
-import { ago, count, counted, duration, nameOf, standing } from '{{sibling:words.js}}';
+import { ago, count, counted, duration, nameOf, standing, waitReason } from '{{sibling:words.js}}';
 
 const EVERY_MS = 2000;
 /** The server looks through many jobs for the few that match. */
@@ -122,7 +122,7 @@ export default (root, host) => {
         box.ariaLabel = `Choose ${nameOf(job)}`;
         box.checked = chosen.has(job.jobId);
         if (box.checked) chosen.set(job.jobId, job);
-        put(by, [reducerOf(job.task.reducer), job.key && `by ${job.key}`].filter(Boolean).join(' · '));
+        put(by, [reducerOf(job.task.reducer), job.key && `by ${job.key}`, waitReason(job)].filter(Boolean).join(' · '));
         put(state, standing(job));
         state.dataset.is = standing(job);
         const counts = job.task.shards;

@@ -44,12 +44,19 @@ export const left = (ms) => {
   return `${count(Math.max(1, Math.round(ms / per)))}${unit} left`;
 };
 
-/** How a job stands, in a word.
- * @param {{ status: string, controlState: string }} job */
-export const standing = ({ status, controlState }) => {
+/** A job's status in one word.
+ * @param {{ status: string, controlState: string, waiting?: string }} job */
+export const standing = ({ status, controlState, waiting }) => {
   if (status === 'failed' && controlState === 'cancelled') return 'stopped';
-  if (status === 'running' || status === 'queued') return controlState === 'paused' ? 'paused' : status;
+  if (status === 'running' || status === 'queued') return controlState === 'paused' ? 'paused' : waiting ? 'waiting' : status;
   return status;
+};
+
+/** Why a job is labelled `waiting`; empty for any other job.
+ * @param {{ status: string, controlState: string, waiting?: string }} job */
+export const waitReason = (job) => {
+  if (standing(job) !== 'waiting') return '';
+  return `Waiting for ${job.waiting === 'no worker' ? 'a device: none is connected' : job.waiting}`;
 };
 
 /** What people call a job.

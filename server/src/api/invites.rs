@@ -116,6 +116,7 @@ pub(crate) async fn list(State(app): State<App>, _: Admin) -> Result<Json<Invite
     });
     Ok(Json(InviteList {
         invites: invites.collect(),
+        default_ttl_sec: app.invite_ttl_sec,
     }))
 }
 

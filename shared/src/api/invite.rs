@@ -93,9 +93,13 @@ impl std::fmt::Debug for InviteCreated {
 /// `GET /api/invites`: the newest in front.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
+#[serde(rename_all = "camelCase")]
 pub struct InviteList {
     /// One row each.
     pub invites: Vec<InviteRow>,
+    /// Lifetime in seconds of an invite that is created without `ttlSec` (addition).
+    #[serde(default)]
+    pub default_ttl_sec: u64,
 }
 
 /// Whether an invite lets workers in that were not here before, or why not.

@@ -295,6 +295,9 @@ pub struct JobMetrics {
     pub created_at: IsoTime,
     /// When it changed last.
     pub updated_at: IsoTime,
+    /// Why it cannot make progress, as in the job's state; left out otherwise (addition).
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub waiting: Option<String>,
     /// How far its shards are; only of sharded jobs.
     #[serde(flatten)]
     pub shards: Option<ShardProgress>,
@@ -422,6 +425,7 @@ mod tests {
             assigned_worker_id: None,
             created_at: NOW,
             updated_at: NOW,
+            waiting: None,
             shards,
         }
     }

@@ -30,6 +30,7 @@ mod editor;
 mod endurance;
 mod error_pages;
 mod examples;
+mod first_use;
 mod gallery;
 mod hostile_server;
 mod hostile_text;

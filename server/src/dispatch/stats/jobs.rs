@@ -178,6 +178,7 @@ impl Brief {
             assigned_worker_id: assigned,
             created_at: IsoTime(self.created_at),
             updated_at: IsoTime(self.updated_at),
+            waiting: job_status::waiting_for(progress, None, has_workers),
             shards: shards(self.plan, progress.completed, progress.failed),
         }
     }
@@ -204,6 +205,7 @@ fn line_of_ended(job: EndedJob) -> JobMetrics {
         assigned_worker_id: None,
         created_at: IsoTime(job.created_at),
         updated_at: IsoTime(job.ended_at),
+        waiting: None,
         shards: shards(job.plan, job.completed, job.failed_shards),
     }
 }
