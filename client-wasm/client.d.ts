@@ -1,4 +1,4 @@
-// Exports of the dashboard's WebAssembly module: `src/lib.rs` and `src/desk.rs`.
+// Exports of the dashboard's WebAssembly module: `src/lib.rs` and `src/components/form_exports.rs`.
 export default function init(): Promise<unknown>;
 export function start_page(): void;
 export function take_request(request: string): void;

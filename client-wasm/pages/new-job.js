@@ -1,6 +1,6 @@
 // What stands around the form of a new job: examples, a trial on this device, and the commands that do the same.
 //
-// What is in the form, and what it asks for, is the program's (`src/desk.rs`).
+// What is in the form, and what it asks for, is the program's (`src/components/form_exports.rs`).
 
 import { ask, call, explain } from '{{sibling:calls.js}}';
 import { asked_request, check_args, take_request, tell_fault } from '{{sibling:client.js}}';

@@ -6,6 +6,7 @@ pub(crate) mod code_field;
 pub(crate) mod envelope;
 pub(crate) mod field;
 pub(crate) mod file_form;
+pub(crate) mod form_exports;
 pub(crate) mod job_actions;
 pub(crate) mod job_panel;
 pub(crate) mod kept;

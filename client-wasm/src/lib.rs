@@ -36,8 +36,6 @@ mod browser;
 #[cfg(target_family = "wasm")]
 mod components;
 #[cfg(target_family = "wasm")]
-mod desk;
-#[cfg(target_family = "wasm")]
 mod follow;
 #[cfg(target_family = "wasm")]
 mod following;

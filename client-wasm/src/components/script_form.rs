@@ -9,9 +9,9 @@ use crate::browser;
 use crate::components::busy::busy_button;
 use crate::components::code_field::code_field;
 use crate::components::field::{Fields, Wrong, flag, text};
+use crate::components::form_exports;
 use crate::components::kept::kept;
 use crate::components::submission::submit;
-use crate::desk;
 use crate::form::{Draft, Field};
 use crate::format;
 use crate::storage;
@@ -47,7 +47,7 @@ pub(crate) fn ScriptFormView() -> impl IntoView {
         }
     };
     let keep = move |_| storage::keep_draft(&typed.peek());
-    desk::open(fields);
+    form_exports::open(fields);
     let language = text(move || Some(typed.field(Field::Language).get()));
     let is_compiled = flag(move || typed.draft().language() == Language::Wasm);
     let hint = text(move || Some(hint(typed.draft().language()).to_owned()));

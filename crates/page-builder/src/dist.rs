@@ -3,7 +3,6 @@
 
 use std::collections::BTreeMap;
 use std::fs;
-use std::io::Write;
 use std::path::{Path, PathBuf};
 
 use anyhow::{Context, Result, ensure};
@@ -11,6 +10,7 @@ use build_pages::Mode;
 use sha2::{Digest, Sha256};
 
 use crate::assets::{Assets, Page};
+use crate::compress::brotli;
 use crate::digest::hex_sha256;
 use crate::licences;
 use crate::packs::Pack;
@@ -91,17 +91,6 @@ fn weight(pages: &[(String, Page)], sizes: &Sizes, files: &[&str]) -> Result<usi
     Ok(bytes)
 }
 
-/// As small as it gets.
-pub(crate) fn brotli(bytes: &[u8]) -> Result<Vec<u8>> {
-    const BEST: u32 = 11;
-    const WINDOW: u32 = 22;
-    let mut compressed = Vec::new();
-    let mut writer = brotli::CompressorWriter::new(&mut compressed, 1 << 16, BEST, WINDOW);
-    writer.write_all(bytes)?;
-    drop(writer);
-    Ok(compressed)
-}
-
 fn with_br(path: &Path) -> PathBuf {
     let mut name = path.as_os_str().to_owned();
     name.push(".br");
@@ -139,6 +128,7 @@ impl Stamp {
             include_str!("assets.rs"),
             include_str!("bind.rs"),
             include_str!("compact.rs"),
+            include_str!("compress.rs"),
             include_str!("dist.rs"),
             include_str!("gallery.rs"),
             licences,

@@ -13,6 +13,7 @@ mod assets;
 mod bind;
 mod compact;
 mod compile;
+mod compress;
 mod digest;
 mod dist;
 mod gallery;

@@ -12,8 +12,8 @@ use anyhow::{Context, Result, ensure};
 use build_pages::Mode;
 use sha2::{Digest, Sha256};
 
+use crate::compress::brotli;
 use crate::digest::hex_sha256;
-use crate::dist::brotli;
 
 const LANGUAGES: &str = "worker-wasm/languages";
 const PYTHON: [&str; 7] = [
