@@ -3,7 +3,7 @@
 // What is in the form, and what it asks for, is the program's (`src/components/form_exports.rs`).
 
 import { ask, call, explain } from '{{sibling:calls.js}}';
-import { asked_request, check_args, take_request, tell_fault } from '{{sibling:client.js}}';
+import { current_request, check_args, load_request, show_code_error } from '{{sibling:client.js}}';
 import { commandsOf } from '{{sibling:commands.js}}';
 import { copy } from '{{sibling:copying.js}}';
 import { make, put } from '{{sibling:dom.js}}';
@@ -95,7 +95,7 @@ const trial = (host) => {
   const place = element('tried');
   const button = make('button', { type: 'button', id: 'try-shard' }, 'Try one shard here');
   button.onclick = async () => {
-    const asked = button.ariaDisabled === 'true' ? undefined : asked_request(false);
+    const asked = button.ariaDisabled === 'true' ? undefined : current_request(false);
     if (asked === undefined) return;
     button.ariaDisabled = 'true';
     const request = JSON.parse(asked);
@@ -103,7 +103,7 @@ const trial = (host) => {
     try {
       const run = JSON.parse(await runShard(asked, { key: host.key }));
       const { totalSlots } = await call(host, 'workers');
-      if (!run.ok) tell_fault(run.error.message);
+      if (!run.ok) show_code_error(run.error.message);
       place.replaceChildren(...outcome(run, request, totalSlots));
     } catch (thrown) {
       put(place, explain(thrown));
@@ -135,7 +135,7 @@ const commands = (host) => {
   const texts = [copied('With the command cluster'), copied('With curl')];
   const none = make('p.hint', {}, 'Something in the form is still missing.');
   const show = () => {
-    const asked = fold.open ? asked_request(true) : undefined;
+    const asked = fold.open ? current_request(true) : undefined;
     none.hidden = asked !== undefined;
     for (const { element: it } of texts) it.hidden = asked === undefined;
     if (asked !== undefined) commandsOf(asked, element('args').value.trim()).forEach((text, at) => put(texts[at].text, text));
@@ -175,9 +175,9 @@ export default async (root, host) => {
   whenResting('args', host, check_args);
   element('language').addEventListener('change', async () => {
     const request = await starter(element('language').value, element('code').value);
-    if (request !== undefined) take_request(request);
+    if (request !== undefined) load_request(request);
   });
   const list = make('ul', { id: 'gallery', 'aria-labelledby': 'examples-title' });
   root.append(make('h3', { id: 'examples-title' }, 'Examples that run as they are'), list);
-  list.append(...(await cards(take_request)));
+  list.append(...(await cards(load_request)));
 };

@@ -14,22 +14,22 @@ use web_sys::Blob;
 
 pub(crate) use bytes::Bytes;
 pub(crate) use call::{CallError, Caller};
-pub(crate) use data::{dataset, results, send_file};
+pub(crate) use data::{dataset, results, upload_file};
 
-use call::{Body, answer, told, understood};
+use call::{Body, fetch_text, parse_response, send};
 
-use crate::state::{Key, Order};
+use crate::state::{JobAction, Key};
 
 /// Bytes of a job's answer that are read to show its result; of what is longer, only the beginning.
 const MAX_SHOWN_BYTES: usize = 4 * 1024 * 1024;
 
 pub(crate) async fn check_key(key: &Key) -> Result<(), CallError> {
-    answer(key.into(), "api/auth/check", None).await.map(|_| ())
+    send(key.into(), "api/auth/check", None).await.map(|_| ())
 }
 
 /// What was submitted, as a request that can be sent again.
 pub(crate) async fn job_request(key: &Key, id: JobId) -> Result<String, CallError> {
-    told(key.into(), &format!("api/jobs/{id}/request"), None).await
+    fetch_text(key.into(), &format!("api/jobs/{id}/request"), None).await
 }
 
 /// What can be submitted.
@@ -56,20 +56,23 @@ pub(crate) async fn submit(
         note: Option<String>,
     }
     let Created { job_id, note } = post(key, path, body).await?;
-    Ok((job_id.parse().map_err(|_| CallError::NotUnderstood)?, note))
+    Ok((
+        job_id.parse().map_err(|_| CallError::InvalidResponse)?,
+        note,
+    ))
 }
 
 /// Tells the server what the owner of a job wants.
-pub(crate) async fn order(key: &Key, id: JobId, order: Order) -> Result<(), CallError> {
+pub(crate) async fn order(key: &Key, id: JobId, order: JobAction) -> Result<(), CallError> {
     let path = match order {
-        Order::Pause => "pause",
-        Order::Resume => "resume",
-        Order::Stop => "cancel",
-        Order::Retry => "retry",
+        JobAction::Pause => "pause",
+        JobAction::Resume => "resume",
+        JobAction::Stop => "cancel",
+        JobAction::Retry => "retry",
     };
     let path = format!("api/jobs/{id}/{path}");
     let body = Body::json("{}");
-    answer(key.into(), &path, Some(body)).await.map(|_| ())
+    send(key.into(), &path, Some(body)).await.map(|_| ())
 }
 
 /// The job's state without its result.
@@ -79,14 +82,14 @@ pub(crate) async fn job(caller: Caller<'_>, id: JobId) -> Result<Members, CallEr
 
 /// The job's state as it changes, as Server-Sent Events.
 pub(crate) async fn job_stream(caller: Caller<'_>, id: JobId) -> Result<Bytes, CallError> {
-    let response = answer(caller, &format!("api/jobs/{id}/stream"), None).await?;
-    Bytes::of(&response).ok_or(CallError::NotUnderstood)
+    let response = send(caller, &format!("api/jobs/{id}/stream"), None).await?;
+    Bytes::of(&response).ok_or(CallError::InvalidResponse)
 }
 
 /// The job's state with its result, or the beginning of it where that is very long.
 pub(crate) async fn job_with_result(caller: Caller<'_>, id: JobId) -> Result<Vec<u8>, CallError> {
-    let response = answer(caller, &format!("api/jobs/{id}"), None).await?;
-    let chunks = Bytes::of(&response).ok_or(CallError::NotUnderstood)?;
+    let response = send(caller, &format!("api/jobs/{id}"), None).await?;
+    let chunks = Bytes::of(&response).ok_or(CallError::InvalidResponse)?;
     let mut bytes = Vec::new();
     while let Some(chunk) = chunks.next().await.map_err(|_| CallError::Unreachable)? {
         bytes.extend(chunk);
@@ -100,7 +103,7 @@ pub(crate) async fn job_with_result(caller: Caller<'_>, id: JobId) -> Result<Vec
 
 /// The whole of it, for a file; the browser holds it.
 pub(crate) async fn job_file(key: &Key, id: JobId) -> Result<Blob, CallError> {
-    let response = answer(key.into(), &format!("api/jobs/{id}"), None).await?;
+    let response = send(key.into(), &format!("api/jobs/{id}"), None).await?;
     let blob = response.blob().map_err(|_| CallError::Unreachable)?;
     let blob = JsFuture::from(blob).await;
     blob.map(JsCast::unchecked_into)
@@ -108,9 +111,9 @@ pub(crate) async fn job_file(key: &Key, id: JobId) -> Result<Blob, CallError> {
 }
 
 async fn get<T: DeserializeOwned>(caller: Caller<'_>, path: &str) -> Result<T, CallError> {
-    understood(&told(caller, path, None).await?)
+    parse_response(&fetch_text(caller, path, None).await?)
 }
 
 async fn post<T: DeserializeOwned>(key: &Key, path: &str, body: &str) -> Result<T, CallError> {
-    understood(&told(key.into(), path, Some(Body::json(body))).await?)
+    parse_response(&fetch_text(key.into(), path, Some(Body::json(body))).await?)
 }

@@ -9,15 +9,15 @@ use web_sys::CustomEvent;
 
 use crate::browser;
 use crate::components::field::{flag, text};
+use crate::inputs::Inputs;
 use crate::pages::sign_in::SignIn;
 use crate::pages::views;
-use crate::place::Place;
+use crate::route::Route;
 use crate::session;
 use crate::state::{Access, Event};
+use crate::status_text;
 use crate::storage;
 use crate::store::Store;
-use crate::typed::Typed;
-use crate::words;
 
 const TICK: Duration = Duration::from_secs(1);
 
@@ -26,11 +26,11 @@ const TICK: Duration = Duration::from_secs(1);
 pub(crate) fn App() -> impl IntoView {
     let store = Store::new();
     provide_context(store);
-    let typed = Typed::default();
+    let typed = Inputs::default();
     provide_context(typed);
-    store.apply(Event::Moved(Place::of(&browser::fragment())));
+    store.apply(Event::Moved(Route::of(&browser::fragment())));
     if let Some(key) = storage::load_key() {
-        spawn_local(session::return_with(store, typed, key));
+        spawn_local(session::resume_with(store, typed, key));
     }
     set_interval(move || store.tick(), TICK);
     window_event_listener_untyped("hashchange", move |_| session::moved(store, typed));
@@ -46,14 +46,14 @@ pub(crate) fn App() -> impl IntoView {
         store.sign_out();
         typed.forget();
     };
-    let title = store.select(|state| Some(words::title(state)));
+    let title = store.select(|state| Some(status_text::title(state)));
     Effect::new(move |_| browser::set_title(&title.get().unwrap_or_default()));
-    let place = store.select(|state| state.place);
+    let route = store.select(|state| state.route);
     let is_out = flag(move || is_in.with(Option::is_none));
-    let links: Vec<AnyView> = Place::MAIN
+    let links: Vec<AnyView> = Route::MAIN
         .into_iter()
         .map(|to| {
-            let current = text(move || (place.get().main() == to).then(|| "page".to_owned()));
+            let current = text(move || (route.get().main() == to).then(|| "page".to_owned()));
             view! {
                 <a id=format!("to-{to}") href=browser::address(to) aria-current=current>{to.name()}</a>
             }
@@ -67,7 +67,7 @@ pub(crate) fn App() -> impl IntoView {
             <button id="sign-out" hidden=is_out on:click=sign_out>"Sign out"</button>
         </header>
         {move || match (is_in.with(Option::is_some), is_returning.with(Option::is_some)) {
-            (true, _) => views::shown(place.get()),
+            (true, _) => views::shown(route.get()),
             (false, true) => view! { <main><p class="hint center" prop:textContent="Signing in …"></p></main> }.into_any(),
             (false, false) => view! { <SignIn/> }.into_any(),
         }}

@@ -8,7 +8,7 @@ use wasm_bindgen::{JsCast, JsValue};
 use wasm_bindgen_futures::JsFuture;
 use web_sys::{Blob, DragEvent, File, HtmlAnchorElement, HtmlElement, HtmlInputElement, Url};
 
-use crate::place::Place;
+use crate::route::Route;
 
 /// How long the browser is given to begin saving a file before its bytes are let go.
 const SAVING: Duration = Duration::from_secs(60);
@@ -114,20 +114,20 @@ pub(crate) fn fragment() -> String {
 }
 
 /// Goes to a view: the browser tells of it as if a link had been followed.
-pub(crate) fn go(place: Place) {
+pub(crate) fn go(route: Route) {
     if let Some(window) = web_sys::window() {
         // Only an address that is none is refused.
-        let _ = window.location().set_hash(&place.to_string());
+        let _ = window.location().set_hash(&route.to_string());
     }
 }
 
 /// The address of a view. The page's base makes a mere `#…` one of another page.
-pub(crate) fn address(place: Place) -> String {
+pub(crate) fn address(route: Route) -> String {
     let location = web_sys::window().map(|window| window.location());
     let path = location.as_ref().and_then(|it| it.pathname().ok());
     let query = location.as_ref().and_then(|it| it.search().ok());
     let (path, query) = (path.unwrap_or_default(), query.unwrap_or_default());
-    format!("{path}{query}#{place}")
+    format!("{path}{query}#{route}")
 }
 
 /// As where a page begins.

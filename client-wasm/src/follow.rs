@@ -13,14 +13,14 @@ use shared::ids::JobId;
 use shared::sse::{Message, Parser};
 
 use crate::api::{self, Bytes, CallError, Caller};
+use crate::backoff::Backoff;
 use crate::browser;
-use crate::following::{Control, Following};
-use crate::retry::Retry;
 use crate::state::{Awaited, Event, JobEvent, Key, Link, Outcome};
 use crate::store::Store;
+use crate::subscription::{Control, Subscription};
 
 /// How often a server without stream is asked.
-const ASK_EVERY: Duration = Duration::from_secs(2);
+const POLL_INTERVAL: Duration = Duration::from_secs(2);
 /// The server tells how the job stands at once. Where that does not arrive by then, something on the way holds it back.
 const FIRST_SILENCE: Duration = Duration::from_secs(5);
 /// A stream that is silent for longer is as good as broken: the server sends comments meanwhile.
@@ -29,18 +29,18 @@ const LONGEST_SILENCE: Duration = Duration::from_secs(45);
 /// Follows the job `id` from here on, and no other.
 pub(crate) fn follow(store: Store, id: JobId) {
     let Some(key) = store.key() else { return };
-    let (following, control) = Following::new();
+    let (subscription, control) = Subscription::new();
     let follower = Follower {
         store,
         key,
         id,
         control,
-        retry: Retry::default(),
+        backoff: Backoff::default(),
         has_stream: true,
-        is_heard: false,
+        has_received: false,
     };
     leptos::task::spawn_local(follower.run());
-    store.keep_following(following);
+    store.set_subscription(subscription);
 }
 
 struct Follower {
@@ -48,10 +48,10 @@ struct Follower {
     key: Key,
     id: JobId,
     control: Rc<Control>,
-    retry: Retry,
+    backoff: Backoff,
     has_stream: bool,
     /// Whether a stream has told anything.
-    is_heard: bool,
+    has_received: bool,
 }
 
 impl Follower {
@@ -59,11 +59,11 @@ impl Follower {
         while let Some(awaited) = self.awaited() {
             let tried = match awaited {
                 Awaited::Changes if self.has_stream => self.stream().await,
-                Awaited::Changes => self.ask().await,
+                Awaited::Changes => self.poll().await,
                 Awaited::Outcome => self.fetch_outcome().await,
             };
             if let Err(error) = tried
-                && !self.go_on_after(error).await
+                && !self.recover_from(error).await
             {
                 return;
             }
@@ -78,23 +78,23 @@ impl Follower {
     }
 
     /// Waits as long as `error` asks for; false where going on has no use.
-    async fn go_on_after(&mut self, error: CallError) -> bool {
+    async fn recover_from(&mut self, error: CallError) -> bool {
         if !self.control.is_wanted() {
             return false;
         }
         match error {
             CallError::Unauthorized(_) => {
-                self.store.refuse(error.words());
+                self.store.refuse(error.message());
                 return false;
             }
-            CallError::Refused { status: 404, .. } => {
+            CallError::Rejected { status: 404, .. } => {
                 let why = "The server does not know this job any more.";
-                self.tell(JobEvent::Lost(why.to_owned()));
+                self.emit(JobEvent::Lost(why.to_owned()));
                 return false;
             }
-            CallError::Refused { .. } | CallError::Unreachable | CallError::NotUnderstood => {
-                self.tell(JobEvent::Linked(Link::Broken));
-                browser::sleep(self.retry.delay(browser::draw())).await;
+            CallError::Rejected { .. } | CallError::Unreachable | CallError::InvalidResponse => {
+                self.emit(JobEvent::Linked(Link::Broken));
+                browser::sleep(self.backoff.delay(browser::draw())).await;
             }
         }
         true
@@ -105,7 +105,7 @@ impl Follower {
         let begun = browser::now();
         let read = self.read_stream().await;
         let is_late = browser::now().since(begun) >= FIRST_SILENCE.as_millis() as u64;
-        if matches!(read, Err(CallError::Unreachable)) && !self.is_heard && is_late {
+        if matches!(read, Err(CallError::Unreachable)) && !self.has_received && is_late {
             self.has_stream = false;
             return Ok(());
         }
@@ -118,7 +118,7 @@ impl Follower {
         let bytes = match self.within(FIRST_SILENCE, opening).await {
             Ok(bytes) => bytes,
             // An older server has none, a busy one has no room for another; both can be asked.
-            Err(CallError::Refused { .. } | CallError::NotUnderstood) => {
+            Err(CallError::Rejected { .. } | CallError::InvalidResponse) => {
                 self.has_stream = false;
                 return Ok(());
             }
@@ -127,7 +127,7 @@ impl Follower {
         let mut parser = Parser::default();
         while let Some(chunk) = self.next_chunk(&bytes).await? {
             for message in parser.push(&chunk) {
-                self.take_in(message)?;
+                self.handle_message(message)?;
             }
         }
         match self.awaited() {
@@ -137,42 +137,43 @@ impl Follower {
         }
     }
 
-    fn take_in(&mut self, message: Message) -> Result<(), CallError> {
+    fn handle_message(&mut self, message: Message) -> Result<(), CallError> {
         let into: fn(Members) -> JobEvent = match message.event.as_str() {
             SNAPSHOT_EVENT => JobEvent::Snapshot,
             CHANGE_EVENT => JobEvent::Changed,
             // A later server may tell more.
             _ => return Ok(()),
         };
-        let members = serde_json::from_str(&message.data).map_err(|_| CallError::NotUnderstood)?;
-        self.is_heard = true;
-        self.retry.succeeded();
-        self.tell(into(members));
-        self.tell(JobEvent::Linked(Link::Live));
+        let members =
+            serde_json::from_str(&message.data).map_err(|_| CallError::InvalidResponse)?;
+        self.has_received = true;
+        self.backoff.succeeded();
+        self.emit(into(members));
+        self.emit(JobEvent::Linked(Link::Live));
         Ok(())
     }
 
     /// Asks once, and waits until it is time to ask again.
-    async fn ask(&mut self) -> Result<(), CallError> {
+    async fn poll(&mut self) -> Result<(), CallError> {
         let members = api::job(self.caller(), self.id).await?;
-        self.retry.succeeded();
-        self.tell(JobEvent::Snapshot(members));
-        self.tell(JobEvent::Linked(Link::Asking));
+        self.backoff.succeeded();
+        self.emit(JobEvent::Snapshot(members));
+        self.emit(JobEvent::Linked(Link::Polling));
         if self.awaited() == Some(Awaited::Changes) {
-            browser::sleep(ASK_EVERY).await;
+            browser::sleep(POLL_INTERVAL).await;
         }
         Ok(())
     }
 
     async fn fetch_outcome(&mut self) -> Result<(), CallError> {
-        let answer = api::job_with_result(self.caller(), self.id).await?;
+        let reply = api::job_with_result(self.caller(), self.id).await?;
         let read = self.store.peek(|state| {
             let job = state.job.as_ref().filter(|job| job.id == self.id)?;
-            Some(Outcome::read(job.state.as_ref()?, &answer))
+            Some(Outcome::read(job.state.as_ref()?, &reply))
         });
         match read {
-            Some(Ok(outcome)) => self.tell(JobEvent::Ended(Arc::new(outcome))),
-            Some(Err(error)) => self.tell(JobEvent::Lost(format!("Done, but {error}."))),
+            Some(Ok(outcome)) => self.emit(JobEvent::Ended(Arc::new(outcome))),
+            Some(Err(error)) => self.emit(JobEvent::Lost(format!("Done, but {error}."))),
             None => {}
         }
         Ok(())
@@ -187,7 +188,7 @@ impl Follower {
 
     /// The next bytes of a stream, which is broken if it is silent for too long.
     async fn next_chunk(&self, bytes: &Bytes) -> Result<Option<Vec<u8>>, CallError> {
-        let silence = if self.is_heard {
+        let silence = if self.has_received {
             LONGEST_SILENCE
         } else {
             FIRST_SILENCE
@@ -197,17 +198,17 @@ impl Follower {
     }
 
     /// What comes of the call that is being made, which ends when the time is over.
-    async fn within<T>(&self, limit: Duration, answer: impl Future<Output = T>) -> T {
+    async fn within<T>(&self, limit: Duration, reply: impl Future<Output = T>) -> T {
         let control = Rc::clone(&self.control);
         let watch = set_timeout_with_handle(move || control.end_call(), limit);
-        let answer = answer.await;
+        let reply = reply.await;
         if let Ok(watch) = watch {
             watch.clear();
         }
-        answer
+        reply
     }
 
-    fn tell(&self, event: JobEvent) {
+    fn emit(&self, event: JobEvent) {
         self.store.apply(Event::Job {
             id: self.id,
             at: browser::now(),

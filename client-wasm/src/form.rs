@@ -10,4 +10,4 @@ pub use draft::{Draft, is_example};
 pub use field::{Field, FieldError, item_example};
 pub use job::PROGRAMS;
 pub use key::typed_key;
-pub use request::{Asked, Source};
+pub use request::{LoadedRequest, Source};

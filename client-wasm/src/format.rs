@@ -54,10 +54,10 @@ pub fn about(ms: u64) -> String {
 }
 
 /// How much a time may be off that is `about` so long: ` ± 3 min`; nothing where that is less than it is rounded by.
-pub fn give_or_take(ms: u64, doubt: f64) -> String {
+pub fn margin(ms: u64, uncertainty: f64) -> String {
     const LEAST: f64 = 0.1;
-    let off_ms = (ms as f64 * doubt) as u64;
-    if doubt < LEAST || !(30 * SECOND..YEAR).contains(&ms) {
+    let off_ms = (ms as f64 * uncertainty) as u64;
+    if uncertainty < LEAST || !(30 * SECOND..YEAR).contains(&ms) {
         return String::new();
     }
     match ms {
@@ -113,15 +113,11 @@ mod tests {
 
     #[test]
     fn doubt_is_told_where_it_is_more_than_rounding() {
-        assert_eq!(give_or_take(10 * MINUTE, 0.25), " ±\u{a0}3\u{a0}min");
-        assert_eq!(
-            give_or_take(2 * YEAR, 0.9),
-            "",
-            "more than a year is no number"
-        );
-        assert_eq!(give_or_take(45 * SECOND, 0.5), " ±\u{a0}23\u{a0}s");
-        assert_eq!(give_or_take(10 * MINUTE, 0.05), "");
-        assert_eq!(give_or_take(5 * SECOND, 1.0), "");
+        assert_eq!(margin(10 * MINUTE, 0.25), " ±\u{a0}3\u{a0}min");
+        assert_eq!(margin(2 * YEAR, 0.9), "", "more than a year is no number");
+        assert_eq!(margin(45 * SECOND, 0.5), " ±\u{a0}23\u{a0}s");
+        assert_eq!(margin(10 * MINUTE, 0.05), "");
+        assert_eq!(margin(5 * SECOND, 1.0), "");
     }
 
     #[test]

@@ -18,7 +18,7 @@ pub fn pretty(json: &str, limit: usize) -> (String, bool) {
         if layout.out.len() >= limit {
             return (layout.out, true);
         }
-        layout.place(character, &mut rest, limit);
+        layout.push(character, &mut rest, limit);
     }
     (layout.out, false)
 }
@@ -29,7 +29,7 @@ struct Layout {
 }
 
 impl Layout {
-    fn place(&mut self, character: char, rest: &mut Peekable<Chars<'_>>, limit: usize) {
+    fn push(&mut self, character: char, rest: &mut Peekable<Chars<'_>>, limit: usize) {
         match character {
             '"' => self.string(rest, limit),
             '{' | '[' => {

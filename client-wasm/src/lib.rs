@@ -1,6 +1,6 @@
 //! The client's dashboard.
 //!
-//! Lives here: `state` (what is known, changed only by `State::apply`), `place` (which view is shown), `form` (what was typed, and
+//! Lives here: `state` (what is known, changed only by `State::apply`), `route` (which view is shown), `form` (what was typed, and
 //! the request it means), `read` (JSON from the server), `words`, `figures`, `totals` and `format` (how it is put), `api`
 //! (calls to the server), `store` (the state as views get it), `follow` (how news of a job get here),
 //! `session` (what the page does over time), and the views that show a state.
@@ -15,17 +15,27 @@
     )
 )]
 
-pub mod figures;
+pub mod backoff;
+#[cfg(target_family = "wasm")]
+mod download;
 pub mod form;
 pub mod format;
+#[cfg(target_family = "wasm")]
+mod inputs;
+pub mod job_stats;
 pub mod json;
-pub mod pace;
-pub mod place;
-pub mod retry;
+#[cfg(target_family = "wasm")]
+mod lazy;
+#[cfg(target_family = "wasm")]
+mod local_run;
+pub mod route;
 pub mod state;
+pub mod status_text;
+#[cfg(target_family = "wasm")]
+mod subscription;
 pub mod table;
+pub mod throughput;
 pub mod totals;
-pub mod words;
 
 #[cfg(target_family = "wasm")]
 mod api;
@@ -38,23 +48,13 @@ mod components;
 #[cfg(target_family = "wasm")]
 mod follow;
 #[cfg(target_family = "wasm")]
-mod following;
-#[cfg(target_family = "wasm")]
-mod late;
-#[cfg(target_family = "wasm")]
 mod pages;
-#[cfg(target_family = "wasm")]
-mod saving;
 #[cfg(target_family = "wasm")]
 mod session;
 #[cfg(target_family = "wasm")]
 mod storage;
 #[cfg(target_family = "wasm")]
 mod store;
-#[cfg(target_family = "wasm")]
-mod trial;
-#[cfg(target_family = "wasm")]
-mod typed;
 
 /// Shows the dashboard in the document's body.
 #[cfg(target_family = "wasm")]

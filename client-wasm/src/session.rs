@@ -8,57 +8,57 @@ use leptos::task::spawn_local;
 use shared::ids::JobId;
 
 use crate::api::{self, CallError};
+use crate::backoff::Retry;
 use crate::browser;
 use crate::follow::follow;
 use crate::form::Source;
-use crate::place::Place;
-use crate::retry::Retry;
+use crate::inputs::Inputs;
+use crate::route::Route;
 use crate::state::{Access, Event, Key};
 use crate::storage;
 use crate::store::Store;
 use crate::table::Table;
-use crate::typed::Typed;
 
 /// Checks a key that was typed, and signs in with it. A server that cannot be reached is told
 /// from a wrong key.
-pub(crate) async fn sign_in(store: Store, typed: Typed, key: Key, is_remembered: bool) {
+pub(crate) async fn sign_in(store: Store, typed: Inputs, key: Key, is_remembered: bool) {
     match api::check_key(&key).await {
         Ok(()) => {
             if is_remembered {
                 storage::remember_key(&key);
             }
-            let_in(store, typed, key).await;
+            complete_sign_in(store, typed, key).await;
         }
-        Err(error) => store.refuse(error.words()),
+        Err(error) => store.refuse(error.message()),
     }
 }
 
 /// Checks the key that was kept over a reload. Only the server's word makes the page forget it.
-pub(crate) async fn return_with(store: Store, typed: Typed, key: Key) {
+pub(crate) async fn resume_with(store: Store, typed: Inputs, key: Key) {
     let mut retry = Retry::default();
     store.apply(Event::Returned);
     while store.peek(|state| state.access == Access::Returning) {
         match api::check_key(&key).await {
-            Ok(()) => return let_in(store, typed, key).await,
-            Err(error @ CallError::Unauthorized(_)) => return store.refuse(error.words()),
-            Err(error) => store.apply(Event::Troubled(error.words())),
+            Ok(()) => return complete_sign_in(store, typed, key).await,
+            Err(error @ CallError::Unauthorized(_)) => return store.refuse(error.message()),
+            Err(error) => store.apply(Event::Troubled(error.message())),
         }
         browser::sleep(retry.delay(browser::draw())).await;
     }
 }
 
-async fn let_in(store: Store, typed: Typed, key: Key) {
-    storage::keep_key(&key);
+async fn complete_sign_in(store: Store, typed: Inputs, key: Key) {
+    storage::save_key(&key);
     store.apply(Event::Recovered);
     store.apply(Event::SignedIn(key));
     arrive(store, typed).await;
 }
 
 /// Shows the view that the address names.
-pub(crate) fn moved(store: Store, typed: Typed) {
-    let place = Place::of(&browser::fragment());
-    if store.peek(|state| state.place != place) {
-        store.apply(Event::Moved(place));
+pub(crate) fn moved(store: Store, typed: Inputs) {
+    let route = Route::of(&browser::fragment());
+    if store.peek(|state| state.route != route) {
+        store.apply(Event::Moved(route));
         if store.key().is_some() {
             browser::scroll_up();
             spawn_local(arrive(store, typed));
@@ -67,20 +67,20 @@ pub(crate) fn moved(store: Store, typed: Typed) {
 }
 
 /// What a view needs besides being shown: its job is followed, its forms are filled, and the keyboard is there.
-async fn arrive(store: Store, typed: Typed) {
-    let place = store.peek(|state| state.place);
-    if let Place::Job(id) = place {
+async fn arrive(store: Store, typed: Inputs) {
+    let route = store.peek(|state| state.route);
+    if let Route::Job(id) = route {
         show(store, id);
-    } else if let Place::Like(id) = place {
+    } else if let Route::Like(id) = route {
         fill(store, typed, id).await;
     }
     // Once it is there.
     browser::sleep(Duration::ZERO).await;
-    match place {
-        Place::New | Place::Like(_) => browser::focus("new-job"),
-        Place::Job(_) => browser::focus("job-title"),
+    match route {
+        Route::New | Route::Like(_) => browser::focus("new-job"),
+        Route::Job(_) => browser::focus("job-title"),
         // Scripts do it once they have drawn something.
-        Place::Home | Place::Jobs | Place::Devices | Place::Invites | Place::Room => {}
+        Route::Home | Route::Jobs | Route::Devices | Route::Invites | Route::Room => {}
     }
 }
 
@@ -90,13 +90,13 @@ fn show(store: Store, id: JobId) {
     if !is_known {
         store.apply(Event::JobReopened(id));
     }
-    if !is_known || !store.is_following() {
+    if !is_known || !store.is_subscribed() {
         follow(store, id);
     }
 }
 
 /// Puts what was submitted as job `id` into the forms, with the file that it ran over.
-async fn fill(store: Store, typed: Typed, id: JobId) {
+async fn fill(store: Store, typed: Inputs, id: JobId) {
     let Some(key) = store.key() else { return };
     let request = match api::job_request(&key, id).await {
         Ok(request) => request,
@@ -107,14 +107,14 @@ async fn fill(store: Store, typed: Typed, id: JobId) {
             return;
         }
     };
-    let Some(Source { dataset, file }) = typed.take_request(&request) else {
+    let Some(Source { dataset, file }) = typed.load_request(&request) else {
         return;
     };
     match api::dataset(&key, &dataset).await {
         Ok(view) => {
             typed.table.set(Some(Arc::new(Table::of(view, &file))));
         }
-        Err(CallError::Refused { status: 404, .. }) => {
+        Err(CallError::Rejected { status: 404, .. }) => {
             let gone = "The file of that job is deleted. Choose it again.";
             typed.told.set(gone.to_owned());
         }
@@ -127,7 +127,7 @@ pub(crate) fn job_submitted(store: Store, id: JobId, note: Option<String>) {
     let at = browser::now();
     store.apply(Event::JobSubmitted { id, note, at });
     follow(store, id);
-    browser::go(Place::Job(id));
+    browser::go(Route::Job(id));
 }
 
 /// A job that had ended goes on.

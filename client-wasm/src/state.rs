@@ -8,9 +8,9 @@ use std::fmt;
 use shared::ids::JobId;
 use shared::time::UnixMillis;
 
-use crate::place::Place;
+use crate::route::Route;
 
-pub use job::{Awaited, FollowedJob, JobEvent, Link, Order, state_of};
+pub use job::{Awaited, FollowedJob, JobAction, JobEvent, Link, state_of};
 pub use outcome::{Collected, MAX_ROWS, NotReadable, Outcome};
 
 /// The client key as it was typed.
@@ -31,7 +31,7 @@ pub struct State {
     /// The job that is followed.
     pub job: Option<FollowedJob>,
     /// Which view is shown.
-    pub place: Place,
+    pub route: Route,
     /// Why what is shown may be out of date.
     pub trouble: Option<String>,
 }
@@ -61,7 +61,7 @@ pub enum Event {
     /// The server accepted this key.
     SignedIn(Key),
     /// The server refused a key, or refuses it from here on.
-    SignInRefused(String),
+    SignInRejected(String),
     /// The user signed out.
     SignedOut,
     /// The server took a job, which is followed from here on.
@@ -76,7 +76,7 @@ pub enum Event {
     /// A job is to be shown that was submitted earlier.
     JobReopened(JobId),
     /// The user goes to another view.
-    Moved(Place),
+    Moved(Route),
     /// Something came of a job.
     Job {
         /// Which.
@@ -98,13 +98,13 @@ impl State {
         match event {
             Event::Returned => self.access = Access::Returning,
             Event::SignedIn(key) => self.access = Access::In(key),
-            Event::SignInRefused(why) => {
+            Event::SignInRejected(why) => {
                 self.access = Access::Out(Some(why));
                 self.trouble = None;
             }
             Event::SignedOut => {
                 *self = Self {
-                    place: self.place,
+                    route: self.route,
                     ..Self::default()
                 };
             }
@@ -112,7 +112,7 @@ impl State {
                 self.job = Some(FollowedJob::submitted(id, note, at));
             }
             Event::JobReopened(id) => self.job = Some(FollowedJob::found(id)),
-            Event::Moved(place) => self.place = place,
+            Event::Moved(route) => self.route = route,
             Event::Job { id, at, event } => self.job_event(id, at, event),
             Event::Troubled(why) => self.trouble = Some(why),
             Event::Recovered => self.trouble = None,
@@ -177,12 +177,12 @@ mod tests {
             "jobId": A, "status": "done", "controlState": "running", "executionModel": "single",
             "task": {"op": "add", "a": 1, "b": 2}, "result": null, "error": null,
         }));
-        let late = Event::Job {
+        let call_lazy = Event::Job {
             id: id(A),
             at: UnixMillis(0),
             event: JobEvent::Snapshot(done),
         };
-        let state = after([submitted(A), submitted(B), late]);
+        let state = after([submitted(A), submitted(B), call_lazy]);
         assert_eq!(state.awaited(id(A)), None);
         assert_eq!(state.awaited(id(B)), Some(Awaited::Changes));
     }
@@ -192,7 +192,7 @@ mod tests {
         let state = after([
             signed_in(),
             submitted(A),
-            Event::SignInRefused("No.".into()),
+            Event::SignInRejected("No.".into()),
         ]);
         assert_eq!(state.access, Access::Out(Some("No.".into())));
         assert!(state.key().is_none() && state.job.is_some());
@@ -201,7 +201,7 @@ mod tests {
     #[test]
     fn a_refused_key_is_no_trouble_with_the_server() {
         let trouble = || Event::Troubled("The server cannot be reached.".into());
-        let state = after([signed_in(), trouble(), Event::SignInRefused("No.".into())]);
+        let state = after([signed_in(), trouble(), Event::SignInRejected("No.".into())]);
         assert_eq!(state.trouble, None);
         assert_eq!(after([signed_in(), trouble()]).trouble.unwrap().len(), 29);
     }
@@ -235,8 +235,8 @@ mod tests {
 
     #[test]
     fn who_signs_out_comes_back_to_the_same_view() {
-        let state = after([signed_in(), Event::Moved(Place::Devices), Event::SignedOut]);
-        assert_eq!(state.place, Place::Devices);
+        let state = after([signed_in(), Event::Moved(Route::Devices), Event::SignedOut]);
+        assert_eq!(state.route, Route::Devices);
     }
 
     #[test]

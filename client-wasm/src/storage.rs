@@ -18,7 +18,7 @@ pub(crate) fn load_key() -> Option<Key> {
 }
 
 /// Keeps the key.
-pub(crate) fn keep_key(key: &Key) {
+pub(crate) fn save_key(key: &Key) {
     keep(KEY, &key.0);
 }
 
@@ -39,7 +39,7 @@ pub(crate) fn load_draft() -> Option<Draft> {
 }
 
 /// Keeps it; what every page starts with need not be kept.
-pub(crate) fn keep_draft(form: &Draft) {
+pub(crate) fn save_draft(form: &Draft) {
     if *form == Draft::default() {
         remove(DRAFT);
     } else {

@@ -7,16 +7,16 @@ use shared::time::UnixMillis;
 
 use crate::api::CallError;
 use crate::browser;
-use crate::following::Following;
 use crate::state::{Event, Key, State};
 use crate::storage;
+use crate::subscription::Subscription;
 
 /// The state, as every view gets it.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Store {
     state: RwSignal<State>,
     now: RwSignal<UnixMillis>,
-    following: StoredValue<Option<Following>, LocalStorage>,
+    subscription: StoredValue<Option<Subscription>, LocalStorage>,
 }
 
 impl Store {
@@ -24,7 +24,7 @@ impl Store {
         Self {
             state: RwSignal::new(State::default()),
             now: RwSignal::new(browser::now()),
-            following: StoredValue::new_local(None),
+            subscription: StoredValue::new_local(None),
         }
     }
 
@@ -67,25 +67,25 @@ impl Store {
     }
 
     /// The job that is followed from here on; its forerunner is not any more.
-    pub(crate) fn keep_following(self, following: Following) {
-        self.following.set_value(Some(following));
+    pub(crate) fn set_subscription(self, subscription: Subscription) {
+        self.subscription.set_value(Some(subscription));
     }
 
     /// Whether a job is followed, or was to its end.
-    pub(crate) fn is_following(self) -> bool {
-        self.following.with_value(Option::is_some)
+    pub(crate) fn is_subscribed(self) -> bool {
+        self.subscription.with_value(Option::is_some)
     }
 
     /// The key is not accepted (any more).
     pub(crate) fn refuse(self, why: String) {
         storage::forget_key();
-        self.following.set_value(None);
-        self.apply(Event::SignInRefused(why));
+        self.subscription.set_value(None);
+        self.apply(Event::SignInRejected(why));
     }
 
     pub(crate) fn sign_out(self) {
         storage::forget_all();
-        self.following.set_value(None);
+        self.subscription.set_value(None);
         self.apply(Event::SignedOut);
     }
 
@@ -96,8 +96,8 @@ impl Store {
                 self.refuse(why);
                 None
             }
-            CallError::Refused { .. } | CallError::Unreachable | CallError::NotUnderstood => {
-                Some(error.words())
+            CallError::Rejected { .. } | CallError::Unreachable | CallError::InvalidResponse => {
+                Some(error.message())
             }
         }
     }

@@ -15,7 +15,7 @@ pub(crate) enum ToRuntime {
     /// A sandbox frame has loaded; its control port comes along.
     Frame,
     /// The volunteer agreed: join.
-    Join(Box<JoinOrder>),
+    Join(Box<JoinRequest>),
     /// What is known of the device has changed.
     Device(DeviceFacts),
     /// The browser puts the page to sleep, or has woken it up.
@@ -49,7 +49,7 @@ pub(crate) enum ToRuntime {
 
 /// Whom to join, as whom, and where.
 #[derive(Debug, Clone, Serialize, Deserialize)]
-pub(crate) struct JoinOrder {
+pub(crate) struct JoinRequest {
     /// The name to go by.
     pub(crate) worker: WorkerId,
     /// Proves that the name is its own.
@@ -146,7 +146,7 @@ pub(crate) struct RuntimeStatus {
     /// Fewer slots are used, for the device is busy with something else.
     pub(crate) is_slowed: bool,
     /// Programs that were given up go on using processors.
-    pub(crate) is_haunted: bool,
+    pub(crate) has_runaway_code: bool,
     /// Number of the day, counted from 1970, local time.
     pub(crate) day: u32,
     /// Bytes that were carried on that day.

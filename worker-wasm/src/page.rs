@@ -2,23 +2,25 @@
 //!
 //! The page starts the runtime, gives it sandbox frames, and shows what it says. It runs nothing
 //! itself, and a page that is blocked or hidden stops no work. `state`, `chart`, `source`, `texts`,
-//! `leaks`, `typed`, `keepsakes` and `invite` are pure and tested natively.
+//! `leaks`, `typed`, `persisted` and `invite` are pure and tested natively.
 
+mod blocked;
 mod chart;
-mod figures;
+mod format;
 mod invite;
-mod keepsakes;
+mod invite_input;
 mod leaks;
-mod obstacle;
+mod persisted;
 mod source;
 mod state;
-mod texts;
-mod typed;
+#[cfg(target_family = "wasm")]
+mod storage;
+mod strings;
+#[cfg(target_family = "wasm")]
+mod wake_lock;
 
 #[cfg(target_family = "wasm")]
 mod address;
-#[cfg(target_family = "wasm")]
-mod awake;
 #[cfg(target_family = "wasm")]
 mod device;
 #[cfg(target_family = "wasm")]
@@ -29,8 +31,6 @@ mod form;
 mod frame;
 #[cfg(target_family = "wasm")]
 mod host;
-#[cfg(target_family = "wasm")]
-mod shelf;
 
 #[cfg(target_family = "wasm")]
 pub(crate) use host::start;

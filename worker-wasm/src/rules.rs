@@ -38,7 +38,7 @@ const RULES: [PauseCause; 5] = [
 
 /// What the rules look at. What is not known breaks no rule.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
-pub(crate) struct Situation {
+pub(crate) struct Conditions {
     /// On mains.
     pub(crate) is_charging: Option<bool>,
     /// Charge of the battery, 0 to 100 percent.
@@ -61,7 +61,7 @@ pub(crate) struct Rules {
 
 impl Rules {
     /// The first rule that holds and is not overridden.
-    pub(crate) fn check(&mut self, settings: &Settings, now: &Situation) -> Option<PauseCause> {
+    pub(crate) fn check(&mut self, settings: &Settings, now: &Conditions) -> Option<PauseCause> {
         let is_battery_low = self.is_battery_low(settings, now);
         self.low_below = if is_battery_low {
             settings.least_battery
@@ -91,7 +91,7 @@ impl Rules {
     }
 
     /// A threshold that was changed is held to as it is: there is nothing to recover from.
-    fn is_battery_low(&self, settings: &Settings, now: &Situation) -> bool {
+    fn is_battery_low(&self, settings: &Settings, now: &Conditions) -> bool {
         let least = settings.least_battery;
         let recovery = if self.low_below == least {
             RECOVERY_PERCENT
@@ -127,11 +127,11 @@ mod tests {
         settings
     }
 
-    fn on_battery(battery: u8) -> Situation {
-        Situation {
+    fn on_battery(battery: u8) -> Conditions {
+        Conditions {
             is_charging: Some(false),
             battery: Some(battery),
-            ..Situation::default()
+            ..Conditions::default()
         }
     }
 
@@ -141,7 +141,7 @@ mod tests {
         let mut rules = Rules::default();
         let cause = rules.check(&settings, &on_battery(99));
         assert_eq!(cause, Some(PauseCause::Unplugged));
-        assert_eq!(rules.check(&settings, &Situation::default()), None);
+        assert_eq!(rules.check(&settings, &Conditions::default()), None);
         let mut plugged = on_battery(5);
         plugged.is_charging = Some(true);
         assert_eq!(rules.check(&settings, &plugged), None);
@@ -180,15 +180,15 @@ mod tests {
 
     #[test]
     fn a_hidden_page_pauses_where_that_is_wanted() {
-        let hidden = Situation {
+        let hidden = Conditions {
             is_hidden: true,
-            ..Situation::default()
+            ..Conditions::default()
         };
         let mut rules = Rules::default();
         assert_eq!(rules.check(&settings(|_| {}), &hidden), None);
         let wanted = settings(|it| it.is_visible_only = true);
         assert_eq!(rules.check(&wanted, &hidden), Some(PauseCause::Hidden));
-        assert_eq!(rules.check(&wanted, &Situation::default()), None);
+        assert_eq!(rules.check(&wanted, &Conditions::default()), None);
     }
 
     #[test]
@@ -212,9 +212,9 @@ mod tests {
 
     #[test]
     fn a_days_data_has_a_cap_where_one_is_set() {
-        let used = Situation {
+        let used = Conditions {
             day_bytes: 2 * MEGABYTE,
-            ..Situation::default()
+            ..Conditions::default()
         };
         let mut rules = Rules::default();
         for (cap, cause) in [(0, None), (2, Some(PauseCause::DataCap)), (3, None)] {
@@ -235,7 +235,7 @@ mod tests {
         let mut hidden = on_battery(50);
         hidden.is_hidden = true;
         assert_eq!(rules.check(&settings, &hidden), Some(PauseCause::Hidden));
-        assert_eq!(rules.check(&settings, &Situation::default()), None);
+        assert_eq!(rules.check(&settings, &Conditions::default()), None);
         let again = rules.check(&settings, &on_battery(50));
         assert_eq!(again, Some(PauseCause::Unplugged));
     }

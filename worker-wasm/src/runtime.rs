@@ -4,17 +4,17 @@
 //! The submodules without a browser in them are pure and tested natively; `driver` and those below
 //! it exist in WASM only.
 
+mod contention;
 mod governor;
 mod heartbeat;
+#[cfg(target_family = "wasm")]
+mod numeric_class;
 mod pool;
 mod report;
 mod self_test;
-mod strain;
 mod traffic;
 mod work;
 
-#[cfg(target_family = "wasm")]
-mod arithmetic;
 #[cfg(target_family = "wasm")]
 mod contents;
 #[cfg(target_family = "wasm")]

@@ -17,7 +17,7 @@ pub(crate) enum CallError {
     /// The key is not accepted (any more).
     Unauthorized(String),
     /// The server refuses.
-    Refused {
+    Rejected {
         /// HTTP status.
         status: u16,
         /// Why.
@@ -26,16 +26,16 @@ pub(crate) enum CallError {
     /// No answer, or one that broke off.
     Unreachable,
     /// An answer of another shape.
-    NotUnderstood,
+    InvalidResponse,
 }
 
 impl CallError {
     /// What to tell the user.
-    pub(crate) fn words(self) -> String {
+    pub(crate) fn message(self) -> String {
         match self {
-            Self::Unauthorized(text) | Self::Refused { text, .. } => text,
+            Self::Unauthorized(text) | Self::Rejected { text, .. } => text,
             Self::Unreachable => "The server cannot be reached.".to_owned(),
-            Self::NotUnderstood => {
+            Self::InvalidResponse => {
                 "The server's answer was not understood. Reload the page.".to_owned()
             }
         }
@@ -55,8 +55,8 @@ impl<'a> From<&'a Key> for Caller<'a> {
     }
 }
 
-pub(super) fn understood<T: DeserializeOwned>(answer: &str) -> Result<T, CallError> {
-    serde_json::from_str(answer).map_err(|_| CallError::NotUnderstood)
+pub(super) fn parse_response<T: DeserializeOwned>(reply: &str) -> Result<T, CallError> {
+    serde_json::from_str(reply).map_err(|_| CallError::InvalidResponse)
 }
 
 /// What a request has beside its address.
@@ -77,17 +77,17 @@ impl Body {
 }
 
 /// The text of an answer.
-pub(super) async fn told(
+pub(super) async fn fetch_text(
     caller: Caller<'_>,
     path: &str,
     body: Option<Body>,
 ) -> Result<String, CallError> {
-    let answer = answer(caller, path, body).await?;
-    text_of(&answer).await.ok_or(CallError::Unreachable)
+    let reply = send(caller, path, body).await?;
+    text_of(&reply).await.ok_or(CallError::Unreachable)
 }
 
 /// The answer to GET `path`, or to POST `body` to it, if the server does what was asked.
-pub(super) async fn answer(
+pub(super) async fn send(
     caller: Caller<'_>,
     path: &str,
     body: Option<Body>,
@@ -103,27 +103,27 @@ pub(super) async fn answer(
         .unchecked_into();
     match response.status() {
         200..=299 => Ok(response),
-        status => Err(refusal(status, text_of(&response).await)),
+        status => Err(error_from(status, text_of(&response).await)),
     }
 }
 
 /// The part of a refusal ([`shared::api::Problem`]) that is shown.
 #[derive(Deserialize)]
-struct Told {
+struct ErrorBody {
     error: String,
     /// What a person can do about it.
     hint: Option<String>,
 }
 
-fn refusal(status: u16, body: Option<String>) -> CallError {
-    let told: Option<Told> = body.and_then(|body| serde_json::from_str(&body).ok());
-    let (text, hint) = told.map_or_else(
+fn error_from(status: u16, body: Option<String>) -> CallError {
+    let fetch_text: Option<ErrorBody> = body.and_then(|body| serde_json::from_str(&body).ok());
+    let (text, hint) = fetch_text.map_or_else(
         || (format!("The server answered with status {status}."), None),
-        |told| (told.error, told.hint),
+        |fetch_text| (fetch_text.error, fetch_text.hint),
     );
     match status {
         401 => CallError::Unauthorized(hint.unwrap_or_else(|| NOT_ACCEPTED.to_owned())),
-        _ => CallError::Refused { status, text },
+        _ => CallError::Rejected { status, text },
     }
 }
 

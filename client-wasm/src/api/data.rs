@@ -4,34 +4,34 @@ use shared::api::{DatasetView, FilePieces, FileStored, PIECES_CONTENT_TYPE};
 use shared::ids::JobId;
 use web_sys::{Blob, File, Response};
 
-use super::call::{Body, CallError, answer, told, understood};
+use super::call::{Body, CallError, fetch_text, parse_response, send};
+use crate::backoff::Backoff;
 use crate::browser;
-use crate::retry::Retry;
 use crate::state::Key;
 
 /// A longer file is sent in pieces of so many bytes, so that a connection that breaks off costs one of them.
-const PIECE_BYTES: f64 = 16.0 * 1024.0 * 1024.0;
+const CHUNK_BYTES: f64 = 16.0 * 1024.0 * 1024.0;
 /// How often a piece is sent before the page gives up.
 const TRIES: usize = 6;
 
 /// Makes a data set of `file`. `progress` hears how much of it is there, in per cent.
-pub(crate) async fn send_file(
+pub(crate) async fn upload_file(
     key: &Key,
     file: &File,
     progress: impl Fn(u64),
 ) -> Result<DatasetView, CallError> {
     let size = file.size();
-    let body = if size <= PIECE_BYTES {
+    let body = if size <= CHUNK_BYTES {
         bytes(file)
     } else {
         let mut files = Vec::new();
         let mut from = 0.0;
         while from < size {
-            let to = (from + PIECE_BYTES).min(size);
+            let to = (from + CHUNK_BYTES).min(size);
             let piece = file.slice_with_f64_and_f64(from, to);
             // The browser cannot read a file any more that has changed.
             let piece = piece.map_err(|_| CallError::Unreachable)?;
-            files.push(send_piece(key, &piece).await?);
+            files.push(upload_chunk(key, &piece).await?);
             from = to;
             progress((100.0 * from / size) as u64);
         }
@@ -42,21 +42,21 @@ pub(crate) async fn send_file(
         }
     };
     let path = format!("api/datasets?format={}", format_of(&file.name()));
-    understood(&told(key.into(), &path, Some(body)).await?)
+    parse_response(&fetch_text(key.into(), &path, Some(body)).await?)
 }
 
 /// Its hash, once the server has it.
-async fn send_piece(key: &Key, piece: &Blob) -> Result<String, CallError> {
-    let mut retry = Retry::default();
+async fn upload_chunk(key: &Key, piece: &Blob) -> Result<String, CallError> {
+    let mut backoff = Backoff::default();
     let mut tries = 1;
     loop {
-        match told(key.into(), "api/files", Some(bytes(piece))).await {
+        match fetch_text(key.into(), "api/files", Some(bytes(piece))).await {
             Err(CallError::Unreachable) if tries < TRIES => {
-                browser::sleep(retry.delay(browser::draw())).await;
+                browser::sleep(backoff.delay(browser::draw())).await;
                 tries += 1;
             }
             stored => {
-                let stored: FileStored = understood(&stored?)?;
+                let stored: FileStored = parse_response(&stored?)?;
                 return Ok(stored.hash.to_string());
             }
         }
@@ -72,7 +72,7 @@ fn bytes(blob: &Blob) -> Body {
 
 /// How a data set was understood.
 pub(crate) async fn dataset(key: &Key, id: &str) -> Result<DatasetView, CallError> {
-    understood(&told(key.into(), &format!("api/datasets/{id}"), None).await?)
+    parse_response(&fetch_text(key.into(), &format!("api/datasets/{id}"), None).await?)
 }
 
 /// The format that a file's name stands for.
@@ -89,5 +89,5 @@ fn format_of(name: &str) -> &'static str {
 /// The results of a job over items, in `format`.
 pub(crate) async fn results(key: &Key, id: JobId, format: &str) -> Result<Response, CallError> {
     let path = format!("api/jobs/{id}/results?format={format}");
-    answer(key.into(), &path, None).await
+    send(key.into(), &path, None).await
 }

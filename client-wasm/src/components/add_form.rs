@@ -5,11 +5,11 @@ use leptos::prelude::*;
 
 use crate::api::Submission;
 use crate::components::busy::busy_button;
-use crate::components::field::{Fields, Wrong};
+use crate::components::field::{Fields, FormErrors};
 use crate::components::submission::submit;
 use crate::form::Field;
+use crate::inputs::Inputs;
 use crate::store::Store;
-use crate::typed::Typed;
 
 /// Asks for two numbers and submits them.
 #[component]
@@ -17,8 +17,8 @@ pub(crate) fn AddForm() -> impl IntoView {
     let store = expect_context::<Store>();
     let is_busy = RwSignal::new(false);
     let fields = Fields {
-        typed: expect_context::<Typed>(),
-        wrong: Wrong::default(),
+        typed: expect_context::<Inputs>(),
+        wrong: FormErrors::default(),
         answer: "add-error",
     };
     let send = move |event: SubmitEvent| {

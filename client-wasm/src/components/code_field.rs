@@ -4,7 +4,7 @@ use leptos::prelude::*;
 
 use crate::components::field::{Fields, Text};
 use crate::form::Field;
-use crate::late::have_late;
+use crate::lazy::spawn_lazy;
 
 /// The field, read as the language that `language` names.
 pub(crate) fn code_field(
@@ -16,7 +16,7 @@ pub(crate) fn code_field(
 ) -> AnyView {
     Effect::new(move |_| {
         let language = language.get().unwrap_or_default();
-        have_late("edit", vec![field.id().into(), language.into()]);
+        spawn_lazy("edit", vec![field.id().into(), language.into()]);
     });
     fields.area(field, label, rows)
 }

@@ -6,7 +6,7 @@ use shared::api::RunEnvelope;
 use crate::format;
 use crate::json;
 use crate::state::Collected;
-use crate::words;
+use crate::status_text;
 
 /// Characters of a value that are shown.
 const MAX_VALUE_CHARS: usize = 64 * 1024;
@@ -15,7 +15,7 @@ const PREVIEW_CHARS: usize = 80;
 
 /// What a run is to its job.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Place {
+pub(crate) enum Position {
     /// All there is.
     Job,
     /// One of many.
@@ -23,11 +23,11 @@ pub(crate) enum Place {
 }
 
 /// One run.
-pub(crate) fn run_view(run: &RunEnvelope, place: Place) -> AnyView {
-    let facts = words::run_facts(run);
+pub(crate) fn run_view(run: &RunEnvelope, position: Position) -> AnyView {
+    let facts = status_text::run_facts(run);
     let notes: Vec<AnyView> = run.notes.iter().map(|note| hint(note.clone())).collect();
     let outcome = if run.ok {
-        value(run, place)
+        value(run, position)
     } else {
         failure(run)
     };
@@ -53,7 +53,7 @@ pub(crate) fn run_view(run: &RunEnvelope, place: Place) -> AnyView {
 }
 
 fn failure(run: &RunEnvelope) -> AnyView {
-    let title = format!("The script {}", words::exit(run));
+    let title = format!("The script {}", status_text::exit(run));
     let error = run.error.clone();
     let message = error.as_ref().map(ToString::to_string);
     let stack = error.and_then(|error| error.stack);
@@ -65,14 +65,14 @@ fn failure(run: &RunEnvelope) -> AnyView {
     .into_any()
 }
 
-fn value(run: &RunEnvelope, place: Place) -> AnyView {
+fn value(run: &RunEnvelope, position: Position) -> AnyView {
     let (text, is_cut) = match &run.return_value {
         Some(value) => json::pretty(value.get(), MAX_VALUE_CHARS),
         None => (run.return_type.clone(), false),
     };
     let cut = is_cut.then(|| hint("This is the beginning. The file has all of it.".to_owned()));
-    let nothing = words::nothing_returned(run).map(|text| hint(text.to_owned()));
-    let id = (place == Place::Job).then_some("result");
+    let nothing = status_text::nothing_returned(run).map(|text| hint(text.to_owned()));
+    let id = (position == Position::Job).then_some("result");
     view! {
         <h3 prop:textContent="Result"></h3>
         <div id=id>{block("value", "Result", text)}</div>
@@ -121,7 +121,7 @@ fn row((at, run): (usize, &RunEnvelope)) -> AnyView {
     let run = run.clone();
     // What nobody looks at is not laid out.
     let opened = RwSignal::new(false);
-    let inside = move || opened.get().then(|| run_view(&run, Place::Row));
+    let inside = move || opened.get().then(|| run_view(&run, Position::Row));
     view! {
         <details on:toggle=move |_| opened.set(true)>
             <summary>

@@ -6,7 +6,7 @@
 use leptos::prelude::*;
 
 use crate::form::{Field, FieldError};
-use crate::typed::Typed;
+use crate::inputs::Inputs;
 
 /// A text that changes; `None` takes the element's text or attribute away.
 pub(crate) type Text = Memo<Option<String>>;
@@ -33,9 +33,9 @@ pub(crate) fn truth(is_true: impl Fn() -> bool + Send + Sync + 'static) -> Text 
 
 /// What is wrong with a form: a field of it, or what the server said.
 #[derive(Debug, Clone, Copy, Default)]
-pub(crate) struct Wrong(RwSignal<Option<(Option<Field>, String)>>);
+pub(crate) struct FormErrors(RwSignal<Option<(Option<Field>, String)>>);
 
-impl Wrong {
+impl FormErrors {
     pub(crate) fn nothing(self) {
         self.0.set(None);
     }
@@ -76,8 +76,8 @@ impl Wrong {
 /// The fields of one form.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Fields {
-    pub(crate) typed: Typed,
-    pub(crate) wrong: Wrong,
+    pub(crate) typed: Inputs,
+    pub(crate) wrong: FormErrors,
     /// Id of what tells what is wrong.
     pub(crate) answer: &'static str,
 }

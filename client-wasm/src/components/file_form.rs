@@ -12,15 +12,15 @@ use crate::api::{self, Submission};
 use crate::browser;
 use crate::components::busy::busy_button;
 use crate::components::code_field::code_field;
-use crate::components::envelope::{Place, run_view};
-use crate::components::field::{Fields, Wrong, text};
+use crate::components::envelope::{Position, run_view};
+use crate::components::field::{Fields, FormErrors, text};
 use crate::components::kept::kept;
 use crate::components::submission::{over_items, submit};
 use crate::form::{Field, item_example};
+use crate::inputs::Inputs;
+use crate::local_run::run_item;
 use crate::store::Store;
 use crate::table::Table;
-use crate::trial::run_item;
-use crate::typed::Typed;
 
 /// Id of the field for the file.
 const FILE: &str = "file";
@@ -31,11 +31,11 @@ const NO_SANDBOX: &str = "This browser cannot run it here. The devices can all t
 #[component]
 pub(crate) fn FileForm() -> impl IntoView {
     let store = expect_context::<Store>();
-    let typed = expect_context::<Typed>();
+    let typed = expect_context::<Inputs>();
     let is_busy = RwSignal::new(false);
     let fields = Fields {
         typed,
-        wrong: Wrong::default(),
+        wrong: FormErrors::default(),
         answer: "file-error",
     };
     let take = move || {
@@ -97,7 +97,7 @@ async fn send(store: Store, fields: Fields, file: File) {
     fields.typed.table.set(None);
     fields.wrong.nothing();
     told.set(sending.clone());
-    let sent = api::send_file(&key, &file, |percent| {
+    let sent = api::upload_file(&key, &file, |percent| {
         if is_current() {
             told.set(format!("{sending} {percent} %"));
         }
@@ -171,7 +171,7 @@ fn chosen(store: Store, fields: Fields, table: &Table, is_busy: RwSignal<bool>) 
             {move || if is_trying.get() {
                 Some(hint("Running it here …".to_owned()))
             } else {
-                run.get().map(|run| run_view(&run, Place::Row))
+                run.get().map(|run| run_view(&run, Position::Row))
             }}
         </div>
     }

@@ -20,17 +20,17 @@ pub(crate) fn open(fields: Fields) {
 
 /// Puts a body of `POST /api/jobs/run` into the form that asks for it.
 #[wasm_bindgen]
-pub fn take_request(request: &str) {
+pub fn load_request(request: &str) {
     if let Some(fields) = SHOWN.get() {
         fields.wrong.nothing();
-        fields.typed.take_request(request);
+        fields.typed.load_request(request);
     }
 }
 
 /// What the form asks for, as such a body. Nothing where a field is wrong, which is then told beside it, unless
 /// `is_quiet`.
 #[wasm_bindgen]
-pub fn asked_request(is_quiet: bool) -> Option<String> {
+pub fn current_request(is_quiet: bool) -> Option<String> {
     let fields = SHOWN.get()?;
     let draft = fields.typed.peek();
     match draft.program() {
@@ -56,7 +56,7 @@ pub fn check_args() {
 
 /// Tells beside the program what is wrong with it; the editor marks the place that `text` names.
 #[wasm_bindgen]
-pub fn tell_fault(text: String) {
+pub fn show_code_error(text: String) {
     if let Some(fields) = SHOWN.get() {
         let field = Field::Code;
         fields.wrong.field(FieldError { field, text });

@@ -8,12 +8,12 @@ use shared::ids::JobId;
 
 use crate::api::{self, CallError};
 use crate::browser;
-use crate::components::field::{Text, Wrong, answer, flag, text};
-use crate::late::late;
-use crate::place::Place;
-use crate::saving;
+use crate::components::field::{FormErrors, Text, answer, flag, text};
+use crate::download;
+use crate::lazy::call_lazy;
+use crate::route::Route;
 use crate::session;
-use crate::state::{FollowedJob, Key, Order, Outcome, State};
+use crate::state::{FollowedJob, JobAction, Key, Outcome, State};
 use crate::store::Store;
 
 const STOP: &str = "Stop";
@@ -23,8 +23,8 @@ const UNSAVED: &str = "The browser could not save the file.";
 
 /// What a button does.
 #[derive(Debug, Clone, Copy)]
-enum Deed {
-    Order(Order),
+enum Action {
+    JobAction(JobAction),
     Save,
     /// Into the clipboard.
     Copy,
@@ -39,8 +39,8 @@ pub(crate) fn JobActions() -> impl IntoView {
     let is_busy = RwSignal::new(false);
     let is_asked = RwSignal::new(false);
     let is_copied = RwSignal::new(false);
-    let wrong = Wrong::default();
-    let act = move |deed| {
+    let wrong = FormErrors::default();
+    let act = move |action| {
         let job = store.peek(|state| state.job.as_ref().map(|job| job.id));
         let Some((key, id)) = store.key().zip(job).filter(|_| !is_busy.get_untracked()) else {
             return;
@@ -48,15 +48,15 @@ pub(crate) fn JobActions() -> impl IntoView {
         is_busy.set(true);
         wrong.nothing();
         spawn_local(async move {
-            let why_not = done(store, key, id, deed).await;
-            is_copied.try_set(matches!(deed, Deed::Copy) && why_not.is_none());
+            let why_not = done(store, key, id, action).await;
+            is_copied.try_set(matches!(action, Action::Copy) && why_not.is_none());
             wrong.refused(why_not);
             is_busy.try_set(false);
         });
     };
     let stop = move || {
         if is_asked.get_untracked() {
-            act(Deed::Order(Order::Stop));
+            act(Action::JobAction(JobAction::Stop));
         }
         is_asked.update(|it| *it = !*it);
     };
@@ -70,38 +70,38 @@ pub(crate) fn JobActions() -> impl IntoView {
     });
     let label = |label: &'static str| text(move || Some(label.to_owned()));
     let buttons: Vec<AnyView> = [
-        ("pause", label("Pause"), Deed::Order(Order::Pause)),
-        ("resume", label("Resume"), Deed::Order(Order::Resume)),
-        ("stop", stop_label, Deed::Order(Order::Stop)),
+        ("pause", label("Pause"), Action::JobAction(JobAction::Pause)),
+        ("resume", label("Resume"), Action::JobAction(JobAction::Resume)),
+        ("stop", stop_label, Action::JobAction(JobAction::Stop)),
         (
             "retry",
             label("Try failed again"),
-            Deed::Order(Order::Retry),
+            Action::JobAction(JobAction::Retry),
         ),
-        ("copy", copy_label, Deed::Copy),
-        ("download", label("Download as JSON"), Deed::Save),
+        ("copy", copy_label, Action::Copy),
+        ("download", label("Download as JSON"), Action::Save),
         (
             "download-csv",
             label("Download as CSV"),
-            Deed::SaveResults("csv"),
+            Action::SaveResults("csv"),
         ),
-        ("download-json", label("JSON"), Deed::SaveResults("json")),
+        ("download-json", label("JSON"), Action::SaveResults("json")),
         (
             "download-ndjson",
             label("NDJSON"),
-            Deed::SaveResults("ndjson"),
+            Action::SaveResults("ndjson"),
         ),
     ]
     .into_iter()
-    .map(|(id, label, deed)| {
-        let press = move |_| match deed {
-            Deed::Order(Order::Stop) => stop(),
-            Deed::Order(Order::Pause | Order::Resume | Order::Retry)
-            | Deed::Save | Deed::Copy | Deed::SaveResults(_) => {
-                act(deed);
+    .map(|(id, label, action)| {
+        let press = move |_| match action {
+            Action::JobAction(JobAction::Stop) => stop(),
+            Action::JobAction(JobAction::Pause | JobAction::Resume | JobAction::Retry)
+            | Action::Save | Action::Copy | Action::SaveResults(_) => {
+                act(action);
             }
         };
-        let hidden = nothing_to(store, deed);
+        let hidden = nothing_to(store, action);
         let forget = move |_| {
             is_asked.set(false);
             is_copied.set(false);
@@ -114,7 +114,7 @@ pub(crate) fn JobActions() -> impl IntoView {
     .collect();
     let clone = store.select(|state| {
         let id = state.job.as_ref()?.id;
-        Some(browser::address(Place::Like(id)))
+        Some(browser::address(Route::Like(id)))
     });
     let script = store.select(|state| state.job.as_ref()?.is_script().then(String::new));
     let is_addition = flag(move || script.with(Option::is_none));
@@ -128,20 +128,20 @@ pub(crate) fn JobActions() -> impl IntoView {
 }
 
 /// Whether there is nothing to do it to.
-fn nothing_to(store: Store, deed: Deed) -> Text {
-    let can: fn(&State) -> Option<String> = match deed {
-        Deed::Order(Order::Pause) => |state| can(state, Order::Pause),
-        Deed::Order(Order::Resume) => |state| can(state, Order::Resume),
-        Deed::Order(Order::Stop) => |state| can(state, Order::Stop),
-        Deed::Order(Order::Retry) => |state| can(state, Order::Retry),
-        Deed::Save => |state| state.job.as_ref()?.has_file().then(String::new),
-        Deed::Copy => |state| {
+fn nothing_to(store: Store, action: Action) -> Text {
+    let can: fn(&State) -> Option<String> = match action {
+        Action::JobAction(JobAction::Pause) => |state| can(state, JobAction::Pause),
+        Action::JobAction(JobAction::Resume) => |state| can(state, JobAction::Resume),
+        Action::JobAction(JobAction::Stop) => |state| can(state, JobAction::Stop),
+        Action::JobAction(JobAction::Retry) => |state| can(state, JobAction::Retry),
+        Action::Save => |state| state.job.as_ref()?.has_file().then(String::new),
+        Action::Copy => |state| {
             let job = state.job.as_ref()?;
             (job.has_file() || job.has_results()).then(String::new)
         },
         // What shards have returned is in the job's own file, too.
-        Deed::SaveResults("json") => |state| state.job.as_ref()?.has_results().then(String::new),
-        Deed::SaveResults(_) => |state| {
+        Action::SaveResults("json") => |state| state.job.as_ref()?.has_results().then(String::new),
+        Action::SaveResults(_) => |state| {
             let job = state.job.as_ref()?;
             let is_collected = matches!(job.outcome.as_deref(), Some(Outcome::Collected(_)));
             (job.has_results() || is_collected).then(String::new)
@@ -151,40 +151,40 @@ fn nothing_to(store: Store, deed: Deed) -> Text {
     flag(move || can.with(Option::is_none))
 }
 
-fn can(state: &State, order: Order) -> Option<String> {
+fn can(state: &State, order: JobAction) -> Option<String> {
     let orders = state.job.as_ref()?.orders();
     orders.contains(&order).then(String::new)
 }
 
 /// Does it; what to tell where it failed.
-async fn done(store: Store, key: Key, id: JobId, deed: Deed) -> Option<String> {
-    let failed = match deed {
-        Deed::Order(order) => {
+async fn done(store: Store, key: Key, id: JobId, action: Action) -> Option<String> {
+    let failed = match action {
+        Action::JobAction(order) => {
             let done = api::order(&key, id, order).await;
-            if order == Order::Retry && done.is_ok() {
+            if order == JobAction::Retry && done.is_ok() {
                 session::job_resumed(store, id);
             }
             done.err()
         }
-        Deed::Save => match api::job_file(&key, id).await {
+        Action::Save => match api::job_file(&key, id).await {
             Ok(blob) => {
                 let saved = browser::save(&blob, &format!("job-{id}.json"));
                 return saved.is_err().then(|| UNSAVED.to_owned());
             }
             Err(error) => Some(error),
         },
-        Deed::Copy => {
+        Action::Copy => {
             let job = |state: &State| state.job.as_ref().map(FollowedJob::has_results);
             let is_table = store.peek(job).unwrap_or_default();
             let given = [id.to_string().into(), (&*key.0).into(), is_table.into()];
-            let why_not = late("copyResult", &given).await;
+            let why_not = call_lazy("copyResult", &given).await;
             let why_not = why_not.and_then(|why_not| why_not.as_string());
             return Some(why_not.unwrap_or_else(|| NOT_COPIED.to_owned()))
                 .filter(|it| !it.is_empty());
         }
-        Deed::SaveResults(format) => {
+        Action::SaveResults(format) => {
             let name = format!("results-{id}.{format}");
-            let saved = saving::save(&name, api::results(&key, id, format)).await;
+            let saved = download::save(&name, api::results(&key, id, format)).await;
             match saved {
                 Ok(is_saved) => return (!is_saved).then(|| UNSAVED.to_owned()),
                 Err(error) => Some(error),
@@ -193,7 +193,7 @@ async fn done(store: Store, key: Key, id: JobId, deed: Deed) -> Option<String> {
     };
     let error = failed?;
     // An order that comes too late harms nobody: how the job ended is on its way.
-    if matches!(error, CallError::Refused { status: 400, .. }) {
+    if matches!(error, CallError::Rejected { status: 400, .. }) {
         return None;
     }
     store.failed(error)

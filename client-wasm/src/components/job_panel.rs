@@ -8,12 +8,12 @@ use crate::components::field::{flag, text};
 use crate::components::job_actions::JobActions;
 use crate::components::outcome::{OutcomeView, totals_view};
 use crate::components::part::part;
-use crate::figures::Figures;
 use crate::format;
+use crate::job_stats::JobStats;
 use crate::state::{FollowedJob, State};
+use crate::status_text;
 use crate::store::Store;
 use crate::totals::Totals;
-use crate::words;
 
 /// Progress and result of the job that is shown.
 #[component]
@@ -29,7 +29,7 @@ pub(crate) fn JobPanel() -> impl IntoView {
                 <span class="hint mono" id="job-id" prop:textContent=id></span>
             </div>
             {move || if id.with(Option::is_some) {
-                view! { <Going/> }.into_any()
+                view! { <ActiveJob/> }.into_any()
             } else {
                 view! {
                     <p class="hint">
@@ -53,22 +53,22 @@ fn status_name(job: Option<&FollowedJob>) -> &'static str {
 }
 
 #[component]
-fn Going() -> impl IntoView {
+fn ActiveJob() -> impl IntoView {
     let store = expect_context::<Store>();
-    let status = store.select(|state| state.job.as_ref().map(words::status));
+    let status = store.select(|state| state.job.as_ref().map(status_text::status));
     let error = store.select(|state| {
         let error = state.job.as_ref()?.state.as_ref()?.error.as_ref()?;
-        words::job_error(error)
+        status_text::job_error(error)
     });
     let note = store.select(|state| state.job.as_ref()?.note.clone());
     let checks = store.select(|state| {
         let state = state.job.as_ref()?.state.as_ref()?;
-        Some(words::checks(state.checks.as_deref()?))
+        Some(status_text::checks(state.checks.as_deref()?))
     });
-    let link = store.select(|state| words::link(state.job.as_ref()?.link).map(str::to_owned));
+    let link = store.select(|state| status_text::link(state.job.as_ref()?.link).map(str::to_owned));
     let partial = store.select(partial);
     let partial_title =
-        store.select(|state| Some(words::partial_title(state.job.as_ref()?).to_owned()));
+        store.select(|state| Some(status_text::partial_title(state.job.as_ref()?).to_owned()));
     let has_partial = flag(move || partial.with(Option::is_some));
     // Only a job that keeps what its shards return can have a picture of tiles.
     let pictured = store.select(|state| {
@@ -106,10 +106,10 @@ fn partial(state: &State) -> Option<Totals> {
     (partial.completed_shards > 0).then(|| Totals::of(partial, job.is_about_pi()))
 }
 
-fn figures(state: &State, now: UnixMillis) -> Option<Figures> {
+fn figures(state: &State, now: UnixMillis) -> Option<JobStats> {
     // Of one that nobody knows there is nothing to tell.
     let is_known = |job: &&FollowedJob| job.state.is_some() || job.lost.is_none();
-    Some(Figures::of(state.job.as_ref().filter(is_known)?, now))
+    Some(JobStats::of(state.job.as_ref().filter(is_known)?, now))
 }
 
 #[component]
@@ -118,9 +118,9 @@ fn Progress() -> impl IntoView {
     let figures = store.select_at(figures);
     let is_whole = flag(move || counts(figures).is_none());
     // A page that came later has not seen how long it took.
-    let is_unseen = flag(move || figures.with(|it| it.as_ref().is_none_or(Figures::is_unseen)));
+    let is_unseen = flag(move || figures.with(|it| it.as_ref().is_none_or(JobStats::is_unseen)));
     let has_no_speed = flag(move || counts(figures).is_none() || is_unseen.with(Option::is_some));
-    let figure = move |part: fn(&Figures) -> String| {
+    let figure = move |part: fn(&JobStats) -> String| {
         text(move || figures.with(|figures| figures.as_ref().map(part)))
     };
     let count =
@@ -150,11 +150,11 @@ fn Progress() -> impl IntoView {
     }
 }
 
-fn counts(figures: Memo<Option<Figures>>) -> Option<ShardCounts> {
+fn counts(figures: Memo<Option<JobStats>>) -> Option<ShardCounts> {
     figures.with(|figures| figures.as_ref()?.shards)
 }
 
-fn shards_done(figures: &Figures) -> String {
+fn shards_done(figures: &JobStats) -> String {
     let Some(shards) = figures.shards else {
         return String::new();
     };

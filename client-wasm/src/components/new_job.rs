@@ -10,7 +10,7 @@ use crate::components::field::{flag, text, truth};
 use crate::components::file_form::FileForm;
 use crate::components::part::part;
 use crate::components::script_form::ScriptFormView;
-use crate::typed::Typed;
+use crate::inputs::Inputs;
 
 impl Submission {
     const ALL: [Self; 3] = [Self::Script, Self::Items, Self::Add];
@@ -52,7 +52,7 @@ impl Submission {
 /// Asks for a job and submits it.
 #[component]
 pub(crate) fn NewJob() -> impl IntoView {
-    let kind = expect_context::<Typed>().kind;
+    let kind = expect_context::<Inputs>().kind;
     let choose = move |chosen: Submission| {
         kind.set(chosen);
         browser::focus(chosen.tab_id());

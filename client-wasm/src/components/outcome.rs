@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use leptos::prelude::*;
 
-use crate::components::envelope::{Place, collected_view, run_view};
+use crate::components::envelope::{Position, collected_view, run_view};
 use crate::components::field::{flag, text};
 use crate::state::{FollowedJob, Outcome};
 use crate::store::Store;
@@ -43,7 +43,7 @@ fn shown(outcome: &Outcome, is_about_pi: bool) -> AnyView {
             }
             .into_any()
         }
-        Outcome::Run(run) => run_view(run, Place::Job),
+        Outcome::Run(run) => run_view(run, Position::Job),
         Outcome::Reduced(result) => {
             let totals = Totals::of(result, is_about_pi);
             let totals = Memo::new(move |_| Some(totals.clone()));

@@ -26,9 +26,9 @@ pub(crate) fn part(name: &'static str, about: String) -> AnyView {
     let store = expect_context::<Store>();
     let id = format!("part-{name}");
     let shown = StoredValue::new_local(None);
-    let place = id.clone();
+    let element_id = id.clone();
     Effect::new(move |_| {
-        let begun = browser::html_element(&place).zip(store.key());
+        let begun = browser::html_element(&element_id).zip(store.key());
         let begun = begun.and_then(|(root, key)| begin(name, root, &key.0, &about).ok());
         shown.set_value(begun);
     });

@@ -8,26 +8,26 @@ use crate::api::Submission;
 use crate::browser;
 use crate::components::busy::busy_button;
 use crate::components::code_field::code_field;
-use crate::components::field::{Fields, Wrong, flag, text};
+use crate::components::field::{Fields, FormErrors, flag, text};
 use crate::components::form_exports;
 use crate::components::kept::kept;
 use crate::components::submission::submit;
 use crate::form::{Draft, Field};
 use crate::format;
+use crate::inputs::Inputs;
 use crate::storage;
 use crate::store::Store;
-use crate::typed::Typed;
 
 /// Asks for a script and submits it.
 #[component]
 pub(crate) fn ScriptFormView() -> impl IntoView {
     let store = expect_context::<Store>();
-    let typed = expect_context::<Typed>();
+    let typed = expect_context::<Inputs>();
     let is_busy = RwSignal::new(false);
     let plan = text(move || Some(plan(&typed.draft())));
     let fields = Fields {
         typed,
-        wrong: Wrong::default(),
+        wrong: FormErrors::default(),
         answer: "form-error",
     };
     let send = move || submit(Submission::Script, store, fields, is_busy);
@@ -46,7 +46,7 @@ pub(crate) fn ScriptFormView() -> impl IntoView {
             send();
         }
     };
-    let keep = move |_| storage::keep_draft(&typed.peek());
+    let keep = move |_| storage::save_draft(&typed.peek());
     form_exports::open(fields);
     let language = text(move || Some(typed.field(Field::Language).get()));
     let is_compiled = flag(move || typed.draft().language() == Language::Wasm);

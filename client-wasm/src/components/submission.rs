@@ -8,10 +8,10 @@ use crate::api::{self, Submission};
 use crate::browser;
 use crate::components::field::Fields;
 use crate::form::{Field, FieldError, PROGRAMS};
+use crate::inputs::Inputs;
+use crate::local_run::{compile_error, with_known};
 use crate::session;
 use crate::store::Store;
-use crate::trial::{fault_of, with_known};
-use crate::typed::Typed;
 
 /// Submits what was typed, unless a field is wrong or a request is on its way.
 pub(crate) fn submit(what: Submission, store: Store, fields: Fields, is_busy: RwSignal<bool>) {
@@ -37,7 +37,7 @@ pub(crate) fn submit(what: Submission, store: Store, fields: Fields, is_busy: Rw
     is_busy.set(true);
     spawn_local(async move {
         if let Some(field) = code
-            && let Some(text) = fault_of(&typed[field]).await
+            && let Some(text) = compile_error(&typed[field]).await
         {
             is_busy.try_set(false);
             browser::focus(field.id());
@@ -56,7 +56,7 @@ pub(crate) fn submit(what: Submission, store: Store, fields: Fields, is_busy: Rw
 }
 
 /// Where it is asked for, and how.
-fn request(what: Submission, typed: Typed) -> Result<(&'static str, String), FieldError> {
+fn request(what: Submission, typed: Inputs) -> Result<(&'static str, String), FieldError> {
     match what {
         Submission::Script => typed.peek().submission(),
         Submission::Items => Ok((PROGRAMS, over_items(typed)?)),
@@ -68,7 +68,7 @@ fn request(what: Submission, typed: Typed) -> Result<(&'static str, String), Fie
 }
 
 /// The request for a run over the items of the chosen file.
-pub(crate) fn over_items(typed: Typed) -> Result<String, FieldError> {
+pub(crate) fn over_items(typed: Inputs) -> Result<String, FieldError> {
     let table = typed.table.get_untracked();
     let table = table.expect("the form is there once there is a table");
     let draft = typed.peek();

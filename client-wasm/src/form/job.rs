@@ -522,7 +522,7 @@ mod tests {
 
     #[test]
     fn wrong_json_is_located_where_it_was_typed() {
-        for (args, place) in [
+        for (args, route) in [
             ("{\n  \"a\": }", "line 2, column 8"),
             ("\n{x}", "line 2, column 2"),
             ("[\"\u{e9}\", x]", "line 1, column 7"),
@@ -531,7 +531,7 @@ mod tests {
             let error = form(&[(Field::Args, args)]).program().unwrap_err();
             assert_eq!(
                 error.text,
-                format!("Not JSON: something is wrong at {place}.")
+                format!("Not JSON: something is wrong at {route}.")
             );
         }
     }

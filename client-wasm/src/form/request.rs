@@ -9,9 +9,9 @@ use super::field::Field;
 use crate::format;
 
 /// The members of an object as they are written.
-struct Members(BTreeMap<String, Box<RawValue>>);
+struct RawFields(BTreeMap<String, Box<RawValue>>);
 
-impl Members {
+impl RawFields {
     fn of(text: &str) -> Option<Self> {
         serde_json::from_str(text).ok().map(Self)
     }
@@ -32,7 +32,7 @@ impl Members {
 
 /// What a request asks for, as the forms say it.
 #[derive(Debug)]
-pub struct Asked {
+pub struct LoadedRequest {
     pub draft: Draft,
     /// Where the items come from over which it runs.
     pub source: Option<Source>,
@@ -69,8 +69,8 @@ const SHOWN: [&str; 14] = [
 
 impl Draft {
     /// The form that asks for `request`, a body of `POST /api/jobs/run`. `None` for something else.
-    pub fn of_request(request: &str) -> Option<Asked> {
-        let asked = Members::of(request)?;
+    pub fn of_request(request: &str) -> Option<LoadedRequest> {
+        let asked = RawFields::of(request)?;
         let is_over_items = asked.0.contains_key("items");
         let mut draft = if is_over_items {
             Self::of_items(&asked)
@@ -83,7 +83,7 @@ impl Draft {
         let kept = asked.0.iter().filter(|(name, _)| !is_shown(name));
         let kept = kept.map(|(name, value)| format!("\"{name}\":{value}"));
         draft[Field::Kept] = kept.collect::<Vec<_>>().join(",");
-        Some(Asked {
+        Some(LoadedRequest {
             draft,
             source: is_over_items.then(|| Source {
                 dataset: asked.typed("items"),
@@ -92,7 +92,7 @@ impl Draft {
         })
     }
 
-    fn of_items(asked: &Members) -> Self {
+    fn of_items(asked: &RawFields) -> Self {
         let mut draft = Self::default();
         draft[Field::ItemCode] = asked.typed("code");
         draft[Field::ItemArgs] = asked.typed("args");
@@ -102,13 +102,13 @@ impl Draft {
         draft
     }
 
-    fn of_script(asked: &Members) -> Option<Self> {
+    fn of_script(asked: &RawFields) -> Option<Self> {
         let (shards, reducer) = (asked.object("shardConfig"), asked.object("reducer"));
         let mut draft = Self::default();
         for field in [Field::Code, Field::TotalUnits, Field::UnitsPerShard] {
             draft[field].clear();
         }
-        for (field, members, name) in [
+        for (field, raw_fields, name) in [
             (Field::Code, asked, "code"),
             (Field::Language, asked, "language"),
             (Field::Program, asked, "program"),
@@ -130,7 +130,7 @@ impl Draft {
             (Field::To, &reducer, "to"),
             (Field::Bins, &reducer, "bins"),
         ] {
-            let typed = members.typed(name);
+            let typed = raw_fields.typed(name);
             if !typed.is_empty() {
                 draft[field] = typed;
             }
@@ -165,7 +165,7 @@ impl Draft {
 
     /// What an earlier job had beside what the fields show, in words; empty for nothing that people would miss.
     pub fn kept(&self) -> String {
-        let Some(kept) = Members::of(&format!("{{{}}}", self[Field::Kept])) else {
+        let Some(kept) = RawFields::of(&format!("{{{}}}", self[Field::Kept])) else {
             return String::new();
         };
         let files: Vec<String> = kept.object("files").0.into_keys().collect();

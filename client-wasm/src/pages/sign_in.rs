@@ -8,10 +8,10 @@ use crate::browser;
 use crate::components::busy::busy_button;
 use crate::components::field::{answer, text, truth};
 use crate::form::typed_key;
+use crate::inputs::Inputs;
 use crate::session;
 use crate::state::{Access, Key};
 use crate::store::Store;
-use crate::typed::Typed;
 
 const WHICH_KEY: &str = "With the client key of this server, or the words that stand for it. \
     The server showed both when it was set up, and keeps them in data/secrets.env.";
@@ -24,7 +24,7 @@ pub(crate) fn SignIn() -> impl IntoView {
     let is_busy = RwSignal::new(false);
     let is_shown = RwSignal::new(false);
     let is_remembered = RwSignal::new(false);
-    let typed_before = expect_context::<Typed>();
+    let typed_before = expect_context::<Inputs>();
     let kind = text(move || Some(if is_shown.get() { "text" } else { "password" }.to_owned()));
     let error = store.select(|state| match &state.access {
         Access::Out(why) => why.clone(),

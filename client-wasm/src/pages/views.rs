@@ -6,17 +6,17 @@ use crate::components::field::flag;
 use crate::components::job_panel::JobPanel;
 use crate::components::new_job::NewJob;
 use crate::components::part::part;
-use crate::place::Place;
+use crate::route::Route;
 use crate::store::Store;
 
-/// The view at `place`.
-pub(crate) fn shown(place: Place) -> AnyView {
+/// The view at `route`.
+pub(crate) fn shown(route: Route) -> AnyView {
     let store = expect_context::<Store>();
-    match place {
-        Place::Home => alone("home"),
-        Place::New | Place::Like(_) => view! { <main><NewJob/></main> }.into_any(),
-        Place::Jobs => alone("jobs"),
-        Place::Job(id) => {
+    match route {
+        Route::Home => alone("home"),
+        Route::New | Route::Like(_) => view! { <main><NewJob/></main> }.into_any(),
+        Route::Jobs => alone("jobs"),
+        Route::Job(id) => {
             let shards = store.select(|state| Some(state.job.as_ref()?.shards()?.total));
             let has_shards = flag(move || shards.with(Option::is_some));
             view! {
@@ -27,9 +27,9 @@ pub(crate) fn shown(place: Place) -> AnyView {
             }
             .into_any()
         }
-        Place::Devices => alone("devices"),
-        Place::Invites => alone("invites"),
-        Place::Room => alone("room"),
+        Route::Devices => alone("devices"),
+        Route::Invites => alone("invites"),
+        Route::Room => alone("room"),
     }
 }
 

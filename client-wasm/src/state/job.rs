@@ -8,7 +8,7 @@ use shared::time::UnixMillis;
 
 use super::Outcome;
 use crate::form::is_example;
-use crate::pace::{Estimate, Pace};
+use crate::throughput::{Estimate, Throughput};
 
 /// What is known of the job.
 #[derive(Debug, Clone)]
@@ -25,7 +25,7 @@ pub struct FollowedJob {
     /// Why nothing more will be learned of it.
     pub lost: Option<String>,
     members: Members,
-    pace: Pace,
+    throughput: Throughput,
     submitted_at: Option<UnixMillis>,
     /// It was seen before its end, so that the end is when the page hears of it.
     is_end_seen: bool,
@@ -41,14 +41,14 @@ pub enum Link {
     /// As they happen.
     Live,
     /// The page asks every few seconds, because there is no stream.
-    Asking,
+    Polling,
     /// Not at all at the moment; the page tries again.
     Broken,
 }
 
 /// What the owner of a job may tell the server.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Order {
+pub enum JobAction {
     /// Hand out no more shards.
     Pause,
     /// Hand them out again.
@@ -103,7 +103,7 @@ impl FollowedJob {
             outcome: None,
             lost: None,
             members: Members::default(),
-            pace: Pace::default(),
+            throughput: Throughput::default(),
             submitted_at: None,
             is_end_seen: false,
             ended_at: None,
@@ -125,7 +125,7 @@ impl FollowedJob {
             JobEvent::Linked(link) => {
                 if link == Link::Broken {
                     // What comes meanwhile comes all at once later.
-                    self.pace = Pace::default();
+                    self.throughput = Throughput::default();
                 }
                 self.link = link;
             }
@@ -146,10 +146,10 @@ impl FollowedJob {
         }
         let before = self.state.replace(state);
         if before.iter().chain(&self.state).any(is_held) {
-            self.pace = Pace::default();
+            self.throughput = Throughput::default();
         }
         if let Some(shards) = self.shards() {
-            self.pace.record(at, shards.completed);
+            self.throughput.record(at, shards.completed);
         }
     }
 
@@ -186,7 +186,7 @@ impl FollowedJob {
     pub fn estimate(&self, now: UnixMillis) -> Option<Estimate> {
         let total = self.shards()?.total;
         let is_heard_of = !self.is_over() && self.link != Link::Broken;
-        is_heard_of.then(|| self.pace.estimate(now, total))?
+        is_heard_of.then(|| self.throughput.estimate(now, total))?
     }
 
     /// Milliseconds from submission to the end, or to `now` where it has not ended. `None` for a
@@ -236,21 +236,24 @@ impl FollowedJob {
     }
 
     /// What its owner may order: to stop it, and to hold it or go on; once it has ended, to try again what failed.
-    pub fn orders(&self) -> Vec<Order> {
+    pub fn orders(&self) -> Vec<JobAction> {
         let Some(state) = &self.state else {
             return Vec::new();
         };
         if self.is_over() {
             let has_failures = self.shards().is_some_and(|shards| shards.failed > 0);
-            return has_failures.then_some(Order::Retry).into_iter().collect();
+            return has_failures
+                .then_some(JobAction::Retry)
+                .into_iter()
+                .collect();
         }
         let hold = if state.control_state == ControlState::Paused {
-            Order::Resume
+            JobAction::Resume
         } else {
-            Order::Pause
+            JobAction::Pause
         };
         let hold = state.is_sharded().then_some(hold);
-        hold.into_iter().chain([Order::Stop]).collect()
+        hold.into_iter().chain([JobAction::Stop]).collect()
     }
 }
 
@@ -359,13 +362,13 @@ mod tests {
     #[test]
     fn an_owner_may_stop_what_has_not_ended_and_hold_what_has_shards() {
         let orders = |changes| followed([(0, snapshot(changes))]).orders();
-        assert_eq!(orders(json!({})), [Order::Pause, Order::Stop]);
+        assert_eq!(orders(json!({})), [JobAction::Pause, JobAction::Stop]);
         assert_eq!(
             orders(json!({"controlState": "paused"})),
-            [Order::Resume, Order::Stop]
+            [JobAction::Resume, JobAction::Stop]
         );
         let single = json!({"executionModel": "single", "task": {"op": "add", "a": 1, "b": 2}});
-        assert_eq!(orders(single), [Order::Stop]);
+        assert_eq!(orders(single), [JobAction::Stop]);
         assert_eq!(orders(json!({"status": "failed"})), []);
         assert_eq!(followed([]).orders(), [], "nothing is known of it");
     }

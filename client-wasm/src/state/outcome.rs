@@ -40,20 +40,20 @@ pub struct Collected {
 pub struct NotReadable;
 
 impl Outcome {
-    /// The result of a job that is done. `state` is its state; `answer` is `GET /api/jobs/:id`, or
+    /// The result of a job that is done. `state` is its state; `reply` is `GET /api/jobs/:id`, or
     /// the beginning of it where it is very long. O(n) in the answer.
     ///
     /// # Errors
     /// [`NotReadable`] where the answer is of another shape, or cut before its end although
     /// nothing was collected.
-    pub fn read(state: &JobState, answer: &[u8]) -> Result<Self, NotReadable> {
-        let answer = whole_characters(answer);
-        let done = serde_json::from_str::<JobState>(answer).map_err(|_| NotReadable);
+    pub fn read(state: &JobState, reply: &[u8]) -> Result<Self, NotReadable> {
+        let reply = whole_characters(reply);
+        let done = serde_json::from_str::<JobState>(reply).map_err(|_| NotReadable);
         if done.as_ref().is_ok_and(keeps_results_apart) {
             return Ok(Self::Items);
         }
         if let Some(total) = collected_by(&state.task) {
-            return first_rows(answer, total).map(Self::Collected);
+            return first_rows(reply, total).map(Self::Collected);
         }
         let done = done?;
         let result = done.result.as_ref().ok_or(NotReadable)?.get();
@@ -94,15 +94,15 @@ fn whole_characters(bytes: &[u8]) -> &str {
     valid.map_or("", |chunk| chunk.valid())
 }
 
-fn first_rows(answer: &str, total: u64) -> Result<Collected, NotReadable> {
+fn first_rows(reply: &str, total: u64) -> Result<Collected, NotReadable> {
     let mut rows = Vec::new();
     let at_rows = At {
         path: &["result", "aggregate"],
         rows: &mut rows,
     };
     // serde_json reports a number that is cut after one of these as invalid, not as cut.
-    let answer = answer.trim_end_matches(['-', '+', '.', 'e', 'E']);
-    match at_rows.deserialize(&mut serde_json::Deserializer::from_str(answer)) {
+    let reply = reply.trim_end_matches(['-', '+', '.', 'e', 'E']);
+    match at_rows.deserialize(&mut serde_json::Deserializer::from_str(reply)) {
         Err(error) if !error.is_eof() => Err(NotReadable),
         Ok(()) | Err(_) => Ok(Collected { rows, total }),
     }
@@ -200,9 +200,9 @@ mod tests {
         done(Some(json!({"type": "collect"})), result)
     }
 
-    fn read(answer: &Value, length: usize) -> Result<Outcome, NotReadable> {
-        let state = serde_json::from_value(answer.clone()).unwrap();
-        let text = answer.to_string();
+    fn read(reply: &Value, length: usize) -> Result<Outcome, NotReadable> {
+        let state = serde_json::from_value(reply.clone()).unwrap();
+        let text = reply.to_string();
         Outcome::read(&state, &text.as_bytes()[..length.min(text.len())])
     }
 

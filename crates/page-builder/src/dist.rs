@@ -10,10 +10,10 @@ use build_pages::Mode;
 use sha2::{Digest, Sha256};
 
 use crate::assets::{Assets, Page};
+use crate::bundles::RuntimeBundle;
 use crate::compress::brotli;
 use crate::digest::hex_sha256;
 use crate::licences;
-use crate::packs::Pack;
 use crate::sources::EDITOR;
 
 /// Bytes that a first visit may cost, brotli, by the page; the worker's includes its sandbox.
@@ -33,7 +33,7 @@ pub(crate) fn write(
     dist: &Path,
     pages: &[(String, Page)],
     assets: &mut Assets,
-    packs: &[Pack],
+    bundles: &[RuntimeBundle],
 ) -> Result<Sizes> {
     let fresh = dist.with_extension("new");
     remove(&fresh)?;
@@ -45,8 +45,8 @@ pub(crate) fn write(
             fs::write(with_br(&path), brotli(page.html.as_bytes())?)?;
         }
     }
-    for (name, pack) in packs {
-        fs::write(fresh.join(name), pack)?;
+    for (name, bundle) in bundles {
+        fs::write(fresh.join(name), bundle)?;
     }
     let mut sizes = Sizes::new();
     for (name, asset) in assets.all()? {
@@ -64,7 +64,7 @@ pub(crate) fn write(
 /// Prints what each page weighs and, where that is demanded, refuses one that weighs too much.
 pub(crate) fn check_budgets(pages: &[(String, Page)], sizes: &Sizes, demand: Mode) -> Result<()> {
     for (what, files, budget) in BUDGETS {
-        let bytes = weight(pages, sizes, files)?;
+        let bytes = page_size(pages, sizes, files)?;
         println!("{what}: {bytes} of {budget} bytes (brotli)");
         ensure!(
             demand != Mode::WithinBudget || bytes <= budget,
@@ -80,7 +80,7 @@ pub(crate) fn check_budgets(pages: &[(String, Page)], sizes: &Sizes, demand: Mod
     Ok(())
 }
 
-fn weight(pages: &[(String, Page)], sizes: &Sizes, files: &[&str]) -> Result<usize> {
+fn page_size(pages: &[(String, Page)], sizes: &Sizes, files: &[&str]) -> Result<usize> {
     let mut bytes = 0;
     for file in files {
         let page = pages.iter().find(|(name, _)| name == file);
@@ -115,7 +115,7 @@ impl Stamp {
     /// The stamp of what lies there: programs, sources, and the code that turns them into `dist`.
     pub(crate) fn of(
         programs: &[(&str, PathBuf)],
-        packs: &[Pack],
+        bundles: &[RuntimeBundle],
         licences: &str,
         root: &Path,
         dist: &Path,
@@ -136,9 +136,9 @@ impl Stamp {
         ] {
             hash.update(Sha256::digest(code));
         }
-        for (name, pack) in packs {
+        for (name, bundle) in bundles {
             hash.update(name);
-            hash.update(Sha256::digest(pack));
+            hash.update(Sha256::digest(bundle));
         }
         let programs = programs.iter().map(|(_, file)| file.clone());
         for file in programs.chain(crate::sources::files(root)?) {
@@ -158,7 +158,7 @@ impl Stamp {
     }
 
     /// Whether `dist` is what these inputs make, with nothing changed since.
-    pub(crate) fn holds_for(&self, dist: &Path) -> Result<bool> {
+    pub(crate) fn matches(&self, dist: &Path) -> Result<bool> {
         let Ok(left) = fs::read_to_string(&self.file) else {
             return Ok(false);
         };
@@ -235,11 +235,11 @@ mod tests {
             file: folder.path().join("stamp"),
             inputs: "inputs".into(),
         };
-        assert!(!stamp.holds_for(&dist).unwrap(), "no stamp was left");
+        assert!(!stamp.matches(&dist).unwrap(), "no stamp was left");
         stamp.leave(&dist).unwrap();
-        assert!(stamp.holds_for(&dist).unwrap());
+        assert!(stamp.matches(&dist).unwrap());
         fs::write(dist.join("page.html"), "2").unwrap();
-        assert!(!stamp.holds_for(&dist).unwrap(), "a file was changed");
+        assert!(!stamp.matches(&dist).unwrap(), "a file was changed");
     }
 
     #[test]
@@ -249,8 +249,8 @@ mod tests {
         let mut assets = Assets::default();
         assets.add("a.css", "body{}").unwrap();
         let pages = [("p.html".into(), page("p", &[]))];
-        let packs = [("x.pack", b"packed".to_vec())];
-        write(&dist, &pages, &mut assets, &packs).unwrap();
+        let bundles = [("x.pack", b"packed".to_vec())];
+        write(&dist, &pages, &mut assets, &bundles).unwrap();
         assert_eq!(fs::read(dist.join("x.pack")).unwrap(), b"packed");
         let name = &assets.all().unwrap()["a.css"].file_name;
         assert_eq!(fs::read(dist.join(name)).unwrap(), b"body{}");

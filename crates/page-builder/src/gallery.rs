@@ -29,7 +29,7 @@ pub(crate) fn files(root: &Path) -> Result<Vec<PathBuf>> {
         let picture = entry["picture"].as_str();
         files.extend(picture.map(|name| folder.join(PICTURES).join(name)));
         files.extend(
-            told_by(&folder, &entry)?
+            header_of(&folder, &entry)?
                 .input
                 .map(|input| root.join(input)),
         );
@@ -54,11 +54,11 @@ pub(crate) fn add(root: &Path, assets: &mut Assets) -> Result<()> {
     let mut shown = Vec::new();
     for entry in list(&folder)? {
         let (title, program) = (text(&entry, "title")?, text(&entry, "program")?);
-        let Told {
+        let ExampleHeader {
             says,
             mut request,
             input,
-        } = told_by(&folder, &entry).with_context(|| program.to_owned())?;
+        } = header_of(&folder, &entry).with_context(|| program.to_owned())?;
         request.insert("name".into(), title.into());
         let mut card = json!({"title": title, "says": says, "sign": entry["sign"]});
         let path = folder.join(program);
@@ -127,7 +127,7 @@ fn source_of(program: &Path) -> PathBuf {
 
 /// What the comment at the beginning of a program tells.
 #[derive(Debug, PartialEq)]
-struct Told {
+struct ExampleHeader {
     /// The first sentence.
     says: String,
     /// What the command asks for, as the body of `POST /api/jobs/run`.
@@ -136,13 +136,13 @@ struct Told {
     input: Option<String>,
 }
 
-fn told_by(folder: &Path, entry: &Value) -> Result<Told> {
+fn header_of(folder: &Path, entry: &Value) -> Result<ExampleHeader> {
     let source = source_of(&folder.join(text(entry, "program")?));
     let text = fs::read_to_string(&source).with_context(|| source.display().to_string())?;
     read(&text)
 }
 
-fn read(source: &str) -> Result<Told> {
+fn read(source: &str) -> Result<ExampleHeader> {
     let comment = comment(source);
     let (sentence, _) = comment.split_once("\n\n").unwrap_or((&comment, ""));
     let sentence = sentence.replace('\n', " ");
@@ -153,8 +153,8 @@ fn read(source: &str) -> Result<Told> {
     let command = &comment[begin.context("its comment has no `cluster run …`")?..];
     let command = command.split("\n\n").next().unwrap_or_default();
     let words = shlex::split(command).context("a quote of its command is not closed")?;
-    let (request, input) = asked(words.get(3..).unwrap_or_default())?;
-    Ok(Told {
+    let (request, input) = parse_options(words.get(3..).unwrap_or_default())?;
+    Ok(ExampleHeader {
         says: sentence[..end].to_owned(),
         request,
         input,
@@ -177,7 +177,7 @@ fn comment(source: &str) -> String {
 }
 
 /// The options of `cluster run` and `cluster map` as a request says them.
-fn asked(words: &[String]) -> Result<(Map<String, Value>, Option<String>)> {
+fn parse_options(words: &[String]) -> Result<(Map<String, Value>, Option<String>)> {
     let (mut request, mut args, mut input) = (Map::new(), Map::new(), None);
     ensure!(
         words.len().is_multiple_of(2),
@@ -232,10 +232,10 @@ mod tests {
     fn a_comment_tells_what_a_program_does_and_how_it_runs() {
         let source = "// Counts x. It is\n// quick.\n//\n//   cluster run examples/a.js --units 40 \\\n\
                       //     --reducer max:x --arg n=8 --arg to='a b'\n//\n// More.\nreturn 1;\n";
-        let told = read(source).unwrap();
-        assert_eq!(told.says, "Counts x.");
+        let header = read(source).unwrap();
+        assert_eq!(header.says, "Counts x.");
         assert_eq!(
-            Value::from(told.request),
+            Value::from(header.request),
             json!({"units": 40, "reducer": {"type": "max", "field": "x"}, "args": {"n": 8, "to": "a b"}})
         );
         let python = "\"\"\"Scores.\n\ncluster map a.py --input b.csv --output c.csv\n\"\"\"\n";

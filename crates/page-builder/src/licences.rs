@@ -5,33 +5,33 @@ use std::collections::BTreeMap;
 use std::path::Path;
 
 use anyhow::Result;
-use third_party::{Package, Place};
+use third_party::{Artifact, Package};
 
 /// The page that it goes into, and where.
 pub(crate) const PAGE: &str = "licences.html";
 pub(crate) const MARK: &str = "__CONTENT__";
 
-type Belongs = fn(&Package) -> bool;
+type Filter = fn(&Package) -> bool;
 
 /// Sections of the page: title, what it says, and whether a package belongs there.
-const SECTIONS: [(&str, &str, Belongs); 3] = [
+const SECTIONS: [(&str, &str, Filter); 3] = [
     (
         "Programs",
         "Built into the server, its pages, or the <code>cluster</code> command.",
-        |it| !is_in(it, Place::Editor) && !is_in(it, Place::Python),
+        |it| !is_in(it, Artifact::Editor) && !is_in(it, Artifact::Python),
     ),
     (
         "Editor",
         "Bundled into the dashboard's code editor.",
-        |it| is_in(it, Place::Editor),
+        |it| is_in(it, Artifact::Editor),
     ),
     ("Python", "Loaded by devices to run Python jobs.", |it| {
-        is_in(it, Place::Python)
+        is_in(it, Artifact::Python)
     }),
 ];
 
-fn is_in(package: &Package, place: Place) -> bool {
-    package.places.contains(&place)
+fn is_in(package: &Package, artifact: Artifact) -> bool {
+    package.artifacts.contains(&artifact)
 }
 
 /// The content of the page.
@@ -87,7 +87,7 @@ fn entry<'p>(html: &mut String, package: &'p Package, shown: &mut BTreeMap<&'p s
             "<p><a href=\"{source}\" rel=\"noreferrer\">{source}</a></p>"
         ));
     }
-    for text in &package.texts {
+    for text in &package.notices {
         // Most packages are under this one, which stands above.
         if let Some(notice) = without_mit(text) {
             let notice = escaped(notice);
@@ -150,7 +150,7 @@ mod tests {
         let packages = third_party::all(&root).unwrap();
         let without: Vec<_> = packages
             .iter()
-            .filter(|it| it.texts.is_empty() || it.licence.is_empty())
+            .filter(|it| it.notices.is_empty() || it.licence.is_empty())
             .collect();
         assert!(without.is_empty(), "{without:#?}");
         let html = page(&packages);

@@ -11,6 +11,7 @@
 
 mod assets;
 mod bind;
+mod bundles;
 mod compact;
 mod compile;
 mod compress;
@@ -18,7 +19,6 @@ mod digest;
 mod dist;
 mod gallery;
 mod licences;
-mod packs;
 mod sources;
 
 use std::path::Path;
@@ -44,10 +44,10 @@ fn main() -> Result<()> {
 
 fn build(root: &Path, target: &Path, dist: &Path, demand: Mode) -> Result<()> {
     let programs = compile::programs(root, target, demand)?;
-    let packs = packs::make(root, target, demand)?;
+    let bundles = bundles::make(root, target, demand)?;
     let licences = licences::render(root)?;
-    let stamp = dist::Stamp::of(&programs, &packs, &licences, root, dist, demand)?;
-    if stamp.holds_for(dist)? {
+    let stamp = dist::Stamp::of(&programs, &bundles, &licences, root, dist, demand)?;
+    if stamp.matches(dist)? {
         println!("{} is up to date", dist.display());
         return Ok(());
     }
@@ -56,7 +56,7 @@ fn build(root: &Path, target: &Path, dist: &Path, demand: Mode) -> Result<()> {
         bind::add_program(name, file, &mut assets, &target.join("bound"))?;
     }
     let pages = sources::pages(root, &mut assets, &licences)?;
-    let sizes = dist::write(dist, &pages, &mut assets, &packs)?;
+    let sizes = dist::write(dist, &pages, &mut assets, &bundles)?;
     dist::check_budgets(&pages, &sizes, demand)?;
     stamp.leave(dist)
 }

@@ -95,7 +95,7 @@ pub(crate) fn pages(
                 let mut page = page.with_context(|| file.display().to_string())?;
                 let name = name_of(&file);
                 if name == licences::PAGE {
-                    page.html = put_in(&page.html, licences::MARK, licences)?;
+                    page.html = substitute(&page.html, licences::MARK, licences)?;
                 }
                 pages.push((name, page));
             }
@@ -126,19 +126,19 @@ fn sandbox(folder: &Path, assets: &mut Assets) -> Result<Page> {
     ensure!(trampoline.is_ascii(), "the trampoline is not all ASCII");
     let trampoline = serde_json::to_string(&trampoline)?;
     let broker = compact(&read("broker.js")?);
-    let broker = put_in(&broker, "{{trampoline}}", &trampoline)?;
+    let broker = substitute(&broker, "{{trampoline}}", &trampoline)?;
     ensure!(
         !["</script", "<!--"].iter().any(|it| broker.contains(it)),
         "the sandbox's script would not end where its element does"
     );
-    let page = assets.page(&put_in(&read("sandbox.html")?, "{{broker}}", "\u{0}")?)?;
+    let page = assets.page(&substitute(&read("sandbox.html")?, "{{broker}}", "\u{0}")?)?;
     Ok(Page {
         html: page.html.replace('\u{0}', &broker),
         ..page
     })
 }
 
-fn put_in(template: &str, mark: &str, text: &str) -> Result<String> {
+fn substitute(template: &str, mark: &str, text: &str) -> Result<String> {
     ensure!(
         template.matches(mark).count() == 1,
         "{mark} must stand exactly once in its template"

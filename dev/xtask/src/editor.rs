@@ -87,7 +87,7 @@ fn bundle() -> Result<PathBuf> {
         String::from_utf8_lossy(&made.stderr)
     );
     let parts = fs::read_to_string(folder.join(PARTS))?;
-    let licences = third_party::written(&third_party::bundled(&folder, &parts)?);
+    let licences = third_party::format_list(&third_party::bundled(&folder, &parts)?);
     fs::write(folder.join(LICENCES), licences)?;
     Ok(folder)
 }

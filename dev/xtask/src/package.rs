@@ -3,18 +3,18 @@
 //! Lives here: which packages there are, and what lies beside them. All hold the same programs; `layout` says where their
 //! files lie.
 
-mod bill;
 mod debian;
+mod glibc;
 mod image;
 mod layout;
-mod needs;
+mod sbom;
 
 use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
+pub(crate) use crate::package::sbom::ensure_judge;
 use anyhow::{Context, Result, ensure};
-pub(crate) use bill::ensure_judge;
 
 use crate::{build, clean_debian, tools};
 
@@ -28,35 +28,35 @@ pub(crate) struct Args {
 
 /// A folder in which a package is put together, and where it goes then.
 #[derive(Debug)]
-struct Workshop<'a> {
+struct Staging<'a> {
     /// With both programs.
     programs: &'a Path,
     /// Empty, for the files of one package.
     files: PathBuf,
     /// For what is finished.
-    shelf: &'a Path,
+    output_dir: &'a Path,
 }
 
 /// Builds the programs, packs them, and tries the packages if that is wanted.
 pub(crate) fn run(args: &Args) -> Result<()> {
     build::run()?;
     let target = tools::target_dir()?;
-    let shelf = target.join("package");
-    tools::step("packages", || pack(&target.join("release"), &shelf))?;
+    let output_dir = target.join("package");
+    tools::step("packages", || pack(&target.join("release"), &output_dir))?;
     if args.is_tried {
         tools::step("clean Debian", clean_debian::ensure)?;
-        tools::step("trial", || try_out(&shelf))?;
+        tools::step("trial", || try_out(&output_dir))?;
     }
     Ok(())
 }
 
-type Pack = fn(&Workshop<'_>) -> Result<PathBuf>;
+type Packager = fn(&Staging<'_>) -> Result<PathBuf>;
 
-fn pack(programs: &Path, shelf: &Path) -> Result<()> {
-    if shelf.exists() {
-        fs::remove_dir_all(shelf)?;
+fn pack(programs: &Path, output_dir: &Path) -> Result<()> {
+    if output_dir.exists() {
+        fs::remove_dir_all(output_dir)?;
     }
-    let kinds: [(&str, Pack); 3] = [
+    let kinds: [(&str, Packager); 3] = [
         ("archive", archive),
         ("debian", debian::pack),
         ("image", image::pack),
@@ -67,18 +67,18 @@ fn pack(programs: &Path, shelf: &Path) -> Result<()> {
             println!("LEFT OUT: the Debian package, as there is no dpkg-deb here");
             continue;
         }
-        let files = shelf.join(name);
+        let files = output_dir.join(name);
         fs::create_dir_all(&files)?;
-        let package = pack(&Workshop {
+        let package = pack(&Staging {
             programs,
             files: files.clone(),
-            shelf,
+            output_dir,
         })?;
         fs::remove_dir_all(files)?;
         sums.push_str(&sum(&package)?);
     }
-    sums.push_str(&sum(&bill::write(shelf)?)?);
-    Ok(fs::write(shelf.join("SHA256SUMS"), sums)?)
+    sums.push_str(&sum(&sbom::write(output_dir)?)?);
+    Ok(fs::write(output_dir.join("SHA256SUMS"), sums)?)
 }
 
 /// The line of a finished file in the list of sums.
@@ -90,20 +90,20 @@ fn sum(file: &Path) -> Result<String> {
 }
 
 /// What belongs below `/usr/local`, or any other folder.
-fn archive(workshop: &Workshop<'_>) -> Result<PathBuf> {
+fn archive(staging: &Staging<'_>) -> Result<PathBuf> {
     let name = file_name("cluster");
-    layout::lay_out(workshop.programs, "/usr/local", &workshop.files.join(&name))?;
-    compress(workshop, &name, &name)
+    layout::lay_out(staging.programs, "/usr/local", &staging.files.join(&name))?;
+    compress(staging, &name, &name)
 }
 
 /// Packs one entry of the workshop's files.
-fn compress(workshop: &Workshop<'_>, entry: &str, name: &str) -> Result<PathBuf> {
-    let package = workshop.shelf.join(format!("{name}.tar.gz"));
+fn compress(staging: &Staging<'_>, entry: &str, name: &str) -> Result<PathBuf> {
+    let package = staging.output_dir.join(format!("{name}.tar.gz"));
     let mut tar = Command::new("tar");
     tar.args(["--create", "--gzip", "--owner=0", "--group=0", "--file"])
         .arg(&package)
         .arg("--directory")
-        .args([&workshop.files, Path::new(entry)]);
+        .args([&staging.files, Path::new(entry)]);
     tools::run(&mut tar)?;
     Ok(package)
 }
@@ -114,7 +114,7 @@ fn file_name(what: &str) -> String {
     format!("{what}-{}-{ARCH}-{OS}", env!("CARGO_PKG_VERSION"))
 }
 
-fn try_out(shelf: &Path) -> Result<()> {
+fn try_out(output_dir: &Path) -> Result<()> {
     ensure!(
         devenv::is_root(),
         "the trial makes machines, which only root can"
@@ -124,7 +124,7 @@ fn try_out(shelf: &Path) -> Result<()> {
     let test = ["test", "--locked", "--package=e2e", "--test=package"];
     let mut command = tools::cargo(test)?;
     command.args(["--", "--nocapture", "--test-threads=1"]);
-    tools::run(command.env("PACKAGES", shelf))
+    tools::run(command.env("PACKAGES", output_dir))
 }
 
 #[cfg(test)]
@@ -150,17 +150,17 @@ esac
     #[test]
     fn each_package_holds_the_programs_and_what_belongs_to_them() {
         let folder = tempfile::tempdir().unwrap();
-        let (programs, shelf) = (folder.path().join("programs"), folder.path().join("shelf"));
+        let (programs, output_dir) = (folder.path().join("programs"), folder.path().join("shelf"));
         fs::create_dir(&programs).unwrap();
         for name in ["cluster", "cluster-server"] {
             let file = programs.join(name);
             fs::write(&file, PROGRAM).unwrap();
             fs::set_permissions(&file, PermissionsExt::from_mode(0o755)).unwrap();
         }
-        pack(&programs, &shelf).unwrap();
+        pack(&programs, &output_dir).unwrap();
 
         let archive = file_name("cluster");
-        let files = files_of("tar", "-tf", &shelf.join(format!("{archive}.tar.gz")));
+        let files = files_of("tar", "-tf", &output_dir.join(format!("{archive}.tar.gz")));
         for file in [
             "bin/cluster",
             "bin/cluster-server",
@@ -170,7 +170,7 @@ esac
             let file = format!("{archive}/{file}\n");
             assert!(files.contains(&file), "no {file} in {files}");
         }
-        let image = shelf.join(format!("{}.tar.gz", file_name("cluster-server-image")));
+        let image = output_dir.join(format!("{}.tar.gz", file_name("cluster-server-image")));
         let files = files_of("tar", "-tf", &image);
         for file in ["./Dockerfile\n", "./cluster-server\n", "./data/\n"] {
             assert!(files.contains(file), "no {file} in {files}");
@@ -178,7 +178,7 @@ esac
         if !tools::is_installed("dpkg-deb") {
             return;
         }
-        let packages = fs::read_dir(&shelf)
+        let packages = fs::read_dir(&output_dir)
             .unwrap()
             .map(|file| file.unwrap().path());
         let debian = packages

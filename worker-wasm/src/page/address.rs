@@ -20,7 +20,7 @@ pub(super) fn take_invite(window: &Window) -> Option<String> {
     let found = params.get(INVITE).or_else(kept)?;
     let invite = invite::tidy(&found);
     params.delete(INVITE);
-    url.set_hash(&if device::hands_on(window) {
+    url.set_hash(&if device::may_be_in_app_browser(window) {
         format!("{IN_FRAGMENT}{invite}")
     } else {
         String::new()

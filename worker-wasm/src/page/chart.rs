@@ -1,6 +1,6 @@
 //! How many pieces were done in each of the last stretches of time, as a line and in words.
 
-use super::figures::grouped;
+use crate::page::format::grouped;
 
 /// Length of a stretch, in seconds.
 const STRETCH_S: u32 = 5;

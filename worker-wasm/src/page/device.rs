@@ -7,24 +7,24 @@ use wasm_bindgen_futures::JsFuture;
 use web_sys::{EventTarget, VisibilityState, Window};
 
 /// Members that browsers have and the bindings do not, or not in every browser.
-pub(super) fn member(object: &JsValue, name: &str) -> Option<JsValue> {
+pub(super) fn property(object: &JsValue, name: &str) -> Option<JsValue> {
     let value = Reflect::get(object, &name.into()).ok()?;
     (!value.is_null() && !value.is_undefined()).then_some(value)
 }
 
 pub(super) fn number(object: &JsValue, name: &str) -> Option<f64> {
-    member(object, name)?.as_f64().filter(|it| it.is_finite())
+    property(object, name)?.as_f64().filter(|it| it.is_finite())
 }
 
 fn text(object: &JsValue, name: &str, most: usize) -> Option<String> {
-    let text = member(object, name)?.as_string()?;
+    let text = property(object, name)?.as_string()?;
     Some(text.chars().take(most).collect())
 }
 
 /// The battery, once the browser has told of it.
 pub(super) async fn battery(window: &Window) -> Option<JsValue> {
     let navigator = JsValue::from(window.navigator());
-    let ask: Function = member(&navigator, "getBattery")?.dyn_into().ok()?;
+    let ask: Function = property(&navigator, "getBattery")?.dyn_into().ok()?;
     let promise: Promise = ask.call0(&navigator).ok()?.dyn_into().ok()?;
     JsFuture::from(promise).await.ok()
 }
@@ -37,7 +37,7 @@ pub(super) fn watch(window: &Window, battery: Option<&JsValue>, changed: &Functi
             let _ = target.add_event_listener_with_callback(event, changed);
         }
     };
-    listen(member(&window.navigator(), "connection"), "change");
+    listen(property(&window.navigator(), "connection"), "change");
     listen(battery.cloned(), "levelchange");
     listen(battery.cloned(), "chargingchange");
     listen(window.document().map(JsValue::from), "visibilitychange");
@@ -46,7 +46,7 @@ pub(super) fn watch(window: &Window, battery: Option<&JsValue>, changed: &Functi
 /// What is known at this moment.
 pub(super) fn facts(window: &Window, battery: Option<&JsValue>) -> DeviceFacts {
     let navigator = JsValue::from(window.navigator());
-    let connection = member(&navigator, "connection").unwrap_or_default();
+    let connection = property(&navigator, "connection").unwrap_or_default();
     let battery = battery.cloned().unwrap_or_default();
     let visibility = window.document().map(|it| it.visibility_state());
     DeviceFacts {
@@ -55,14 +55,14 @@ pub(super) fn facts(window: &Window, battery: Option<&JsValue>) -> DeviceFacts {
         effective_type: text(&connection, "effectiveType", 16),
         downlink_mbps: number(&connection, "downlink"),
         rtt_ms: number(&connection, "rtt"),
-        save_data: member(&connection, "saveData").and_then(|it| it.as_bool()),
+        save_data: property(&connection, "saveData").and_then(|it| it.as_bool()),
         platform: text(&navigator, "platform", 120),
         visibility: visibility.map(|it| {
             let is_visible = it == VisibilityState::Visible;
             if is_visible { "visible" } else { "hidden" }.into()
         }),
         battery_level: number(&battery, "level"),
-        charging: member(&battery, "charging").and_then(|it| it.as_bool()),
+        charging: property(&battery, "charging").and_then(|it| it.as_bool()),
         mobile: is_mobile(&navigator),
         secure_context: window.is_secure_context(),
     }
@@ -70,14 +70,14 @@ pub(super) fn facts(window: &Window, battery: Option<&JsValue>) -> DeviceFacts {
 
 /// Tablets that call themselves computers count as such: they have the processors.
 fn is_mobile(navigator: &JsValue) -> bool {
-    let said = member(navigator, "userAgentData").and_then(|it| member(&it, "mobile"));
+    let said = property(navigator, "userAgentData").and_then(|it| property(&it, "mobile"));
     said.and_then(|it| it.as_bool())
         .unwrap_or_else(|| is_one_of(navigator, &["Mobi", "Android", "iPhone", "iPad"]))
 }
 
 /// Whether the page may be in a browser within another program, where people choose to open it in their own:
 /// on Android those say so, on iPhones many do not.
-pub(super) fn hands_on(window: &Window) -> bool {
+pub(super) fn may_be_in_app_browser(window: &Window) -> bool {
     is_one_of(&window.navigator(), &["; wv)", "iPhone", "iPad"])
 }
 

@@ -98,7 +98,7 @@ impl Dom {
         self.set_hidden("resume", new.resume_label.is_empty());
         self.set_hidden("stop", !new.can_stop);
         self.set_hidden("slowed", !new.is_slowed);
-        self.set_hidden("haunted", !new.is_haunted);
+        self.set_hidden("haunted", !new.has_runaway_code);
         self.set_hidden("settings", !new.are_settings_shown);
         self.set_hidden("current", new.jobs.is_empty() && new.source.is_none());
         self.set_hidden("refused", new.refusals.is_empty());

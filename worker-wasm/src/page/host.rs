@@ -1,7 +1,7 @@
 //! The page at work: takes in what the browser, the volunteer and the runtime do, and passes on
 //! what follows.
 //!
-//! Everything arrives as one [`Happening`] and is handled to its end before the next. What the page
+//! Everything arrives as one [`HostEvent`] and is handled to its end before the next. What the page
 //! looks like is decided in `state`.
 
 mod controls;
@@ -17,21 +17,21 @@ use wasm_bindgen::prelude::*;
 use wasm_bindgen_futures::spawn_local;
 use web_sys::{Document, EventTarget, MessagePort, PageTransitionEvent, Window, Worker};
 
-use super::awake::{Awake, Wakeful};
 use super::dom::{self, Dom};
 use super::frame::SandboxFrame;
-use super::keepsakes::Keepsakes;
-use super::obstacle::Obstacle;
-use super::shelf::StorageShelf;
 use super::state::{Event, State};
 use super::{address, device, form};
 use crate::messages::{FromRuntime, ToRuntime};
+use crate::page::blocked::BlockedReason;
+use crate::page::persisted::PersistedState;
+use crate::page::storage::BrowserStorage;
+use crate::page::wake_lock::{ScreenLock, WebLock};
 use crate::settings::Settings;
 
-type Emit = Rc<dyn Fn(Happening)>;
+type Emit = Rc<dyn Fn(HostEvent)>;
 
 /// What happens to the page.
-enum Happening {
+enum HostEvent {
     /// A frame has loaded; its control port.
     Frame(MessagePort),
     Runtime(FromRuntime),
@@ -73,9 +73,9 @@ pub(crate) fn start() {
     let invite = address::take_invite(&window);
     let host: Rc<RefCell<Option<Host>>> = Rc::default();
     let target = Rc::clone(&host);
-    let emit: Emit = Rc::new(move |happening| {
+    let emit: Emit = Rc::new(move |host_event| {
         if let Some(host) = target.borrow_mut().as_mut() {
-            host.handle(happening);
+            host.handle(host_event);
         }
     });
     let mut page = Host::new(window, document, emit);
@@ -90,7 +90,7 @@ struct Host {
     dom: Dom,
     state: State,
     frame: SandboxFrame,
-    keepsakes: Keepsakes<StorageShelf>,
+    persisted: PersistedState<BrowserStorage>,
     runtime: Option<Worker>,
     has_booted: bool,
     signing_key: Option<String>,
@@ -100,30 +100,30 @@ struct Host {
     settings: Settings,
     /// Slots that this device allows when it is charged.
     slots: u16,
-    awake: Awake,
-    wakeful: Wakeful,
+    awake: ScreenLock,
+    wakeful: WebLock,
     is_working: bool,
     /// What was kept last of what the runtime carried: the day, and bytes.
-    carried: (u32, u64),
+    traffic_today: (u32, u64),
     /// Milliseconds that were left of the wait for the next connection, as last told; 0 for none.
     wait_ms: u32,
 }
 
 impl Host {
     fn new(window: Window, document: Document, emit: Emit) -> Self {
-        let tab = StorageShelf::new(window.session_storage());
-        let device = StorageShelf::new(window.local_storage());
+        let tab = BrowserStorage::new(window.session_storage());
+        let device = BrowserStorage::new(window.local_storage());
         Self {
             dom: Dom::new(document.clone()),
             state: State::default(),
             frame: SandboxFrame::new(document.clone()),
-            keepsakes: Keepsakes::new(tab, device),
+            persisted: PersistedState::new(tab, device),
             settings: Settings::default(),
             slots: 1,
-            awake: Awake::default(),
-            wakeful: Wakeful::default(),
+            awake: ScreenLock::default(),
+            wakeful: WebLock::default(),
             is_working: false,
-            carried: (0, 0),
+            traffic_today: (0, 0),
             wait_ms: 0,
             runtime: None,
             has_booted: false,
@@ -138,7 +138,7 @@ impl Host {
 
     fn open(&mut self, invite: Option<&str>) {
         if let Some(invite) = invite {
-            self.keepsakes.keep_invite(invite);
+            self.persisted.save_invite(invite);
         }
         let credential = self.credential();
         let is_returning = matches!(credential, Some(Credential::Session { .. }));
@@ -155,56 +155,56 @@ impl Host {
         self.show_origin();
         self.show_settings();
         self.listen_to_buttons();
-        self.listen_to_life();
-        self.ask_server();
-        self.ask_entry();
+        self.listen_to_lifecycle();
+        self.fetch_config();
+        self.check_entry();
         self.ask_battery();
         if self.start_runtime().is_err() {
             self.state
-                .apply(Event::Blocked(Obstacle::OldBrowser("module workers")));
+                .apply(Event::Blocked(BlockedReason::OldBrowser("module workers")));
         }
         self.show();
     }
 
-    fn handle(&mut self, happening: Happening) {
-        match happening {
-            Happening::Frame(port) => self.tell_with(&ToRuntime::Frame, &[port]),
-            Happening::Runtime(message) => self.runtime_said(message),
-            Happening::RuntimeBroke => self.runtime_broke(),
-            Happening::Config(answer) => self.server_answered(answer.as_deref()),
-            Happening::RetryConfig => self.ask_server(),
-            Happening::Battery(battery) => {
+    fn handle(&mut self, host_event: HostEvent) {
+        match host_event {
+            HostEvent::Frame(port) => self.post_with_ports(&ToRuntime::Frame, &[port]),
+            HostEvent::Runtime(message) => self.on_runtime_message(message),
+            HostEvent::RuntimeBroke => self.runtime_broke(),
+            HostEvent::Config(answer) => self.on_config_response(answer.as_deref()),
+            HostEvent::RetryConfig => self.fetch_config(),
+            HostEvent::Battery(battery) => {
                 self.dom.set_hidden("battery", battery.is_none());
                 self.battery = battery;
                 self.watch_device();
             }
-            Happening::DeviceChanged => {
-                self.tell(&ToRuntime::Device(self.facts()));
+            HostEvent::DeviceChanged => {
+                self.notify(&ToRuntime::Device(self.facts()));
                 self.keep_awake();
             }
-            Happening::StartPressed => self.join(),
-            Happening::LeavePressed => self.leave(),
-            Happening::PausePressed(minutes) => self.pause(minutes),
-            Happening::ResumePressed => self.resume(),
-            Happening::StopPressed => self.answer(&ToRuntime::StopRunning),
-            Happening::FinishPressed => self.answer(&ToRuntime::Finish),
-            Happening::JobPressed(name, job) if name == dom::REFUSE => {
+            HostEvent::StartPressed => self.join(),
+            HostEvent::LeavePressed => self.leave(),
+            HostEvent::PausePressed(minutes) => self.pause(minutes),
+            HostEvent::ResumePressed => self.resume(),
+            HostEvent::StopPressed => self.answer(&ToRuntime::StopRunning),
+            HostEvent::FinishPressed => self.answer(&ToRuntime::Finish),
+            HostEvent::JobPressed(name, job) if name == dom::REFUSE => {
                 self.state.apply(Event::SourceClosed);
                 self.answer(&ToRuntime::RefuseJob(job));
             }
-            Happening::JobPressed(_, job) => self.tell(&ToRuntime::ShowJob(job)),
-            Happening::SourceWanted => self.state.apply(Event::SourceWanted),
-            Happening::SourceClosed => {
+            HostEvent::JobPressed(_, job) => self.notify(&ToRuntime::ShowJob(job)),
+            HostEvent::SourceWanted => self.state.apply(Event::SourceWanted),
+            HostEvent::SourceClosed => {
                 self.state.apply(Event::SourceClosed);
                 self.dom.focus("headline");
             }
-            Happening::SettingsMoved => form::tell(&self.dom),
-            Happening::SettingsChanged => self.settings_changed(),
-            Happening::InviteTyped => self.follow_typed(),
-            Happening::Entry(answer) => self.entry_told(answer.as_deref()),
-            Happening::Closing => self.tell(&ToRuntime::Leave),
-            Happening::Frozen(is_frozen) => {
-                self.tell(&ToRuntime::Frozen(is_frozen));
+            HostEvent::SettingsMoved => form::tell(&self.dom),
+            HostEvent::SettingsChanged => self.settings_changed(),
+            HostEvent::InviteTyped => self.follow_typed(),
+            HostEvent::Entry(answer) => self.on_entry_response(answer.as_deref()),
+            HostEvent::Closing => self.notify(&ToRuntime::Leave),
+            HostEvent::Frozen(is_frozen) => {
+                self.notify(&ToRuntime::Frozen(is_frozen));
                 self.state.apply(Event::Frozen(is_frozen));
             }
         }
@@ -242,14 +242,14 @@ impl Host {
     /// The runtime often lives just long enough to say goodbye, which spares others the wait for a
     /// device that will not come back. A page that the browser keeps aside or puts to sleep hands back
     /// what it runs, and goes on when it returns.
-    fn listen_to_life(&self) {
+    fn listen_to_lifecycle(&self) {
         let emit = Rc::clone(&self.emit);
         let changed =
             Closure::<dyn FnMut(PageTransitionEvent)>::new(move |event: PageTransitionEvent| {
                 emit(match event.type_().as_str() {
-                    "pagehide" if !event.persisted() => Happening::Closing,
-                    "pagehide" | "freeze" => Happening::Frozen(true),
-                    _ => Happening::Frozen(false),
+                    "pagehide" if !event.persisted() => HostEvent::Closing,
+                    "pagehide" | "freeze" => HostEvent::Frozen(true),
+                    _ => HostEvent::Frozen(false),
                 });
             });
         let listener = changed.as_ref().unchecked_ref();
@@ -273,13 +273,13 @@ impl Host {
         let emit = Rc::clone(&self.emit);
         spawn_local(async move {
             let battery = device::battery(&window).await;
-            emit(Happening::Battery(battery));
+            emit(HostEvent::Battery(battery));
         });
     }
 
     fn watch_device(&self) {
         let emit = Rc::clone(&self.emit);
-        let changed = Closure::<dyn FnMut()>::new(move || emit(Happening::DeviceChanged));
+        let changed = Closure::<dyn FnMut()>::new(move || emit(HostEvent::DeviceChanged));
         let listener = changed.as_ref().unchecked_ref();
         device::watch(&self.window, self.battery.as_ref(), listener);
         // It lives as long as the page.

@@ -19,7 +19,7 @@ pub(super) fn are_found(open: &[String]) -> bool {
 }
 
 /// Why nothing runs here, what helps, and what a report of it should hold.
-pub(super) fn told(open: &[String]) -> String {
+pub(super) fn explain(open: &[String]) -> String {
     let mut reached: Vec<&str> = Vec::new();
     for what in open.iter().filter_map(|probe| reach(probe)) {
         if !reached.contains(&what) {
@@ -56,7 +56,7 @@ mod tests {
 
     fn of(open: &[&str]) -> String {
         let open: Vec<String> = open.iter().map(|&it| it.to_owned()).collect();
-        told(&open)
+        explain(&open)
     }
 
     #[test]
@@ -88,9 +88,9 @@ mod tests {
         let trampoline = include_str!("../../sandbox/trampoline/self-test.js");
         let probes = trampoline.split("const PROBES = {").nth(1);
         let probes = probes.and_then(|it| it.split("\n};").next()).unwrap();
-        let doors = broker.split("const doors = {").nth(1);
-        let doors = doors.and_then(|it| it.split("};").next()).unwrap();
-        let lines = probes.lines().chain(doors.lines());
+        let leaks = broker.split("const doors = {").nth(1);
+        let leaks = leaks.and_then(|it| it.split("};").next()).unwrap();
+        let lines = probes.lines().chain(leaks.lines());
         let names: Vec<&str> = lines
             .filter_map(|line| {
                 let (name, probe) = line.split_once(": ")?;

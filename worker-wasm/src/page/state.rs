@@ -10,9 +10,9 @@ use shared::ids::WorkerId;
 use shared::wire::{ByeReason, RefusalReason};
 
 use super::chart::Chart;
-use super::obstacle::Obstacle;
 use super::source::Source;
 use crate::messages::{FromRuntime, LinkView, PauseView, RuntimeStatus, SelfTestOutcome};
+use crate::page::blocked::BlockedReason;
 
 use mode::Mode;
 
@@ -36,7 +36,7 @@ pub(super) enum Event {
     /// The server could not be asked; it is asked again.
     ServerUnreachable,
     /// Nothing can be done here.
-    Blocked(Obstacle),
+    Blocked(BlockedReason),
     /// The volunteer pressed Start.
     Started,
     /// The volunteer pressed Leave.
@@ -70,7 +70,7 @@ struct Refusal {
 /// What the page knows.
 #[derive(Debug, Default)]
 pub(super) struct State {
-    obstacle: Option<Obstacle>,
+    blocked_reason: Option<BlockedReason>,
     /// Something came under a key that is not the server's, and the time is not known since.
     is_key_unknown: bool,
     has_credential: bool,
@@ -105,7 +105,7 @@ impl State {
                 self.has_credential = has_credential;
                 self.is_returning = is_returning;
                 if !has_credential {
-                    self.block(Obstacle::NoInvite);
+                    self.block(BlockedReason::NoInvite);
                 }
             }
             Event::KeyKnown { fingerprint } => {
@@ -113,10 +113,10 @@ impl State {
                 self.fingerprint = Some(fingerprint);
             }
             Event::ServerUnreachable => self.is_server_unreachable = true,
-            Event::Blocked(obstacle) => self.block(obstacle),
+            Event::Blocked(blocked_reason) => self.block(blocked_reason),
             Event::Started => self.is_started = true,
             Event::LeaveAsked => self.is_leaving = true,
-            Event::Runtime(message) => self.runtime_said(message),
+            Event::Runtime(message) => self.on_runtime_message(message),
             Event::Online(is_online) => self.is_offline = !is_online,
             Event::Asked { is_there, is_full } => {
                 self.is_full = is_full;
@@ -141,18 +141,18 @@ impl State {
         self.mode() == Mode::Ready
     }
 
-    fn block(&mut self, obstacle: Obstacle) {
-        self.obstacle.get_or_insert(obstacle);
+    fn block(&mut self, blocked_reason: BlockedReason) {
+        self.blocked_reason.get_or_insert(blocked_reason);
     }
 
-    fn runtime_said(&mut self, message: FromRuntime) {
+    fn on_runtime_message(&mut self, message: FromRuntime) {
         match message {
             FromRuntime::Booted | FromRuntime::NeedFrame => {}
             FromRuntime::SelfTested(SelfTestOutcome::Passed { probes }) => {
                 self.probes = Some(probes);
             }
             FromRuntime::SelfTested(SelfTestOutcome::Failed(open)) => {
-                self.block(Obstacle::OpenSandbox(open));
+                self.block(BlockedReason::OpenSandbox(open));
             }
             FromRuntime::Joined { worker, .. } => {
                 self.has_joined = true;
@@ -183,13 +183,13 @@ impl State {
     fn judge_key(&mut self, status: &RuntimeStatus) {
         self.is_key_unknown &= !status.is_time_known;
         if self.is_key_unknown && status.link == LinkView::Joined {
-            self.block(Obstacle::KeyChanged);
+            self.block(BlockedReason::KeyChanged);
         }
     }
 
     /// Whether nothing may run here any more.
     pub(super) const fn is_blocked(&self) -> bool {
-        self.obstacle.is_some()
+        self.blocked_reason.is_some()
     }
 
     fn note_refusal(&mut self, reason: RefusalReason, detail: String) {
@@ -208,7 +208,7 @@ impl State {
     }
 
     fn mode(&self) -> Mode {
-        if self.obstacle.is_some() {
+        if self.blocked_reason.is_some() {
             return Mode::Blocked;
         }
         if !self.is_started {

@@ -26,9 +26,9 @@ use super::pool::Pool;
 use super::sandbox::Sandbox;
 use super::self_test::SelfTest;
 use super::socket::Socket;
-use super::strain::Strain;
 use super::traffic::Traffic;
-use crate::messages::{FromRuntime, JoinOrder, RuntimeStatus, SelfTestOutcome, to_js};
+use crate::messages::{FromRuntime, JoinRequest, RuntimeStatus, SelfTestOutcome, to_js};
+use crate::runtime::contention::Contention;
 
 /// Time between two statuses for the page, in milliseconds.
 const STATUS_MS: u64 = 1_000;
@@ -77,12 +77,12 @@ struct Runtime {
     pool: Pool,
     device: DeviceFacts,
     governor: Governor,
-    strain: Strain,
+    contention: Contention,
     traffic: Traffic,
     /// Minute of the day, local time.
     minute: u16,
     next_second: Option<Millis>,
-    order: Option<Box<JoinOrder>>,
+    order: Option<Box<JoinRequest>>,
     joined_at: Millis,
     /// Why the server closed the last connection.
     bye: Option<ByeReason>,
@@ -111,7 +111,7 @@ impl Runtime {
             pool: Pool::new(1),
             device: DeviceFacts::default(),
             governor: Governor::new(),
-            strain: Strain::default(),
+            contention: Contention::default(),
             traffic: Traffic::default(),
             minute: 0,
             next_second: None,
@@ -135,15 +135,15 @@ impl Runtime {
         let now = self.platform.now();
         self.note_change(now, &event);
         match event {
-            Event::Page(message, port) => self.page_said(now, message, port),
-            Event::Socket(event) => self.socket_said(now, event),
-            Event::Sandbox(event) => self.sandbox_said(now, event),
+            Event::Page(message, port) => self.on_page_message(now, message, port),
+            Event::Socket(event) => self.on_socket_event(now, event),
+            Event::Sandbox(event) => self.on_sandbox_event(now, event),
             Event::Fetched { hash, text } => {
-                self.traffic.carry(text.as_ref().map_or(0, String::len));
+                self.traffic.add_bytes(text.as_ref().map_or(0, String::len));
                 self.input(now, Input::Fetched { hash, text });
             }
             Event::FetchedFile { hash, file, bytes } => {
-                self.traffic.carry(bytes);
+                self.traffic.add_bytes(bytes);
                 let bytes = file.as_ref().map(|file| file.bytes);
                 if let Some(file) = file {
                     self.sandbox.keep_file(hash, file.content);
@@ -152,7 +152,7 @@ impl Runtime {
             }
             Event::Timer => self.tick(now),
         }
-        self.carry_out(now);
+        self.run_commands(now);
         self.show_status(now);
         self.set_timer(now);
     }
@@ -184,17 +184,17 @@ impl Runtime {
         }
         self.pool.tick(now.mono);
         self.input(now, Input::Tick);
-        self.look_at_clock(now);
+        self.on_clock_tick(now);
     }
 
     /// Does what session and pool ask for, and gives free slots work, until nothing is left to do.
-    fn carry_out(&mut self, now: Reading) {
+    fn run_commands(&mut self, now: Reading) {
         loop {
             while let Some(action) = self.session.as_mut().and_then(Session::next_action) {
                 self.act(now, action);
             }
             if let Some(command) = self.pool.next_command() {
-                self.obey(now, command);
+                self.execute(now, command);
             } else if !self.start_next(now) {
                 return;
             }
@@ -213,7 +213,7 @@ impl Runtime {
         self.timer.set(now.mono, due.into_iter().flatten().min());
     }
 
-    fn tell(&self, message: &FromRuntime) {
+    fn notify(&self, message: &FromRuntime) {
         self.platform
             .scope()
             .post_message(&to_js(message))

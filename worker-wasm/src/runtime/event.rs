@@ -45,7 +45,7 @@ pub(super) enum SocketEvent {
 #[derive(Debug)]
 pub(super) enum SandboxEvent {
     /// The frame takes commands; it could open these doors, which it should not.
-    Opened { doors: Vec<String> },
+    Opened { leaks: Vec<String> },
     /// It answered a ping.
     Pong,
     /// Its process has ended, or the page has removed it. Not every browser tells.
@@ -53,7 +53,7 @@ pub(super) enum SandboxEvent {
     /// An executor broke.
     Died { id: ExecutorId, reason: String },
     /// An executor said something; `None` where it was no text.
-    Said {
+    Message {
         id: ExecutorId,
         text: Option<String>,
     },

@@ -3,12 +3,12 @@
 //!
 //! Lives here: pauses, their end, and when what runs is handed back. Not here: the rules themselves
 //! (`rules`), what the session does with an order (`shared::session`). Pure: the driver asks for
-//! [`Governor::next_order`] whenever something has changed, and at least every second.
+//! [`Governor::next_action`] whenever something has changed, and at least every second.
 
 use shared::time::{Reading, UnixMillis};
 
 use crate::messages::PauseView;
-use crate::rules::{PauseCause, Rules, Situation};
+use crate::rules::{Conditions, PauseCause, Rules};
 use crate::settings::Settings;
 
 /// What runs when a rule begins to hold may go on for this long, in milliseconds: nobody may be there
@@ -19,7 +19,7 @@ pub(super) const MINUTES_A_DAY: u16 = 24 * 60;
 
 /// What the session is to do.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Order {
+pub(super) enum GovernorAction {
     /// Start nothing more, and hand back what waits.
     Pause,
     /// Go on.
@@ -32,14 +32,14 @@ pub(super) enum Order {
 
 /// What the session holds.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) struct Held {
+pub(super) struct InFlight {
     pub(super) running: usize,
     /// Results that the server has not confirmed.
     pub(super) undisposed: usize,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum Stay {
+enum Lifecycle {
     Open,
     Finishing,
     Over,
@@ -60,7 +60,7 @@ pub(super) struct Governor {
     is_stop_asked: bool,
     /// The browser is about to put the page to sleep: nobody knows for how long.
     pub(super) is_frozen: bool,
-    stay: Stay,
+    stay: Lifecycle,
 }
 
 impl Governor {
@@ -74,7 +74,7 @@ impl Governor {
             paused: None,
             is_stop_asked: false,
             is_frozen: false,
-            stay: Stay::Open,
+            stay: Lifecycle::Open,
         }
     }
 
@@ -98,40 +98,40 @@ impl Governor {
 
     /// Nothing more is to start, and the end of what runs is the end of it all.
     pub(super) const fn finish(&mut self) {
-        self.stay = Stay::Finishing;
+        self.stay = Lifecycle::Finishing;
     }
 
     /// What to do next; call it until it is `None`, with what is held then.
-    pub(super) fn next_order(
+    pub(super) fn next_action(
         &mut self,
         now: Reading,
-        situation: &Situation,
-        held: Held,
-    ) -> Option<Order> {
-        self.cause = self.cause_at(now, situation);
+        conditions: &Conditions,
+        held: InFlight,
+    ) -> Option<GovernorAction> {
+        self.cause = self.cause_at(now, conditions);
         self.ends_at = match self.cause {
-            Some(PauseCause::Hours) => Some(self.hours_begin(now, situation)),
+            Some(PauseCause::Hours) => Some(self.hours_begin(now, conditions)),
             Some(_) | None => self.by_hand.flatten(),
         };
-        let is_to_pause = self.is_frozen || self.cause.is_some() || self.stay != Stay::Open;
+        let is_to_pause = self.is_frozen || self.cause.is_some() || self.stay != Lifecycle::Open;
         match self.paused {
             None if is_to_pause => {
                 self.paused = Some(now.mono);
-                return Some(Order::Pause);
+                return Some(GovernorAction::Pause);
             }
             Some(_) if !is_to_pause => {
                 self.paused = None;
-                return Some(Order::Resume);
+                return Some(GovernorAction::Resume);
             }
             None | Some(_) => {}
         }
         let is_stop_asked = std::mem::take(&mut self.is_stop_asked) || self.is_frozen;
         if held.running > 0 && self.paused.is_some() {
-            return (is_stop_asked || self.is_overdue(now)).then_some(Order::StopRunning);
+            return (is_stop_asked || self.is_overdue(now)).then_some(GovernorAction::StopRunning);
         }
-        if self.stay == Stay::Finishing && held.undisposed == 0 {
-            self.stay = Stay::Over;
-            return Some(Order::Leave);
+        if self.stay == Lifecycle::Finishing && held.undisposed == 0 {
+            self.stay = Lifecycle::Over;
+            return Some(GovernorAction::Leave);
         }
         None
     }
@@ -150,10 +150,10 @@ impl Governor {
 
     /// Whether it is about to leave.
     pub(super) fn is_finishing(&self) -> bool {
-        self.stay != Stay::Open
+        self.stay != Lifecycle::Open
     }
 
-    fn cause_at(&mut self, now: Reading, situation: &Situation) -> Option<PauseCause> {
+    fn cause_at(&mut self, now: Reading, conditions: &Conditions) -> Option<PauseCause> {
         if self
             .by_hand
             .flatten()
@@ -161,13 +161,13 @@ impl Governor {
         {
             self.by_hand = None;
         }
-        let by_rule = self.rules.check(&self.settings, situation);
+        let by_rule = self.rules.check(&self.settings, conditions);
         self.by_hand.map(|_| PauseCause::Hand).or(by_rule)
     }
 
     /// The next time that the clock shows the minute from which work is allowed.
-    fn hours_begin(&self, now: Reading, situation: &Situation) -> UnixMillis {
-        let minutes = (self.settings.from + MINUTES_A_DAY - situation.minute) % MINUTES_A_DAY;
+    fn hours_begin(&self, now: Reading, conditions: &Conditions) -> UnixMillis {
+        let minutes = (self.settings.from + MINUTES_A_DAY - conditions.minute) % MINUTES_A_DAY;
         UnixMillis((now.wall.0 / MINUTE_MS + u64::from(minutes)) * MINUTE_MS)
     }
 
@@ -183,10 +183,10 @@ mod tests {
     use super::*;
     use shared::time::Millis;
 
-    const IDLE: Held = held(0, 0);
+    const IDLE: InFlight = held(0, 0);
 
-    const fn held(running: usize, undisposed: usize) -> Held {
-        Held {
+    const fn held(running: usize, undisposed: usize) -> InFlight {
+        InFlight {
             running,
             undisposed,
         }
@@ -203,21 +203,21 @@ mod tests {
     fn orders(
         governor: &mut Governor,
         ms: u64,
-        situation: &Situation,
-        held: Held,
-    ) -> Option<Order> {
-        let order = governor.next_order(at(ms), situation, held);
-        if order != Some(Order::StopRunning) {
-            let next = governor.next_order(at(ms), situation, held);
+        conditions: &Conditions,
+        held: InFlight,
+    ) -> Option<GovernorAction> {
+        let order = governor.next_action(at(ms), conditions, held);
+        if order != Some(GovernorAction::StopRunning) {
+            let next = governor.next_action(at(ms), conditions, held);
             assert!(order.is_none() || next.is_none(), "{order:?}, {next:?}");
         }
         order
     }
 
-    fn hidden() -> Situation {
-        Situation {
+    fn hidden() -> Conditions {
+        Conditions {
             is_hidden: true,
-            ..Situation::default()
+            ..Conditions::default()
         }
     }
 
@@ -229,28 +229,31 @@ mod tests {
 
     #[test]
     fn a_pause_by_hand_ends_by_itself_or_by_hand() {
-        let here = Situation::default();
+        let here = Conditions::default();
         let mut governor = Governor::new();
         assert_eq!(orders(&mut governor, 0, &here, IDLE), None);
         governor.pause(Some(at(600_000).wall));
-        assert_eq!(orders(&mut governor, 0, &here, IDLE), Some(Order::Pause));
+        assert_eq!(
+            orders(&mut governor, 0, &here, IDLE),
+            Some(GovernorAction::Pause)
+        );
         let view = governor.pause_view(at(1)).unwrap();
         assert_eq!((view.cause, view.ends_in_s), (PauseCause::Hand, Some(600)));
         assert_eq!(orders(&mut governor, 599_999, &here, IDLE), None);
         let ended = orders(&mut governor, 600_000, &here, IDLE);
-        assert_eq!(ended, Some(Order::Resume));
+        assert_eq!(ended, Some(GovernorAction::Resume));
         governor.pause(None);
         let paused = orders(&mut governor, 700_000, &here, IDLE);
-        assert_eq!(paused, Some(Order::Pause));
+        assert_eq!(paused, Some(GovernorAction::Pause));
         assert_eq!(governor.pause_view(at(0)).unwrap().ends_in_s, None);
         governor.resume();
         let resumed = orders(&mut governor, 700_000, &here, IDLE);
-        assert_eq!(resumed, Some(Order::Resume));
+        assert_eq!(resumed, Some(GovernorAction::Resume));
     }
 
     #[test]
     fn in_a_pause_by_hand_what_runs_may_finish_unless_it_is_stopped() {
-        let here = Situation::default();
+        let here = Conditions::default();
         let mut governor = Governor::new();
         governor.pause(None);
         orders(&mut governor, 0, &here, held(1, 0));
@@ -258,32 +261,35 @@ mod tests {
         assert_eq!(later, None);
         governor.stop();
         let stopped = orders(&mut governor, 3_600_000, &here, held(1, 0));
-        assert_eq!(stopped, Some(Order::StopRunning));
+        assert_eq!(stopped, Some(GovernorAction::StopRunning));
     }
 
     #[test]
     fn when_a_rule_pauses_what_runs_has_a_minute() {
         let mut governor = hiding();
         let paused = orders(&mut governor, 0, &hidden(), held(1, 0));
-        assert_eq!(paused, Some(Order::Pause));
+        assert_eq!(paused, Some(GovernorAction::Pause));
         assert_eq!(orders(&mut governor, 59_999, &hidden(), held(1, 0)), None);
         let stopped = orders(&mut governor, 60_000, &hidden(), held(1, 0));
-        assert_eq!(stopped, Some(Order::StopRunning));
+        assert_eq!(stopped, Some(GovernorAction::StopRunning));
     }
 
     #[test]
     fn a_page_that_is_put_to_sleep_hands_everything_back_at_once_and_goes_on_afterwards() {
-        let here = Situation::default();
+        let here = Conditions::default();
         let mut governor = Governor::new();
         governor.is_frozen = true;
-        let mut next = || governor.next_order(at(0), &here, held(1, 0));
+        let mut next = || governor.next_action(at(0), &here, held(1, 0));
         assert_eq!(
             [next(), next()],
-            [Some(Order::Pause), Some(Order::StopRunning)]
+            [
+                Some(GovernorAction::Pause),
+                Some(GovernorAction::StopRunning)
+            ]
         );
         governor.is_frozen = false;
         let resumed = orders(&mut governor, 9_000_000, &here, IDLE);
-        assert_eq!(resumed, Some(Order::Resume));
+        assert_eq!(resumed, Some(GovernorAction::Resume));
     }
 
     #[test]
@@ -292,10 +298,10 @@ mod tests {
         orders(&mut governor, 0, &hidden(), IDLE);
         governor.resume();
         let resumed = orders(&mut governor, 1, &hidden(), IDLE);
-        assert_eq!(resumed, Some(Order::Resume));
-        assert_eq!(orders(&mut governor, 2, &Situation::default(), IDLE), None);
+        assert_eq!(resumed, Some(GovernorAction::Resume));
+        assert_eq!(orders(&mut governor, 2, &Conditions::default(), IDLE), None);
         let again = orders(&mut governor, 3, &hidden(), IDLE);
-        assert_eq!(again, Some(Order::Pause));
+        assert_eq!(again, Some(GovernorAction::Pause));
     }
 
     #[test]
@@ -304,11 +310,11 @@ mod tests {
         (governor.settings.from, governor.settings.to) = (480, 1_080);
         // `at` begins in the 40th second of a minute.
         for (minute, ends_in_s) in [(479, 20), (1_080, 14 * 3_600 - 40)] {
-            let late = Situation {
+            let late = Conditions {
                 minute,
-                ..Situation::default()
+                ..Conditions::default()
             };
-            governor.next_order(at(0), &late, IDLE);
+            governor.next_action(at(0), &late, IDLE);
             let view = governor.pause_view(at(0)).unwrap();
             assert_eq!(view.cause, PauseCause::Hours);
             assert_eq!(view.ends_in_s, Some(ends_in_s));
@@ -328,26 +334,32 @@ mod tests {
 
     #[test]
     fn whoever_finishes_leaves_with_the_last_confirmed_result() {
-        let here = Situation::default();
+        let here = Conditions::default();
         let mut governor = Governor::new();
         governor.finish();
         let paused = orders(&mut governor, 0, &here, held(1, 0));
-        assert_eq!(paused, Some(Order::Pause));
+        assert_eq!(paused, Some(GovernorAction::Pause));
         assert_eq!(orders(&mut governor, 1, &here, held(1, 0)), None);
         assert_eq!(orders(&mut governor, 2, &here, held(0, 1)), None);
         assert!(governor.is_finishing());
-        assert_eq!(orders(&mut governor, 3, &here, IDLE), Some(Order::Leave));
+        assert_eq!(
+            orders(&mut governor, 3, &here, IDLE),
+            Some(GovernorAction::Leave)
+        );
         assert_eq!(orders(&mut governor, 4, &here, IDLE), None);
     }
 
     #[test]
     fn a_stop_that_was_asked_for_while_nothing_ran_hits_nothing_later() {
-        let here = Situation::default();
+        let here = Conditions::default();
         let mut governor = Governor::new();
         governor.stop();
         orders(&mut governor, 0, &here, held(1, 0));
         governor.pause(None);
-        assert_eq!(orders(&mut governor, 1, &here, IDLE), Some(Order::Pause));
+        assert_eq!(
+            orders(&mut governor, 1, &here, IDLE),
+            Some(GovernorAction::Pause)
+        );
         assert_eq!(orders(&mut governor, 2, &here, held(1, 0)), None);
     }
 }

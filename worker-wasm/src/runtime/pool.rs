@@ -7,12 +7,12 @@
 //! An executor has one [`Purpose`]. An attempt goes to an executor once: whatever ends without a
 //! report goes back to the server instead of running again.
 
+mod batch_size;
 mod current;
+mod duty_cycle;
 mod executor;
 mod failure;
-mod pace;
 mod recent;
-mod rests;
 
 use std::collections::{BTreeMap, VecDeque};
 use std::rc::Rc;
@@ -24,14 +24,14 @@ use shared::ids::{AttemptId, JobId};
 use shared::time::Millis;
 use shared::wire::ShardResult;
 
+use crate::runtime::pool::batch_size::BatchSizer;
+use crate::runtime::pool::duty_cycle::DutyCycle;
 use current::CurrentJobs;
 use executor::{Executor, Overdue, Unreported};
 use failure::Failure;
-use pace::Pace;
-use rests::Rests;
 
 use super::report::{ReadyReport, Report};
-use super::work::{Load, Purpose, Work};
+use super::work::{JobPayload, Purpose, Work};
 
 /// A terminated busy loop spins on for this long in Chromium, in milliseconds.
 const SPIN_AFTER_KILL_MS: u64 = 2_000;
@@ -67,7 +67,7 @@ pub(crate) enum Command {
     /// Send rows to it; the first time for a job with what they share.
     Post {
         executor: ExecutorId,
-        load: Option<Rc<Load>>,
+        load: Option<Rc<JobPayload>>,
         rows: Vec<f64>,
         items: Option<Arc<str>>,
     },
@@ -101,7 +101,7 @@ pub(crate) struct Pool {
     spinning: Vec<Millis>,
     /// Executors that were terminated while they may have been in WebAssembly.
     ended_in_wasm: u16,
-    rests: Rests,
+    duty_cycle: DutyCycle,
     units: u64,
     current: CurrentJobs,
     failed_starts: u32,
@@ -109,14 +109,14 @@ pub(crate) struct Pool {
     renewed: Option<Millis>,
     /// What the start of one took last, in milliseconds.
     start_ms: u64,
-    paces: IndexMap<JobId, Pace>,
+    batch_sizers: IndexMap<JobId, BatchSizer>,
     deaths: IndexMap<JobId, u32>,
     commands: VecDeque<Command>,
 }
 
 /// Where work may go.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum Place {
+enum Placement {
     Existing(ExecutorId),
     New,
 }
@@ -132,13 +132,13 @@ impl Pool {
             next_id: 1,
             spinning: Vec::new(),
             ended_in_wasm: 0,
-            rests: Rests::default(),
+            duty_cycle: DutyCycle::default(),
             units: 0,
             current: CurrentJobs::default(),
             failed_starts: 0,
             renewed: None,
             start_ms: 0,
-            paces: IndexMap::default(),
+            batch_sizers: IndexMap::default(),
             deaths: IndexMap::default(),
             commands: VecDeque::new(),
         }
@@ -172,7 +172,7 @@ impl Pool {
     /// Lets slots work for `duty` percent of their time, 1 to 100: after a shard they rest in
     /// proportion. What rests by another share goes on at once.
     pub(crate) fn set_duty(&mut self, duty: u8) {
-        self.rests.set_duty(duty);
+        self.duty_cycle.set_duty(duty);
     }
 
     /// Executors that were terminated while they may have been in WebAssembly, which some browsers go on with.
@@ -197,8 +197,8 @@ impl Pool {
     }
 
     /// What runs of `job`, while it does or has lately.
-    pub(crate) fn load_of(&self, job: JobId) -> Option<&Load> {
-        self.current.load_of(job)
+    pub(crate) fn payload_of(&self, job: JobId) -> Option<&JobPayload> {
+        self.current.payload_of(job)
     }
 
     /// Keeps nothing of `job` warm.
@@ -212,9 +212,9 @@ impl Pool {
         self.remove_idle(|_| true);
     }
 
-    fn remove_idle(&mut self, is_meant: impl Fn(JobId) -> bool) {
+    fn remove_idle(&mut self, matches: impl Fn(JobId) -> bool) {
         let idle = self.executors.iter();
-        let idle = idle.filter(|(_, it)| it.job().is_some_and(&is_meant) && !it.is_busy());
+        let idle = idle.filter(|(_, it)| it.job().is_some_and(&matches) && !it.is_busy());
         let idle: Vec<ExecutorId> = idle.map(|(id, _)| *id).collect();
         for id in idle {
             self.remove(id);
@@ -244,36 +244,36 @@ impl Pool {
     }
 
     /// Attempts that can be taken in, of so many that are `queued`; `None` where there is no room for them.
-    pub(crate) fn room_for(&self, purpose: Purpose, queued: usize) -> Option<usize> {
-        self.place_for(purpose)?;
+    pub(crate) fn capacity_for(&self, purpose: Purpose, queued: usize) -> Option<usize> {
+        self.placement_for(purpose)?;
         let job = purpose.job;
         Some(if self.is_suspect(job) {
             1
         } else {
-            self.pace(job).chunk(queued / self.slots.max(1))
+            self.batch_sizer(job).chunk(queued / self.slots.max(1))
         })
     }
 
     /// Whether there is memory for a shard of `job`, where each of its executors needs an interpreter.
-    pub(crate) fn bears_interpreter(&self, job: JobId) -> bool {
+    pub(crate) fn has_memory_for_interpreter(&self, job: JobId) -> bool {
         let is_own = |id| {
             self.executors
                 .get(&id)
                 .is_some_and(|it| it.job() == Some(job))
         };
         let purpose = Purpose { job, checks: false };
-        matches!(self.place_for(purpose), Some(Place::Existing(id)) if is_own(id))
+        matches!(self.placement_for(purpose), Some(Placement::Existing(id)) if is_own(id))
             || self.interpreters(Executor::is_busy) < self.most_interpreters
     }
 
-    /// Takes in work, for which [`Pool::room_for`] must have found room.
+    /// Takes in work, for which [`Pool::capacity_for`] must have found room.
     pub(crate) fn give(&mut self, now: Millis, work: Work) {
         self.current.note(now, &work);
         if work.load.language.needs_interpreter() {
-            self.make_room(work.job);
+            self.evict_interpreters(work.job);
         }
-        let id = match self.place_for(work.purpose()) {
-            Some(Place::Existing(id))
+        let id = match self.placement_for(work.purpose()) {
+            Some(Placement::Existing(id))
                 if work.wants_fresh()
                     && self.is_used_and_idle(id)
                     && self.may_renew(now, work.load.language) =>
@@ -281,8 +281,8 @@ impl Pool {
                 self.remove(id);
                 self.spawn(now)
             }
-            Some(Place::Existing(id)) => id,
-            Some(Place::New) | None => self.spawn(now),
+            Some(Placement::Existing(id)) => id,
+            Some(Placement::New) | None => self.spawn(now),
         };
         let executor = self.executors.get_mut(&id).expect("chosen or just made");
         for (load, rows, items) in executor.give(now, &work) {
@@ -307,15 +307,15 @@ impl Pool {
                 };
                 let (job, was_busy) = (executor.job(), executor.is_busy());
                 let reported = executor.take_outcomes(now, outcomes);
-                if let Some((job, per_shard_us)) = reported.pace {
-                    recent::entry(&mut self.paces, job).observe(per_shard_us);
+                if let Some((job, per_shard_us)) = reported.batch_sizer {
+                    recent::entry(&mut self.batch_sizers, job).observe(per_shard_us);
                 }
                 let is_idle = !executor.is_busy();
                 let is_worn = executor.rows_sent() >= MAX_ROWS && is_idle;
                 let busy_since = executor.busy_since();
                 self.units = self.units.saturating_add(reported.units);
                 if was_busy && is_idle {
-                    self.rests.earn(now, busy_since);
+                    self.duty_cycle.earn(now, busy_since);
                 }
                 if let Some(job) = job {
                     self.current.touch(now, job);
@@ -370,7 +370,7 @@ impl Pool {
     /// Acts on deadlines that have come.
     pub(crate) fn tick(&mut self, now: Millis) {
         self.spinning.retain(|until| *until > now);
-        self.rests.end(now);
+        self.duty_cycle.end(now);
         if self.frame_is_overdue(now) || self.start_is_overdue(now) {
             self.frame_lost(now);
             return;
@@ -413,7 +413,7 @@ impl Pool {
         executors
             .chain(frame)
             .chain(self.spinning.iter().copied())
-            .chain(self.rests.ends())
+            .chain(self.duty_cycle.ends())
             .min()
     }
 
@@ -434,8 +434,8 @@ impl Pool {
         self.failed_starts = 0;
     }
 
-    fn pace(&self, job: JobId) -> Pace {
-        self.paces.get(&job).copied().unwrap_or_default()
+    fn batch_sizer(&self, job: JobId) -> BatchSizer {
+        self.batch_sizers.get(&job).copied().unwrap_or_default()
     }
 
     /// A job that has killed an executor runs one shard at a time and nothing beside it, so that the
@@ -444,7 +444,7 @@ impl Pool {
         self.deaths.get(&job).is_some_and(|deaths| *deaths > 0)
     }
 
-    fn place_for(&self, purpose: Purpose) -> Option<Place> {
+    fn placement_for(&self, purpose: Purpose) -> Option<Placement> {
         let job = purpose.job;
         if self.frame != Frame::Open {
             return None;
@@ -456,31 +456,31 @@ impl Pool {
         if self.is_suspect(job) && self.busy() > 0 {
             return None;
         }
-        if self.busy() + self.spinning.len() + self.rests.count() < self.slots {
+        if self.busy() + self.spinning.len() + self.duty_cycle.count() < self.slots {
             return Some(self.idle_for(purpose));
         }
-        self.top_up_for(purpose).map(Place::Existing)
+        self.top_up_for(purpose).map(Placement::Existing)
     }
 
-    fn idle_for(&self, purpose: Purpose) -> Place {
+    fn idle_for(&self, purpose: Purpose) -> Placement {
         let find = |wanted: &dyn Fn(&Executor) -> bool| {
             let found = self
                 .executors
                 .iter()
                 .find(|(_, it)| !it.is_busy() && wanted(it));
-            found.map(|(id, _)| Place::Existing(*id))
+            found.map(|(id, _)| Placement::Existing(*id))
         };
         find(&|it| it.purpose() == Some(purpose))
             .or_else(|| find(&|it| it.job().is_none()))
-            .unwrap_or(Place::New)
+            .unwrap_or(Placement::New)
     }
 
     /// An executor that would soon wait for its next message; none where slots rest in between.
     fn top_up_for(&self, purpose: Purpose) -> Option<ExecutorId> {
-        if self.rests.are_due() {
+        if self.duty_cycle.are_due() {
             return None;
         }
-        let ahead = self.pace(purpose.job).rows_ahead();
+        let ahead = self.batch_sizer(purpose.job).rows_ahead();
         self.executors
             .iter()
             .filter(|(_, it)| {
@@ -490,15 +490,15 @@ impl Pool {
             .map(|(id, _)| *id)
     }
 
-    /// Executors with an interpreter in them that `are_meant`.
-    fn interpreters(&self, are_meant: impl Fn(&Executor) -> bool) -> usize {
+    /// Executors with an interpreter in them that `filter_by`.
+    fn interpreters(&self, filter_by: impl Fn(&Executor) -> bool) -> usize {
         let executors = self.executors.values();
-        let executors = executors.filter(|it| it.has_interpreter() && are_meant(it));
+        let executors = executors.filter(|it| it.has_interpreter() && filter_by(it));
         executors.count()
     }
 
     /// Interpreters that other jobs have left behind go, where there is no memory for more.
-    fn make_room(&mut self, job: JobId) {
+    fn evict_interpreters(&mut self, job: JobId) {
         while self.interpreters(|_| true) >= self.most_interpreters {
             let is_left =
                 |it: &Executor| it.has_interpreter() && !it.is_busy() && it.job() != Some(job);
@@ -558,11 +558,11 @@ impl Pool {
     /// No more executors are kept warm than there are slots, and as many for checks.
     fn trim_idle(&mut self) {
         for checks in [false, true] {
-            let is_meant = |it: &Executor| it.purpose().is_some_and(|it| it.checks == checks);
-            let warm = self.executors.values().filter(|it| is_meant(it));
+            let matches = |it: &Executor| it.purpose().is_some_and(|it| it.checks == checks);
+            let warm = self.executors.values().filter(|it| matches(it));
             let surplus = warm.count().saturating_sub(self.slots);
             for _ in 0..surplus {
-                let idle = self.executors.iter().filter(|(_, it)| is_meant(it));
+                let idle = self.executors.iter().filter(|(_, it)| matches(it));
                 let oldest = idle
                     .filter_map(|(id, it)| it.idle_since().map(|since| (since, *id)))
                     .min_by_key(|(since, _)| *since);
@@ -619,7 +619,7 @@ impl Pool {
         let Some(executor) = self.remove(id) else {
             return;
         };
-        self.rests.earn(now, executor.busy_since());
+        self.duty_cycle.earn(now, executor.busy_since());
         if executor.may_be_in_wasm() {
             self.ended_in_wasm = self.ended_in_wasm.saturating_add(1);
         }

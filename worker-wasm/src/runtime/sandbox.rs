@@ -15,7 +15,7 @@ use web_sys::{MessageChannel, MessageEvent, MessagePort};
 
 use super::event::{Emit, Event, SandboxEvent};
 use super::pool::ExecutorId;
-use super::work::{COLUMNS, Load};
+use super::work::{COLUMNS, JobPayload};
 use crate::messages::to_js;
 
 /// A message to `sandbox/broker.js`.
@@ -44,19 +44,25 @@ enum BrokerCommand {
 #[derive(Deserialize)]
 #[serde(tag = "type", rename_all = "camelCase")]
 enum BrokerMessage {
-    Open { doors: Vec<String> },
+    Open {
+        #[serde(rename = "doors")]
+        leaks: Vec<String>,
+    },
     Pong,
-    Died { id: u32, reason: String },
+    Died {
+        id: u32,
+        reason: String,
+    },
 }
 
 /// A port and what listens on it.
 #[derive(Debug)]
-struct Ear {
+struct PortListener {
     port: MessagePort,
     _listener: Closure<dyn FnMut(MessageEvent)>,
 }
 
-impl Ear {
+impl PortListener {
     fn on(port: MessagePort, listener: impl FnMut(MessageEvent) + 'static) -> Self {
         let listener = Closure::new(listener);
         port.set_onmessage(Some(Closure::as_ref(&listener).unchecked_ref()));
@@ -67,7 +73,7 @@ impl Ear {
     }
 }
 
-impl Drop for Ear {
+impl Drop for PortListener {
     fn drop(&mut self) {
         self.port.set_onmessage(None);
         self.port.close();
@@ -75,12 +81,12 @@ impl Drop for Ear {
 }
 
 /// Listens for the end of whatever is at the other side of a port.
-struct End {
+struct CloseListener {
     port: MessagePort,
     _listener: Closure<dyn FnMut()>,
 }
 
-impl End {
+impl CloseListener {
     fn of(port: MessagePort, emit: &Emit) -> Self {
         let emit = Rc::clone(emit);
         let listener = Closure::new(move || emit(Event::Sandbox(SandboxEvent::Closed)));
@@ -92,7 +98,7 @@ impl End {
     }
 }
 
-impl Drop for End {
+impl Drop for CloseListener {
     fn drop(&mut self) {
         set_onclose(&self.port, &JsValue::NULL);
     }
@@ -105,8 +111,8 @@ fn set_onclose(port: &MessagePort, listener: &JsValue) {
 /// The ports of the frame that is in use.
 pub(super) struct Sandbox {
     emit: Emit,
-    control: Option<(Ear, End)>,
-    executors: BTreeMap<ExecutorId, Ear>,
+    control: Option<(PortListener, CloseListener)>,
+    executors: BTreeMap<ExecutorId, PortListener>,
     files: BTreeMap<Digest32, JsValue>,
 }
 
@@ -124,14 +130,14 @@ impl Sandbox {
     pub(super) fn attach(&mut self, control: MessagePort) {
         self.detach();
         let emit = Rc::clone(&self.emit);
-        let end = End::of(control.clone(), &self.emit);
-        let ear = Ear::on(control, move |event| {
+        let end = CloseListener::of(control.clone(), &self.emit);
+        let port_listener = PortListener::on(control, move |event| {
             // The broker runs next to untrusted code, so malformed messages are dropped.
             let Ok(message) = serde_wasm_bindgen::from_value(event.data()) else {
                 return;
             };
             emit(Event::Sandbox(match message {
-                BrokerMessage::Open { doors } => SandboxEvent::Opened { doors },
+                BrokerMessage::Open { leaks } => SandboxEvent::Opened { leaks },
                 BrokerMessage::Pong => SandboxEvent::Pong,
                 BrokerMessage::Died { id, reason } => SandboxEvent::Died {
                     id: ExecutorId(id),
@@ -139,7 +145,7 @@ impl Sandbox {
                 },
             }));
         });
-        self.control = Some((ear, end));
+        self.control = Some((port_listener, end));
     }
 
     /// Forgets the frame and its executors.
@@ -152,11 +158,11 @@ impl Sandbox {
     pub(super) fn spawn(&mut self, id: ExecutorId, is_probe: bool) {
         let channel = MessageChannel::new().expect_throw("workers have message channels");
         let emit = Rc::clone(&self.emit);
-        let ear = Ear::on(channel.port1(), move |event| {
+        let port_listener = PortListener::on(channel.port1(), move |event| {
             let text = event.data().as_string();
-            emit(Event::Sandbox(SandboxEvent::Said { id, text }));
+            emit(Event::Sandbox(SandboxEvent::Message { id, text }));
         });
-        self.executors.insert(id, ear);
+        self.executors.insert(id, port_listener);
         let port = channel.port2();
         let command = BrokerCommand::Spawn {
             id: id.0,
@@ -181,7 +187,7 @@ impl Sandbox {
     pub(super) fn post(
         &self,
         id: ExecutorId,
-        load: Option<&Load>,
+        load: Option<&JobPayload>,
         rows: &[f64],
         items: Option<&str>,
     ) {
@@ -230,7 +236,7 @@ impl Sandbox {
         list.into()
     }
 
-    fn load_record(&self, load: &Load) -> JsValue {
+    fn load_record(&self, load: &JobPayload) -> JsValue {
         let parent_job_id = load.parent_job_id.as_deref();
         let files = read_file_list(load.files.as_deref().unwrap_or_default());
         record([

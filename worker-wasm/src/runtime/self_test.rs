@@ -13,7 +13,7 @@ use shared::time::Millis;
 use shared::wire::{ResultStatus, ShardResult};
 
 use super::report::{ReadyReport, Report};
-use super::work::{Load, Shard};
+use super::work::{JobPayload, Shard};
 use crate::messages::SelfTestOutcome;
 
 /// A frame that is not there by then is asked for again, in milliseconds: that is the network's doing. Each
@@ -34,7 +34,10 @@ pub(crate) enum Step {
     /// Start an executor that probes.
     Spawn,
     /// Let it run this.
-    Post { load: Rc<Load>, rows: Vec<f64> },
+    Post {
+        load: Rc<JobPayload>,
+        rows: Vec<f64>,
+    },
     /// Terminate it; this came out.
     Done(SelfTestOutcome),
     /// Nothing.
@@ -78,13 +81,13 @@ impl SelfTest {
     }
 
     /// The frame is there and could open these doors.
-    pub(crate) fn frame_opened(&mut self, now: Millis, doors: &[String]) -> Step {
+    pub(crate) fn frame_opened(&mut self, now: Millis, leaks: &[String]) -> Step {
         if self.stage != Stage::Frame {
             return Step::Wait;
         }
         self.note(
             FRAME_PROBES,
-            doors.iter().map(|door| format!("frame {door}")),
+            leaks.iter().map(|door| format!("frame {door}")),
         );
         self.stage = Stage::Probing;
         self.due = now.plus(LIMIT_MS);
@@ -184,8 +187,8 @@ impl SelfTest {
     }
 }
 
-fn check_work() -> (Rc<Load>, Vec<f64>) {
-    let load = Load {
+fn check_work() -> (Rc<JobPayload>, Vec<f64>) {
+    let load = JobPayload {
         code: include_str!("../../sandbox/self-check.js").into(),
         args: "{}".into(),
         parent_job_id: None,
@@ -240,10 +243,10 @@ mod tests {
         }]))
     }
 
-    fn run(doors: &[&str], probed: Option<Report>, checked: Option<Report>) -> Step {
+    fn run(leaks: &[&str], probed: Option<Report>, checked: Option<Report>) -> Step {
         let mut test = SelfTest::new(Millis(0));
-        let doors: Vec<String> = doors.iter().map(|door| (*door).into()).collect();
-        assert_eq!(test.frame_opened(Millis(0), &doors), Step::Spawn);
+        let leaks: Vec<String> = leaks.iter().map(|door| (*door).into()).collect();
+        assert_eq!(test.frame_opened(Millis(0), &leaks), Step::Spawn);
         match test.reported(probed) {
             Step::Post { .. } => test.reported(checked),
             over @ (Step::Reframe | Step::Spawn | Step::Done(_) | Step::Wait) => over,

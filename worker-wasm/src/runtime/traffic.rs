@@ -15,7 +15,7 @@ pub(super) struct Traffic {
 
 impl Traffic {
     /// Adds what was carried.
-    pub(super) const fn carry(&mut self, bytes: usize) {
+    pub(super) const fn add_bytes(&mut self, bytes: usize) {
         self.bytes = self.bytes.saturating_add(bytes as u64);
     }
 
@@ -51,7 +51,7 @@ mod tests {
     #[test]
     fn every_day_begins_with_nothing() {
         let mut traffic = Traffic { day: 7, bytes: 0 };
-        traffic.carry(5);
+        traffic.add_bytes(5);
         traffic.turn_to(7);
         assert_eq!(traffic.bytes, 5);
         traffic.turn_to(8);

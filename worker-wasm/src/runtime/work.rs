@@ -17,7 +17,7 @@ pub(crate) const COLUMNS: usize = 9;
 
 /// What is the same for all shards of a job.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) struct Load {
+pub(crate) struct JobPayload {
     pub(crate) code: Arc<str>,
     pub(crate) args: Arc<str>,
     /// `None` in single runs, which are not told of shards.
@@ -38,7 +38,7 @@ pub(crate) struct Load {
     pub(crate) files: Option<Arc<str>>,
 }
 
-impl Load {
+impl JobPayload {
     /// Whether it may run WebAssembly: what runs its language is such, or its code speaks of it.
     pub(crate) fn has_wasm(&self) -> bool {
         self.language.needs_runtime() || self.code.contains("WebAssembly")
@@ -60,7 +60,7 @@ pub(crate) struct Shard {
 #[derive(Debug, Clone)]
 pub(crate) struct Work {
     pub(crate) job: JobId,
-    pub(crate) load: Rc<Load>,
+    pub(crate) load: Rc<JobPayload>,
     /// Of one shard, in milliseconds; 0 for none.
     pub(crate) timeout_ms: u64,
     pub(crate) shards: Vec<Shard>,
@@ -113,7 +113,7 @@ impl Shard {
 
 /// One message to an executor: what its shards share, where it was not told yet, a row for each, and their items,
 /// which others may follow.
-pub(crate) type Message = (Option<Rc<Load>>, Vec<f64>, Option<Arc<str>>);
+pub(crate) type Message = (Option<Rc<JobPayload>>, Vec<f64>, Option<Arc<str>>);
 
 impl Work {
     /// The items of the shards from `first` on.
@@ -158,7 +158,7 @@ impl Work {
             items: run.items().cloned(),
             tries: run.tries(),
             is_alone: run.is_alone(),
-            load: Rc::new(Load {
+            load: Rc::new(JobPayload {
                 code: Arc::clone(code),
                 args: Arc::clone(args),
                 total_shards: first.as_ref().map_or(1, |brain| brain.total_shards),

@@ -7,8 +7,9 @@ use std::process::Command;
 
 use anyhow::{Context, Result, ensure};
 
+use super::Staging;
 use super::layout::{SERVER, lay_out};
-use super::{Workshop, needs};
+use crate::package::glibc;
 use crate::tools;
 
 /// Settings of whoever runs the server, which an update leaves alone.
@@ -56,10 +57,10 @@ fi
 ];
 
 /// Packs `cluster-server_<version>_<architecture>.deb`.
-pub(super) fn pack(workshop: &Workshop<'_>) -> Result<PathBuf> {
-    let files = &workshop.files;
+pub(super) fn pack(staging: &Staging<'_>) -> Result<PathBuf> {
+    let files = &staging.files;
     let usr = files.join("usr");
-    lay_out(workshop.programs, "/usr", &usr)?;
+    lay_out(staging.programs, "/usr", &usr)?;
     // Debian's zsh looks there instead.
     let zsh = usr.join("share/zsh");
     fs::rename(zsh.join("site-functions"), zsh.join("vendor-completions"))?;
@@ -67,13 +68,16 @@ pub(super) fn pack(workshop: &Workshop<'_>) -> Result<PathBuf> {
     let server = usr.join("bin").join(SERVER);
     let settings = files.join(SETTINGS.trim_start_matches('/'));
     fs::create_dir_all(settings.parent().context("a file in a folder")?)?;
-    fs::write(&settings, said(Command::new(&server).arg("env-example"))?)?;
+    fs::write(
+        &settings,
+        stdout_of(Command::new(&server).arg("env-example"))?,
+    )?;
     // Secrets may stand there.
     fs::set_permissions(&settings, PermissionsExt::from_mode(0o600))?;
 
     let about = files.join("DEBIAN");
     fs::create_dir(&about)?;
-    let architecture = said(Command::new("dpkg").arg("--print-architecture"))?;
+    let architecture = stdout_of(Command::new("dpkg").arg("--print-architecture"))?;
     let architecture = architecture.trim();
     fs::write(about.join("control"), control(&server, architecture)?)?;
     fs::write(about.join("conffiles"), format!("{SETTINGS}\n"))?;
@@ -85,7 +89,7 @@ pub(super) fn pack(workshop: &Workshop<'_>) -> Result<PathBuf> {
 
     let version = env!("CARGO_PKG_VERSION");
     let package = format!("{SERVER}_{version}_{architecture}.deb");
-    let package = workshop.shelf.join(package);
+    let package = staging.output_dir.join(package);
     let mut build = Command::new("dpkg-deb");
     build.args(["--root-owner-group", "--build"]);
     tools::run(build.args([files, &package]))?;
@@ -107,12 +111,12 @@ Description: computer made of the browsers of volunteers
  Whoever opens an invite lends a device; scripts run there in a sandbox.
 ",
         env!("CARGO_PKG_VERSION"),
-        needs::glibc(server)?,
+        glibc::min_version(server)?,
     ))
 }
 
 /// What a program prints.
-fn said(command: &mut Command) -> Result<String> {
+fn stdout_of(command: &mut Command) -> Result<String> {
     let output = command.output();
     let output = output.with_context(|| format!("cannot start {command:?}"))?;
     ensure!(

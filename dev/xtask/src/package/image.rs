@@ -6,7 +6,8 @@ use std::path::PathBuf;
 use anyhow::{Context, Result, ensure};
 
 use super::layout::SERVER;
-use super::{Workshop, compress, file_name, needs};
+use super::{Staging, compress, file_name};
+use crate::package::glibc;
 
 const DOCKERFILE: &str = include_str!("../../../../deploy/Dockerfile");
 /// The stage that compiles, as the last one refers to what it made.
@@ -17,13 +18,13 @@ const MADE_IN: &str = " /image/";
 const BASES: [(u32, u32); 2] = [(12, 36), (13, 41)];
 
 /// Packs the program, an empty folder for its data, and what makes an image of them.
-pub(super) fn pack(workshop: &Workshop<'_>) -> Result<PathBuf> {
-    let server = workshop.files.join(SERVER);
-    fs::copy(workshop.programs.join(SERVER), &server)?;
-    fs::create_dir(workshop.files.join("data"))?;
-    let dockerfile = last_stage(DOCKERFILE, needs::glibc(&server)?)?;
-    fs::write(workshop.files.join("Dockerfile"), dockerfile)?;
-    compress(workshop, ".", &file_name("cluster-server-image"))
+pub(super) fn pack(staging: &Staging<'_>) -> Result<PathBuf> {
+    let server = staging.files.join(SERVER);
+    fs::copy(staging.programs.join(SERVER), &server)?;
+    fs::create_dir(staging.files.join("data"))?;
+    let dockerfile = last_stage(DOCKERFILE, glibc::min_version(&server)?)?;
+    fs::write(staging.files.join("Dockerfile"), dockerfile)?;
+    compress(staging, ".", &file_name("cluster-server-image"))
 }
 
 /// The last stage, which takes from the context what the first made, on a base with this glibc or a newer one.

@@ -16,26 +16,26 @@ const RUNNING: &str = include_str!("../../../../crates/installer/src/service/run
 
 /// Lays the files of what is in `programs` into `folder`, which will be `prefix` on the machines of others.
 pub(super) fn lay_out(programs: &Path, prefix: &str, folder: &Path) -> Result<()> {
-    let commands = made(folder, "bin")?;
-    let share = made(folder, "share")?;
+    let commands = create_dir(folder, "bin")?;
+    let share = create_dir(folder, "share")?;
     for program in PROGRAMS {
         let command = commands.join(program);
         let built = programs.join(program);
         fs::copy(&built, &command).with_context(|| built.display().to_string())?;
         tools::run(Command::new(command).arg("manual").arg(&share))?;
     }
-    let papers = made(&share, "doc/cluster-server")?;
-    for paper in ["LICENSE", "README.md"] {
-        fs::copy(tools::root().join(paper), papers.join(paper))?;
+    let docs = create_dir(&share, "doc/cluster-server")?;
+    for doc in ["LICENSE", "README.md"] {
+        fs::copy(tools::root().join(doc), docs.join(doc))?;
     }
-    let units = made(folder, "lib/systemd/system")?;
+    let units = create_dir(folder, "lib/systemd/system")?;
     Ok(fs::write(
         units.join(format!("{SERVER}.service")),
         unit(prefix),
     )?)
 }
 
-fn made(folder: &Path, name: &str) -> Result<std::path::PathBuf> {
+fn create_dir(folder: &Path, name: &str) -> Result<std::path::PathBuf> {
     let folder = folder.join(name);
     fs::create_dir_all(&folder)?;
     Ok(folder)

@@ -6,34 +6,34 @@ use js_sys::{Date, Reflect};
 use wasm_bindgen::prelude::*;
 use web_sys::Element;
 
-use super::{Happening, Host};
+use super::{Host, HostEvent};
 use crate::messages::ToRuntime;
-use crate::page::{address, awake, form, typed};
+use crate::page::{address, form, invite_input, wake_lock};
 use crate::slots::slots_of;
 
 /// An element, an event of it, and what that means.
-type Control = (&'static str, &'static str, fn() -> Happening);
+type Control = (&'static str, &'static str, fn() -> HostEvent);
 
 impl Host {
     pub(super) fn listen_to_buttons(&self) {
         let plain: [Control; 14] = [
-            ("start", "click", || Happening::StartPressed),
-            ("leave", "click", || Happening::LeavePressed),
-            ("pause-10", "click", || Happening::PausePressed(10)),
-            ("pause-60", "click", || Happening::PausePressed(60)),
-            ("pause-0", "click", || Happening::PausePressed(0)),
-            ("resume", "click", || Happening::ResumePressed),
-            ("stop", "click", || Happening::StopPressed),
-            ("finish", "click", || Happening::FinishPressed),
-            ("source-all", "click", || Happening::SourceWanted),
-            ("source-close", "click", || Happening::SourceClosed),
-            ("settings", "input", || Happening::SettingsMoved),
-            ("settings", "change", || Happening::SettingsChanged),
-            ("settings", "submit", || Happening::SettingsChanged),
-            ("invite", "submit", || Happening::InviteTyped),
+            ("start", "click", || HostEvent::StartPressed),
+            ("leave", "click", || HostEvent::LeavePressed),
+            ("pause-10", "click", || HostEvent::PausePressed(10)),
+            ("pause-60", "click", || HostEvent::PausePressed(60)),
+            ("pause-0", "click", || HostEvent::PausePressed(0)),
+            ("resume", "click", || HostEvent::ResumePressed),
+            ("stop", "click", || HostEvent::StopPressed),
+            ("finish", "click", || HostEvent::FinishPressed),
+            ("source-all", "click", || HostEvent::SourceWanted),
+            ("source-close", "click", || HostEvent::SourceClosed),
+            ("settings", "input", || HostEvent::SettingsMoved),
+            ("settings", "change", || HostEvent::SettingsChanged),
+            ("settings", "submit", || HostEvent::SettingsChanged),
+            ("invite", "submit", || HostEvent::InviteTyped),
         ];
-        for (id, event, happening) in plain {
-            self.on(id, event, move |_| Some(happening()));
+        for (id, event, host_event) in plain {
+            self.on(id, event, move |_| Some(host_event()));
         }
         self.on("jobs", "click", |event| {
             // What was pressed may lie within: translators of browsers wrap texts.
@@ -41,7 +41,7 @@ impl Host {
             let button = pressed.closest("button").ok()??;
             let said = |name: &str| Reflect::get(&button, &name.into()).ok()?.as_string();
             let job = said("value")?.parse().ok()?;
-            Some(Happening::JobPressed(said("name")?, job))
+            Some(HostEvent::JobPressed(said("name")?, job))
         });
     }
 
@@ -49,7 +49,7 @@ impl Host {
         &self,
         id: &str,
         event: &str,
-        happening: impl Fn(&web_sys::Event) -> Option<Happening> + 'static,
+        host_event: impl Fn(&web_sys::Event) -> Option<HostEvent> + 'static,
     ) {
         let Some(element) = self.dom.element(id) else {
             return;
@@ -58,8 +58,8 @@ impl Host {
         let happened = Closure::<dyn FnMut(web_sys::Event)>::new(move |event: web_sys::Event| {
             // A form is not sent anywhere.
             event.prevent_default();
-            if let Some(happening) = happening(&event) {
-                emit(happening);
+            if let Some(host_event) = host_event(&event) {
+                emit(host_event);
             }
         });
         let listener = happened.as_ref().unchecked_ref();
@@ -71,19 +71,19 @@ impl Host {
     }
 
     pub(super) fn show_settings(&mut self) {
-        self.settings = self.keepsakes.settings();
+        self.settings = self.persisted.settings();
         self.slots = slots_of(&self.facts());
         form::show(&self.dom, &self.settings, self.slots);
-        let is_possible = awake::is_possible(&self.window);
+        let is_possible = wake_lock::is_possible(&self.window);
         self.dom.set_hidden("awake-choice", !is_possible);
     }
 
     /// What was half typed is shown as it is meant.
     pub(super) fn settings_changed(&mut self) {
         self.settings = form::read(&self.dom, &self.settings, self.slots);
-        self.keepsakes.keep_settings(&self.settings);
+        self.persisted.save_settings(&self.settings);
         form::show(&self.dom, &self.settings, self.slots);
-        self.tell(&ToRuntime::Settings(self.settings));
+        self.notify(&ToRuntime::Settings(self.settings));
         self.keep_awake();
     }
 
@@ -96,25 +96,25 @@ impl Host {
     pub(super) fn pause(&self, minutes: u8) {
         let until = Date::now() + f64::from(minutes) * form::MINUTE_MS;
         let until = (minutes > 0).then_some(until as u64);
-        self.keepsakes.keep_pause(Some(until));
+        self.persisted.save_pause(Some(until));
         self.answer(&ToRuntime::Pause { until });
     }
 
     pub(super) fn resume(&self) {
-        self.keepsakes.keep_pause(None);
+        self.persisted.save_pause(None);
         self.answer(&ToRuntime::Resume);
     }
 
     /// Does what a button asks for that may be gone when it is done.
     pub(super) fn answer(&self, message: &ToRuntime) {
-        self.tell(message);
+        self.notify(message);
         self.dom.focus("headline");
     }
 
     pub(super) fn follow_typed(&self) {
         let typed = self.dom.element("invite-words");
         let typed = typed.and_then(|it| Reflect::get(&it, &"value".into()).ok()?.as_string());
-        let path = typed.and_then(|typed| typed::path(&typed));
+        let path = typed.and_then(|typed| invite_input::path(&typed));
         let url = path.and_then(|path| address::below_base(&self.document, &path));
         match url {
             Some(url) => {

@@ -11,12 +11,12 @@ use wasm_bindgen::prelude::*;
 use wasm_bindgen_futures::{JsFuture, spawn_local};
 use web_sys::Response;
 
-use super::{Happening, Host};
+use super::{Host, HostEvent};
 use crate::bearer::request;
 use crate::messages::LinkView;
-use crate::page::obstacle::Obstacle;
+use crate::page::blocked::BlockedReason;
 use crate::page::state::Event;
-use crate::page::{invite, texts};
+use crate::page::{invite, strings};
 
 /// Time between two tries to ask the server for its key, in milliseconds.
 const RETRY_MS: i32 = 4_000;
@@ -36,33 +36,33 @@ struct KeyConfig {
 impl Host {
     /// What the server will be shown.
     pub(super) fn credential(&self) -> Option<Credential> {
-        let worker = self.keepsakes.worker(&self.random16());
-        self.keepsakes.credential(&worker)
+        let worker = self.persisted.worker(&self.random16());
+        self.persisted.credential(&worker)
     }
 
     /// Asks whether the server would let us in: before the volunteer is asked for anything, and when
     /// a connection did not come about, of which a browser does not tell why.
-    pub(super) fn ask_entry(&self) {
+    pub(super) fn check_entry(&self) {
         match self.credential() {
             Some(Credential::Session { token: pass, .. } | Credential::Invite(pass)) => {
-                self.ask_entry_by(&pass);
+                self.check_entry_with(&pass);
             }
             None => {}
         }
     }
 
-    pub(super) fn ask_entry_by(&self, pass: &str) {
-        let worker = self.keepsakes.worker(&self.random16());
+    pub(super) fn check_entry_with(&self, pass: &str) {
+        let worker = self.persisted.worker(&self.random16());
         let path = format!("{ENTRY_PATH}{worker}");
         if let Ok(request) = request(&path, pass) {
             let promise = self.window.fetch_with_request(&request);
-            self.when_answered(promise, Happening::Entry);
+            self.emit_response(promise, HostEvent::Entry);
         }
     }
 
     /// An invitation that has ended since is not missed by who has joined. One that holds stands in for a
     /// session that is over.
-    pub(super) fn entry_told(&mut self, answer: Option<&str>) {
+    pub(super) fn on_entry_response(&mut self, answer: Option<&str>) {
         let entry: Option<WorkerEntry> = answer.and_then(|json| serde_json::from_str(json).ok());
         let is_full = entry.as_ref().is_some_and(|entry| entry.is_full);
         let is_there = answer.is_some();
@@ -71,8 +71,8 @@ impl Host {
         let Some(reason) = refusal.filter(|_| !self.is_working) else {
             return;
         };
-        match self.keepsakes.invite() {
-            Some(invite) if reason == texts::SESSION_OVER => self.ask_entry_by(&invite),
+        match self.persisted.invite() {
+            Some(invite) if reason == strings::SESSION_OVER => self.check_entry_with(&invite),
             Some(_) | None => {
                 let reason = self.dead_link.take().unwrap_or(reason);
                 self.block_invite(reason);
@@ -81,8 +81,8 @@ impl Host {
     }
 
     pub(super) fn block_invite(&mut self, reason: String) {
-        let obstacle = Obstacle::DeadInvite(reason);
-        self.state.apply(Event::Blocked(obstacle));
+        let blocked_reason = BlockedReason::DeadInvite(reason);
+        self.state.apply(Event::Blocked(blocked_reason));
     }
 
     /// Asks once a wait why it has to be waited.
@@ -99,21 +99,21 @@ impl Host {
             | LinkView::Dismissed(_) => 0,
         };
         if wait_ms > self.wait_ms {
-            self.ask_entry();
+            self.check_entry();
         }
         self.wait_ms = wait_ms;
     }
 
-    pub(super) fn ask_server(&self) {
+    pub(super) fn fetch_config(&self) {
         let promise = self.window.fetch_with_str(CONFIG_PATH);
-        self.when_answered(promise, Happening::Config);
+        self.emit_response(promise, HostEvent::Config);
     }
 
     /// Emits the text of an answer; `None` where there is none, or a refusal.
-    pub(super) fn when_answered(
+    pub(super) fn emit_response(
         &self,
         promise: Promise,
-        happening: fn(Option<String>) -> Happening,
+        host_event: fn(Option<String>) -> HostEvent,
     ) {
         let emit = Rc::clone(&self.emit);
         spawn_local(async move {
@@ -126,24 +126,24 @@ impl Host {
                 }
             };
             let text = answer.await.ok().and_then(|it| it.as_string());
-            emit(happening(text));
+            emit(host_event(text));
         });
     }
 
-    pub(super) fn server_answered(&mut self, answer: Option<&str>) {
+    pub(super) fn on_config_response(&mut self, answer: Option<&str>) {
         let Some(json) = answer else {
             self.state.apply(Event::ServerUnreachable);
-            return self.ask_later();
+            return self.retry_config_later();
         };
         let config: KeyConfig = serde_json::from_str(json).unwrap_or_default();
         let key = config.job_signing_public_key_spki_b64.clone();
         let event = match VerifyingKey::from_spki_b64(&key) {
-            Err(_) => Event::Blocked(Obstacle::BadKey),
+            Err(_) => Event::Blocked(BlockedReason::BadKey),
             Ok(known) => {
                 let fingerprint = known.kid().to_string();
-                let objection = self.objection(&key, &fingerprint);
-                match objection.filter(|_| self.is_vouched_for(&known, &config) != Some(true)) {
-                    Some(objection) => Event::Blocked(objection),
+                let key_mismatch = self.key_mismatch(&key, &fingerprint);
+                match key_mismatch.filter(|_| self.is_announced(&known, &config) != Some(true)) {
+                    Some(key_mismatch) => Event::Blocked(key_mismatch),
                     None => Event::KeyKnown { fingerprint },
                 }
             }
@@ -153,10 +153,12 @@ impl Host {
     }
 
     /// Whether a key has taken the place of one that would be taken; `None` where the configuration tells of no such.
-    fn is_vouched_for(&self, key: &VerifyingKey, config: &KeyConfig) -> Option<bool> {
+    fn is_announced(&self, key: &VerifyingKey, config: &KeyConfig) -> Option<bool> {
         let text = config.previous_job_signing_public_key_spki_b64.as_ref()?;
         let previous = VerifyingKey::from_spki_b64(text).ok()?;
-        let is_known = self.objection(text, &previous.kid().to_string()).is_none();
+        let is_known = self
+            .key_mismatch(text, &previous.kid().to_string())
+            .is_none();
         let announced =
             KeyRing::new(previous).accept(config.job_signing_key_announcement.as_ref()?);
         Some(is_known && announced == Ok(key.kid()))
@@ -164,20 +166,20 @@ impl Host {
 
     /// A key must be the one that the invitation names, or have taken its place since. Where none names any, it must be
     /// the one that this device has worked for before.
-    pub(super) fn objection(&self, key: &str, fingerprint: &str) -> Option<Obstacle> {
-        match self.keepsakes.invite().and_then(|it| invite::key_id(&it)) {
-            Some(named) => (named != fingerprint && !self.keepsakes.has_worked_for(key))
-                .then_some(Obstacle::OtherKey),
+    pub(super) fn key_mismatch(&self, key: &str, fingerprint: &str) -> Option<BlockedReason> {
+        match self.persisted.invite().and_then(|it| invite::key_id(&it)) {
+            Some(named) => (named != fingerprint && !self.persisted.has_worked_for(key))
+                .then_some(BlockedReason::OtherKey),
             None => self
-                .keepsakes
+                .persisted
                 .has_other_key(key)
-                .then_some(Obstacle::KeyChanged),
+                .then_some(BlockedReason::KeyChanged),
         }
     }
 
-    pub(super) fn ask_later(&self) {
+    pub(super) fn retry_config_later(&self) {
         let emit = Rc::clone(&self.emit);
-        let again = Closure::once_into_js(move || emit(Happening::RetryConfig));
+        let again = Closure::once_into_js(move || emit(HostEvent::RetryConfig));
         let again = again.unchecked_ref();
         self.window
             .set_timeout_with_callback_and_timeout_and_arguments_0(again, RETRY_MS)

@@ -6,9 +6,9 @@ use js_sys::Array;
 use wasm_bindgen::prelude::*;
 use web_sys::{MessageEvent, MessagePort, Worker};
 
-use super::{Happening, Host};
-use crate::messages::{FromRuntime, JoinOrder, LinkView, RuntimeStatus, ToRuntime, to_js};
-use crate::page::obstacle::Obstacle;
+use super::{Host, HostEvent};
+use crate::messages::{FromRuntime, JoinRequest, LinkView, RuntimeStatus, ToRuntime, to_js};
+use crate::page::blocked::BlockedReason;
 use crate::page::state::Event;
 use crate::page::{address, device};
 
@@ -29,11 +29,11 @@ impl Host {
         let emit = Rc::clone(&self.emit);
         let said = Closure::<dyn FnMut(MessageEvent)>::new(move |event: MessageEvent| {
             if let Ok(message) = serde_wasm_bindgen::from_value(event.data()) {
-                emit(Happening::Runtime(message));
+                emit(HostEvent::Runtime(message));
             }
         });
         let emit = Rc::clone(&self.emit);
-        let broke = Closure::<dyn FnMut()>::new(move || emit(Happening::RuntimeBroke));
+        let broke = Closure::<dyn FnMut()>::new(move || emit(HostEvent::RuntimeBroke));
         worker.set_onmessage(Some(said.as_ref().unchecked_ref()));
         worker.set_onerror(Some(broke.as_ref().unchecked_ref()));
         // They live as long as the page.
@@ -43,11 +43,11 @@ impl Host {
         Ok(())
     }
 
-    pub(super) fn runtime_said(&mut self, message: FromRuntime) {
+    pub(super) fn on_runtime_message(&mut self, message: FromRuntime) {
         match &message {
             FromRuntime::Booted => {
                 self.has_booted = true;
-                self.remind_runtime();
+                self.restore_runtime_settings();
                 self.replace_frame();
             }
             FromRuntime::NeedFrame => self.replace_frame(),
@@ -56,14 +56,14 @@ impl Host {
                 token,
                 signing_key,
             } => {
-                self.keepsakes.joined(worker, token);
-                self.keepsakes.keep_signing_key(signing_key);
+                self.persisted.joined(worker, token);
+                self.persisted.save_signing_key(signing_key);
                 self.signing_key = Some(signing_key.clone());
             }
             FromRuntime::Status(status) => {
                 self.count_traffic(status);
                 self.note_wait(&status.link);
-                let is_online = device::member(&self.window.navigator(), "onLine");
+                let is_online = device::property(&self.window.navigator(), "onLine");
                 self.state
                     .apply(Event::Online(is_online != Some(JsValue::FALSE)));
                 if matches!(status.link, LinkView::Left | LinkView::Dismissed(_)) {
@@ -91,21 +91,22 @@ impl Host {
 
     pub(super) fn replace_frame(&mut self) {
         let emit = Rc::clone(&self.emit);
-        let replaced = self.frame.replace(move |port| emit(Happening::Frame(port)));
+        let replaced = self.frame.replace(move |port| emit(HostEvent::Frame(port)));
         if replaced.is_err() {
-            self.state.apply(Event::Blocked(Obstacle::RuntimeBroke));
+            self.state
+                .apply(Event::Blocked(BlockedReason::RuntimeBroke));
         }
     }
 
     /// A runtime that breaks before it has said anything does not know this kind of worker.
     pub(super) fn runtime_broke(&mut self) {
-        let obstacle = if self.has_booted {
-            Obstacle::RuntimeBroke
+        let blocked_reason = if self.has_booted {
+            BlockedReason::RuntimeBroke
         } else {
-            Obstacle::OldBrowser("module workers or WebAssembly")
+            BlockedReason::OldBrowser("module workers or WebAssembly")
         };
         self.end_work();
-        self.state.apply(Event::Blocked(obstacle));
+        self.state.apply(Event::Blocked(blocked_reason));
     }
 
     /// Removes the sandbox and everything in it, and the runtime.
@@ -119,27 +120,27 @@ impl Host {
     }
 
     /// What a volunteer has said before holds again.
-    pub(super) fn remind_runtime(&mut self) {
-        self.tell(&ToRuntime::Settings(self.settings));
-        if let Some(until) = self.keepsakes.pause() {
-            self.tell(&ToRuntime::Pause { until });
+    pub(super) fn restore_runtime_settings(&mut self) {
+        self.notify(&ToRuntime::Settings(self.settings));
+        if let Some(until) = self.persisted.pause() {
+            self.notify(&ToRuntime::Pause { until });
         }
     }
 
     /// Adds up what all tabs of this device carry, and tells the runtime.
     pub(super) fn count_traffic(&mut self, status: &RuntimeStatus) {
-        let (day, kept) = self.carried;
+        let (day, kept) = self.traffic_today;
         let is_same_day = day == status.day;
         let kept = if is_same_day { kept } else { 0 };
         let more = status.day_bytes.saturating_sub(kept);
         if is_same_day && more < TRAFFIC_STEP {
             return;
         }
-        let bytes = self.keepsakes.carry(status.day, more);
-        self.carried = (status.day, bytes);
+        let bytes = self.persisted.add_bytes(status.day, more);
+        self.traffic_today = (status.day, bytes);
         if bytes != status.day_bytes {
             let day = status.day;
-            self.tell(&ToRuntime::Traffic { day, bytes });
+            self.notify(&ToRuntime::Traffic { day, bytes });
         }
     }
 
@@ -150,18 +151,18 @@ impl Host {
         self.state.apply(Event::Started);
         self.is_working = true;
         self.keep_awake();
-        self.tell(&ToRuntime::Join(Box::new(order)));
+        self.notify(&ToRuntime::Join(Box::new(order)));
         self.show();
         self.dom.focus("headline");
     }
 
-    pub(super) fn order(&self) -> Option<JoinOrder> {
-        let worker = self.keepsakes.worker(&self.random16());
-        Some(JoinOrder {
-            secret: self.keepsakes.secret(self.random16()),
-            credential: self.keepsakes.credential(&worker)?,
+    pub(super) fn order(&self) -> Option<JoinRequest> {
+        let worker = self.persisted.worker(&self.random16());
+        Some(JoinRequest {
+            secret: self.persisted.secret(self.random16()),
+            credential: self.persisted.credential(&worker)?,
             worker,
-            invite: self.keepsakes.invite(),
+            invite: self.persisted.invite(),
             signing_key: self.signing_key.clone()?,
             socket_url: address::socket_url(&self.document)?,
             contents_url: address::below_base(&self.document, CONTENTS_PATH)?.href(),
@@ -173,7 +174,7 @@ impl Host {
     /// The processors are free at once; the runtime says goodbye and ends by itself.
     pub(super) fn leave(&mut self) {
         self.frame.remove();
-        self.tell(&ToRuntime::Leave);
+        self.notify(&ToRuntime::Leave);
         self.is_working = false;
         self.keep_awake();
         self.state.apply(Event::LeaveAsked);
@@ -181,11 +182,11 @@ impl Host {
         self.dom.focus("headline");
     }
 
-    pub(super) fn tell(&self, message: &ToRuntime) {
-        self.tell_with(message, &[]);
+    pub(super) fn notify(&self, message: &ToRuntime) {
+        self.post_with_ports(message, &[]);
     }
 
-    pub(super) fn tell_with(&self, message: &ToRuntime, ports: &[MessagePort]) {
+    pub(super) fn post_with_ports(&self, message: &ToRuntime, ports: &[MessagePort]) {
         let Some(runtime) = &self.runtime else {
             return;
         };

@@ -5,8 +5,8 @@ use shared::ids::JobId;
 use super::view::{View, line_of};
 use super::*;
 use crate::messages::JobView;
-use crate::page::figures::in_fours;
-use crate::page::texts;
+use crate::page::format::group_hex;
+use crate::page::strings;
 use crate::rules::PauseCause;
 
 fn opened() -> State {
@@ -43,7 +43,7 @@ fn status(link: LinkView) -> RuntimeStatus {
         pause: None,
         is_finishing: false,
         is_slowed: false,
-        is_haunted: false,
+        has_runaway_code: false,
         day: 0,
         day_bytes: 0,
         jobs: Vec::new(),
@@ -181,8 +181,8 @@ fn a_sandbox_that_was_not_tested_to_the_end_can_be_tested_again() {
 #[test]
 fn the_first_obstacle_is_the_one_that_is_shown() {
     let mut state = opened();
-    state.apply(Event::Blocked(Obstacle::OtherKey));
-    state.apply(Event::Blocked(Obstacle::RuntimeBroke));
+    state.apply(Event::Blocked(BlockedReason::OtherKey));
+    state.apply(Event::Blocked(BlockedReason::RuntimeBroke));
     assert!(state.view().explanation.contains("another key"));
 }
 
@@ -254,18 +254,24 @@ fn a_server_without_room_is_told_apart_from_one_that_does_not_answer() {
         let view = state.view();
         (view.state, view.headline, view.countdown)
     };
-    let full = |state| (state, texts::FULL.to_owned(), "Next try in 4 s.".to_owned());
+    let full = |state| {
+        (
+            state,
+            strings::FULL.to_owned(),
+            "Next try in 4 s.".to_owned(),
+        )
+    };
     let mut state = ready();
     state.apply(Event::Started);
     let refused = || Event::Runtime(FromRuntime::Status(status(waiting(4_000))));
     state.apply(refused());
-    assert_ne!(told(&state).1, texts::FULL);
+    assert_ne!(told(&state).1, strings::FULL);
     state.apply(asked(true));
     assert_eq!(told(&state), full("connecting"));
     let joined = status(LinkView::Joined);
     state.apply(Event::Runtime(FromRuntime::Status(joined)));
     state.apply(refused());
-    assert_ne!(told(&state).1, texts::FULL, "it had room since");
+    assert_ne!(told(&state).1, strings::FULL, "it had room since");
     let sent_away = status(LinkView::Waiting {
         retry_in_ms: 4_000,
         reason: Some(ByeReason::Full),
@@ -282,11 +288,11 @@ fn a_filter_that_lets_no_lasting_connection_through_is_not_a_server_that_does_no
     state.apply(asked(false));
     state.apply(Event::Started);
     for times in 0..2 {
-        assert_ne!(state.view().explanation, texts::FILTERED, "{times}");
+        assert_ne!(state.view().explanation, strings::FILTERED, "{times}");
         state.apply(refused());
         state.apply(asked(false));
     }
-    assert_eq!(state.view().explanation, texts::FILTERED);
+    assert_eq!(state.view().explanation, strings::FILTERED);
     let nothing = Event::Asked {
         is_there: false,
         is_full: false,
@@ -297,7 +303,11 @@ fn a_filter_that_lets_no_lasting_connection_through_is_not_a_server_that_does_no
     let joined = status(LinkView::Joined);
     state.apply(Event::Runtime(FromRuntime::Status(joined)));
     state.apply(refused());
-    assert_ne!(state.view().explanation, texts::FILTERED, "it came through");
+    assert_ne!(
+        state.view().explanation,
+        strings::FILTERED,
+        "it came through"
+    );
 }
 
 #[test]
@@ -306,12 +316,12 @@ fn who_comes_back_to_a_page_that_slept_is_told_why_nothing_ran() {
     state.apply(Event::Frozen(false));
     assert_ne!(
         state.view().explanation,
-        texts::WAS_ASLEEP,
+        strings::WAS_ASLEEP,
         "it just opened"
     );
     state.apply(Event::Frozen(true));
     state.apply(Event::Frozen(false));
-    assert_eq!(state.view().explanation, texts::WAS_ASLEEP);
+    assert_eq!(state.view().explanation, strings::WAS_ASLEEP);
 }
 
 #[test]
@@ -457,7 +467,7 @@ fn leaving_shows_at_once_and_cannot_be_asked_twice() {
 #[test]
 fn a_dead_invitation_is_told_before_anything_is_asked() {
     let mut state = ready();
-    let reason = Obstacle::DeadInvite("stale_token".into());
+    let reason = BlockedReason::DeadInvite("stale_token".into());
     state.apply(Event::Blocked(reason));
     let view = state.view();
     assert!(!view.can_start && view.is_invite_asked);
@@ -517,6 +527,6 @@ fn refusals_are_counted_by_reason_the_latest_first() {
 
 #[test]
 fn fingerprints_are_grouped() {
-    assert_eq!(in_fours("0123456789ab"), "0123 4567 89ab");
-    assert_eq!(in_fours("01234"), "0123 4");
+    assert_eq!(group_hex("0123456789ab"), "0123 4567 89ab");
+    assert_eq!(group_hex("01234"), "0123 4");
 }

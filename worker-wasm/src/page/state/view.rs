@@ -4,9 +4,9 @@ use shared::ids::JobId;
 
 use super::{Mode, Refusal, State};
 use crate::messages::{JobView, LinkView, RuntimeStatus};
-use crate::page::obstacle::Obstacle;
+use crate::page::blocked::BlockedReason;
 use crate::page::source::{Source, SourceView};
-use crate::page::{figures, leaks, texts};
+use crate::page::{format, leaks, strings};
 use crate::rules::PauseCause;
 
 /// Shards of a job that are named.
@@ -38,7 +38,7 @@ pub(in crate::page) struct View {
     pub(in crate::page) resume_label: &'static str,
     pub(in crate::page) are_settings_shown: bool,
     pub(in crate::page) is_slowed: bool,
-    pub(in crate::page) is_haunted: bool,
+    pub(in crate::page) has_runaway_code: bool,
     /// What was done here is worth showing.
     pub(in crate::page) is_work_shown: bool,
     /// There is a field to type an invitation into.
@@ -75,7 +75,7 @@ impl State {
         let mode = self.mode();
         let (headline, explanation) = self.words(mode);
         let status = self.status.as_ref();
-        let count = |pick: fn(&RuntimeStatus) -> u64| figures::grouped(status.map_or(0, pick));
+        let count = |pick: fn(&RuntimeStatus) -> u64| format::grouped(status.map_or(0, pick));
         let can_leave = !matches!(
             mode,
             Mode::Preparing | Mode::Blocked | Mode::Ready | Mode::Left | Mode::Dismissed
@@ -89,7 +89,7 @@ impl State {
         let can_pause = can_leave && mode != Mode::Connecting && !is_finishing;
         View {
             state: mode.word(),
-            cause: pause.map_or("", |it| texts::pause_word(it.cause)),
+            cause: pause.map_or("", |it| strings::pause_word(it.cause)),
             headline: headline.into(),
             explanation,
             countdown: self.countdown(),
@@ -97,7 +97,7 @@ impl State {
             fingerprint: self
                 .fingerprint
                 .as_deref()
-                .map_or_else(String::new, figures::in_fours),
+                .map_or_else(String::new, format::group_hex),
             start_label: if self.is_returning {
                 "Start again"
             } else {
@@ -119,7 +119,7 @@ impl State {
             },
             are_settings_shown: can_leave || matches!(mode, Mode::Preparing | Mode::Ready),
             is_slowed: can_leave && status.is_some_and(|it| it.is_slowed),
-            is_haunted: status.is_some_and(|it| it.is_haunted),
+            has_runaway_code: status.is_some_and(|it| it.has_runaway_code),
             is_work_shown: match mode {
                 Mode::Preparing | Mode::Blocked | Mode::Ready => false,
                 Mode::Left | Mode::Dismissed => status.is_some_and(|status| status.done > 0),
@@ -139,9 +139,9 @@ impl State {
             unconfirmed: count(|status| status.unconfirmed.into()),
             slots: count(|status| status.slots.into()),
             units: count(|status| status.units),
-            computing_time: figures::duration(status.map_or(0, |status| status.run_ms / 1000)),
-            uptime: figures::duration(status.map_or(0, |status| status.uptime_s.into())),
-            traffic: figures::bytes(status.map_or(0, |status| status.day_bytes)),
+            computing_time: format::duration(status.map_or(0, |status| status.run_ms / 1000)),
+            uptime: format::duration(status.map_or(0, |status| status.uptime_s.into())),
+            traffic: format::bytes(status.map_or(0, |status| status.day_bytes)),
             chart: self.chart.points(),
             chart_text: self.chart.words(),
             jobs: status
@@ -160,10 +160,10 @@ impl State {
     fn needs_invite(&self, mode: Mode) -> bool {
         match mode {
             Mode::Blocked => matches!(
-                self.obstacle,
-                Some(Obstacle::NoInvite | Obstacle::DeadInvite(_))
+                self.blocked_reason,
+                Some(BlockedReason::NoInvite | BlockedReason::DeadInvite(_))
             ),
-            Mode::Dismissed => self.bye().is_some_and(texts::needs_invite),
+            Mode::Dismissed => self.bye().is_some_and(strings::needs_invite),
             Mode::Preparing
             | Mode::Ready
             | Mode::Connecting
@@ -181,10 +181,10 @@ impl State {
         match mode {
             Mode::Left => "Join again",
             Mode::Dismissed if !self.needs_invite(mode) => "Try again",
-            Mode::Blocked => match &self.obstacle {
-                Some(Obstacle::RuntimeBroke) => "Reload",
-                Some(Obstacle::KeyChanged) => "Check the key again",
-                Some(Obstacle::OpenSandbox(open)) if !leaks::are_found(open) => "Try again",
+            Mode::Blocked => match &self.blocked_reason {
+                Some(BlockedReason::RuntimeBroke) => "Reload",
+                Some(BlockedReason::KeyChanged) => "Check the key again",
+                Some(BlockedReason::OpenSandbox(open)) if !leaks::are_found(open) => "Try again",
                 Some(_) | None => "",
             },
             Mode::Preparing
@@ -207,12 +207,12 @@ impl State {
                 "Check the connection of this device. The page keeps trying.".into(),
             ),
             Mode::Preparing => ("One moment", "Checking this browser and the server.".into()),
-            Mode::Blocked => self.obstacle.as_ref().map_or_else(
+            Mode::Blocked => self.blocked_reason.as_ref().map_or_else(
                 || ("", String::new()),
-                |obstacle| {
+                |blocked_reason| {
                     (
-                        texts::obstacle_headline(obstacle),
-                        texts::obstacle(obstacle),
+                        strings::blocked_headline(blocked_reason),
+                        strings::blocked_reason(blocked_reason),
                     )
                 },
             ),
@@ -224,13 +224,13 @@ impl State {
                 "Ready when you are",
                 "Nothing runs until you press Start.".into(),
             ),
-            Mode::Connecting if self.is_full() => (texts::FULL, texts::FULL_MEANS.into()),
+            Mode::Connecting if self.is_full() => (strings::FULL, strings::FULL_MEANS.into()),
             Mode::Connecting => match self.status.as_ref().map(|status| &status.link) {
                 Some(LinkView::Waiting {
                     reason: Some(reason),
                     ..
-                }) => ("Not let in yet", texts::dismissal(reason).into()),
-                Some(_) if self.is_filtered() => ("Connecting", texts::FILTERED.into()),
+                }) => ("Not let in yet", strings::dismissal(reason).into()),
+                Some(_) if self.is_filtered() => ("Connecting", strings::FILTERED.into()),
                 Some(LinkView::Waiting { reason: None, .. }) => (
                     "Connecting",
                     "The server does not answer. The page keeps trying.".into(),
@@ -247,7 +247,7 @@ impl State {
             Mode::Idle => (
                 "Waiting for work",
                 if self.was_asleep {
-                    texts::WAS_ASLEEP
+                    strings::WAS_ASLEEP
                 } else {
                     "Connected. Work starts by itself as long as this page is open."
                 }
@@ -256,7 +256,7 @@ impl State {
             Mode::Running => (
                 "Computing",
                 if self.was_asleep {
-                    texts::WAS_ASLEEP
+                    strings::WAS_ASLEEP
                 } else {
                     "Keep this page open. You can use this device as always."
                 }
@@ -264,7 +264,9 @@ impl State {
             ),
             Mode::Paused => (
                 "Paused",
-                self.pause().map_or("", |it| texts::pause(it.cause)).into(),
+                self.pause()
+                    .map_or("", |it| strings::pause(it.cause))
+                    .into(),
             ),
             Mode::Finishing => (
                 "Finishing",
@@ -272,7 +274,7 @@ impl State {
             ),
             Mode::Reconnecting => (
                 if self.is_full() {
-                    texts::FULL
+                    strings::FULL
                 } else {
                     "Reconnecting"
                 },
@@ -287,7 +289,12 @@ impl State {
             ),
             Mode::Dismissed => self.bye().map_or_else(
                 || ("", String::new()),
-                |bye| (texts::dismissal_headline(bye), texts::dismissal(bye).into()),
+                |bye| {
+                    (
+                        strings::dismissal_headline(bye),
+                        strings::dismissal(bye).into(),
+                    )
+                },
             ),
         }
     }
@@ -298,10 +305,10 @@ impl State {
             Some(LinkView::Waiting {
                 reason: Some(reason),
                 ..
-            }) => texts::dismissal(reason),
-            Some(_) | None if self.is_full => texts::FULL_MEANS,
+            }) => strings::dismissal(reason),
+            Some(_) | None if self.is_full => strings::FULL_MEANS,
             Some(_) | None if self.is_offline => "This device is offline.",
-            Some(_) | None if self.is_filtered() => texts::FILTERED,
+            Some(_) | None if self.is_filtered() => strings::FILTERED,
             Some(_) | None => "The connection was lost.",
         }
     }
@@ -309,12 +316,12 @@ impl State {
     fn countdown(&self) -> String {
         let ends_in_s = self.pause().and_then(|it| it.ends_in_s);
         if let Some(seconds) = ends_in_s.filter(|_| self.mode() == Mode::Paused) {
-            return format!("Goes on in {}.", figures::duration(seconds.into()));
+            return format!("Goes on in {}.", format::duration(seconds.into()));
         }
         match self.status.as_ref().map(|status| &status.link) {
             Some(LinkView::Waiting { retry_in_ms, .. }) if !self.is_leaving => {
                 let seconds = u64::from(retry_in_ms.div_ceil(1000));
-                format!("Next try in {}.", figures::duration(seconds))
+                format!("Next try in {}.", format::duration(seconds))
             }
             Some(
                 LinkView::Waiting { .. }
@@ -336,12 +343,12 @@ impl State {
 
     /// Nothing that the headline says already.
     fn refusal_lines(&self) -> Vec<String> {
-        if self.obstacle == Some(Obstacle::KeyChanged) {
+        if self.blocked_reason == Some(BlockedReason::KeyChanged) {
             return Vec::new();
         }
         let line = |refusal: &Refusal| {
-            let words = texts::refusal(refusal.reason);
-            let times = figures::grouped(refusal.times.into());
+            let words = strings::refusal(refusal.reason);
+            let times = format::grouped(refusal.times.into());
             format!("{times}\u{d7} {words} ({})", refusal.detail)
         };
         self.refusals.iter().map(line).collect()

@@ -8,13 +8,13 @@ use web_sys::MessagePort;
 
 use super::{Runtime, SECOND_MS};
 use crate::messages::{FromRuntime, ToRuntime};
-use crate::rules::Situation;
-use crate::runtime::governor::{Held, MINUTES_A_DAY, Order};
+use crate::rules::Conditions;
+use crate::runtime::governor::{GovernorAction, InFlight, MINUTES_A_DAY};
 use crate::runtime::traffic::Traffic;
 use crate::slots::{interpreters_of, slots_of};
 
 impl Runtime {
-    pub(super) fn page_said(
+    pub(super) fn on_page_message(
         &mut self,
         now: Reading,
         message: ToRuntime,
@@ -53,21 +53,21 @@ impl Runtime {
 
     /// Tells the page what runs, as it was verified.
     pub(super) fn show_job(&self, job: JobId) {
-        let load = self.pool.load_of(job);
+        let load = self.pool.payload_of(job);
         let texts = load.map(|load| (load.code.to_string(), load.args.to_string()));
-        self.tell(&FromRuntime::Source { job, texts });
+        self.notify(&FromRuntime::Source { job, texts });
     }
 
     pub(super) fn refuse_job(&mut self, now: Reading, job: JobId, why: &str) {
         self.input(now, Input::RefuseJob(job));
-        self.tell(&FromRuntime::Refused {
+        self.notify(&FromRuntime::Refused {
             reason: RefusalReason::JobRefused,
             detail: format!("{why}: job {job}"),
         });
     }
 
     /// Has the clock looked at, and everything that depends on it.
-    pub(super) fn look_at_clock(&mut self, now: Reading) {
+    pub(super) fn on_clock_tick(&mut self, now: Reading) {
         if self.next_second.is_none_or(|at| at > now.mono) {
             return;
         }
@@ -82,14 +82,14 @@ impl Runtime {
         self.minute = (minutes % a_day) as u16;
         self.traffic.turn_to(minutes / a_day);
         self.set_slots(now);
-        while let Some(order) = self.next_order(now) {
+        while let Some(order) = self.next_action(now) {
             self.input(
                 now,
                 match order {
-                    Order::Pause => Input::Pause,
-                    Order::Resume => Input::Resume,
-                    Order::StopRunning => Input::StopRunning,
-                    Order::Leave => Input::Leave,
+                    GovernorAction::Pause => Input::Pause,
+                    GovernorAction::Resume => Input::Resume,
+                    GovernorAction::StopRunning => Input::StopRunning,
+                    GovernorAction::Leave => Input::Leave,
                 },
             );
         }
@@ -98,19 +98,19 @@ impl Runtime {
         }
     }
 
-    pub(super) fn next_order(&mut self, now: Reading) -> Option<Order> {
+    pub(super) fn next_action(&mut self, now: Reading) -> Option<GovernorAction> {
         let status = self.session.as_ref()?.status(now);
-        let held = Held {
+        let held = InFlight {
             running: status.running,
             undisposed: status.undisposed,
         };
-        let situation = self.situation();
-        self.governor.next_order(now, &situation, held)
+        let conditions = self.conditions();
+        self.governor.next_action(now, &conditions, held)
     }
 
-    pub(super) fn situation(&self) -> Situation {
+    pub(super) fn conditions(&self) -> Conditions {
         let percent = |level: f64| (level * 100.0 + 0.5) as u8;
-        Situation {
+        Conditions {
             is_charging: self.device.charging,
             battery: self.device.battery_level.map(percent),
             is_hidden: self.device.is_hidden(),
@@ -122,8 +122,8 @@ impl Runtime {
     /// Uses as many slots as device, volunteer and server allow, fewer while the device is busy.
     pub(super) fn set_slots(&mut self, now: Reading) {
         self.pool.set_interpreters(interpreters_of(&self.device));
-        let slots = self.strain.left_of(self.allowed_slots());
-        let slots = slots.saturating_sub(self.haunted_slots()).max(1);
+        let slots = self.contention.left_of(self.allowed_slots());
+        let slots = slots.saturating_sub(self.runaway_slots()).max(1);
         if slots != self.pool.slots() {
             self.pool.set_slots(slots);
             self.input(now, Input::Slots(slots));
@@ -131,7 +131,7 @@ impl Runtime {
     }
 
     /// Slots whose processors a program uses that the browser has not let go of.
-    pub(super) fn haunted_slots(&self) -> u16 {
+    pub(super) fn runaway_slots(&self) -> u16 {
         let keeps_loops = self.order.as_ref().is_some_and(|it| it.is_webkit);
         if keeps_loops {
             self.pool.ended_in_wasm()

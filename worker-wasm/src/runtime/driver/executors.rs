@@ -21,13 +21,13 @@ const PROBE: ExecutorId = ExecutorId(0);
 const FIRST_RESULT_BYTES: u32 = 1 << 20;
 
 impl Runtime {
-    pub(super) fn sandbox_said(&mut self, now: Reading, event: SandboxEvent) {
+    pub(super) fn on_sandbox_event(&mut self, now: Reading, event: SandboxEvent) {
         match event {
-            SandboxEvent::Opened { doors } => self.frame_opened(now, &doors),
+            SandboxEvent::Opened { leaks } => self.frame_opened(now, &leaks),
             SandboxEvent::Pong => {
                 if let Some(heartbeat) = &mut self.heartbeat {
                     let took_ms = heartbeat.answered(now.mono);
-                    self.strain.observe(took_ms, self.allowed_slots());
+                    self.contention.observe(took_ms, self.allowed_slots());
                 }
                 self.input(now, Input::SandboxAlive);
             }
@@ -41,27 +41,32 @@ impl Runtime {
                 self.follow(now, step);
             }
             SandboxEvent::Died { id, reason } => self.pool.died(now.mono, id, &reason),
-            SandboxEvent::Said { id: PROBE, text } => {
+            SandboxEvent::Message { id: PROBE, text } => {
                 let report = text.and_then(|text| report::parse(&text, usize::MAX).ok());
                 let step = self.self_test.reported(report);
                 self.follow(now, step);
             }
-            SandboxEvent::Said { id, text } => self.executor_said(now, id, text),
+            SandboxEvent::Message { id, text } => self.on_executor_message(now, id, text),
         }
     }
 
-    pub(super) fn frame_opened(&mut self, now: Reading, doors: &[String]) {
+    pub(super) fn frame_opened(&mut self, now: Reading, leaks: &[String]) {
         self.heartbeat = Some(Heartbeat::new(now.mono));
         self.input(now, Input::SandboxAlive);
         if self.self_test.is_over() {
             self.pool.frame_opened(now.mono);
         } else {
-            let step = self.self_test.frame_opened(now.mono, doors);
+            let step = self.self_test.frame_opened(now.mono, leaks);
             self.follow(now, step);
         }
     }
 
-    pub(super) fn executor_said(&mut self, now: Reading, id: ExecutorId, text: Option<String>) {
+    pub(super) fn on_executor_message(
+        &mut self,
+        now: Reading,
+        id: ExecutorId,
+        text: Option<String>,
+    ) {
         let most = self.max_result_bytes() as usize;
         match text.map(|text| report::parse(&text, most.max(4096))) {
             Some(Ok(report)) => self.pool.reported(now.mono, id, report),
@@ -81,13 +86,13 @@ impl Runtime {
                 if matches!(outcome, SelfTestOutcome::Passed { .. }) {
                     self.pool.frame_opened(now.mono);
                 }
-                self.tell(&FromRuntime::SelfTested(outcome.clone()));
+                self.notify(&FromRuntime::SelfTested(outcome.clone()));
                 self.tested = Some(outcome);
             }
         }
     }
 
-    pub(super) fn obey(&mut self, now: Reading, command: Command) {
+    pub(super) fn execute(&mut self, now: Reading, command: Command) {
         match command {
             Command::Spawn(id) => self.sandbox.spawn(id, false),
             Command::Kill(id) => self.sandbox.kill(id),
@@ -112,7 +117,7 @@ impl Runtime {
     pub(super) fn replace_frame(&mut self) {
         self.sandbox.detach();
         self.heartbeat = None;
-        self.tell(&FromRuntime::NeedFrame);
+        self.notify(&FromRuntime::NeedFrame);
     }
 
     pub(super) fn finished(&mut self, now: Reading, results: Vec<(AttemptId, ShardResult)>) {
@@ -134,7 +139,7 @@ impl Runtime {
                 let is_borne =
                     !language.needs_interpreter() || self.pool.bears_interpreter(job.job);
                 is_borne
-                    .then(|| self.pool.room_for(purpose, queued))
+                    .then(|| self.pool.capacity_for(purpose, queued))
                     .flatten()
             } else {
                 Some(1)

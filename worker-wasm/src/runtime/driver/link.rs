@@ -7,15 +7,15 @@ use shared::time::Reading;
 use shared::wire::SelfTest as SelfTestFact;
 
 use super::Runtime;
-use crate::messages::{FromRuntime, JoinOrder, SelfTestOutcome};
-use crate::runtime::arithmetic::arithmetic;
+use crate::messages::{FromRuntime, JoinRequest, SelfTestOutcome};
 use crate::runtime::contents;
 use crate::runtime::event::SocketEvent;
+use crate::runtime::numeric_class::arithmetic;
 use crate::runtime::socket::Socket;
 
 impl Runtime {
     /// Joins once the sandbox has proved itself; an order that comes without that is not followed.
-    pub(super) fn join(&mut self, now: Reading, order: Box<JoinOrder>) {
+    pub(super) fn join(&mut self, now: Reading, order: Box<JoinRequest>) {
         let Some(SelfTestOutcome::Passed { probes }) = self.tested else {
             return;
         };
@@ -25,7 +25,7 @@ impl Runtime {
         self.device = order.device.clone();
         self.joined_at = now.mono;
         self.next_second = Some(now.mono);
-        let slots = self.strain.left_of(self.allowed_slots());
+        let slots = self.contention.left_of(self.allowed_slots());
         self.pool.set_slots(slots);
         let config = SessionConfig {
             worker: order.worker.clone(),
@@ -41,14 +41,14 @@ impl Runtime {
         self.order = Some(order);
     }
 
-    pub(super) fn socket_said(&mut self, now: Reading, event: SocketEvent) {
+    pub(super) fn on_socket_event(&mut self, now: Reading, event: SocketEvent) {
         match event {
             SocketEvent::Opened => {
                 self.is_shut_out = false;
                 self.input(now, Input::Opened);
             }
             SocketEvent::Frame(frame) => {
-                self.traffic.carry(frame.len());
+                self.traffic.add_bytes(frame.len());
                 self.input(now, Input::Frame(frame));
             }
             SocketEvent::Closed => {
@@ -75,7 +75,7 @@ impl Runtime {
             }
             Action::Send(frame) => {
                 if let Some(socket) = &self.socket {
-                    self.traffic.carry(frame.len());
+                    self.traffic.add_bytes(frame.len());
                     socket.send(&frame);
                 }
             }
@@ -122,7 +122,7 @@ impl Runtime {
         match notice {
             Notice::Joined | Notice::Renewed => self.joined(),
             Notice::Refused { reason, detail } => {
-                self.tell(&FromRuntime::Refused { reason, detail });
+                self.notify(&FromRuntime::Refused { reason, detail });
             }
             Notice::Dismissed(reason) => self.bye = Some(reason),
             // The status says what follows from these.
@@ -140,7 +140,7 @@ impl Runtime {
         let token = session.token().unwrap_or_default().to_owned();
         let signing_key = session.signing_key().to_spki_b64();
         self.set_slots(now);
-        self.tell(&FromRuntime::Joined {
+        self.notify(&FromRuntime::Joined {
             worker,
             token,
             signing_key,

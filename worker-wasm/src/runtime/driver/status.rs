@@ -18,7 +18,7 @@ impl Runtime {
             return;
         };
         if self.shown.as_ref() != Some(&status) {
-            self.tell(&FromRuntime::Status(status.clone()));
+            self.notify(&FromRuntime::Status(status.clone()));
             self.shown = Some(status);
         }
     }
@@ -40,8 +40,8 @@ impl Runtime {
             uptime_s: (now.mono.since(self.joined_at) / SECOND_MS) as u32,
             pause: self.governor.pause_view(now),
             is_finishing: self.governor.is_finishing(),
-            is_slowed: self.strain.is_felt(),
-            is_haunted: self.haunted_slots() > 0,
+            is_slowed: self.contention.is_throttling(),
+            has_runaway_code: self.runaway_slots() > 0,
             day: self.traffic.day,
             day_bytes: self.traffic.bytes,
             jobs: self.jobs(now.mono),

@@ -6,7 +6,7 @@ use indexmap::IndexMap;
 use shared::ids::JobId;
 use shared::time::Millis;
 
-use crate::runtime::work::{Load, Work};
+use crate::runtime::work::{JobPayload, Work};
 
 /// What had work this recently counts as current, in milliseconds: short shards come and go.
 pub(super) const CURRENT_MS: u64 = 2_000;
@@ -19,7 +19,7 @@ pub(super) struct CurrentJobs(IndexMap<JobId, Current>);
 /// A job as it was given last.
 #[derive(Debug)]
 struct Current {
-    load: Rc<Load>,
+    load: Rc<JobPayload>,
     at: Millis,
 }
 
@@ -35,7 +35,7 @@ impl CurrentJobs {
             .map(|(job, _)| *job)
     }
 
-    pub(super) fn load_of(&self, job: JobId) -> Option<&Load> {
+    pub(super) fn payload_of(&self, job: JobId) -> Option<&JobPayload> {
         self.0.get(&job).map(|it| &*it.load)
     }
 

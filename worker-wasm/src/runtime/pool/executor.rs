@@ -88,7 +88,7 @@ pub(super) struct Reported {
     /// Units of those that returned.
     pub(super) units: u64,
     /// Microseconds a shard, where a whole message came to its end.
-    pub(super) pace: Option<(JobId, f64)>,
+    pub(super) batch_sizer: Option<(JobId, f64)>,
     /// Whether only rows were answered that were pending.
     pub(super) is_honest: bool,
 }
@@ -258,7 +258,7 @@ impl Executor {
         let mut reported = Reported {
             results: Vec::with_capacity(outcomes.len()),
             units: 0,
-            pace: None,
+            batch_sizer: None,
             is_honest: true,
         };
         for outcome in outcomes {
@@ -274,7 +274,7 @@ impl Executor {
             }
             if let Some(size) = self.take_finished_message() {
                 let spent_us = now.since(self.message_began) as f64 * 1000.0;
-                reported.pace = self.job().map(|job| (job, spent_us / size as f64));
+                reported.batch_sizer = self.job().map(|job| (job, spent_us / size as f64));
                 self.message_began = now;
             }
         }

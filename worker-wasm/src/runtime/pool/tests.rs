@@ -89,7 +89,7 @@ impl Tab {
         });
         Work {
             job,
-            load: Rc::new(Load {
+            load: Rc::new(JobPayload {
                 code: "return 1".into(),
                 args: "{}".into(),
                 parent_job_id: None,
@@ -116,8 +116,8 @@ impl Tab {
     }
 
     /// For shards that nobody was given before.
-    fn room_for(&self, job: JobId) -> Option<usize> {
-        self.pool.room_for(Purpose { job, checks: false }, 0)
+    fn capacity_for(&self, job: JobId) -> Option<usize> {
+        self.pool.capacity_for(Purpose { job, checks: false }, 0)
     }
 
     /// Gives shards that others were given before.
@@ -138,7 +138,7 @@ impl Tab {
     }
 
     fn give(&mut self, job: JobId, shards: usize, timeout_ms: u64) {
-        assert!(self.room_for(job).is_some(), "no room");
+        assert!(self.capacity_for(job).is_some(), "no room");
         let work = self.work(job, shards, timeout_ms, 1);
         self.pool.give(Millis(self.now), work);
         self.collect();
@@ -245,7 +245,7 @@ fn there_are_no_more_interpreters_than_memory_bears() {
     let first = tab.give_python(ONE, 0);
     tab.ready(first, &[]);
     assert!(!tab.pool.bears_interpreter(TWO));
-    assert!(tab.room_for(TWO).is_some(), "for other languages");
+    assert!(tab.capacity_for(TWO).is_some(), "for other languages");
     tab.answer(0, &[0]);
     assert!(tab.pool.bears_interpreter(ONE) && tab.pool.bears_interpreter(TWO));
     tab.give_python(TWO, 0);
@@ -274,22 +274,22 @@ fn a_spare_is_ready_before_any_work_and_is_replaced_when_taken() {
 #[test]
 fn an_unknown_job_gets_one_shard_a_slot_and_no_more() {
     let mut tab = Tab::new(2);
-    assert_eq!(tab.room_for(ONE), Some(1));
+    assert_eq!(tab.capacity_for(ONE), Some(1));
     tab.give(ONE, 1, 0);
     tab.give(ONE, 1, 0);
     assert_ne!(tab.posts[0].0, tab.posts[1].0);
-    assert_eq!(tab.room_for(ONE), None);
+    assert_eq!(tab.capacity_for(ONE), None);
 }
 
 #[test]
 fn short_shards_travel_together_and_the_next_message_waits_behind() {
     let mut tab = Tab::new(1);
     tab.warm_up(ONE);
-    assert_eq!(tab.room_for(ONE), Some(100));
+    assert_eq!(tab.capacity_for(ONE), Some(100));
     tab.give(ONE, 100, 0);
     tab.give(ONE, 100, 0);
     assert_eq!(tab.posts[1].0, tab.posts[2].0);
-    assert_eq!(tab.room_for(ONE), None, "two messages are enough");
+    assert_eq!(tab.capacity_for(ONE), None, "two messages are enough");
 }
 
 #[test]
@@ -308,7 +308,7 @@ fn what_checks_answers_of_others_has_one_executor_apart_from_other_shards() {
     let used = tab.posts[0].0;
     let fresh = tab.give_again(2, false);
     assert_ne!(fresh, used);
-    assert_eq!(tab.room_for(ONE), None, "there is one slot");
+    assert_eq!(tab.capacity_for(ONE), None, "there is one slot");
     tab.answer_last(2);
 
     tab.give(ONE, 1, 0);
@@ -424,9 +424,9 @@ fn a_killed_slot_counts_as_used_while_it_may_spin() {
     tab.give(ONE, 1, 1_000);
     tab.give(ONE, 1, 0);
     tab.wait(1_020);
-    assert_eq!(tab.room_for(ONE), None);
+    assert_eq!(tab.capacity_for(ONE), None);
     tab.wait(SPIN_AFTER_KILL_MS);
-    assert_eq!(tab.room_for(ONE), Some(1));
+    assert_eq!(tab.capacity_for(ONE), Some(1));
 }
 
 #[test]
@@ -452,9 +452,9 @@ fn when_all_slots_spin_the_frame_is_rebuilt() {
     tab.wait(1_020);
     assert_eq!(tab.finished.len(), 2);
     assert_eq!(tab.rebuilds, 1);
-    assert_eq!(tab.room_for(ONE), None, "there is no frame");
+    assert_eq!(tab.capacity_for(ONE), None, "there is no frame");
     tab.pool.frame_opened(Millis(tab.now));
-    assert_eq!(tab.room_for(ONE), Some(1));
+    assert_eq!(tab.capacity_for(ONE), Some(1));
 }
 
 #[test]
@@ -492,12 +492,12 @@ fn a_suspect_job_runs_one_shard_with_nothing_beside_it() {
     tab.give(ONE, 1, 0);
     tab.die(ExecutorId(1));
     tab.give(TWO, 1, 0);
-    assert_eq!(tab.room_for(ONE), None, "another job runs");
+    assert_eq!(tab.capacity_for(ONE), None, "another job runs");
     tab.answer(1, &[0]);
-    assert_eq!(tab.room_for(ONE), Some(1));
+    assert_eq!(tab.capacity_for(ONE), Some(1));
     tab.give(ONE, 1, 0);
-    assert_eq!(tab.room_for(ONE), None);
-    assert_eq!(tab.room_for(TWO), None);
+    assert_eq!(tab.capacity_for(ONE), None);
+    assert_eq!(tab.capacity_for(TWO), None);
 }
 
 #[test]
@@ -605,11 +605,11 @@ fn a_slot_rests_in_proportion_to_what_it_did() {
         tab.answer(0, &[0]);
         if rest_ms > 0 {
             tab.wait(rest_ms - 1);
-            assert_eq!(tab.room_for(ONE), None, "{duty} %");
+            assert_eq!(tab.capacity_for(ONE), None, "{duty} %");
             assert_eq!(tab.pool.next_deadline(), Some(Millis(tab.now + 1)));
             tab.wait(1);
         }
-        assert_eq!(tab.room_for(ONE), Some(1), "{duty} %");
+        assert_eq!(tab.capacity_for(ONE), Some(1), "{duty} %");
     }
 }
 
@@ -623,7 +623,11 @@ fn shards_that_are_too_short_for_a_rest_each_earn_one_together() {
         let row = tab.posts[place].1[0];
         tab.answer(place, &[row]);
     }
-    assert_eq!(tab.room_for(ONE), None, "a millisecond of rest for four");
+    assert_eq!(
+        tab.capacity_for(ONE),
+        None,
+        "a millisecond of rest for four"
+    );
 }
 
 #[test]
@@ -634,9 +638,9 @@ fn one_slot_rests_while_the_other_works() {
     tab.give(ONE, 1, 0);
     tab.wait(100);
     tab.answer(0, &[0]);
-    assert_eq!(tab.room_for(ONE), None, "one is busy, one rests");
+    assert_eq!(tab.capacity_for(ONE), None, "one is busy, one rests");
     tab.wait(100);
-    assert_eq!(tab.room_for(ONE), Some(1));
+    assert_eq!(tab.capacity_for(ONE), Some(1));
 }
 
 #[test]
@@ -645,7 +649,7 @@ fn where_slots_rest_nothing_waits_behind_what_runs() {
     tab.warm_up(ONE);
     tab.pool.set_duty(50);
     tab.give(ONE, 3, 0);
-    assert_eq!(tab.room_for(ONE), None);
+    assert_eq!(tab.capacity_for(ONE), None);
 }
 
 #[test]
@@ -655,9 +659,9 @@ fn more_duty_ends_a_rest_at_once() {
     tab.give(ONE, 1, 0);
     tab.wait(60_000);
     tab.answer(0, &[0]);
-    assert_eq!(tab.room_for(ONE), None);
+    assert_eq!(tab.capacity_for(ONE), None);
     tab.pool.set_duty(100);
-    assert_eq!(tab.room_for(ONE), Some(1));
+    assert_eq!(tab.capacity_for(ONE), Some(1));
 }
 
 #[test]
@@ -668,7 +672,7 @@ fn a_shard_that_was_stopped_has_worked_too() {
     tab.wait(1_020);
     tab.pool.frame_opened(Millis(tab.now));
     tab.wait(SPIN_AFTER_KILL_MS);
-    assert_eq!(tab.room_for(ONE), None, "nine seconds of rest");
+    assert_eq!(tab.capacity_for(ONE), None, "nine seconds of rest");
 }
 
 #[test]
@@ -694,13 +698,13 @@ fn a_job_is_current_while_it_runs_and_shortly_after() {
     tab.pool.give(Millis(0), work);
     tab.collect();
     assert_eq!(tab.pool.current(Millis(tab.now)), [(ONE, vec![7])]);
-    let load = tab.pool.load_of(ONE).unwrap();
+    let load = tab.pool.payload_of(ONE).unwrap();
     assert_eq!(&*load.code, "return 1");
     tab.answer(0, &[0]);
     assert_eq!(tab.pool.current(Millis(tab.now)), [(ONE, vec![])]);
     tab.wait(CURRENT_MS);
     assert_eq!(tab.pool.current(Millis(tab.now)), []);
-    assert_eq!(tab.pool.load_of(TWO), None);
+    assert_eq!(tab.pool.payload_of(TWO), None);
 }
 
 #[test]
@@ -710,7 +714,7 @@ fn a_refused_job_is_kept_nowhere() {
     tab.pool.forget_job(ONE);
     tab.collect();
     assert_eq!(tab.killed, [tab.posts[0].0]);
-    assert_eq!(tab.pool.load_of(ONE), None);
+    assert_eq!(tab.pool.payload_of(ONE), None);
 }
 
 #[test]

@@ -4,7 +4,7 @@ use serde::Serialize;
 use shared::api::RunEnvelope;
 use wasm_bindgen::JsValue;
 
-use crate::late::late;
+use crate::lazy::call_lazy;
 use crate::state::Key;
 
 /// Runs what `request` asks for, a body of `POST /api/jobs/run`, for one item of its data, a JSON text, in a sandbox of
@@ -20,17 +20,17 @@ pub(crate) async fn run_item(request: &str, item: &str, key: &Key) -> Option<Run
 }
 
 /// Why no device could even compile `code`, as far as this one can tell.
-pub(crate) async fn fault_of(code: &str) -> Option<String> {
+pub(crate) async fn compile_error(code: &str) -> Option<String> {
     let run = run("checkCode", &[code.into()]).await?;
     Some(run.error?.to_string())
 }
 
 /// The body of a job with what this device has computed of it, for others to be held to.
 pub(crate) async fn with_known(body: String) -> String {
-    let known = late("withKnown", &[body.as_str().into()]).await;
+    let known = call_lazy("withKnown", &[body.as_str().into()]).await;
     known.and_then(|it| it.as_string()).unwrap_or(body)
 }
 
 async fn run(name: &str, given: &[JsValue]) -> Option<RunEnvelope> {
-    serde_json::from_str(&late(name, given).await?.as_string()?).ok()
+    serde_json::from_str(&call_lazy(name, given).await?.as_string()?).ok()
 }

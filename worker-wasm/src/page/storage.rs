@@ -6,15 +6,15 @@ use std::collections::BTreeMap;
 use wasm_bindgen::JsValue;
 use web_sys::Storage;
 
-use super::keepsakes::Shelf;
+use crate::page::persisted::KeyValueStore;
 
 /// See the module.
-pub(super) struct StorageShelf {
+pub(super) struct BrowserStorage {
     storage: Option<Storage>,
     memory: RefCell<BTreeMap<String, String>>,
 }
 
-impl StorageShelf {
+impl BrowserStorage {
     /// Of what the browser gave; asking for blocked storage throws.
     pub(super) fn new(storage: Result<Option<Storage>, JsValue>) -> Self {
         Self {
@@ -24,7 +24,7 @@ impl StorageShelf {
     }
 }
 
-impl Shelf for StorageShelf {
+impl KeyValueStore for BrowserStorage {
     fn get(&self, key: &str) -> Option<String> {
         let kept = self.memory.borrow().get(key).cloned();
         kept.or_else(|| self.storage.as_ref()?.get_item(key).ok()?)

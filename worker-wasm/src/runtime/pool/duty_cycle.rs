@@ -6,7 +6,7 @@ use shared::time::Millis;
 const MAX_REST_MS: u64 = 3_600_000;
 
 #[derive(Debug)]
-pub(super) struct Rests {
+pub(super) struct DutyCycle {
     /// Share of its time that a slot may work, in percent.
     duty: u8,
     /// Until when slots rest from what they did.
@@ -15,7 +15,7 @@ pub(super) struct Rests {
     owed: u64,
 }
 
-impl Default for Rests {
+impl Default for DutyCycle {
     fn default() -> Self {
         Self {
             duty: 100,
@@ -25,7 +25,7 @@ impl Default for Rests {
     }
 }
 
-impl Rests {
+impl DutyCycle {
     /// What rests by another share goes on at once.
     pub(super) fn set_duty(&mut self, duty: u8) {
         if self.duty != duty {

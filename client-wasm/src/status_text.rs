@@ -13,7 +13,7 @@ pub fn title(state: &State) -> String {
     match shards.filter(|shards| is_going && shards.total > 0) {
         Some(shards) => format!("{} % · Cluster", percent(shards)),
         None if state.key().is_none() => "Cluster".to_owned(),
-        None => format!("{} · Cluster", state.place.name()),
+        None => format!("{} · Cluster", state.route.name()),
     }
 }
 
@@ -146,7 +146,7 @@ pub fn checks(checked: &Checked) -> String {
 pub fn link(link: Link) -> Option<&'static str> {
     match link {
         Link::Opening | Link::Live => None,
-        Link::Asking => Some("There is no live stream here; this is a few seconds old at most."),
+        Link::Polling => Some("There is no live stream here; this is a few seconds old at most."),
         Link::Broken => Some("The connection is lost. Trying again …"),
     }
 }

@@ -28,22 +28,22 @@ const PYTHON: [&str; 7] = [
 const WASM: [&str; 3] = ["memory.js", "wasi.js", "run.js"];
 
 /// A packed file and its name.
-pub(crate) type Pack = (&'static str, Vec<u8>);
+pub(crate) type RuntimeBundle = (&'static str, Vec<u8>);
 
 /// Makes the packs, or takes those that `target` has.
-pub(crate) fn make(root: &Path, target: &Path, demand: Mode) -> Result<Vec<Pack>> {
+pub(crate) fn make(root: &Path, target: &Path, demand: Mode) -> Result<Vec<RuntimeBundle>> {
     let languages = root.join(LANGUAGES);
-    let mut packs = vec![("wasm.pack", wasm(&languages.join("wasm"))?)];
+    let mut bundles = vec![("wasm.pack", wasm(&languages.join("wasm"))?)];
     if has_node() {
         let folder = target.join("python");
-        let pack = python(&languages.join("python"), &folder, demand)?;
-        packs.push(("python.pack", pack));
+        let bundle = python(&languages.join("python"), &folder, demand)?;
+        bundles.push(("python.pack", bundle));
     } else {
         println!(
             "Node.js or npm is missing, so the server will not run Python; all else is as with them"
         );
     }
-    Ok(packs)
+    Ok(bundles)
 }
 
 fn wasm(sources: &Path) -> Result<Vec<u8>> {
@@ -70,8 +70,8 @@ fn python(sources: &Path, folder: &Path, demand: Mode) -> Result<Vec<u8>> {
     let (quick, small) = (5, 9);
     let quality = if demand == Mode::Quick { quick } else { small };
     for quality in [small, quality] {
-        if let Ok(pack) = fs::read(kept(quality)) {
-            return Ok(pack);
+        if let Ok(bundle) = fs::read(kept(quality)) {
+            return Ok(bundle);
         }
     }
     println!("preparing Python");
@@ -115,9 +115,9 @@ mod tests {
         for (name, text) in WASM.into_iter().zip(["one();", "two();", "three();"]) {
             fs::write(folder.path().join(name), text).unwrap();
         }
-        let pack = wasm(folder.path()).unwrap();
+        let bundle = wasm(folder.path()).unwrap();
         let mut plain = Vec::new();
-        let mut reader = brotli::Decompressor::new(&pack[..], 4096);
+        let mut reader = brotli::Decompressor::new(&bundle[..], 4096);
         std::io::Read::read_to_end(&mut reader, &mut plain).unwrap();
         assert_eq!(plain, b"00000020one();two();three();");
     }

@@ -14,11 +14,11 @@ const NEWEST: f64 = 0.3;
 
 /// A moving average of the time that one shard takes a slot.
 #[derive(Debug, Clone, Copy, Default)]
-pub(super) struct Pace {
+pub(super) struct BatchSizer {
     shard_us: Option<f64>,
 }
 
-impl Pace {
+impl BatchSizer {
     pub(super) fn observe(&mut self, shard_us: f64) {
         let average = |old: f64| (1.0 - NEWEST) * old + NEWEST * shard_us;
         self.shard_us = Some(self.shard_us.map_or(shard_us, average));
@@ -47,16 +47,16 @@ impl Pace {
 mod tests {
     use super::*;
 
-    fn at(shard_us: f64) -> Pace {
-        let mut pace = Pace::default();
-        pace.observe(shard_us);
-        pace
+    fn at(shard_us: f64) -> BatchSizer {
+        let mut batch_sizer = BatchSizer::default();
+        batch_sizer.observe(shard_us);
+        batch_sizer
     }
 
     #[test]
     fn an_unknown_job_starts_with_one_shard() {
-        assert_eq!(Pace::default().chunk(0), 1);
-        assert_eq!(Pace::default().rows_ahead(), 0);
+        assert_eq!(BatchSizer::default().chunk(0), 1);
+        assert_eq!(BatchSizer::default().rows_ahead(), 0);
     }
 
     #[test]
@@ -76,10 +76,10 @@ mod tests {
 
     #[test]
     fn the_average_follows_a_change() {
-        let mut pace = at(5.0);
+        let mut batch_sizer = at(5.0);
         for _ in 0..20 {
-            pace.observe(100_000.0);
+            batch_sizer.observe(100_000.0);
         }
-        assert_eq!(pace.chunk(0), 1);
+        assert_eq!(batch_sizer.chunk(0), 1);
     }
 }

@@ -8,7 +8,7 @@ use shared::ids::JobId;
 
 /// A view.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
-pub enum Place {
+pub enum Route {
     /// The cluster at a glance.
     #[default]
     Home,
@@ -28,7 +28,7 @@ pub enum Place {
     Room,
 }
 
-impl Place {
+impl Route {
     /// Those that every view links to.
     pub const MAIN: [Self; 5] = [
         Self::Home,
@@ -79,7 +79,7 @@ impl Place {
     }
 }
 
-impl fmt::Display for Place {
+impl fmt::Display for Route {
     /// As it stands in an address, without the `#`.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
@@ -104,18 +104,18 @@ mod tests {
     #[test]
     fn every_view_is_found_by_its_address() {
         let id = ID.parse().unwrap();
-        let others = [Place::Like(id), Place::Job(id), Place::Room];
-        for place in Place::MAIN.into_iter().chain(others) {
-            assert_eq!(Place::of(&format!("#{place}")), place);
-            assert!(Place::MAIN.contains(&place.main()));
+        let others = [Route::Like(id), Route::Job(id), Route::Room];
+        for route in Route::MAIN.into_iter().chain(others) {
+            assert_eq!(Route::of(&format!("#{route}")), route);
+            assert!(Route::MAIN.contains(&route.main()));
         }
     }
 
     #[test]
     fn an_address_may_say_more_or_nothing() {
-        assert_eq!(Place::of("#jobs?status=failed&q=a/b"), Place::Jobs);
-        assert_eq!(Place::of("#jobs/17"), Place::Jobs);
-        assert_eq!(Place::of(""), Place::Home);
-        assert_eq!(Place::of("#nowhere"), Place::Home);
+        assert_eq!(Route::of("#jobs?status=failed&q=a/b"), Route::Jobs);
+        assert_eq!(Route::of("#jobs/17"), Route::Jobs);
+        assert_eq!(Route::of(""), Route::Home);
+        assert_eq!(Route::of("#nowhere"), Route::Home);
     }
 }

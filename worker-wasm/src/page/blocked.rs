@@ -2,7 +2,7 @@
 
 /// Why nothing can be started here.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(super) enum Obstacle {
+pub(super) enum BlockedReason {
     NoInvite,
     /// The server does not let anybody in with the invitation, for this reason.
     DeadInvite(String),

@@ -7,9 +7,9 @@ use web_sys::{AbortController, AbortSignal};
 
 /// Ends the following of a job when it is dropped.
 #[derive(Debug)]
-pub(crate) struct Following(Rc<Control>);
+pub(crate) struct Subscription(Rc<Control>);
 
-impl Following {
+impl Subscription {
     /// With what the follower holds of it.
     pub(crate) fn new() -> (Self, Rc<Control>) {
         let control = Rc::new(Control {
@@ -20,7 +20,7 @@ impl Following {
     }
 }
 
-impl Drop for Following {
+impl Drop for Subscription {
     fn drop(&mut self) {
         self.0.is_wanted.set(false);
         self.0.end_call();

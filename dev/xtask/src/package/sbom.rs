@@ -8,11 +8,11 @@ use anyhow::Result;
 use crate::tools;
 
 /// Writes it onto the shelf.
-pub(super) fn write(shelf: &Path) -> Result<PathBuf> {
+pub(super) fn write(output_dir: &Path) -> Result<PathBuf> {
     const VERSION: &str = env!("CARGO_PKG_VERSION");
-    let path = shelf.join(format!("cluster-{VERSION}.cdx.json"));
+    let path = output_dir.join(format!("cluster-{VERSION}.cdx.json"));
     let packages = third_party::all(&tools::root())?;
-    fs::write(&path, third_party::bill(VERSION, &packages))?;
+    fs::write(&path, third_party::sbom(VERSION, &packages))?;
     Ok(path)
 }
 
@@ -30,7 +30,7 @@ mod tests {
 
     use super::*;
 
-    const JUDGE: &str = "
+    const VALIDATOR: &str = "
 import sys
 from cyclonedx.schema import SchemaVersion
 from cyclonedx.validation.json import JsonStrictValidator
@@ -42,17 +42,21 @@ sys.exit(fault and str(fault))
     fn the_bill_is_as_its_standard_wants_it_and_names_what_is_built_in() {
         let folder = tempfile::tempdir().unwrap();
         let path = write(folder.path()).unwrap();
-        let mut judge = Command::new(ensure_judge().unwrap());
-        let judged = judge.args(["-c", JUDGE]).arg(&path).output().unwrap();
-        let said = String::from_utf8_lossy(&judged.stderr);
-        assert!(judged.status.success(), "{said}");
-        let bill = fs::read_to_string(path).unwrap();
+        let mut validator = Command::new(ensure_judge().unwrap());
+        let validated = validator
+            .args(["-c", VALIDATOR])
+            .arg(&path)
+            .output()
+            .unwrap();
+        let said = String::from_utf8_lossy(&validated.stderr);
+        assert!(validated.status.success(), "{said}");
+        let sbom = fs::read_to_string(path).unwrap();
         for part in [
             "pkg:cargo/axum@",
             "pkg:npm/%40codemirror/state@",
             "pkg:generic/Pyodide@",
         ] {
-            assert!(bill.contains(part), "{part}");
+            assert!(sbom.contains(part), "{part}");
         }
     }
 }

@@ -9,21 +9,21 @@ use wasm_bindgen::prelude::*;
 use wasm_bindgen_futures::{JsFuture, spawn_local};
 use web_sys::{VisibilityState, Window};
 
-use super::device::member;
+use super::device::property;
 
 /// The lock, if it is held.
 #[derive(Default)]
-pub(super) struct Awake {
+pub(super) struct ScreenLock {
     lock: Rc<RefCell<Option<JsValue>>>,
     is_wanted: Rc<Cell<bool>>,
 }
 
 /// Whether this browser can keep the screen on.
 pub(super) fn is_possible(window: &Window) -> bool {
-    member(&window.navigator(), "wakeLock").is_some()
+    property(&window.navigator(), "wakeLock").is_some()
 }
 
-impl Awake {
+impl ScreenLock {
     /// Keeps the screen on if `is_wanted` and the page is visible, else lets it go dark.
     pub(super) fn keep(&self, window: &Window, is_wanted: bool) {
         let is_visible = window
@@ -31,7 +31,7 @@ impl Awake {
             .is_some_and(|it| it.visibility_state() == VisibilityState::Visible);
         self.is_wanted.set(is_wanted);
         let lock = self.lock.take();
-        let released = lock.as_ref().and_then(|lock| member(lock, "released"));
+        let released = lock.as_ref().and_then(|lock| property(lock, "released"));
         let is_held = released.and_then(|it| it.as_bool()) == Some(false);
         match lock.filter(|_| is_held) {
             Some(lock) if is_wanted => *self.lock.borrow_mut() = Some(lock),
@@ -44,7 +44,7 @@ impl Awake {
     /// The browser may take its time, and what was wanted may have changed by then.
     fn take(&self, window: &Window) {
         let (held, is_wanted) = (Rc::clone(&self.lock), Rc::clone(&self.is_wanted));
-        let promise = member(&window.navigator(), "wakeLock")
+        let promise = property(&window.navigator(), "wakeLock")
             .and_then(|api| call(&api, "request", &"screen".into()));
         spawn_local(async move {
             // Without it the screen goes dark when the system wants it to.
@@ -67,11 +67,11 @@ impl Awake {
 /// Browsers put no page to sleep that holds a lock of any name. This one is held by nobody else, and only as
 /// long as the page works.
 #[derive(Default)]
-pub(super) struct Wakeful {
+pub(super) struct WebLock {
     release: Rc<RefCell<Option<Function>>>,
 }
 
-impl Wakeful {
+impl WebLock {
     pub(super) fn stay(&self, window: &Window, is_wanted: bool) {
         let release = self.release.take();
         match release {
@@ -85,14 +85,14 @@ impl Wakeful {
     }
 
     fn take(&self, window: &Window) {
-        let Some(locks) = member(&window.navigator(), "locks") else {
+        let Some(locks) = property(&window.navigator(), "locks") else {
             return;
         };
         let held = Promise::new(&mut |release, _| {
             self.release.replace(Some(release));
         });
         let hold = Closure::once_into_js(move || held);
-        let request = member(&locks, "request").and_then(|it| it.dyn_into::<Function>().ok());
+        let request = property(&locks, "request").and_then(|it| it.dyn_into::<Function>().ok());
         if let Some(request) = request {
             // Without it the page sleeps when the browser wants it to.
             let _ = request.call2(&locks, &Date::now().into(), &hold);
@@ -106,6 +106,6 @@ fn release(lock: &JsValue) {
 }
 
 fn call(object: &JsValue, name: &str, argument: &JsValue) -> Option<Promise> {
-    let function: Function = member(object, name)?.dyn_into().ok()?;
+    let function: Function = property(object, name)?.dyn_into().ok()?;
     function.call1(object, argument).ok()?.dyn_into().ok()
 }

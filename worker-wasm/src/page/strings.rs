@@ -3,56 +3,56 @@
 use shared::wire::{ByeReason, RefusalReason};
 
 use super::leaks;
-use super::obstacle::Obstacle;
+use crate::page::blocked::BlockedReason;
 use crate::rules::PauseCause;
 
 /// Why this page cannot offer to start, in a few words.
-pub(super) fn obstacle_headline(obstacle: &Obstacle) -> &'static str {
-    match obstacle {
-        Obstacle::NoInvite => "An invitation is needed",
-        Obstacle::DeadInvite(why) if why == SESSION_OVER => "A new invitation is needed",
-        Obstacle::DeadInvite(_) => DEAD_INVITE,
-        Obstacle::OldBrowser(_) => "This browser is too old",
-        Obstacle::BadKey | Obstacle::OtherKey => "Do not continue here",
-        Obstacle::KeyChanged => "Stopped: the key has changed",
-        Obstacle::OpenSandbox(open) if !leaks::are_found(open) => "The test did not finish",
-        Obstacle::OpenSandbox(_) => "This browser cannot take part",
-        Obstacle::RuntimeBroke => "Something broke",
+pub(super) fn blocked_headline(blocked_reason: &BlockedReason) -> &'static str {
+    match blocked_reason {
+        BlockedReason::NoInvite => "An invitation is needed",
+        BlockedReason::DeadInvite(why) if why == SESSION_OVER => "A new invitation is needed",
+        BlockedReason::DeadInvite(_) => DEAD_INVITE,
+        BlockedReason::OldBrowser(_) => "This browser is too old",
+        BlockedReason::BadKey | BlockedReason::OtherKey => "Do not continue here",
+        BlockedReason::KeyChanged => "Stopped: the key has changed",
+        BlockedReason::OpenSandbox(open) if !leaks::are_found(open) => "The test did not finish",
+        BlockedReason::OpenSandbox(_) => "This browser cannot take part",
+        BlockedReason::RuntimeBroke => "Something broke",
     }
 }
 
 /// Why this page cannot offer to start, and what a person can do about it.
-pub(super) fn obstacle(obstacle: &Obstacle) -> String {
-    match obstacle {
-        Obstacle::NoInvite => {
+pub(super) fn blocked_reason(blocked_reason: &BlockedReason) -> String {
+    match blocked_reason {
+        BlockedReason::NoInvite => {
             "This page needs an invitation. Open the link, or scan the code, that you were given, \
              or type its words here."
                 .into()
         }
-        Obstacle::DeadInvite(why) => unauthorized(why).into(),
-        Obstacle::OldBrowser(missing) => [
+        BlockedReason::DeadInvite(why) => unauthorized(why).into(),
+        BlockedReason::OldBrowser(missing) => [
             "It lacks ",
             missing,
             ". A current version of Chrome, Edge, Firefox or Safari will do.",
         ]
         .concat(),
-        Obstacle::BadKey => {
+        BlockedReason::BadKey => {
             "The server's signing key cannot be used, so nothing it sends could be checked. Please \
              tell whoever sent you here."
                 .into()
         }
-        Obstacle::OtherKey => {
+        BlockedReason::OtherKey => {
             "The server signs with another key than your invitation names. Do not continue; ask \
              whoever sent you here for a new link."
                 .into()
         }
-        Obstacle::KeyChanged => {
+        BlockedReason::KeyChanged => {
             "The server signs with another key than before, so nothing it sends can be checked, and \
              nothing of it runs. Ask whoever sent you here whether that is meant, and for a new link."
                 .into()
         }
-        Obstacle::OpenSandbox(open) => leaks::told(open),
-        Obstacle::RuntimeBroke => {
+        BlockedReason::OpenSandbox(open) => leaks::explain(open),
+        BlockedReason::RuntimeBroke => {
             "Reload this page to try again. What is finished is kept by the server.".into()
         }
     }

@@ -5,21 +5,21 @@ use wasm_bindgen::{JsCast, JsValue};
 use wasm_bindgen_futures::{JsFuture, spawn_local};
 
 /// What the function `name` gives; `None` where it does not load, or fails.
-pub(crate) async fn late(name: &str, given: &[JsValue]) -> Option<JsValue> {
+pub(crate) async fn call_lazy(name: &str, given: &[JsValue]) -> Option<JsValue> {
     let called = call(name, given).ok()?;
     JsFuture::from(called).await.ok()
 }
 
 /// Has the function `name` do something that the page can do without.
-pub(crate) fn have_late(name: &'static str, given: Vec<JsValue>) {
+pub(crate) fn spawn_lazy(name: &'static str, given: Vec<JsValue>) {
     spawn_local(async move {
-        late(name, &given).await;
+        call_lazy(name, &given).await;
     });
 }
 
 fn call(name: &str, given: &[JsValue]) -> Result<Promise, JsValue> {
     let global = js_sys::global();
-    let late: Function = Reflect::get(&global, &"late".into())?.dyn_into()?;
+    let call_lazy: Function = Reflect::get(&global, &"late".into())?.dyn_into()?;
     let given: Array = std::iter::once(&JsValue::from(name)).chain(given).collect();
-    late.apply(&global, &given)?.dyn_into()
+    call_lazy.apply(&global, &given)?.dyn_into()
 }

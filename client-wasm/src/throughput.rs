@@ -15,7 +15,7 @@ const LEAST_WATCHED_MS: u64 = 1_000;
 
 /// Progress as it was seen, oldest first.
 #[derive(Debug, Clone, Default)]
-pub struct Pace {
+pub struct Throughput {
     seen: VecDeque<Sample>,
 }
 
@@ -33,10 +33,10 @@ pub struct Estimate {
     /// Milliseconds until all shards are done; `None` while nothing moves.
     pub left_ms: Option<u64>,
     /// How much that may be off, as a part of it: from 0 to 1.
-    pub doubt: f64,
+    pub uncertainty: f64,
 }
 
-impl Pace {
+impl Throughput {
     /// Takes in how many shards were completed at a moment. Moments do not go back.
     pub fn record(&mut self, at: UnixMillis, completed: u64) {
         if self
@@ -69,14 +69,14 @@ impl Pace {
         let is_stalled = now.since(last.at) > WINDOW_MS.max(watched_ms / 2);
         Some(Estimate {
             per_second,
-            doubt: self.doubt(now, per_second),
+            uncertainty: self.uncertainty(now, per_second),
             left_ms: (!is_stalled).then_some((left as f64 * 1000.0 / per_second) as u64),
         })
     }
 
     /// What the number of shards leaves open, and how much the speed has changed between the two halves of what was
     /// seen. Shards that come one by one at random differ from their mean by the root of their number.
-    fn doubt(&self, now: UnixMillis, per_second: f64) -> f64 {
+    fn uncertainty(&self, now: UnixMillis, per_second: f64) -> f64 {
         let (Some(first), Some(last)) = (self.seen.front(), self.seen.back()) else {
             return 1.0;
         };
@@ -100,25 +100,28 @@ mod tests {
 
     #[test]
     fn an_even_pace_leaves_less_doubt_than_one_that_changes() {
-        let doubt = |shards: &dyn Fn(u64) -> u64| {
-            let mut pace = Pace::default();
+        let uncertainty = |shards: &dyn Fn(u64) -> u64| {
+            let mut throughput = Throughput::default();
             for second in 0..=20 {
-                pace.record(UnixMillis(second * 1_000), shards(second));
+                throughput.record(UnixMillis(second * 1_000), shards(second));
             }
-            pace.estimate(UnixMillis(20_000), 10_000).unwrap().doubt
+            throughput
+                .estimate(UnixMillis(20_000), 10_000)
+                .unwrap()
+                .uncertainty
         };
-        let even = doubt(&|second| 50 * second);
-        let slower = doubt(&|second| 50 * second.min(10) + 10 * second.saturating_sub(10));
+        let even = uncertainty(&|second| 50 * second);
+        let slower = uncertainty(&|second| 50 * second.min(10) + 10 * second.saturating_sub(10));
         assert!(even < 0.05, "{even}");
         assert!(slower > 0.5, "{slower}");
     }
 
-    fn seen(samples: &[(u64, u64)]) -> Pace {
-        let mut pace = Pace::default();
+    fn seen(samples: &[(u64, u64)]) -> Throughput {
+        let mut throughput = Throughput::default();
         for &(at, completed) in samples {
-            pace.record(UnixMillis(at), completed);
+            throughput.record(UnixMillis(at), completed);
         }
-        pace
+        throughput
     }
 
     #[test]
@@ -149,28 +152,29 @@ mod tests {
             };
             (second * 1_000, completed)
         });
-        let pace = seen(&slow_then_fast.collect::<Vec<_>>());
-        let estimate = pace.estimate(UnixMillis(40_000), 10_000).unwrap();
+        let throughput = seen(&slow_then_fast.collect::<Vec<_>>());
+        let estimate = throughput.estimate(UnixMillis(40_000), 10_000).unwrap();
         assert!((estimate.per_second - 100.0).abs() < 1.0, "{estimate:?}");
     }
 
     #[test]
     fn shards_that_take_minutes_have_a_speed_too() {
-        let pace = seen(&[(0, 0), (60_000, 1), (120_000, 2), (180_000, 3)]);
-        let estimate = pace.estimate(UnixMillis(180_000), 10).unwrap();
+        let throughput = seen(&[(0, 0), (60_000, 1), (120_000, 2), (180_000, 3)]);
+        let estimate = throughput.estimate(UnixMillis(180_000), 10).unwrap();
         assert_eq!(estimate.left_ms, Some(420_000));
     }
 
     #[test]
     fn a_job_that_stands_still_promises_nothing() {
-        let pace = seen(&[(0, 0), (1_000, 10)]);
+        let throughput = seen(&[(0, 0), (1_000, 10)]);
         assert!(
-            pace.estimate(UnixMillis(3_000), 20)
+            throughput
+                .estimate(UnixMillis(3_000), 20)
                 .unwrap()
                 .left_ms
                 .is_some()
         );
-        let stalled = pace.estimate(UnixMillis(60_000), 20).unwrap();
+        let stalled = throughput.estimate(UnixMillis(60_000), 20).unwrap();
         assert_eq!(stalled.left_ms, None);
         assert!(stalled.per_second < 1.0);
     }

@@ -24,24 +24,24 @@ const PAUSE: &str = "cluster_worker_pause";
 const NAME_LENGTH: usize = 6;
 
 /// A place that keeps texts by name, as well as it can.
-pub(super) trait Shelf {
+pub(super) trait KeyValueStore {
     fn get(&self, key: &str) -> Option<String>;
     fn set(&self, key: &str, value: &str);
 }
 
 /// See the module.
-pub(super) struct Keepsakes<S> {
+pub(super) struct PersistedState<S> {
     tab: S,
     device: S,
 }
 
-impl<S: Shelf> Keepsakes<S> {
+impl<S: KeyValueStore> PersistedState<S> {
     pub(super) const fn new(tab: S, device: S) -> Self {
         Self { tab, device }
     }
 
     /// Keeps the invitation for this tab.
-    pub(super) fn keep_invite(&self, invite: &str) {
+    pub(super) fn save_invite(&self, invite: &str) {
         self.tab.set(INVITE, invite);
         self.tab.set(SIGNING_KEY, "");
     }
@@ -51,7 +51,7 @@ impl<S: Shelf> Keepsakes<S> {
     }
 
     /// Keeps the key that this device works for.
-    pub(super) fn keep_signing_key(&self, key: &str) {
+    pub(super) fn save_signing_key(&self, key: &str) {
         self.device.set(SIGNING_KEY, key);
         self.tab.set(SIGNING_KEY, key);
     }
@@ -70,7 +70,7 @@ impl<S: Shelf> Keepsakes<S> {
         Settings::parse(&self.device.get(SETTINGS).unwrap_or_default())
     }
 
-    pub(super) fn keep_settings(&self, settings: &Settings) {
+    pub(super) fn save_settings(&self, settings: &Settings) {
         self.device.set(SETTINGS, &settings.line());
     }
 
@@ -80,7 +80,7 @@ impl<S: Shelf> Keepsakes<S> {
         Some(kept.parse().ok())
     }
 
-    pub(super) fn keep_pause(&self, pause: Option<Option<u64>>) {
+    pub(super) fn save_pause(&self, pause: Option<Option<u64>>) {
         let text = match pause {
             None => String::new(),
             Some(None) => "for good".into(),
@@ -90,7 +90,7 @@ impl<S: Shelf> Keepsakes<S> {
     }
 
     /// Bytes that this device has carried on `day`, with `more` added.
-    pub(super) fn carry(&self, day: u32, more: u64) -> u64 {
+    pub(super) fn add_bytes(&self, day: u32, more: u64) -> u64 {
         let kept = self.device.get(TRAFFIC).unwrap_or_default();
         let kept = kept.split_once(' ').and_then(|(of, bytes)| {
             let is_of_day = of.parse() == Ok(day);
@@ -129,8 +129,8 @@ impl<S: Shelf> Keepsakes<S> {
 
     /// What to join with as `worker`: the session of old, else the invitation.
     pub(super) fn credential(&self, worker: &WorkerId) -> Option<Credential> {
-        let is_own = |shelf: &S| shelf.get(WORKER).as_deref() == Some(worker.as_str());
-        let token_in = |shelf: &S| shelf.get(TOKEN).filter(|_| is_own(shelf));
+        let is_own = |store: &S| store.get(WORKER).as_deref() == Some(worker.as_str());
+        let token_in = |store: &S| store.get(TOKEN).filter(|_| is_own(store));
         match token_in(&self.tab).or_else(|| token_in(&self.device)) {
             Some(token) => Some(Credential::Session {
                 token,
@@ -143,9 +143,9 @@ impl<S: Shelf> Keepsakes<S> {
     /// Keeps what the server gave. The device takes it over too, unless it has a session of its own
     /// under another name.
     pub(super) fn joined(&self, worker: &WorkerId, token: &str) {
-        let keep = |shelf: &S| {
-            shelf.set(WORKER, worker.as_str());
-            shelf.set(TOKEN, token);
+        let keep = |store: &S| {
+            store.set(WORKER, worker.as_str());
+            store.set(TOKEN, token);
         };
         keep(&self.tab);
         let is_same = self.device.get(WORKER).as_deref() == Some(worker.as_str());
@@ -174,7 +174,7 @@ mod tests {
     #[derive(Clone, Default)]
     struct Memory(Rc<RefCell<BTreeMap<String, String>>>);
 
-    impl Shelf for Memory {
+    impl KeyValueStore for Memory {
         fn get(&self, key: &str) -> Option<String> {
             self.0.borrow().get(key).cloned()
         }
@@ -184,8 +184,8 @@ mod tests {
         }
     }
 
-    fn tab_of(device: &Memory) -> Keepsakes<Memory> {
-        Keepsakes::new(Memory::default(), device.clone())
+    fn tab_of(device: &Memory) -> PersistedState<Memory> {
+        PersistedState::new(Memory::default(), device.clone())
     }
 
     fn session(token: &str) -> Option<Credential> {
@@ -210,13 +210,13 @@ mod tests {
         let device = Memory::default();
         let tab = tab_of(&device);
         let settings = Settings::parse("3 50");
-        tab.keep_settings(&settings);
+        tab.save_settings(&settings);
         assert_eq!(tab_of(&device).settings(), settings);
         for pause in [Some(None), Some(Some(5)), None] {
-            tab.keep_pause(pause);
+            tab.save_pause(pause);
             assert_eq!(tab.pause(), pause);
         }
-        tab.keep_pause(Some(None));
+        tab.save_pause(Some(None));
         assert_eq!(tab_of(&device).pause(), None);
     }
 
@@ -224,7 +224,7 @@ mod tests {
     fn every_tab_notices_another_key_than_the_one_that_the_device_worked_for() {
         let device = Memory::default();
         assert!(!tab_of(&device).has_other_key("one"));
-        tab_of(&device).keep_signing_key("one");
+        tab_of(&device).save_signing_key("one");
         assert!(!tab_of(&device).has_other_key("one"));
         assert!(tab_of(&device).has_other_key("two"));
     }
@@ -232,11 +232,11 @@ mod tests {
     #[test]
     fn all_tabs_of_a_device_add_to_the_data_of_a_day() {
         let device = Memory::default();
-        assert_eq!(tab_of(&device).carry(7, 5), 5);
-        assert_eq!(tab_of(&device).carry(7, 6), 11);
-        assert_eq!(tab_of(&device).carry(8, 1), 1);
+        assert_eq!(tab_of(&device).add_bytes(7, 5), 5);
+        assert_eq!(tab_of(&device).add_bytes(7, 6), 11);
+        assert_eq!(tab_of(&device).add_bytes(8, 1), 1);
         device.set(TRAFFIC, "nonsense");
-        assert_eq!(tab_of(&device).carry(8, 1), 1);
+        assert_eq!(tab_of(&device).add_bytes(8, 1), 1);
     }
 
     #[test]
@@ -254,7 +254,7 @@ mod tests {
         let tab = tab_of(&device);
         let worker = tab.worker(&[1; 16]);
         assert_eq!(tab.credential(&worker), None);
-        tab.keep_invite("v1.a.b");
+        tab.save_invite("v1.a.b");
         assert_eq!(
             tab.credential(&worker),
             Some(Credential::Invite("v1.a.b".into()))

@@ -7,11 +7,11 @@ const LONGEST_MS: u64 = 10_000;
 
 /// Failures in a row.
 #[derive(Debug, Clone, Copy, Default)]
-pub struct Retry {
+pub struct Backoff {
     failures: u32,
 }
 
-impl Retry {
+impl Backoff {
     /// A call succeeded: the next failure is a first one.
     pub fn succeeded(&mut self) {
         self.failures = 0;
@@ -34,12 +34,12 @@ mod tests {
 
     #[test]
     fn delays_double_up_to_ten_seconds_and_start_over_after_a_success() {
-        let mut retry = Retry::default();
-        let delays: Vec<_> = (0..7).map(|_| retry.delay(1.0).as_millis()).collect();
+        let mut backoff = Backoff::default();
+        let delays: Vec<_> = (0..7).map(|_| backoff.delay(1.0).as_millis()).collect();
         assert_eq!(delays, [500, 1_000, 2_000, 4_000, 8_000, 10_000, 10_000]);
-        retry.succeeded();
-        assert_eq!(retry.delay(0.0).as_millis(), 250);
-        retry.failures = u32::MAX;
-        assert_eq!(retry.delay(0.0).as_millis(), 5_000);
+        backoff.succeeded();
+        assert_eq!(backoff.delay(0.0).as_millis(), 250);
+        backoff.failures = u32::MAX;
+        assert_eq!(backoff.delay(0.0).as_millis(), 5_000);
     }
 }

@@ -12,13 +12,13 @@ const FINE_ROW: u8 = 6;
 
 /// See the module.
 #[derive(Debug, Default)]
-pub(super) struct Strain {
+pub(super) struct Contention {
     spared: u16,
     late: u8,
     fine: u8,
 }
 
-impl Strain {
+impl Contention {
     /// Takes in how long an answer took, while `allowed` slots could be used.
     pub(super) fn observe(&mut self, took_ms: u64, allowed: u16) {
         if took_ms >= ASLEEP_MS {
@@ -46,7 +46,7 @@ impl Strain {
     }
 
     /// Whether any are spared.
-    pub(super) const fn is_felt(&self) -> bool {
+    pub(super) const fn is_throttling(&self) -> bool {
         self.spared > 0
     }
 }
@@ -55,12 +55,12 @@ impl Strain {
 mod tests {
     use super::*;
 
-    fn after(answers: &[u64]) -> Strain {
-        let mut strain = Strain::default();
+    fn after(answers: &[u64]) -> Contention {
+        let mut contention = Contention::default();
         for took_ms in answers {
-            strain.observe(*took_ms, 3);
+            contention.observe(*took_ms, 3);
         }
-        strain
+        contention
     }
 
     #[test]
@@ -70,27 +70,30 @@ mod tests {
         assert_eq!(after(&[300; 3]).left_of(3), 2);
         assert_eq!(after(&[300; 6]).left_of(3), 1);
         assert_eq!(after(&[300; 60]).left_of(3), 1);
-        let mut strain = Strain::default();
+        let mut contention = Contention::default();
         for left in [6, 3, 2, 1, 1] {
-            (0..LATE_ROW).for_each(|_| strain.observe(300, 12));
-            assert_eq!(strain.left_of(12), left);
+            (0..LATE_ROW).for_each(|_| contention.observe(300, 12));
+            assert_eq!(contention.left_of(12), left);
         }
     }
 
     #[test]
     fn slots_come_back_one_by_one_once_answers_are_in_time() {
-        let mut strain = after(&[300; 60]);
+        let mut contention = after(&[300; 60]);
         for (left, felt) in [(2, true), (3, false), (3, false)] {
             for _ in 0..6 {
-                strain.observe(5, 3);
+                contention.observe(5, 3);
             }
-            assert_eq!((strain.left_of(3), strain.is_felt()), (left, felt));
+            assert_eq!(
+                (contention.left_of(3), contention.is_throttling()),
+                (left, felt)
+            );
         }
     }
 
     #[test]
     fn sleep_is_no_strain() {
-        assert!(!after(&[3_600_000; 9]).is_felt());
+        assert!(!after(&[3_600_000; 9]).is_throttling());
     }
 
     #[test]

@@ -35,7 +35,7 @@ pub(super) fn bytes(bytes: u64) -> String {
 }
 
 /// Hex in groups of four, so that people can compare it.
-pub(super) fn in_fours(hex: &str) -> String {
+pub(super) fn group_hex(hex: &str) -> String {
     let mut groups = String::new();
     for (place, digit) in hex.chars().enumerate() {
         if place > 0 && place.is_multiple_of(4) {

@@ -5,13 +5,13 @@ use std::sync::Arc;
 use leptos::prelude::*;
 
 use crate::api::Submission;
-use crate::form::{Asked, Draft, Field, Source};
+use crate::form::{Draft, Field, LoadedRequest, Source};
 use crate::storage;
 use crate::table::Table;
 
 /// The fields of a job's forms, and which form is shown.
 #[derive(Debug, Clone, Copy)]
-pub(crate) struct Typed {
+pub(crate) struct Inputs {
     pub(crate) kind: RwSignal<Submission>,
     /// The file that was chosen last, once it was sent.
     pub(crate) table: RwSignal<Option<Arc<Table>>>,
@@ -20,7 +20,7 @@ pub(crate) struct Typed {
     fields: [RwSignal<String>; Field::ALL.len()],
 }
 
-impl Default for Typed {
+impl Default for Inputs {
     /// What was being written when the page was loaded anew, or else an example.
     fn default() -> Self {
         let draft = storage::load_draft().unwrap_or_default();
@@ -33,7 +33,7 @@ impl Default for Typed {
     }
 }
 
-impl Typed {
+impl Inputs {
     pub(crate) fn field(self, field: Field) -> RwSignal<String> {
         self.fields[field as usize]
     }
@@ -50,8 +50,8 @@ impl Typed {
 
     /// Puts `request`, a body of `POST /api/jobs/run`, into the form that asks for it. The data set that it runs
     /// over comes back.
-    pub(crate) fn take_request(self, request: &str) -> Option<Source> {
-        let Asked { draft, source } = Draft::of_request(request)?;
+    pub(crate) fn load_request(self, request: &str) -> Option<Source> {
+        let LoadedRequest { draft, source } = Draft::of_request(request)?;
         self.kind.set(if source.is_some() {
             // What was chosen for another script is not what this one is for.
             self.table.set(None);
@@ -59,7 +59,7 @@ impl Typed {
         } else {
             Submission::Script
         });
-        storage::keep_draft(&draft);
+        storage::save_draft(&draft);
         self.take(&draft);
         source.filter(|it| !it.dataset.is_empty())
     }

@@ -13,7 +13,7 @@ const LEFT: &str = "Time left";
 
 /// What is shown of a job besides its results.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Figures {
+pub struct JobStats {
     /// How far its shards are; `None` for a job without shards.
     pub shards: Option<ShardCounts>,
     /// Shards in a unit of time.
@@ -24,7 +24,7 @@ pub struct Figures {
     pub time: String,
 }
 
-impl Figures {
+impl JobStats {
     /// Those of `job` as of `now`.
     pub fn of(job: &FollowedJob, now: UnixMillis) -> Self {
         let shards = job.shards();
@@ -77,7 +77,7 @@ fn left(job: &FollowedJob, shards: ShardCounts, now: UnixMillis) -> String {
         None => unknown(),
         Some(_) if shards.completed == shards.total => format::about(0),
         Some(estimate) => match estimate.left_ms {
-            Some(ms) => format::about(ms) + &format::give_or_take(ms, estimate.doubt),
+            Some(ms) => format::about(ms) + &format::margin(ms, estimate.uncertainty),
             None => "standing still".to_owned(),
         },
     }
@@ -134,7 +134,7 @@ mod tests {
                 event: JobEvent::Snapshot(Members::of(body)),
             });
         }
-        let figures = Figures::of(state.job.as_ref().unwrap(), UnixMillis(now));
+        let figures = JobStats::of(state.job.as_ref().unwrap(), UnixMillis(now));
         (figures.rate, figures.time_label, figures.time)
     }
 
