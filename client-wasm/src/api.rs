@@ -1,4 +1,4 @@
-//! Typed calls to the server, relative to the page's base.
+//! Typed API calls, relative to the page's base URL.
 
 mod bytes;
 mod call;

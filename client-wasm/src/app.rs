@@ -1,4 +1,4 @@
-//! The whole page: what every view has around it.
+//! The root component: header, navigation and the current view.
 
 use std::time::Duration;
 

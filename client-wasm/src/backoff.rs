@@ -1,4 +1,4 @@
-//! How long to wait before a call is made again.
+//! Backoff between retries of a request.
 
 use std::time::Duration;
 

@@ -1,4 +1,4 @@
-//! What only the browser can do: time, chance, focus, files.
+//! Browser APIs: time, random numbers, focus, files and the URL.
 
 use std::time::Duration;
 

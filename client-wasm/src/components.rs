@@ -1,4 +1,4 @@
-//! Parts of the dashboard.
+//! Components of the dashboard.
 
 pub(crate) mod add_form;
 pub(crate) mod busy;

@@ -1,4 +1,4 @@
-//! Saves answers of any length as files: where the browser lets a page write to the disk, nothing is held in memory.
+//! Saving of responses as files, streamed to disk where the browser allows it.
 
 use std::future::Future;
 

@@ -1,7 +1,6 @@
-//! Following a job: its stream, or questions where there is none, and its result in the end.
+//! The task that tracks a job: by event stream, or by polling where there is none, then its result.
 //!
-//! One task a followed job. It ends when nothing is left to learn, or when it is dropped for another
-//! job. Not here: what the news mean (`state`).
+//! The task ends when the job has, or when another job is opened. `state` interprets the updates.
 
 use std::rc::Rc;
 use std::sync::Arc;

@@ -1,4 +1,4 @@
-//! What was typed into the forms, and the requests it means.
+//! Form contents and the requests that they produce.
 
 mod draft;
 mod field;

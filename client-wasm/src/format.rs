@@ -1,4 +1,4 @@
-//! Figures as people read them.
+//! Formatting of numbers, durations, rates and sizes.
 
 const SECOND: u64 = 1_000;
 const MINUTE: u64 = 60 * SECOND;

@@ -1,4 +1,4 @@
-//! What is being typed. It outlives the forms, so that who has to sign in again finds it.
+//! Signals for the form inputs. They outlive the forms, so the input survives another sign-in.
 
 use std::sync::Arc;
 

@@ -1,4 +1,4 @@
-//! The figures of a job: how much is done, how fast, how long.
+//! Progress, rate and timing figures of a job.
 
 use shared::api::{JobStatus, ShardCounts};
 use shared::time::UnixMillis;

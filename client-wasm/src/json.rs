@@ -1,7 +1,6 @@
-//! JSON as people read it: indented or in one line, and cut where it is long.
+//! JSON pretty-printing and one-line previews, both with a length limit.
 //!
-//! The text is only laid out anew, never parsed into numbers: what a script returned is shown digit
-//! by digit as it came.
+//! Numbers are never parsed, so a result is shown digit for digit as it was returned.
 
 use std::iter::Peekable;
 use std::str::Chars;

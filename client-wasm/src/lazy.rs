@@ -1,4 +1,4 @@
-//! Calls parts of the page that load when they are used: `pages/studio.js` knows them by name.
+//! Calls into lazily loaded JavaScript modules, which `pages/studio.js` lists by name.
 
 use js_sys::{Array, Function, Promise, Reflect};
 use wasm_bindgen::{JsCast, JsValue};

@@ -1,11 +1,8 @@
-//! The client's dashboard.
+//! The dashboard.
 //!
-//! Lives here: `state` (what is known, changed only by `State::apply`), `route` (which view is shown), `form` (what was typed, and
-//! the request it means), `read` (JSON from the server), `words`, `figures`, `totals` and `format` (how it is put), `api`
-//! (calls to the server), `store` (the state as views get it), `follow` (how news of a job get here),
-//! `session` (what the page does over time), and the views that show a state.
-//! Views hold no knowledge of their own. What takes a drawing or a long table is a script that loads when it is used
-//! (`pages/parts.js`). Not here: job rules; they are `shared`'s.
+//! `state` holds the data and changes only in `State::apply`; `store` exposes it to the views, which keep none of their
+//! own. `session` and `follow` update it through `api`. `form` turns input into requests. Charts and long tables are
+//! JavaScript modules that load on demand (`pages/parts.js`). Job rules are in `shared`.
 
 #![cfg_attr(
     target_family = "wasm",

@@ -1,4 +1,4 @@
-//! Runs a program once on this device, so that its author sees what it does, or that it cannot run at all.
+//! Trial runs of a program in this tab's sandbox.
 
 use serde::Serialize;
 use shared::api::RunEnvelope;

@@ -1,4 +1,4 @@
-//! What fills the page: signing in, and the views after that.
+//! The top-level pages: sign-in, and the views after it.
 
 pub(crate) mod sign_in;
 pub(crate) mod views;

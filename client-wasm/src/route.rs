@@ -1,5 +1,4 @@
-//! Which view is shown. It stands behind the `#` of the address, so that it can be linked, and back, forward and
-//! reload work wherever the page is served.
+//! Routes of the dashboard. They are in the URL fragment, so links, history and reload work under any base path.
 
 use std::fmt;
 use std::str::FromStr;

@@ -1,4 +1,4 @@
-//! What the page does over time: from the check of the key to the views that are gone to, and the job that is followed.
+//! Sign-in, navigation, and the choice of the job to track.
 
 use std::sync::Arc;
 use std::time::Duration;

@@ -1,4 +1,4 @@
-//! What the dashboard knows. It changes by `apply` alone, which is pure and tested natively.
+//! The dashboard's state. It changes only in `apply`, which is pure and tested natively.
 
 mod job;
 mod outcome;

@@ -1,4 +1,4 @@
-//! States and failures in words.
+//! Messages for the status and errors of a job.
 
 use shared::api::{Checked, ControlState, JobState, JobStatus, RunEnvelope, ShardCounts};
 use shared::ids::WorkerId;

@@ -1,5 +1,4 @@
-//! What lasts as long as the tab: the client key, and a script that is being written. Who wants
-//! the key remembered finds it in every tab of this device.
+//! Browser storage for the API key and the draft: per tab, or per device for a key that the user wants remembered.
 
 use web_sys::Storage;
 

@@ -1,6 +1,4 @@
-//! The state as every view gets it, and what keeps it in step with server and storage.
-//!
-//! Not here: what happens when somebody signs in or wants a job followed (`session`).
+//! The reactive wrapper through which views read the state.
 
 use leptos::prelude::*;
 use shared::time::UnixMillis;

@@ -1,4 +1,4 @@
-//! Whether a job is still followed, and what ends its calls early when it is not.
+//! The cancellation handle of the task that tracks a job.
 
 use std::cell::{Cell, RefCell};
 use std::rc::Rc;

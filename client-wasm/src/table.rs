@@ -1,4 +1,4 @@
-//! A data set as the server has understood it, laid out for people.
+//! The preview table of a dataset.
 
 use std::collections::BTreeMap;
 

@@ -1,6 +1,4 @@
-//! How fast a job goes, from what was seen of it.
-//!
-//! Not here: words for it (`format`).
+//! Throughput and remaining time of a job, estimated from samples of its progress.
 
 use std::collections::VecDeque;
 

@@ -1,4 +1,4 @@
-//! What the shards of a job amount to, as it is shown.
+//! The aggregate of a job's shards, formatted for display.
 
 use shared::api::{AggregateValue, AggregateView, JsNumber, ReducedResult};
 

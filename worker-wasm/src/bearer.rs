@@ -1,5 +1,5 @@
-//! Requests that show a token. It stands in a header, never in an address: addresses are logged. `Authorization` is
-//! left to proxies that want a login of their own, which the browser puts there.
+//! Requests with a worker token. The token goes in a header of its own: URLs are logged, and `Authorization` is left to
+//! proxies that require a login.
 
 use wasm_bindgen::prelude::*;
 use web_sys::{Request, RequestInit};

@@ -1,9 +1,8 @@
-//! The worker tab: lends a browser's processors to the cluster.
+//! The worker: a browser tab that lends CPU time to the cluster.
 //!
-//! One WASM module with two entries: `start_page` draws what the volunteer sees and controls,
-//! `start_runtime` does the work in a dedicated worker. Job code runs in neither of them but in the
-//! sandbox, whose scripts are in `sandbox/`. What decides is pure and tested natively; what touches
-//! the browser exists in WASM only.
+//! One WASM module has two entry points: `start_page` renders the volunteer's page, and `start_runtime` runs in a
+//! dedicated Web Worker. Job code runs in neither, but in the sandbox (`sandbox/`). Decision logic is pure and tested
+//! natively; code that touches the browser is compiled for WASM only.
 
 // The pure parts have no caller without a browser.
 #![cfg_attr(not(target_family = "wasm"), allow(dead_code))]

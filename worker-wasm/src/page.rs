@@ -1,8 +1,7 @@
-//! What the volunteer sees and controls.
+//! The volunteer's page.
 //!
-//! The page starts the runtime, gives it sandbox frames, and shows what it says. It runs nothing
-//! itself, and a page that is blocked or hidden stops no work. `state`, `chart`, `source`, `texts`,
-//! `leaks`, `typed`, `persisted` and `invite` are pure and tested natively.
+//! It starts the runtime, supplies it with sandbox frames and shows its status. It runs no work itself, so a blocked
+//! or hidden page stops none.
 
 mod blocked;
 mod chart;

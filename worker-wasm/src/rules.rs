@@ -1,7 +1,6 @@
-//! When the volunteer's settings let nothing start. Pure: the situation is an argument.
+//! Pause rules that follow from the volunteer's settings, and their one-time override.
 //!
-//! Lives here: which rule holds, and the one exception that a volunteer may make. Not here: pauses by
-//! hand and what a pause does (`runtime::governor`).
+//! Pure: the conditions are an argument. Manual pauses are in `runtime::governor`.
 
 use serde::{Deserialize, Serialize};
 

@@ -1,8 +1,6 @@
-//! What runs in the dedicated worker of the trusted origin: socket, verification, session,
-//! scheduling, deadlines.
+//! The runtime, in a dedicated Web Worker of the trusted origin: socket, verification, session, scheduling, deadlines.
 //!
-//! The submodules without a browser in them are pure and tested natively; `driver` and those below
-//! it exist in WASM only.
+//! Submodules without browser APIs are pure and tested natively; the others are compiled for WASM only.
 
 mod contention;
 mod governor;

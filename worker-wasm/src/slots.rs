@@ -1,7 +1,4 @@
-//! How many shards a device runs at the same time.
-//!
-//! Lives here: the rule. Not here: finding out about the device (`page::device`), the server's cap
-//! on what a worker may offer (applied by whoever calls).
+//! The number of slots of a device, from its cores, memory, network and battery. The caller applies the server's cap.
 
 use shared::limits::MAX_SLOTS;
 use shared::wire::DeviceFacts;

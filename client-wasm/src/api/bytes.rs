@@ -1,4 +1,4 @@
-//! The body of an answer, chunk by chunk.
+//! A reader for the chunks of a response body.
 
 use js_sys::Uint8Array;
 use wasm_bindgen::{JsCast, JsValue};

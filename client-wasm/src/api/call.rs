@@ -1,4 +1,4 @@
-//! One call to the server: its key, its body, and why it may give nothing.
+//! A single API request: its key, its body and its errors.
 
 use serde::Deserialize;
 use serde::de::DeserializeOwned;

@@ -1,4 +1,4 @@
-//! Files on their way to the server, and results on their way back.
+//! File uploads and result downloads.
 
 use shared::api::{DatasetView, FilePieces, FileStored, PIECES_CONTENT_TYPE};
 use shared::ids::JobId;

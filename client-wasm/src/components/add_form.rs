@@ -1,4 +1,4 @@
-//! The form of an addition.
+//! The form for an `add` job.
 
 use leptos::ev::SubmitEvent;
 use leptos::prelude::*;

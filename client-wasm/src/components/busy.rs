@@ -1,6 +1,6 @@
-//! The button that sends a form, which takes a moment.
+//! A submit button that shows a request in progress.
 //!
-//! It is never `disabled`: that would take the keyboard away from who has just pressed it.
+//! It is never `disabled`, because that would take the keyboard focus away from it.
 
 use leptos::prelude::*;
 

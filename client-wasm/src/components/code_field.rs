@@ -1,4 +1,4 @@
-//! A field for code: a text field, which becomes an editor once that has loaded.
+//! A code field: a text area that becomes an editor once the editor has loaded.
 
 use leptos::prelude::*;
 

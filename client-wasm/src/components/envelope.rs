@@ -1,4 +1,4 @@
-//! What runs of a script gave: their values, what they printed, and why they failed.
+//! The view of a run's result: return value, console output and error.
 
 use leptos::prelude::*;
 use shared::api::RunEnvelope;

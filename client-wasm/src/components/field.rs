@@ -1,7 +1,6 @@
-//! Fields of forms, and what is wrong with them.
+//! Form fields and their validation errors.
 //!
-//! Parts are erased (`AnyView`) and what changes is a [`Text`], so that all fields share their
-//! machine code: every other type of view or signal costs the page kilobytes.
+//! Views are type-erased (`AnyView`) and dynamic values are a [`Text`], so that all fields share one instantiation.
 
 use leptos::prelude::*;
 

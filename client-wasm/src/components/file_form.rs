@@ -1,4 +1,4 @@
-//! The form of a job over the items of a file: what was chosen, how it was understood, and the script.
+//! The form for a job over a dataset: the file, its preview and the program.
 
 use std::sync::Arc;
 

@@ -1,4 +1,4 @@
-//! What scripts of the page (`pages/new-job.js`) ask of the form of a new job, while it is shown.
+//! Exports through which `pages/new-job.js` reads and fills the form for a new job.
 
 use std::cell::Cell;
 

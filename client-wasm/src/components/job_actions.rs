@@ -1,6 +1,6 @@
-//! What can be done with the job that is shown: hold it, stop it, try again what failed, change it, save it.
+//! The buttons of a job: pause, stop, retry, edit and download.
 //!
-//! The row keeps its place whatever is in it, so that nothing below it jumps.
+//! The row keeps its height whatever it contains, so the content below it does not move.
 
 use leptos::prelude::*;
 use leptos::task::spawn_local;

@@ -1,4 +1,4 @@
-//! How the submitted job goes, and what came out.
+//! The progress and result of the current job.
 
 use leptos::prelude::*;
 use shared::api::{JobStatus, ShardCounts};

@@ -1,4 +1,4 @@
-//! What an earlier job had that no field shows: it goes into the next one, unless somebody leaves it out.
+//! The notice about options that are copied from an earlier job and have no form field.
 
 use leptos::prelude::*;
 

@@ -1,4 +1,4 @@
-//! The form of a new job: a script, or an addition.
+//! The tabs that choose between the forms for a new job.
 
 use leptos::ev::KeyboardEvent;
 use leptos::prelude::*;

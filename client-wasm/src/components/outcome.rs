@@ -1,4 +1,4 @@
-//! What came out of a job.
+//! The view of a job's result.
 
 use std::sync::Arc;
 

@@ -1,4 +1,4 @@
-//! Parts of the page that scripts draw (`pages/parts.js`). They load when they are first shown.
+//! Views that JavaScript renders (`pages/parts.js`), loaded when first shown.
 
 use js_sys::{Array, Function, Reflect};
 use leptos::prelude::*;

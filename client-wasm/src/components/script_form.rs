@@ -1,4 +1,4 @@
-//! The form of a script job.
+//! The form for a program.
 
 use leptos::ev::{KeyboardEvent, SubmitEvent};
 use leptos::prelude::*;

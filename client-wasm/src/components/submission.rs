@@ -1,4 +1,4 @@
-//! What happens when a form is sent.
+//! Validation and submission of the forms.
 
 use leptos::prelude::*;
 use leptos::task::spawn_local;

@@ -1,4 +1,4 @@
-//! What was typed so far, as it is kept over a reload.
+//! The draft of a job, which survives a reload.
 
 use std::ops::{Index, IndexMut};
 

@@ -1,4 +1,4 @@
-//! The fields of a job's forms, and what can be wrong with them.
+//! The fields of the job forms, and their validation errors.
 
 /// A field that is filled in or chosen.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

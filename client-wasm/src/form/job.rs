@@ -1,4 +1,4 @@
-//! The jobs that a draft asks for.
+//! Conversion of a draft into a job request.
 
 use shared::api::{Args, Language, ReducerView, RedundancyName, RunRequest};
 use shared::job::{OnShardError, Operands, Priority, typed_integer};

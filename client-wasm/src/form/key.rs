@@ -1,4 +1,4 @@
-//! The field of the client key.
+//! Parsing of the API key field.
 
 /// The key in what was typed or pasted: a line of a file of secrets is taken for what it sets.
 pub fn typed_key(text: &str) -> &str {

@@ -1,4 +1,4 @@
-//! From a request back to the form that asks for it: examples and jobs that are to run again.
+//! Conversion of a job request into a draft, for examples and for jobs that run again.
 
 use std::collections::BTreeMap;
 

@@ -1,4 +1,4 @@
-//! Signing in with the client key or its words.
+//! The sign-in page, which takes the API key or its word list.
 
 use leptos::ev::SubmitEvent;
 use leptos::prelude::*;

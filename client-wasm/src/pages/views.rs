@@ -1,4 +1,4 @@
-//! What is shown to who has signed in, view by view.
+//! The view for each route.
 
 use leptos::prelude::*;
 

@@ -1,4 +1,4 @@
-//! The job that the page follows, from its submission to its result.
+//! The state of the tracked job, from submission to result.
 
 use std::sync::Arc;
 

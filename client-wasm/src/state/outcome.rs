@@ -1,7 +1,6 @@
-//! What came out of a job that is done.
+//! The result of a finished job.
 //!
-//! A collected result can be a gigabyte; of that only the first rows are read, from the beginning
-//! of the answer, which may be cut anywhere.
+//! A collected result can be a gigabyte. Only its first rows are parsed, from a response that may be cut anywhere.
 
 use serde::Deserializer;
 use serde::de::{DeserializeSeed, Error, IgnoredAny, MapAccess, SeqAccess, Visitor};

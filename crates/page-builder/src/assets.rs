@@ -1,10 +1,8 @@
-//! Names of assets by their content, and the templates that refer to them.
+//! Content-hashed asset names, and the templates that refer to them.
 //!
-//! A text may hold `{{asset:NAME}}`, which becomes `assets/<stem>-<hash>.<ext>` (as a page writes
-//! it), or `{{sibling:NAME}}`, which becomes `./<stem>-<hash>.<ext>` (as another asset writes it);
-//! `{{later:NAME}}` is the same for what most visitors never load.
-//! The hash is that of the final bytes, so a name never stands for two contents and may be cached
-//! for ever. Not here: where the sources come from (`sources`).
+//! `{{asset:NAME}}` becomes `assets/<stem>-<hash>.<ext>`, for use in a page. `{{sibling:NAME}}` becomes
+//! `./<stem>-<hash>.<ext>`, for use in another asset. `{{later:NAME}}` is the same for an asset that loads on demand
+//! and does not count towards the page's budget. The hash covers the final bytes, so assets can be cached for ever.
 
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -1,4 +1,4 @@
-//! From a compiled program to what a browser loads: bound, shrunk, and its loaders.
+//! Post-processing of a compiled module: wasm-bindgen, then `wasm-opt` if it is installed.
 
 use std::fs;
 use std::path::{Path, PathBuf};

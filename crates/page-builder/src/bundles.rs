@@ -1,8 +1,8 @@
-//! What executors need for programs in other languages than JavaScript: a packed file for each, beside the pages.
+//! Runtime bundles (`*.pack`) for the languages other than JavaScript.
 //!
-//! In a pack, compressed with Brotli, are eight digits, the length of a script; that script, which the sandbox runs
-//! (`worker-wasm/sandbox/trampoline/languages.js`); and bytes that it is given. The one of Python takes Node.js a while, so it is
-//! kept for as long as its sources are the same.
+//! A bundle is Brotli-compressed. It has the length of a script as eight digits, that script, which the sandbox runs
+//! (`worker-wasm/sandbox/trampoline/languages.js`), and data for it. The Pyodide bundle is slow to build, so it is
+//! cached by the hash of its sources.
 
 use std::fs;
 use std::path::{Path, PathBuf};

@@ -1,4 +1,4 @@
-//! Texts without what only people read.
+//! Removal of comments and indentation from scripts and style sheets.
 
 /// `text` without its comments between `/*` and `*/`, those that fill a line, and what is blank around lines. For style
 /// sheets and scripts whose quoted texts end on their line and hold no comments.

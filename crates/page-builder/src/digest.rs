@@ -1,4 +1,4 @@
-//! Digests as names have them.
+//! Hex digests for file names.
 
 use sha2::{Digest, Sha256};
 

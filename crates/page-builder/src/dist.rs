@@ -1,5 +1,4 @@
-//! The folder with the pages: writing it at once, how large a page may be, and when it need not be
-//! written again.
+//! The output directory: writing it, the size budgets, and the stamp that skips an unchanged build.
 
 use std::collections::BTreeMap;
 use std::fs;

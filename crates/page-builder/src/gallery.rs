@@ -1,8 +1,7 @@
-//! The gallery of the client page: programs in `examples/` that run as they are.
+//! The dashboard's gallery of runnable programs from `examples/`.
 //!
-//! `gallery.json` there says which, in which order, and what stands in front. All else is told by the comment that each
-//! program begins with: its first sentence says what it does, and its command how it runs. So what people read in the
-//! file is what the page does.
+//! `gallery.json` lists the programs and their pictures. The description and the job options come from the comment at
+//! the top of each program, so the page runs the command that the file documents.
 
 use std::collections::BTreeSet;
 use std::fs;

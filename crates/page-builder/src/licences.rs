@@ -1,5 +1,4 @@
-//! The page with the licences of all that the server and its pages contain: whole without scripts, as a list that one
-//! unfolds.
+//! The page that lists all third-party packages and their licences. It needs no script.
 
 use std::collections::BTreeMap;
 use std::path::Path;

@@ -1,8 +1,7 @@
-//! From Rust, HTML, CSS, examples and the sandbox's scripts to the pages that the server serves.
+//! The page builder: turns Rust, HTML, CSS, examples and the sandbox's scripts into the files that the server serves.
 //!
-//! A folder of pages holds `client.html`, `worker.html`, `sandbox.html` and the plain ones, and what they load under
-//! content-hashed names (served as `assets/…`), a `.br` beside each. Nothing needs to be installed: the binder is a
-//! library of this program. Not here: who calls it (`build-pages`), and how the files are served (the server).
+//! The output has the HTML pages and their content-hashed assets (served as `assets/…`), each with a `.br` beside it.
+//! No tool has to be installed, because wasm-bindgen is linked as a library. `build-pages` runs this program.
 
 #![expect(
     clippy::print_stdout,

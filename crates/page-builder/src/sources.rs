@@ -1,7 +1,7 @@
-//! Hand-written sources of the pages: what lies in the folders called `pages/`, and the sandbox.
+//! The hand-written page sources and the sandbox's scripts.
 //!
-//! A `.html` file is a page; every other file beside it is an asset under its own name. The
-//! sandbox's scripts are not assets: they stand in `sandbox.html`, whose policy names their hash.
+//! A `.html` file is a page, and every other file beside it is an asset. The sandbox's scripts are inlined into
+//! `sandbox.html`, whose CSP allows them by hash.
 
 use std::fs;
 use std::path::{Path, PathBuf};

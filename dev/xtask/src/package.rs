@@ -1,7 +1,6 @@
-//! `cargo xtask package`: what a release offers for machines like this one, in `target/package`.
+//! `cargo xtask package`: the release artifacts for this platform, in `target/package`.
 //!
-//! Lives here: which packages there are, and what lies beside them. All hold the same programs; `layout` says where their
-//! files lie.
+//! All packages hold the same programs, in the directory layout of `layout`.
 
 mod debian;
 mod glibc;

@@ -1,4 +1,4 @@
-//! The page's own address: the invitation in it, and what is found relative to it.
+//! The page's URL: the invite in it, and URLs relative to it.
 
 use wasm_bindgen::prelude::*;
 use web_sys::{Document, Url, Window};

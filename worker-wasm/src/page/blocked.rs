@@ -1,4 +1,4 @@
-//! What keeps a device from taking part.
+//! Reasons that keep a device from joining.
 
 /// Why nothing can be started here.
 #[derive(Debug, Clone, PartialEq, Eq)]

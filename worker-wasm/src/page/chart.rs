@@ -1,4 +1,4 @@
-//! How many pieces were done in each of the last stretches of time, as a line and in words.
+//! The chart of shards completed per interval, and its text alternative.
 
 use crate::page::format::grouped;
 

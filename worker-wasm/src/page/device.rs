@@ -1,4 +1,4 @@
-//! What the browser tells of its device. All of it may be missing.
+//! Device facts that the browser reports. Each may be missing.
 
 use js_sys::{Function, Promise, Reflect};
 use shared::wire::DeviceFacts;

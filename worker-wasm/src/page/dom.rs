@@ -1,5 +1,4 @@
-//! Makes the document look as a view says. Only what has changed is touched, so that nothing is
-//! announced twice.
+//! Rendering of a view into the DOM. Only changes are applied, so screen readers announce nothing twice.
 
 use wasm_bindgen::JsCast;
 use web_sys::{Document, Element, HtmlButtonElement, HtmlElement};

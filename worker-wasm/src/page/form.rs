@@ -1,4 +1,4 @@
-//! The form of the settings: what stands in it, as numbers and back.
+//! The settings form.
 
 use js_sys::Reflect;
 use wasm_bindgen::JsValue;

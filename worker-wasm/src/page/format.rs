@@ -1,4 +1,4 @@
-//! Numbers, times and lists, as people read them.
+//! Formatting of numbers, durations and sizes.
 
 /// `1 h 05 min`, `5 min 07 s`, `7 s`.
 pub(super) fn duration(seconds: u64) -> String {

@@ -1,4 +1,4 @@
-//! The sandbox frame: made, replaced and removed here; what goes through its port is not the page's.
+//! The sandbox iframe: creation, replacement and removal. Its port goes to the runtime.
 
 use std::cell::RefCell;
 use std::rc::Rc;

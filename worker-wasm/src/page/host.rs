@@ -1,8 +1,6 @@
-//! The page at work: takes in what the browser, the volunteer and the runtime do, and passes on
-//! what follows.
+//! The page's event loop, for events from the browser, the volunteer and the runtime.
 //!
-//! Everything arrives as one [`HostEvent`] and is handled to its end before the next. What the page
-//! looks like is decided in `state`.
+//! Each [`HostEvent`] is handled to completion before the next. `state` decides what the page shows.
 
 mod controls;
 mod entry;

@@ -1,4 +1,4 @@
-//! What the page reads of an invitation. It cannot check it, only the server can.
+//! Parsing of invite tokens. Only the server can verify one.
 
 use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;

@@ -1,4 +1,4 @@
-//! What a volunteer types to join: the words of an invitation, its short code, or a whole link.
+//! Parsing of a typed invite: its words, its short code or a whole link.
 
 /// The address of the invitation below the base path; `None` where nothing was typed. How people write words and
 /// codes is for the server to understand.

@@ -1,4 +1,4 @@
-//! What a failed self-test means for a person: its probes, by what they tried to reach.
+//! The explanation of a failed self-test, grouped by what the probes could reach.
 
 /// What could be reached, and the probes of `sandbox/broker.js` and `sandbox/trampoline/` that tell.
 const REACHES: [(&str, &str); 4] = [

@@ -1,10 +1,8 @@
-//! What the page keeps between visits: the device's name and secret, the session token, the key that
-//! signed what it ran, what the volunteer allows and has used today; and in this tab the invitation and a
-//! pause.
+//! State that persists between visits: worker id and secret, session token, signing key, settings and today's traffic,
+//! and for each tab the invite and a pause.
 //!
-//! Two places: the tab's own storage, which a reload keeps and no other tab sees, and the device's.
-//! A second tab works as a worker of its own, so what it gets must not overwrite what the first tab
-//! will come back with. Where storage is blocked, both places are memory.
+//! There are two stores, the tab's and the device's. A second tab is a separate worker, so it must not overwrite the
+//! session that the first tab will resume.
 
 use shared::ids::{Nonce, WorkerId, WorkerSecret};
 use shared::wire::Credential;

@@ -1,4 +1,4 @@
-//! What a volunteer looks at of a job that runs: program and input as they were verified.
+//! The viewer for the verified program and arguments of a running job.
 
 use std::rc::Rc;
 

@@ -1,5 +1,4 @@
-//! What the page knows, and what it shows of it. Pure: `apply` takes in what happened, `view` says
-//! how the page looks, `dom` makes it look so.
+//! The page's state. It is pure: `apply` takes an event, and `view` describes what `dom` renders.
 
 mod mode;
 #[cfg(test)]

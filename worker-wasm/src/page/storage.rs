@@ -1,4 +1,4 @@
-//! Browser storage as a shelf. Where it is blocked or full, memory stands in for it.
+//! Web Storage, with a fallback to memory where it is blocked or full.
 
 use std::cell::RefCell;
 use std::collections::BTreeMap;

@@ -1,4 +1,4 @@
-//! Every sentence that the page says from code; what never changes stands in `pages/worker.html`.
+//! Messages that depend on state. Static text is in `pages/worker.html`.
 
 use shared::wire::{ByeReason, RefusalReason};
 

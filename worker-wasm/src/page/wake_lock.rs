@@ -1,5 +1,4 @@
-//! Keeping the screen on, and the page awake, where the browser can. The screen's lock ends by itself when the
-//! page is hidden.
+//! Locks that keep the screen on and the tab awake. The browser releases the screen lock when the page is hidden.
 
 use std::cell::{Cell, RefCell};
 use std::rc::Rc;

@@ -1,5 +1,5 @@
-//! Whether the device is busy with something else, and how many slots it is spared for that. What
-//! tells is how long the sandbox frame takes to answer a ping: it has nothing else to do.
+//! Detection of CPU contention, and the slots given up for it. The signal is the ping latency of the otherwise idle
+//! sandbox frame.
 
 /// An answer that takes this long is late, in milliseconds.
 const LATE_MS: u64 = 250;

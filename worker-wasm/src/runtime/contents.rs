@@ -1,4 +1,4 @@
-//! Fetching what does not ride along with an assignment: long texts, and stored files.
+//! Downloads of content that an assignment refers to by hash: long strings and stored files.
 
 use std::rc::Rc;
 

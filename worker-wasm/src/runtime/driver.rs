@@ -1,8 +1,6 @@
-//! The runtime: carries events to the session, the pool and the self-test, and carries out what
-//! they ask for.
+//! The runtime's event loop: passes events to the session, the pool and the self-test, and executes their commands.
 //!
-//! Everything that happens arrives as one [`Event`] and is handled to its end before the next. No
-//! decision is made here that the parts could make themselves.
+//! Each [`Event`] is handled to completion before the next. Decisions belong in those parts, not here.
 
 mod control;
 mod executors;

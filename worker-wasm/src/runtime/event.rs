@@ -1,4 +1,4 @@
-//! What happens to the runtime, whoever says it.
+//! Events of the runtime.
 
 use std::rc::Rc;
 

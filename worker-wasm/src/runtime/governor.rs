@@ -1,9 +1,7 @@
-//! Whether work may start: by the volunteer's word, by the rules, and until the last result is safe
-//! before leaving.
+//! The state machine for pausing, resuming, and leaving once the last result is confirmed.
 //!
-//! Lives here: pauses, their end, and when what runs is handed back. Not here: the rules themselves
-//! (`rules`), what the session does with an order (`shared::session`). Pure: the driver asks for
-//! [`Governor::next_action`] whenever something has changed, and at least every second.
+//! Pure: the driver calls [`Governor::next_action`] after every change, and at least every second. The pause rules are
+//! in `rules`.
 
 use shared::time::{Reading, UnixMillis};
 

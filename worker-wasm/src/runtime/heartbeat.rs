@@ -1,4 +1,4 @@
-//! Whether the sandbox frame is alive: a busy executor cannot answer, its frame can.
+//! The liveness check of the sandbox frame, which can answer pings while its executors are busy.
 
 use shared::time::Millis;
 

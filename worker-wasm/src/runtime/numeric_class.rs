@@ -1,4 +1,4 @@
-//! How this browser calculates: the last digits of what `Math` gives differ between engines, and systems.
+//! The browser's numeric class: the last digits of `Math` functions differ between engines and systems.
 
 use js_sys::Math;
 

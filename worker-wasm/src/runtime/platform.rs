@@ -1,4 +1,4 @@
-//! Clocks, random bytes and the one timer of the runtime's worker.
+//! Clocks, random bytes and the runtime's single timer.
 
 use js_sys::Date;
 use shared::time::{Millis, Reading, UnixMillis};

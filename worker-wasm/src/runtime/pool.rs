@@ -1,11 +1,7 @@
-//! The executors of this tab: which runs what, until when, and who is to blame when one ends badly.
+//! The executor pool: placement, batching, deadlines, blame for failures, and replacement.
 //!
-//! Lives here: choosing an executor, sizing messages, deadlines, blame, replacement. Not here: the
-//! ports (`sandbox`), the server (`shared::session`), the frame's pings (`heartbeat`). Pure: time is
-//! an argument, and what is to be done comes out of [`Pool::next_command`].
-//!
-//! An executor has one [`Purpose`]. An attempt goes to an executor once: whatever ends without a
-//! report goes back to the server instead of running again.
+//! Pure: time is an argument, and effects come out of [`Pool::next_command`]. An executor has one [`Purpose`]. An
+//! attempt goes to an executor once; one that ends without a report goes back to the server.
 
 mod batch_size;
 mod current;

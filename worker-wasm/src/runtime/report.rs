@@ -1,7 +1,6 @@
-//! What executors say, read with care: it passed through a realm that runs strangers' code.
+//! The parser for executor messages (`sandbox/trampoline/replies.js`), which are untrusted input.
 //!
-//! Lives here: the text format of `sandbox/trampoline/replies.js` and its bounds. Not here: whether the row that a
-//! line names is pending (`pool`).
+//! It checks format and bounds. `pool` checks that a reported row is pending.
 
 use shared::limits::{MAX_ERROR_CHARS, MAX_LOG_LINE_CHARS, MAX_LOG_LINES, MAX_RESULT_DEPTH};
 use shared::wire::{ErrorText, ResultDetails, ResultStatus, ShardResult};

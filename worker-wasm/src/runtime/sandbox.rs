@@ -1,7 +1,6 @@
-//! The runtime's ends of the ports: one to the broker in the frame, one to each executor.
+//! The runtime's message ports: one to the broker in the frame, and one to each executor.
 //!
-//! Lives here: what crosses the ports. What comes from an executor is a text or it is nothing; it is
-//! read elsewhere (`report`).
+//! Only strings are accepted from an executor; `report` parses them.
 
 use std::collections::BTreeMap;
 use std::rc::Rc;

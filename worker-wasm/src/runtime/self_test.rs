@@ -1,9 +1,8 @@
-//! The sandbox proves itself on this device before it is offered any work.
+//! The sandbox self-test, which must pass before this device takes work.
 //!
-//! Lives here: the order of the steps and what counts as passed. The probes are in the sandbox's own
-//! scripts: what the frame can reach (`broker.js`), what the browser blocks in an executor before it
-//! is hardened (`trampoline/guards.js`), and what a job can reach afterwards (`self-check.js`, which
-//! returns how many things it tried, and the names of those that are not closed).
+//! The probes are in the sandbox's scripts: for the frame (`broker.js`), for an executor before it is hardened
+//! (`trampoline/guards.js`), and for job code (`self-check.js`, which returns the number of probes and the names of
+//! those that got through).
 
 use std::rc::Rc;
 

@@ -1,5 +1,4 @@
-//! The WebSocket. It says `Opened`, then frames, then `Closed` once; what the server sends after it
-//! was closed here is not heard.
+//! The WebSocket. It emits `Opened`, frames, then `Closed` once, and nothing after it is closed from this side.
 
 use std::rc::Rc;
 

@@ -1,4 +1,4 @@
-//! Bytes that socket and contents have carried since midnight, local time.
+//! The counter of bytes transferred since local midnight.
 
 /// Bytes that a day may carry before files are left to other devices, where the volunteer has set no cap.
 const ENOUGH_BYTES: u64 = 200_000_000;

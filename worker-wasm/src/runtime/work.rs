@@ -1,7 +1,4 @@
-//! What an executor is told: the parts of a run that its shards share, and one row for each shard.
-//!
-//! Lives here: the step from a proved [`Run`] to rows. Not here: which executor gets them (`pool`),
-//! how they cross the port (`sandbox`).
+//! Input for executors, made from a verified [`Run`]: the payload that its shards share, and one row per shard.
 
 use std::rc::Rc;
 use std::sync::Arc;

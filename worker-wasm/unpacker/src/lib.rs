@@ -1,5 +1,5 @@
-//! Brotli, piece by piece: browsers take it by themselves over https and from this machine only, and many a
-//! classroom's server is neither. They also hash over https only.
+//! Streaming Brotli decompression and SHA-256. Browsers offer both only over HTTPS or on localhost, and many
+//! classroom servers use plain HTTP.
 
 use std::fmt;
 use std::io::{self, Write};

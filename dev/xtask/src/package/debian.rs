@@ -1,4 +1,4 @@
-//! The package for Debian and its descendants: the programs, and a service that runs from then on.
+//! The Debian package: both programs and a systemd service.
 
 use std::fs;
 use std::os::unix::fs::PermissionsExt;

@@ -1,4 +1,4 @@
-//! What a program needs of a system that it did not come with.
+//! The minimum glibc version of a binary.
 
 use std::fs;
 use std::path::Path;

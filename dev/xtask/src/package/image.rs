@@ -1,4 +1,4 @@
-//! The context of a container's image, for `docker build - < FILE`: as `deploy/Dockerfile`, whose first stage is done.
+//! The build context for `docker build - < FILE`: the last stage of `deploy/Dockerfile` and the built server.
 
 use std::fs;
 use std::path::PathBuf;

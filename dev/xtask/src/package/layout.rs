@@ -1,5 +1,4 @@
-//! Where the files of both programs lie below a prefix such as `/usr`: the programs, what `man` and shells look for,
-//! and the unit of the service.
+//! The file layout below a prefix such as `/usr`: programs, man pages, shell completions and the systemd unit.
 
 use std::fs;
 use std::path::Path;

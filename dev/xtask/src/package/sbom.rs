@@ -1,4 +1,4 @@
-//! The bill of materials of a release, beside its packages.
+//! The SBOM file of a release.
 
 use std::fs;
 use std::path::{Path, PathBuf};

@@ -1,4 +1,4 @@
-//! What the volunteer presses, types and sets.
+//! Handlers for buttons and form inputs.
 
 use std::rc::Rc;
 

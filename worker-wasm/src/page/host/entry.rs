@@ -1,4 +1,4 @@
-//! What is asked of the server before there is work: its key, and whether it would let this device in.
+//! Requests before joining: the server's signing key, and whether it would admit this device.
 
 use std::rc::Rc;
 

@@ -1,4 +1,4 @@
-//! The worker in which the work is done: started, told what the volunteer wants, and heard.
+//! The page's side of the runtime: starting it and exchanging messages with it.
 
 use std::rc::Rc;
 

@@ -1,4 +1,4 @@
-//! Where a device stands, in one word.
+//! The page's overall mode.
 
 /// The state as a word: `data-state` of the page.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

@@ -1,4 +1,4 @@
-//! What a volunteer is shown, whatever has happened.
+//! Tests of the view for each sequence of events.
 
 use shared::ids::JobId;
 

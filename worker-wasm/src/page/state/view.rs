@@ -1,4 +1,4 @@
-//! How the page looks, by what it knows.
+//! The view model that is derived from the state.
 
 use shared::ids::JobId;
 

@@ -1,4 +1,4 @@
-//! What the volunteer wants, and what settings and rules make of it.
+//! Handling of the volunteer's commands, settings and pause rules.
 
 use shared::ids::JobId;
 use shared::session::{Input, Session};

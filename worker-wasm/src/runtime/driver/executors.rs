@@ -1,4 +1,4 @@
-//! The sandbox: its self-test, and the executors that the pool wants.
+//! Handling of sandbox events, for the self-test and the executor pool.
 
 use shared::envelope::Run;
 use shared::ids::AttemptId;

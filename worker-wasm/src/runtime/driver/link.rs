@@ -1,4 +1,4 @@
-//! The server: joined, heard, and told.
+//! Handling of the connection to the server.
 
 use shared::envelope::{KeyRing, VerifyingKey};
 use shared::ids::Digest32;

@@ -1,4 +1,4 @@
-//! How things stand, for the page to show.
+//! Status reports to the page.
 
 use shared::session::{LinkStatus, StopReason};
 use shared::time::{Millis, Reading};

@@ -1,7 +1,7 @@
-//! How fast a job's shards are, and how many go into one message therefore.
+//! The number of shards per message, from a job's measured speed.
 //!
-//! Short shards travel together, for a message and its answer take a millisecond of the device. Long ones travel alone,
-//! so that slots share them evenly and a deadline always knows whom it hits.
+//! Short shards are batched, because a round trip to an executor takes a millisecond. Long ones go alone, so that slots
+//! share them evenly and a timeout identifies its shard.
 
 /// Work that one message carries where little is left, and where there is much, in microseconds.
 const MESSAGE_US: (f64, f64) = (10_000.0, 50_000.0);

@@ -1,4 +1,4 @@
-//! The jobs that had work lately, for the volunteer to see: what runs, and its source.
+//! Recently active jobs, which the page lists with their source.
 
 use std::rc::Rc;
 

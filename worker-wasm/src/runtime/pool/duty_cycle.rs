@@ -1,4 +1,4 @@
-//! Slots that rest, so that a device works for the share of its time that its owner allows.
+//! The duty cycle: slots rest between shards to stay within the share of time that the volunteer allows.
 
 use shared::time::Millis;
 

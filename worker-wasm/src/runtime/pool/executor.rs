@@ -1,7 +1,6 @@
-//! One executor as the pool knows it: the messages it was sent, and what it has not answered.
+//! The pool's record of one executor: the messages sent to it and the rows still pending.
 //!
-//! It answers in the order in which it was asked, and reports what is finished at least every
-//! [`FLUSH_MS`]; so the shard that runs is in the first unfinished message.
+//! An executor reports in order, at least every [`FLUSH_MS`], so the running shard is in the first unfinished message.
 
 use std::collections::VecDeque;
 use std::rc::Rc;

@@ -1,4 +1,4 @@
-//! Why an executor is given up, and what its shard is told of that.
+//! Executor failures, and the result that the blamed shard gets.
 
 use shared::wire::{ResultStatus, ShardResult};
 

@@ -1,4 +1,4 @@
-//! What is remembered of the jobs that were seen last.
+//! Bounded per-job records, which evict the oldest job.
 
 use indexmap::IndexMap;
 use shared::ids::JobId;

@@ -1,4 +1,4 @@
-//! A pool without executors: the tests are the executors.
+//! Tests of the pool, which play the executors themselves.
 
 use shared::wire::ResultStatus;
 
