@@ -33,9 +33,9 @@ export const ask = async (host, path, more = {}, headers = {}) => {
   const answer = await fetch(new Request(`api/${path}`, { ...init, headers: { 'x-client-token': host.key, ...headers } }));
   if (answer.ok) return answer;
   const { error } = await answer.json().catch(() => ({}));
-  const refusal = new Refusal(answer.status, error ?? `The server answered ${answer.status}.`);
+  const refusal = new Refusal(answer.status, error ?? `The server responded with status ${answer.status}.`);
   // The program asks for the key again, and keeps what was being done.
-  if (answer.status === 401) dispatchEvent(new CustomEvent('refused', { detail: 'This key is not accepted any more.' }));
+  if (answer.status === 401) dispatchEvent(new CustomEvent('refused', { detail: 'This key is no longer accepted.' }));
   throw refusal;
 };
 

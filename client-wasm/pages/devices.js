@@ -8,9 +8,9 @@ import { ago, brief, count, counted, duration, nameOf } from '{{sibling:words.js
 const MAX_ROWS = 500;
 
 const ORDERS = [
-  { id: 'drain', name: 'Drain', says: 'It finishes what it runs, and gets nothing more.' },
-  { id: 'disconnect', name: 'Disconnect', says: 'What it runs goes to others. It may join again by an invite.' },
-  { id: 'ban', name: 'Ban', says: 'It is disconnected, and its browser is let in no more, by no invite.' },
+  { id: 'drain', name: 'Drain', says: 'The device finishes its running shards and gets no new ones.' },
+  { id: 'disconnect', name: 'Disconnect', says: 'Its running shards go to other devices. It can join again with an invite.' },
+  { id: 'ban', name: 'Ban', says: 'The device is disconnected and cannot join again, even with an invite.' },
 ];
 
 /** What is known of a device in a few words.
@@ -22,7 +22,7 @@ const facts = ({ capabilities: of }) => {
   const memory = of.deviceMemoryGB === null ? null : `${of.deviceMemoryGB} GB`;
   // A stranger's word must not turn around what stands behind it.
   const platform = of.platform?.replace(/[\p{Cc}\p{Cf}]/gu, '');
-  return [platform, cores, memory, battery, of.visibility === 'hidden' ? 'out of view' : null].filter(Boolean).join(' · ');
+  return [platform, cores, memory, battery, of.visibility === 'hidden' ? 'tab hidden' : null].filter(Boolean).join(' · ');
 };
 
 /** How long an answer of it takes: as measured, or before that as the browser guesses, to 25 ms.
@@ -36,7 +36,7 @@ const roundTrip = ({ roundTripMs: measured, capabilities }) => {
 /** What others found of its results.
  * @param {any} worker */
 const reputation = ({ refuted = 0, confirmed = 0 }) => {
-  if (refuted > 0) return `refuted in ${counted(refuted, 'job')}`;
+  if (refuted > 0) return `outvoted in ${counted(refuted, 'job')}`;
   return confirmed > 0 ? `${count(confirmed)} confirmed` : '–';
 };
 
@@ -48,16 +48,16 @@ export default (root, host) => {
   const body = make('tbody');
   const heads = ['Device', 'State', 'Job', 'Slots', 'Shards', 'Failed', 'Reputation', 'Units/s', 'Round trip', 'Joined', ''];
   const table = make('table.list', { id: 'workers', hidden: true },
-    make('thead', {}, make('tr', {}, ...heads.map((name) => make('th', { scope: 'col' }, name || make('span.visually-hidden', {}, 'Orders'))))), body);
+    make('thead', {}, make('tr', {}, ...heads.map((name) => make('th', { scope: 'col' }, name || make('span.visually-hidden', {}, 'Actions'))))), body);
   const none = make('p.hint', { id: 'no-workers', hidden: true },
-    'No device is connected. ', make('a', { href: to('invites') }, 'Make an invite'),
+    'No device is connected. ', make('a', { href: to('invites') }, 'Create an invite'),
     ', then open its link on any device with a browser: a laptop, a phone, a TV.');
   root.append(make('section', { id: 'devices', 'aria-labelledby': 'devices-title' },
     make('div.heading', {}, make('h2', { id: 'devices-title', tabIndex: -1 }, 'Devices'), summary,
       make('a.button.primary', { href: to('invites') }, 'Add devices')),
     wrong, none,
     make('div.scroll', { id: 'device-list', tabIndex: 0, role: 'region', 'aria-label': 'List of devices' }, table),
-    make('label.check', {}, isAll, 'Show those that have left')), servers(host));
+    make('label.check', {}, isAll, 'Show devices that have left')), servers(host));
 
   const order = async (/** @type {typeof ORDERS[number]} */ { id, name, says }, /** @type {string} */ worker) => {
     if (!(await confirmed(`${name} ${worker}?`, says, name))) return;
@@ -83,7 +83,7 @@ export default (root, host) => {
     const figures = [cells[2], shards, each, ...cells.slice(4)];
     const device = make('span.hint');
     const menu = make('details.menu', {},
-      make('summary', { 'aria-label': `Orders for ${workerId}` }, '⋯'),
+      make('summary', { 'aria-label': `Actions for ${workerId}` }, '⋯'),
       make('div', {}, ...ORDERS.map((it) => make('button', { type: 'button', onclick: () => { menu.open = false; order(it, workerId); } }, it.name))));
     menu.addEventListener('keydown', (/** @type {KeyboardEvent} */ event) => { if (event.key === 'Escape') menu.open = false; });
     menu.addEventListener('focusout', (/** @type {FocusEvent} */ event) => {

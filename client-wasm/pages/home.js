@@ -71,12 +71,12 @@ const firstDevice = async (root, host) => {
 /** @type {import('{{sibling:parts.js}}').Part} */
 export default (root, host) => {
   const devices = figure('connected', 'Devices');
-  const slots = figure('slots', 'Slots at work');
+  const slots = figure('slots', 'Busy slots');
   const speed = figure('speed', 'Shards/s');
   const jobs = figure('jobs-going', 'Jobs');
   const line = sparkline();
   speed.element.append(line.element);
-  const busy = make('progress', { 'aria-label': 'Slots at work' });
+  const busy = make('progress', { 'aria-label': 'Busy slots' });
   slots.element.append(busy);
   const list = make('ul.jobs', { id: 'recent' });
   const none = make('p.hint', { hidden: true }, 'No job yet. ', make('a', { href: to('new') }, 'Run the first one'), ': an example is ready.');

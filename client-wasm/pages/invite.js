@@ -53,7 +53,7 @@ export const joinHere = async (host) => {
   const token = recall()?.created.inviteToken;
   const entry = token && await (await ask(host, 'worker/entry', {}, { 'x-worker-token': token })).json();
   if (entry?.refusal !== null && !(await create(host, { onlyIfNone: true }))) {
-    const detail = 'An invite that was created elsewhere is active. Unless the server is set otherwise, a new one ends it. '
+    const detail = 'An invite that was created elsewhere is active. By default, a new one replaces it. '
       + 'Connected devices stay connected.';
     if (!(await confirmed('Replace the active invite?', detail, 'Replace and join'))) return;
     await create(host, {});
@@ -129,8 +129,8 @@ const copied = (id, label, text) => {
 };
 
 const onlyHere = () => make('p.error', { id: 'only-here' },
-  'Only this computer can open this link: the server listens on its own address alone, or its address in the network ' +
-  'is not known. Start it with HOST=0.0.0.0, or open this page under an address that the other devices can use.');
+  'Only this computer can open this link: the server listens on localhost only, or its network address ' +
+  'is not known. Start it with HOST=0.0.0.0, or open this page at an address that the other devices can use.');
 
 /** @param {Links} links */
 const waysOf = ({ handy, short, full, typedAt, words, qr, isOnlyHere }) => [
@@ -157,10 +157,10 @@ const card = (invite) => {
   return make('div.card', { id: 'invite', role: 'group', 'aria-labelledby': 'invite-title' },
     make('div.heading', {}, make('h3', { id: 'invite-title' }, title), make('a.button', { id: 'show-room', href: to('room') }, 'Show to a room')),
     make('p.hint', { id: 'invite-left', role: 'timer' }),
-    all.length > 1 && make('label', { htmlFor: 'invite-host' }, 'Address of this computer (take another if a device cannot open the link)'),
+    all.length > 1 && make('label', { htmlFor: 'invite-host' }, 'Address of this computer (try another if a device cannot open the link)'),
     all.length > 1 && choice,
     ways,
-    make('p.hint', {}, 'Unless the server is set otherwise, the next invite takes its place.'));
+    make('p.hint', {}, 'By default, the next invite replaces this one.'));
 };
 
 /** `59:32`, `1:02:03`
@@ -191,8 +191,8 @@ export const inviting = (host, isAtOnce, onMade) => {
   const form = make('form', { onsubmit: (/** @type {Event} */ event) => { event.preventDefault(); invite(); } },
     make('div.row', {},
       make('div', {}, make('label', { htmlFor: 'invite-label' }, 'Label (optional)'), label),
-      make('div', {}, make('label', { htmlFor: 'invite-ttl' }, 'Lets devices in for'), ttl),
-      make('div', {}, make('label', { htmlFor: 'invite-uses' }, 'Devices at most (optional)'), uses),
+      make('div', {}, make('label', { htmlFor: 'invite-ttl' }, 'Valid for'), ttl),
+      make('div', {}, make('label', { htmlFor: 'invite-uses' }, 'Device limit (optional)'), uses),
       make('div', {}, button)),
     wrong);
 
@@ -202,7 +202,7 @@ export const inviting = (host, isAtOnce, onMade) => {
     const ms = made.endsAt - Date.now();
     const { maxUses } = made.created;
     const whom = maxUses ? `at most ${counted(maxUses, 'device')}` : 'devices';
-    put(left, ms <= 0 ? 'This invite has ended. Make another one.' : `Lets ${whom} in for another ${clock(ms)}.`);
+    put(left, ms <= 0 ? 'This invite has expired. Create a new one.' : `Lets ${whom} in for another ${clock(ms)}.`);
   };
   const show = () => {
     place.replaceChildren(...(made ? [card(made)] : []));
@@ -239,5 +239,5 @@ export const inviting = (host, isAtOnce, onMade) => {
  * @param {number} endsAt */
 export const openFor = (endsAt) => {
   const minutes = Math.ceil((endsAt - Date.now()) / 60000);
-  return minutes > 0 ? `Open for another ${counted(minutes, 'minute')}` : 'This invite has ended. Make another one.';
+  return minutes > 0 ? `Open for another ${counted(minutes, 'minute')}` : 'This invite has expired. Create a new one.';
 };

@@ -18,7 +18,7 @@ const left = (ms) => {
 export default (root, host) => {
   const wrong = make('p.error', { role: 'alert' });
   const body = make('tbody');
-  const heads = ['Invite', 'State', 'Devices', 'Made', ''];
+  const heads = ['Invite', 'State', 'Devices', 'Created', ''];
   const table = make('table.list', { id: 'invites' },
     make('thead', {}, make('tr', {}, ...heads.map((name) => make('th', { scope: 'col' }, name || make('span.visually-hidden', {}, 'Withdraw'))))), body);
   const section = make('section', { 'aria-labelledby': 'invites-title', hidden: true },
@@ -31,7 +31,7 @@ export default (root, host) => {
   );
 
   const revoke = async (/** @type {any} */ { jti, label }) => {
-    const says = 'Who came by it is disconnected, and its links let nobody in any more.';
+    const says = 'Devices that joined with it are disconnected, and its links stop working.';
     if (!(await confirmed(`Withdraw the invite${label ? ` for ${label}` : ''}?`, says, 'Withdraw'))) return;
     put(wrong, '');
     try {

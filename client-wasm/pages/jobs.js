@@ -36,10 +36,10 @@ const DEEDS = [
     loss: (/** @type {any[]} */ jobs) => {
       const done = jobs.reduce((sum, job) => sum + (job.task.shards?.completed ?? 0), 0);
       const lost = done > 0 ? ` ${counted(done, 'shard')} that ${done === 1 ? 'is' : 'are'} done will give no result.` : '';
-      return `A job that was stopped cannot go on.${lost}`;
+      return `A stopped job cannot be resumed.${lost}`;
     },
   },
-  { id: 'retry', name: 'Try failed again', can: (/** @type {any} */ job) => isOver(job) && isSharded(job) && job.task.shards?.failed > 0 },
+  { id: 'retry', name: 'Retry failed shards', can: (/** @type {any} */ job) => isOver(job) && isSharded(job) && job.task.shards?.failed > 0 },
   { id: 'delete', name: 'Delete', can: isOver, loss: () => 'Their results are deleted as well.' },
 ];
 
@@ -57,7 +57,7 @@ export default (root, host) => {
   const change = make('a.button', { id: 'change-chosen' }, 'Change and run');
   const said = make('p', { role: 'status' });
   const bar = make('div.chosen', { hidden: true }, said, make('div.actions', {}, change, ...deeds));
-  const all = make('input', { type: 'checkbox', 'aria-label': 'Choose all on this page', onchange: () => {
+  const all = make('input', { type: 'checkbox', 'aria-label': 'Select all on this page', onchange: () => {
     chosen.clear();
     if (all.checked) for (const job of shown) chosen.set(job.jobId, job);
     show(shown);
@@ -162,7 +162,7 @@ export default (root, host) => {
     show(answer.jobs.map((/** @type {any} */ job) => ({ ...job, seenAt })));
     none.hidden = answer.jobs.length > 0;
     table.hidden = !none.hidden;
-    put(none, isSearch ? 'No job is like that.' : 'No job yet.');
+    put(none, isSearch ? 'No job matches.' : 'No job yet.');
     newest.hidden = !query.has('after');
     newest.href = place({});
     older.hidden = answer.next === null;

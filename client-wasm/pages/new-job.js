@@ -84,7 +84,7 @@ const outcome = (run, request, slots) => {
   const better = advice?.unitsPerShard;
   return [
     make('p', { id: 'first-shard' }, run.ok ? `The first shard took ${duration(run.durationMs)} here. ${advice?.text ?? ''}` : 'It failed here:'),
-    better && make('button', { type: 'button', id: 'take-advice', onclick: () => type('units-per-shard', String(better)) }, `Take ${count(better)} units a shard`),
+    better && make('button', { type: 'button', id: 'take-advice', onclick: () => type('units-per-shard', String(better)) }, `Use ${count(better)} units per shard`),
     ...(block(run.ok ? 'Result' : 'Error', run.ok ? JSON.stringify(run.returnValue, null, 2) : run.error.message) || []),
     ...(block('Console', run.output.text) || []),
   ].filter(Boolean);
@@ -132,7 +132,7 @@ const copied = (name) => {
 
 /** @param {Host} host */
 const commands = (host) => {
-  const texts = [copied('With the command cluster'), copied('With curl')];
+  const texts = [copied('With the cluster command'), copied('With curl')];
   const none = make('p.hint', {}, 'Something in the form is still missing.');
   const show = () => {
     const asked = fold.open ? current_request(true) : undefined;
@@ -141,7 +141,7 @@ const commands = (host) => {
     if (asked !== undefined) commandsOf(asked, element('args').value.trim()).forEach((text, at) => put(texts[at].text, text));
   };
   const fold = make('details.fold', { ontoggle: show }, make('summary', {}, 'The same from a terminal'),
-    make('p.hint', {}, 'Both read your client key from the variable CLIENT_API_KEY.'), none, ...texts.map((it) => it.element));
+    make('p.hint', {}, 'Both read your API key from the variable CLIENT_API_KEY.'), none, ...texts.map((it) => it.element));
   element('commands').append(fold);
   const form = /** @type {HTMLFormElement} */ (fold.closest('form'));
   // The program hears of it first.
@@ -178,6 +178,6 @@ export default async (root, host) => {
     if (request !== undefined) load_request(request);
   });
   const list = make('ul', { id: 'gallery', 'aria-labelledby': 'examples-title' });
-  root.append(make('h3', { id: 'examples-title' }, 'Examples that run as they are'), list);
+  root.append(make('h3', { id: 'examples-title' }, 'Ready-to-run examples'), list);
   list.append(...(await cards(load_request)));
 };

@@ -14,7 +14,7 @@ export default (root, host) => {
   const number = make('p.joined', { id: 'joined-count', role: 'status' });
   const list = make('ul', { id: 'joined' });
   const left = make('p.hint');
-  const whole = make('button', { type: 'button', id: 'whole-screen', onclick: () => root.requestFullscreen?.() }, 'Whole screen');
+  const whole = make('button', { type: 'button', id: 'whole-screen', onclick: () => root.requestFullscreen?.() }, 'Full screen');
   whole.hidden = !root.requestFullscreen;
   const address = invite.typedAt.replace(/^https?:\/\//, '');
   root.append(

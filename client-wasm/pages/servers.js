@@ -11,7 +11,7 @@ const SILENT_MS = 2000;
 const { compare } = new Intl.Collator('en', { numeric: true });
 
 /** @param {any} node */
-const stateOf = ({ silentMs, draining }) => (silentMs > SILENT_MS ? 'silent' : draining ? 'draining' : 'at work');
+const stateOf = ({ silentMs, draining }) => (silentMs > SILENT_MS ? 'silent' : draining ? 'draining' : 'active');
 
 /** By what stays the same when a server starts anew; `node-2` is before `node-10`.
  * @param {any} a
@@ -36,7 +36,7 @@ export const servers = (host) => {
       update: (/** @type {any} */ it) => {
         put(address, it.url);
         put(state, stateOf(it));
-        dot.classList.toggle('on', stateOf(it) === 'at work');
+        dot.classList.toggle('on', stateOf(it) === 'active');
         dot.classList.toggle('off', stateOf(it) === 'silent');
         [count(it.workers), count(it.slots), it.version, ago(now() - Date.parse(it.startedAt))].forEach((text, at) => put(cells[at + 1], text));
       },

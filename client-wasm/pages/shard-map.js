@@ -94,7 +94,7 @@ export const shardMap = (signal) => {
   const tell = () => {
     const { map, workers } = seen.tally;
     const { total, completed, failed } = seen.shards;
-    canvas.ariaLabel = `${count(completed)} of ${counted(total, 'shard')} done, ${count(failed)} failed. Arrow keys tell of each cell.`;
+    canvas.ariaLabel = `${count(completed)} of ${counted(total, 'shard')} done, ${count(failed)} failed. Use the arrow keys to inspect each cell.`;
     put(summary, map.shardsPerCell > 1 ? `Each cell stands for ${counted(map.shardsPerCell, 'shard')}.` : '');
     if (chosen < 0 || chosen >= cells) {
       put(told, 'Point at a cell to see what is in it.');

@@ -80,7 +80,7 @@ const runHere = async (host, shard) => {
 export default (root, host) => {
   const map = shardMap(host.signal);
   const history = chart(host.signal);
-  const choice = make('select', { 'aria-label': 'What is drawn', id: 'drawn' });
+  const choice = make('select', { 'aria-label': 'Chart', id: 'drawn' });
   const workers = make('ul.bars', { id: 'job-workers' });
   const more = make('p.hint');
   const [took, efficiency] = [make('span', { id: 'took' }), make('span')];
@@ -96,10 +96,10 @@ export default (root, host) => {
     history: card('history', 'Over time', instead.history, history.element),
     workers: card('contributions', 'Who computed it', instead.workers, make('p.hint', { id: 'efficiency' }, took, efficiency), workers, more),
     running: card('running', 'Running longest', running),
-    times: card('times', 'Time a shard', instead.times, times),
+    times: card('times', 'Time per shard', instead.times, times),
   };
   cards.history.querySelector('.heading').append(choice);
-  const forgotten = make('p.hint', { id: 'forgotten', hidden: true }, 'The server does not remember any more where the shards of this job were computed.');
+  const forgotten = make('p.hint', { id: 'forgotten', hidden: true }, 'The server no longer has a record of which devices computed this job.');
   const drawings = make('div.drawings', { hidden: true }, cards.map, cards.history, cards.workers, cards.times);
   // What comes up later is last, so that nothing moves away from under a pointer.
   root.append(forgotten, drawings, make('div.findings', {}, cards.errors, cards.running));
@@ -132,7 +132,7 @@ export default (root, host) => {
   });
   const fillErrors = keyed(errors, (/** @type {any} */ it) => it.message.replace(/\d+/g, '#'), () => {
     const [message, said] = [make('p.error.mono'), make('span.hint')];
-    const ran = make('pre', { hidden: true, tabIndex: 0, role: 'group', 'aria-label': 'What came of it here' });
+    const ran = make('pre', { hidden: true, tabIndex: 0, role: 'group', 'aria-label': 'Result on this device' });
     let shard = 0;
     const button = make('button', { type: 'button', onclick: async () => {
       button.ariaDisabled = 'true';

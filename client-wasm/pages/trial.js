@@ -39,7 +39,7 @@ const partOf = (/** @type {any} */ { units, unitsPerShard, shardConfig }, /** @t
 /** @type {(path: string, key?: string) => Promise<Response>} */
 const bytesOf = async (path, key) => {
   const answer = await fetch(path, { headers: key ? { 'x-client-token': key } : {} });
-  if (!answer.ok) throw new Error(`The server does not give ${path}.`);
+  if (!answer.ok) throw new Error(`Cannot download ${path}.`);
   return answer;
 };
 
@@ -56,7 +56,7 @@ const runtimeOf = async (language) => {
   const bytes = digest && Array.from(new Uint8Array(digest), (byte) => byte.toString(16).padStart(2, '0'));
   const worker = new Worker(policy?.createScriptURL('') ?? UNPACKER, { type: 'module' });
   return new Promise((resolve, reject) => {
-    const fail = () => reject(new Error(`What runs ${language} cannot be unpacked here.`));
+    const fail = () => reject(new Error(`Cannot unpack the ${language} runtime in this browser.`));
     worker.onmessage = ({ data }) => (data === null ? fail() : resolve(data));
     worker.onerror = fail;
     worker.postMessage({ packed, hash: bytes?.join('') });
@@ -120,7 +120,7 @@ const told = ({ status = '1', us = '0', value = '', fields = [] }) => {
 
 const failed = (/** @type {string} */ message) => told({ fields: [`m${JSON.stringify(message)}`] });
 
-const UNSAFE = 'This browser cannot keep code in its sandbox, so nothing is tried here. Use another one.';
+const UNSAFE = 'This browser failed the sandbox self-test, so no code runs here. Use another browser.';
 
 // ---- One run -----------------------------------------------------------------------------------
 
@@ -141,7 +141,7 @@ const run = ({ load, row, item, files = [], longestMs, startMs = longestMs }) =>
     frame.remove();
     resolve(isCheck && !isOfCode ? null : outcome);
   };
-  const late = () => end(failed(`It had not ended after ${longestMs / 1000} seconds, and was stopped here.`));
+  const late = () => end(failed(`The trial run was stopped at its limit of ${longestMs / 1000} seconds.`));
   let watch = setTimeout(late, startMs);
   let hasLoad = false;
 

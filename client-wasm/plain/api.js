@@ -34,7 +34,7 @@ const sending = (route, path) => {
     const input = make('input', { id: `${route.lastChild.id}-${name}`, required: row.dataset.in === 'path', autocomplete: 'off', spellcheck: false });
     return { name, input, isInPath: row.dataset.in === 'path' };
   });
-  const answer = make('pre', { tabIndex: 0, role: 'group', 'aria-label': 'Answer' });
+  const answer = make('pre', { tabIndex: 0, role: 'group', 'aria-label': 'Response' });
   const address = () => {
     const query = new URLSearchParams();
     let asked = path.replace('/api/', '');
@@ -51,12 +51,12 @@ const sending = (route, path) => {
       const text = JSON.stringify(await (await ask(address())).json(), null, 2);
       put(answer, text.length > MAX_SHOWN ? `${text.slice(0, MAX_SHOWN)}\n…` : text);
     } catch (thrown) {
-      put(answer, thrown.status === 401 ? 'Sign in on the client page first: this page takes the key from there.' : explain(thrown));
+      put(answer, thrown.status === 401 ? 'Sign in to the dashboard first: this page uses its API key.' : explain(thrown));
     }
   };
   const form = make('form.sending', { onsubmit: send },
     ...fields.map(({ name, input }) => make('div', {}, make('label', { htmlFor: input.id }, name), input)),
-    make('button', {}, 'Ask this server'));
+    make('button', {}, 'Send request'));
   return [form, answer];
 };
 

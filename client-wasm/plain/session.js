@@ -42,7 +42,7 @@ export const ask = async (path) => {
   });
   if (answer.ok) return answer;
   const { error, hint } = await answer.json().catch(() => ({}));
-  throw new Refusal(answer.status, error ?? `The server answered ${answer.status}.`, hint);
+  throw new Refusal(answer.status, error ?? `The server responded with status ${answer.status}.`, hint);
 };
 
 /** Its JSON. */

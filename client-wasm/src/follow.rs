@@ -87,7 +87,7 @@ impl Follower {
                 return false;
             }
             CallError::Rejected { status: 404, .. } => {
-                let why = "The server does not know this job any more.";
+                let why = "This job no longer exists on the server.";
                 self.emit(JobEvent::Lost(why.to_owned()));
                 return false;
             }

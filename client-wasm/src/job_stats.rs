@@ -78,7 +78,7 @@ fn left(job: &FollowedJob, shards: ShardCounts, now: UnixMillis) -> String {
         Some(_) if shards.completed == shards.total => format::about(0),
         Some(estimate) => match estimate.left_ms {
             Some(ms) => format::about(ms) + &format::margin(ms, estimate.uncertainty),
-            None => "standing still".to_owned(),
+            None => "stalled".to_owned(),
         },
     }
 }
@@ -164,7 +164,7 @@ mod tests {
             "about 2 min ±\u{a0}1\u{a0}min",
         );
         let stalled = at(90_000, submitted(), &seen);
-        assert_eq!(stalled.2, "standing still");
+        assert_eq!(stalled.2, "stalled");
     }
 
     #[test]

@@ -115,7 +115,7 @@ async fn fill(store: Store, typed: Inputs, id: JobId) {
             typed.table.set(Some(Arc::new(Table::of(view, &file))));
         }
         Err(CallError::Rejected { status: 404, .. }) => {
-            let gone = "The file of that job is deleted. Choose it again.";
+            let gone = "The dataset of that job was deleted. Choose it again.";
             typed.told.set(gone.to_owned());
         }
         Err(error) => typed.told.set(store.failed(error).unwrap_or_default()),

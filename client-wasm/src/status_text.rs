@@ -56,7 +56,7 @@ fn going(state: &JobState, shards: Option<ShardCounts>) -> String {
         return waiting(why);
     }
     if state.control_state == ControlState::Paused {
-        return "Paused: no shard is handed out.".to_owned();
+        return "Paused: no new shards are assigned.".to_owned();
     }
     if state.status == JobStatus::Queued {
         return "Waiting for a free slot.".to_owned();
@@ -77,7 +77,7 @@ fn waiting(why: &str) -> String {
             "Waiting for a device that opened its page over HTTPS, which this job needs.".into()
         }
         "devices to bring back their work" => {
-            "Waiting for devices to bring back what they had before the server started anew.".into()
+            "Waiting for devices to reconnect with their shards after a server restart.".into()
         }
         other => format!("Waiting: {other}."),
     }
@@ -104,7 +104,7 @@ pub fn checks(checked: &Checked) -> String {
     if checked.is_unrepeatable {
         let difference = checked.difference.as_deref().unwrap_or_default();
         return format!(
-            "The program gives another result each time, so its results are not checked any further: {difference}"
+            "The program gives another result each time, so its results are no longer verified: {difference}"
         );
     }
     let mut text = format!(
@@ -121,8 +121,8 @@ pub fn checks(checked: &Checked) -> String {
             .map(WorkerId::as_str)
             .collect();
         text.push_str(&format!(
-            "; {} of {} refuted, which do not count, nor do {} others of theirs",
-            format::counted(checked.refuted, "answer"),
+            "; {} from {} outvoted and discarded, with {} more from the same devices",
+            format::counted(checked.refuted, "result"),
             workers.join(", "),
             number(checked.undone)
         ));
@@ -135,7 +135,7 @@ pub fn checks(checked: &Checked) -> String {
     }
     if let Some(wrong) = checked.wrong.filter(|_| checked.checked > 0) {
         text.push_str(&format!(
-            "; wrong results that may count all the same: {} on average, no more than {} in 19 of 20 jobs",
+            "; wrong results that may have been accepted: {} on average, no more than {} in 19 of 20 jobs",
             wrong.expected.0, wrong.at_most.0
         ));
     }
@@ -146,7 +146,7 @@ pub fn checks(checked: &Checked) -> String {
 pub fn link(link: Link) -> Option<&'static str> {
     match link {
         Link::Opening | Link::Live => None,
-        Link::Polling => Some("There is no live stream here; this is a few seconds old at most."),
+        Link::Polling => Some("Live updates are unavailable, so the page polls every few seconds."),
         Link::Broken => Some("The connection is lost. Trying again …"),
     }
 }
@@ -168,7 +168,7 @@ pub fn exit(run: &RunEnvelope) -> &'static str {
         0 => "returned",
         1 => "threw an error",
         124 => "ran out of time",
-        70 => "broke its executor, or its result was too large",
+        70 => "crashed its executor, or its result was too large",
         _ => "failed",
     }
 }

@@ -68,7 +68,7 @@ fn summary(view: &DatasetView, name: &str) -> String {
         DataFormat::Csv => "a table",
         DataFormat::Xlsx => "a workbook",
         DataFormat::Json => "a JSON array",
-        DataFormat::Ndjson => "a JSON value a line",
+        DataFormat::Ndjson => "one JSON value per line",
         DataFormat::Lines | DataFormat::Auto => "lines of text",
     };
     let mut text = format!("{items} in {name}, read as {kind}");
@@ -156,6 +156,6 @@ mod tests {
             [[r#"{"a":[1,2]}"#], ["x y"], ["3"], ["4"], ["5"]]
         );
         assert_eq!(table.first.as_deref(), Some(r#"{"a":[1,2]}"#));
-        assert!(table.summary.ends_with("read as a JSON value a line."));
+        assert!(table.summary.ends_with("read as one JSON value per line."));
     }
 }

@@ -28,7 +28,7 @@
   function broke(event) {
     var isOurs = (event.error || event.reason) instanceof WebAssembly.RuntimeError;
     if (isOurs || document.body.getAttribute('data-state') === 'preparing') {
-      tell('Something broke', 'The page did not load whole, or has stopped. Load it again.');
+      tell('Something broke', 'The page did not load completely, or has stopped. Reload it.');
       again.textContent = 'Reload';
       again.hidden = false;
     }
@@ -47,7 +47,7 @@
       'Lockdown Mode, or a strict security mode. Allow WebAssembly for this site, or use another browser.');
   } else if (lacks) {
     tell('This browser is too old', 'It lacks ' + lacks +
-      '. Chrome or Edge from version 97, Firefox from 114, or Safari from 16 will do.');
+      '. Chrome or Edge from version 97, Firefox from 114, or Safari from 16 will work.');
   } else {
     addEventListener('error', broke, true);
     addEventListener('unhandledrejection', broke);

@@ -36,7 +36,7 @@ impl CallError {
             Self::Unauthorized(text) | Self::Rejected { text, .. } => text,
             Self::Unreachable => "The server cannot be reached.".to_owned(),
             Self::InvalidResponse => {
-                "The server's answer was not understood. Reload the page.".to_owned()
+                "The server's response is invalid. Reload the page.".to_owned()
             }
         }
     }
@@ -94,7 +94,7 @@ pub(super) async fn send(
 ) -> Result<Response, CallError> {
     let request = request(caller, path, body).map_err(|_| {
         // The browser refuses characters that no header can have.
-        CallError::Unauthorized("This is no client key of this server.".to_owned())
+        CallError::Unauthorized("This is not a valid API key.".to_owned())
     })?;
     let window = web_sys::window().ok_or(CallError::Unreachable)?;
     let response = JsFuture::from(window.fetch_with_request(&request)).await;
@@ -118,7 +118,7 @@ struct ErrorBody {
 fn error_from(status: u16, body: Option<String>) -> CallError {
     let fetch_text: Option<ErrorBody> = body.and_then(|body| serde_json::from_str(&body).ok());
     let (text, hint) = fetch_text.map_or_else(
-        || (format!("The server answered with status {status}."), None),
+        || (format!("The server responded with status {status}."), None),
         |fetch_text| (fetch_text.error, fetch_text.hint),
     );
     match status {

@@ -35,7 +35,7 @@ pub(crate) fn run_view(run: &RunEnvelope, position: Position) -> AnyView {
         let cut = run
             .output
             .truncated
-            .then(|| hint("Lines were cut off.".to_owned()));
+            .then(|| hint("The output was truncated.".to_owned()));
         view! {
             <h3 prop:textContent="Console"></h3>
             {block("console", "Console output", run.output.text.clone())}
@@ -60,7 +60,7 @@ fn failure(run: &RunEnvelope) -> AnyView {
     view! {
         <h3 prop:textContent=title></h3>
         <p class="error run-error" prop:textContent=message></p>
-        {stack.map(|stack| block("stack", "Stack of the error", stack))}
+        {stack.map(|stack| block("stack", "Stack trace", stack))}
     }
     .into_any()
 }
@@ -70,7 +70,9 @@ fn value(run: &RunEnvelope, position: Position) -> AnyView {
         Some(value) => json::pretty(value.get(), MAX_VALUE_CHARS),
         None => (run.return_type.clone(), false),
     };
-    let cut = is_cut.then(|| hint("This is the beginning. The file has all of it.".to_owned()));
+    let cut = is_cut.then(|| {
+        hint("Only the beginning is shown. Download the result to see all of it.".to_owned())
+    });
     let nothing = status_text::nothing_returned(run).map(|text| hint(text.to_owned()));
     let id = (position == Position::Job).then_some("result");
     view! {

@@ -25,7 +25,7 @@ use crate::table::Table;
 /// Id of the field for the file.
 const FILE: &str = "file";
 
-const NO_SANDBOX: &str = "This browser cannot run it here. The devices can all the same.";
+const NO_SANDBOX: &str = "The trial cannot run in this browser. You can still submit the job.";
 
 /// Asks for a file and a script, and submits them.
 #[component]

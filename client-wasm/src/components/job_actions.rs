@@ -17,7 +17,7 @@ use crate::state::{FollowedJob, JobAction, Key, Outcome, State};
 use crate::store::Store;
 
 const STOP: &str = "Stop";
-const STOP_FOR_GOOD: &str = "Stop for good?";
+const STOP_FOR_GOOD: &str = "Really stop?";
 const NOT_COPIED: &str = "It could not be copied. Reload the page.";
 const UNSAVED: &str = "The browser could not save the file.";
 
@@ -75,7 +75,7 @@ pub(crate) fn JobActions() -> impl IntoView {
         ("stop", stop_label, Action::JobAction(JobAction::Stop)),
         (
             "retry",
-            label("Try failed again"),
+            label("Retry failed shards"),
             Action::JobAction(JobAction::Retry),
         ),
         ("copy", copy_label, Action::Copy),

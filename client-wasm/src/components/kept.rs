@@ -13,7 +13,7 @@ pub(crate) fn kept(fields: Fields) -> AnyView {
     let leave_out = move |_| typed.field(Field::Kept).set(String::new());
     view! {
         <p class="hint kept" hidden=is_nothing>
-            "As before, it gets "
+            "Copied from the earlier job: "
             <span prop:textContent=told></span>
             ". "
             <button type="button" on:click=leave_out>"Leave out"</button>

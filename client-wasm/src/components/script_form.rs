@@ -148,7 +148,7 @@ fn more(fields: Fields) -> AnyView {
         <details class="fold" id="more" open=open>
             <summary prop:textContent="More settings"></summary>
             <div class="row">
-                {fields.line(Field::Priority, "Priority, 1 to 100 (empty = 1)", "A job of 2 gets twice the turns of 1.")}
+                {fields.line(Field::Priority, "Priority, 1 to 100 (empty = 1)", "Priority 2 gets twice the share of priority 1.")}
                 {fields.choice(Field::Random, "Random numbers", &[
                     ("", "can be repeated"),
                     ("system", "are the browser's own"),
@@ -156,12 +156,12 @@ fn more(fields: Fields) -> AnyView {
                 {move || has_seed.get().map(|_| fields.line(Field::Seed, "Seed (empty = a new one)", "The same seed, the same numbers."))}
             </div>
             <div class="row" hidden=is_single>
-                {fields.choice(Field::Redundancy, "Results of strangers' devices", &[
-                    ("", "are taken as they come"),
+                {fields.choice(Field::Redundancy, "Results from untrusted devices", &[
+                    ("", "are accepted unchecked"),
                     ("quorum", "all have to be confirmed by a second device"),
                     ("adaptive", "are checked until a device is trusted"),
                 ])}
-                {fields.choice(Field::OnShardError, "A shard that fails on every try", &[
+                {fields.choice(Field::OnShardError, "A shard that fails on every attempt", &[
                     ("", "counts with what it returned"),
                     ("skip", "is left out"),
                     ("fail", "ends the job"),

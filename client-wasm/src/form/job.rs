@@ -194,26 +194,25 @@ impl Draft {
             let text = json.lines().nth(line.saturating_sub(1)).unwrap_or_default();
             let before = text.char_indices().filter(|(at, _)| *at < error.column());
             let column = before.count() + usize::from(error.is_eof());
-            let message = format!("Not JSON: something is wrong at line {line}, column {column}.");
+            let message = format!("Invalid JSON at line {line}, column {column}.");
             FieldError::new(field, message)
         })
     }
 
     fn timeout_ms(&self) -> Result<Option<u64>, FieldError> {
-        let text = "The time limit is a whole number of milliseconds; 0 for none.";
+        let text = "The time limit must be a whole number of milliseconds, or 0 for none.";
         self.number(Field::TimeoutMs, text, whole)
     }
 
     fn priority(&self) -> Result<Option<Priority>, FieldError> {
-        let text = "The priority is a whole number from 1 to 100.";
+        let text = "The priority must be a whole number from 1 to 100.";
         self.number(Field::Priority, text, |typed| {
             Priority::new(typed.parse().ok()?)
         })
     }
 
     fn seed(&self) -> Result<Option<u64>, FieldError> {
-        let text =
-            "The seed is a whole number up to 18,446,744,073,709,551,615; empty for a new one.";
+        let text = "The seed must be a whole number up to 18,446,744,073,709,551,615. Leave it empty for a random seed.";
         self.number(Field::Seed, text, |typed| typed.parse().ok())
     }
 
@@ -235,7 +234,7 @@ impl Draft {
 
     fn sharding(&self) -> Result<Sharding, FieldError> {
         let units = |field| {
-            let text = "Units are whole numbers from 1 on; leave both fields empty for one run.";
+            let text = "Units must be whole numbers of at least 1. Leave both fields empty for a single run.";
             let units = whole(self.typed(field)).filter(|&units| units > 0);
             units.ok_or_else(|| FieldError::new(field, text))
         };
@@ -272,7 +271,7 @@ impl Draft {
         match self.typed(Field::ExtremeField) {
             "" => Err(FieldError::new(
                 Field::ExtremeField,
-                "Name the field that is read.",
+                "Enter the name of the result field.",
             )),
             name => Ok(name.to_owned()),
         }
@@ -522,17 +521,14 @@ mod tests {
 
     #[test]
     fn wrong_json_is_located_where_it_was_typed() {
-        for (args, route) in [
+        for (args, position) in [
             ("{\n  \"a\": }", "line 2, column 8"),
             ("\n{x}", "line 2, column 2"),
             ("[\"\u{e9}\", x]", "line 1, column 7"),
             ("{\"a\":", "line 1, column 6"),
         ] {
             let error = form(&[(Field::Args, args)]).program().unwrap_err();
-            assert_eq!(
-                error.text,
-                format!("Not JSON: something is wrong at {route}.")
-            );
+            assert_eq!(error.text, format!("Invalid JSON at {position}."));
         }
     }
 }

@@ -13,7 +13,7 @@ use crate::session;
 use crate::state::{Access, Key};
 use crate::store::Store;
 
-const WHICH_KEY: &str = "With the client key of this server, or the words that stand for it. \
+const WHICH_KEY: &str = "Enter the API key of this server, or the words that encode it. \
     The server showed both when it was set up, and keeps them in data/secrets.env.";
 
 /// Asks for the key.
@@ -69,7 +69,7 @@ pub(crate) fn SignIn() -> impl IntoView {
                         tabindex="-1"
                         aria-hidden="true"
                     />
-                    <label for="key" prop:textContent="Client key or words"></label>
+                    <label for="key" prop:textContent="API key or its words"></label>
                     <input
                         id="key"
                         type=kind

@@ -136,7 +136,7 @@ impl FollowedJob {
 
     fn read(&mut self, at: UnixMillis) {
         let Some(state) = state_of(&self.members) else {
-            self.lost = Some("The server's answer was not understood. Reload the page.".into());
+            self.lost = Some("The server's response is invalid. Reload the page.".into());
             return;
         };
         if !state.status.is_final() {

@@ -8,9 +8,9 @@ use super::{device, invite};
 const INVITE: &str = "invite";
 const IN_FRAGMENT: &str = "#invite=";
 
-/// Takes the invitation out of the address bar and the history. Nothing may be requested before.
+/// Takes the invite out of the address bar and the history. Nothing may be requested before.
 ///
-/// Browsers that hand a page on to another browser give it nothing but the address. There the invitation
+/// Browsers that hand a page on to another browser give it nothing but the address. There the invite
 /// stays behind it, in the part that no server is told.
 pub(super) fn take_invite(window: &Window) -> Option<String> {
     let url = Url::new(&window.location().href().ok()?).ok()?;

@@ -4,12 +4,12 @@
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) enum BlockedReason {
     NoInvite,
-    /// The server does not let anybody in with the invitation, for this reason.
+    /// The server does not let anybody in with the invite, for this reason.
     DeadInvite(String),
     /// The browser lacks this.
     OldBrowser(&'static str),
     BadKey,
-    /// The invitation names another key.
+    /// The invite names another key.
     OtherKey,
     /// The server has another key than when the page was opened.
     KeyChanged,

@@ -52,7 +52,7 @@ enum HostEvent {
     SourceClosed,
     SettingsMoved,
     SettingsChanged,
-    /// The volunteer has typed an invitation.
+    /// The volunteer has typed an invite.
     InviteTyped,
     /// Whether the server would let us in, as JSON; `None` where it did not answer.
     Entry(Option<String>),

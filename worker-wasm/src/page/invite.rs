@@ -3,7 +3,7 @@
 use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 
-/// An invitation without what a chat, a letter or a person has put behind it. None ends in such a sign itself.
+/// An invite without what a chat, a letter or a person has put behind it. None ends in such a sign itself.
 pub(super) fn tidy(text: &str) -> &str {
     let is_own = |c: char| c.is_ascii_alphanumeric() || matches!(c, '.' | '-' | '_');
     let end = text.find(|c| !is_own(c)).unwrap_or(text.len());
@@ -32,7 +32,7 @@ mod tests {
     }
 
     #[test]
-    fn what_stands_behind_an_invitation_is_no_part_of_it() {
+    fn what_stands_behind_an_invite_is_no_part_of_it() {
         for behind in [
             "",
             ".",
@@ -48,7 +48,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_no_invitation_has_none() {
+    fn what_is_no_invite_has_none() {
         for text in ["", "v1", "v1.%.x", "v1._w.x"] {
             assert_eq!(key_id(text), None, "{text}");
         }

@@ -1,6 +1,6 @@
 //! Parsing of a typed invite: its words, its short code or a whole link.
 
-/// The address of the invitation below the base path; `None` where nothing was typed. How people write words and
+/// The address of the invite below the base path; `None` where nothing was typed. How people write words and
 /// codes is for the server to understand.
 pub(super) fn path(text: &str) -> Option<String> {
     let text = text.trim().trim_end_matches('/');
@@ -18,7 +18,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn words_codes_and_links_lead_to_their_invitation() {
+    fn words_codes_and_links_lead_to_their_invite() {
         for (typed, expected) in [
             (" Lamp, river  zoo.\n", Some("j/Lamp, river  zoo.")),
             ("K7M-2XQA", Some("j/K7M-2XQA")),

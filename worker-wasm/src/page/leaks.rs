@@ -35,7 +35,7 @@ pub(super) fn explain(open: &[String]) -> String {
         )
     };
     let report = open.join(", ");
-    format!("{meaning}, so nothing will run here. Another browser may do. For a report: {report}.")
+    format!("{meaning}, so nothing will run here. Try another browser. For a report: {report}.")
 }
 
 /// What a probe could reach; `None` where it is the test itself that failed.

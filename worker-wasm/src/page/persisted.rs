@@ -38,7 +38,7 @@ impl<S: KeyValueStore> PersistedState<S> {
         Self { tab, device }
     }
 
-    /// Keeps the invitation for this tab.
+    /// Keeps the invite for this tab.
     pub(super) fn save_invite(&self, invite: &str) {
         self.tab.set(INVITE, invite);
         self.tab.set(SIGNING_KEY, "");
@@ -54,7 +54,7 @@ impl<S: KeyValueStore> PersistedState<S> {
         self.tab.set(SIGNING_KEY, key);
     }
 
-    /// Whether this tab has worked for the key since it was given its invitation.
+    /// Whether this tab has worked for the key since it was given its invite.
     pub(super) fn has_worked_for(&self, key: &str) -> bool {
         self.tab.get(SIGNING_KEY).is_some_and(|kept| kept == key)
     }
@@ -125,7 +125,7 @@ impl<S: KeyValueStore> PersistedState<S> {
         WorkerSecret::from_bytes(*bytes.as_bytes())
     }
 
-    /// What to join with as `worker`: the session of old, else the invitation.
+    /// What to join with as `worker`: the session of old, else the invite.
     pub(super) fn credential(&self, worker: &WorkerId) -> Option<Credential> {
         let is_own = |store: &S| store.get(WORKER).as_deref() == Some(worker.as_str());
         let token_in = |store: &S| store.get(TOKEN).filter(|_| is_own(store));
@@ -247,7 +247,7 @@ mod tests {
     }
 
     #[test]
-    fn the_invitation_opens_the_first_visit_and_the_token_the_next() {
+    fn the_invite_opens_the_first_visit_and_the_token_the_next() {
         let device = Memory::default();
         let tab = tab_of(&device);
         let worker = tab.worker(&[1; 16]);

@@ -25,7 +25,7 @@ const FILTERED: u32 = 3;
 pub(super) enum Event {
     /// What this page was opened with: something to join with, or nothing.
     Opened {
-        /// An invitation or a session of old.
+        /// An invite or a session of old.
         has_credential: bool,
         /// The device has worked here before.
         is_returning: bool,

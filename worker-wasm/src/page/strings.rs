@@ -9,8 +9,8 @@ use crate::rules::PauseCause;
 /// Why this page cannot offer to start, in a few words.
 pub(super) fn blocked_headline(blocked_reason: &BlockedReason) -> &'static str {
     match blocked_reason {
-        BlockedReason::NoInvite => "An invitation is needed",
-        BlockedReason::DeadInvite(why) if why == SESSION_OVER => "A new invitation is needed",
+        BlockedReason::NoInvite => "An invite is needed",
+        BlockedReason::DeadInvite(why) if why == SESSION_OVER => "A new invite is needed",
         BlockedReason::DeadInvite(_) => DEAD_INVITE,
         BlockedReason::OldBrowser(_) => "This browser is too old",
         BlockedReason::BadKey | BlockedReason::OtherKey => "Do not continue here",
@@ -25,7 +25,7 @@ pub(super) fn blocked_headline(blocked_reason: &BlockedReason) -> &'static str {
 pub(super) fn blocked_reason(blocked_reason: &BlockedReason) -> String {
     match blocked_reason {
         BlockedReason::NoInvite => {
-            "This page needs an invitation. Open the link, or scan the code, that you were given, \
+            "This page needs an invite. Open the link, or scan the code, that you were given, \
              or type its words here."
                 .into()
         }
@@ -33,7 +33,7 @@ pub(super) fn blocked_reason(blocked_reason: &BlockedReason) -> String {
         BlockedReason::OldBrowser(missing) => [
             "It lacks ",
             missing,
-            ". A current version of Chrome, Edge, Firefox or Safari will do.",
+            ". A current version of Chrome, Edge, Firefox or Safari will work.",
         ]
         .concat(),
         BlockedReason::BadKey => {
@@ -42,13 +42,13 @@ pub(super) fn blocked_reason(blocked_reason: &BlockedReason) -> String {
                 .into()
         }
         BlockedReason::OtherKey => {
-            "The server signs with another key than your invitation names. Do not continue; ask \
+            "The server signs with a different key from the one in your invite. Do not continue; ask \
              whoever sent you here for a new link."
                 .into()
         }
         BlockedReason::KeyChanged => {
-            "The server signs with another key than before, so nothing it sends can be checked, and \
-             nothing of it runs. Ask whoever sent you here whether that is meant, and for a new link."
+            "The server signs with a different key than before, so nothing it sends can be checked, and \
+             nothing of it runs. Ask whoever sent you here whether that is intended, and for a new link."
                 .into()
         }
         BlockedReason::OpenSandbox(open) => leaks::explain(open),
@@ -58,21 +58,21 @@ pub(super) fn blocked_reason(blocked_reason: &BlockedReason) -> String {
     }
 }
 
-const DEAD_INVITE: &str = "This invitation does not work";
+const DEAD_INVITE: &str = "This invite does not work";
 /// Nobody more is let in at the moment.
 pub(super) const FULL: &str = "This cluster is full";
 pub(super) const FULL_MEANS: &str = "Your device will try again by itself.";
 
 /// The server answers, and no connection for work comes about.
-pub(super) const FILTERED: &str = "The server answers, but a filter or proxy blocks the connection for work \
-                                   (WebSocket). Another network or browser may do. The page keeps trying.";
+pub(super) const FILTERED: &str = "The server responds, but a filter or proxy blocks the connection for work \
+                                   (WebSocket). Try another network or browser. The page keeps trying.";
 pub(super) const WAS_ASLEEP: &str =
     "The browser had put this page to sleep. In a window of its own it stays awake.";
 
 /// Why a piece was refused.
 pub(super) const fn refusal(reason: RefusalReason) -> &'static str {
     match reason {
-        RefusalReason::Malformed => "nothing that is signed",
+        RefusalReason::Malformed => "not a valid signed message",
         RefusalReason::WrongAlgorithm => "signed in a way that is not accepted",
         RefusalReason::WrongType => "signed for another purpose",
         RefusalReason::UnknownKey => "signed with an unknown key",
@@ -87,7 +87,7 @@ pub(super) const fn refusal(reason: RefusalReason) -> &'static str {
         RefusalReason::LifetimeTooLong => "valid for longer than allowed",
         RefusalReason::Expired => "expired",
         RefusalReason::WrongContent => "code or data differ from what was signed",
-        RefusalReason::ContentUnavailable => "code or data could not be had",
+        RefusalReason::ContentUnavailable => "code or data could not be downloaded",
         RefusalReason::ExpiredInQueue => "expired while it waited",
         RefusalReason::Stopped => "stopped here",
         RefusalReason::TimeUnknown => "the time was not known",
@@ -138,12 +138,12 @@ pub(super) fn dismissal(reason: &ByeReason) -> &'static str {
 /// Why nothing starts.
 pub(super) const fn pause(cause: PauseCause) -> &'static str {
     match cause {
-        PauseCause::Hand => "You paused it. What runs may finish; nothing else starts.",
+        PauseCause::Hand => "You paused it. Running pieces may finish; no new ones start.",
         PauseCause::Unplugged => "Not plugged in, and you allow work only then.",
-        PauseCause::LowBattery => "The battery is low. Work goes on once it has recovered.",
+        PauseCause::LowBattery => "The battery is low. Work resumes once it has recovered.",
         PauseCause::Hidden => "This tab is hidden, and you allow work only while it is visible.",
         PauseCause::Hours => "It is outside the hours that you allow.",
-        PauseCause::DataCap => "The data that you allow a day is used up. Work goes on tomorrow.",
+        PauseCause::DataCap => "Your daily data limit is reached. Work resumes tomorrow.",
     }
 }
 
@@ -159,7 +159,7 @@ pub(super) const fn pause_word(cause: PauseCause) -> &'static str {
     }
 }
 
-/// Whether only another invitation helps.
+/// Whether only another invite helps.
 pub(super) const fn needs_invite(reason: &ByeReason) -> bool {
     match reason {
         ByeReason::Unauthorized(_) | ByeReason::SessionUnknown => true,
@@ -181,20 +181,20 @@ pub(super) const SESSION_OVER: &str = "unknown_session";
 
 fn unauthorized(why: &str) -> &'static str {
     match why {
-        "expired_token" => "The invitation has expired. Ask for a new link.",
-        "stale_token" => "The invitation was replaced by a newer one. Ask for the new link.",
-        "no_active_invite" => "No invitation is active at the moment. Ask for a new link.",
-        "revoked_token" => "The invitation was withdrawn. Ask whoever sent you here.",
-        "used_up_token" => "The invitation has been used up. Ask for a new link.",
+        "expired_token" => "The invite has expired. Ask for a new link.",
+        "stale_token" => "The invite was replaced by a newer one. Ask for the new link.",
+        "no_active_invite" => "No invite is active at the moment. Ask for a new link.",
+        "revoked_token" => "The invite was withdrawn. Ask whoever sent you here.",
+        "used_up_token" => "The invite has been used up. Ask for a new link.",
         "unknown_link" => {
-            "Nothing is known by these words or this code. Check them, or ask for a new link."
+            "No invite matches these words or this code. Check them, or ask for a new link."
         }
         "too_many_links" => {
-            "Too many links that lead nowhere were tried from here. Try again in a minute."
+            "Too many invalid links were tried from this network. Try again in a minute."
         }
         ENDED => "The operator has disconnected this device. Ask for a new link.",
-        SESSION_OVER => "The server does not know this device any more. Ask for a new link.",
-        _ => "The invitation is not valid. Check that the link is complete, or ask for a new one.",
+        SESSION_OVER => "The server no longer knows this device. Ask for a new link.",
+        _ => "The invite is not valid. Check that the link is complete, or ask for a new one.",
     }
 }
 

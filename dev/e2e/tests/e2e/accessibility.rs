@@ -106,7 +106,7 @@ async fn every_main_state_of_the_worker_page_keeps_the_rules() -> Result<()> {
     let dead = cluster.browser.open_isolated(&dead).await?;
     dead.wait_until("document.body.dataset.state === 'blocked'")
         .await?;
-    check(&dead, "dead invitation").await?;
+    check(&dead, "dead invite").await?;
 
     dead.evaluate("document.querySelector('label').remove()")
         .await?;

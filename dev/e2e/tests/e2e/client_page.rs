@@ -340,7 +340,7 @@ async fn a_job_is_held_stopped_and_found_again_with_what_it_had_added_up() -> Re
     page.wait_until("document.querySelector('#job-status').innerText === 'Running.'")
         .await?;
     page.click("#stop").await?;
-    assert_eq!(page.text("#stop").await?, "Stop for good?");
+    assert_eq!(page.text("#stop").await?, "Really stop?");
     page.click("#stop").await?;
     page.wait_until("document.querySelector('#job-panel').dataset.status === 'failed'")
         .await?;

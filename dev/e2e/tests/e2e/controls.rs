@@ -121,7 +121,7 @@ async fn every_rule_pauses_names_itself_and_can_be_passed_over_until_it_ends() -
         paused_by(&tab, cause).await.context(cause)?;
         says(&tab, "running-count", 0).await?;
         let countdown = page.text("#countdown").await?;
-        assert_eq!(countdown.starts_with("Goes on in"), cause == "hours");
+        assert_eq!(countdown.starts_with("Resumes in"), cause == "hours");
         page.click("#resume").await?;
         running(&tab).await.context(cause)?;
         page.evaluate(end).await?;
@@ -186,7 +186,7 @@ async fn what_runs_in_a_pause_can_be_handed_back_at_once() -> Result<()> {
         tokio::time::sleep(Duration::from_millis(50)).await;
     }
     let countdown = tab.page().text("#countdown").await?;
-    assert!(countdown.contains("Goes on in"), "{countdown}");
+    assert!(countdown.contains("Resumes in"), "{countdown}");
     tab.check_console(&[])?;
     cluster.close().await
 }

@@ -135,7 +135,7 @@ async fn jobs_are_found_stopped_and_deleted_in_their_list() -> Result<()> {
     page.click("dialog [value=no]").await?;
     page.click("#delete-chosen").await?;
     page.click("dialog [value=yes]").await?;
-    page.wait_until("document.querySelector('#no-jobs').innerText === 'No job is like that.'")
+    page.wait_until("document.querySelector('#no-jobs').innerText === 'No job matches.'")
         .await?;
     page.check_console(&[])?;
     cluster.close().await

@@ -25,7 +25,7 @@ use crate::layers::copy;
 struct Wall {
     headline: &'static str,
     explanation: &'static str,
-    /// Another invitation can be typed in.
+    /// Another invite can be typed in.
     asks_for_invite: bool,
     /// What the button says that loads the page anew.
     again: &'static str,
@@ -33,7 +33,7 @@ struct Wall {
 
 const fn dead_invite(explanation: &'static str) -> Wall {
     Wall {
-        headline: "This invitation does not work",
+        headline: "This invite does not work",
         explanation,
         asks_for_invite: true,
         again: "",
@@ -125,7 +125,7 @@ async fn an_invite_that_does_not_hold_says_why_before_anything_is_asked() -> Res
         let page = cluster.browser.open_isolated(&url).await?;
         check(&page, "blocked", &dead_invite(why)).await?;
         let address = page.evaluate("location.search + document.referrer").await?;
-        assert_eq!(address, "", "the invitation stays in no address");
+        assert_eq!(address, "", "the invite stays in no address");
         page.check_console(&[])?;
         page.close().await?;
     }
@@ -135,15 +135,15 @@ async fn an_invite_that_does_not_hold_says_why_before_anything_is_asked() -> Res
         .open_isolated(&format!("{base}/worker"))
         .await?;
     let nothing = Wall {
-        headline: "An invitation is needed",
-        ..dead_invite("needs an invitation")
+        headline: "An invite is needed",
+        ..dead_invite("needs an invite")
     };
     check(&page, "blocked", &nothing).await?;
     page.fill("#invite-words", "no such words").await?;
     page.click("#invite button").await?;
     page.wait_until("location.pathname.endsWith('/j/no%20such%20words')")
         .await?;
-    check(&page, "blocked", &dead_invite("Nothing is known")).await?;
+    check(&page, "blocked", &dead_invite("No invite matches")).await?;
     page.check_console(&["404"])?;
     page.fill("#invite-words", text(&newest, "phraseCode")?)
         .await?;
@@ -179,11 +179,11 @@ async fn who_is_sent_away_is_told_by_whom_and_what_helps() -> Result<()> {
     tab.check_console(&[])?;
     let worker = format!("{}/worker", cluster.server.base());
     returning.reload().await?;
-    check(&returning, "blocked", &dead_invite("Nothing is known")).await?;
+    check(&returning, "blocked", &dead_invite("No invite matches")).await?;
     returning.goto(&worker).await?;
     let over = Wall {
-        headline: "A new invitation is needed",
-        ..dead_invite("does not know this device any more")
+        headline: "A new invite is needed",
+        ..dead_invite("no longer knows this device")
     };
     check(&returning, "blocked", &over).await?;
     returning.close().await?;
@@ -220,13 +220,13 @@ async fn a_server_that_signs_with_another_key_is_not_believed() -> Result<()> {
         .run_js(&sharded("return {hits: 1, samples: 1}", 10, 1))?;
     let changed = Wall {
         headline: "Stopped: the key has changed",
-        explanation: "signs with another key",
+        explanation: "signs with a different key",
         asks_for_invite: false,
         again: "Check the key again",
     };
     check(tab.page(), "blocked", &changed).await?;
     assert!(tab.done_count().await? == 0, "nothing of it was run");
-    // Whoever loads the page anew learns that the invitation names another key.
+    // Whoever loads the page anew learns that the invite names another key.
     let other = Wall {
         headline: "Do not continue here",
         again: "",
@@ -236,7 +236,7 @@ async fn a_server_that_signs_with_another_key_is_not_believed() -> Result<()> {
     check(invited.page(), "blocked", &other).await?;
     tab.page().click("#again").await?;
     check(tab.page(), "blocked", &other).await?;
-    // Whoever comes back without an invitation learns that it is not the key of before.
+    // Whoever comes back without an invite learns that it is not the key of before.
     let worker = format!("{}/worker", cluster.server.base());
     let returning = cluster.browser.open_beside(tab.page(), &worker).await?;
     check(&returning, "blocked", &changed).await?;
@@ -322,7 +322,7 @@ async fn a_page_that_did_not_arrive_whole_says_so_and_can_be_loaded_again() -> R
     page.call("Network.enable", json!({})).await?;
     let broken = Wall {
         headline: "Something broke",
-        explanation: "did not load whole",
+        explanation: "did not load completely",
         asks_for_invite: false,
         again: "Reload",
     };
@@ -430,7 +430,7 @@ async fn a_filter_that_ends_all_ways_is_told_apart_from_a_server_that_is_away() 
     tab.page().wait_until(is_told).await?;
     let filtered = Wall {
         headline: "Connecting",
-        explanation: "Another network or browser may do",
+        explanation: "Try another network or browser",
         asks_for_invite: false,
         again: "",
     };

@@ -124,7 +124,7 @@ impl HostileServer {
         let app = Router::new()
             .route("/api/public-config", get(public_config))
             .route("/api/content/{hash}", get(content))
-            // Whoever asks whether an invitation holds is let in.
+            // Whoever asks whether an invite holds is let in.
             .route("/api/worker/entry", get(async || "{}"))
             .route("/ws/worker", get(worker_socket))
             .fallback(pass_on)

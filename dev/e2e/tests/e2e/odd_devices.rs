@@ -133,9 +133,9 @@ async fn two_tabs_of_a_browser_are_two_workers_and_each_keeps_its_name() -> Resu
     cluster.close().await
 }
 
-/// An invitation for one device is one for one worker, whatever tabs that has.
+/// An invite for one device is one for one worker, whatever tabs that has.
 #[tokio::test(flavor = "multi_thread")]
-async fn a_copy_of_a_tab_goes_on_in_its_place_where_the_invitation_is_used_up() -> Result<()> {
+async fn a_copy_of_a_tab_goes_on_in_its_place_where_the_invite_is_used_up() -> Result<()> {
     let cluster = Cluster::start().await?;
     let wish = json!({"maxUses": 1});
     let invite = cluster.api().post("/api/invites/worker", &wish)?.body;

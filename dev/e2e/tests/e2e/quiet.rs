@@ -1,5 +1,5 @@
 //! A volunteer's whole visit, by keyboard alone and heard from outside: it asks nothing of anybody but the
-//! server that the invitation came from, and complains of nothing.
+//! server that the invite came from, and complains of nothing.
 
 use anyhow::{Context, Result, ensure};
 use serde_json::json;

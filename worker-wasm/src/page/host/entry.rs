@@ -60,7 +60,7 @@ impl Host {
         }
     }
 
-    /// An invitation that has ended since is not missed by who has joined. One that holds stands in for a
+    /// An invite that has ended since is not missed by who has joined. One that holds stands in for a
     /// session that is over.
     pub(super) fn on_entry_response(&mut self, answer: Option<&str>) {
         let entry: Option<WorkerEntry> = answer.and_then(|json| serde_json::from_str(json).ok());
@@ -164,7 +164,7 @@ impl Host {
         Some(is_known && announced == Ok(key.kid()))
     }
 
-    /// A key must be the one that the invitation names, or have taken its place since. Where none names any, it must be
+    /// A key must be the one that the invite names, or have taken its place since. Where none names any, it must be
     /// the one that this device has worked for before.
     pub(super) fn key_mismatch(&self, key: &str, fingerprint: &str) -> Option<BlockedReason> {
         match self.persisted.invite().and_then(|it| invite::key_id(&it)) {

@@ -134,7 +134,7 @@ fn start_is_offered_only_after_key_and_self_test() {
 }
 
 #[test]
-fn without_an_invitation_the_page_asks_for_one() {
+fn without_an_invite_the_page_asks_for_one() {
     let mut state = State::default();
     state.apply(Event::Opened {
         has_credential: false,
@@ -142,7 +142,7 @@ fn without_an_invitation_the_page_asks_for_one() {
     });
     let view = state.view();
     assert_eq!((view.state, view.can_start), ("blocked", false));
-    assert!(view.explanation.contains("invitation"));
+    assert!(view.explanation.contains("invite"));
 }
 
 #[test]
@@ -183,14 +183,14 @@ fn the_first_obstacle_is_the_one_that_is_shown() {
     let mut state = opened();
     state.apply(Event::Blocked(BlockedReason::OtherKey));
     state.apply(Event::Blocked(BlockedReason::RuntimeBroke));
-    assert!(state.view().explanation.contains("another key"));
+    assert!(state.view().explanation.contains("different key"));
 }
 
 #[test]
 fn an_unreachable_server_is_said_until_it_answers() {
     let mut state = opened();
     state.apply(Event::ServerUnreachable);
-    assert!(state.view().headline.contains("does not answer"));
+    assert!(state.view().headline.contains("is not responding"));
     state.apply(Event::KeyKnown {
         fingerprint: "00".into(),
     });
@@ -298,7 +298,7 @@ fn a_filter_that_lets_no_lasting_connection_through_is_not_a_server_that_does_no
         is_full: false,
     };
     state.apply(nothing);
-    assert!(state.view().explanation.contains("does not answer"));
+    assert!(state.view().explanation.contains("is not responding"));
     (0..3).for_each(|_| state.apply(asked(false)));
     let joined = status(LinkView::Joined);
     state.apply(Event::Runtime(FromRuntime::Status(joined)));
@@ -397,7 +397,7 @@ fn a_pause_with_an_end_counts_down() {
         ends_in_s: Some(65),
     });
     let countdown = working(timed).view().countdown;
-    assert_eq!(countdown, "Goes on in 1 min 05 s.");
+    assert_eq!(countdown, "Resumes in 1 min 05 s.");
 }
 
 #[test]
@@ -465,7 +465,7 @@ fn leaving_shows_at_once_and_cannot_be_asked_twice() {
 }
 
 #[test]
-fn a_dead_invitation_is_told_before_anything_is_asked() {
+fn a_dead_invite_is_told_before_anything_is_asked() {
     let mut state = ready();
     let reason = BlockedReason::DeadInvite("stale_token".into());
     state.apply(Event::Blocked(reason));

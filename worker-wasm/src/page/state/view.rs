@@ -41,7 +41,7 @@ pub(in crate::page) struct View {
     pub(in crate::page) has_runaway_code: bool,
     /// What was done here is worth showing.
     pub(in crate::page) is_work_shown: bool,
-    /// There is a field to type an invitation into.
+    /// There is a field to type an invite into.
     pub(in crate::page) is_invite_asked: bool,
     /// What the button says that loads the page anew; empty for none.
     pub(in crate::page) again_label: &'static str,
@@ -156,7 +156,7 @@ impl State {
         }
     }
 
-    /// Whether another invitation is the only way on.
+    /// Whether another invite is the only way on.
     fn needs_invite(&self, mode: Mode) -> bool {
         match mode {
             Mode::Blocked => matches!(
@@ -203,7 +203,7 @@ impl State {
     fn words(&self, mode: Mode) -> (&'static str, String) {
         match mode {
             Mode::Preparing if self.is_server_unreachable => (
-                "The server does not answer",
+                "The server is not responding",
                 "Check the connection of this device. The page keeps trying.".into(),
             ),
             Mode::Preparing => ("One moment", "Checking this browser and the server.".into()),
@@ -229,11 +229,11 @@ impl State {
                 Some(LinkView::Waiting {
                     reason: Some(reason),
                     ..
-                }) => ("Not let in yet", strings::dismissal(reason).into()),
+                }) => ("Not admitted yet", strings::dismissal(reason).into()),
                 Some(_) if self.is_filtered() => ("Connecting", strings::FILTERED.into()),
                 Some(LinkView::Waiting { reason: None, .. }) => (
                     "Connecting",
-                    "The server does not answer. The page keeps trying.".into(),
+                    "The server is not responding. The page keeps trying.".into(),
                 ),
                 Some(
                     LinkView::Connecting
@@ -316,7 +316,7 @@ impl State {
     fn countdown(&self) -> String {
         let ends_in_s = self.pause().and_then(|it| it.ends_in_s);
         if let Some(seconds) = ends_in_s.filter(|_| self.mode() == Mode::Paused) {
-            return format!("Goes on in {}.", format::duration(seconds.into()));
+            return format!("Resumes in {}.", format::duration(seconds.into()));
         }
         match self.status.as_ref().map(|status| &status.link) {
             Some(LinkView::Waiting { retry_in_ms, .. }) if !self.is_leaving => {
@@ -336,9 +336,9 @@ impl State {
 
     fn self_test(&self) -> String {
         let Some(probes) = self.probes else {
-            return "Testing the sealed part on this device.".into();
+            return "Testing the sandbox on this device.".into();
         };
-        format!("Sealed part tested on this device: all {probes} attempts to get out were blocked.")
+        format!("Sandbox tested on this device: all {probes} attempts to get out were blocked.")
     }
 
     /// Nothing that the headline says already.
