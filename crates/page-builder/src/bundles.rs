@@ -27,10 +27,10 @@ const PYTHON: [&str; 7] = [
 ];
 const WASM: [&str; 3] = ["memory.js", "wasi.js", "run.js"];
 
-/// A packed file and its name.
+/// The file name and bytes of a bundle.
 pub(crate) type RuntimeBundle = (&'static str, Vec<u8>);
 
-/// Makes the packs, or takes those that `target` has.
+/// Builds the bundles, or takes them from the cache in `target`.
 pub(crate) fn make(root: &Path, target: &Path, demand: Mode) -> Result<Vec<RuntimeBundle>> {
     let languages = root.join(LANGUAGES);
     let mut bundles = vec![("wasm.pack", wasm(&languages.join("wasm"))?)];
@@ -110,7 +110,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_pack_begins_with_the_length_of_its_script() {
+    fn a_bundle_begins_with_the_length_of_its_script() {
         let folder = tempfile::tempdir().unwrap();
         for (name, text) in WASM.into_iter().zip(["one();", "two();", "three();"]) {
             fs::write(folder.path().join(name), text).unwrap();

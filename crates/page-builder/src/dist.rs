@@ -27,7 +27,7 @@ const EDITOR_BUDGET: usize = 300_000;
 /// Compressed size of each asset by its name.
 pub(crate) type Sizes = BTreeMap<String, usize>;
 
-/// Writes pages, assets and packs to a folder beside `dist`, then puts it in its place.
+/// Writes pages, assets and bundles to a directory beside `dist`, then puts it in its place.
 pub(crate) fn write(
     dist: &Path,
     pages: &[(String, Page)],

@@ -95,7 +95,7 @@ fn archive(staging: &Staging<'_>) -> Result<PathBuf> {
     compress(staging, &name, &name)
 }
 
-/// Packs one entry of the workshop's files.
+/// Writes one entry of the staging directory as a tarball.
 fn compress(staging: &Staging<'_>, entry: &str, name: &str) -> Result<PathBuf> {
     let package = staging.output_dir.join(format!("{name}.tar.gz"));
     let mut tar = Command::new("tar");
@@ -149,7 +149,7 @@ esac
     #[test]
     fn each_package_holds_the_programs_and_what_belongs_to_them() {
         let folder = tempfile::tempdir().unwrap();
-        let (programs, output_dir) = (folder.path().join("programs"), folder.path().join("shelf"));
+        let (programs, output_dir) = (folder.path().join("programs"), folder.path().join("output"));
         fs::create_dir(&programs).unwrap();
         for name in ["cluster", "cluster-server"] {
             let file = programs.join(name);

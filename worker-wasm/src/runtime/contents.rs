@@ -16,7 +16,7 @@ use crate::bearer::request;
 const PIECE_BYTES: f64 = 1_048_576.0;
 
 /// What the server calls the runtimes of other languages, and nothing else.
-const PACK: &str = "application/x-pack";
+const BUNDLE_TYPE: &str = "application/x-pack";
 
 #[wasm_bindgen]
 extern "C" {
@@ -60,7 +60,7 @@ pub(super) fn fetch(
             } else {
                 file.as_ref().map_or(0.0, Blob::size) as usize
             };
-            let is_right = if let Some(packed) = file.take_if(|file| file.type_() == PACK) {
+            let is_right = if let Some(packed) = file.take_if(|file| file.type_() == BUNDLE_TYPE) {
                 // That checks the hash, too.
                 let unpacked = JsFuture::from(unpack(&packed, &hash.to_string())).await;
                 file = unpacked.ok().map(JsCast::unchecked_into);

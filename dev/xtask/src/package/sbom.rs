@@ -7,7 +7,7 @@ use anyhow::Result;
 
 use crate::tools;
 
-/// Writes it onto the shelf.
+/// Writes the SBOM into `output_dir`.
 pub(super) fn write(output_dir: &Path) -> Result<PathBuf> {
     const VERSION: &str = env!("CARGO_PKG_VERSION");
     let path = output_dir.join(format!("cluster-{VERSION}.cdx.json"));
@@ -39,7 +39,7 @@ sys.exit(fault and str(fault))
 ";
 
     #[test]
-    fn the_bill_is_as_its_standard_wants_it_and_names_what_is_built_in() {
+    fn the_sbom_is_valid_cyclonedx_and_lists_the_dependencies() {
         let folder = tempfile::tempdir().unwrap();
         let path = write(folder.path()).unwrap();
         let mut validator = Command::new(ensure_judge().unwrap());

@@ -179,7 +179,7 @@ fn a_sandbox_that_was_not_tested_to_the_end_can_be_tested_again() {
 }
 
 #[test]
-fn the_first_obstacle_is_the_one_that_is_shown() {
+fn the_first_blocked_reason_is_the_one_that_is_shown() {
     let mut state = opened();
     state.apply(Event::Blocked(BlockedReason::OtherKey));
     state.apply(Event::Blocked(BlockedReason::RuntimeBroke));
