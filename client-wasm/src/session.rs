@@ -8,7 +8,7 @@ use leptos::task::spawn_local;
 use shared::ids::JobId;
 
 use crate::api::{self, CallError};
-use crate::backoff::Retry;
+use crate::backoff::Backoff;
 use crate::browser;
 use crate::follow::follow;
 use crate::form::Source;
@@ -35,7 +35,7 @@ pub(crate) async fn sign_in(store: Store, typed: Inputs, key: Key, is_remembered
 
 /// Checks the key that was kept over a reload. Only the server's word makes the page forget it.
 pub(crate) async fn resume_with(store: Store, typed: Inputs, key: Key) {
-    let mut retry = Retry::default();
+    let mut backoff = Backoff::default();
     store.apply(Event::Returned);
     while store.peek(|state| state.access == Access::Returning) {
         match api::check_key(&key).await {
@@ -43,7 +43,7 @@ pub(crate) async fn resume_with(store: Store, typed: Inputs, key: Key) {
             Err(error @ CallError::Unauthorized(_)) => return store.refuse(error.message()),
             Err(error) => store.apply(Event::Troubled(error.message())),
         }
-        browser::sleep(retry.delay(browser::draw())).await;
+        browser::sleep(backoff.delay(browser::draw())).await;
     }
 }
 

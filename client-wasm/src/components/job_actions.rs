@@ -24,7 +24,7 @@ const UNSAVED: &str = "The browser could not save the file.";
 /// What a button does.
 #[derive(Debug, Clone, Copy)]
 enum Action {
-    JobAction(JobAction),
+    Job(JobAction),
     Save,
     /// Into the clipboard.
     Copy,
@@ -56,7 +56,7 @@ pub(crate) fn JobActions() -> impl IntoView {
     };
     let stop = move || {
         if is_asked.get_untracked() {
-            act(Action::JobAction(JobAction::Stop));
+            act(Action::Job(JobAction::Stop));
         }
         is_asked.update(|it| *it = !*it);
     };
@@ -70,13 +70,13 @@ pub(crate) fn JobActions() -> impl IntoView {
     });
     let label = |label: &'static str| text(move || Some(label.to_owned()));
     let buttons: Vec<AnyView> = [
-        ("pause", label("Pause"), Action::JobAction(JobAction::Pause)),
-        ("resume", label("Resume"), Action::JobAction(JobAction::Resume)),
-        ("stop", stop_label, Action::JobAction(JobAction::Stop)),
+        ("pause", label("Pause"), Action::Job(JobAction::Pause)),
+        ("resume", label("Resume"), Action::Job(JobAction::Resume)),
+        ("stop", stop_label, Action::Job(JobAction::Stop)),
         (
             "retry",
             label("Retry failed shards"),
-            Action::JobAction(JobAction::Retry),
+            Action::Job(JobAction::Retry),
         ),
         ("copy", copy_label, Action::Copy),
         ("download", label("Download as JSON"), Action::Save),
@@ -95,8 +95,8 @@ pub(crate) fn JobActions() -> impl IntoView {
     .into_iter()
     .map(|(id, label, action)| {
         let press = move |_| match action {
-            Action::JobAction(JobAction::Stop) => stop(),
-            Action::JobAction(JobAction::Pause | JobAction::Resume | JobAction::Retry)
+            Action::Job(JobAction::Stop) => stop(),
+            Action::Job(JobAction::Pause | JobAction::Resume | JobAction::Retry)
             | Action::Save | Action::Copy | Action::SaveResults(_) => {
                 act(action);
             }
@@ -130,10 +130,10 @@ pub(crate) fn JobActions() -> impl IntoView {
 /// Whether there is nothing to do it to.
 fn nothing_to(store: Store, action: Action) -> Text {
     let can: fn(&State) -> Option<String> = match action {
-        Action::JobAction(JobAction::Pause) => |state| can(state, JobAction::Pause),
-        Action::JobAction(JobAction::Resume) => |state| can(state, JobAction::Resume),
-        Action::JobAction(JobAction::Stop) => |state| can(state, JobAction::Stop),
-        Action::JobAction(JobAction::Retry) => |state| can(state, JobAction::Retry),
+        Action::Job(JobAction::Pause) => |state| can(state, JobAction::Pause),
+        Action::Job(JobAction::Resume) => |state| can(state, JobAction::Resume),
+        Action::Job(JobAction::Stop) => |state| can(state, JobAction::Stop),
+        Action::Job(JobAction::Retry) => |state| can(state, JobAction::Retry),
         Action::Save => |state| state.job.as_ref()?.has_file().then(String::new),
         Action::Copy => |state| {
             let job = state.job.as_ref()?;
@@ -159,7 +159,7 @@ fn can(state: &State, order: JobAction) -> Option<String> {
 /// Does it; what to tell where it failed.
 async fn done(store: Store, key: Key, id: JobId, action: Action) -> Option<String> {
     let failed = match action {
-        Action::JobAction(order) => {
+        Action::Job(order) => {
             let done = api::order(&key, id, order).await;
             if order == JobAction::Retry && done.is_ok() {
                 session::job_resumed(store, id);

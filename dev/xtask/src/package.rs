@@ -12,8 +12,8 @@ use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-pub(crate) use crate::package::sbom::ensure_judge;
 use anyhow::{Context, Result, ensure};
+pub(crate) use sbom::ensure_judge;
 
 use crate::{build, clean_debian, tools};
 

@@ -4,7 +4,7 @@ use js_sys::Reflect;
 use wasm_bindgen::JsValue;
 use web_sys::Element;
 
-use super::device::{member, number};
+use super::device::{number, property};
 use super::dom::Dom;
 use crate::settings::{COUNT, Settings};
 
@@ -62,7 +62,7 @@ pub(super) fn tell(dom: &Dom) {
     for (id, told) in TOLD {
         let value = dom
             .element(id)
-            .and_then(|it| member(&it, VALUE)?.as_string());
+            .and_then(|it| property(&it, VALUE)?.as_string());
         dom.set_text(told, &value.unwrap_or_default());
     }
 }
@@ -74,7 +74,7 @@ enum Kind {
 }
 
 fn kind(field: &Element) -> Kind {
-    let kind = member(field, "type").and_then(|it| it.as_string());
+    let kind = property(field, "type").and_then(|it| it.as_string());
     match kind.as_deref() {
         Some("checkbox") => Kind::Check,
         Some("time") => Kind::Time,
@@ -86,7 +86,7 @@ fn kind(field: &Element) -> Kind {
 fn number_in(field: &Element) -> u32 {
     let number = || number(field, VALUE_AS_NUMBER).unwrap_or(0.0);
     match kind(field) {
-        Kind::Check => (member(field, "checked") == Some(JsValue::TRUE)).into(),
+        Kind::Check => (property(field, "checked") == Some(JsValue::TRUE)).into(),
         Kind::Time => (number() / MINUTE_MS) as u32,
         Kind::Number => number() as u32,
     }

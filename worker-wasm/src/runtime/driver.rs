@@ -45,7 +45,7 @@ pub(crate) fn start() {
     let platform = Platform::new();
     listen_to_page(&platform, &emit);
     let booted = Runtime::new(platform, emit);
-    booted.tell(&FromRuntime::Booted);
+    booted.notify(&FromRuntime::Booted);
     *runtime.borrow_mut() = Some(booted);
 }
 

@@ -20,14 +20,13 @@ use shared::ids::{AttemptId, JobId};
 use shared::time::Millis;
 use shared::wire::ShardResult;
 
-use crate::runtime::pool::batch_size::BatchSizer;
-use crate::runtime::pool::duty_cycle::DutyCycle;
-use current::CurrentJobs;
-use executor::{Executor, Overdue, Unreported};
-use failure::Failure;
-
 use super::report::{ReadyReport, Report};
 use super::work::{JobPayload, Purpose, Work};
+use batch_size::BatchSizer;
+use current::CurrentJobs;
+use duty_cycle::DutyCycle;
+use executor::{Executor, Overdue, Unreported};
+use failure::Failure;
 
 /// A terminated busy loop spins on for this long in Chromium, in milliseconds.
 const SPIN_AFTER_KILL_MS: u64 = 2_000;

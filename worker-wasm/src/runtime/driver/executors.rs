@@ -137,7 +137,7 @@ impl Runtime {
                 let language = job.task.language();
                 let purpose = Purpose::new(job.job, language, tries);
                 let is_borne =
-                    !language.needs_interpreter() || self.pool.bears_interpreter(job.job);
+                    !language.needs_interpreter() || self.pool.has_memory_for_interpreter(job.job);
                 is_borne
                     .then(|| self.pool.capacity_for(purpose, queued))
                     .flatten()
