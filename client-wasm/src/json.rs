@@ -1,7 +1,6 @@
-//! JSON as people read it: indented or in one line, and cut where it is long.
+//! JSON pretty-printing and one-line previews, both with a length limit.
 //!
-//! The text is only laid out anew, never parsed into numbers: what a script returned is shown digit
-//! by digit as it came.
+//! Numbers are never parsed, so a result is shown digit for digit as it was returned.
 
 use std::iter::Peekable;
 use std::str::Chars;
@@ -18,7 +17,7 @@ pub fn pretty(json: &str, limit: usize) -> (String, bool) {
         if layout.out.len() >= limit {
             return (layout.out, true);
         }
-        layout.place(character, &mut rest, limit);
+        layout.push(character, &mut rest, limit);
     }
     (layout.out, false)
 }
@@ -29,7 +28,7 @@ struct Layout {
 }
 
 impl Layout {
-    fn place(&mut self, character: char, rest: &mut Peekable<Chars<'_>>, limit: usize) {
+    fn push(&mut self, character: char, rest: &mut Peekable<Chars<'_>>, limit: usize) {
         match character {
             '"' => self.string(rest, limit),
             '{' | '[' => {

@@ -1,11 +1,8 @@
-//! The client's dashboard.
+//! The dashboard.
 //!
-//! Lives here: `state` (what is known, changed only by `State::apply`), `place` (which view is shown), `form` (what was typed, and
-//! the request it means), `read` (JSON from the server), `words`, `figures`, `totals` and `format` (how it is put), `api`
-//! (calls to the server), `store` (the state as views get it), `follow` (how news of a job get here),
-//! `session` (what the page does over time), and the views that show a state.
-//! Views hold no knowledge of their own. What takes a drawing or a long table is a script that loads when it is used
-//! (`pages/parts.js`). Not here: job rules; they are `shared`'s.
+//! `state` holds the data and changes only in `State::apply`; `store` exposes it to the views, which keep none of their
+//! own. `session` and `follow` update it through `api`. `form` turns input into requests. Charts and long tables are
+//! JavaScript modules that load on demand (`pages/parts.js`). Job rules are in `shared`.
 
 #![cfg_attr(
     target_family = "wasm",
@@ -15,18 +12,27 @@
     )
 )]
 
-pub mod figures;
+pub mod backoff;
+#[cfg(target_family = "wasm")]
+mod download;
 pub mod form;
 pub mod format;
+#[cfg(target_family = "wasm")]
+mod inputs;
+pub mod job_stats;
 pub mod json;
-pub mod pace;
-pub mod place;
-pub mod read;
-pub mod retry;
+#[cfg(target_family = "wasm")]
+mod lazy;
+#[cfg(target_family = "wasm")]
+mod local_run;
+pub mod route;
 pub mod state;
+pub mod status_text;
+#[cfg(target_family = "wasm")]
+mod subscription;
 pub mod table;
+pub mod throughput;
 pub mod totals;
-pub mod words;
 
 #[cfg(target_family = "wasm")]
 mod api;
@@ -37,27 +43,15 @@ mod browser;
 #[cfg(target_family = "wasm")]
 mod components;
 #[cfg(target_family = "wasm")]
-mod desk;
-#[cfg(target_family = "wasm")]
 mod follow;
 #[cfg(target_family = "wasm")]
-mod following;
-#[cfg(target_family = "wasm")]
-mod late;
-#[cfg(target_family = "wasm")]
 mod pages;
-#[cfg(target_family = "wasm")]
-mod saving;
 #[cfg(target_family = "wasm")]
 mod session;
 #[cfg(target_family = "wasm")]
 mod storage;
 #[cfg(target_family = "wasm")]
 mod store;
-#[cfg(target_family = "wasm")]
-mod trial;
-#[cfg(target_family = "wasm")]
-mod typed;
 
 /// Shows the dashboard in the document's body.
 #[cfg(target_family = "wasm")]

@@ -1,5 +1,4 @@
-//! What lasts as long as the tab: the client key, and a script that is being written. Who wants
-//! the key remembered finds it in every tab of this device.
+//! Browser storage for the API key and the draft: per tab, or per device for a key that the user wants remembered.
 
 use web_sys::Storage;
 
@@ -18,7 +17,7 @@ pub(crate) fn load_key() -> Option<Key> {
 }
 
 /// Keeps the key.
-pub(crate) fn keep_key(key: &Key) {
+pub(crate) fn save_key(key: &Key) {
     keep(KEY, &key.0);
 }
 
@@ -39,7 +38,7 @@ pub(crate) fn load_draft() -> Option<Draft> {
 }
 
 /// Keeps it; what every page starts with need not be kept.
-pub(crate) fn keep_draft(form: &Draft) {
+pub(crate) fn save_draft(form: &Draft) {
     if *form == Draft::default() {
         remove(DRAFT);
     } else {

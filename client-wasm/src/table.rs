@@ -1,4 +1,4 @@
-//! A data set as the server has understood it, laid out for people.
+//! The preview table of a dataset.
 
 use std::collections::BTreeMap;
 
@@ -7,7 +7,6 @@ use shared::api::{ColumnType, DataFormat, DatasetView};
 
 use crate::format;
 use crate::json;
-use crate::read::read;
 
 /// Items that are shown.
 const MAX_ROWS: usize = 5;
@@ -70,7 +69,7 @@ fn summary(view: &DatasetView, name: &str) -> String {
         DataFormat::Xlsx => "a workbook",
         DataFormat::Parquet => "Parquet",
         DataFormat::Json => "a JSON array",
-        DataFormat::Ndjson => "a JSON value a line",
+        DataFormat::Ndjson => "one JSON value per line",
         DataFormat::Lines | DataFormat::Auto => "lines of text",
     };
     let mut text = format!("{items} in {name}, read as {kind}");
@@ -97,7 +96,8 @@ fn cells(item: &RawValue, columns: &[&str]) -> Vec<String> {
     if columns.is_empty() {
         return vec![shown(item)];
     }
-    let members: BTreeMap<String, Box<RawValue>> = read(item.get()).unwrap_or_default();
+    let members: BTreeMap<String, Box<RawValue>> =
+        serde_json::from_str(item.get()).unwrap_or_default();
     let cell = |name: &&str| members.get(*name).map_or_else(String::new, |it| shown(it));
     columns.iter().map(cell).collect()
 }
@@ -106,7 +106,7 @@ fn cells(item: &RawValue, columns: &[&str]) -> Vec<String> {
 fn shown(value: &RawValue) -> String {
     let text = match value.get() {
         "null" => String::new(),
-        json => read(json).unwrap_or_else(|_| json.to_owned()),
+        json => serde_json::from_str(json).unwrap_or_else(|_| json.to_owned()),
     };
     json::preview(&text, MAX_CELL_CHARS)
 }
@@ -157,6 +157,6 @@ mod tests {
             [[r#"{"a":[1,2]}"#], ["x y"], ["3"], ["4"], ["5"]]
         );
         assert_eq!(table.first.as_deref(), Some(r#"{"a":[1,2]}"#));
-        assert!(table.summary.ends_with("read as a JSON value a line."));
+        assert!(table.summary.ends_with("read as one JSON value per line."));
     }
 }

@@ -7,6 +7,7 @@
 #![warn(missing_docs)]
 
 pub mod api;
+pub mod ellipsis;
 pub mod env_file;
 pub mod envelope;
 pub mod ids;
@@ -21,7 +22,6 @@ pub mod reduce;
 pub mod rng;
 pub mod secrets;
 pub mod session;
-mod sorted_map;
 mod spec;
 pub mod sse;
 pub mod task;

@@ -1,24 +1,25 @@
-//! What the volunteer sees and controls.
+//! The volunteer's page.
 //!
-//! The page starts the runtime, gives it sandbox frames, and shows what it says. It runs nothing
-//! itself, and a page that is blocked or hidden stops no work. `state`, `chart`, `source`, `texts`,
-//! `leaks`, `typed`, `keepsakes` and `invite` are pure and tested natively.
+//! It starts the runtime, supplies it with sandbox frames and shows its status. It runs no work itself, so a blocked
+//! or hidden page stops none.
 
+mod blocked;
 mod chart;
-mod figures;
+mod format;
 mod invite;
-mod keepsakes;
+mod invite_input;
 mod leaks;
-mod obstacle;
+mod persisted;
 mod source;
 mod state;
-mod texts;
-mod typed;
+#[cfg(target_family = "wasm")]
+mod storage;
+mod strings;
+#[cfg(target_family = "wasm")]
+mod wake_lock;
 
 #[cfg(target_family = "wasm")]
 mod address;
-#[cfg(target_family = "wasm")]
-mod awake;
 #[cfg(target_family = "wasm")]
 mod device;
 #[cfg(target_family = "wasm")]
@@ -29,8 +30,6 @@ mod form;
 mod frame;
 #[cfg(target_family = "wasm")]
 mod host;
-#[cfg(target_family = "wasm")]
-mod shelf;
 
 #[cfg(target_family = "wasm")]
 pub(crate) use host::start;

@@ -1,4 +1,4 @@
-//! One call to the server: its key, its body, and why it may give nothing.
+//! A single API request: its key, its body and its errors.
 
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
@@ -6,7 +6,6 @@ use wasm_bindgen::{JsCast, JsValue};
 use wasm_bindgen_futures::JsFuture;
 use web_sys::{AbortSignal, Request, RequestInit, Response};
 
-use crate::read::read;
 use crate::state::Key;
 
 /// What to tell whose key is wrong.
@@ -18,7 +17,7 @@ pub(crate) enum CallError {
     /// The key is not accepted (any more).
     Unauthorized(String),
     /// The server refuses.
-    Refused {
+    Rejected {
         /// HTTP status.
         status: u16,
         /// Why.
@@ -27,17 +26,17 @@ pub(crate) enum CallError {
     /// No answer, or one that broke off.
     Unreachable,
     /// An answer of another shape.
-    NotUnderstood,
+    InvalidResponse,
 }
 
 impl CallError {
     /// What to tell the user.
-    pub(crate) fn words(self) -> String {
+    pub(crate) fn message(self) -> String {
         match self {
-            Self::Unauthorized(text) | Self::Refused { text, .. } => text,
+            Self::Unauthorized(text) | Self::Rejected { text, .. } => text,
             Self::Unreachable => "The server cannot be reached.".to_owned(),
-            Self::NotUnderstood => {
-                "The server's answer was not understood. Reload the page.".to_owned()
+            Self::InvalidResponse => {
+                "The server's response is invalid. Reload the page.".to_owned()
             }
         }
     }
@@ -56,8 +55,8 @@ impl<'a> From<&'a Key> for Caller<'a> {
     }
 }
 
-pub(super) fn understood<T: DeserializeOwned>(answer: &str) -> Result<T, CallError> {
-    read(answer).map_err(|_| CallError::NotUnderstood)
+pub(super) fn parse_response<T: DeserializeOwned>(reply: &str) -> Result<T, CallError> {
+    serde_json::from_str(reply).map_err(|_| CallError::InvalidResponse)
 }
 
 /// What a request has beside its address.
@@ -78,24 +77,24 @@ impl Body {
 }
 
 /// The text of an answer.
-pub(super) async fn told(
+pub(super) async fn fetch_text(
     caller: Caller<'_>,
     path: &str,
     body: Option<Body>,
 ) -> Result<String, CallError> {
-    let answer = answer(caller, path, body).await?;
-    text_of(&answer).await.ok_or(CallError::Unreachable)
+    let reply = send(caller, path, body).await?;
+    text_of(&reply).await.ok_or(CallError::Unreachable)
 }
 
 /// The answer to GET `path`, or to POST `body` to it, if the server does what was asked.
-pub(super) async fn answer(
+pub(super) async fn send(
     caller: Caller<'_>,
     path: &str,
     body: Option<Body>,
 ) -> Result<Response, CallError> {
     let request = request(caller, path, body).map_err(|_| {
         // The browser refuses characters that no header can have.
-        CallError::Unauthorized("This is no client key of this server.".to_owned())
+        CallError::Unauthorized("This is not a valid API key.".to_owned())
     })?;
     let window = web_sys::window().ok_or(CallError::Unreachable)?;
     let response = JsFuture::from(window.fetch_with_request(&request)).await;
@@ -104,27 +103,27 @@ pub(super) async fn answer(
         .unchecked_into();
     match response.status() {
         200..=299 => Ok(response),
-        status => Err(refusal(status, text_of(&response).await)),
+        status => Err(error_from(status, text_of(&response).await)),
     }
 }
 
 /// The part of a refusal ([`shared::api::Problem`]) that is shown.
 #[derive(Deserialize)]
-struct Told {
+struct ErrorBody {
     error: String,
     /// What a person can do about it.
     hint: Option<String>,
 }
 
-fn refusal(status: u16, body: Option<String>) -> CallError {
-    let told: Option<Told> = body.and_then(|body| read(&body).ok());
-    let (text, hint) = told.map_or_else(
-        || (format!("The server answered with status {status}."), None),
-        |told| (told.error, told.hint),
+fn error_from(status: u16, body: Option<String>) -> CallError {
+    let fetch_text: Option<ErrorBody> = body.and_then(|body| serde_json::from_str(&body).ok());
+    let (text, hint) = fetch_text.map_or_else(
+        || (format!("The server responded with status {status}."), None),
+        |fetch_text| (fetch_text.error, fetch_text.hint),
     );
     match status {
         401 => CallError::Unauthorized(hint.unwrap_or_else(|| NOT_ACCEPTED.to_owned())),
-        _ => CallError::Refused { status, text },
+        _ => CallError::Rejected { status, text },
     }
 }
 

@@ -1,4 +1,4 @@
-//! The form of a script job.
+//! The form for a program.
 
 use leptos::ev::{KeyboardEvent, SubmitEvent};
 use leptos::prelude::*;
@@ -8,26 +8,26 @@ use crate::api::Submission;
 use crate::browser;
 use crate::components::busy::busy_button;
 use crate::components::code_field::code_field;
-use crate::components::field::{Fields, Wrong, flag, text};
+use crate::components::field::{Fields, FormErrors, flag, text};
+use crate::components::form_exports;
 use crate::components::kept::kept;
 use crate::components::submission::submit;
-use crate::desk;
 use crate::form::{Draft, Field};
 use crate::format;
+use crate::inputs::Inputs;
 use crate::storage;
 use crate::store::Store;
-use crate::typed::Typed;
 
 /// Asks for a script and submits it.
 #[component]
 pub(crate) fn ScriptFormView() -> impl IntoView {
     let store = expect_context::<Store>();
-    let typed = expect_context::<Typed>();
+    let typed = expect_context::<Inputs>();
     let is_busy = RwSignal::new(false);
     let plan = text(move || Some(plan(&typed.draft())));
     let fields = Fields {
         typed,
-        wrong: Wrong::default(),
+        wrong: FormErrors::default(),
         answer: "form-error",
     };
     let send = move || submit(Submission::Script, store, fields, is_busy);
@@ -46,8 +46,8 @@ pub(crate) fn ScriptFormView() -> impl IntoView {
             send();
         }
     };
-    let keep = move |_| storage::keep_draft(&typed.peek());
-    desk::open(fields);
+    let keep = move |_| storage::save_draft(&typed.peek());
+    form_exports::open(fields);
     let language = text(move || Some(typed.field(Field::Language).get()));
     let is_compiled = flag(move || typed.draft().language() == Language::Wasm);
     let hint = text(move || Some(hint(typed.draft().language()).to_owned()));
@@ -148,7 +148,7 @@ fn more(fields: Fields) -> AnyView {
         <details class="fold" id="more" open=open>
             <summary prop:textContent="More settings"></summary>
             <div class="row">
-                {fields.line(Field::Priority, "Priority, 1 to 100 (empty = 1)", "A job of 2 gets twice the turns of 1.")}
+                {fields.line(Field::Priority, "Priority, 1 to 100 (empty = 1)", "Priority 2 gets twice the share of priority 1.")}
                 {fields.choice(Field::Random, "Random numbers", &[
                     ("", "can be repeated"),
                     ("system", "are the browser's own"),
@@ -156,12 +156,12 @@ fn more(fields: Fields) -> AnyView {
                 {move || has_seed.get().map(|_| fields.line(Field::Seed, "Seed (empty = a new one)", "The same seed, the same numbers."))}
             </div>
             <div class="row" hidden=is_single>
-                {fields.choice(Field::Redundancy, "Results of strangers' devices", &[
-                    ("", "are taken as they come"),
+                {fields.choice(Field::Redundancy, "Results from untrusted devices", &[
+                    ("", "are accepted unchecked"),
                     ("quorum", "all have to be confirmed by a second device"),
                     ("adaptive", "are checked until a device is trusted"),
                 ])}
-                {fields.choice(Field::OnShardError, "A shard that fails on every try", &[
+                {fields.choice(Field::OnShardError, "A shard that fails on every attempt", &[
                     ("", "counts with what it returned"),
                     ("skip", "is left out"),
                     ("fail", "ends the job"),

@@ -1,4 +1,4 @@
-//! The jobs that a draft asks for.
+//! Conversion of a draft into a job request.
 
 use shared::api::{Args, Language, ReducerView, RedundancyName, RunRequest};
 use shared::job::{OnShardError, Operands, Priority, typed_integer};
@@ -8,7 +8,6 @@ use shared::reduce::Parameter;
 
 use super::draft::Draft;
 use super::field::{Field, FieldError};
-use crate::read::read;
 
 /// Characters that the name of a job may have.
 const MAX_NAME_CHARS: usize = 120;
@@ -188,26 +187,32 @@ impl Draft {
     /// They are no JSON.
     pub fn args(&self, field: Field) -> Result<Args, FieldError> {
         let is_empty = self.typed(field).is_empty();
-        read(if is_empty { "{}" } else { &self[field] }).map_err(|place| {
-            FieldError::new(field, format!("Not JSON: something is wrong at {place}."))
+        let json = if is_empty { "{}" } else { &self[field] };
+        serde_json::from_str(json).map_err(|error| {
+            // serde_json counts bytes, and the editor counts characters.
+            let line = error.line();
+            let text = json.lines().nth(line.saturating_sub(1)).unwrap_or_default();
+            let before = text.char_indices().filter(|(at, _)| *at < error.column());
+            let column = before.count() + usize::from(error.is_eof());
+            let message = format!("Invalid JSON at line {line}, column {column}.");
+            FieldError::new(field, message)
         })
     }
 
     fn timeout_ms(&self) -> Result<Option<u64>, FieldError> {
-        let text = "The time limit is a whole number of milliseconds; 0 for none.";
+        let text = "The time limit must be a whole number of milliseconds, or 0 for none.";
         self.number(Field::TimeoutMs, text, whole)
     }
 
     fn priority(&self) -> Result<Option<Priority>, FieldError> {
-        let text = "The priority is a whole number from 1 to 100.";
+        let text = "The priority must be a whole number from 1 to 100.";
         self.number(Field::Priority, text, |typed| {
             Priority::new(typed.parse().ok()?)
         })
     }
 
     fn seed(&self) -> Result<Option<u64>, FieldError> {
-        let text =
-            "The seed is a whole number up to 18,446,744,073,709,551,615; empty for a new one.";
+        let text = "The seed must be a whole number up to 18,446,744,073,709,551,615. Leave it empty for a random seed.";
         self.number(Field::Seed, text, |typed| typed.parse().ok())
     }
 
@@ -229,7 +234,7 @@ impl Draft {
 
     fn sharding(&self) -> Result<Sharding, FieldError> {
         let units = |field| {
-            let text = "Units are whole numbers from 1 on; leave both fields empty for one run.";
+            let text = "Units must be whole numbers of at least 1. Leave both fields empty for a single run.";
             let units = whole(self.typed(field)).filter(|&units| units > 0);
             units.ok_or_else(|| FieldError::new(field, text))
         };
@@ -266,7 +271,7 @@ impl Draft {
         match self.typed(Field::ExtremeField) {
             "" => Err(FieldError::new(
                 Field::ExtremeField,
-                "Name the field that is read.",
+                "Enter the name of the result field.",
             )),
             name => Ok(name.to_owned()),
         }
@@ -274,7 +279,7 @@ impl Draft {
 
     /// A number of a histogram. Whether they fit together is for the server to say.
     fn bound(&self, field: Field) -> Result<Parameter, FieldError> {
-        read(self.typed(field))
+        serde_json::from_str(self.typed(field))
             .ok()
             .filter(|bound| matches!(bound, Parameter::Number(_)))
             .ok_or_else(|| FieldError::new(field, "A number is needed, such as 10 or -0.5."))
@@ -516,15 +521,14 @@ mod tests {
 
     #[test]
     fn wrong_json_is_located_where_it_was_typed() {
-        for (args, place) in [
+        for (args, position) in [
             ("{\n  \"a\": }", "line 2, column 8"),
             ("\n{x}", "line 2, column 2"),
+            ("[\"\u{e9}\", x]", "line 1, column 7"),
+            ("{\"a\":", "line 1, column 6"),
         ] {
             let error = form(&[(Field::Args, args)]).program().unwrap_err();
-            assert_eq!(
-                error.text,
-                format!("Not JSON: something is wrong at {place}.")
-            );
+            assert_eq!(error.text, format!("Invalid JSON at {position}."));
         }
     }
 }

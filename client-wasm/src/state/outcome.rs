@@ -1,13 +1,10 @@
-//! What came out of a job that is done.
+//! The result of a finished job.
 //!
-//! A collected result can be a gigabyte; of that only the first rows are read, from the beginning
-//! of the answer, which may be cut anywhere.
+//! A collected result can be a gigabyte. Only its first rows are parsed, from a response that may be cut anywhere.
 
 use serde::Deserializer;
 use serde::de::{DeserializeSeed, Error, IgnoredAny, MapAccess, SeqAccess, Visitor};
 use shared::api::{ItemsResult, JobState, ReducedResult, RunEnvelope, TaskView};
-
-use crate::read::{Reader, read};
 
 /// Rows of a collected result that are kept.
 pub const MAX_ROWS: usize = 100;
@@ -42,27 +39,29 @@ pub struct Collected {
 pub struct NotReadable;
 
 impl Outcome {
-    /// The result of a job that is done. `state` is its state; `answer` is `GET /api/jobs/:id`, or
+    /// The result of a job that is done. `state` is its state; `reply` is `GET /api/jobs/:id`, or
     /// the beginning of it where it is very long. O(n) in the answer.
     ///
     /// # Errors
     /// [`NotReadable`] where the answer is of another shape, or cut before its end although
     /// nothing was collected.
-    pub fn read(state: &JobState, answer: &[u8]) -> Result<Self, NotReadable> {
-        let answer = whole_characters(answer);
-        let done = read::<JobState>(answer).map_err(|_| NotReadable);
+    pub fn read(state: &JobState, reply: &[u8]) -> Result<Self, NotReadable> {
+        let reply = whole_characters(reply);
+        let done = serde_json::from_str::<JobState>(reply).map_err(|_| NotReadable);
         if done.as_ref().is_ok_and(keeps_results_apart) {
             return Ok(Self::Items);
         }
         if let Some(total) = collected_by(&state.task) {
-            return first_rows(answer, total).map(Self::Collected);
+            return first_rows(reply, total).map(Self::Collected);
         }
         let done = done?;
         let result = done.result.as_ref().ok_or(NotReadable)?.get();
         let result = match &done.task {
             TaskView::Add { .. } => Ok(Self::Sum(result.to_owned())),
-            TaskView::RunJs(task) if task.shards.is_some() => read(result).map(Self::Reduced),
-            TaskView::RunJs(_) => read(result).map(Self::Run),
+            TaskView::RunJs(task) if task.shards.is_some() => {
+                serde_json::from_str(result).map(Self::Reduced)
+            }
+            TaskView::RunJs(_) => serde_json::from_str(result).map(Self::Run),
         };
         result.map_err(|_| NotReadable)
     }
@@ -71,7 +70,7 @@ impl Outcome {
 /// Whether the job's results are not in its state.
 fn keeps_results_apart(done: &JobState) -> bool {
     let result = done.result.as_ref();
-    result.is_some_and(|result| read::<ItemsResult>(result.get()).is_ok())
+    result.is_some_and(|result| serde_json::from_str::<ItemsResult>(result.get()).is_ok())
 }
 
 /// The number of results, if the job collects them.
@@ -94,15 +93,16 @@ fn whole_characters(bytes: &[u8]) -> &str {
     valid.map_or("", |chunk| chunk.valid())
 }
 
-fn first_rows(answer: &str, total: u64) -> Result<Collected, NotReadable> {
+fn first_rows(reply: &str, total: u64) -> Result<Collected, NotReadable> {
     let mut rows = Vec::new();
     let at_rows = At {
         path: &["result", "aggregate"],
         rows: &mut rows,
     };
-    let mut reader = Reader::of(answer);
-    match at_rows.deserialize(&mut reader) {
-        Err(_) if !reader.is_at_end() => Err(NotReadable),
+    // serde_json reports a number that is cut after one of these as invalid, not as cut.
+    let reply = reply.trim_end_matches(['-', '+', '.', 'e', 'E']);
+    match at_rows.deserialize(&mut serde_json::Deserializer::from_str(reply)) {
+        Err(error) if !error.is_eof() => Err(NotReadable),
         Ok(()) | Err(_) => Ok(Collected { rows, total }),
     }
 }
@@ -199,9 +199,9 @@ mod tests {
         done(Some(json!({"type": "collect"})), result)
     }
 
-    fn read(answer: &Value, length: usize) -> Result<Outcome, NotReadable> {
-        let state = serde_json::from_value(answer.clone()).unwrap();
-        let text = answer.to_string();
+    fn read(reply: &Value, length: usize) -> Result<Outcome, NotReadable> {
+        let state = serde_json::from_value(reply.clone()).unwrap();
+        let text = reply.to_string();
         Outcome::read(&state, &text.as_bytes()[..length.min(text.len())])
     }
 
@@ -266,6 +266,21 @@ mod tests {
         assert_eq!(rows(start + row * 3 / 2).rows.len(), 1);
         assert_eq!(rows(start + row * 5).rows.len(), 5);
         assert_eq!(rows(whole.len() - 1).rows.len(), MAX_ROWS);
+    }
+
+    #[test]
+    fn a_cut_inside_any_token_keeps_the_rows_before_it() {
+        let mut row = envelope(0);
+        row["returnValue"] = json!([-1.5e-30, 1e30, true, null, "\u{1}\u{e9}\""]);
+        let mut few = collected();
+        few["result"]["aggregate"] = json!([envelope(3), row]);
+        let whole = few.to_string();
+        for length in whole.rfind("returnValue").unwrap()..whole.len() {
+            let Ok(Outcome::Collected(collected)) = read(&few, length) else {
+                panic!("unreadable when cut at byte {length} of {whole}");
+            };
+            assert!(!collected.rows.is_empty(), "{length}");
+        }
     }
 
     #[test]

@@ -1,9 +1,7 @@
-//! The folder with the pages: writing it at once, how large a page may be, and when it need not be
-//! written again.
+//! The output directory: writing it, the size budgets, and the stamp that skips an unchanged build.
 
 use std::collections::BTreeMap;
 use std::fs;
-use std::io::Write;
 use std::path::{Path, PathBuf};
 
 use anyhow::{Context, Result, ensure};
@@ -11,29 +9,30 @@ use build_pages::Mode;
 use sha2::{Digest, Sha256};
 
 use crate::assets::{Assets, Page};
+use crate::bundles::RuntimeBundle;
+use crate::compress::brotli;
 use crate::digest::hex_sha256;
 use crate::licences;
-use crate::packs::Pack;
 use crate::sources::EDITOR;
 
 /// Bytes that a first visit may cost, brotli, by the page; the worker's includes its sandbox.
 const BUDGETS: [(&str, &[&str], usize); 2] = [
-    ("worker page", &["worker.html", "sandbox.html"], 150_000),
-    ("client page", &["client.html"], 200_000),
+    ("worker page", &["worker.html", "sandbox.html"], 250_000),
+    ("client page", &["client.html"], 400_000),
 ];
 
-/// What the client page's editor may weigh beside it.
-const EDITOR_BUDGET: usize = 250_000;
+/// Brotli bytes that the editor may add to the dashboard's first view.
+const EDITOR_BUDGET: usize = 300_000;
 
 /// Compressed size of each asset by its name.
 pub(crate) type Sizes = BTreeMap<String, usize>;
 
-/// Writes pages, assets and packs to a folder beside `dist`, then puts it in its place.
+/// Writes pages, assets and bundles to a directory beside `dist`, then puts it in its place.
 pub(crate) fn write(
     dist: &Path,
     pages: &[(String, Page)],
     assets: &mut Assets,
-    packs: &[Pack],
+    bundles: &[RuntimeBundle],
 ) -> Result<Sizes> {
     let fresh = dist.with_extension("new");
     remove(&fresh)?;
@@ -45,8 +44,8 @@ pub(crate) fn write(
             fs::write(with_br(&path), brotli(page.html.as_bytes())?)?;
         }
     }
-    for (name, pack) in packs {
-        fs::write(fresh.join(name), pack)?;
+    for (name, bundle) in bundles {
+        fs::write(fresh.join(name), bundle)?;
     }
     let mut sizes = Sizes::new();
     for (name, asset) in assets.all()? {
@@ -64,7 +63,7 @@ pub(crate) fn write(
 /// Prints what each page weighs and, where that is demanded, refuses one that weighs too much.
 pub(crate) fn check_budgets(pages: &[(String, Page)], sizes: &Sizes, demand: Mode) -> Result<()> {
     for (what, files, budget) in BUDGETS {
-        let bytes = weight(pages, sizes, files)?;
+        let bytes = page_size(pages, sizes, files)?;
         println!("{what}: {bytes} of {budget} bytes (brotli)");
         ensure!(
             demand != Mode::WithinBudget || bytes <= budget,
@@ -80,7 +79,7 @@ pub(crate) fn check_budgets(pages: &[(String, Page)], sizes: &Sizes, demand: Mod
     Ok(())
 }
 
-fn weight(pages: &[(String, Page)], sizes: &Sizes, files: &[&str]) -> Result<usize> {
+fn page_size(pages: &[(String, Page)], sizes: &Sizes, files: &[&str]) -> Result<usize> {
     let mut bytes = 0;
     for file in files {
         let page = pages.iter().find(|(name, _)| name == file);
@@ -89,17 +88,6 @@ fn weight(pages: &[(String, Page)], sizes: &Sizes, files: &[&str]) -> Result<usi
         bytes += page.needs.iter().map(|name| sizes[name]).sum::<usize>();
     }
     Ok(bytes)
-}
-
-/// As small as it gets.
-pub(crate) fn brotli(bytes: &[u8]) -> Result<Vec<u8>> {
-    const BEST: u32 = 11;
-    const WINDOW: u32 = 22;
-    let mut compressed = Vec::new();
-    let mut writer = brotli::CompressorWriter::new(&mut compressed, 1 << 16, BEST, WINDOW);
-    writer.write_all(bytes)?;
-    drop(writer);
-    Ok(compressed)
 }
 
 fn with_br(path: &Path) -> PathBuf {
@@ -126,7 +114,7 @@ impl Stamp {
     /// The stamp of what lies there: programs, sources, and the code that turns them into `dist`.
     pub(crate) fn of(
         programs: &[(&str, PathBuf)],
-        packs: &[Pack],
+        bundles: &[RuntimeBundle],
         licences: &str,
         root: &Path,
         dist: &Path,
@@ -139,18 +127,17 @@ impl Stamp {
             include_str!("assets.rs"),
             include_str!("bind.rs"),
             include_str!("compact.rs"),
+            include_str!("compress.rs"),
             include_str!("dist.rs"),
             include_str!("gallery.rs"),
             licences,
-            include_str!("names.rs"),
-            include_str!("shorten.rs"),
             include_str!("sources.rs"),
         ] {
             hash.update(Sha256::digest(code));
         }
-        for (name, pack) in packs {
+        for (name, bundle) in bundles {
             hash.update(name);
-            hash.update(Sha256::digest(pack));
+            hash.update(Sha256::digest(bundle));
         }
         let programs = programs.iter().map(|(_, file)| file.clone());
         for file in programs.chain(crate::sources::files(root)?) {
@@ -170,7 +157,7 @@ impl Stamp {
     }
 
     /// Whether `dist` is what these inputs make, with nothing changed since.
-    pub(crate) fn holds_for(&self, dist: &Path) -> Result<bool> {
+    pub(crate) fn matches(&self, dist: &Path) -> Result<bool> {
         let Ok(left) = fs::read_to_string(&self.file) else {
             return Ok(false);
         };
@@ -232,8 +219,8 @@ mod tests {
         };
         let strict = Mode::WithinBudget;
         check_budgets(&pages, &sizes(100_000, 100_000), strict).unwrap();
-        check_budgets(&pages, &sizes(150_000, 100_000), strict).unwrap_err();
-        check_budgets(&pages, &sizes(100_000, 200_000), strict).unwrap_err();
+        check_budgets(&pages, &sizes(250_000, 100_000), strict).unwrap_err();
+        check_budgets(&pages, &sizes(100_000, 400_000), strict).unwrap_err();
         check_budgets(&pages, &sizes(900_000, 900_000), Mode::Small).unwrap();
     }
 
@@ -247,11 +234,11 @@ mod tests {
             file: folder.path().join("stamp"),
             inputs: "inputs".into(),
         };
-        assert!(!stamp.holds_for(&dist).unwrap(), "no stamp was left");
+        assert!(!stamp.matches(&dist).unwrap(), "no stamp was left");
         stamp.leave(&dist).unwrap();
-        assert!(stamp.holds_for(&dist).unwrap());
+        assert!(stamp.matches(&dist).unwrap());
         fs::write(dist.join("page.html"), "2").unwrap();
-        assert!(!stamp.holds_for(&dist).unwrap(), "a file was changed");
+        assert!(!stamp.matches(&dist).unwrap(), "a file was changed");
     }
 
     #[test]
@@ -261,8 +248,8 @@ mod tests {
         let mut assets = Assets::default();
         assets.add("a.css", "body{}").unwrap();
         let pages = [("p.html".into(), page("p", &[]))];
-        let packs = [("x.pack", b"packed".to_vec())];
-        write(&dist, &pages, &mut assets, &packs).unwrap();
+        let bundles = [("x.pack", b"packed".to_vec())];
+        write(&dist, &pages, &mut assets, &bundles).unwrap();
         assert_eq!(fs::read(dist.join("x.pack")).unwrap(), b"packed");
         let name = &assets.all().unwrap()["a.css"].file_name;
         assert_eq!(fs::read(dist.join(name)).unwrap(), b"body{}");

@@ -1,8 +1,7 @@
-//! From Rust, HTML, CSS, examples and the sandbox's scripts to the pages that the server serves.
+//! The page builder: turns Rust, HTML, CSS, examples and the sandbox's scripts into the files that the server serves.
 //!
-//! A folder of pages holds `client.html`, `worker.html`, `sandbox.html` and the plain ones, and what they load under
-//! content-hashed names (served as `assets/…`), a `.br` beside each. Nothing needs to be installed: the binder is a
-//! library of this program. Not here: who calls it (`build-pages`), and how the files are served (the server).
+//! The output has the HTML pages and their content-hashed assets (served as `assets/…`), each with a `.br` beside it.
+//! No tool has to be installed, because wasm-bindgen is linked as a library. `build-pages` runs this program.
 
 #![expect(
     clippy::print_stdout,
@@ -11,15 +10,14 @@
 
 mod assets;
 mod bind;
+mod bundles;
 mod compact;
 mod compile;
+mod compress;
 mod digest;
 mod dist;
 mod gallery;
 mod licences;
-mod names;
-mod packs;
-mod shorten;
 mod sources;
 
 use std::path::Path;
@@ -45,10 +43,10 @@ fn main() -> Result<()> {
 
 fn build(root: &Path, target: &Path, dist: &Path, demand: Mode) -> Result<()> {
     let programs = compile::programs(root, target, demand)?;
-    let packs = packs::make(root, target, demand)?;
+    let bundles = bundles::make(root, target, demand)?;
     let licences = licences::render(root)?;
-    let stamp = dist::Stamp::of(&programs, &packs, &licences, root, dist, demand)?;
-    if stamp.holds_for(dist)? {
+    let stamp = dist::Stamp::of(&programs, &bundles, &licences, root, dist, demand)?;
+    if stamp.matches(dist)? {
         println!("{} is up to date", dist.display());
         return Ok(());
     }
@@ -57,7 +55,7 @@ fn build(root: &Path, target: &Path, dist: &Path, demand: Mode) -> Result<()> {
         bind::add_program(name, file, &mut assets, &target.join("bound"))?;
     }
     let pages = sources::pages(root, &mut assets, &licences)?;
-    let sizes = dist::write(dist, &pages, &mut assets, &packs)?;
+    let sizes = dist::write(dist, &pages, &mut assets, &bundles)?;
     dist::check_budgets(&pages, &sizes, demand)?;
     stamp.leave(dist)
 }

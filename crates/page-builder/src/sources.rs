@@ -1,7 +1,7 @@
-//! Hand-written sources of the pages: what lies in the folders called `pages/`, and the sandbox.
+//! The hand-written page sources and the sandbox's scripts.
 //!
-//! A `.html` file is a page; every other file beside it is an asset under its own name. The
-//! sandbox's scripts are not assets: they stand in `sandbox.html`, whose policy names their hash.
+//! A `.html` file is a page, and every other file beside it is an asset. The sandbox's scripts are inlined into
+//! `sandbox.html`, whose CSP allows them by hash.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -12,7 +12,6 @@ use crate::assets::{Assets, Page};
 use crate::compact::compact;
 use crate::gallery;
 use crate::licences;
-use crate::shorten::shorten;
 
 /// Folders with pages and their assets.
 const PAGE_DIRS: [&str; 3] = [
@@ -96,7 +95,7 @@ pub(crate) fn pages(
                 let mut page = page.with_context(|| file.display().to_string())?;
                 let name = name_of(&file);
                 if name == licences::PAGE {
-                    page.html = put_in(&page.html, licences::MARK, licences)?;
+                    page.html = substitute(&page.html, licences::MARK, licences)?;
                 }
                 pages.push((name, page));
             }
@@ -125,21 +124,21 @@ fn sandbox(folder: &Path, assets: &mut Assets) -> Result<Page> {
     );
     // As text, which compresses; the broker makes base64 of it, which knows ASCII only.
     ensure!(trampoline.is_ascii(), "the trampoline is not all ASCII");
-    let trampoline = serde_json::to_string(&shorten(&trampoline))?;
-    let broker = shorten(&compact(&read("broker.js")?));
-    let broker = put_in(&broker, "{{trampoline}}", &trampoline)?;
+    let trampoline = serde_json::to_string(&trampoline)?;
+    let broker = compact(&read("broker.js")?);
+    let broker = substitute(&broker, "{{trampoline}}", &trampoline)?;
     ensure!(
         !["</script", "<!--"].iter().any(|it| broker.contains(it)),
         "the sandbox's script would not end where its element does"
     );
-    let page = assets.page(&put_in(&read("sandbox.html")?, "{{broker}}", "\u{0}")?)?;
+    let page = assets.page(&substitute(&read("sandbox.html")?, "{{broker}}", "\u{0}")?)?;
     Ok(Page {
         html: page.html.replace('\u{0}', &broker),
         ..page
     })
 }
 
-fn put_in(template: &str, mark: &str, text: &str) -> Result<String> {
+fn substitute(template: &str, mark: &str, text: &str) -> Result<String> {
     ensure!(
         template.matches(mark).count() == 1,
         "{mark} must stand exactly once in its template"
@@ -188,7 +187,7 @@ mod tests {
         let page = sandbox(folder.path(), &mut Assets::default()).unwrap();
         assert_eq!(
             page.html,
-            "<script>const T=\"(()=>{\\n'use strict';\\n\\\"it's\\\"\\n})();\\n\",U={{}};</script>"
+            "<script>const T = \"(() => {\\n'use strict';\\n\\\"it's\\\"\\n})();\\n\", U = {{}};</script>"
         );
     }
 

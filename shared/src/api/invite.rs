@@ -92,9 +92,13 @@ impl std::fmt::Debug for InviteCreated {
 /// `GET /api/invites`, newest first.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
+#[serde(rename_all = "camelCase")]
 pub struct InviteList {
     /// One row each.
     pub invites: Vec<InviteRow>,
+    /// Lifetime in seconds of an invite that is created without `ttlSec` (addition).
+    #[serde(default)]
+    pub default_ttl_sec: u64,
 }
 
 /// Whether an invite admits new workers, or why not.

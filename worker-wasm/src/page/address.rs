@@ -1,4 +1,4 @@
-//! The page's own address: the invitation in it, and what is found relative to it.
+//! The page's URL: the invite in it, and URLs relative to it.
 
 use wasm_bindgen::prelude::*;
 use web_sys::{Document, Url, Window};
@@ -8,9 +8,9 @@ use super::{device, invite};
 const INVITE: &str = "invite";
 const IN_FRAGMENT: &str = "#invite=";
 
-/// Takes the invitation out of the address bar and the history. Nothing may be requested before.
+/// Takes the invite out of the address bar and the history. Nothing may be requested before.
 ///
-/// Browsers that hand a page on to another browser give it nothing but the address. There the invitation
+/// Browsers that hand a page on to another browser give it nothing but the address. There the invite
 /// stays behind it, in the part that no server is told.
 pub(super) fn take_invite(window: &Window) -> Option<String> {
     let url = Url::new(&window.location().href().ok()?).ok()?;
@@ -20,8 +20,8 @@ pub(super) fn take_invite(window: &Window) -> Option<String> {
     let found = params.get(INVITE).or_else(kept)?;
     let invite = invite::tidy(&found);
     params.delete(INVITE);
-    url.set_hash(&if device::hands_on(window) {
-        [IN_FRAGMENT, invite].concat()
+    url.set_hash(&if device::may_be_in_app_browser(window) {
+        format!("{IN_FRAGMENT}{invite}")
     } else {
         String::new()
     });

@@ -1,5 +1,4 @@
-//! Makes the document look as a view says. Only what has changed is touched, so that nothing is
-//! announced twice.
+//! Rendering of a view into the DOM. Only changes are applied, so screen readers announce nothing twice.
 
 use wasm_bindgen::JsCast;
 use web_sys::{Document, Element, HtmlButtonElement, HtmlElement};
@@ -55,7 +54,7 @@ impl Dom {
         }
         if old.headline != new.headline {
             // For who looks at another tab.
-            let title = [&new.headline, " \u{b7} Lend computing time"].concat();
+            let title = format!("{} \u{b7} Lend computing time", new.headline);
             self.document.set_title(&title);
         }
         if old.chart != new.chart
@@ -98,7 +97,7 @@ impl Dom {
         self.set_hidden("resume", new.resume_label.is_empty());
         self.set_hidden("stop", !new.can_stop);
         self.set_hidden("slowed", !new.is_slowed);
-        self.set_hidden("haunted", !new.is_haunted);
+        self.set_hidden("haunted", !new.has_runaway_code);
         self.set_hidden("settings", !new.are_settings_shown);
         self.set_hidden("current", new.jobs.is_empty() && new.source.is_none());
         self.set_hidden("refused", new.refusals.is_empty());
@@ -206,7 +205,7 @@ impl Dom {
 
 /// The id of the text of a job's line.
 fn text_of(line: &JobLine) -> String {
-    ["job-", &line.job.to_string()].concat()
+    format!("job-{}", line.job)
 }
 
 fn set_attribute(element: &Element, name: &str, value: &str) {

@@ -1,19 +1,23 @@
-//! What the page reads of an invitation. It cannot check it, only the server can.
+//! Parsing of invite tokens. Only the server can verify one.
 
 use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 
-/// An invitation without what a chat, a letter or a person has put behind it. None ends in such a sign itself.
+/// An invite without what a chat, a letter or a person has put behind it. None ends in such a sign itself.
 pub(super) fn tidy(text: &str) -> &str {
     let is_own = |c: char| c.is_ascii_alphanumeric() || matches!(c, '.' | '-' | '_');
     let end = text.find(|c| !is_own(c)).unwrap_or(text.len());
     text[..end].trim_end_matches(|c: char| !c.is_ascii_alphanumeric())
 }
 
-/// The claims of an invitation as JSON; `None` where it has none that can be read.
-pub(super) fn claims(invite: &str) -> Option<String> {
-    let payload = invite.split('.').nth(1)?;
-    String::from_utf8(URL_SAFE_NO_PAD.decode(payload).ok()?).ok()
+/// The id of the signing key that an invite names, if it names one.
+pub(super) fn key_id(invite: &str) -> Option<String> {
+    #[derive(serde::Deserialize)]
+    struct Claims {
+        kid: String,
+    }
+    let payload = URL_SAFE_NO_PAD.decode(invite.split('.').nth(1)?).ok()?;
+    Some(serde_json::from_slice::<Claims>(&payload).ok()?.kid)
 }
 
 #[cfg(test)]
@@ -21,14 +25,14 @@ mod tests {
     use super::*;
 
     #[test]
-    fn claims_are_the_middle_part() {
+    fn the_key_id_is_in_the_middle_part() {
         let payload = URL_SAFE_NO_PAD.encode(r#"{"kid":"ab"}"#);
-        let invite = ["v1.", &payload, ".signature"].concat();
-        assert_eq!(claims(&invite).as_deref(), Some(r#"{"kid":"ab"}"#));
+        let invite = format!("v1.{payload}.signature");
+        assert_eq!(key_id(&invite).as_deref(), Some("ab"));
     }
 
     #[test]
-    fn what_stands_behind_an_invitation_is_no_part_of_it() {
+    fn what_stands_behind_an_invite_is_no_part_of_it() {
         for behind in [
             "",
             ".",
@@ -39,14 +43,14 @@ mod tests {
             ">, see you",
             "&amp;x=1",
         ] {
-            assert_eq!(tidy(&["v1.a-_b.c", behind].concat()), "v1.a-_b.c");
+            assert_eq!(tidy(&format!("v1.a-_b.c{behind}")), "v1.a-_b.c");
         }
     }
 
     #[test]
-    fn what_is_no_invitation_has_none() {
+    fn what_is_no_invite_has_none() {
         for text in ["", "v1", "v1.%.x", "v1._w.x"] {
-            assert_eq!(claims(text), None, "{text}");
+            assert_eq!(key_id(text), None, "{text}");
         }
     }
 }

@@ -1,6 +1,4 @@
-//! What a failed self-test means for a person: its probes, by what they tried to reach.
-
-use super::figures::listed;
+//! The explanation of a failed self-test, grouped by what the probes could reach.
 
 /// What could be reached, and the probes of `sandbox/broker.js` and `sandbox/trampoline/` that tell.
 const REACHES: [(&str, &str); 4] = [
@@ -21,7 +19,7 @@ pub(super) fn are_found(open: &[String]) -> bool {
 }
 
 /// Why nothing runs here, what helps, and what a report of it should hold.
-pub(super) fn told(open: &[String]) -> String {
+pub(super) fn explain(open: &[String]) -> String {
     let mut reached: Vec<&str> = Vec::new();
     for what in open.iter().filter_map(|probe| reach(probe)) {
         if !reached.contains(&what) {
@@ -31,16 +29,13 @@ pub(super) fn told(open: &[String]) -> String {
     let meaning = if reached.is_empty() {
         "The sandbox could not be tested in this browser".to_owned()
     } else {
-        let reached = listed(reached.into_iter());
-        ["In this browser a program could reach ", &reached].concat()
+        format!(
+            "In this browser a program could reach {}",
+            reached.join(", ")
+        )
     };
-    [
-        &meaning,
-        ", so nothing will run here. Another browser may do. For a report: ",
-        &listed(open.iter().map(String::as_str)),
-        ".",
-    ]
-    .concat()
+    let report = open.join(", ");
+    format!("{meaning}, so nothing will run here. Try another browser. For a report: {report}.")
 }
 
 /// What a probe could reach; `None` where it is the test itself that failed.
@@ -50,7 +45,7 @@ fn reach(probe: &str) -> Option<&'static str> {
     if name.contains(' ') {
         return None;
     }
-    let padded = [" ", name, " "].concat();
+    let padded = format!(" {name} ");
     let known = REACHES.iter().find(|(_, probes)| probes.contains(&padded));
     Some(known.map_or(REST, |(what, _)| what))
 }
@@ -61,7 +56,7 @@ mod tests {
 
     fn of(open: &[&str]) -> String {
         let open: Vec<String> = open.iter().map(|&it| it.to_owned()).collect();
-        told(&open)
+        explain(&open)
     }
 
     #[test]
@@ -93,9 +88,9 @@ mod tests {
         let trampoline = include_str!("../../sandbox/trampoline/self-test.js");
         let probes = trampoline.split("const PROBES = {").nth(1);
         let probes = probes.and_then(|it| it.split("\n};").next()).unwrap();
-        let doors = broker.split("const doors = {").nth(1);
-        let doors = doors.and_then(|it| it.split("};").next()).unwrap();
-        let lines = probes.lines().chain(doors.lines());
+        let leaks = broker.split("const doors = {").nth(1);
+        let leaks = leaks.and_then(|it| it.split("};").next()).unwrap();
+        let lines = probes.lines().chain(leaks.lines());
         let names: Vec<&str> = lines
             .filter_map(|line| {
                 let (name, probe) = line.split_once(": ")?;

@@ -1,4 +1,4 @@
-//! What a volunteer looks at of a job that runs: program and input as they were verified.
+//! The viewer for the verified program and arguments of a running job.
 
 use std::rc::Rc;
 
@@ -42,7 +42,7 @@ impl Source {
     }
 
     pub(super) fn view(&self) -> SourceView {
-        let title = ["Job ", &self.job.to_string()].concat();
+        let title = format!("Job {}", self.job);
         let Some((code, args)) = &self.texts else {
             return SourceView {
                 title,

@@ -1,37 +1,32 @@
-//! The executors of this tab: which runs what, until when, and who is to blame when one ends badly.
+//! The executor pool: placement, batching, deadlines, blame for failures, and replacement.
 //!
-//! Lives here: choosing an executor, sizing messages, deadlines, blame, replacement. Not here: the
-//! ports (`sandbox`), the server (`shared::session`), the frame's pings (`heartbeat`). Pure: time is
-//! an argument, and what is to be done comes out of [`Pool::next_command`].
-//!
-//! An executor has one [`Purpose`]. An attempt goes to an executor once: whatever ends without a
-//! report goes back to the server instead of running again.
+//! Pure: time is an argument, and effects come out of [`Pool::next_command`]. An executor has one [`Purpose`]. An
+//! attempt goes to an executor once; one that ends without a report goes back to the server.
 
+mod batch_size;
 mod current;
+mod duty_cycle;
 mod executor;
 mod failure;
-mod pace;
 mod recent;
-mod rests;
 
-use std::collections::VecDeque;
+use std::collections::{BTreeMap, VecDeque};
 use std::rc::Rc;
 use std::sync::Arc;
 
+use indexmap::IndexMap;
 use shared::api::Language;
 use shared::ids::{AttemptId, JobId};
 use shared::time::Millis;
 use shared::wire::ShardResult;
 
+use super::report::{ReadyReport, Report};
+use super::work::{JobPayload, Purpose, Work};
+use batch_size::BatchSizer;
 use current::CurrentJobs;
+use duty_cycle::DutyCycle;
 use executor::{Executor, Overdue, Unreported};
 use failure::Failure;
-use pace::Pace;
-use rests::Rests;
-
-use super::report::{ReadyReport, Report};
-use super::work::{Load, Purpose, Work};
-use crate::small_map::SmallMap;
 
 /// A terminated busy loop spins on for this long in Chromium, in milliseconds.
 const SPIN_AFTER_KILL_MS: u64 = 2_000;
@@ -54,7 +49,7 @@ const RENEW_EVERY_STARTS: u64 = 25;
 const MAX_ROWS: u64 = 50_000;
 
 /// Names an executor towards the frame. Never used twice.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct ExecutorId(pub(crate) u32);
 
 /// What is to be done.
@@ -67,7 +62,7 @@ pub(crate) enum Command {
     /// Send rows to it; the first time for a job with what they share.
     Post {
         executor: ExecutorId,
-        load: Option<Rc<Load>>,
+        load: Option<Rc<JobPayload>>,
         rows: Vec<f64>,
         items: Option<Arc<str>>,
     },
@@ -95,13 +90,13 @@ pub(crate) struct Pool {
     /// Executors that may have an interpreter in them.
     most_interpreters: usize,
     frame: Frame,
-    executors: SmallMap<ExecutorId, Executor>,
+    executors: BTreeMap<ExecutorId, Executor>,
     next_id: u32,
     /// Until when terminated executors may still burn a processor.
     spinning: Vec<Millis>,
     /// Executors that were terminated while they may have been in WebAssembly.
     ended_in_wasm: u16,
-    rests: Rests,
+    duty_cycle: DutyCycle,
     units: u64,
     current: CurrentJobs,
     failed_starts: u32,
@@ -109,14 +104,14 @@ pub(crate) struct Pool {
     renewed: Option<Millis>,
     /// What the start of one took last, in milliseconds.
     start_ms: u64,
-    paces: SmallMap<JobId, Pace>,
-    deaths: SmallMap<JobId, u32>,
+    batch_sizers: IndexMap<JobId, BatchSizer>,
+    deaths: IndexMap<JobId, u32>,
     commands: VecDeque<Command>,
 }
 
 /// Where work may go.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum Place {
+enum Placement {
     Existing(ExecutorId),
     New,
 }
@@ -128,18 +123,18 @@ impl Pool {
             slots: usize::from(slots),
             most_interpreters: usize::MAX,
             frame: Frame::Closed,
-            executors: SmallMap::default(),
+            executors: BTreeMap::default(),
             next_id: 1,
             spinning: Vec::new(),
             ended_in_wasm: 0,
-            rests: Rests::default(),
+            duty_cycle: DutyCycle::default(),
             units: 0,
             current: CurrentJobs::default(),
             failed_starts: 0,
             renewed: None,
             start_ms: 0,
-            paces: SmallMap::default(),
-            deaths: SmallMap::default(),
+            batch_sizers: IndexMap::default(),
+            deaths: IndexMap::default(),
             commands: VecDeque::new(),
         }
     }
@@ -172,7 +167,7 @@ impl Pool {
     /// Lets slots work for `duty` percent of their time, 1 to 100: after a shard they rest in
     /// proportion. What rests by another share goes on at once.
     pub(crate) fn set_duty(&mut self, duty: u8) {
-        self.rests.set_duty(duty);
+        self.duty_cycle.set_duty(duty);
     }
 
     /// Executors that were terminated while they may have been in WebAssembly, which some browsers go on with.
@@ -197,8 +192,8 @@ impl Pool {
     }
 
     /// What runs of `job`, while it does or has lately.
-    pub(crate) fn load_of(&self, job: JobId) -> Option<&Load> {
-        self.current.load_of(job)
+    pub(crate) fn payload_of(&self, job: JobId) -> Option<&JobPayload> {
+        self.current.payload_of(job)
     }
 
     /// Keeps nothing of `job` warm.
@@ -212,10 +207,10 @@ impl Pool {
         self.remove_idle(|_| true);
     }
 
-    fn remove_idle(&mut self, is_meant: impl Fn(JobId) -> bool) {
+    fn remove_idle(&mut self, matches: impl Fn(JobId) -> bool) {
         let idle = self.executors.iter();
-        let idle = idle.filter(|(_, it)| it.job().is_some_and(&is_meant) && !it.is_busy());
-        let idle: Vec<ExecutorId> = idle.map(|(id, _)| id).collect();
+        let idle = idle.filter(|(_, it)| it.job().is_some_and(&matches) && !it.is_busy());
+        let idle: Vec<ExecutorId> = idle.map(|(id, _)| *id).collect();
         for id in idle {
             self.remove(id);
         }
@@ -233,7 +228,7 @@ impl Pool {
     pub(crate) fn frame_lost(&mut self, now: Millis) {
         let jobs: Vec<JobId> = self.busy_jobs();
         let is_clear = jobs.len() == 1;
-        for (_, executor) in std::mem::take(&mut self.executors) {
+        for executor in std::mem::take(&mut self.executors).into_values() {
             let cause = Failure::Died("the sandbox stopped answering");
             self.settle(executor, is_clear.then_some(cause));
         }
@@ -244,36 +239,36 @@ impl Pool {
     }
 
     /// Attempts that can be taken in, of so many that are `queued`; `None` where there is no room for them.
-    pub(crate) fn room_for(&self, purpose: Purpose, queued: usize) -> Option<usize> {
-        self.place_for(purpose)?;
+    pub(crate) fn capacity_for(&self, purpose: Purpose, queued: usize) -> Option<usize> {
+        self.placement_for(purpose)?;
         let job = purpose.job;
         Some(if self.is_suspect(job) {
             1
         } else {
-            self.pace(job).chunk(queued / self.slots.max(1))
+            self.batch_sizer(job).chunk(queued / self.slots.max(1))
         })
     }
 
     /// Whether there is memory for a shard of `job`, where each of its executors needs an interpreter.
-    pub(crate) fn bears_interpreter(&self, job: JobId) -> bool {
+    pub(crate) fn has_memory_for_interpreter(&self, job: JobId) -> bool {
         let is_own = |id| {
             self.executors
-                .get(id)
+                .get(&id)
                 .is_some_and(|it| it.job() == Some(job))
         };
         let purpose = Purpose { job, checks: false };
-        matches!(self.place_for(purpose), Some(Place::Existing(id)) if is_own(id))
+        matches!(self.placement_for(purpose), Some(Placement::Existing(id)) if is_own(id))
             || self.interpreters(Executor::is_busy) < self.most_interpreters
     }
 
-    /// Takes in work, for which [`Pool::room_for`] must have found room.
+    /// Takes in work, for which [`Pool::capacity_for`] must have found room.
     pub(crate) fn give(&mut self, now: Millis, work: Work) {
         self.current.note(now, &work);
         if work.load.language.needs_interpreter() {
-            self.make_room(work.job);
+            self.evict_interpreters(work.job);
         }
-        let id = match self.place_for(work.purpose()) {
-            Some(Place::Existing(id))
+        let id = match self.placement_for(work.purpose()) {
+            Some(Placement::Existing(id))
                 if work.wants_fresh()
                     && self.is_used_and_idle(id)
                     && self.may_renew(now, work.load.language) =>
@@ -281,10 +276,10 @@ impl Pool {
                 self.remove(id);
                 self.spawn(now)
             }
-            Some(Place::Existing(id)) => id,
-            Some(Place::New) | None => self.spawn(now),
+            Some(Placement::Existing(id)) => id,
+            Some(Placement::New) | None => self.spawn(now),
         };
-        let executor = self.executors.get_mut(id).expect("chosen or just made");
+        let executor = self.executors.get_mut(&id).expect("chosen or just made");
         for (load, rows, items) in executor.give(now, &work) {
             self.commands.push_back(Command::Post {
                 executor: id,
@@ -302,20 +297,20 @@ impl Pool {
         match report {
             Report::Ready(ready) => self.ready(now, id, &ready),
             Report::Outcomes(outcomes) => {
-                let Some(executor) = self.executors.get_mut(id) else {
+                let Some(executor) = self.executors.get_mut(&id) else {
                     return;
                 };
                 let (job, was_busy) = (executor.job(), executor.is_busy());
                 let reported = executor.take_outcomes(now, outcomes);
-                if let Some((job, per_shard_us)) = reported.pace {
-                    recent::entry(&mut self.paces, job).observe(per_shard_us);
+                if let Some((job, per_shard_us)) = reported.batch_sizer {
+                    recent::entry(&mut self.batch_sizers, job).observe(per_shard_us);
                 }
                 let is_idle = !executor.is_busy();
                 let is_worn = executor.rows_sent() >= MAX_ROWS && is_idle;
                 let busy_since = executor.busy_since();
                 self.units = self.units.saturating_add(reported.units);
                 if was_busy && is_idle {
-                    self.rests.earn(now, busy_since);
+                    self.duty_cycle.earn(now, busy_since);
                 }
                 if let Some(job) = job {
                     self.current.touch(now, job);
@@ -356,7 +351,7 @@ impl Pool {
     /// Forgets attempts, and stops them where nothing else runs beside them.
     pub(crate) fn stop(&mut self, now: Millis, attempts: &[AttemptId]) {
         let mut idle_work = Vec::new();
-        for (id, executor) in self.executors.iter_mut() {
+        for (&id, executor) in &mut self.executors {
             if executor.forget(attempts) && executor.is_running_unwanted() {
                 idle_work.push(id);
             }
@@ -370,7 +365,7 @@ impl Pool {
     /// Acts on deadlines that have come.
     pub(crate) fn tick(&mut self, now: Millis) {
         self.spinning.retain(|until| *until > now);
-        self.rests.end(now);
+        self.duty_cycle.end(now);
         if self.frame_is_overdue(now) || self.start_is_overdue(now) {
             self.frame_lost(now);
             return;
@@ -383,7 +378,7 @@ impl Pool {
             it.loading_since()
                 .is_some_and(|since| now.since(since) >= LOAD_TIMEOUT_MS)
         });
-        let overdue: Vec<ExecutorId> = overdue.map(|(id, _)| id).collect();
+        let overdue: Vec<ExecutorId> = overdue.map(|(id, _)| *id).collect();
         for id in overdue {
             self.died(now, id, "it did not load");
         }
@@ -413,16 +408,16 @@ impl Pool {
         executors
             .chain(frame)
             .chain(self.spinning.iter().copied())
-            .chain(self.rests.ends())
+            .chain(self.duty_cycle.ends())
             .min()
     }
 
     fn ready(&mut self, now: Millis, id: ExecutorId, report: &ReadyReport) {
-        let Some(executor) = self.executors.get_mut(id) else {
+        let Some(executor) = self.executors.get_mut(&id) else {
             return;
         };
         if let Some(left) = report.left.first() {
-            let reason = ["it could not be prepared: ", left].concat();
+            let reason = format!("it could not be prepared: {left}");
             return self.died(now, id, &reason);
         }
         if let Some(since) = executor.loading_since()
@@ -434,17 +429,17 @@ impl Pool {
         self.failed_starts = 0;
     }
 
-    fn pace(&self, job: JobId) -> Pace {
-        self.paces.get(job).copied().unwrap_or_default()
+    fn batch_sizer(&self, job: JobId) -> BatchSizer {
+        self.batch_sizers.get(&job).copied().unwrap_or_default()
     }
 
     /// A job that has killed an executor runs one shard at a time and nothing beside it, so that the
     /// next death leaves no doubt.
     fn is_suspect(&self, job: JobId) -> bool {
-        self.deaths.get(job).is_some_and(|deaths| *deaths > 0)
+        self.deaths.get(&job).is_some_and(|deaths| *deaths > 0)
     }
 
-    fn place_for(&self, purpose: Purpose) -> Option<Place> {
+    fn placement_for(&self, purpose: Purpose) -> Option<Placement> {
         let job = purpose.job;
         if self.frame != Frame::Open {
             return None;
@@ -456,54 +451,54 @@ impl Pool {
         if self.is_suspect(job) && self.busy() > 0 {
             return None;
         }
-        if self.busy() + self.spinning.len() + self.rests.count() < self.slots {
+        if self.busy() + self.spinning.len() + self.duty_cycle.count() < self.slots {
             return Some(self.idle_for(purpose));
         }
-        self.top_up_for(purpose).map(Place::Existing)
+        self.top_up_for(purpose).map(Placement::Existing)
     }
 
-    fn idle_for(&self, purpose: Purpose) -> Place {
+    fn idle_for(&self, purpose: Purpose) -> Placement {
         let find = |wanted: &dyn Fn(&Executor) -> bool| {
             let found = self
                 .executors
                 .iter()
                 .find(|(_, it)| !it.is_busy() && wanted(it));
-            found.map(|(id, _)| Place::Existing(id))
+            found.map(|(id, _)| Placement::Existing(*id))
         };
         find(&|it| it.purpose() == Some(purpose))
             .or_else(|| find(&|it| it.job().is_none()))
-            .unwrap_or(Place::New)
+            .unwrap_or(Placement::New)
     }
 
     /// An executor that would soon wait for its next message; none where slots rest in between.
     fn top_up_for(&self, purpose: Purpose) -> Option<ExecutorId> {
-        if self.rests.are_due() {
+        if self.duty_cycle.are_due() {
             return None;
         }
-        let ahead = self.pace(purpose.job).rows_ahead();
+        let ahead = self.batch_sizer(purpose.job).rows_ahead();
         self.executors
             .iter()
             .filter(|(_, it)| {
                 it.is_busy() && it.purpose() == Some(purpose) && it.outstanding() <= ahead
             })
             .min_by_key(|(_, it)| it.outstanding())
-            .map(|(id, _)| id)
+            .map(|(id, _)| *id)
     }
 
-    /// Executors with an interpreter in them that `are_meant`.
-    fn interpreters(&self, are_meant: impl Fn(&Executor) -> bool) -> usize {
+    /// Executors with an interpreter in them that `filter_by`.
+    fn interpreters(&self, filter_by: impl Fn(&Executor) -> bool) -> usize {
         let executors = self.executors.values();
-        let executors = executors.filter(|it| it.has_interpreter() && are_meant(it));
+        let executors = executors.filter(|it| it.has_interpreter() && filter_by(it));
         executors.count()
     }
 
     /// Interpreters that other jobs have left behind go, where there is no memory for more.
-    fn make_room(&mut self, job: JobId) {
+    fn evict_interpreters(&mut self, job: JobId) {
         while self.interpreters(|_| true) >= self.most_interpreters {
             let is_left =
                 |it: &Executor| it.has_interpreter() && !it.is_busy() && it.job() != Some(job);
             let left = self.executors.iter().find(|(_, it)| is_left(it));
-            let Some(id) = left.map(|(id, _)| id) else {
+            let Some(id) = left.map(|(id, _)| *id) else {
                 return;
             };
             self.remove(id);
@@ -511,7 +506,7 @@ impl Pool {
     }
 
     fn is_used_and_idle(&self, id: ExecutorId) -> bool {
-        let executor = self.executors.get(id);
+        let executor = self.executors.get(&id);
         executor.is_some_and(|it| it.rows_sent() > 0 && !it.is_busy())
     }
 
@@ -558,13 +553,13 @@ impl Pool {
     /// No more executors are kept warm than there are slots, and as many for checks.
     fn trim_idle(&mut self) {
         for checks in [false, true] {
-            let is_meant = |it: &Executor| it.purpose().is_some_and(|it| it.checks == checks);
-            let warm = self.executors.values().filter(|it| is_meant(it));
+            let matches = |it: &Executor| it.purpose().is_some_and(|it| it.checks == checks);
+            let warm = self.executors.values().filter(|it| matches(it));
             let surplus = warm.count().saturating_sub(self.slots);
             for _ in 0..surplus {
-                let idle = self.executors.iter().filter(|(_, it)| is_meant(it));
+                let idle = self.executors.iter().filter(|(_, it)| matches(it));
                 let oldest = idle
-                    .filter_map(|(id, it)| it.idle_since().map(|since| (since, id)))
+                    .filter_map(|(id, it)| it.idle_since().map(|since| (since, *id)))
                     .min_by_key(|(since, _)| *since);
                 if let Some((_, id)) = oldest {
                     self.remove(id);
@@ -579,7 +574,7 @@ impl Pool {
                 .is_some_and(|since| now.since(since) >= KEEP_IDLE_MS)
         };
         let old = self.executors.iter().filter(|(_, it)| is_old(it));
-        let old: Vec<ExecutorId> = old.map(|(id, _)| id).collect();
+        let old: Vec<ExecutorId> = old.map(|(id, _)| *id).collect();
         for id in old {
             self.remove(id);
         }
@@ -607,7 +602,7 @@ impl Pool {
         let checked = self.executors.iter_mut();
         checked
             .filter_map(|(id, it)| match it.check_deadline(now) {
-                Overdue::Yes => Some(id),
+                Overdue::Yes => Some(*id),
                 Overdue::No => None,
             })
             .collect()
@@ -619,7 +614,7 @@ impl Pool {
         let Some(executor) = self.remove(id) else {
             return;
         };
-        self.rests.earn(now, executor.busy_since());
+        self.duty_cycle.earn(now, executor.busy_since());
         if executor.may_be_in_wasm() {
             self.ended_in_wasm = self.ended_in_wasm.saturating_add(1);
         }
@@ -631,7 +626,7 @@ impl Pool {
     }
 
     fn remove(&mut self, id: ExecutorId) -> Option<Executor> {
-        let executor = self.executors.remove(id)?;
+        let executor = self.executors.remove(&id)?;
         self.commands.push_back(Command::Kill(id));
         Some(executor)
     }

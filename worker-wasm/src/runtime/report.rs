@@ -1,12 +1,9 @@
-//! What executors say, read with care: it passed through a realm that runs strangers' code.
+//! The parser for executor messages (`sandbox/trampoline/replies.js`), which are untrusted input.
 //!
-//! Lives here: the text format of `sandbox/trampoline/replies.js` and its bounds. Not here: whether the row that a
-//! line names is pending (`pool`).
+//! It checks format and bounds. `pool` checks that a reported row is pending.
 
 use shared::limits::{MAX_ERROR_CHARS, MAX_LOG_LINE_CHARS, MAX_LOG_LINES, MAX_RESULT_DEPTH};
 use shared::wire::{ErrorText, ResultDetails, ResultStatus, ShardResult};
-
-use super::json_text::unquoted;
 
 const READY: &str = "ready";
 /// Sentences about truncation in one result at most.
@@ -136,7 +133,7 @@ fn add_detail(details: &mut ResultDetails, field: &str) -> Option<()> {
         details.dropped_logs = json.parse().ok()?;
         return Some(());
     }
-    let text = unquoted(json)?;
+    let text = serde_json::from_str(json).ok()?;
     match letter {
         "t" => details.return_type = Some(text),
         "m" => error_of(details).message = cut(text, MAX_ERROR_CHARS),
@@ -170,9 +167,7 @@ fn error_of(details: &mut ResultDetails) -> &mut ErrorText {
 }
 
 fn cut(mut text: String, max_chars: usize) -> String {
-    if let Some((end, _)) = text.char_indices().nth(max_chars) {
-        text.truncate(end);
-    }
+    shared::ellipsis::truncate(&mut text, max_chars);
     text
 }
 
@@ -209,11 +204,12 @@ mod tests {
         assert_eq!(all[0].result.status, ResultStatus::Threw);
         assert_eq!(details.return_type.as_deref(), Some("undefined"));
         assert_eq!(
-            details.error.as_ref().unwrap().message.len(),
+            details.error.as_ref().unwrap().message.chars().count(),
             MAX_ERROR_CHARS
         );
         assert_eq!(details.logs[0], "[log] \n\u{e4}");
         assert_eq!(details.logs[1].chars().count(), MAX_LOG_LINE_CHARS);
+        assert!(details.logs[1].ends_with('…'));
         assert_eq!(details.dropped_logs, 3);
     }
 

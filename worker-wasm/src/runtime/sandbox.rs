@@ -1,11 +1,12 @@
-//! The runtime's ends of the ports: one to the broker in the frame, one to each executor.
+//! The runtime's message ports: one to the broker in the frame, and one to each executor.
 //!
-//! Lives here: what crosses the ports. What comes from an executor is a text or it is nothing; it is
-//! read elsewhere (`report`).
+//! Only strings are accepted from an executor; `report` parses them.
 
+use std::collections::BTreeMap;
 use std::rc::Rc;
 
 use js_sys::{Array, Float64Array, Object, Reflect};
+use serde::{Deserialize, Serialize};
 use shared::ids::Digest32;
 use shared::job::{files_of_items, read_file_list};
 use wasm_bindgen::prelude::*;
@@ -13,17 +14,54 @@ use web_sys::{MessageChannel, MessageEvent, MessagePort};
 
 use super::event::{Emit, Event, SandboxEvent};
 use super::pool::ExecutorId;
-use super::work::{COLUMNS, Load};
-use crate::small_map::SmallMap;
+use super::work::{COLUMNS, JobPayload};
+use crate::messages::to_js;
+
+/// A message to `sandbox/broker.js`.
+#[derive(Serialize)]
+#[serde(
+    tag = "type",
+    rename_all = "camelCase",
+    rename_all_fields = "camelCase"
+)]
+enum BrokerCommand {
+    Spawn {
+        id: u32,
+        is_probe: bool,
+        #[serde(with = "serde_wasm_bindgen::preserve")]
+        port: MessagePort,
+    },
+    Kill {
+        id: u32,
+    },
+    Ping {
+        id: u32,
+    },
+}
+
+/// A message from it.
+#[derive(Deserialize)]
+#[serde(tag = "type", rename_all = "camelCase")]
+enum BrokerMessage {
+    Open {
+        #[serde(rename = "doors")]
+        leaks: Vec<String>,
+    },
+    Pong,
+    Died {
+        id: u32,
+        reason: String,
+    },
+}
 
 /// A port and what listens on it.
 #[derive(Debug)]
-struct Ear {
+struct PortListener {
     port: MessagePort,
     _listener: Closure<dyn FnMut(MessageEvent)>,
 }
 
-impl Ear {
+impl PortListener {
     fn on(port: MessagePort, listener: impl FnMut(MessageEvent) + 'static) -> Self {
         let listener = Closure::new(listener);
         port.set_onmessage(Some(Closure::as_ref(&listener).unchecked_ref()));
@@ -34,7 +72,7 @@ impl Ear {
     }
 }
 
-impl Drop for Ear {
+impl Drop for PortListener {
     fn drop(&mut self) {
         self.port.set_onmessage(None);
         self.port.close();
@@ -42,12 +80,12 @@ impl Drop for Ear {
 }
 
 /// Listens for the end of whatever is at the other side of a port.
-struct End {
+struct CloseListener {
     port: MessagePort,
     _listener: Closure<dyn FnMut()>,
 }
 
-impl End {
+impl CloseListener {
     fn of(port: MessagePort, emit: &Emit) -> Self {
         let emit = Rc::clone(emit);
         let listener = Closure::new(move || emit(Event::Sandbox(SandboxEvent::Closed)));
@@ -59,7 +97,7 @@ impl End {
     }
 }
 
-impl Drop for End {
+impl Drop for CloseListener {
     fn drop(&mut self) {
         set_onclose(&self.port, &JsValue::NULL);
     }
@@ -72,9 +110,9 @@ fn set_onclose(port: &MessagePort, listener: &JsValue) {
 /// The ports of the frame that is in use.
 pub(super) struct Sandbox {
     emit: Emit,
-    control: Option<(Ear, End)>,
-    executors: SmallMap<ExecutorId, Ear>,
-    files: SmallMap<Digest32, JsValue>,
+    control: Option<(PortListener, CloseListener)>,
+    executors: BTreeMap<ExecutorId, PortListener>,
+    files: BTreeMap<Digest32, JsValue>,
 }
 
 impl Sandbox {
@@ -82,8 +120,8 @@ impl Sandbox {
         Self {
             emit: Rc::clone(emit),
             control: None,
-            executors: SmallMap::default(),
-            files: SmallMap::default(),
+            executors: BTreeMap::default(),
+            files: BTreeMap::default(),
         }
     }
 
@@ -91,13 +129,22 @@ impl Sandbox {
     pub(super) fn attach(&mut self, control: MessagePort) {
         self.detach();
         let emit = Rc::clone(&self.emit);
-        let end = End::of(control.clone(), &self.emit);
-        let ear = Ear::on(control, move |event| {
-            if let Some(event) = broker_event(&event.data()) {
-                emit(Event::Sandbox(event));
-            }
+        let end = CloseListener::of(control.clone(), &self.emit);
+        let port_listener = PortListener::on(control, move |event| {
+            // The broker runs next to untrusted code, so malformed messages are dropped.
+            let Ok(message) = serde_wasm_bindgen::from_value(event.data()) else {
+                return;
+            };
+            emit(Event::Sandbox(match message {
+                BrokerMessage::Open { leaks } => SandboxEvent::Opened { leaks },
+                BrokerMessage::Pong => SandboxEvent::Pong,
+                BrokerMessage::Died { id, reason } => SandboxEvent::Died {
+                    id: ExecutorId(id),
+                    reason,
+                },
+            }));
         });
-        self.control = Some((ear, end));
+        self.control = Some((port_listener, end));
     }
 
     /// Forgets the frame and its executors.
@@ -110,41 +157,40 @@ impl Sandbox {
     pub(super) fn spawn(&mut self, id: ExecutorId, is_probe: bool) {
         let channel = MessageChannel::new().expect_throw("workers have message channels");
         let emit = Rc::clone(&self.emit);
-        let ear = Ear::on(channel.port1(), move |event| {
+        let port_listener = PortListener::on(channel.port1(), move |event| {
             let text = event.data().as_string();
-            emit(Event::Sandbox(SandboxEvent::Said { id, text }));
+            emit(Event::Sandbox(SandboxEvent::Message { id, text }));
         });
-        self.executors.insert(id, ear);
+        self.executors.insert(id, port_listener);
         let port = channel.port2();
-        let command = record([
-            ("type", "spawn".into()),
-            ("id", id.0.into()),
-            ("isProbe", is_probe.into()),
-            ("port", port.clone().into()),
-        ]);
+        let command = BrokerCommand::Spawn {
+            id: id.0,
+            is_probe,
+            port: port.clone(),
+        };
         self.command(&command, &[port]);
     }
 
     /// Lets the frame terminate an executor; nothing is heard of it any more.
     pub(super) fn kill(&mut self, id: ExecutorId) {
-        self.executors.remove(id);
-        self.command(&record([("type", "kill".into()), ("id", id.0.into())]), &[]);
+        self.executors.remove(&id);
+        self.command(&BrokerCommand::Kill { id: id.0 }, &[]);
     }
 
     /// Asks the frame whether it is alive.
     pub(super) fn ping(&self) {
-        self.command(&record([("type", "ping".into()), ("id", 0.into())]), &[]);
+        self.command(&BrokerCommand::Ping { id: 0 }, &[]);
     }
 
     /// Sends rows to an executor, with their items, and before them what they share.
     pub(super) fn post(
         &self,
         id: ExecutorId,
-        load: Option<&Load>,
+        load: Option<&JobPayload>,
         rows: &[f64],
         items: Option<&str>,
     ) {
-        let Some(executor) = self.executors.get(id) else {
+        let Some(executor) = self.executors.get(&id) else {
             return;
         };
         let message = record([
@@ -169,7 +215,7 @@ impl Sandbox {
     }
 
     pub(super) fn forget_file(&mut self, hash: Digest32) {
-        self.files.remove(hash);
+        self.files.remove(&hash);
     }
 
     /// The files that items name, each after its hash.
@@ -181,7 +227,7 @@ impl Sandbox {
     fn named_files<N: Into<JsValue>>(&self, names: impl Iterator<Item = (N, Digest32)>) -> JsValue {
         let list = Array::new();
         for (name, hash) in names {
-            if let Some(file) = self.files.get(hash) {
+            if let Some(file) = self.files.get(&hash) {
                 list.push(&name.into());
                 list.push(file);
             }
@@ -189,7 +235,7 @@ impl Sandbox {
         list.into()
     }
 
-    fn load_record(&self, load: &Load) -> JsValue {
+    fn load_record(&self, load: &JobPayload) -> JsValue {
         let parent_job_id = load.parent_job_id.as_deref();
         let files = read_file_list(load.files.as_deref().unwrap_or_default());
         record([
@@ -213,37 +259,19 @@ impl Sandbox {
         ])
     }
 
-    fn command(&self, command: &JsValue, ports: &[MessagePort]) {
+    fn command(&self, command: &BrokerCommand, ports: &[MessagePort]) {
         let Some((control, _)) = &self.control else {
             return;
         };
         let transfer: Array = ports.iter().collect();
         control
             .port
-            .post_message_with_transferable(command, &transfer)
+            .post_message_with_transferable(&to_js(command), &transfer)
             .expect_throw("commands can be cloned, and their ports are fresh");
     }
 }
 
-/// Reads what the broker says. It is our own script, but it lives next to strangers' code.
-fn broker_event(message: &JsValue) -> Option<SandboxEvent> {
-    let member = |name: &str| Reflect::get(message, &name.into()).ok();
-    match member("type")?.as_string()?.as_str() {
-        "open" => {
-            let doors = Array::from(&member("doors")?);
-            Some(SandboxEvent::Opened {
-                doors: doors.iter().filter_map(|door| door.as_string()).collect(),
-            })
-        }
-        "pong" => Some(SandboxEvent::Pong),
-        "died" => Some(SandboxEvent::Died {
-            id: ExecutorId(member("id")?.as_f64()? as u32),
-            reason: member("reason")?.as_string()?,
-        }),
-        _ => None,
-    }
-}
-
+/// Builds an object directly: messages to executors are on the per-shard path.
 fn record<const N: usize>(members: [(&str, JsValue); N]) -> JsValue {
     let record = Object::new();
     for (name, value) in members {

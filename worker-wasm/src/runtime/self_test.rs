@@ -1,9 +1,8 @@
-//! The sandbox proves itself on this device before it is offered any work.
+//! The sandbox self-test, which must pass before this device takes work.
 //!
-//! Lives here: the order of the steps and what counts as passed. The probes are in the sandbox's own
-//! scripts: what the frame can reach (`broker.js`), what the browser blocks in an executor before it
-//! is hardened (`trampoline/guards.js`), and what a job can reach afterwards (`self-check.js`, which
-//! returns how many things it tried, and the names of those that are not closed).
+//! The probes are in the sandbox's scripts: for the frame (`broker.js`), for an executor before it is hardened
+//! (`trampoline/guards.js`), and for job code (`self-check.js`, which returns the number of probes and the names of
+//! those that got through).
 
 use std::rc::Rc;
 
@@ -12,9 +11,8 @@ use shared::ids::{AttemptId, Nonce};
 use shared::time::Millis;
 use shared::wire::{ResultStatus, ShardResult};
 
-use super::json_text::unquoted;
 use super::report::{ReadyReport, Report};
-use super::work::{Load, Shard};
+use super::work::{JobPayload, Shard};
 use crate::messages::SelfTestOutcome;
 
 /// A frame that is not there by then is asked for again, in milliseconds: that is the network's doing. Each
@@ -35,7 +33,10 @@ pub(crate) enum Step {
     /// Start an executor that probes.
     Spawn,
     /// Let it run this.
-    Post { load: Rc<Load>, rows: Vec<f64> },
+    Post {
+        load: Rc<JobPayload>,
+        rows: Vec<f64>,
+    },
     /// Terminate it; this came out.
     Done(SelfTestOutcome),
     /// Nothing.
@@ -79,13 +80,13 @@ impl SelfTest {
     }
 
     /// The frame is there and could open these doors.
-    pub(crate) fn frame_opened(&mut self, now: Millis, doors: &[String]) -> Step {
+    pub(crate) fn frame_opened(&mut self, now: Millis, leaks: &[String]) -> Step {
         if self.stage != Stage::Frame {
             return Step::Wait;
         }
         self.note(
             FRAME_PROBES,
-            doors.iter().map(|door| ["frame ", door].concat()),
+            leaks.iter().map(|door| format!("frame {door}")),
         );
         self.stage = Stage::Probing;
         self.due = now.plus(LIMIT_MS);
@@ -143,7 +144,7 @@ impl SelfTest {
             .filter(|(_, answer)| *answer != "blocked");
         self.note(
             ready.probes.len(),
-            unblocked.map(|(name, answer)| [name, ": ", answer].concat()),
+            unblocked.map(|(name, answer)| format!("{name}: {answer}")),
         );
         self.note(1, ready.left);
         self.stage = Stage::Checking;
@@ -154,7 +155,7 @@ impl SelfTest {
     fn checked(&mut self, result: Option<&ShardResult>) -> Step {
         let returned = result
             .filter(|result| result.status == ResultStatus::Returned)
-            .and_then(|result| unquoted(result.value.as_deref()?));
+            .and_then(|result| serde_json::from_str::<String>(result.value.as_deref()?).ok());
         let mut words = returned.iter().flat_map(|text| text.split(' '));
         let Some(probes) = words.next().and_then(|count| count.parse().ok()) else {
             return self.fail("the check did not run");
@@ -185,8 +186,8 @@ impl SelfTest {
     }
 }
 
-fn check_work() -> (Rc<Load>, Vec<f64>) {
-    let load = Load {
+fn check_work() -> (Rc<JobPayload>, Vec<f64>) {
+    let load = JobPayload {
         code: include_str!("../../sandbox/self-check.js").into(),
         args: "{}".into(),
         parent_job_id: None,
@@ -241,10 +242,10 @@ mod tests {
         }]))
     }
 
-    fn run(doors: &[&str], probed: Option<Report>, checked: Option<Report>) -> Step {
+    fn run(leaks: &[&str], probed: Option<Report>, checked: Option<Report>) -> Step {
         let mut test = SelfTest::new(Millis(0));
-        let doors: Vec<String> = doors.iter().map(|door| (*door).into()).collect();
-        assert_eq!(test.frame_opened(Millis(0), &doors), Step::Spawn);
+        let leaks: Vec<String> = leaks.iter().map(|door| (*door).into()).collect();
+        assert_eq!(test.frame_opened(Millis(0), &leaks), Step::Spawn);
         match test.reported(probed) {
             Step::Post { .. } => test.reported(checked),
             over @ (Step::Reframe | Step::Spawn | Step::Done(_) | Step::Wait) => over,

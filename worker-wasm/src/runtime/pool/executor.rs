@@ -1,7 +1,6 @@
-//! One executor as the pool knows it: the messages it was sent, and what it has not answered.
+//! The pool's record of one executor: the messages sent to it and the rows still pending.
 //!
-//! It answers in the order in which it was asked, and reports what is finished at least every
-//! [`FLUSH_MS`]; so the shard that runs is in the first unfinished message.
+//! An executor reports in order, at least every [`FLUSH_MS`], so the running shard is in the first unfinished message.
 
 use std::collections::VecDeque;
 use std::rc::Rc;
@@ -88,7 +87,7 @@ pub(super) struct Reported {
     /// Units of those that returned.
     pub(super) units: u64,
     /// Microseconds a shard, where a whole message came to its end.
-    pub(super) pace: Option<(JobId, f64)>,
+    pub(super) batch_sizer: Option<(JobId, f64)>,
     /// Whether only rows were answered that were pending.
     pub(super) is_honest: bool,
 }
@@ -258,7 +257,7 @@ impl Executor {
         let mut reported = Reported {
             results: Vec::with_capacity(outcomes.len()),
             units: 0,
-            pace: None,
+            batch_sizer: None,
             is_honest: true,
         };
         for outcome in outcomes {
@@ -274,7 +273,7 @@ impl Executor {
             }
             if let Some(size) = self.take_finished_message() {
                 let spent_us = now.since(self.message_began) as f64 * 1000.0;
-                reported.pace = self.job().map(|job| (job, spent_us / size as f64));
+                reported.batch_sizer = self.job().map(|job| (job, spent_us / size as f64));
                 self.message_began = now;
             }
         }

@@ -1,4 +1,4 @@
-//! Why an executor is given up, and what its shard is told of that.
+//! Executor failures, and the result that the blamed shard gets.
 
 use shared::wire::{ResultStatus, ShardResult};
 
@@ -20,7 +20,7 @@ impl Failure<'_> {
             Self::Died(reason) => (
                 ResultStatus::ExecutorFailed,
                 0,
-                ["Executor failed: ", reason].concat(),
+                format!("Executor failed: {reason}"),
             ),
         };
         ShardResult::failed(status, duration_us, message)

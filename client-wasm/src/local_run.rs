@@ -1,0 +1,36 @@
+//! Trial runs of a program in this tab's sandbox.
+
+use serde::Serialize;
+use shared::api::RunEnvelope;
+use wasm_bindgen::JsValue;
+
+use crate::lazy::call_lazy;
+use crate::state::Key;
+
+/// Runs what `request` asks for, a body of `POST /api/jobs/run`, for one item of its data, a JSON text, in a sandbox of
+/// this tab. `None` where there can be none.
+pub(crate) async fn run_item(request: &str, item: &str, key: &Key) -> Option<RunEnvelope> {
+    #[derive(Serialize)]
+    struct Options<'a> {
+        item: &'a str,
+        key: &'a str,
+    }
+    let given = serde_wasm_bindgen::to_value(&Options { item, key: &key.0 }).ok()?;
+    run("runShard", &[request.into(), given]).await
+}
+
+/// Why no device could even compile `code`, as far as this one can tell.
+pub(crate) async fn compile_error(code: &str) -> Option<String> {
+    let run = run("checkCode", &[code.into()]).await?;
+    Some(run.error?.to_string())
+}
+
+/// The body of a job with what this device has computed of it, for others to be held to.
+pub(crate) async fn with_known(body: String) -> String {
+    let known = call_lazy("withKnown", &[body.as_str().into()]).await;
+    known.and_then(|it| it.as_string()).unwrap_or(body)
+}
+
+async fn run(name: &str, given: &[JsValue]) -> Option<RunEnvelope> {
+    serde_json::from_str(&call_lazy(name, given).await?.as_string()?).ok()
+}

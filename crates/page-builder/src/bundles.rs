@@ -1,0 +1,124 @@
+//! Runtime bundles (`*.pack`) for the languages other than JavaScript.
+//!
+//! A bundle is Brotli-compressed. It has the length of a script as eight digits, that script, which the sandbox runs
+//! (`worker-wasm/sandbox/trampoline/languages.js`), and data for it. The Pyodide bundle is slow to build, so it is
+//! cached by the hash of its sources.
+
+use std::fs;
+use std::path::{Path, PathBuf};
+use std::process::Command;
+
+use anyhow::{Context, Result, ensure};
+use build_pages::Mode;
+use sha2::{Digest, Sha256};
+
+use crate::compress::brotli;
+use crate::digest::hex_sha256;
+
+const LANGUAGES: &str = "worker-wasm/languages";
+const PYTHON: [&str; 7] = [
+    "adapter.py",
+    "package-lock.json",
+    "package.json",
+    "prepare.mjs",
+    "run.js",
+    "start.js",
+    "values.py",
+];
+const WASM: [&str; 3] = ["memory.js", "wasi.js", "run.js"];
+
+/// The file name and bytes of a bundle.
+pub(crate) type RuntimeBundle = (&'static str, Vec<u8>);
+
+/// Builds the bundles, or takes them from the cache in `target`.
+pub(crate) fn make(root: &Path, target: &Path, demand: Mode) -> Result<Vec<RuntimeBundle>> {
+    let languages = root.join(LANGUAGES);
+    let mut bundles = vec![("wasm.pack", wasm(&languages.join("wasm"))?)];
+    if has_node() {
+        let folder = target.join("python");
+        let bundle = python(&languages.join("python"), &folder, demand)?;
+        bundles.push(("python.pack", bundle));
+    } else {
+        println!(
+            "Node.js or npm is missing, so the server will not run Python; all else is as with them"
+        );
+    }
+    Ok(bundles)
+}
+
+fn wasm(sources: &Path) -> Result<Vec<u8>> {
+    let scripts = WASM.map(|name| read(&sources.join(name)));
+    let script = scripts.into_iter().collect::<Result<Vec<_>>>()?.concat();
+    let head = format!("{:08}", script.len()).into_bytes();
+    brotli(&[head, script].concat())
+}
+
+fn has_node() -> bool {
+    let starts = |program| Command::new(program).arg("--version").output().is_ok();
+    starts("node") && starts("npm")
+}
+
+/// `folder` is for what it is made of, and for what came out.
+fn python(sources: &Path, folder: &Path, demand: Mode) -> Result<Vec<u8>> {
+    let mut hash = Sha256::new();
+    for name in PYTHON {
+        hash.update(Sha256::digest(read(&sources.join(name))?));
+    }
+    let key = &hex_sha256(&hash.finalize())[..16];
+    let kept = |quality| folder.join(format!("{key}-{quality}.pack"));
+    // The best takes seven minutes, and gives a tenth less.
+    let (quick, small) = (5, 9);
+    let quality = if demand == Mode::Quick { quick } else { small };
+    for quality in [small, quality] {
+        if let Ok(bundle) = fs::read(kept(quality)) {
+            return Ok(bundle);
+        }
+    }
+    println!("preparing Python");
+    fs::create_dir_all(folder)?;
+    for name in ["package.json", "package-lock.json"] {
+        fs::copy(sources.join(name), folder.join(name))?;
+    }
+    let install = [
+        "ci",
+        "--ignore-scripts",
+        "--no-audit",
+        "--no-fund",
+        "--loglevel=error",
+    ];
+    run(Command::new("npm").args(install).current_dir(folder))?;
+    let mut prepare = Command::new("node");
+    prepare.arg(sources.join("prepare.mjs")).arg(folder);
+    run(prepare.arg(quality.to_string()))?;
+    let made = folder.join("python.pack");
+    fs::rename(&made, kept(quality))?;
+    read(&kept(quality))
+}
+
+fn run(command: &mut Command) -> Result<()> {
+    let status = command.status()?;
+    ensure!(status.success(), "{command:?} failed ({status})");
+    Ok(())
+}
+
+fn read(path: &PathBuf) -> Result<Vec<u8>> {
+    fs::read(path).with_context(|| path.display().to_string())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_bundle_begins_with_the_length_of_its_script() {
+        let folder = tempfile::tempdir().unwrap();
+        for (name, text) in WASM.into_iter().zip(["one();", "two();", "three();"]) {
+            fs::write(folder.path().join(name), text).unwrap();
+        }
+        let bundle = wasm(folder.path()).unwrap();
+        let mut plain = Vec::new();
+        let mut reader = brotli::Decompressor::new(&bundle[..], 4096);
+        std::io::Read::read_to_end(&mut reader, &mut plain).unwrap();
+        assert_eq!(plain, b"00000020one();two();three();");
+    }
+}

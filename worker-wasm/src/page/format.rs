@@ -1,0 +1,74 @@
+//! Formatting of numbers, durations and sizes.
+
+/// `1 h 05 min`, `5 min 07 s`, `7 s`.
+pub(super) fn duration(seconds: u64) -> String {
+    let (hours, minutes, rest) = (seconds / 3600, seconds / 60 % 60, seconds % 60);
+    if hours > 0 {
+        format!("{hours} h {minutes:02} min")
+    } else if minutes > 0 {
+        format!("{minutes} min {rest:02} s")
+    } else {
+        format!("{rest} s")
+    }
+}
+
+/// `1 234 567`, with spaces that do not break.
+pub(super) fn grouped(number: u64) -> String {
+    let digits = number.to_string();
+    let mut text = String::new();
+    for (place, digit) in digits.chars().enumerate() {
+        if place > 0 && (digits.len() - place).is_multiple_of(3) {
+            text.push('\u{202f}');
+        }
+        text.push(digit);
+    }
+    text
+}
+
+/// `999 kB`, `12.3 MB`.
+pub(super) fn bytes(bytes: u64) -> String {
+    if bytes < 1_000_000 {
+        return format!("{} kB", bytes.div_ceil(1_000));
+    }
+    let tenths = bytes / 100_000;
+    format!("{}.{} MB", grouped(tenths / 10), tenths % 10)
+}
+
+/// Hex in groups of four, so that people can compare it.
+pub(super) fn group_hex(hex: &str) -> String {
+    let mut groups = String::new();
+    for (place, digit) in hex.chars().enumerate() {
+        if place > 0 && place.is_multiple_of(4) {
+            groups.push(' ');
+        }
+        groups.push(digit);
+    }
+    groups
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn durations_are_readable() {
+        assert_eq!(duration(7), "7 s");
+        assert_eq!(duration(307), "5 min 07 s");
+        assert_eq!(duration(3_907), "1 h 05 min");
+    }
+
+    #[test]
+    fn large_numbers_are_grouped() {
+        assert_eq!(grouped(0), "0");
+        assert_eq!(grouped(999), "999");
+        assert_eq!(grouped(1_234_567), "1\u{202f}234\u{202f}567");
+    }
+
+    #[test]
+    fn amounts_of_data_are_readable() {
+        assert_eq!(bytes(0), "0 kB");
+        assert_eq!(bytes(1), "1 kB");
+        assert_eq!(bytes(1_250_000), "1.2 MB");
+        assert_eq!(bytes(1_234_567_890), "1\u{202f}234.5 MB");
+    }
+}

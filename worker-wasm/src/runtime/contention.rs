@@ -1,0 +1,103 @@
+//! Detection of CPU contention, and the slots given up for it. The signal is the ping latency of the otherwise idle
+//! sandbox frame.
+
+/// An answer that takes this long is late, in milliseconds.
+const LATE_MS: u64 = 250;
+/// Answers that take longer tell of sleep, not of work, in milliseconds.
+const ASLEEP_MS: u64 = 15_000;
+/// Late answers in a row for half the slots.
+const LATE_ROW: u8 = 3;
+/// Answers in time, in a row, for one more.
+const FINE_ROW: u8 = 6;
+
+/// See the module.
+#[derive(Debug, Default)]
+pub(super) struct Contention {
+    spared: u16,
+    late: u8,
+    fine: u8,
+}
+
+impl Contention {
+    /// Takes in how long an answer took, while `allowed` slots could be used.
+    pub(super) fn observe(&mut self, took_ms: u64, allowed: u16) {
+        if took_ms >= ASLEEP_MS {
+            return;
+        }
+        if took_ms >= LATE_MS {
+            self.fine = 0;
+            self.late += 1;
+        } else {
+            self.late = 0;
+            self.fine += 1;
+        }
+        if self.late >= LATE_ROW {
+            self.late = 0;
+            self.spared += self.left_of(allowed) / 2;
+        } else if self.fine >= FINE_ROW {
+            self.fine = 0;
+            self.spared = self.spared.saturating_sub(1);
+        }
+    }
+
+    /// What remains of `allowed` slots, at least one.
+    pub(super) fn left_of(&self, allowed: u16) -> u16 {
+        allowed.saturating_sub(self.spared).max(1)
+    }
+
+    /// Whether any are spared.
+    pub(super) const fn is_throttling(&self) -> bool {
+        self.spared > 0
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn after(answers: &[u64]) -> Contention {
+        let mut contention = Contention::default();
+        for took_ms in answers {
+            contention.observe(*took_ms, 3);
+        }
+        contention
+    }
+
+    #[test]
+    fn late_answers_in_a_row_halve_the_slots_but_never_take_the_last() {
+        assert_eq!(after(&[300, 300]).left_of(3), 3);
+        assert_eq!(after(&[300, 300, 5, 300, 300]).left_of(3), 3);
+        assert_eq!(after(&[300; 3]).left_of(3), 2);
+        assert_eq!(after(&[300; 6]).left_of(3), 1);
+        assert_eq!(after(&[300; 60]).left_of(3), 1);
+        let mut contention = Contention::default();
+        for left in [6, 3, 2, 1, 1] {
+            (0..LATE_ROW).for_each(|_| contention.observe(300, 12));
+            assert_eq!(contention.left_of(12), left);
+        }
+    }
+
+    #[test]
+    fn slots_come_back_one_by_one_once_answers_are_in_time() {
+        let mut contention = after(&[300; 60]);
+        for (left, felt) in [(2, true), (3, false), (3, false)] {
+            for _ in 0..6 {
+                contention.observe(5, 3);
+            }
+            assert_eq!(
+                (contention.left_of(3), contention.is_throttling()),
+                (left, felt)
+            );
+        }
+    }
+
+    #[test]
+    fn sleep_is_no_strain() {
+        assert!(!after(&[3_600_000; 9]).is_throttling());
+    }
+
+    #[test]
+    fn fewer_slots_than_are_spared_leave_one() {
+        assert_eq!(after(&[300; 6]).left_of(1), 1);
+    }
+}
