@@ -43,7 +43,7 @@ pub(crate) fn check() -> Result<()> {
     tools::step("formatting", formatting)?;
     tools::step("tidy", tidy::run)?;
     tools::step("lints", native_lints)?;
-    tools::step("pages", wasm::quick)?;
+    tools::step("pages", || wasm::run(&wasm::Args::default()))?;
     let mut command = tools::cargo(["nextest", "run", "--profile=check", "--locked"])?;
     command
         .args(["--workspace", "--lib", "--bins"])

@@ -16,11 +16,6 @@ pub(crate) struct Args {
     dev: bool,
 }
 
-/// Builds `dist/` without size optimisation.
-pub(crate) fn quick() -> Result<()> {
-    run(&Args { dev: true })
-}
-
 /// Builds `dist/`, unless it is already what would come out.
 pub(crate) fn run(args: &Args) -> Result<()> {
     tools::ensure_wasm_target()?;

@@ -129,6 +129,9 @@ mod tests {
             "```toml\n# why\nid = 1\n[versions]\n```\n# Title\n\nSee its page.\n"
         );
         let error = lay_out(&kept, &lock(&["ours", "theirs"]), folder.path()).unwrap_err();
-        assert!(error.to_string().contains("advisories for theirs:"), "{error}");
+        assert!(
+            error.to_string().contains("advisories for theirs:"),
+            "{error}"
+        );
     }
 }
