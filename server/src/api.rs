@@ -39,7 +39,7 @@ pub(crate) use routes::routes;
 
 /// Runs work that must finish even if the client disconnects, so that a stored change also takes effect. It runs in its
 /// own task.
-pub(crate) async fn to_its_end<T: Send + 'static>(
+pub(crate) async fn run_to_completion<T: Send + 'static>(
     work: impl Future<Output = Result<T, ApiError>> + Send + 'static,
 ) -> Result<T, ApiError> {
     tokio::spawn(work).await.unwrap_or(Err(ApiError::Internal))

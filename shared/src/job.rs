@@ -22,7 +22,7 @@ pub use crate::spec::redundancy::{CheckRule, KnownResult, Redundancy};
 pub use crate::spec::text::SharedText;
 pub use error::JobRequestError;
 pub use number::typed_integer;
-pub use program_request::{Found, Package, ProgramRefused, ProgramRequest, Source};
+pub use program_request::{Found, Package, ProgramRequest, ProgramRequestError, Source};
 pub use request::{JobLimits, parse_add, parse_run_js};
 
 pub use crate::task::JobSpec;

@@ -172,11 +172,11 @@ impl ClientKey {
 
     /// Whether `given` is this key in any of its forms, compared in constant time.
     pub fn accepts(&self, given: &str) -> bool {
-        self.is(&ShownKey::new(given))
+        self.is(&PresentedKey::new(given))
     }
 
     /// Like `accepts`, for a presented key that is compared with many.
-    pub fn is(&self, shown: &ShownKey) -> bool {
+    pub fn is(&self, shown: &PresentedKey) -> bool {
         let bytes = self.bytes.unwrap_or_default();
         let [spelt, in_words] = shown.bytes.map(|digest| digest.ct_eq(&bytes));
         (shown.text.ct_eq(&self.text) | spelt | in_words).into()
@@ -184,12 +184,12 @@ impl ClientKey {
 }
 
 /// A key presented by a caller, in every possible interpretation.
-pub struct ShownKey {
+pub struct PresentedKey {
     text: [u8; 32],
     bytes: [[u8; 32]; 2],
 }
 
-impl ShownKey {
+impl PresentedKey {
     /// Reads it as text, as bytes and as words.
     pub fn new(given: &str) -> Self {
         let bytes = [key_bytes(given), bytes_of_words(given)];
@@ -200,7 +200,7 @@ impl ShownKey {
     }
 }
 
-impl fmt::Debug for ShownKey {
+impl fmt::Debug for PresentedKey {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str("ShownKey([redacted])")
     }

@@ -46,5 +46,5 @@ pub use mean::Mean;
 pub use min::Min;
 pub use number::Number;
 pub use reader::check_value;
-pub use request::{Parameter, ReducerRefused};
+pub use request::{Parameter, ReducerRequestError};
 pub use sum::Sum;

@@ -305,7 +305,7 @@ impl Session {
             | ToWorker::Revoke(_)
             | ToWorker::Renewed(_) => self.link.is_joined(),
         };
-        is_due.then_some(message).ok_or(WireError::OutOfTurn)
+        is_due.then_some(message).ok_or(WireError::OutOfOrder)
     }
 
     fn welcomed(&mut self, now: Reading, welcome: Welcome) {

@@ -119,7 +119,7 @@ pub enum WireError {
     Malformed,
     /// A message out of order: hello is followed by exactly one welcome.
     #[error("message arrived out of order")]
-    OutOfTurn,
+    OutOfOrder,
 }
 
 /// Encodes a message.

@@ -34,7 +34,7 @@ pub(super) async fn run(setting: &Setting, cluster: &Cluster) -> Result<Vec<Figu
         let mut parts = Vec::new();
         for _ in 0..setting.pick(3, 1) {
             let window = setting.pick(WINDOW, Duration::from_millis(100));
-            parts.push(100.0 * device.browser.processor_share(window).await?);
+            parts.push(100.0 * device.browser.cpu_share(window).await?);
         }
         let what = format!("what a device of one thread uses at {share} % of the time");
         figures.push(Figure::low(what, "% of a processor", parts));

@@ -31,7 +31,7 @@ use crate::config::MAX_REFUSERS;
 use crate::estimate::CheckStats;
 use crate::event::{Profile, VoterId};
 use crate::pending_shards::Holder;
-use crate::trust::{Proof, Trust, TrustScope};
+use crate::trust::{Trust, TrustEvidence, TrustScope};
 use dissent::Dissent;
 use vote_set::{Vote, blamed, difference, excerpt, is_contradictory, is_exhausted, is_unanimous};
 
@@ -71,7 +71,7 @@ pub(crate) struct ResultSource<'a> {
 struct Outvoted {
     profile: Profile,
     worker: WorkerId,
-    lost: Vec<(TrustScope, Proof)>,
+    lost: Vec<(TrustScope, TrustEvidence)>,
     is_foreign: bool,
 }
 

@@ -43,7 +43,7 @@ pub enum Event {
     /// suspend or kill it, or its device is unresponsive. Initially false.
     WorkerSuspended {
         session: SessionId,
-        is_dozing: bool,
+        is_suspended: bool,
     },
     /// The worker reported its numeric class ([`VoterId::class`]).
     NumericClassReported {
@@ -115,7 +115,7 @@ pub enum Event {
     /// The state of a multi-node job on the other nodes at time `seen`. Repeats while other nodes exist.
     JobChange {
         job: JobId,
-        elsewhere: Box<Elsewhere>,
+        elsewhere: Box<RemoteState>,
         seen: Millis,
     },
     /// The store ended a multi-node job: its last shard completed, or another node ended it.
@@ -181,7 +181,7 @@ pub enum QuotaExceeded {
     /// These owners have used their share.
     For(Vec<Owner>),
     /// The total quota is used up.
-    AtAll,
+    Total,
 }
 
 impl QuotaExceeded {
@@ -243,12 +243,12 @@ pub struct Share {
     pub open: RangeSetBlaze<u64>,
     /// Number of shards that this node completed.
     pub completed: u64,
-    pub elsewhere: Elsewhere,
+    pub elsewhere: RemoteState,
 }
 
 /// The state of a job on the other nodes.
 #[derive(Debug, Clone, Default, PartialEq)]
-pub struct Elsewhere {
+pub struct RemoteState {
     /// At least one other node is up.
     pub has_servers: bool,
     /// Workers connected to other nodes.
@@ -499,20 +499,20 @@ pub struct JobProgress {
     /// The job runs, or ran, at least one shard.
     pub started: bool,
     /// The reason, if the job cannot progress or no connected worker can be given any of it.
-    pub obstacle: Option<BlockedReason>,
+    pub blocked_reason: Option<BlockedReason>,
 }
 
 /// The reason why a job cannot progress.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum BlockedReason {
     /// No worker accepts work: there are none, or all are paused or leaving.
-    Absence,
+    NoWorkers,
     /// Every connected worker refuses the job.
     Refusals,
     /// The store rejects its results, and its end as well.
     Store,
     /// The storage quota for its results is reached.
-    Room,
+    StorageQuota,
     /// Every connected worker was lost while running each remaining shard, some more than once. They retry
     /// with increasing backoff; any other worker gets the shards at once.
     Losses,
@@ -540,7 +540,7 @@ pub struct RunningShard {
     /// Lower bound on its run time so far, in milliseconds.
     pub run_ms: u64,
     /// It is a straggler, and a second worker runs a speculative copy.
-    pub is_doubled: bool,
+    pub is_speculated: bool,
 }
 
 /// The client-visible state of a job: committed data only.

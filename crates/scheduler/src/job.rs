@@ -239,16 +239,16 @@ impl Job {
             withheld: self.pending_shards.withheld(),
             is_paused: self.shown.is_paused,
             started: self.was_started || completed + open > 0,
-            obstacle: self.obstacle(active),
+            blocked_reason: self.blocked_reason(active),
         }
     }
 
-    fn obstacle(&self, active: &Active) -> Option<BlockedReason> {
+    fn blocked_reason(&self, active: &Active) -> Option<BlockedReason> {
         if self.ledger.is_stuck() {
             return Some(BlockedReason::Store);
         }
         if self.is_over_quota && !self.is_ending {
-            return Some(BlockedReason::Room);
+            return Some(BlockedReason::StorageQuota);
         }
         let is_held_up = self.is_open() && self.pending_shards.in_flight() == 0;
         if !is_held_up {
@@ -260,7 +260,7 @@ impl Job {
                 .missing_voters(candidates, false)
                 .map(BlockedReason::Voters);
             // Of the workers of other servers only the number is known.
-            voters.or((!self.is_shared()).then_some(BlockedReason::Absence))
+            voters.or((!self.is_shared()).then_some(BlockedReason::NoWorkers))
         } else if !candidates.has_other(&[]) {
             Some(BlockedReason::Refusals)
         } else if self.pending_shards.is_lost_on_all(candidates) {
@@ -380,7 +380,7 @@ impl Job {
     pub(crate) fn is_held_back_by(&self, quota_exceeded: &QuotaExceeded) -> bool {
         let has_none = match quota_exceeded {
             QuotaExceeded::For(owners) => owners.contains(&self.owner),
-            QuotaExceeded::AtAll => self.kind == JobKind::Program,
+            QuotaExceeded::Total => self.kind == JobKind::Program,
         };
         has_none && self.reducer.as_ref().is_some_and(Reducer::keeps_rows)
     }

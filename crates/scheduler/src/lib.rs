@@ -36,9 +36,9 @@ mod watched;
 
 pub use config::SchedulerConfig;
 pub use event::{
-    BlockedReason, Claim, Command, Contribution, Delta, Effect, Elsewhere, Ending, Event, Granted,
-    HeldShard, JobAssignment, JobEnd, JobKind, JobOutline, JobProgress, JobView, Network, Owner,
-    Profile, QuotaExceeded, RunningShard, ShardResults, ShardVotes, Share, VoterId, WorkerView,
+    BlockedReason, Claim, Command, Contribution, Delta, Effect, Ending, Event, Granted, HeldShard,
+    JobAssignment, JobEnd, JobKind, JobOutline, JobProgress, JobView, Network, Owner, Profile,
+    QuotaExceeded, RemoteState, RunningShard, ShardResults, ShardVotes, Share, VoterId, WorkerView,
 };
 pub use scheduler::Scheduler;
-pub use trust::{Proof, Reputation, Strikes, TrustScope};
+pub use trust::{Reputation, Strikes, TrustEvidence, TrustScope};

@@ -285,9 +285,12 @@ impl Scheduler {
                 credit,
                 held,
             } => self.on_resumed(session, worker, voter, slots, credit, &held),
-            Event::WorkerSuspended { session, is_dozing } => {
+            Event::WorkerSuspended {
+                session,
+                is_suspended,
+            } => {
                 if let Some(session) = self.sessions.change(session) {
-                    session.is_dozing = is_dozing;
+                    session.is_suspended = is_suspended;
                 }
             }
             Event::NumericClassReported { session, class } => {

@@ -116,7 +116,7 @@ pub(crate) struct Session {
     pub(crate) limit: u32,
     pub(crate) is_connected: bool,
     /// It may vanish through no fault of its shards.
-    pub(crate) is_dozing: bool,
+    pub(crate) is_suspended: bool,
     /// Backed off after too many refusals.
     pub(crate) is_paused: bool,
     /// Gets nothing until it holds nothing.
@@ -155,7 +155,7 @@ impl Session {
             slots: counted(slots),
             limit,
             is_connected: true,
-            is_dozing: false,
+            is_suspended: false,
             is_paused: false,
             is_clearing: false,
             is_draining: false,
@@ -183,7 +183,7 @@ impl Session {
     pub(crate) fn as_lost(&self) -> Lost<'_> {
         Lost {
             worker: &self.worker,
-            blamed_in: (!self.is_dozing).then_some(self.voter.network),
+            blamed_in: (!self.is_suspended).then_some(self.voter.network),
         }
     }
 

@@ -44,7 +44,7 @@ pub struct TrustScope {
 
 /// Evidence of trust in one scope: consecutive confirmed results.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
-pub struct Proof {
+pub struct TrustEvidence {
     /// Number of results.
     pub answers: u32,
     /// Sum of the typical run times of those shards, in microseconds.
@@ -73,7 +73,7 @@ impl Strikes {
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Reputation {
     /// Trust earned, by scope.
-    pub proofs: BTreeMap<TrustScope, Proof>,
+    pub proofs: BTreeMap<TrustScope, TrustEvidence>,
     /// Strikes, by device.
     pub strikes: BTreeMap<Profile, Strikes>,
 }
@@ -207,7 +207,7 @@ impl Trust {
     }
 
     /// Resets the trust of a device that was outvoted within its numeric class. Returns the lost evidence.
-    pub(crate) fn reset_trust(&mut self, profile: Profile) -> Vec<(TrustScope, Proof)> {
+    pub(crate) fn reset_trust(&mut self, profile: Profile) -> Vec<(TrustScope, TrustEvidence)> {
         let lost: Vec<_> = self.proofs_of(profile).collect();
         for (trust_scope, _) in &lost {
             self.doubt(*trust_scope);
@@ -223,7 +223,7 @@ impl Trust {
     }
 
     /// Restores trust that a device lost through no fault of its own.
-    pub(crate) fn restore(&mut self, lost: Vec<(TrustScope, Proof)>) {
+    pub(crate) fn restore(&mut self, lost: Vec<(TrustScope, TrustEvidence)>) {
         for (trust_scope, lost) in lost {
             let proof = self.known.proofs.entry(trust_scope).or_default();
             proof.answers = proof.answers.saturating_add(lost.answers);
@@ -279,7 +279,7 @@ impl Trust {
         own.fold(0, |sum, (_, proof)| sum.saturating_add(proof.answers))
     }
 
-    fn proofs_of(&self, profile: Profile) -> impl Iterator<Item = (TrustScope, Proof)> {
+    fn proofs_of(&self, profile: Profile) -> impl Iterator<Item = (TrustScope, TrustEvidence)> {
         let first = TrustScope {
             profile,
             class: 0,
@@ -428,7 +428,7 @@ mod tests {
         assert!(trust.take_changes().is_empty());
         trust.reset_trust(Profile(1));
         stored.update(trust.take_changes());
-        assert_eq!(stored.proofs[&trust_scope(1)], Proof::default());
+        assert_eq!(stored.proofs[&trust_scope(1)], TrustEvidence::default());
 
         let mut parts = Vec::new();
         while !stored.is_empty() {

@@ -3,7 +3,7 @@
 use std::fmt;
 use std::sync::Arc;
 
-use scheduler::Elsewhere;
+use scheduler::RemoteState;
 use serde::{Deserialize, Serialize};
 use shared::ids::{Digest32, JobId};
 use shared::time::UnixMillis;
@@ -140,7 +140,7 @@ pub struct ChangeFeed {
     /// Those that have ended of late.
     pub ended: Vec<EndedJob>,
     /// How those of them stand elsewhere that have changed.
-    pub changed: Vec<(JobId, Elsewhere)>,
+    pub changed: Vec<(JobId, RemoteState)>,
     /// Grows with each change of what operators have ordered, and of the keys and invites.
     pub admin_actions: u64,
     pub keys: u64,

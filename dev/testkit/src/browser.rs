@@ -179,7 +179,7 @@ impl Browser {
     ///
     /// # Errors
     /// The system does not tell.
-    pub async fn processor_share(&self, window: Duration) -> Result<f64> {
+    pub async fn cpu_share(&self, window: Duration) -> Result<f64> {
         let (before, started) = (self.process.processor_time_of_group()?, Instant::now());
         tokio::time::sleep(window).await;
         let used = self.process.processor_time_of_group()?;
@@ -191,7 +191,7 @@ impl Browser {
     ///
     /// # Errors
     /// The system does not tell.
-    pub async fn processor_time(&self, window: Duration) -> Result<Duration> {
+    pub async fn cpu_time(&self, window: Duration) -> Result<Duration> {
         let (mut before, started) = (self.process.processor_time_of_group()?, Instant::now());
         let mut used = Duration::ZERO;
         while started.elapsed() < window {

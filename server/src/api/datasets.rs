@@ -15,8 +15,8 @@ use store::blobs::{BlobError, Draft};
 
 use super::files::{page, removed};
 use super::idempotency::Attempt;
-use super::upload::{receive, turn_down};
-use super::{body, to_its_end};
+use super::upload::{receive, reject};
+use super::{body, run_to_completion};
 use crate::api::extract::{ApiClient, Submitter};
 use crate::app::App;
 use crate::http::problem::ApiError;
@@ -40,7 +40,7 @@ pub(crate) async fn create(
         .map(|(name, value)| (name.as_str(), value.as_str()));
     let options = match Options::from_query(said, app.storage.max_item_bytes()) {
         Ok(options) => options,
-        Err(error) => return turn_down(request, BlobError::from(error).into()).await,
+        Err(error) => return reject(request, BlobError::from(error).into()).await,
     };
     let attempt = Attempt::begin(&app, &client, &request).await?;
     let account = client.account(&app).await?;
@@ -66,7 +66,7 @@ pub(crate) async fn create(
         let answer = |view: &DatasetView| attempt.answer(hash, StatusCode::CREATED, view);
         Ok(storage.add_dataset(read, client.owner(), answer).await?)
     };
-    let view = to_its_end(added).await?;
+    let view = run_to_completion(added).await?;
     Ok((StatusCode::CREATED, Json(view)).into_response())
 }
 
@@ -130,7 +130,7 @@ pub(crate) async fn remove(
     let dataset = parse(dataset)?;
     let storage = Arc::clone(&app.storage);
     let removal = async move { Ok(storage.remove_dataset(dataset, client.owner()).await?) };
-    removed(to_its_end(removal).await?, ApiError::UnknownDataset)
+    removed(run_to_completion(removal).await?, ApiError::UnknownDataset)
 }
 
 fn parse(dataset: IdInPath) -> Result<DatasetId, ApiError> {

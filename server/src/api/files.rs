@@ -17,7 +17,7 @@ use tower_http::services::ServeFile;
 
 use super::body::asks_first;
 use super::idempotency::Attempt;
-use super::to_its_end;
+use super::run_to_completion;
 use super::upload::receive;
 use crate::api::extract::{ApiClient, Submitter};
 use crate::app::App;
@@ -77,7 +77,7 @@ async fn store(
         let answer = attempt.answer(hash, StatusCode::CREATED, &received);
         Ok(storage.add_file(file, client.owner(), answer).await?)
     };
-    let (stored, is_new) = to_its_end(stored).await?;
+    let (stored, is_new) = run_to_completion(stored).await?;
     let status = if is_new {
         StatusCode::CREATED
     } else {
@@ -157,7 +157,7 @@ pub(crate) async fn remove(
     let hash = parse(hash)?;
     let storage = Arc::clone(&app.storage);
     let removal = async move { Ok(storage.remove_file(hash, client.owner()).await?) };
-    removed(to_its_end(removal).await?, ApiError::UnknownFile)
+    removed(run_to_completion(removal).await?, ApiError::UnknownFile)
 }
 
 /// The response to a deletion.

@@ -15,7 +15,7 @@ use shared::time::UnixMillis;
 use store::ListedInvite;
 
 use super::body::JsonBody;
-use super::to_its_end;
+use super::run_to_completion;
 use crate::api::extract::Admin;
 use crate::app::App;
 use crate::auth::admin_actions::Dismissed;
@@ -49,7 +49,7 @@ pub(crate) async fn create(
         max_uses: wish.max_uses,
     };
     let (invites, now) = (Arc::clone(&app.invites), app.clock.wall());
-    let issued = to_its_end(async move {
+    let issued = run_to_completion(async move {
         Ok(match wish.is_only_if_none {
             true => invites.issue_if_none(now, terms).await?,
             false => Some(invites.issue(now, terms).await?),
@@ -148,7 +148,7 @@ pub(crate) async fn revoke(
     let Path(jti) = jti.map_err(|_| ApiError::UnknownInvite)?;
     let jti: uuid::Uuid = jti.parse().map_err(|_| ApiError::UnknownInvite)?;
     let jti = jti.to_string();
-    to_its_end(async move {
+    run_to_completion(async move {
         if !app.admin_actions.revoke(&jti).await? {
             return Err(ApiError::UnknownInvite);
         }

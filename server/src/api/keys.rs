@@ -10,7 +10,7 @@ use shared::mnemonic::{self, ClientKey};
 use store::{StoreError, StoredKey, random};
 
 use super::body::JsonBody;
-use super::to_its_end;
+use super::run_to_completion;
 use crate::api::extract::Admin;
 use crate::app::App;
 use crate::http::problem::ApiError;
@@ -45,7 +45,7 @@ pub(crate) async fn create(
         row: row(&stored),
         key,
     };
-    to_its_end(async move {
+    run_to_completion(async move {
         let _alone = app.client_keys.changes.lock().await;
         if app.store.keys().await?.len() >= MAX_KEYS {
             return Err(ApiError::Conflict(
@@ -70,7 +70,7 @@ pub(crate) async fn remove(
     name: Result<Path<String>, PathRejection>,
 ) -> Result<StatusCode, ApiError> {
     let Path(name) = name.map_err(|_| ApiError::UnknownKey)?;
-    to_its_end(async move {
+    run_to_completion(async move {
         let _alone = app.client_keys.changes.lock().await;
         let was_there = app.store.remove_key(name).await?;
         put_in_force(&app).await?;

@@ -23,7 +23,7 @@ const SHORT_BYTES: usize = 16 * 1024;
 pub(super) async fn receive<R: Receive>(request: Request, target: R) -> Result<R, ApiError> {
     let decoder = match Decoder::new(request.headers(), target) {
         Ok(decoder) => decoder,
-        Err(refusal) => return turn_down(request, refusal).await,
+        Err(refusal) => return reject(request, refusal).await,
     };
     let expected = announced(request.headers());
     let asks_first = asks_first(request.headers());
@@ -36,7 +36,7 @@ pub(super) async fn receive<R: Receive>(request: Request, target: R) -> Result<R
 }
 
 /// Rejects a request whose body has not been read.
-pub(super) async fn turn_down<T>(request: Request, refusal: ApiError) -> Result<T, ApiError> {
+pub(super) async fn reject<T>(request: Request, refusal: ApiError) -> Result<T, ApiError> {
     if !asks_first(request.headers()) {
         drop_rest(request.into_body().into_data_stream()).await;
     }

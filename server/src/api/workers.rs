@@ -8,7 +8,7 @@ use shared::api::{BannedWorker, IsoTime, WorkerList, WorkerOrdered, WorkerRow, W
 use shared::ids::{SessionId, WorkerId};
 use store::SessionAction;
 
-use super::to_its_end;
+use super::run_to_completion;
 use crate::api::extract::{Admin, ApiClient};
 use crate::app::App;
 use crate::auth::admin_actions::Dismissed;
@@ -58,7 +58,7 @@ pub(crate) async fn drain(
     worker: WorkerPath,
 ) -> Result<Json<WorkerOrdered>, ApiError> {
     let worker = named(worker)?;
-    to_its_end(async move {
+    run_to_completion(async move {
         let session = session_of(&app, &worker).await?;
         app.admin_actions
             .order(session, SessionAction::Drain)
@@ -76,7 +76,7 @@ pub(crate) async fn disconnect(
     worker: WorkerPath,
 ) -> Result<Json<WorkerOrdered>, ApiError> {
     let worker = named(worker)?;
-    to_its_end(async move {
+    run_to_completion(async move {
         let session = session_of(&app, &worker).await?;
         app.admin_actions.order(session, SessionAction::End).await?;
         app.dispatch.dismiss(Dismissed::Session(session)).await?;
@@ -92,7 +92,7 @@ pub(crate) async fn ban(
     worker: WorkerPath,
 ) -> Result<Json<WorkerOrdered>, ApiError> {
     let worker = named(worker)?;
-    to_its_end(async move {
+    run_to_completion(async move {
         let banned = app.admin_actions.ban(worker.clone()).await?;
         let profile = banned.ok_or(ApiError::UnknownWorker)?;
         app.dispatch
@@ -110,7 +110,7 @@ pub(crate) async fn unban(
     worker: WorkerPath,
 ) -> Result<Json<WorkerOrdered>, ApiError> {
     let worker = named(worker)?;
-    to_its_end(async move {
+    run_to_completion(async move {
         let allowed = app.admin_actions.unban(worker.clone()).await?;
         let profile = allowed.ok_or(ApiError::UnknownWorker)?;
         app.dispatch.pardon(profile.secret).await?;

@@ -4,7 +4,7 @@ use std::sync::{PoisonError, RwLock};
 
 use quota::Claim;
 use shared::api::KeyRole;
-use shared::mnemonic::{ClientKey, ShownKey};
+use shared::mnemonic::{ClientKey, PresentedKey};
 use shared::time::UnixMillis;
 use store::StoredKey;
 use tokio::sync::Mutex;
@@ -106,7 +106,7 @@ impl ClientKeys {
 
     /// Looks up the key `given`. All keys are compared, so that timing reveals nothing.
     pub(crate) fn holder(&self, given: &str, now: UnixMillis) -> Option<Holder> {
-        let shown = ShownKey::new(given);
+        let shown = PresentedKey::new(given);
         let previous = self.previous.iter();
         let previous = previous.filter(|it| it.key.is(&shown) & (now < it.until));
         let (until, is_current) = (previous.map(|it| it.until).max(), self.current.is(&shown));

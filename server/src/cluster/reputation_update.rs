@@ -1,6 +1,6 @@
 //! Wire format of the reputation changes that nodes send each other.
 
-use scheduler::{Profile, Proof, Reputation, Strikes, TrustScope};
+use scheduler::{Profile, Reputation, Strikes, TrustEvidence, TrustScope};
 use serde::{Deserialize, Serialize};
 use shared::api::Language;
 use shared::ids::WorkerId;
@@ -51,7 +51,7 @@ impl From<ReputationUpdate> for Reputation {
                             class,
                             language,
                         },
-                        Proof { answers, work_us },
+                        TrustEvidence { answers, work_us },
                     )
                 });
         let strikes = learnt

@@ -315,8 +315,11 @@ impl Dispatcher {
 
     /// Marks a worker as suspended, so that losing it is not blamed on its shards.
     async fn note_dozing(&mut self, session: SessionId) {
-        let is_dozing = true;
-        let event = Event::WorkerSuspended { session, is_dozing };
+        let is_suspended = true;
+        let event = Event::WorkerSuspended {
+            session,
+            is_suspended,
+        };
         self.step(event).await;
     }
 }

@@ -28,7 +28,7 @@ pub(crate) fn waiting_for(
     checked: Option<&Checked>,
     has_workers: bool,
 ) -> Option<String> {
-    if let Some(BlockedReason::Voters(missing)) = progress.obstacle {
+    if let Some(BlockedReason::Voters(missing)) = progress.blocked_reason {
         let devices = match missing {
             1 => "another device".to_owned(),
             missing => format!("{missing} other devices"),
@@ -42,14 +42,14 @@ pub(crate) fn waiting_for(
             }
         });
     }
-    obstacle(progress, has_workers).map(str::to_owned)
+    blocked_reason(progress, has_workers).map(str::to_owned)
 }
 
-fn obstacle(progress: &JobProgress, has_workers: bool) -> Option<&'static str> {
-    if progress.obstacle == Some(BlockedReason::Store) {
+fn blocked_reason(progress: &JobProgress, has_workers: bool) -> Option<&'static str> {
+    if progress.blocked_reason == Some(BlockedReason::Store) {
         return Some(STUCK);
     }
-    if progress.obstacle == Some(BlockedReason::Room) {
+    if progress.blocked_reason == Some(BlockedReason::StorageQuota) {
         return Some(FULL);
     }
     let is_withheld = progress.withheld > 0 && progress.withheld == progress.waiting;
@@ -59,10 +59,10 @@ fn obstacle(progress: &JobProgress, has_workers: bool) -> Option<&'static str> {
     if is_withheld && progress.in_flight == 0 && !progress.is_paused {
         return Some("devices to bring back their work");
     }
-    match progress.obstacle {
+    match progress.blocked_reason {
         Some(BlockedReason::Store) => Some(STUCK),
-        Some(BlockedReason::Room) => Some(FULL),
-        Some(BlockedReason::Absence) => {
+        Some(BlockedReason::StorageQuota) => Some(FULL),
+        Some(BlockedReason::NoWorkers) => {
             Some("an available worker: those connected have paused, or are leaving")
         }
         Some(BlockedReason::Refusals) => Some("a worker that does not refuse the job"),

@@ -1,6 +1,6 @@
 //! A stored job on its way to the scheduler.
 
-use scheduler::{Elsewhere, JobKind, JobOutline, Owner, Share};
+use scheduler::{JobKind, JobOutline, Owner, RemoteState, Share};
 use shared::api::Language;
 use shared::ids::JobId;
 use shared::job::JobSpec;
@@ -46,9 +46,9 @@ impl ReadyJob {
         let share = is_shared.then(|| Share {
             open: shards_between(0, mark),
             completed: 0,
-            elsewhere: Elsewhere {
+            elsewhere: RemoteState {
                 free: total - mark,
-                ..Elsewhere::default()
+                ..RemoteState::default()
             },
         });
         Self {

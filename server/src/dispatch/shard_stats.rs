@@ -230,7 +230,7 @@ fn run(running: RunningShard) -> ShardRun {
         attempt: running.attempt,
         worker_id: running.worker,
         run_ms: running.run_ms,
-        doubled: running.is_doubled,
+        doubled: running.is_speculated,
     }
 }
 

@@ -139,7 +139,7 @@ impl Report {
             Self::Slots(slots) => Event::Slots { session, slots },
             Self::Device(device) => Event::WorkerSuspended {
                 session,
-                is_dozing: device.is_hidden(),
+                is_suspended: device.is_hidden(),
             },
             Self::Arithmetic(class) => Event::NumericClassReported { session, class },
         }

@@ -5,9 +5,9 @@
 //! pages are revalidated on every request. Intermediaries must not modify either (`no-transform`), because scripts
 //! rewritten by a CDN do not start.
 
+mod bundles;
 mod csp;
 mod files;
-mod packs;
 pub(crate) mod settings;
 
 use std::sync::Arc;
@@ -133,7 +133,7 @@ pub(crate) async fn asset(
         header::CACHE_CONTROL,
         HeaderValue::from_static(match extension {
             // Clients try programs with what workers run them with, which they ask for by its plain name.
-            packs::EXTENSION => "no-cache, no-transform",
+            bundles::EXTENSION => "no-cache, no-transform",
             _ => "public, max-age=31536000, immutable, no-transform",
         }),
     );
@@ -157,7 +157,7 @@ impl Pages {
             tracing::warn!("{fault}");
         }
         Self {
-            runtimes: packs::runtimes(&files),
+            runtimes: bundles::runtimes(&files),
             files,
             base_path,
             server_name: settings.server_name,

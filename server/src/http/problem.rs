@@ -13,7 +13,7 @@ use axum::response::{IntoResponse, Response};
 use serde::Serialize;
 use shared::api::{MissingFiles, Problem};
 use shared::ids::{Digest32, WorkerId};
-use shared::job::{JobRequestError, ProgramRefused};
+use shared::job::{JobRequestError, ProgramRequestError};
 use shared::mnemonic::MnemonicError;
 use store::StoreError;
 use store::blobs::{BlobError, Exhausted};
@@ -33,7 +33,7 @@ pub(crate) enum ApiError {
     /// A job breaks a rule.
     Job(JobRequestError),
     /// A program breaks a rule.
-    Program(ProgramRefused),
+    Program(ProgramRequestError),
     /// It cannot be done as things stand; the text says what to do.
     Conflict(&'static str),
     /// It was there once; the text says what to take instead.
@@ -487,8 +487,8 @@ impl From<JobRequestError> for ApiError {
     }
 }
 
-impl From<ProgramRefused> for ApiError {
-    fn from(error: ProgramRefused) -> Self {
+impl From<ProgramRequestError> for ApiError {
+    fn from(error: ProgramRequestError) -> Self {
         Self::Program(error)
     }
 }

@@ -16,7 +16,7 @@ pub(crate) async fn watch(app: App) {
     loop {
         match app.storage.lack_of_room(&claim).await {
             Ok(lack) if lack != told => {
-                if lack == QuotaExceeded::AtAll {
+                if lack == QuotaExceeded::Total {
                     tracing::warn!(
                         "storage quota reached (STORAGE_MAX_BYTES); jobs that store results wait until space is freed"
                     );

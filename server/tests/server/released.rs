@@ -1,4 +1,4 @@
-//! What released programs stored, taken after `kill -9`: opened by this program, which answers all that they did.
+//! Data directories of released versions, taken after `kill -9`: this version must open them and return the same responses.
 //!
 //! `released/data-COMMIT.tar.gz` is a data folder, with `must-be-found.json` beside it. How to add one is in
 //! `docs/DURABILITY.md`.

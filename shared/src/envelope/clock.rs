@@ -17,7 +17,7 @@ pub enum TimeError {
     Envelope(#[from] EnvelopeError),
     /// No request is pending, or it had another challenge.
     #[error("does not match a pending time request")]
-    NotAsked,
+    Unsolicited,
     /// The round trip took too long, so the time may be stale.
     #[error("took {0} ms, longer than {MAX_TIME_ROUND_TRIP_MS}")]
     TooSlow(u64),
@@ -54,9 +54,9 @@ impl TrustedClock {
         reading: Reading,
     ) -> Result<(), TimeError> {
         let time = envelope.time()?;
-        let (challenge, asked) = self.question.ok_or(TimeError::NotAsked)?;
+        let (challenge, asked) = self.question.ok_or(TimeError::Unsolicited)?;
         if challenge != time.challenge {
-            return Err(TimeError::NotAsked);
+            return Err(TimeError::Unsolicited);
         }
         let took = reading.since(asked);
         if took > MAX_TIME_ROUND_TRIP_MS {

@@ -347,7 +347,7 @@ fn time_is_the_servers_whatever_the_device_believes() {
     assert_eq!(clock.now(reading(205, 1_200)), Some(NOW.plus(200)));
     assert_eq!(
         answer(&mut clock, challenge, reading(205, 1_200)),
-        Err(TimeError::NotAsked),
+        Err(TimeError::Unsolicited),
         "an answer counts once"
     );
 }
@@ -372,7 +372,7 @@ fn an_answer_to_another_question_is_void() {
     let other = Nonce::from_bytes([5; 16]);
     assert_eq!(
         answer(&mut clock, other, reading(1, 1)),
-        Err(TimeError::NotAsked)
+        Err(TimeError::Unsolicited)
     );
 }
 

@@ -1,7 +1,7 @@
 //! Validation errors of job requests.
 
 use crate::limits::MAX_ADD_OPERAND;
-use crate::reduce::ReducerRefused;
+use crate::reduce::ReducerRequestError;
 use crate::spec::policy::Priority;
 
 /// A validation error, whose message is shown to clients.
@@ -48,7 +48,7 @@ pub enum JobRequestError {
     ShardConfig(&'static str),
     /// No reducer, or one with wrong parameters.
     #[error(transparent)]
-    Reducer(#[from] ReducerRefused),
+    Reducer(#[from] ReducerRequestError),
     /// The seed is not a 64-bit unsigned integer.
     #[error(
         "seed must be a safe integer >= 0 or a decimal string up to {}.",

@@ -66,7 +66,7 @@ const UNNAMED: &str = "program";
 
 /// A validation error, whose message is shown to clients.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-pub enum ProgramRefused {
+pub enum ProgramRequestError {
     /// A rule that holds for every job.
     #[error(transparent)]
     Job(#[from] JobRequestError),
@@ -215,23 +215,24 @@ impl ProgramRequest {
     /// Reads the body.
     ///
     /// # Errors
-    /// [`ProgramRefused`] for the first rule that is broken.
-    pub fn read(body: &Value, limits: &JobLimits) -> Result<Self, ProgramRefused> {
+    /// [`ProgramRequestError`] for the first rule that is broken.
+    pub fn read(body: &Value, limits: &JobLimits) -> Result<Self, ProgramRequestError> {
         let fields = body.as_object().ok_or(JobRequestError::NotAnObject)?;
         refuse_unknown(fields)?;
-        let language = request::choice(fields, "language", ProgramRefused::Language)?;
+        let language = request::choice(fields, "language", ProgramRequestError::Language)?;
         let language = language.unwrap_or_default();
         let packages = read_packages(fields)?;
         if language != Language::Python && !packages.is_empty() {
-            return Err(ProgramRefused::Packages);
+            return Err(ProgramRequestError::Packages);
         }
         let source = read_source(fields, limits)?;
         if matches!((language, &source), (Language::Wasm, Source::Code(_))) {
-            return Err(ProgramRefused::CompiledText);
+            return Err(ProgramRequestError::CompiledText);
         }
         let items = read_items(fields)?;
         let units = read_units(fields)?;
-        let on_shard_error = request::choice(fields, "onShardError", ProgramRefused::OnShardError)?;
+        let on_shard_error =
+            request::choice(fields, "onShardError", ProgramRequestError::OnShardError)?;
         let reducer = given(fields, "reducer");
         let mut said = request::read_with(String::new(), fields, limits, |plan| {
             let collect = Value::from_iter([("type", "collect")]);
@@ -245,21 +246,22 @@ impl ProgramRequest {
         })?;
         let is_sharded = matches!(said.plan, Some(Plan::Sharded(_)));
         if u8::from(items.is_some()) + u8::from(units.is_some()) + u8::from(is_sharded) > 1 {
-            return Err(ProgramRefused::OnePlan);
+            return Err(ProgramRequestError::OnePlan);
         }
         said.plan = units.map(Plan::Sharded).or(said.plan);
         said.on_shard_error = on_shard_error.or(items.map(|_| OnShardError::Record));
         // Whoever asks here never wants another job than the one asked for.
         said.allow_downgrade = Some(false);
-        if request::flag(fields, "deterministic", ProgramRefused::Deterministic)? == Some(true) {
+        if request::flag(fields, "deterministic", ProgramRequestError::Deterministic)? == Some(true)
+        {
             if said.random == Some(RandomMode::System) {
-                return Err(ProgramRefused::Deterministic);
+                return Err(ProgramRequestError::Deterministic);
             }
             said.random = Some(RandomMode::Deterministic);
         }
         let redundancy = read_redundancy(fields)?;
         if redundancy.rule != CheckRule::None && said.random == Some(RandomMode::System) {
-            return Err(ProgramRefused::Unrepeatable);
+            return Err(ProgramRequestError::Unrepeatable);
         }
         Ok(Self {
             source,
@@ -291,13 +293,13 @@ impl ProgramRequest {
     /// The job, with what was found. `seed` is used where the request has none.
     ///
     /// # Errors
-    /// [`ProgramRefused::KnownIndex`]
+    /// [`ProgramRequestError::KnownIndex`]
     pub fn understood(
         self,
         found: Found,
         limits: &JobLimits,
         seed: u64,
-    ) -> Result<Program, ProgramRefused> {
+    ) -> Result<Program, ProgramRequestError> {
         let mut said = self.said;
         let mut files = self.files;
         said.code = match self.source {
@@ -330,7 +332,7 @@ impl ProgramRequest {
         let total = run.plan.total_shards();
         if let Some(beyond) = self.known.iter().find(|it| it.shard >= total) {
             let index = beyond.shard;
-            return Err(ProgramRefused::KnownIndex { index, total });
+            return Err(ProgramRequestError::KnownIndex { index, total });
         }
         Ok(Program {
             run,
@@ -344,61 +346,61 @@ impl ProgramRequest {
     }
 }
 
-fn refuse_unknown(fields: &Fields) -> Result<(), ProgramRefused> {
+fn refuse_unknown(fields: &Fields) -> Result<(), ProgramRequestError> {
     let Some(name) = fields.keys().find(|name| !FIELDS.contains(&name.as_str())) else {
         return Ok(());
     };
     let name: String = name.chars().take(MAX_NAME).collect();
-    Err(ProgramRefused::UnknownField {
+    Err(ProgramRequestError::UnknownField {
         nearest: request::nearest(&name, &FIELDS, 0.7),
         name,
     })
 }
 
-fn read_source(fields: &Fields, limits: &JobLimits) -> Result<Source, ProgramRefused> {
+fn read_source(fields: &Fields, limits: &JobLimits) -> Result<Source, ProgramRequestError> {
     match (given(fields, "code"), given(fields, "program")) {
         (Some(_), None) => Ok(Source::Code(request::parse_code(fields, limits)?)),
         (None, Some(hash)) => Ok(Source::File(read_hash(hash, "program")?)),
-        (Some(_), Some(_)) | (None, None) => Err(ProgramRefused::OneProgram),
+        (Some(_), Some(_)) | (None, None) => Err(ProgramRequestError::OneProgram),
     }
 }
 
-fn read_hash(value: &Value, what: &str) -> Result<Digest32, ProgramRefused> {
+fn read_hash(value: &Value, what: &str) -> Result<Digest32, ProgramRequestError> {
     let hash = value.as_str().and_then(|hash| hash.parse().ok());
-    hash.ok_or_else(|| ProgramRefused::Hash(what.to_owned()))
+    hash.ok_or_else(|| ProgramRequestError::Hash(what.to_owned()))
 }
 
-fn read_files(fields: &Fields) -> Result<BTreeMap<String, Digest32>, ProgramRefused> {
+fn read_files(fields: &Fields) -> Result<BTreeMap<String, Digest32>, ProgramRequestError> {
     let Some(files) = given(fields, "files") else {
         return Ok(BTreeMap::new());
     };
     let files = files.as_object().filter(|files| files.len() <= MAX_FILES);
-    let files = files.ok_or(ProgramRefused::Files)?.iter();
+    let files = files.ok_or(ProgramRequestError::Files)?.iter();
     files
         .map(|(name, hash)| {
             if !is_file_name(name) {
-                return Err(ProgramRefused::FileName(name.clone()));
+                return Err(ProgramRequestError::FileName(name.clone()));
             }
             Ok((name.clone(), read_hash(hash, &format!("files['{name}']"))?))
         })
         .collect()
 }
 
-fn read_packages(fields: &Fields) -> Result<Vec<Package>, ProgramRefused> {
+fn read_packages(fields: &Fields) -> Result<Vec<Package>, ProgramRequestError> {
     let Some(packages) = given(fields, "packages") else {
         return Ok(Vec::new());
     };
     let packages = packages.as_array().filter(|it| it.len() <= MAX_FILES);
-    let packages = packages.ok_or(ProgramRefused::Packages)?.iter();
+    let packages = packages.ok_or(ProgramRequestError::Packages)?.iter();
     let package = |package: &Value| {
-        let package = package.as_str().ok_or(ProgramRefused::Packages)?;
+        let package = package.as_str().ok_or(ProgramRequestError::Packages)?;
         let is_name = |it: u8| it.is_ascii_alphanumeric() || b"._-".contains(&it);
         match package.parse() {
             Ok(hash) => Ok(Package::Stored(hash)),
             Err(_) if package.len() <= MAX_FILE_NAME && package.bytes().all(is_name) => {
                 Ok(Package::Named(package.to_owned()))
             }
-            Err(_) => Err(ProgramRefused::Packages),
+            Err(_) => Err(ProgramRequestError::Packages),
         }
     };
     packages.map(package).collect()
@@ -411,32 +413,32 @@ fn is_file_name(name: &str) -> bool {
         && name.split('/').all(|part| !matches!(part, "" | "." | ".."))
 }
 
-fn read_items(fields: &Fields) -> Result<Option<DatasetId>, ProgramRefused> {
+fn read_items(fields: &Fields) -> Result<Option<DatasetId>, ProgramRequestError> {
     let items = given(fields, "items");
     items
         .map(|id| {
             id.as_str()
                 .and_then(|id| id.parse().ok())
-                .ok_or(ProgramRefused::Items)
+                .ok_or(ProgramRequestError::Items)
         })
         .transpose()
 }
 
-fn read_units(fields: &Fields) -> Result<Option<Sharding>, ProgramRefused> {
+fn read_units(fields: &Fields) -> Result<Option<Sharding>, ProgramRequestError> {
     let number = |name| {
         let value = given(fields, name);
         let units = value.map(|units| {
             let units = units
                 .as_u64()
                 .filter(|units| (1..=MAX_SAFE_INTEGER).contains(units));
-            units.ok_or(ProgramRefused::Units(name))
+            units.ok_or(ProgramRequestError::Units(name))
         });
         units.transpose()
     };
     let (units, per_shard) = (number("units")?, number("unitsPerShard")?);
     let Some(units) = units else {
         return match per_shard {
-            Some(_) => Err(ProgramRefused::Units("units")),
+            Some(_) => Err(ProgramRequestError::Units("units")),
             None => Ok(None),
         };
     };
@@ -446,65 +448,70 @@ fn read_units(fields: &Fields) -> Result<Option<Sharding>, ProgramRefused> {
     ))
 }
 
-fn read_redundancy(fields: &Fields) -> Result<Redundancy, ProgramRefused> {
-    let name = request::choice(fields, "redundancy", ProgramRefused::Redundancy)?;
+fn read_redundancy(fields: &Fields) -> Result<Redundancy, ProgramRequestError> {
+    let name = request::choice(fields, "redundancy", ProgramRequestError::Redundancy)?;
     let name = name.unwrap_or_default();
     let number = |name, otherwise| match given(fields, name) {
         None => Ok(None),
         Some(value) => value.as_f64().map(Some).ok_or(otherwise),
     };
-    let quorum = number("quorum", ProgramRefused::Quorum)?;
-    let rate = number("checkRate", ProgramRefused::CheckRate)?;
+    let quorum = number("quorum", ProgramRequestError::Quorum)?;
+    let rate = number("checkRate", ProgramRequestError::CheckRate)?;
     let rule = match (name, quorum, rate) {
         (RedundancyName::None, None, None) => CheckRule::None,
         (RedundancyName::Quorum, equal, None) => match equal.unwrap_or(USUAL_QUORUM) {
             equal if (2.0..=5.0).contains(&equal) && equal.fract() == 0.0 => {
                 CheckRule::Quorum(equal as u8)
             }
-            _ => return Err(ProgramRefused::Quorum),
+            _ => return Err(ProgramRequestError::Quorum),
         },
         (RedundancyName::Adaptive, None, None) => CheckRule::USUAL,
         (RedundancyName::Adaptive, None, Some(rate)) if (0.0..=1.0).contains(&rate) => {
             CheckRule::Adaptive((rate * 10_000.0) as u16)
         }
-        (_, Some(_), _) => return Err(ProgramRefused::Quorum),
-        (_, None, Some(_)) => return Err(ProgramRefused::CheckRate),
+        (_, Some(_), _) => return Err(ProgramRequestError::Quorum),
+        (_, None, Some(_)) => return Err(ProgramRequestError::CheckRate),
     };
-    let digits = match number("tolerance", ProgramRefused::Tolerance)? {
+    let digits = match number("tolerance", ProgramRequestError::Tolerance)? {
         None | Some(0.0) => 0,
         Some(tolerance) if (1e-15..=0.1).contains(&tolerance) => -tolerance.log10().round() as u8,
-        Some(_) => return Err(ProgramRefused::Tolerance),
+        Some(_) => return Err(ProgramRequestError::Tolerance),
     };
     Ok(Redundancy { rule, digits })
 }
 
-fn read_known(fields: &Fields, redundancy: Redundancy) -> Result<Vec<KnownResult>, ProgramRefused> {
+fn read_known(
+    fields: &Fields,
+    redundancy: Redundancy,
+) -> Result<Vec<KnownResult>, ProgramRequestError> {
     let Some(rows) = given(fields, "knownResults") else {
         return Ok(Vec::new());
     };
     let rows = rows.as_array().filter(|rows| rows.len() <= MAX_KNOWN);
-    let known = rows.ok_or(ProgramRefused::Known)?.iter().map(|row| {
+    let known = rows.ok_or(ProgramRequestError::Known)?.iter().map(|row| {
         Some(KnownResult {
             shard: row.get("index")?.as_u64()?,
             digest: redundancy.digest_of(row.get("value")?),
         })
     });
-    let known: Vec<_> = known.collect::<Option<_>>().ok_or(ProgramRefused::Known)?;
+    let known: Vec<_> = known
+        .collect::<Option<_>>()
+        .ok_or(ProgramRequestError::Known)?;
     let shards: BTreeSet<u64> = known.iter().map(|it| it.shard).collect();
     if shards.len() < known.len() {
-        return Err(ProgramRefused::Known);
+        return Err(ProgramRequestError::Known);
     }
     Ok(known)
 }
 
-fn read_name(fields: &Fields) -> Result<String, ProgramRefused> {
+fn read_name(fields: &Fields) -> Result<String, ProgramRequestError> {
     let Some(name) = given(fields, "name") else {
         return Ok(UNNAMED.to_owned());
     };
     let name = name
         .as_str()
         .filter(|name| name.chars().count() <= MAX_NAME);
-    let name = name.ok_or(ProgramRefused::Name)?;
+    let name = name.ok_or(ProgramRequestError::Name)?;
     // It is shown in lines.
     let line: String = name.chars().filter(|char| !char.is_control()).collect();
     Ok(if line.trim().is_empty() {

@@ -4,7 +4,7 @@ use serde::{Deserialize, Serialize};
 
 use super::aggregate::Aggregate;
 use super::error::ReduceError;
-use super::request::{Asked, Parameter, ReducerRefused};
+use super::request::{Asked, Parameter, ReducerRequestError};
 use super::rule::Reduce;
 use crate::wire::ShardResult;
 
@@ -25,7 +25,7 @@ impl Reduce for Collect {
     const KEEPS_ROWS: bool = true;
     type State = Collected;
 
-    fn read(asked: &Asked<'_>) -> Result<Self, ReducerRefused> {
+    fn read(asked: &Asked<'_>) -> Result<Self, ReducerRequestError> {
         Ok(Self {
             max_bytes: asked.max_collect_bytes,
         })

@@ -42,7 +42,7 @@ macro_rules! reducers {
             const NAMES: &[&str] = &[$($name::NAME),*];
 
             /// The reducer of this name, if there is one, with the parameters that were asked for.
-            fn named(name: &str, asked: &Asked<'_>) -> Option<Result<Self, ReducerRefused>> {
+            fn named(name: &str, asked: &Asked<'_>) -> Option<Result<Self, ReducerRequestError>> {
                 match name {
                     $(<$name as Reduce>::NAME => Some($name::read(asked).map(Self::$name)),)*
                     _ => None,

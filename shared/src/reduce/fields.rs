@@ -8,7 +8,7 @@ use serde_json::Value;
 use super::aggregate::AggregateField;
 use super::error::ReduceError;
 use super::reader::{self, Properties};
-use super::request::{Asked, Parameter, ReducerRefused};
+use super::request::{Asked, Parameter, ReducerRequestError};
 use super::totals::{Total, Totals};
 use crate::limits::MAX_REDUCER_KEYS;
 use crate::wire::ShardResult;
@@ -41,18 +41,18 @@ impl Fields {
         }
     }
 
-    pub(super) fn read(asked: &Asked<'_>, reducer: &str) -> Result<Self, ReducerRefused> {
+    pub(super) fn read(asked: &Asked<'_>, reducer: &str) -> Result<Self, ReducerRequestError> {
         let Some(names) = asked.get("fields") else {
             return Ok(Self::of(["hits", "samples"]));
         };
         let none = || {
-            ReducerRefused(format!(
+            ReducerRequestError(format!(
                 "{reducer} reducer requires a non-empty fields array."
             ))
         };
         let names = names.as_array().ok_or_else(none)?;
         if names.len() > MAX_REDUCER_KEYS {
-            return Err(ReducerRefused(format!(
+            return Err(ReducerRequestError(format!(
                 "{reducer} reducer takes at most {MAX_REDUCER_KEYS} fields."
             )));
         }

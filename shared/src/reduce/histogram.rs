@@ -9,7 +9,7 @@ use super::aggregate::{Aggregate, AggregateField};
 use super::error::ReduceError;
 use super::number::Number;
 use super::reader::Properties;
-use super::request::{Asked, Parameter, ReducerRefused};
+use super::request::{Asked, Parameter, ReducerRequestError};
 use super::rule::Reduce;
 use crate::wire::ShardResult;
 
@@ -72,8 +72,8 @@ impl Reduce for Histogram {
     const NAME: &'static str = "histogram";
     type State = Bins;
 
-    fn read(asked: &Asked<'_>) -> Result<Self, ReducerRefused> {
-        let refused = |why: &str| ReducerRefused(format!("{} reducer {why}", Self::NAME));
+    fn read(asked: &Asked<'_>) -> Result<Self, ReducerRequestError> {
+        let refused = |why: &str| ReducerRequestError(format!("{} reducer {why}", Self::NAME));
         let range = asked.number("from").zip(asked.number("to"));
         let (from, to) = range.filter(|(from, to)| from < to).ok_or_else(|| {
             refused("requires the numbers reducer.from and reducer.to, the first below the second.")

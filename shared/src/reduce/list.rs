@@ -13,7 +13,7 @@ use super::histogram::{Bins, Histogram};
 use super::max::Max;
 use super::mean::{Mean, Means};
 use super::min::Min;
-use super::request::{Asked, Parameter, ReducerRefused};
+use super::request::{Asked, Parameter, ReducerRequestError};
 use super::rule::Reduce;
 use super::sum::{Sum, Sums};
 use crate::limits::MAX_REDUCER_STATE_BYTES;
@@ -56,10 +56,13 @@ impl Reducer {
     /// rows.
     ///
     /// # Errors
-    /// [`ReducerRefused`] says which rule the request breaks.
-    pub fn read(value: Option<&Value>, max_collect_bytes: u64) -> Result<Self, ReducerRefused> {
+    /// [`ReducerRequestError`] says which rule the request breaks.
+    pub fn read(
+        value: Option<&Value>,
+        max_collect_bytes: u64,
+    ) -> Result<Self, ReducerRequestError> {
         let no_type = || {
-            ReducerRefused(format!(
+            ReducerRequestError(format!(
                 "reducer.type must be one of: {}.",
                 names().join(", ")
             ))

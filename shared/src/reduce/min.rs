@@ -6,7 +6,7 @@ use super::aggregate::Aggregate;
 use super::error::ReduceError;
 use super::extreme::{self, Extreme};
 use super::number::Number;
-use super::request::{Asked, Parameter, ReducerRefused};
+use super::request::{Asked, Parameter, ReducerRequestError};
 use super::rule::Reduce;
 use crate::wire::ShardResult;
 
@@ -21,7 +21,7 @@ impl Reduce for Min {
     const NAME: &'static str = "min";
     type State = Extreme;
 
-    fn read(asked: &Asked<'_>) -> Result<Self, ReducerRefused> {
+    fn read(asked: &Asked<'_>) -> Result<Self, ReducerRequestError> {
         asked.field(Self::NAME).map(|field| Self { field })
     }
 

@@ -7,7 +7,7 @@ use super::number::Number;
 /// An invalid reducer specification, whose message is shown to clients.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("{0}")]
-pub struct ReducerRefused(pub(super) String);
+pub struct ReducerRequestError(pub(super) String);
 
 /// The fields of a request's `reducer`. A `null` field counts as absent.
 pub(super) struct Asked<'a> {
@@ -33,7 +33,7 @@ impl<'a> Asked<'a> {
     }
 
     /// The field that `reducer` reads.
-    pub(super) fn field(&self, reducer: &str) -> Result<String, ReducerRefused> {
+    pub(super) fn field(&self, reducer: &str) -> Result<String, ReducerRequestError> {
         let Some(field) = self.get("field") else {
             return Ok("value".to_owned());
         };
@@ -42,7 +42,9 @@ impl<'a> Asked<'a> {
             .map(str::trim)
             .filter(|field| !field.is_empty())
             .map(str::to_owned)
-            .ok_or_else(|| ReducerRefused(format!("{reducer} reducer requires reducer.field.")))
+            .ok_or_else(|| {
+                ReducerRequestError(format!("{reducer} reducer requires reducer.field."))
+            })
     }
 
     pub(super) fn number(&self, name: &str) -> Option<Number> {

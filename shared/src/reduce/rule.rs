@@ -2,7 +2,7 @@
 
 use super::aggregate::Aggregate;
 use super::error::ReduceError;
-use super::request::{Asked, Parameter, ReducerRefused};
+use super::request::{Asked, Parameter, ReducerRequestError};
 use crate::wire::ShardResult;
 
 /// A reducer, which combines many results into one.
@@ -18,7 +18,7 @@ pub(super) trait Reduce: Sized {
     type State;
 
     /// Reads the parameters of a request.
-    fn read(asked: &Asked<'_>) -> Result<Self, ReducerRefused>;
+    fn read(asked: &Asked<'_>) -> Result<Self, ReducerRequestError>;
 
     /// The normalised parameters, which recreate the same reducer.
     fn parameters(&self) -> Vec<(&'static str, Parameter)>;

@@ -12,7 +12,7 @@ use shared::time::Millis;
 use super::Job;
 use crate::candidates::{Active, Candidates};
 use crate::checks::Checks;
-use crate::event::{Claim, Elsewhere, Granted, JobOutline, ShardVotes, Share, VoterId};
+use crate::event::{Claim, Granted, JobOutline, RemoteState, ShardVotes, Share, VoterId};
 use crate::ledger::{Uncommitted, Verdict};
 use crate::migrated::MigratedAttempt;
 use crate::pending_shards::PendingShards;
@@ -28,7 +28,7 @@ const MAX_REFERRED: usize = 4_096;
 /// State of a multi-node job.
 #[derive(Debug)]
 pub(super) struct Shared {
-    elsewhere: Elsewhere,
+    elsewhere: RemoteState,
     /// The delta that claimed or released shards, until the store responds.
     asked: Option<u64>,
     /// Released shards that are not in a delta yet.
@@ -70,7 +70,7 @@ impl Shared {
         }
     }
 
-    pub(super) const fn elsewhere(&self) -> &Elsewhere {
+    pub(super) const fn elsewhere(&self) -> &RemoteState {
         &self.elsewhere
     }
 
@@ -270,7 +270,7 @@ impl Job {
     }
 
     /// Records the job's state on the other nodes at `seen`. Returns whether that pauses or resumes it.
-    pub(crate) fn note_elsewhere(&mut self, elsewhere: Elsewhere, seen: Millis) -> bool {
+    pub(crate) fn note_elsewhere(&mut self, elsewhere: RemoteState, seen: Millis) -> bool {
         let checked = self.checked();
         let Some(shared) = &mut self.shared else {
             return false;
@@ -282,7 +282,7 @@ impl Job {
             self.pending_shards.set_ungranted(elsewhere.free);
         }
         let is_paused = elsewhere.is_paused;
-        shared.elsewhere = Elsewhere {
+        shared.elsewhere = RemoteState {
             free: match shared.asked {
                 None => elsewhere.free,
                 Some(_) => shared.elsewhere.free,
@@ -345,7 +345,7 @@ impl Job {
         self.shown.completed = completed;
         self.shown.failed = failed;
         if let Some(shared) = &mut self.shared {
-            shared.elsewhere = Elsewhere::default();
+            shared.elsewhere = RemoteState::default();
         }
         self.is_ending = true;
         verdicts

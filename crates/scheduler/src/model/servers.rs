@@ -16,8 +16,8 @@ use shared::wire::{self, Held, ResultBatch, ResultRow, Stage};
 use super::jobs::{Nature, Spec};
 use super::rng::Rng;
 use crate::{
-    Claim, Command, Delta, Effect, Elsewhere, Ending, Event, Granted, JobAssignment, JobEnd,
-    JobOutline, JobProgress, Network, Profile, Scheduler, SchedulerConfig, Share, VoterId,
+    Claim, Command, Delta, Effect, Ending, Event, Granted, JobAssignment, JobEnd, JobOutline,
+    JobProgress, Network, Profile, RemoteState, Scheduler, SchedulerConfig, Share, VoterId,
 };
 
 /// Between two looks of a server at what others have stored, in milliseconds.
@@ -285,7 +285,7 @@ impl Cluster {
                     (None, false) => Event::JobReady(Box::new(row.outline(number, false))),
                     (None, true) => Event::JobChange {
                         job,
-                        elsewhere: Box::new(Elsewhere {
+                        elsewhere: Box::new(RemoteState {
                             wanted: row.open_of(number) & row.wanted_by_others(number, self.now),
                             ..row.elsewhere(number, self.servers.len() > 1)
                         }),
@@ -489,13 +489,13 @@ impl Row {
             .collect()
     }
 
-    fn elsewhere(&self, number: u32, has_servers: bool) -> Elsewhere {
+    fn elsewhere(&self, number: u32, has_servers: bool) -> RemoteState {
         let others = self.parts.iter().filter(|(it, _)| **it != number);
-        let mut elsewhere = Elsewhere {
+        let mut elsewhere = RemoteState {
             has_servers,
             free: self.free.len() as u64,
             is_paused: self.is_paused,
-            ..Elsewhere::default()
+            ..RemoteState::default()
         };
         for (_, part) in others {
             elsewhere.open += part.open.len() as u64;

@@ -428,7 +428,7 @@ impl World {
         let is_draining = self.draining.contains(&session);
         let credit = if is_draining { 0 } else { device.credit };
         let (worker, slots) = (device.worker.clone(), device.slots);
-        let (voter, is_dozing) = (device.voter, device.is_hidden);
+        let (voter, is_suspended) = (device.voter, device.is_hidden);
         let event = if session == fresh {
             Event::WorkerJoined {
                 session,
@@ -448,8 +448,11 @@ impl World {
             }
         };
         self.step(event);
-        if is_dozing {
-            self.step(Event::WorkerSuspended { session, is_dozing });
+        if is_suspended {
+            self.step(Event::WorkerSuspended {
+                session,
+                is_suspended,
+            });
         }
         if is_draining {
             self.step(Event::WorkerDraining { session });

@@ -49,7 +49,7 @@ impl Scheduler {
         match self.sessions.change(id) {
             Some(session) if session.worker == worker => {
                 session.is_connected = true;
-                session.is_dozing = false;
+                session.is_suspended = false;
                 session.voter = voter;
                 session.set_slots(slots);
                 session.limit = credit;

@@ -28,7 +28,7 @@ impl Scheduler {
                     attempt: known.pending_shards.attempt_number(run.slot.shard),
                     worker: session.worker.clone(),
                     run_ms: run.run_ms,
-                    is_doubled: known.pending_shards.copies_of(run.slot.shard) > 0,
+                    is_speculated: known.pending_shards.copies_of(run.slot.shard) > 0,
                 })
             })
             .collect();

@@ -4,7 +4,7 @@ use shared::ids::JobId;
 use shared::time::Millis;
 
 use super::Scheduler;
-use crate::event::{Elsewhere, Ending, Granted};
+use crate::event::{Ending, Granted, RemoteState};
 
 impl Scheduler {
     /// Has jobs ask for more shards while workers have nothing to do.
@@ -27,7 +27,7 @@ impl Scheduler {
         }
     }
 
-    pub(super) fn on_job_change(&mut self, id: JobId, mut elsewhere: Elsewhere, seen: Millis) {
+    pub(super) fn on_job_change(&mut self, id: JobId, mut elsewhere: RemoteState, seen: Millis) {
         self.hand_over(id, &std::mem::take(&mut elsewhere.wanted));
         let Some(job) = self.jobs.change(id) else {
             return;

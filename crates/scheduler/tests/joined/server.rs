@@ -251,7 +251,7 @@ impl Server {
             ToServer::Leave => Event::WorkerLeft { session },
             ToServer::Device(device) => Event::WorkerSuspended {
                 session,
-                is_dozing: device.is_hidden(),
+                is_suspended: device.is_hidden(),
             },
             ToServer::Arithmetic(class) => Event::NumericClassReported { session, class },
         };

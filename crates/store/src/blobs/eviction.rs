@@ -61,7 +61,7 @@ impl BlobStore {
             let keys = self.results.over_quota(usage, space, &claim);
             let lack = match free {
                 Some(_) => QuotaExceeded::For(keys.iter().map(|key| Owner::named(key)).collect()),
-                None => QuotaExceeded::AtAll,
+                None => QuotaExceeded::Total,
             };
             if lack == QuotaExceeded::NOBODY
                 || self.remove_unused(GRACE_MS, FREED_BYTES).await? == 0

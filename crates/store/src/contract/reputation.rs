@@ -1,4 +1,4 @@
-use scheduler::{Profile, Proof, Reputation, Strikes, TrustScope};
+use scheduler::{Profile, Reputation, Strikes, TrustEvidence, TrustScope};
 use shared::api::Language;
 use shared::ids::Digest32;
 
@@ -14,7 +14,7 @@ fn proofs(answers: [(u64, Language, u32); 3]) -> Reputation {
             language,
         };
         let work_us = u64::from(answers) * 1_000;
-        (skill, Proof { answers, work_us })
+        (skill, TrustEvidence { answers, work_us })
     };
     Reputation {
         proofs: answers.into_iter().map(proof).collect(),

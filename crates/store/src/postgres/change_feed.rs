@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use range_set_blaze::RangeSetBlaze;
-use scheduler::Elsewhere;
+use scheduler::RemoteState;
 use shared::ids::JobId;
 use shared::reduce::Reducer;
 use tokio::sync::Notify;
@@ -209,7 +209,7 @@ fn elsewhere(
     own: NodeId,
     job: JobId,
     reducer: Option<&Reducer>,
-) -> Result<Option<Elsewhere>, PostgresError> {
+) -> Result<Option<RemoteState>, PostgresError> {
     let sql = "SELECT free::text AS free, paused, seq, completed, failed_shards, reducer_state, checks \
                FROM job_states WHERE job = $1 AND outcome IS NULL";
     let found = session.first(sql, &[&job.as_bytes().as_slice()], |row| {
@@ -228,7 +228,7 @@ fn elsewhere(
     let wanted = own.first().map(|own| held & &own.open).unwrap_or_default();
     others.push(before);
     let free = u64::try_from(free).unwrap_or(u64::MAX);
-    Ok(Some(Elsewhere {
+    Ok(Some(RemoteState {
         wanted,
         is_paused,
         ..parts::elsewhere(&others, reducer, free)

@@ -4,7 +4,7 @@
 //! that counts the shard also removes it from the open set. Lock order: the job's row, then its parts.
 
 use range_set_blaze::RangeSetBlaze;
-use scheduler::{Claim, Elsewhere, Ending, Granted, JobEnd};
+use scheduler::{Claim, Ending, Granted, JobEnd, RemoteState};
 use shared::api::Checked;
 use shared::ids::JobId;
 use shared::job::JobSpec;
@@ -105,10 +105,10 @@ pub(super) fn elsewhere<'p>(
     parts: impl IntoIterator<Item = &'p Part>,
     reducer: Option<&Reducer>,
     free: u64,
-) -> Elsewhere {
+) -> RemoteState {
     // What exceeds a bound ends the job when it is whole.
     let sum = sum(parts, reducer).unwrap_or_default();
-    Elsewhere {
+    RemoteState {
         has_servers: false,
         workers: 0,
         checked: sum.checked,

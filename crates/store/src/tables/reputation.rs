@@ -1,6 +1,6 @@
 //! The tables of device reputation: confirmed results and strikes.
 
-use scheduler::{Profile, Proof, Reputation, Strikes, TrustScope};
+use scheduler::{Profile, Reputation, Strikes, TrustEvidence, TrustScope};
 
 use super::backend::SqlStore;
 use crate::error::{StoreFuture, corrupt};
@@ -35,14 +35,14 @@ fn device(row: &Row<'_>) -> SqlResult<Profile> {
     Ok(Profile(u128::from_le_bytes(row.get("device")?)))
 }
 
-fn proof(row: &Row<'_>) -> SqlResult<(TrustScope, Proof)> {
+fn proof(row: &Row<'_>) -> SqlResult<(TrustScope, TrustEvidence)> {
     let language = language_named(&row.get::<String>("language")?);
     let scope = TrustScope {
         profile: device(row)?,
         class: row.get::<i64>("class")?.cast_unsigned(),
         language: language.ok_or_else(|| corrupt("unknown language"))?,
     };
-    let proof = Proof {
+    let proof = TrustEvidence {
         answers: row.get("answers")?,
         work_us: row.get("work_us")?,
     };
@@ -58,7 +58,7 @@ fn strikes(row: &Row<'_>) -> SqlResult<(Profile, Strikes)> {
     Ok((device(row)?, strikes))
 }
 
-fn write_proof(db: &mut dyn Sql, scope: &TrustScope, proof: Proof) -> SqlResult<u64> {
+fn write_proof(db: &mut dyn Sql, scope: &TrustScope, proof: TrustEvidence) -> SqlResult<u64> {
     let (device, class) = (scope.profile.0.to_le_bytes(), scope.class.cast_signed());
     let language = name_of(scope.language);
     if proof.answers == 0 {

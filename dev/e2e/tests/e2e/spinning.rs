@@ -140,7 +140,7 @@ pub(crate) async fn frees_the_processor(
     ask: impl Future<Output = Result<()>>,
 ) -> Result<()> {
     let window = 2 * limit + Duration::from_secs(2);
-    let (used, asked) = tokio::join!(browser.processor_time(window), ask);
+    let (used, asked) = tokio::join!(browser.cpu_time(window), ask);
     asked?;
     let (used, most) = (used?, limit + window.mul_f64(CALM_SHARE));
     ensure!(used < most, "{used:?} of processor time, not {most:?}");
@@ -151,7 +151,7 @@ pub(crate) async fn frees_the_processor(
 pub(crate) async fn becomes_calm(browser: &Browser) -> Result<()> {
     let deadline = Instant::now() + CALM_LIMIT;
     loop {
-        let share = browser.processor_share(WINDOW).await?;
+        let share = browser.cpu_share(WINDOW).await?;
         if share < CALM_SHARE {
             return Ok(());
         }

@@ -14,7 +14,7 @@ use super::lookup;
 use super::state::{self, Detail};
 use super::submit::hand_over;
 use crate::api::extract::{ApiClient, Submitter};
-use crate::api::to_its_end;
+use crate::api::run_to_completion;
 use crate::app::App;
 use crate::dispatch::ReadyJob;
 use crate::http::problem::ApiError;
@@ -159,7 +159,7 @@ pub(crate) async fn remove(
 ) -> Result<StatusCode, ApiError> {
     let job = lookup::job_id(job)?;
     lookup::check_owner(&app, &client, job).await?;
-    to_its_end(async move {
+    run_to_completion(async move {
         match app.store.remove_job(job).await? {
             JobRemoval::Removed(stored) => {
                 app.storage.results.forget(job, &stored.owner);
@@ -186,7 +186,7 @@ pub(crate) async fn retry(
     let stored = app.store.job(job).await?.ok_or(ApiError::UnknownJob)?;
     let claim = app.client_keys.claim_to_make(stored.owner.clone());
     let permit = app.dispatch.for_key(claim).reserve(&stored.spec).await?;
-    to_its_end(async move {
+    run_to_completion(async move {
         let reopened = match app.store.reopen_job(job).await? {
             Reopening::Reopened(reopened) => *reopened,
             Reopening::Unfinished => {

@@ -12,7 +12,7 @@ use store::{NewJob, random};
 
 use super::{checking, misspelt};
 use crate::api::idempotency::{Origin, Submission};
-use crate::api::to_its_end;
+use crate::api::run_to_completion;
 use crate::app::App;
 use crate::dispatch::{JobPermit, ReadyJob};
 use crate::http::problem::ApiError;
@@ -78,7 +78,7 @@ pub(super) async fn accept<T: Serialize + Send + 'static>(
         .map_err(ApiError::Exhausted)?;
     let permit = app.dispatch.for_key(claim).reserve(&spec).await?;
     let app = app.clone();
-    to_its_end(async move {
+    run_to_completion(async move {
         let (id, plan) = (JobId::from_random(random::bytes()), spec.plan());
         let stored_status = JobStatus::unfinished(plan, false);
         let answer = origin.answer(StatusCode::CREATED, &tell(id, stored_status));

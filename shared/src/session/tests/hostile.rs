@@ -57,7 +57,7 @@ fn a_welcome_that_answers_no_hello_closes_the_socket_and_changes_nothing() {
     tab.assign(leaf);
     tab.welcome(OTHER, &[]);
     assert_eq!(tab.other.last(), Some(&Action::Disconnect));
-    let bad = Action::Notice(Notice::BadFrame(wire::WireError::OutOfTurn));
+    let bad = Action::Notice(Notice::BadFrame(wire::WireError::OutOfOrder));
     assert!(tab.other.contains(&bad));
     assert_eq!(tab.status().queued, 2);
 }

@@ -6,7 +6,7 @@ use shared::api::Checked;
 use shared::job::{CheckRule, KnownResult};
 
 use super::*;
-use crate::{Proof, Reputation, TrustScope};
+use crate::{Reputation, TrustEvidence, TrustScope};
 
 const LIAR: u8 = 4;
 
@@ -126,7 +126,7 @@ pub(super) fn trusted(name: u8, class: u64) -> Reputation {
         class,
         language: Language::Javascript,
     };
-    let proof = Proof {
+    let proof = TrustEvidence {
         answers: 1_000_000,
         work_us: u64::MAX >> 8,
     };

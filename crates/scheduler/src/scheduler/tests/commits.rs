@@ -319,7 +319,7 @@ fn a_job_whose_end_is_refused_says_so_and_holds_no_other_up() {
     bench.step(refused(job, 1));
     assert_eq!(bench.scheduler.stuck_job(), Some(job));
     let progress = bench.scheduler.job(job).unwrap().progress;
-    assert_eq!(progress.obstacle, Some(BlockedReason::Store));
+    assert_eq!(progress.blocked_reason, Some(BlockedReason::Store));
 
     bench.now += MAX_UNCOMMITTED_MS + 1;
     bench.submit(2, 1);

@@ -76,8 +76,8 @@ fn a_job_says_so_where_all_workers_have_paused() {
     let session = bench.join(1, 1);
     bench.step(Event::Credit { session, limit: 0 });
     let job = bench.submit(1, 10);
-    let obstacle = |bench: &Bench| bench.scheduler.job(job).unwrap().progress.obstacle;
-    assert_eq!(obstacle(&bench), Some(BlockedReason::Absence));
+    let blocked_reason = |bench: &Bench| bench.scheduler.job(job).unwrap().progress.blocked_reason;
+    assert_eq!(blocked_reason(&bench), Some(BlockedReason::NoWorkers));
     bench.step(Event::Credit { session, limit: 9 });
-    assert_eq!(obstacle(&bench), None);
+    assert_eq!(blocked_reason(&bench), None);
 }

@@ -160,10 +160,13 @@ fn a_worker_of_which_a_job_killed_three_executors_is_not_given_it_again() {
     bench.refuse(alice, &rest, RefusalReason::ExpiredInQueue);
     assert_eq!(bench.held(alice), []);
     let progress = bench.scheduler.job(job).unwrap().progress;
-    assert_eq!(progress.obstacle, Some(BlockedReason::Refusals));
+    assert_eq!(progress.blocked_reason, Some(BlockedReason::Refusals));
     let bob = bench.join(2, 1);
     assert_ne!(bench.given(bob), []);
-    assert_eq!(bench.scheduler.job(job).unwrap().progress.obstacle, None);
+    assert_eq!(
+        bench.scheduler.job(job).unwrap().progress.blocked_reason,
+        None
+    );
 }
 
 #[test]

@@ -53,7 +53,7 @@ fn code_that_does_not_compile_ends_its_job_at_the_first_try() {
 #[test]
 fn without_room_for_results_a_program_waits_and_others_go_on() {
     let mut bench = Bench::new();
-    bench.step(Event::ResultsFull(QuotaExceeded::AtAll));
+    bench.step(Event::ResultsFull(QuotaExceeded::Total));
     bench.submit_with(1, 1, |outline| {
         outline.kind = JobKind::Program;
         outline.reducer = Some(Reducer::Collect(Collect { max_bytes: 1 << 20 }));
@@ -65,7 +65,10 @@ fn without_room_for_results_a_program_waits_and_others_go_on() {
         bench.scheduler.job(job).unwrap().progress
     };
     assert_eq!(progress(&bench, 1).in_flight, 0);
-    assert_eq!(progress(&bench, 1).obstacle, Some(BlockedReason::Room));
+    assert_eq!(
+        progress(&bench, 1).blocked_reason,
+        Some(BlockedReason::StorageQuota)
+    );
     assert_eq!(progress(&bench, 2).in_flight, 1);
     bench.step(Event::ResultsFull(QuotaExceeded::For(vec![Owner(0)])));
     assert_eq!(progress(&bench, 1).in_flight, 0);
@@ -77,7 +80,7 @@ fn without_room_for_results_a_program_waits_and_others_go_on() {
 fn a_key_that_has_had_its_share_of_the_room_collects_nothing_by_scripts_either() {
     for (quota_exceeded, in_flight) in [
         (QuotaExceeded::For(vec![Owner(0)]), 0),
-        (QuotaExceeded::AtAll, 1),
+        (QuotaExceeded::Total, 1),
     ] {
         let mut bench = Bench::new();
         bench.step(Event::ResultsFull(quota_exceeded));

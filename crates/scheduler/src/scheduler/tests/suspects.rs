@@ -78,7 +78,7 @@ fn three_workers_lost_with_a_shard_end_the_job() {
 }
 
 /// Has a worker take the first shard and vanish with it.
-fn lose(bench: &mut Bench, name: u8, network: Network, is_dozing: bool) {
+fn lose(bench: &mut Bench, name: u8, network: Network, is_suspended: bool) {
     let session = session(name);
     bench.step(Event::WorkerJoined {
         session,
@@ -91,7 +91,10 @@ fn lose(bench: &mut Bench, name: u8, network: Network, is_dozing: bool) {
         credit: 1,
     });
     assert_eq!(shards(&bench.given(session)), [0], "{name}");
-    bench.step(Event::WorkerSuspended { session, is_dozing });
+    bench.step(Event::WorkerSuspended {
+        session,
+        is_suspended,
+    });
     vanish(bench, session);
 }
 
@@ -114,9 +117,12 @@ fn a_device_that_went_to_sleep_makes_no_shard_suspect() {
     let mut bench = Bench::new();
     let phone = bench.join(1, 1);
     bench.submit(1, 100);
-    let is_dozing = true;
+    let is_suspended = true;
     let session = phone;
-    bench.step(Event::WorkerSuspended { session, is_dozing });
+    bench.step(Event::WorkerSuspended {
+        session,
+        is_suspended,
+    });
     vanish(&mut bench, phone);
     let bob = bench.join(2, 4);
     assert_eq!(shards(&bench.given(bob))[..2], [0, 1], "with others");
@@ -196,7 +202,7 @@ fn one_device_that_is_lost_again_and_again_ends_nothing() {
             bench.wait(rest_ms - 1);
             assert_eq!(bench.given(session), []);
             let progress = bench.scheduler.progress().next().unwrap().1;
-            assert_eq!(progress.obstacle, Some(BlockedReason::Losses));
+            assert_eq!(progress.blocked_reason, Some(BlockedReason::Losses));
             bench.wait(1);
         }
         assert_eq!(shards(&bench.given(session)), [0]);
