@@ -18,7 +18,7 @@ const HOST: &str = "CLUSTER_HOST";
 pub(crate) struct ServerArgs {
     #[arg(long, num_args = 0..=1, default_missing_value = "true", value_name = "URL", help = "Server address [env: CLUSTER_HOST] [default: the one saved by `cluster login`, else http://127.0.0.1:8080]")]
     host: Option<String>,
-    /// Client key or its mnemonic (required) [env: CLIENT_API_KEY] [default: the one saved by `cluster login`]
+    /// API key or its mnemonic (required) [env: CLIENT_API_KEY] [default: the one saved by `cluster login`]
     #[arg(long, num_args = 0..=1, default_missing_value = "true", value_name = "KEY")]
     pub(crate) client_token: Option<String>,
 }

@@ -181,7 +181,7 @@ fn show_key(env: &EnvFile, change: KeyChange, options: &Options) {
     if io::stdout().is_terminal() {
         let words = words.unwrap_or_default();
         say(&format!(
-            "\nClient key:  {key}\nThe same in words:  {words}\nIt is not shown again.\n"
+            "\nAPI key:     {key}\nThe same in words:  {words}\nIt is not shown again.\n"
         ));
     } else {
         let path = options.app_dir.join(".env");

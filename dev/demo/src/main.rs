@@ -115,7 +115,7 @@ async fn open_tabs(invite_url: &str) -> Result<Vec<Browser>> {
 
 fn show_access(api: &ApiClient, keys: &Keys, invite: &serde_json::Value) -> Result<()> {
     println!("\nDashboard:    {}/client", api.base());
-    println!("Client key:   {}", keys.client_key());
+    println!("API key:      {}", keys.client_key());
     println!("as words:     {}", keys.mnemonic());
     println!(
         "for `cluster`: export CLIENT_API_KEY={}\n",

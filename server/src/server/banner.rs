@@ -26,7 +26,7 @@ impl Banner<'_> {
         let mut lines = vec![format!("Dashboard:   {}/client", self.local_url)];
         let elsewhere = self.network_url.iter();
         lines.extend(elsewhere.map(|url| format!("             {url}/client, from other devices")));
-        lines.push(format!("Client key:  {}", self.secrets.client_api_key));
+        lines.push(format!("API key:     {}", self.secrets.client_api_key));
         if let Some(words) = self.secrets.client_key_mnemonic() {
             lines.push(format!("Mnemonic:    {words}"));
         }
@@ -66,7 +66,7 @@ mod tests {
         assert_eq!(
             introduction.to_lines(),
             "Dashboard:   http://127.0.0.1:8080/grid/client\n\
-             Client key:  000102030405060708090a0b0c0d0e0f\n\
+             API key:     000102030405060708090a0b0c0d0e0f\n\
              Mnemonic:    abandon amount liar amount expire adjust cage candy arch gather drum buyer\n\
              Secrets:     data/secrets.env\n\
              Invite:      press \"Add devices\" on the dashboard\n"

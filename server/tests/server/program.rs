@@ -93,7 +93,7 @@ async fn on_a_terminal_it_shows_where_to_go_with_which_key_and_at_first_an_invit
     let page = value("Dashboard: ");
     assert!(page.starts_with("http://127.0.0.1:") && page.ends_with("/client"));
     let kept = std::fs::read_to_string(value("Secrets: ")).unwrap();
-    assert!(kept.contains(&format!("CLIENT_API_KEY={}\n", value("Client key: "))));
+    assert!(kept.contains(&format!("CLIENT_API_KEY={}\n", value("API key:    "))));
     assert!(kept.contains(&format!(
         "CLIENT_API_KEY_MNEMONIC={}\n",
         value("Mnemonic: ")

@@ -36,7 +36,7 @@ pub(super) fn run(args: &ServerArgs) -> Result<(), Failure> {
 /// Reads the key without showing it, or the first line of what is piped in.
 fn ask(host: &Host) -> Result<String, Failure> {
     output::err(&format!(
-        "Client key or its words for {host} ({KEY_LOCATION}):"
+        "API key or its words for {host} ({KEY_LOCATION}):"
     ));
     let line = if std::io::IsTerminal::is_terminal(&std::io::stdin()) {
         Term::stderr().read_secure_line()

@@ -168,7 +168,7 @@ fn the_client_key_is_shown_at_a_terminal_and_written_nowhere() -> Result<()> {
         "script --return --command '{server} deploy --yes --domain localhost --binary {server}' /dev/null"
     ))?;
     let key = vps.key()?;
-    ensure!(shown.contains(&format!("Client key:  {key}")), "{shown}");
+    ensure!(shown.contains(&format!("API key:     {key}")), "{shown}");
     let places = vps.machine.shell(&format!(
         "cd /; journalctl > /tmp/journal; grep -rl -e {key} etc opt root srv tmp var/log || true"
     ))?;
