@@ -103,7 +103,7 @@ settings! {
 
     /// Path of the Prometheus metrics endpoint, under BASE_PATH.
     METRICS_PATH = "/metrics/prometheus", text("a path in the format of BASE_PATH, below /metrics or not used by another route", metrics_path) => path: String;
-    /// Bearer token for the metrics endpoint; without one, only this machine may read it.
+    /// Bearer token for the metrics endpoint; without one, only direct requests from this machine may read it, and none if its proxy is trusted.
     METRICS_TOKEN = "", secret("empty, or at least 16 bytes of printable ASCII", shown_secret) => token: Option<Secret>;
 }
 
