@@ -26,8 +26,7 @@ use crate::plan::{Plan, RandomMode};
 use crate::reduce::Reducer;
 use crate::wire::{ResultStatus, ShardResult};
 
-/// A job as it was accepted. Its postcard encoding is stored: a variant is added at the end, and
-/// the fields of a variant change only together with the store's version.
+/// A job as it was accepted. The store converts it to a record type of its own, which needs any new field too.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum JobSpec {
     /// Adds two integers.

@@ -2,8 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
-/// What the owner of a job wants of the scheduler. Its postcard encoding is stored, as the end of
-/// that of a job: fields are added at the end.
+/// What the owner of a job wants of the scheduler.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Policy {
     /// Jobs get turns in proportion to it.

@@ -6,8 +6,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::Value;
 use sha2::{Digest, Sha256};
 
-/// What the owner of a job wants to have confirmed. Its postcard encoding is stored, as the end of that of a program:
-/// fields are added at the end.
+/// What the owner of a job wants to have confirmed.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Redundancy {
     /// Which answers are compared.

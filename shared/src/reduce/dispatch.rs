@@ -6,7 +6,7 @@ macro_rules! reducers {
     ($($name:ident $(keeps $state:ident)?),* $(,)?) => {
         /// How results are folded, as normalised from the request.
         ///
-        /// Its postcard encoding is stored: a variant is added at the end.
+        /// It is stored by the names of its variants and fields.
         #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
         pub enum Reducer {
             $(

@@ -20,7 +20,7 @@ use crate::limits::MAX_REDUCER_STATE_BYTES;
 use crate::wire::ShardResult;
 
 reducers! {
-    // What is stored counts on this order: another one is added at the end.
+    // These names are stored: never rename one. Add a reducer at the end.
     Sum keeps Sums,
     Min keeps Extreme,
     Max, // keeps the same
@@ -30,7 +30,7 @@ reducers! {
     Histogram keeps Bins,
 }
 
-/// What has been folded so far; its postcard encoding is its stored form.
+/// What has been folded so far; it is stored by the names of its variants and fields.
 ///
 /// The default is the state before the first result, for every reducer.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]

@@ -7,8 +7,8 @@ use crate::wire::ShardResult;
 
 /// One way to make one result of many.
 ///
-/// The type itself is stored with its job and [`Self::State`] with every step of it, in postcard: a
-/// field that changes makes what is stored unreadable.
+/// The type itself is stored with its job and [`Self::State`] with every step of it, by field name: never
+/// rename a field, and give a new one `#[serde(default)]`.
 pub(super) trait Reduce: Sized {
     /// As requests name it; its file has the same name.
     const NAME: &'static str;
