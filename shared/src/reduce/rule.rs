@@ -7,8 +7,8 @@ use crate::wire::ShardResult;
 
 /// A reducer, which combines many results into one.
 ///
-/// The type is stored with its job and [`Self::State`] with every commit, in postcard, so changing a field
-/// makes stored data unreadable.
+/// The type itself is stored with its job and [`Self::State`] with every step of it, by field name: never
+/// rename a field, and give a new one `#[serde(default)]`.
 pub(super) trait Reduce: Sized {
     /// As requests name it; its file has the same name.
     const NAME: &'static str;

@@ -2,8 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
-/// The owner's scheduling settings for a job. Its postcard encoding is stored at the end of the job's, so add
-/// new fields last.
+/// The owner's scheduling settings for a job.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Policy {
     /// The job's weight in the fair queue.

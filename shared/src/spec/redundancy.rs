@@ -6,8 +6,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::Value;
 use sha2::{Digest, Sha256};
 
-/// The owner's cross-checking settings. Its postcard encoding is stored at the end of the program's, so add
-/// new fields last.
+/// The owner's cross-checking settings.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Redundancy {
     /// The rule that selects results to check.
