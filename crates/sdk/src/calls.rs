@@ -49,7 +49,7 @@ pub(crate) enum StreamHealth {
     /// It does.
     Live,
     /// Something on the way holds it back, or it is not wanted.
-    Deaf,
+    Buffered,
 }
 
 impl StreamHealth {
@@ -57,7 +57,7 @@ impl StreamHealth {
     pub(crate) const fn learn(&mut self, has_events: bool) {
         *self = match (has_events, *self) {
             (true, _) | (false, Self::Live) => Self::Live,
-            (false, Self::Untried | Self::Deaf) => Self::Deaf,
+            (false, Self::Untried | Self::Buffered) => Self::Buffered,
         };
     }
 }
@@ -361,10 +361,10 @@ impl Client {
     ) -> Result<Option<T>, E> {
         let path = format!("/api/jobs/{job}");
         let mut pauses = poll.pauses();
-        let mut hearing = if poll.listens {
+        let mut health = if poll.listens {
             StreamHealth::Untried
         } else {
-            StreamHealth::Deaf
+            StreamHealth::Buffered
         };
         loop {
             let response = self.ask(Method::GET, &path, None);
@@ -387,8 +387,8 @@ impl Client {
                 return Ok(None);
             };
             if asked_pause.is_none()
-                && hearing != StreamHealth::Deaf
-                && self.listen::<T, E>(job, pauses.left(), &mut hearing, &mut look)?
+                && health != StreamHealth::Buffered
+                && self.listen::<T, E>(job, pauses.left(), &mut health, &mut look)?
             {
                 continue;
             }
@@ -398,24 +398,24 @@ impl Client {
     }
 
     /// Shows the states that the server tells of; whether one of them is what was waited for. Older servers tell of
-    /// none, and busy ones have no room for another listener. `hearing` is found out.
+    /// none, and busy ones have no room for another listener. `health` is found out.
     fn listen<T: DeserializeOwned, E>(
         &self,
         job: &str,
         limit: Duration,
-        hearing: &mut StreamHealth,
+        health: &mut StreamHealth,
         look: &mut impl FnMut(Result<&T, &CallError>) -> Result<bool, E>,
     ) -> Result<bool, E> {
         let path = format!("/api/jobs/{job}/stream");
         let headers = [self.authorization()];
-        let silence = match hearing {
+        let silence = match health {
             StreamHealth::Live => IDLE_TIMEOUT,
-            StreamHealth::Untried | StreamHealth::Deaf => FIRST_EVENT_TIMEOUT,
+            StreamHealth::Untried | StreamHealth::Buffered => FIRST_EVENT_TIMEOUT,
         };
         let stream = match self.http.open(&path, &headers, limit, silence) {
             Ok(stream) if stream.status() == 200 => stream,
             Err(error) if matches!(error.cause, ureq::Error::Timeout(_)) => {
-                hearing.learn(false);
+                health.learn(false);
                 return Ok(false);
             }
             Ok(_) | Err(_) => return Ok(false),
@@ -427,7 +427,7 @@ impl Client {
                 return Ok(true);
             }
         }
-        hearing.learn(has_events);
+        health.learn(has_events);
         Ok(false)
     }
 

@@ -73,10 +73,10 @@ impl Client {
         mut hear: impl FnMut(Result<Line<'_>, &CallError>) -> Result<(), E>,
     ) -> Result<ResultsEnd, E> {
         let mut next = from;
-        let mut hearing = StreamHealth::Untried;
+        let mut health = StreamHealth::Untried;
         loop {
             let opened = poll.insist(
-                || self.open_from(job, next, &mut hearing),
+                || self.open_from(job, next, &mut health),
                 |error| hear(Err(error)),
             )?;
             let Some((stream, follows)) = opened else {
@@ -97,7 +97,7 @@ impl Client {
                 hear(Ok(line))?;
             }
             if follows {
-                hearing.learn(lines.has_come);
+                health.learn(lines.has_come);
             }
             if next == first {
                 std::thread::sleep(poll.pause);
@@ -111,21 +111,21 @@ impl Client {
         &self,
         job: &str,
         next: u64,
-        hearing: &mut StreamHealth,
+        health: &mut StreamHealth,
     ) -> Result<Option<(impl Read + use<>, bool)>, CallError> {
-        let follows = *hearing != StreamHealth::Deaf || self.has_ended(job)?;
-        let silence = match hearing {
+        let follows = *health != StreamHealth::Buffered || self.has_ended(job)?;
+        let silence = match health {
             StreamHealth::Live => IDLE_TIMEOUT,
-            StreamHealth::Untried | StreamHealth::Deaf => FIRST_EVENT_TIMEOUT,
+            StreamHealth::Untried | StreamHealth::Buffered => FIRST_EVENT_TIMEOUT,
         };
         let follow = if follows { "follow=1&" } else { "" };
         let path = format!("/api/jobs/{job}/results?{follow}from={next}");
         match self.open_results(&path, silence) {
             Err(CallError::Unreachable(error))
-                if *hearing == StreamHealth::Untried
+                if *health == StreamHealth::Untried
                     && matches!(error.cause, ureq::Error::Timeout(_)) =>
             {
-                *hearing = StreamHealth::Deaf;
+                *health = StreamHealth::Buffered;
                 Ok(None)
             }
             stream => stream.map(|stream| Some((stream, follows))),
