@@ -700,6 +700,7 @@ fn parquet_values_keep_their_meaning() {
             r#"{"matrix":null,"people":null,"map":null,"blob":null,"id":null,"utc":null,"time":null}"#,
         ]
     );
+    assert_eq!(items(fixture("nested-v1")), items(fixture("nested")));
     assert_eq!(items("PAR1,PAR2\n1,2\n"), [r#"{"PAR1":1,"PAR2":2}"#]);
 }
 

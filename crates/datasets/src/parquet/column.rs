@@ -124,13 +124,14 @@ impl Entries {
         convert: impl Fn(T::T) -> Value,
     ) -> Result<Self, DatasetError> {
         let (mut entries, mut values) = (Self::default(), Vec::new());
-        let (rows, _, count) = reader.read_records(
+        // The last list of a column is not counted as a row if an empty page follows it, so count its entries.
+        let (_, _, count) = reader.read_records(
             1,
             Some(&mut entries.definitions),
             Some(&mut entries.repetitions),
             &mut values,
         )?;
-        if rows != 1 {
+        if count == 0 {
             return Err(DatasetError::parquet("a column has too few rows"));
         }
         entries.count = count;

@@ -283,10 +283,14 @@ impl Iterator for Pages {
     type Item = Result<Page, ParquetError>;
 
     fn next(&mut self) -> Option<Self::Item> {
-        (self.offset < self.end).then(|| {
-            self.read()
-                .map_err(|error| ParquetError::External(error.into()))
-        })
+        while self.offset < self.end {
+            match self.read() {
+                // The crate takes a data page without values for the end of the column.
+                Ok(page) if page.is_data_page() && page.num_values() == 0 => {}
+                page => return Some(page.map_err(|error| ParquetError::External(error.into()))),
+            }
+        }
+        None
     }
 }
 
