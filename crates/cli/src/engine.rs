@@ -101,7 +101,7 @@ impl Engine {
             }
         }
         Err(Failure::message(format!(
-            "Local runs need Chrome or Chromium (install it, or set CHROMIUM to its path), or Node \
+            "A local run needs Chrome or Chromium (install it, or set CHROMIUM to its path), or Node \
              {OLDEST_NODE} or later. --mode cluster needs neither."
         )))
     }

@@ -120,7 +120,7 @@ fn a_server_without_a_proxy_is_well_but_for_workers() -> Result<()> {
     let lines: Vec<String> = told
         .stdout
         .lines()
-        .map(|line| masked(line, &["answers in ", "its id ", "holds for "]))
+        .map(|line| masked(line, &["answers in ", "its id ", "valid for "]))
         .collect();
     assert_eq!(
         lines,
