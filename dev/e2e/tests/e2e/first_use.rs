@@ -167,7 +167,8 @@ async fn text_that_is_cut_ends_in_an_ellipsis() -> Result<()> {
         format!("[log] {}…", x(272)),
     ]);
     assert_eq!(result["logs"], expected);
-    assert_eq!(result["error"]["message"], format!("Error: {}…", x(4088)));
+    // The limit of 4,096 characters includes the prefix `Error: `, which the API leaves out.
+    assert_eq!(result["error"]["message"], format!("{}…", x(4088)));
     tab.check_console(&[])?;
     cluster.close().await
 }
