@@ -73,6 +73,8 @@ async fn a_job_says_that_it_waits_for_a_device_and_runs_when_this_computer_joins
         .api()
         .run_js(&sharded("return {hits: 1, samples: 1}", 3, 1))?;
     let page = open_home(&cluster).await?;
+    page.wait_until("document.querySelector('#invite-full')")
+        .await?;
     for (view, list) in [("jobs", "#jobs tbody"), ("home", "#recent")] {
         go(&page, view).await?;
         page.wait_until(&format!("document.querySelector('{list} .state')"))
