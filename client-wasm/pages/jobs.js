@@ -11,7 +11,7 @@ const PAGE = 25;
 const TYPING_MS = 300;
 
 const FILTERS = [
-  ['', 'All'], ['unfinished', 'Going'], ['paused', 'Paused'], ['done', 'Done'], ['failed', 'Failed'], ['cancelled', 'Stopped'],
+  ['', 'All'], ['unfinished', 'Active'], ['paused', 'Paused'], ['done', 'Done'], ['failed', 'Failed'], ['cancelled', 'Stopped'],
 ];
 
 const isOver = (/** @type {any} */ job) => job.status === 'done' || job.status === 'failed';
