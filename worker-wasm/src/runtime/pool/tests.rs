@@ -247,7 +247,7 @@ fn there_are_no_more_interpreters_than_memory_bears() {
     assert!(!tab.pool.has_memory_for_interpreter(TWO));
     assert!(tab.capacity_for(TWO).is_some(), "for other languages");
     tab.answer(0, &[0]);
-    assert!(tab.pool.has_memory_for_interpreter(ONE) && tab.pool.bears_interpreter(TWO));
+    assert!(tab.pool.has_memory_for_interpreter(ONE) && tab.pool.has_memory_for_interpreter(TWO));
     tab.give_python(TWO, 0);
     assert_eq!(tab.killed, [first]);
 }
