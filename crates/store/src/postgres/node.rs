@@ -26,8 +26,30 @@ pub(super) fn application_name(node: NodeId) -> String {
     format!("{APPLICATION} {node}")
 }
 
-/// Takes up what the server before this one on the same data folder has left: it has ended, as its folder is free.
+/// Attempts at registering. It locks rows that other nodes write too, so PostgreSQL may pick it as a deadlock's victim.
+const ENTER_ATTEMPTS: u32 = 5;
+
+/// Registers this node, and takes over the shards of the previous node on the same data directory, which has ended.
 pub(super) fn enter(
+    session: &mut Session,
+    node: NodeId,
+    folder: [u8; 16],
+    clock: Clock,
+    schema_version: i32,
+) -> Result<(), PostgresError> {
+    let mut attempts = 1;
+    loop {
+        match try_enter(session, node, folder, clock, schema_version) {
+            Err(error) if error.is_collision() && attempts < ENTER_ATTEMPTS => {
+                session.run("ROLLBACK")?
+            }
+            outcome => return outcome,
+        }
+        attempts += 1;
+    }
+}
+
+fn try_enter(
     session: &mut Session,
     node: NodeId,
     folder: [u8; 16],
