@@ -1,7 +1,6 @@
 //! A PostgreSQL server of a test's own, reached over a socket in its folder, and gone with it.
 
 use std::io;
-use std::net::TcpListener;
 use std::os::unix::fs::{PermissionsExt, chown};
 use std::os::unix::net::UnixStream;
 use std::os::unix::process::CommandExt;
@@ -158,7 +157,7 @@ impl Postgres {
     /// It does not start.
     pub fn restart_on_loopback(&mut self, arguments: &[&str]) -> Result<u16> {
         self.kill()?;
-        self.port = TcpListener::bind("127.0.0.1:0")?.local_addr()?.port();
+        self.port = crate::server::free_port()?;
         self.start_again_with(&[&["--listen_addresses=127.0.0.1"], arguments].concat())?;
         Ok(self.port)
     }

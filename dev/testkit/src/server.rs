@@ -23,14 +23,6 @@ const STOP_GRACE: Duration = Duration::from_secs(15);
 /// Lines of its output that are kept for a report.
 const KEPT_LINES: usize = 200;
 
-/// A port of the loopback address that was free a moment ago.
-///
-/// # Errors
-/// No port is free.
-pub fn free_port() -> Result<u16> {
-    Ok(TcpListener::bind(("127.0.0.1", 0))?.local_addr()?.port())
-}
-
 /// The configuration for starting a server.
 #[derive(Debug, Clone)]
 pub struct ServerSetup {
@@ -283,8 +275,9 @@ fn start(setup: &ServerSetup) -> Result<(OwnedProcess, String, Log)> {
     let log = Log::new(Guard::new(setup.secrets(), &setup.data_dir));
     let (sender, addresses) = mpsc::channel();
     let child = process.child_mut();
-    log.follow(child.stdout.take(), Some(sender));
-    log.follow(child.stderr.take(), None);
+    // Both hold a sender, so a failed start is reported only after its last line has been read.
+    log.follow(child.stdout.take(), sender.clone());
+    log.follow(child.stderr.take(), sender);
     let base = listening_address(&addresses)
         .map_err(|error| anyhow!("{error}; it said:\n{}", log.text()))?;
     Ok((process, base, log))
@@ -322,15 +315,15 @@ impl Log {
         );
     }
 
-    fn follow(&self, pipe: Option<impl Read + Send + 'static>, addresses: Option<Sender<String>>) {
+    fn follow(&self, pipe: Option<impl Read + Send + 'static>, addresses: Sender<String>) {
         let (log, pipe) = (self.clone(), pipe.expect("output is piped in command()"));
         std::thread::spawn(move || {
             for line in BufReader::new(pipe).lines().map_while(Result::ok) {
                 let address = line.strip_prefix("Listening on ");
-                if let (Some(sender), Some(address)) = (&addresses, address) {
+                if let Some(address) = address {
                     // Only the first is waited for. One that listens everywhere is on loopback, too.
                     let address = address.trim().replacen("//0.0.0.0:", "//127.0.0.1:", 1);
-                    let _ = sender.send(address.trim_end_matches('/').to_owned());
+                    let _ = addresses.send(address.trim_end_matches('/').to_owned());
                 }
                 log.push(line);
             }
@@ -376,4 +369,19 @@ fn drain(pipe: Option<impl Read + Send + 'static>) -> std::thread::JoinHandle<St
         let _ = pipe.read_to_string(&mut text);
         text
     })
+}
+
+/// A loopback port that was free a moment ago.
+///
+/// It is below the range that the kernel gives to outgoing connections, one of which could otherwise take the port of a
+/// server that a test has killed and is about to restart.
+///
+/// # Errors
+/// No port is free.
+pub fn free_port() -> Result<u16> {
+    const PORTS: std::ops::Range<u16> = 20_000..32_000;
+    let first = getrandom::u32()? as usize % PORTS.len();
+    let mut candidates = PORTS.cycle().skip(first).take(PORTS.len());
+    let port = candidates.find(|port| TcpListener::bind(("127.0.0.1", *port)).is_ok());
+    port.context("no loopback port is free")
 }
