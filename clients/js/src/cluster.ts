@@ -81,7 +81,7 @@ export class Cluster {
     const address = isAddress ? from : (variable('CLUSTER_HOST') ?? serverOfPage() ?? USUAL_ADDRESS);
     const { key = variable('CLIENT_API_KEY'), signal } = isAddress ? options : { ...options, ...from };
     if (key === undefined) {
-      throw new TypeError('There is no key: set CLIENT_API_KEY to the client key of the server, or pass it as { key }');
+      throw new TypeError('There is no key: set CLIENT_API_KEY to the API key of the server, or pass it as { key }');
     }
     this.#http = new Http(String(address), key);
     this.#options = { signal };

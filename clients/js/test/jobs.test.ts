@@ -187,7 +187,7 @@ void test('who has no key is told where to get one', () => {
   const { CLIENT_API_KEY: key } = process.env;
   delete process.env['CLIENT_API_KEY'];
   try {
-    assert.throws(() => new Cluster('http://127.0.0.1:1'), /set CLIENT_API_KEY to the client key/);
+    assert.throws(() => new Cluster('http://127.0.0.1:1'), /set CLIENT_API_KEY to the API key/);
   } finally {
     if (key !== undefined) process.env['CLIENT_API_KEY'] = key;
   }

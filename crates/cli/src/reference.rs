@@ -15,7 +15,7 @@ const HEAD: &str = "\
 Flags are written `--name value` or `--name=value`; a flag without a value means `true`.
 [OUTPUT.md](OUTPUT.md) documents the output and the exit codes.
 
-Commands that talk to a server take its address and your client key:
+Commands that talk to a server take its address and your API key:
 
 ";
 

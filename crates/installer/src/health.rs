@@ -47,7 +47,7 @@ pub(crate) fn wait_for(site: &Site, env: &EnvFile) -> Result<String> {
 /// # Errors
 /// What is wrong first, with what to do.
 fn check(site: &Site, env: &EnvFile) -> Result<String> {
-    let (key, _) = env.client_key().context("there is no client key")?;
+    let (key, _) = env.client_key().context("there is no API key")?;
     let bearer = format!("Bearer {key}");
     let ready = site.get("/readyz", &[])?;
     json_of(&ready, "the server is not ready")?;
@@ -55,7 +55,7 @@ fn check(site: &Site, env: &EnvFile) -> Result<String> {
     let accepted = site.get("/api/auth/check", &[("authorization", &bearer)])?;
     json_of(
         &accepted,
-        "the client key was rejected; check that the web server forwards the Authorization header",
+        "the API key was rejected; check that the web server forwards the Authorization header",
     )?;
     let assets = check_pages(site)?;
     check_address(site, &bearer)?;
@@ -67,7 +67,7 @@ fn check(site: &Site, env: &EnvFile) -> Result<String> {
         "events are delayed: disable response buffering in the web server"
     );
     Ok(format!(
-        "client key, {assets} page assets, WebSocket and events work at {}",
+        "API key, {assets} page assets, WebSocket and events work at {}",
         site.url()
     ))
 }

@@ -272,7 +272,7 @@ impl<'r> Installation<'r> {
                 KeyChange::Kept => "kept all secrets".into(),
                 KeyChange::Rotated(until) => {
                     format!(
-                        "generated a new client key; the old one stays valid for {} hours, until {until}",
+                        "generated a new API key; the old one stays valid for {} hours, until {until}",
                         GRACE_MS / 3_600_000
                     )
                 }

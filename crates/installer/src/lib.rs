@@ -186,7 +186,7 @@ fn show_key(env: &EnvFile, change: KeyChange, options: &Options) {
     } else {
         let path = options.app_dir.join(".env");
         let hint = format!(
-            "The client key is only printed to a terminal. To read it: sudo grep CLIENT_API_KEY {}\n",
+            "The API key is only printed to a terminal. To read it: sudo grep CLIENT_API_KEY {}\n",
             path.display()
         );
         complain(&hint);

@@ -71,7 +71,7 @@ pub(crate) fn check_budgets(pages: &[(String, Page)], sizes: &Sizes, demand: Mod
         );
     }
     let editor = sizes.get(EDITOR).copied().unwrap_or_default();
-    println!("editor of the client page: {editor} of {EDITOR_BUDGET} bytes (brotli)");
+    println!("dashboard editor: {editor} of {EDITOR_BUDGET} bytes (brotli)");
     ensure!(
         demand != Mode::WithinBudget || editor <= EDITOR_BUDGET,
         "the editor weighs {editor} bytes, at most {EDITOR_BUDGET} are allowed"

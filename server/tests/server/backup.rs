@@ -109,7 +109,7 @@ async fn a_backup_of_a_server_at_work_is_whole_and_its_jobs_can_be_brought_to_th
         before = completed(&server.client, &job).await;
         assert!(before < SHARDS, "it is still at work");
         let told = said(&run_to_end(folder.path(), &[], args));
-        assert!(told.contains("jobs 1, of which 1 go on"), "{told}");
+        assert!(told.contains("jobs: 1 (1 unfinished)"), "{told}");
     }
     working.abort();
     server.kill();

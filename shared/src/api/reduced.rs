@@ -109,7 +109,7 @@ impl<'de> Visitor<'de> for AnyParameter {
     type Value = Parameter;
 
     fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str("a number, a text or a list of texts")
+        f.write_str("a number, a string or a list of strings")
     }
 
     fn visit_i64<E: Error>(self, number: i64) -> Result<Parameter, E> {

@@ -49,8 +49,8 @@ fn columns(row: &Value) -> Vec<String> {
 fn refuted(row: &Value) -> String {
     match row["refuted"].as_u64() {
         None | Some(0) => String::new(),
-        Some(1) => "refuted in a job".into(),
-        Some(jobs) => format!("refuted in {jobs} jobs"),
+        Some(1) => "outvoted in a job".into(),
+        Some(jobs) => format!("outvoted in {jobs} jobs"),
     }
 }
 

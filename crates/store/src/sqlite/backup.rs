@@ -115,10 +115,7 @@ impl fmt::Display for Content {
             jobs,
             unfinished,
         } = self;
-        write!(
-            f,
-            "schema {schema}, jobs {jobs}, of which {unfinished} go on"
-        )
+        write!(f, "schema {schema}, jobs: {jobs} ({unfinished} unfinished)")
     }
 }
 

@@ -130,15 +130,14 @@ fn a_server_without_a_proxy_is_well_but_for_workers() -> Result<()> {
             "ok    store       ready: jobs are accepted and stored",
             "ok    pages       they arrive as the server sends them",
             "ok    key         the server accepts it",
-            "ok    signing key its id … fits",
+            "ok    signing key its id … matches",
             "ok    invite      it names the server's signing key, lets devices in, and is valid for … s",
             "ok    websocket   /ws/worker opens, and a ping comes back",
             &format!("ok    origin      pages of http://127.0.0.1:{port} may open it"),
             "ok    events      they arrive as they happen",
             "warn  workers     none is connected",
             "                  Fix: `cluster invite --qr` makes a link for devices to join by",
-            "ok    proxy       none in between; the server sees this machine as 127.0.0.1, and takes \
-             no other word for it",
+            "ok    proxy       none in between; the server sees this machine as 127.0.0.1, and ignores forged X-Forwarded-For headers",
             &format!("ok    address     invites begin with {host}"),
             "13 checks: 12 ok, 1 warn",
         ]
@@ -447,7 +446,7 @@ fn a_proxy_in_front_must_be_believed_and_only_for_what_it_saw() -> Result<()> {
     let told = ask(&proxy::start(distrustful.server.base(), good_proxy())?, &[])?;
     told.assert_fails(
         "proxy",
-        "a proxy at 127.0.0.1 says that it serves 198.51.100.4, but is not believed: all its clients \
+        "a proxy at 127.0.0.1 says that it serves 198.51.100.4, but is not trusted: all its clients \
          count as 127.0.0.1, which is exempt from rate limits",
         "set TRUST_PROXY=127.0.0.1, or to 1",
     );
@@ -456,14 +455,13 @@ fn a_proxy_in_front_must_be_believed_and_only_for_what_it_saw() -> Result<()> {
     let told = ask(&proxy::start(base, good_proxy())?, &[])?;
     told.assert_fine(
         "proxy",
-        "ok one proxy is in front of the server, which counts this machine as 198.51.100.4 and takes \
-         no other word for it",
+        "ok one proxy is in front of the server, which counts this machine as 198.51.100.4 and ignores forged X-Forwarded-For headers",
     );
     let parrot = Rules::of_requests(|head| head.set("Via", "1.1 parrot"));
     let told = ask(&proxy::start(base, parrot)?, &[])?;
     told.assert_fails(
         "proxy",
-        "the proxy at 127.0.0.1 passes X-Forwarded-For on as it came, and the server believes it: \
+        "the proxy at 127.0.0.1 passes X-Forwarded-For on unchanged, and the server trusts it: \
          any client can spoof its address",
         "$proxy_add_x_forwarded_for",
     );
@@ -479,7 +477,7 @@ fn a_proxy_in_front_must_be_believed_and_only_for_what_it_saw() -> Result<()> {
     let told = ask(&proxy::start(&inner, good_proxy())?, &[])?;
     told.assert_fails(
         "proxy",
-        "2 proxies stand in a row, but one is believed: all clients count as 192.0.2.9, which is the \
+        "2 proxies are chained, but only one is trusted: all clients count as 192.0.2.9, which is the \
          outer one",
         "set TRUST_PROXY=127.0.0.1,192.0.2.9",
     );
@@ -504,8 +502,7 @@ fn networks_of_proxies_are_checked_hop_by_hop() -> Result<()> {
     let told = ask(&proxy::start(served.server.base(), row)?, &[])?;
     told.assert_fine(
         "proxy",
-        "ok 2 proxies are in front of the server, which counts this machine as 198.51.100.4 and takes \
-         no other word for it",
+        "ok 2 proxies are in front of the server, which counts this machine as 198.51.100.4 and ignores forged X-Forwarded-For headers",
     );
     let elsewhere = serve(|setup| setup.env("TRUST_PROXY", "10.0.0.0/8"))?;
     let told = ask(&proxy::start(elsewhere.server.base(), good_proxy())?, &[])?;

@@ -40,7 +40,7 @@ pub(super) fn check(probe: &Probe, host: &Host, key: &Accepted<'_>) -> [Finding;
             match probe.via() {
                 None => check_status(&seen),
                 Some(proxy) => Finding::skipped(format!(
-                    "what {proxy} says, which {} names, cannot be told from what stands in front of the server",
+                    "the headers of {proxy}, which {} names, cannot be distinguished from those of a reverse proxy",
                     proxy.variable
                 )),
             },
@@ -97,7 +97,7 @@ fn check_status(seen: &Seen) -> Finding {
     match plain.trust_proxy {
         ProxiesTrusted::Nobody => Finding::fail(
             format!(
-                "a proxy at {peer} says that it serves {}, but is not believed: all its clients \
+                "a proxy at {peer} says that it serves {}, but is not trusted: all its clients \
                  count as {peer}{}",
                 hops[0],
                 if peer.is_loopback() {
@@ -110,7 +110,7 @@ fn check_status(seen: &Seen) -> Finding {
         ),
         ProxiesTrusted::OneHop if hops.len() > 1 => Finding::fail(
             format!(
-                "{} proxies stand in a row, but one is believed: all clients count as {client}, \
+                "{} proxies are chained, but only one is trusted: all clients count as {client}, \
                  which is the outer one",
                 hops.len()
             ),
@@ -137,8 +137,7 @@ fn check_status(seen: &Seen) -> Finding {
             format!("if {client} is a proxy of yours, add it to TRUST_PROXY"),
         ),
         ProxiesTrusted::OneHop | ProxiesTrusted::Networks => Finding::ok(format!(
-            "{} in front of the server, which counts this machine as {client} and takes no other \
-             word for it",
+            "{} in front of the server, which counts this machine as {client} and ignores forged X-Forwarded-For headers",
             if hops.len() == 1 {
                 "one proxy is".into()
             } else {
@@ -156,8 +155,7 @@ fn check_trusted(seen: &Seen) -> Finding {
     if plain.trust_proxy == ProxiesTrusted::Networks && (!hops.is_empty() || !is_proxied(seen)) {
         return Finding::warn(
             format!(
-                "this machine ({}) is itself in the networks of TRUST_PROXY: what it says of its \
-                 address is believed",
+                "this machine ({}) is itself in the networks of TRUST_PROXY: its X-Forwarded-For header is trusted",
                 plain.client
             ),
             "let TRUST_PROXY name the proxies alone, or run the doctor from elsewhere",
@@ -166,7 +164,7 @@ fn check_trusted(seen: &Seen) -> Finding {
     if is_proxied(seen) {
         return Finding::fail(
             format!(
-                "the proxy at {} passes X-Forwarded-For on as it came, and the server believes it: \
+                "the proxy at {} passes X-Forwarded-For on unchanged, and the server trusts it: \
                  any client can spoof its address",
                 plain.peer
             ),
@@ -182,8 +180,7 @@ fn check_trusted(seen: &Seen) -> Finding {
     }
     Finding::fail(
         format!(
-            "no proxy stands between here and the server, but TRUST_PROXY=1: it believes whoever \
-             connects (it took this machine for {SPOOFED_ADDRESS})"
+            "there is no proxy in front of the server, but TRUST_PROXY=1: it trusts every client's X-Forwarded-For (it took this machine for {SPOOFED_ADDRESS})"
         ),
         "set TRUST_PROXY=0, or HOST=127.0.0.1 so that nobody reaches the server but through the proxy",
     )
@@ -209,7 +206,7 @@ fn check_unforwarded(seen: &Seen) -> Finding {
     };
     match seen.plain.trust_proxy {
         ProxiesTrusted::Nobody | ProxiesTrusted::Networks => Finding::ok(format!(
-            "none in between; {seen_as}, and takes no other word for it"
+            "none in between; {seen_as}, and ignores forged X-Forwarded-For headers"
         )),
         ProxiesTrusted::OneHop => Finding::warn(
             format!("TRUST_PROXY=1, but no proxy is seen; {seen_as}"),
@@ -282,8 +279,8 @@ fn check_address(host: &Host, url: &str) -> Finding {
     }
     Finding::fail(
         seen,
-        "let the proxy tell (nginx: proxy_set_header Host $http_host; proxy_set_header \
-         X-Forwarded-Proto $scheme;), and let TRUST_PROXY believe it",
+        "have the proxy forward host and scheme (nginx: proxy_set_header Host $http_host; proxy_set_header \
+         X-Forwarded-Proto $scheme;), and name it in TRUST_PROXY",
     )
 }
 
@@ -448,7 +445,7 @@ mod tests {
             clients: [PEER, "203.0.113.77"],
             ..with_port
         };
-        assert_found(&parrot, "fail", "passes X-Forwarded-For on as it came");
+        assert_found(&parrot, "fail", "passes X-Forwarded-For on unchanged");
         let nameless = Case {
             lines: ["unknown", "203.0.113.77, unknown"],
             clients: ["0.0.0.0"; 2],

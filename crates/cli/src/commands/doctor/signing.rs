@@ -31,11 +31,13 @@ pub(super) fn check(config: &PublicConfig, files: &Files) -> Finding {
     }
     let kid = short(&kid);
     let Some(local) = files.public_key() else {
-        return Finding::ok(format!("its id {kid} fits"));
+        return Finding::ok(format!("its id {kid} matches"));
     };
     let place = local.place;
     if VerifyingKey::from_spki_b64(local.text).is_ok_and(|local| local.kid() == key.kid()) {
-        return Finding::ok(format!("its id {kid} fits, and {place} has the same key"));
+        return Finding::ok(format!(
+            "its id {kid} matches, and {place} has the same key"
+        ));
     }
     let seen = format!("the server signs with {kid}, which is not the key in {place}");
     if local.is_named {
