@@ -177,7 +177,7 @@ impl ApiError {
             Self::Control(why) => (
                 StatusCode::BAD_REQUEST,
                 "urn:cluster:problem:job-control",
-                "Cannot pause, resume or cancel this job",
+                "Cannot change the state of this job",
                 why.into(),
             ),
             Self::NotAWorkerSocket => (

@@ -164,7 +164,7 @@ async fn nothing_of_the_disk_is_left_to_keys_that_only_read() {
     holder(&server, "reader", "read").await;
     let (count, refusal) = fill(&server.client, "first").await;
     assert_eq!(count, 16);
-    assert!(refusal.contains("in all"), "{refusal}");
+    assert!(refusal.contains("in total"), "{refusal}");
 }
 
 #[tokio::test]
