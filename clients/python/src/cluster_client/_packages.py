@@ -96,7 +96,7 @@ class Finder:
             raise CannotTravel(f"Finding {', '.join(wanted)} for devices needs pip: run python -m ensurepip")
         if missing := _NOT_FOUND.search(done.stderr):
             raise CannotTravel(
-                f"There is not a valid wheel of {missing[1]} that runs in browsers, and the server does not offer it. "
+                f"There is no wheel of {missing[1]} that runs in browsers, and the server does not offer it. "
                 "Give the path of one, or do without the package"
             )
         raise CannotTravel(f"pip cannot get {', '.join(wanted)}: {done.stderr.strip()}")
