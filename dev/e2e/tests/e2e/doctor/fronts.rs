@@ -27,18 +27,20 @@ fn name_machine() {
     fs::write("/etc/hosts", hosts).unwrap();
 }
 
-/// Waits until somebody listens.
-fn wait_for(port: u16) {
+/// Waits until the port is open, or closed.
+fn wait_for(port: u16, is_open: bool) {
     for _ in 0..200 {
-        if TcpStream::connect((Ipv4Addr::LOCALHOST, port)).is_ok() {
+        if TcpStream::connect((Ipv4Addr::LOCALHOST, port)).is_ok() == is_open {
             return;
         }
         thread::sleep(Duration::from_millis(50));
     }
-    panic!("nobody listens on port {port}");
+    panic!("port {port} never got to open = {is_open}");
 }
 
 fn start(program: &str, arguments: &[&str], port: u16) -> OwnedProcess {
+    // The worker processes of a killed nginx keep its socket open for a moment.
+    wait_for(port, false);
     let mut command = Command::new(program);
     let log = fs::File::create("/var/log/front.log").unwrap();
     command
@@ -48,7 +50,7 @@ fn start(program: &str, arguments: &[&str], port: u16) -> OwnedProcess {
         .stdout(log.try_clone().unwrap())
         .stderr(log);
     let started = OwnedProcess::spawn(&mut command).unwrap();
-    wait_for(port);
+    wait_for(port, true);
     started
 }
 
