@@ -16,7 +16,19 @@ const PACKAGES: [&str; 8] = [
     "ufw",
 ];
 /// The packages that a normal test run needs.
-const USUAL_PACKAGES: [&str; 3] = ["nginx", "caddy", "squid"];
+/// Dependencies are named too, because apt does not download those that the host already has.
+const USUAL_PACKAGES: [&str; 10] = [
+    "caddy",
+    "libecap3",
+    "libltdl7",
+    "libnetfilter-conntrack3",
+    "libnfnetlink0",
+    "nginx",
+    "nginx-common",
+    "squid",
+    "squid-common",
+    "squid-langpack",
+];
 
 /// The tests of a normal run that need those packages, and so root. Other users get them reported as skipped.
 pub(crate) const NEED_ROOT: [&str; 8] = [
@@ -41,7 +53,7 @@ pub(crate) fn prepare_usual() -> Result<()> {
 /// Builds what is deployed, and deploys it in every way.
 pub(crate) fn run() -> Result<()> {
     tools::step("packages for test machines", || {
-        tools::ensure_packages(&PACKAGES)
+        tools::ensure_packages(&[&PACKAGES[..], &USUAL_PACKAGES].concat())
     })?;
     tools::step("newer Caddy", newer_caddy::ensure)?;
     tools::step("clean Debian", clean_debian::ensure)?;
