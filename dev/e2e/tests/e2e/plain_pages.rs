@@ -140,10 +140,11 @@ async fn the_api_is_read_searched_copied_and_asked_from_its_page() -> Result<()>
         ))
     );
 
+    // Two routes, and the types of their responses.
     page.fill("#find", "cancel").await?;
     let shown =
         "[...document.querySelectorAll('.route')].filter(it => it.checkVisibility()).length";
-    page.wait_until(&format!("{shown} === 3")).await?;
+    page.wait_until(&format!("{shown} === 4")).await?;
     page.fill("#find", "").await?;
 
     page.fill("#getJobsJob-job", &job).await?;

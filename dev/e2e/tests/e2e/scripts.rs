@@ -229,7 +229,7 @@ async fn mistakes_in_shards_are_told_with_the_job() -> Result<()> {
     let _tabs = net.join_two().await?;
     let early = net.api().ended(&early, JOB_LIMIT).await?;
     let notes = early["result"]["notes"].to_string();
-    assert!(notes.contains("was a single run"), "{early:#}");
+    assert!(notes.contains("ran as a whole"), "{early:#}");
 
     let mut least = sharded(
         "let value = Infinity;\nif (__BRAIN__.shardId > 1) value = __BRAIN__.shardId;\nreturn { value }",
