@@ -60,7 +60,8 @@ async fn a_client_written_from_the_contract_alone_does_everything_with_two_tabs(
     );
     assert_eq!(said, DONE);
     for tab in &tabs {
-        assert!(tab.done_count().await? > 0, "one tab did everything");
+        let has_worked = "Number.parseInt(document.querySelector('#done-count').textContent) > 0";
+        tab.page().wait_until(has_worked).await?;
         tab.check_console(&[])?;
     }
     cluster.close().await

@@ -1,5 +1,7 @@
 //! The first real job: tabs compute pi, and the sum is exactly what this machine counts natively.
 
+use std::time::{Duration, Instant};
+
 use anyhow::Result;
 use serde_json::json;
 use testkit::kernels::pi_hits;
@@ -28,15 +30,23 @@ async fn two_tabs_compute_pi_to_exactly_the_native_sum() -> Result<()> {
         (estimate - std::f64::consts::PI).abs() < 0.002,
         "{estimate}"
     );
-    let mut done = 0;
+    // Pages repaint once a second, so their counters can lag behind the end of a short job.
+    let deadline = Instant::now() + JOB_LIMIT;
+    let mut counts = [0, 0];
+    while counts[0] + counts[1] < 301 && Instant::now() < deadline {
+        tokio::time::sleep(Duration::from_millis(50)).await;
+        counts = [tabs[0].done_count().await?, tabs[1].done_count().await?];
+    }
+    assert_eq!(
+        counts[0] + counts[1],
+        301,
+        "each shard is counted in one tab"
+    );
+    assert!(!counts.contains(&0), "one tab did everything");
     for tab in &tabs {
         tab.wait_for_state(&["idle"], JOB_LIMIT).await?;
-        let count = tab.done_count().await?;
-        assert!(count > 0, "one tab did everything");
-        done += count;
         tab.check_console(&[])?;
     }
-    assert_eq!(done, 301, "each shard is counted in one tab");
     cluster.close().await
 }
 
