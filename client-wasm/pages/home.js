@@ -126,7 +126,8 @@ export default (root, host) => {
     put(speed.more, `Last ${Math.max(1, Math.round((rates.length * seconds) / 60))} min`);
     line.show(rates.slice(0, -1));
     put(jobs.value, `${count(counters.running + counters.queued)} active`);
-    put(jobs.more, `${count(counters.done)} done, ${count(counters.failed)} failed`);
+    // The API counts cancelled jobs as failed too.
+    put(jobs.more, `${count(counters.done)} done, ${count(counters.failed - counters.cancelledParents)} failed`);
     const latest = runtime.jobs.map((/** @type {any} */ job) => ({ ...job, seenAt: Date.parse(now) }));
     show(latest);
     none.hidden = latest.length > 0;
