@@ -10,13 +10,18 @@ use std::path::{Path, PathBuf};
 use build_pages::BuildError;
 
 /// Source paths of the pages, relative to the repository.
-const SOURCES: [&str; 9] = [
+const SOURCES: [&str; 14] = [
     "Cargo.lock",
     "Cargo.toml",
     "client-wasm",
     "examples",
     "shared",
-    "worker-wasm",
+    "worker-wasm/Cargo.toml",
+    "worker-wasm/languages",
+    "worker-wasm/pages",
+    "worker-wasm/sandbox",
+    "worker-wasm/src",
+    "worker-wasm/unpacker",
     "crates/build-pages",
     "crates/third-party",
     "crates/page-builder",

@@ -146,12 +146,15 @@ fn substitute(template: &str, mark: &str, text: &str) -> Result<String> {
     Ok(template.replace(mark, text))
 }
 
+/// The files directly in `folder`, without tests and type declarations.
 fn files_in(folder: &Path) -> Result<Vec<PathBuf>> {
     let entries = fs::read_dir(folder).with_context(|| folder.display().to_string())?;
     let mut files = Vec::new();
     for entry in entries {
         let entry = entry?;
-        if entry.file_type()?.is_file() {
+        let name = name_of(&entry.path());
+        let is_for_checks = name.ends_with(".test.mjs") || name.ends_with(".d.ts");
+        if entry.file_type()?.is_file() && !is_for_checks {
             files.push(entry.path());
         }
     }

@@ -1,4 +1,4 @@
-//! Test dependencies and linters of the Python and JavaScript clients.
+//! Test dependencies and linters of the Python and JavaScript clients, and of the worker's scripts.
 
 use std::path::{Path, PathBuf};
 use std::process::Command;
@@ -13,28 +13,33 @@ use crate::tools;
 /// # Errors
 /// Node, npm or Python is missing, or a registry does not answer.
 pub(crate) fn ensure() -> Result<()> {
-    let javascript = folder("js");
     ensure!(
         tools::ensure_npm()?,
         "the JavaScript client needs npm: install it"
     );
-    if !javascript.join("node_modules/.package-lock.json").exists() {
-        let mut npm = Command::new("npm");
-        npm.args(["ci", "--ignore-scripts", "--no-audit", "--no-fund"]);
-        tools::run(npm.current_dir(&javascript))?;
+    for package in [folder("js"), worker_scripts()] {
+        if !package.join("node_modules/.package-lock.json").exists() {
+            let mut npm = Command::new("npm");
+            npm.args(["ci", "--ignore-scripts", "--no-audit", "--no-fund"]);
+            tools::run(npm.current_dir(&package))?;
+        }
     }
     let environment = python_client_folder(&tools::target_dir()?);
     let own = ["--editable", ".[test]"];
     tools::ensure_python_program(&environment, "pytest", &own, &folder("python")).map(drop)
 }
 
-/// Runs their linters and type checkers.
+/// Runs their linters and type checkers, and the unit tests of the worker's scripts.
 ///
 /// # Errors
 /// They find something.
 pub(crate) fn lint() -> Result<()> {
     let mut npm = Command::new("npm");
     tools::run(npm.args(["run", "lint"]).current_dir(folder("js")))?;
+    for script in ["lint", "types", "test"] {
+        let mut npm = Command::new("npm");
+        tools::run(npm.args(["run", script]).current_dir(worker_scripts()))?;
+    }
     // The scripts of the client page have types in their comments.
     let mut types = Command::new(folder("js").join("node_modules/.bin/tsc"));
     tools::run(
@@ -49,6 +54,10 @@ pub(crate) fn lint() -> Result<()> {
         tools::run(command).with_context(|| program.to_owned())?;
     }
     Ok(())
+}
+
+fn worker_scripts() -> PathBuf {
+    tools::root().join("worker-wasm")
 }
 
 fn folder(client: &str) -> PathBuf {
