@@ -22,6 +22,9 @@ const PAGE_DIRS: [&str; 3] = [
 /// The editor of the client page, as `cargo xtask editor` has bundled it, and the name that scripts have for it.
 const EDITOR_FILE: &str = "client-wasm/editor/bundle.js";
 pub(crate) const EDITOR: &str = "editor.js";
+/// The entry point of the runtime's Web Worker, and a script that is put in front of it to save a request.
+const RUNTIME_SCRIPT: &str = "worker-runtime.js";
+const FILE_CACHE: &str = "file-cache.js";
 /// The frame that job code runs in.
 const SANDBOX_DIR: &str = "worker-wasm/sandbox";
 /// The scripts that run before job code, as one function: each may use what those before it have made.
@@ -68,6 +71,12 @@ pub(crate) fn collect(root: &Path) -> Result<Assets> {
         for file in files_in(&root.join(folder))? {
             match extension(&file) {
                 "html" => {}
+                _ if name_of(&file) == FILE_CACHE => {}
+                _ if name_of(&file) == RUNTIME_SCRIPT => {
+                    let cache = fs::read_to_string(file.with_file_name(FILE_CACHE))?;
+                    let script = [cache, fs::read_to_string(&file)?].concat();
+                    assets.add_template(RUNTIME_SCRIPT, compact(&script))?;
+                }
                 "css" | "js" => {
                     assets.add_template(name_of(&file), compact(&fs::read_to_string(&file)?))?;
                 }

@@ -1,0 +1,138 @@
+// @ts-check
+// The device's cache of job files, shared by all tabs of the origin. The page builder puts it in front of
+// `worker-runtime.js`. It uses IndexedDB because the Cache API and OPFS need https.
+//
+// Every failure is a cache miss: storage may be forbidden, full, or unable to hold Blobs (WebKit in private mode).
+
+/** @typedef {{ key: string, size: number, usedAt: number }} CacheEntry */
+
+const CACHE_DATABASE = 'file-cache';
+// The key in `blobs` of their total size. It is a number, and the keys of files are strings.
+const CACHE_TOTAL_KEY = 0;
+const CACHE_MAX_BYTES = 2 ** 30;
+const CACHE_MAX_AGE_MS = 7 * 24 * 3600 * 1000;
+// Browsers can leave a request unanswered, for example while a frozen tab holds a transaction.
+const CACHE_READ_TIMEOUT_MS = 3000;
+const CACHE_WRITE_TIMEOUT_MS = 30000;
+
+/**
+ * @template T
+ * @param {IDBRequest<T>} request
+ * @returns {Promise<T>}
+ */
+function requestResult(request) {
+  return new Promise((resolve, reject) => {
+    request.onsuccess = () => resolve(request.result);
+    request.onerror = () => reject(request.error);
+  });
+}
+
+/**
+ * Runs `action` in one transaction, and gives its result after the commit. The connection is closed afterwards, so
+ * that it never blocks another tab, and storage that the user cleared is created again.
+ *
+ * @template T
+ * @param {(blobs: IDBObjectStore, entries: IDBObjectStore) => Promise<T>} action
+ */
+async function cacheTransaction(action) {
+  const opening = indexedDB.open(CACHE_DATABASE, 1);
+  opening.onupgradeneeded = () => {
+    // Two stores, so that recording a use does not write the Blob again.
+    opening.result.createObjectStore('blobs');
+    opening.result.createObjectStore('entries', { keyPath: 'key' }).createIndex('usedAt', 'usedAt');
+  };
+  const database = await requestResult(opening);
+  try {
+    const transaction = database.transaction(['blobs', 'entries'], 'readwrite', { durability: 'relaxed' });
+    const ended = new Promise((resolve) => (transaction.oncomplete = transaction.onabort = resolve));
+    const result = await action(transaction.objectStore('blobs'), transaction.objectStore('entries'));
+    await ended;
+    return result;
+  } finally {
+    database.close();
+  }
+}
+
+/**
+ * The promise's value, or `undefined` if it is rejected or takes too long.
+ *
+ * @template T
+ * @param {number} timeoutMs
+ * @param {Promise<T>} promise
+ * @returns {Promise<T | undefined>}
+ */
+function orUndefined(timeoutMs, promise) {
+  return new Promise((resolve) => {
+    const timer = setTimeout(() => resolve(undefined), timeoutMs);
+    promise.then(resolve, () => resolve(undefined)).finally(() => clearTimeout(timer));
+  });
+}
+
+async function cacheCapacity() {
+  // `navigator.storage` is missing on plain http.
+  const estimate = await orUndefined(CACHE_READ_TIMEOUT_MS, (async () => navigator.storage.estimate())());
+  return Math.min(CACHE_MAX_BYTES, (estimate?.quota ?? Infinity) / 2);
+}
+
+/**
+ * Adds `addedBytes` to the total, then deletes expired entries, and the least recently used ones beyond `maxBytes`.
+ *
+ * @param {IDBObjectStore} blobs
+ * @param {IDBObjectStore} entries
+ * @param {number} addedBytes
+ * @param {number} maxBytes
+ */
+async function evictFiles(blobs, entries, addedBytes, maxBytes) {
+  let total = ((await requestResult(blobs.get(CACHE_TOTAL_KEY))) ?? 0) + addedBytes;
+  for (;;) {
+    /** @type {CacheEntry[]} */
+    const [oldest] = await requestResult(entries.index('usedAt').getAll(null, 1));
+    if (!oldest || (total <= maxBytes && Date.now() - oldest.usedAt <= CACHE_MAX_AGE_MS)) break;
+    blobs.delete(oldest.key);
+    entries.delete(oldest.key);
+    total -= oldest.size;
+  }
+  blobs.put(total, CACHE_TOTAL_KEY);
+}
+
+let areExpiredFilesDeleted = false;
+
+/**
+ * @param {string} key
+ * @returns {Promise<Blob | undefined>}
+ */
+async function cacheGet(key) {
+  const reading = cacheTransaction(async (blobs, entries) => {
+    // Once per visit, for devices that only read.
+    if (!areExpiredFilesDeleted) await evictFiles(blobs, entries, 0, Infinity);
+    areExpiredFilesDeleted = true;
+    /** @type {Blob | undefined} */
+    const blob = await requestResult(blobs.get(key));
+    if (blob) entries.put({ key, size: blob.size, usedAt: Date.now() });
+    return blob;
+  });
+  // Browsers keep Blobs in separate files, which can be lost while the record remains.
+  const readable = reading.then((blob) => blob?.slice(-1).arrayBuffer().then(() => blob));
+  return orUndefined(CACHE_READ_TIMEOUT_MS, readable);
+}
+
+/**
+ * @param {string} key
+ * @param {Blob} blob
+ * @returns {Promise<void>}
+ */
+async function cachePut(key, blob) {
+  const capacity = await cacheCapacity();
+  if (blob.size > capacity) return;
+  const writing = cacheTransaction(async (blobs, entries) => {
+    /** @type {CacheEntry | undefined} */
+    const replaced = await requestResult(entries.get(key));
+    entries.delete(key);
+    await evictFiles(blobs, entries, blob.size - (replaced?.size ?? 0), capacity);
+    blobs.put(blob, key);
+    entries.put({ key, size: blob.size, usedAt: Date.now() });
+  });
+  await orUndefined(CACHE_WRITE_TIMEOUT_MS, writing);
+}
+
+Object.assign(globalThis, { cacheGet, cachePut });

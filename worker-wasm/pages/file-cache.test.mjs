@@ -1,0 +1,92 @@
+import assert from 'node:assert/strict';
+import { readFileSync } from 'node:fs';
+import { test } from 'node:test';
+import { runInNewContext } from 'node:vm';
+import { IDBFactory, IDBObjectStore } from 'fake-indexeddb';
+
+const source = readFileSync(new URL('file-cache.js', import.meta.url), 'utf8');
+const DAY = 24 * 3600 * 1000;
+let now = 0;
+
+/** The script's globals in a new tab. */
+function tab(indexedDB, globals = {}) {
+  const scope = { indexedDB, navigator: {}, Date: { now: () => ++now }, setTimeout, clearTimeout, ...globals };
+  runInNewContext(source, scope);
+  return scope;
+}
+
+const withQuota = (quota) => ({ navigator: { storage: { estimate: async () => ({ quota }) } } });
+const bytes = (size) => new Blob([new Uint8Array(size)]);
+
+async function cached({ cacheGet }, keys) {
+  let found = '';
+  for (const key of keys) if (await cacheGet(key)) found += key;
+  return found;
+}
+
+test('another tab gets the bytes and the type', async () => {
+  const storage = new IDBFactory();
+  await tab(storage).cachePut('a', new Blob(['text'], { type: 'application/wasm' }));
+  const blob = await tab(storage).cacheGet('a');
+  assert.deepEqual([await blob.text(), blob.type], ['text', 'application/wasm']);
+  assert.equal(await tab(storage).cacheGet('b'), undefined);
+});
+
+test('the least recently used files go beyond half of the quota', async () => {
+  const cache = tab(new IDBFactory(), withQuota(60));
+  for (const key of 'abcc') await cache.cachePut(key, bytes(10));
+  await cache.cacheGet('a');
+  await cache.cachePut('d', bytes(10));
+  await cache.cachePut('e', bytes(31));
+  assert.equal(await cached(cache, 'abcde'), 'acd');
+});
+
+test('without a known quota the limit is 1 GiB', async () => {
+  const cache = tab(new IDBFactory());
+  const half = new Blob(Array(512).fill(bytes(2 ** 20)));
+  for (const key of 'abc') await cache.cachePut(key, half);
+  assert.equal(await cached(cache, 'abc'), 'bc');
+});
+
+test('tabs that write at once keep the limit together', async () => {
+  const storage = new IDBFactory();
+  await Promise.all([...'abcdef'].map((key) => tab(storage, withQuota(60)).cachePut(key, bytes(10))));
+  assert.equal((await cached(tab(storage), 'abcdef')).length, 3);
+});
+
+test('files that were not used for seven days go', async () => {
+  const storage = new IDBFactory();
+  for (const key of 'ab') await tab(storage).cachePut(key, bytes(1));
+  now += 6 * DAY;
+  await tab(storage).cacheGet('a');
+  now += 2 * DAY;
+  assert.equal(await cached(tab(storage), 'ba'), 'a');
+});
+
+test('storage that is missing, forbidden or silent is an empty cache', async () => {
+  const forbidden = { open: () => assert.fail('SecurityError') };
+  const silent = { open: () => ({}) };
+  for (const storage of [undefined, forbidden, silent]) {
+    const cache = tab(storage, { setTimeout: (callback) => setTimeout(callback, 1) });
+    assert.equal(await cache.cachePut('a', bytes(1)), undefined);
+    assert.equal(await cache.cacheGet('a'), undefined);
+  }
+});
+
+test('a write that the browser aborts loses nothing', async (t) => {
+  const cache = tab(new IDBFactory(), withQuota(20));
+  await cache.cachePut('a', bytes(10));
+  const put = t.mock.method(IDBObjectStore.prototype, 'put', function () {
+    this.transaction.abort();
+  });
+  await cache.cachePut('b', bytes(10));
+  put.mock.restore();
+  assert.equal(await cached(cache, 'ab'), 'a');
+});
+
+test('a Blob whose file is lost is a miss', async (t) => {
+  const cache = tab(new IDBFactory());
+  await cache.cachePut('a', bytes(1));
+  t.mock.method(Blob.prototype, 'arrayBuffer', () => Promise.reject(new Error('NotFoundError')));
+  assert.equal(await cache.cacheGet('a'), undefined);
+});
