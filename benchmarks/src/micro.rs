@@ -100,7 +100,7 @@ fn leaf(number: u8) -> Leaf {
     });
     let shards = (0..MAX_ATTEMPTS_PER_LEAF as u64).map(|shard| (ShardIndex(shard), 1));
     Leaf::Assign(AssignLeaf {
-        version: ProtocolVersion::V1,
+        version: ProtocolVersion::CURRENT,
         worker: "worker-1".parse().expect("a valid name"),
         session: SessionId::from_bytes([1; 16]),
         nonce: Nonce::from_bytes([number; 16]),

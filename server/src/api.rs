@@ -22,6 +22,7 @@ pub(crate) mod openapi;
 pub(crate) mod packages;
 pub(crate) mod prometheus;
 pub(crate) mod response_budget;
+pub(crate) mod result_files;
 mod route;
 pub(crate) mod router;
 mod routes;

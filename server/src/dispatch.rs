@@ -341,6 +341,30 @@ impl Dispatch {
             .await
     }
 
+    /// Whether the session holds an attempt of the job.
+    ///
+    /// # Errors
+    /// [`Overloaded`].
+    pub(crate) async fn holds(&self, session: SessionId, job: JobId) -> Result<bool, Overloaded> {
+        self.ask(|reply| Message::Holds(session, job, reply)).await
+    }
+
+    /// The number of workers, and the bytes left of their daily limits; `None` if one has no limit, or there is none.
+    ///
+    /// # Errors
+    /// [`Overloaded`].
+    pub(crate) async fn data_left(&self) -> Result<Option<(usize, u64)>, Overloaded> {
+        self.ask(Message::DataLeft).await
+    }
+
+    /// The unfinished call jobs that no client has followed on this node for so long.
+    ///
+    /// # Errors
+    /// [`Overloaded`].
+    pub(crate) async fn unfollowed(&self, time: Duration) -> Result<Vec<JobId>, Overloaded> {
+        self.ask(|reply| Message::Unfollowed(time, reply)).await
+    }
+
     async fn ask<T>(
         &self,
         message: impl FnOnce(oneshot::Sender<T>) -> Message,

@@ -1,5 +1,6 @@
 //! Server startup and shutdown.
 
+mod abandoned_calls;
 pub(crate) mod banner;
 pub(crate) mod core_dumps;
 pub mod health_check;
@@ -216,6 +217,7 @@ impl Server {
                 reputation: store.reputation().await?,
                 struck: Arc::clone(&struck),
                 runtimes: pages.runtimes(),
+                max_output_bytes: config.jobs.max_output_bytes,
             },
             (unfinished, ended),
         );
@@ -381,6 +383,7 @@ impl Server {
         let reputation = tokio::spawn(reputation.run(last_results.clone()));
         let visits = tokio::spawn(Arc::clone(&app.gateway).note_visits());
         let expiry = tokio::spawn(Arc::clone(&app.storage).remove_expired());
+        let abandoned = tokio::spawn(abandoned_calls::cancel(app.clone()));
         let room = tokio::spawn(result_quota::watch(app.clone()));
         let url = format!("http://{}{}", listener.local_addr()?, app.base_path);
         let leave = CancellationToken::new();
@@ -426,6 +429,7 @@ impl Server {
         let known = tokio::spawn(node_sync::send_heartbeats(Arc::clone(&store)));
         jumps.abort();
         visits.abort();
+        abandoned.abort();
         room.abort();
         expiry.abort();
         // Nobody can be answered any more, and others wait for the workers.

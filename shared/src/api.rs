@@ -4,6 +4,7 @@
 //! rules in `job`. JSON returned by a script is passed through verbatim, parsed only enough to check that it
 //! is one value.
 
+mod calls;
 mod checked;
 mod choice;
 mod datasets;
@@ -31,6 +32,7 @@ mod time;
 mod workers;
 
 pub use crate::spec::language::Language;
+pub use calls::{CALLS_CONTENT_TYPE, CallsProgress, CallsRequest};
 pub use checked::{Checked, WrongResults};
 pub use choice::UnknownChoice;
 pub use datasets::{
@@ -61,7 +63,7 @@ pub use reduced::{
     AggregateObject, AggregateValue, AggregateView, DerivedRatios, ReducedResult, ReducerView,
 };
 pub use results::{ItemError, ItemsResult, RESULT_FORMATS, ResultLine, ResultsEnd};
-pub use run::{KnownRow, PackageList, PackageView, RedundancyName, RunRequest};
+pub use run::{KnownRow, PackageList, PackageView, RedundancyName, Requires, RunRequest};
 pub use service::{
     AuthCheck, Connection, CustomJobLimits, Health, ProxiesTrusted, PublicConfig, WorkerEntry,
 };

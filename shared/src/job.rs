@@ -15,14 +15,15 @@ pub use crate::spec::adjust::{Capacity, FanOut, RAN_AS_A_WHOLE, advice, downgrad
 pub use crate::spec::kinds::{Operands, RunJs};
 pub use crate::spec::policy::{OnShardError, Policy, Priority};
 pub use crate::spec::program::{
-    Data, JobFile, PROGRAM_FILE, Program, RUNTIME_FILE, Runtimes, WHEELS, files_of_items,
-    names_files, read_file_list,
+    Data, InlineItems, JobFile, PROGRAM_FILE, Program, RUNTIME_FILE, Runtimes, WHEELS,
+    files_of_items, names_files, read_file_list,
 };
 pub use crate::spec::redundancy::{CheckRule, KnownResult, Redundancy};
+pub use crate::spec::resources::SCRIPT_MEMORY_MB;
 pub use crate::spec::text::SharedText;
 pub use error::JobRequestError;
 pub use number::typed_integer;
 pub use program_request::{Found, Package, ProgramRequest, ProgramRequestError, Source};
 pub use request::{JobLimits, parse_add, parse_run_js};
 
-pub use crate::task::JobSpec;
+pub use crate::task::{JobSpec, TaskContext, environment_id, file_list_id};

@@ -99,6 +99,9 @@ pub const MAX_ATTEMPTS_PER_MESSAGE: usize = 16_384;
 /// as [`MAX_TICKETS_PER_FRAME`] of the longest tickets.
 pub const MIN_FRAME_BYTES: usize = 640 * 1024;
 
+/// Entries in each list of a worker's status at most.
+pub const MAX_STATUS_ENTRIES: usize = 64;
+
 /// Tickets in one frame at most.
 pub const MAX_TICKETS_PER_FRAME: usize = 16;
 

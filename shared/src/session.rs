@@ -37,6 +37,7 @@ use crate::time::{Millis, Reading};
 use crate::wire::{
     self, Assign, AttemptRange, ByeReason, Credential, Hello, ProtocolVersion, RefusalReason,
     Refused, ShardResult, SignedLeaf, ToServer, ToWorker, Welcome, WireError, WorkerLimits,
+    WorkerStatus,
 };
 
 /// Timeout for the server's response to hello, in milliseconds.
@@ -69,6 +70,9 @@ pub struct Session {
     slots_sent: u16,
     /// Whether the tab was hidden in the last device update sent.
     was_hidden: bool,
+    /// The driver's last report; `None` for a driver without executors.
+    worker_status: Option<WorkerStatus>,
+    status_sent: Option<WorkerStatus>,
     next_beat: Millis,
     /// Time of the last message from the server.
     last_received: Reading,
@@ -100,6 +104,8 @@ impl Session {
             credit_sent: 0,
             slots_sent: 0,
             was_hidden: false,
+            worker_status: None,
+            status_sent: None,
             next_beat: Millis(0),
             last_received: Reading::default(),
             flush: Flush::default(),
@@ -134,6 +140,13 @@ impl Session {
                     self.refuse(&wire::to_ranges(hopeless), reason);
                 }
             }
+            Input::FileOverLimit(hash) => {
+                self.contents.give_up(hash);
+                let attempts = self.batches.withdraw_reading(hash);
+                self.refuse(&wire::to_ranges(attempts), RefusalReason::DataLimit);
+            }
+            Input::RunOverLimit(attempts) => self.give_back(&attempts, RefusalReason::DataLimit),
+            Input::Status(status) => self.worker_status = Some(status),
             Input::SandboxAlive => self.alive_at = now.mono,
             Input::Slots(slots) => self.config.slots = slots.max(1),
             Input::Device(device) => self.config.device = device,
@@ -172,6 +185,22 @@ impl Session {
     /// Attempts that wait to be started.
     pub const fn queued(&self) -> usize {
         self.batches.counts().queued
+    }
+
+    /// Whether a queued job lists this file as its own, rather than as an item's.
+    pub fn is_job_file(&self, hash: Digest32) -> bool {
+        let mut files = self.batches.job_files(self.contents.known());
+        files.any(|(_, files)| files.contains(&hash))
+    }
+
+    /// The queued jobs whose own files are being downloaded.
+    pub fn downloading(&self) -> Vec<&LeafJob> {
+        if !self.contents.wants_files() {
+            return Vec::new();
+        }
+        let jobs = self.batches.job_files(self.contents.known());
+        let lacking = jobs.filter(|(_, files)| !files.iter().all(|it| self.contents.has_file(*it)));
+        lacking.map(|(job, _)| job).collect()
     }
 
     /// When [`Input::Tick`] is due.
@@ -225,11 +254,17 @@ impl Session {
     fn say_hello(&mut self, now: Reading, entropy: &mut dyn Entropy) {
         let challenge = self.ask_time(now, entropy);
         self.link.opened(now.mono.plus(HELLO_TIMEOUT_MS));
-        self.credit_sent = self.credit();
+        // Credit follows the status, or the server would assign work before it knows the device's limits.
+        self.credit_sent = if self.worker_status.is_some() {
+            0
+        } else {
+            self.credit()
+        };
+        self.status_sent = None;
         self.slots_sent = self.config.slots;
         self.was_hidden = self.config.device.is_hidden();
         let hello = Hello {
-            version: ProtocolVersion::V1,
+            version: ProtocolVersion::CURRENT,
             credential: self.config.credential.clone(),
             worker: self.config.worker.clone(),
             secret: self.config.secret.clone(),
@@ -244,6 +279,8 @@ impl Session {
         if self.config.arithmetic != 0 {
             self.send(&ToServer::Arithmetic(self.config.arithmetic));
         }
+        self.tell_status();
+        self.tell_credit();
     }
 
     fn ask_time(&mut self, now: Reading, entropy: &mut dyn Entropy) -> Nonce {

@@ -7,4 +7,5 @@ pub(crate) mod language;
 pub(crate) mod policy;
 pub(crate) mod program;
 pub(crate) mod redundancy;
+pub(crate) mod resources;
 pub(crate) mod text;

@@ -13,7 +13,7 @@ use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
 
-use crate::ids::Digest32;
+use crate::ids::{Digest32, JobId};
 use crate::limits::{MAX_ADD_OPERAND, MAX_SAFE_INTEGER};
 use crate::plan::{Plan, RandomMode};
 use crate::reduce::Reducer;
@@ -22,6 +22,7 @@ use crate::spec::language::Language;
 use crate::spec::policy::Policy;
 use crate::spec::program::{Program, Runtimes};
 use crate::spec::redundancy::{KnownResult, Redundancy};
+use crate::spec::resources::SCRIPT_MEMORY_MB;
 use crate::spec::text::SharedText;
 use crate::wire::{ResultStatus, ShardResult};
 
@@ -81,6 +82,38 @@ pub struct ProgramTask {
     pub items: Option<Digest32>,
     /// SHA-256 of the list of files ([`read_file_list`](crate::job::read_file_list)).
     pub files: Option<Digest32>,
+    /// Jobs with the same digest may share an executor. It covers key, session, language and packages.
+    pub session: Option<Digest32>,
+    /// The memory that one executor is expected to take, in MB.
+    pub memory_mb: u32,
+    /// The most that one result may upload as files, in bytes; 0 if the job keeps no results.
+    pub max_output_bytes: u64,
+}
+
+/// The parts of a task that do not come from its submission.
+#[derive(Debug, Clone, Copy)]
+pub struct TaskContext<'a> {
+    /// The server's runtime bundles.
+    pub runtimes: &'a Runtimes,
+    /// The name of the key that submitted it.
+    pub owner: &'a str,
+    /// `RESULT_MAX_BYTES`.
+    pub max_output_bytes: u64,
+}
+
+/// The number by which worker and scheduler refer to the executors of a session, or of a job without one.
+pub fn environment_id(job: JobId, session: Option<Digest32>) -> u128 {
+    session.map_or(u128::from_le_bytes(*job.as_bytes()), file_list_id)
+}
+
+/// The number by which they refer to the file list with this hash.
+pub fn file_list_id(hash: Digest32) -> u128 {
+    u128::from_le_bytes(
+        *hash
+            .as_bytes()
+            .first_chunk()
+            .expect("a SHA-256 has 32 bytes"),
+    )
 }
 
 /// A runnable task: the signed task with the contents that it references.
@@ -115,6 +148,12 @@ pub struct ProgramData {
     pub items: Option<Arc<str>>,
     /// The list of files.
     pub files: Option<Arc<str>>,
+    /// As in [`ProgramTask`].
+    pub session: Option<Digest32>,
+    /// As in [`ProgramTask`].
+    pub memory_mb: u32,
+    /// As in [`ProgramTask`].
+    pub max_output_bytes: u64,
 }
 
 impl JobSpec {
@@ -166,6 +205,26 @@ impl JobSpec {
         }
     }
 
+    /// The size of its code, args and inline items, in bytes.
+    pub fn text_bytes(&self) -> usize {
+        let items = self.program().and_then(|it| it.inline_items.as_ref());
+        self.script()
+            .map_or(0, |run| run.code.len() + run.args.len())
+            + items.map_or(0, |it| it.0.len())
+    }
+
+    /// Whether it came from `POST /api/calls`.
+    pub fn is_calls(&self) -> bool {
+        self.program()
+            .is_some_and(|program| program.inline_items.is_some())
+    }
+
+    /// Whether workers may upload parts of its results as files. A reducer would see only their hashes.
+    pub fn has_result_files(&self) -> bool {
+        self.program()
+            .is_some_and(|it| it.run.reducer.is_none() || it.run.keeps_rows())
+    }
+
     /// The script, to be fitted to the cluster before the job is stored.
     pub fn script_mut(&mut self) -> Option<&mut RunJs> {
         match self {
@@ -179,23 +238,32 @@ impl JobSpec {
     /// to workers and returns its hash.
     pub fn task(
         &mut self,
-        runtimes: &Runtimes,
+        context: TaskContext<'_>,
         mut keep: impl FnMut(&mut SharedText) -> Digest32,
     ) -> Task {
+        let has_result_files = self.has_result_files();
         match self {
             Self::Add(operands) => Task::Add {
                 a: operands.a,
                 b: operands.b,
             },
             Self::RunJs(run) => Task::RunJs(script_task(run, keep)),
-            Self::Program(program) => Task::Program(ProgramTask {
-                files: program
-                    .file_list(runtimes.of(program.language))
-                    .map(|mut list| keep(&mut list)),
-                script: script_task(&mut program.run, keep),
-                language: program.language,
-                items: None,
-            }),
+            Self::Program(program) => {
+                let runtime = context.runtimes.of(program.language);
+                Task::Program(ProgramTask {
+                    files: program.file_list(runtime).map(|mut list| keep(&mut list)),
+                    session: program.session_digest(context.owner, runtime),
+                    memory_mb: program.planned_memory_mb(),
+                    max_output_bytes: if has_result_files {
+                        context.max_output_bytes
+                    } else {
+                        0
+                    },
+                    script: script_task(&mut program.run, keep),
+                    language: program.language,
+                    items: None,
+                })
+            }
         }
     }
 }
@@ -253,6 +321,30 @@ impl Task {
         }
     }
 
+    /// The digest under which it shares executors with other jobs.
+    pub const fn session(&self) -> Option<Digest32> {
+        match self {
+            Self::Add { .. } | Self::RunJs(_) => None,
+            Self::Program(task) => task.session,
+        }
+    }
+
+    /// The hash of its file list.
+    pub const fn file_list(&self) -> Option<Digest32> {
+        match self {
+            Self::Add { .. } | Self::RunJs(_) => None,
+            Self::Program(task) => task.files,
+        }
+    }
+
+    /// The memory that one executor is expected to take, in MB.
+    pub const fn memory_mb(&self) -> u32 {
+        match self {
+            Self::Add { .. } | Self::RunJs(_) => SCRIPT_MEMORY_MB,
+            Self::Program(task) => task.memory_mb,
+        }
+    }
+
     /// Whether an executor must run it, or the runtime itself knows the result.
     pub const fn needs_executor(&self) -> bool {
         match self {
@@ -286,6 +378,9 @@ impl Task {
                     language: task.language,
                     items: task.items.map(known).transpose()?,
                     files: task.files.map(known).transpose()?,
+                    session: task.session,
+                    memory_mb: task.memory_mb,
+                    max_output_bytes: task.max_output_bytes,
                 }),
             },
         })

@@ -3,6 +3,7 @@
 //! Frames are binary WebSocket messages encoded with postcard. Message order is enforced by `session` in the
 //! worker and by the gateway in the server. Add new variants at the end: postcard numbers them by position.
 
+pub mod buffers;
 mod to_server;
 mod to_worker;
 
@@ -11,7 +12,7 @@ use serde::{Deserialize, Serialize};
 
 pub use to_server::{
     Credential, DeviceFacts, ErrorText, Hello, RefusalReason, Refused, ResultBatch, ResultDetails,
-    ResultRow, ResultStatus, SelfTest, ShardResult, ToServer,
+    ResultRow, ResultStatus, SelfTest, ShardResult, ToServer, WorkerStatus,
 };
 pub use to_worker::{
     Assign, ByeReason, Disposed, Disposition, Renewed, SignedLeaf, ToWorker, Welcome, WorkerLimits,
@@ -28,8 +29,9 @@ pub const SUBPROTOCOL: &str = "cluster.v1";
 pub struct ProtocolVersion(pub u16);
 
 impl ProtocolVersion {
-    /// Signed Merkle batches, resumable sessions.
-    pub const V1: Self = Self(1);
+    /// The version that this build speaks. A change to a leaf, a message or the interface of the runtime bundles needs
+    /// a new one. `Hello` keeps its layout, so that an old page is told to reload.
+    pub const CURRENT: Self = Self(2);
 }
 
 /// Attempts `first .. first + count` of one leaf.

@@ -68,6 +68,8 @@ pub(crate) struct JoinRequest {
     pub(crate) device: DeviceFacts,
     /// The browser lets go of no WebAssembly that does not end by itself, and lets no executor read a blob.
     pub(crate) is_webkit: bool,
+    /// The default data limit does not apply: the server is on the local network, or this is `cluster join`.
+    pub(crate) is_unmetered: bool,
 }
 
 /// Runtime -> page.
@@ -147,6 +149,10 @@ pub(crate) struct RuntimeStatus {
     pub(crate) is_slowed: bool,
     /// Programs that were given up go on using processors.
     pub(crate) has_runaway_code: bool,
+    /// It is downloading or loading a runtime, packages or files.
+    pub(crate) is_loading: bool,
+    /// The daily data limit in MB, if it is reached.
+    pub(crate) reached_limit_mb: Option<u32>,
     /// Number of the day, counted from 1970, local time.
     pub(crate) day: u32,
     /// Bytes that were carried on that day.

@@ -25,6 +25,8 @@ mod platform;
 mod sandbox;
 #[cfg(target_family = "wasm")]
 mod socket;
+#[cfg(target_family = "wasm")]
+mod uploads;
 
 #[cfg(target_family = "wasm")]
-pub(crate) use driver::start;
+pub(crate) use {driver::start, traffic::is_local_host};

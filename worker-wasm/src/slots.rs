@@ -22,17 +22,19 @@ pub(crate) fn slots_of(device: &DeviceFacts) -> u16 {
         .clamp(1, MAX_SLOTS)
 }
 
-/// MiB that an executor takes with Python in it.
-const INTERPRETER_MIB: f64 = 150.0;
 /// GiB of a phone, and of another device, whose browser does not tell.
 const USUAL_MEMORY: (f64, f64) = (2.0, 4.0);
 
-/// Interpreters of a device, 1 at least: a quarter of its memory is for them.
-pub(crate) fn interpreters_of(device: &DeviceFacts) -> usize {
+/// The memory for all executors, in MB: a quarter of the device's.
+pub(crate) fn executor_memory_mb(device: &DeviceFacts) -> u32 {
     let (phone, other) = USUAL_MEMORY;
     let usual = if device.mobile { phone } else { other };
-    let memory = device.device_memory_gb.unwrap_or(usual);
-    ((memory * 256.0 / INTERPRETER_MIB) as usize).max(1)
+    (device.device_memory_gb.unwrap_or(usual) * 256.0) as u32
+}
+
+/// The most that a job may require, in MB: half of the device's memory. Such a job gets one slot.
+pub(crate) fn max_required_memory_mb(device: &DeviceFacts) -> u32 {
+    executor_memory_mb(device).saturating_mul(2)
 }
 
 fn by_memory(device: &DeviceFacts) -> Option<u16> {
@@ -108,20 +110,21 @@ mod tests {
     }
 
     #[test]
-    fn interpreters_are_as_many_as_memory_bears() {
-        for (memory, mobile, interpreters) in [
-            (Some(0.5), true, 1),
-            (Some(2.0), true, 3),
-            (Some(8.0), false, 13),
-            (None, true, 3),
-            (None, false, 6),
+    fn executors_get_a_quarter_of_the_memory() {
+        for (memory, mobile, megabytes) in [
+            (Some(0.5), true, 128),
+            (Some(2.0), true, 512),
+            (Some(8.0), false, 2048),
+            (None, true, 512),
+            (None, false, 1024),
         ] {
             let device = DeviceFacts {
                 device_memory_gb: memory,
                 mobile,
                 ..DeviceFacts::default()
             };
-            assert_eq!(interpreters_of(&device), interpreters, "{memory:?}");
+            assert_eq!(executor_memory_mb(&device), megabytes, "{memory:?}");
+            assert_eq!(max_required_memory_mb(&device), 2 * megabytes);
         }
     }
 

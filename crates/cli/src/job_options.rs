@@ -1,7 +1,7 @@
-//! Scheduling flags shared by `run`, `map` and `run-js`: seed, priority, error policy and speculation.
+//! Scheduling flags shared by `run`, `map` and `run-js`: seed, priority, error policy, memory and session.
 
 use serde::de::DeserializeOwned;
-use shared::api::RunRequest;
+use shared::api::{Requires, RunRequest};
 use shared::job::{JobRequestError, Priority};
 
 use crate::failure::Failure;
@@ -24,6 +24,12 @@ pub(crate) struct JobOptions {
     /// Do not run a duplicate of a slow shard on a second device
     #[arg(long)]
     no_speculation: bool,
+    /// Memory that one shard needs; only devices with enough run the job [default: estimated]
+    #[arg(long, value_name = "MB", value_parser = clap::value_parser!(u32).range(1..))]
+    memory_mb: Option<u32>,
+    /// Reuse the loaded runtime, packages and models of earlier jobs with this session name
+    #[arg(long, value_name = "NAME")]
+    session: Option<String>,
 }
 
 impl JobOptions {
@@ -34,6 +40,12 @@ impl JobOptions {
         let policies = ["record", "fold", "fail", "skip"];
         request.on_shard_error = word("on-shard-error", self.on_shard_error.as_deref(), &policies)?;
         request.speculation = self.no_speculation.then_some(false);
+        request.session.clone_from(&self.session);
+        if self.memory_mb.is_some() {
+            request.requires = Some(Requires {
+                memory_mb: self.memory_mb,
+            });
+        }
         Ok(())
     }
 }

@@ -22,13 +22,13 @@ const PAGE_DIRS: [&str; 3] = [
 /// The editor of the client page, as `cargo xtask editor` has bundled it, and the name that scripts have for it.
 const EDITOR_FILE: &str = "client-wasm/editor/bundle.js";
 pub(crate) const EDITOR: &str = "editor.js";
-/// The entry point of the runtime's Web Worker, and a script that is put in front of it to save a request.
+/// The entry point of the runtime's Web Worker, and the scripts that are put in front of it to save requests.
 const RUNTIME_SCRIPT: &str = "worker-runtime.js";
-const FILE_CACHE: &str = "file-cache.js";
+const RUNTIME_PARTS: [&str; 2] = ["file-cache.js", "transfers.js"];
 /// The frame that job code runs in.
 const SANDBOX_DIR: &str = "worker-wasm/sandbox";
 /// The scripts that run before job code, as one function: each may use what those before it have made.
-const TRAMPOLINE: [&str; 17] = [
+const TRAMPOLINE: [&str; 21] = [
     "primordials",
     "text",
     "values",
@@ -42,6 +42,10 @@ const TRAMPOLINE: [&str; 17] = [
     "shard",
     "errors",
     "outcomes",
+    "binary",
+    "modules",
+    "rows",
+    "idle",
     "replies",
     "work",
     "self-test",
@@ -71,10 +75,11 @@ pub(crate) fn collect(root: &Path) -> Result<Assets> {
         for file in files_in(&root.join(folder))? {
             match extension(&file) {
                 "html" => {}
-                _ if name_of(&file) == FILE_CACHE => {}
+                _ if RUNTIME_PARTS.contains(&&*name_of(&file)) => {}
                 _ if name_of(&file) == RUNTIME_SCRIPT => {
-                    let cache = fs::read_to_string(file.with_file_name(FILE_CACHE))?;
-                    let script = [cache, fs::read_to_string(&file)?].concat();
+                    let names = RUNTIME_PARTS.into_iter().chain([RUNTIME_SCRIPT]);
+                    let parts = names.map(|name| fs::read_to_string(file.with_file_name(name)));
+                    let script = parts.collect::<Result<String, _>>()?;
                     assets.add_template(RUNTIME_SCRIPT, compact(&script))?;
                 }
                 "css" | "js" => {

@@ -21,6 +21,12 @@ pub trait BlobIndex {
     /// Bytes of a file of the owner's, which counts as used at this moment.
     fn use_file(&self, file: Digest32, owner: String) -> StoreFuture<Option<u64>>;
 
+    /// Records a file that a worker uploaded as part of a result. It is kept until the job is deleted.
+    fn add_result_file(&self, job: JobId, file: Digest32, bytes: u64) -> StoreFuture<()>;
+
+    /// Whether a file is part of a stored job's result.
+    fn is_result_file(&self, file: Digest32) -> StoreFuture<bool>;
+
     /// The unfinished jobs that need a file, by themselves or for an item.
     fn jobs_needing(&self, file: Digest32) -> StoreFuture<Vec<JobId>>;
 

@@ -99,7 +99,15 @@ pub(crate) async fn here(
         return Ok(Some(Content::Text(text)));
     }
     if let Some(slice) = app.slices.get(hash) {
-        return Ok(Some(Content::Items(slice.items.dataset, slice.shards)));
+        return Ok(Some(match slice.items.dataset() {
+            Some(dataset) => Content::Items(dataset, slice.shards),
+            None => Content::Text(
+                slice
+                    .read()
+                    .map_err(|error| unreadable(hash, &error))?
+                    .into(),
+            ),
+        }));
     }
     let jobs = app.store.jobs_needing(hash).await?;
     let is_needed = !jobs.is_empty() && app.dispatch.works_on(session, jobs).await?;

@@ -94,8 +94,11 @@ pub(crate) async fn show(
     request: Request,
 ) -> Result<Response, ApiError> {
     let hash = parse(hash)?;
-    let found = app.storage.use_file(hash, client.owner()).await?;
-    found.ok_or(ApiError::UnknownFile)?;
+    // Every key may read results, and so the files in them.
+    if !app.storage.use_result_file(hash).await? {
+        let found = app.storage.use_file(hash, client.owner()).await?;
+        found.ok_or(ApiError::UnknownFile)?;
+    }
     let tag = format!("\"{hash}\"");
     let mut response = if knows(request.headers(), &tag) {
         StatusCode::NOT_MODIFIED.into_response()

@@ -89,7 +89,10 @@ impl Attempt {
     }
 
     /// The stored response, if any. `body` is the hash of the decoded body.
-    pub(super) fn earlier(&self, body: Digest32) -> Result<Option<Response>, ApiError> {
+    pub(super) fn stored_response(
+        &self,
+        body: Digest32,
+    ) -> Result<Option<&StoredResponse>, ApiError> {
         let Some(named) = &self.0 else {
             return Ok(None);
         };
@@ -99,6 +102,14 @@ impl Attempt {
         if earlier.request != named.request(body) {
             return Err(ApiError::OtherRequest);
         }
+        Ok(Some(earlier))
+    }
+
+    /// The same, ready to be sent again.
+    pub(super) fn earlier(&self, body: Digest32) -> Result<Option<Response>, ApiError> {
+        let Some(earlier) = self.stored_response(body)? else {
+            return Ok(None);
+        };
         let status = StatusCode::from_u16(earlier.status).map_err(|_| ApiError::Internal)?;
         let content_type = (header::CONTENT_TYPE, "application/json");
         let answer = (status, [content_type], [REPLAYED], earlier.body.clone());
@@ -170,6 +181,15 @@ pub(crate) struct Origin {
 }
 
 impl Origin {
+    /// `request` is the hash of the body.
+    pub(super) const fn new(client: Submitter, request: Digest32, attempt: Attempt) -> Self {
+        Self {
+            client,
+            request,
+            attempt,
+        }
+    }
+
     /// As [`Attempt::answer`].
     pub(super) fn answer(
         &self,

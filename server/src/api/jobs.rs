@@ -1,9 +1,11 @@
 //! Job routes: submission, status and control.
 
 mod archive;
+mod calls;
 mod checking;
 mod collected;
 mod control;
+mod data_limits;
 mod events;
 mod lookup;
 pub(super) mod misspelt;
@@ -17,6 +19,7 @@ mod stream;
 mod submit;
 
 pub(crate) use archive::{list, remove, retry};
+pub(crate) use calls::calls;
 pub(crate) use control::{cancel, pause, resume, stop_all};
 pub(crate) use events::{Events, events};
 pub(crate) use request::request;

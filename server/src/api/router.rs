@@ -11,7 +11,9 @@ use axum::routing::{get, post};
 use tower_http::catch_panic::CatchPanicLayer;
 
 use crate::api;
-use crate::api::{contents, entry, health, links, metrics, prometheus, response_budget, throttle};
+use crate::api::{
+    contents, entry, health, links, metrics, prometheus, response_budget, result_files, throttle,
+};
 use crate::app::App;
 use crate::gateway;
 use crate::http::{middleware, pages, problem};
@@ -51,7 +53,11 @@ pub(crate) fn router(app: App) -> Router {
     let mut calls = Router::new()
         .route(&at("/api/worker/metrics"), get(metrics::worker))
         .route(&at("/api/worker/entry"), get(entry::show))
-        .route(&at("/api/content/{hash}"), get(contents::show));
+        .route(&at("/api/content/{hash}"), get(contents::show))
+        .route(
+            &at("/api/content/results/{job}"),
+            post(result_files::upload),
+        );
     for route in api::routes() {
         calls = calls.route(&at(route.path), route.handlers);
     }

@@ -2,11 +2,11 @@
 
 use serde_json::{Value, json};
 use shared::api::{
-    AddCreated, AuthCheck, ClusterMetrics, Connection, Controlled, DatasetItems, DatasetList,
-    DatasetView, FileList, FileStored, Health, InviteCreated, InviteList, InviteRevoked,
-    InviteWish, JobCreated, JobList, JobShards, JobState, KeyCreated, KeyList, KeyWish, NodeList,
-    PackageList, PublicConfig, RESULT_FORMATS, RunJsRequest, RunRequest, Stopped, WorkerList,
-    WorkerOrdered,
+    AddCreated, AuthCheck, CALLS_CONTENT_TYPE, CallsRequest, ClusterMetrics, Connection,
+    Controlled, DatasetItems, DatasetList, DatasetView, FileList, FileStored, Health,
+    InviteCreated, InviteList, InviteRevoked, InviteWish, JobCreated, JobList, JobShards, JobState,
+    KeyCreated, KeyList, KeyWish, NodeList, PackageList, PublicConfig, RESULT_FORMATS,
+    RunJsRequest, RunRequest, Stopped, WorkerList, WorkerOrdered,
 };
 use shared::job::Operands;
 
@@ -58,6 +58,19 @@ fn jobs_and_results() -> Vec<Route> {
                     400,
                     "a field is invalid, or names something that does not exist",
                 )
+                .refuses(
+                    409,
+                    "referenced files are not uploaded: 'missing' lists them",
+                )
+                .refuses(507, FULL),
+        ),
+        at("/api/calls").post(
+            jobs::calls,
+            Operation::submit("Runs a program over inline items, and streams the results")
+                .takes::<CallsRequest>(json!({"job": {"code": "return 2 * item", "items": [21]}}))
+                .repeatable()
+                .gives_bytes(200, CALLS_CONTENT_TYPE)
+                .refuses(400, "a field is invalid")
                 .refuses(
                     409,
                     "referenced files are not uploaded: 'missing' lists them",

@@ -1,5 +1,7 @@
 //! Settings for job limits and the metrics endpoint.
 
+use std::time::Duration;
+
 use shared::job::{FanOut, JobLimits};
 use shared::limits::MAX_SAFE_INTEGER;
 
@@ -20,8 +22,12 @@ settings! {
     CUSTOM_JOB_MAX_CODE_BYTES = "32768", int(1024, MIB) => max_code_bytes: usize;
     /// Maximum size of a job's args as JSON, in bytes.
     CUSTOM_JOB_MAX_ARGS_BYTES = "32768", int(1024, MIB) => max_args_bytes: usize;
-    /// Maximum size of one result, in bytes.
+    /// Maximum size of the JSON of one result, in bytes; programs store larger results as files.
     CUSTOM_JOB_MAX_RESULT_BYTES = "1048576", int_as(1024, MIB, result_bytes) => max_result_bytes: usize;
+    /// Maximum size of one result of a program, including the parts that are stored as files, in bytes.
+    RESULT_MAX_BYTES = "256mb", size(MIB, 1024 * MIB) => max_output_bytes: u64;
+    /// Function calls that no client has waited for during this time are cancelled, in seconds.
+    CALLS_ABANDONED_SEC = "3600", int_as(1, 30 * 24 * 3600, |it| Some(Duration::from_secs(it))) => calls_abandoned: Duration;
     /// Maximum total size of the results that a job with the reducer collect may store, in bytes.
     JOB_MAX_COLLECT_BYTES = "1gb", size(MIB, MIB * MIB) => max_collect_bytes: u64;
     /// Result verification for jobs that do not request it, on a cluster that anyone can join: off, recommend (adds a

@@ -46,6 +46,10 @@ pub(crate) enum RpcRequest {
     IsTaken(WorkerId),
     /// `Content`, where this session may have it.
     Content(SessionId, Digest32),
+    /// `bool`: whether this session may upload result files of the job.
+    MayUpload(SessionId, JobId),
+    /// `Vec<JobId>`: the call jobs that no client follows there.
+    Unfollowed,
 }
 
 #[derive(Debug, Serialize, Deserialize)]

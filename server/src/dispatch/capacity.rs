@@ -127,10 +127,8 @@ pub(super) async fn in_time<T>(
 
 /// Memory that an unfinished job may take, in KiB.
 fn kib_of(spec: &JobSpec) -> u32 {
-    let script = spec.script();
-    let texts = script.map_or(0, |run| run.code.len() + run.args.len());
     let reducer = spec.reducer().map_or(0, Reducer::max_bytes);
-    let kib = JOB_KIB + (texts + reducer).div_ceil(1024);
+    let kib = JOB_KIB + (spec.text_bytes() + reducer).div_ceil(1024);
     u32::try_from(kib).unwrap_or(u32::MAX)
 }
 

@@ -7,8 +7,7 @@ use shared::job::JobSpec;
 const JOB_BYTES: u64 = 512;
 
 pub(super) fn of_job(spec: &JobSpec) -> u64 {
-    let script = spec.script();
-    JOB_BYTES + script.map_or(0, |run| run.code.len() + run.args.len()) as u64
+    JOB_BYTES + spec.text_bytes() as u64
 }
 
 /// The state of a reducer replaces the one before, so only the last counts.

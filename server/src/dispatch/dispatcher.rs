@@ -143,6 +143,15 @@ impl Dispatcher {
                 let was_given = |job: &JobId| self.scheduler.was_given(session, *job);
                 let _ = reply.send(jobs.iter().any(was_given));
             }
+            Message::Holds(session, job, reply) => {
+                let _ = reply.send(self.scheduler.holds(session, job));
+            }
+            Message::DataLeft(reply) => {
+                let _ = reply.send(self.scheduler.data_left());
+            }
+            Message::Unfollowed(time, reply) => {
+                let _ = reply.send(self.shell.unfollowed(time));
+            }
             Message::SessionOf(worker, reply) => {
                 let _ = reply.send(self.scheduler.session_of(&worker));
             }

@@ -60,6 +60,8 @@ pub(crate) struct DispatchParts {
     pub struck: Arc<Notify>,
     /// The runtimes of other languages.
     pub runtimes: Runtimes,
+    /// `RESULT_MAX_BYTES`.
+    pub max_output_bytes: u64,
 }
 
 /// Commit outcome of a delta: job, seq and result.
@@ -85,7 +87,7 @@ impl EffectRunner {
     ) -> Self {
         Self {
             commits,
-            jobs: RunningJobs::with(parts.runtimes),
+            jobs: RunningJobs::with(parts.runtimes, parts.max_output_bytes),
             sessions: Sessions::default(),
             stats: Stats::open(ended, parts.retention),
             event_log: EventLog::new(parts.events),
@@ -121,6 +123,9 @@ impl EffectRunner {
     }
 
     fn open_items(&self, spec: &JobSpec) -> Option<Arc<Items>> {
+        if let Some(items) = &spec.program()?.inline_items {
+            return Some(Arc::new(Items::inline(items)));
+        }
         let dataset = spec.program()?.data?.dataset;
         let opened = self.parts.storage.items(dataset);
         opened
@@ -197,6 +202,10 @@ impl EffectRunner {
 
     pub(super) fn watch(&mut self, job: JobId) -> Option<Watch> {
         self.jobs.watch(job)
+    }
+
+    pub(super) fn unfollowed(&mut self, time: Duration) -> Vec<JobId> {
+        self.jobs.unfollowed(time)
     }
 
     pub(super) fn worker_rows(&self, views: &[WorkerView]) -> Vec<LiveWorker> {
@@ -500,7 +509,7 @@ impl EffectRunner {
         let items = self.jobs.slices(&jobs);
         let issued_at = self.parts.clock.signing();
         let leaf = Leaf::Assign(AssignLeaf {
-            version: ProtocolVersion::V1,
+            version: ProtocolVersion::CURRENT,
             worker,
             session,
             nonce,

@@ -42,7 +42,55 @@ pub(crate) fn waiting_for(
             }
         });
     }
-    blocked_reason(progress, has_workers).map(str::to_owned)
+    if let Some(BlockedReason::Unfit {
+        devices,
+        data_limit,
+        memory,
+        refused,
+    }) = progress.blocked_reason
+    {
+        return Some(unfit(devices, data_limit, memory, refused));
+    }
+    let loading = (progress.loading > 0 && !progress.is_paused).then(|| {
+        format!(
+            "{} to load the runtime, packages and files",
+            devices(progress.loading)
+        )
+    });
+    blocked_reason(progress, has_workers)
+        .map(str::to_owned)
+        .or(loading)
+}
+
+fn devices(count: usize) -> String {
+    format!("{count} device{}", if count == 1 { "" } else { "s" })
+}
+
+/// For example "a suitable device (3 devices: 2 have reached their daily data limit, 1 has too little memory)".
+fn unfit(all: usize, data_limit: usize, memory: usize, refused: usize) -> String {
+    let causes = [
+        (
+            data_limit,
+            "has reached its daily data limit",
+            "have reached their daily data limit",
+        ),
+        (memory, "has too little memory", "have too little memory"),
+        (refused, "refuses the job", "refuse the job"),
+        (
+            all.saturating_sub(data_limit + memory + refused),
+            "is paused or leaving",
+            "are paused or leaving",
+        ),
+    ];
+    let causes = causes.into_iter().filter(|(count, ..)| *count > 0);
+    let causes: Vec<_> = causes
+        .map(|(count, one, many)| format!("{count} {}", if count == 1 { one } else { many }))
+        .collect();
+    format!(
+        "a suitable device ({}: {})",
+        devices(all),
+        causes.join(", ")
+    )
 }
 
 fn blocked_reason(progress: &JobProgress, has_workers: bool) -> Option<&'static str> {
@@ -69,7 +117,7 @@ fn blocked_reason(progress: &JobProgress, has_workers: bool) -> Option<&'static 
         Some(BlockedReason::Losses) => {
             Some("another worker: those connected were lost while running it")
         }
-        Some(BlockedReason::Voters(_)) | None => None,
+        Some(BlockedReason::Voters(_) | BlockedReason::Unfit { .. }) | None => None,
     }
 }
 

@@ -1,9 +1,9 @@
 //! A stored job on its way to the scheduler.
 
-use scheduler::{JobKind, JobOutline, Owner, RemoteState, Share};
+use scheduler::{Environment, JobKind, JobOutline, Owner, RemoteState, Share};
 use shared::api::Language;
 use shared::ids::JobId;
-use shared::job::JobSpec;
+use shared::job::{JobSpec, Program, environment_id};
 use shared::reduce::ReducerState;
 use shared::time::UnixMillis;
 use store::{NewJob, OwnPart, UnfinishedJob, shards_between};
@@ -119,9 +119,9 @@ impl ReadyJob {
 
 /// As many items as are worth holding; other jobs have no such bound.
 fn max_held(spec: &JobSpec) -> u32 {
-    let data = spec.program().and_then(|program| program.data);
-    let held = data.map_or(u64::MAX, |data| {
-        let mean_bytes = data.bytes / data.items.max(1);
+    let totals = spec.program().and_then(Program::item_totals);
+    let held = totals.map_or(u64::MAX, |(items, bytes)| {
+        let mean_bytes = bytes / items.max(1);
         HELD_ITEMS_BYTES / mean_bytes.max(1)
     });
     u32::try_from(held).unwrap_or(u32::MAX)
@@ -148,6 +148,11 @@ fn outline(job: JobId, key: &str, spec: &JobSpec, high_water: u64) -> JobOutline
         known: spec.known().to_vec(),
         timeout_ms: spec.timeout_ms(),
         max_held: max_held(spec),
+        // Both are refined from the signed task when the job is added.
+        environment: Environment(environment_id(job, None)),
+        files: None,
+        start_ms: spec.program().map_or(0, Program::estimated_start_ms),
+        memory_mb: spec.program().and_then(|it| it.memory_mb).unwrap_or(0),
         seq: 0,
         completed: Default::default(),
         failed_shards: 0,

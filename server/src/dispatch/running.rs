@@ -4,12 +4,13 @@
 
 use std::collections::HashMap;
 use std::sync::Arc;
+use std::time::{Duration, Instant};
 
-use scheduler::{JobAssignment, JobOutline};
+use scheduler::{Environment, JobAssignment, JobOutline};
 use shared::api::TaskBrief;
 use shared::envelope::{LeafJob, Task};
 use shared::ids::{Digest32, JobId, WorkerId};
-use shared::job::{JobSpec, Runtimes, SharedText};
+use shared::job::{JobSpec, Runtimes, SharedText, TaskContext, environment_id, file_list_id};
 use shared::plan::Plan;
 use shared::time::UnixMillis;
 use store::blobs::items::Items;
@@ -27,6 +28,7 @@ pub(super) struct RunningJobs {
     jobs: HashMap<JobId, RunningJob>,
     contents: Contents,
     runtimes: Runtimes,
+    max_output_bytes: u64,
     /// Change notifications have ended.
     is_closed: bool,
 }
@@ -49,14 +51,17 @@ pub(super) struct RunningJob {
     /// Shard statistics; `None` if it has no shards.
     pub(super) tally: Option<Box<ShardStats>>,
     watchers: Watchers,
+    /// When it was last seen to have a watcher.
+    followed_at: Instant,
     _room: Option<OwnedSemaphorePermit>,
 }
 
 impl RunningJobs {
     /// None yet; programs in other languages are run by `runtimes`.
-    pub(super) fn with(runtimes: Runtimes) -> Self {
+    pub(super) fn with(runtimes: Runtimes, max_output_bytes: u64) -> Self {
         Self {
             runtimes,
+            max_output_bytes,
             ..Self::default()
         }
     }
@@ -65,7 +70,14 @@ impl RunningJobs {
     pub(super) fn add(&mut self, mut job: ReadyJob, items: Option<Arc<Items>>) -> JobOutline {
         let id = job.outline.job;
         let keep = |text: &mut SharedText| self.contents.keep(text, id);
-        let task = job.spec.task(&self.runtimes, keep);
+        let context = TaskContext {
+            runtimes: &self.runtimes,
+            owner: &job.owner,
+            max_output_bytes: self.max_output_bytes,
+        };
+        let task = job.spec.task(context, keep);
+        job.outline.environment = Environment(environment_id(id, task.session()));
+        job.outline.files = task.file_list().map(|it| Environment(file_list_id(it)));
         let completed = &job.outline.completed;
         let tally = ShardStats::of(job.outline.plan, completed, job.created_at, self.jobs.len());
         let running = RunningJob {
@@ -79,6 +91,7 @@ impl RunningJobs {
             events: EventNumbers::of(&job.outline),
             tally: tally.map(Box::new),
             watchers: Watchers::default(),
+            followed_at: Instant::now(),
             _room: job.room,
         };
         self.jobs.insert(job.outline.job, running);
@@ -144,12 +157,26 @@ impl RunningJobs {
 
     /// Subscribes to a job's changes; `None` if it has ended.
     pub(super) fn watch(&mut self, job: JobId) -> Option<Watch> {
-        let watchers = &mut self.jobs.get_mut(&job)?.watchers;
+        let running = self.jobs.get_mut(&job)?;
+        running.followed_at = Instant::now();
+        let watchers = &mut running.watchers;
         let watch = watchers.watch();
         if self.is_closed {
             watchers.close();
         }
         Some(watch)
+    }
+
+    /// The call jobs that have had no watcher for so long.
+    pub(super) fn unfollowed(&mut self, time: Duration) -> Vec<JobId> {
+        let calls = self.jobs.iter_mut().filter(|(_, job)| job.spec.is_calls());
+        let unfollowed = calls.filter_map(|(id, job)| {
+            if job.watchers.has_any() {
+                job.followed_at = Instant::now();
+            }
+            (job.followed_at.elapsed() >= time).then_some(*id)
+        });
+        unfollowed.collect()
     }
 
     /// Something changed that every job shows.

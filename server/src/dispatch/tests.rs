@@ -213,6 +213,7 @@ async fn fixture() -> Fixture {
         reputation: Default::default(),
         struck: Arc::default(),
         runtimes: Runtimes::default(),
+        max_output_bytes: 0,
     };
     let nothing = (Vec::new(), EndedJobs::default());
     let (dispatch, _) = Dispatch::start(SchedulerConfig::default(), parts, nothing);

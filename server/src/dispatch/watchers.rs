@@ -23,6 +23,10 @@ impl Watchers {
         }
     }
 
+    pub(super) fn has_any(&self) -> bool {
+        self.0.as_ref().is_some_and(|sender| !sender.is_closed())
+    }
+
     pub(super) fn close(&mut self) {
         self.0 = None;
     }

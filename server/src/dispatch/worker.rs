@@ -2,10 +2,12 @@
 
 use std::sync::Arc;
 
-use scheduler::{Event, JobAssignment, Network, Profile, VoterId};
+use scheduler::{Environment, Event, JobAssignment, Network, Profile, VoterId};
 use shared::api::WorkerStanding;
 use shared::ids::{Digest32, Nonce, SessionId, WorkerId};
-use shared::wire::{ByeReason, DeviceFacts, Held, Refused, ResultBatch, WorkerLimits};
+use shared::wire::{
+    ByeReason, DeviceFacts, Held, Refused, ResultBatch, WorkerLimits, WorkerStatus,
+};
 use store::invite_state::Closed;
 
 use crate::auth::admin_actions::Dismissed;
@@ -120,6 +122,8 @@ pub(crate) enum Report {
     Device(Arc<DeviceFacts>),
     /// Its numeric class.
     Arithmetic(u64),
+    /// The state of its executors and limits.
+    Status(Box<WorkerStatus>),
 }
 
 impl Report {
@@ -142,6 +146,21 @@ impl Report {
                 is_suspended: device.is_hidden(),
             },
             Self::Arithmetic(class) => Event::NumericClassReported { session, class },
+            Self::Status(status) => {
+                let environments = |ids: Vec<u128>| ids.into_iter().map(Environment).collect();
+                let warm = status.warm.into_iter();
+                let status = Box::new(scheduler::WorkerStatus {
+                    warm: warm
+                        .map(|(id, start_ms)| (Environment(id), start_ms))
+                        .collect(),
+                    loading: environments(status.loading),
+                    files: environments(status.files),
+                    uploading: status.uploading,
+                    memory_mb: status.memory_mb,
+                    data_left: status.data_left,
+                });
+                Event::WorkerStatus { session, status }
+            }
         }
     }
 }

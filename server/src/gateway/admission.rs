@@ -82,7 +82,7 @@ impl Gateway {
         hello: &Hello,
         connection: u64,
     ) -> Result<Admitted, ByeReason> {
-        if hello.version != ProtocolVersion::V1 {
+        if hello.version != ProtocolVersion::CURRENT {
             return Err(ByeReason::UnsupportedVersion);
         }
         let secret = hello.secret.digest();

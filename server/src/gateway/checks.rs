@@ -2,7 +2,7 @@
 
 use shared::limits::{
     MAX_ATTEMPTS_PER_LEAF, MAX_ATTEMPTS_PER_MESSAGE, MAX_RANGES_PER_MESSAGE, MAX_SLOTS,
-    MAX_TICKETS_PER_FRAME,
+    MAX_STATUS_ENTRIES, MAX_TICKETS_PER_FRAME,
 };
 use shared::wire::{AttemptRange, Hello, ResultBatch, ToServer};
 
@@ -42,6 +42,16 @@ pub(super) fn message(
             count(refused.len())
         }
         ToServer::Slots { slots } => self::slots(*slots),
+        ToServer::Status(status) => {
+            let lists = [
+                status.warm.len(),
+                status.loading.len(),
+                status.files.len(),
+                status.uploading.len(),
+            ];
+            let is_short = lists.iter().all(|length| *length <= MAX_STATUS_ENTRIES);
+            is_short.then_some(()).ok_or(Violation)
+        }
         ToServer::Tickets(_)
         | ToServer::Sync { .. }
         | ToServer::Credit { .. }

@@ -128,7 +128,8 @@ impl Connection {
             | ToServer::Leave
             | ToServer::Slots { .. }
             | ToServer::Device(_)
-            | ToServer::Arithmetic(_) => return Err(Violation.into()),
+            | ToServer::Arithmetic(_)
+            | ToServer::Status(_) => return Err(Violation.into()),
         };
         checks::hello(&hello)?;
         let admitted = self.gateway.admit(&hello, self.number).await;
@@ -281,6 +282,7 @@ impl Connection {
             }
             ToServer::Device(device) => Report::Device(device::tidy(*device).into()),
             ToServer::Arithmetic(class) => Report::Arithmetic(class),
+            ToServer::Status(status) => Report::Status(status),
         };
         self.report(me.claims.session, report, bytes).await
     }

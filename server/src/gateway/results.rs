@@ -6,7 +6,7 @@
 use shared::ellipsis::truncate;
 use shared::limits::{MAX_ERROR_CHARS, MAX_LOG_LINE_CHARS, MAX_LOG_LINES};
 use shared::reduce::check_value;
-use shared::wire::{ResultDetails, ResultRow, ResultStatus, ShardResult};
+use shared::wire::{ResultDetails, ResultRow, ResultStatus, ShardResult, buffers};
 
 use super::well_formed::make_well_formed;
 use crate::limits::sockets::{MAX_NOTES, MAX_TYPE_CHARS};
@@ -20,6 +20,16 @@ pub(super) fn make_harmless(row: &mut ResultRow, max_bytes: usize) {
     }
     if let Some(details) = &mut result.details {
         cut(details);
+        let sent = std::mem::take(&mut details.buffers);
+        if !sent.is_empty() {
+            result.value = result
+                .value
+                .take()
+                .map(|json| buffers::inline(&json, &sent));
+            result
+                .details
+                .take_if(|it| **it == ResultDetails::default());
+        }
     }
     if let Some(fault) = fault(result, max_bytes) {
         *result = ShardResult::failed(ResultStatus::ExecutorFailed, result.duration_us, fault);

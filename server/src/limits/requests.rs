@@ -26,6 +26,9 @@ const DEAD_LINKS: RateLimit = RateLimit {
 /// client uploads a directory file by file.
 const CONTENT_FACTOR: u64 = 10;
 
+/// Multiplier for `POST /api/calls`, which a loop sends for every call.
+const CALLS_FACTOR: u64 = 50;
+
 /// All per-address request limits.
 #[derive(Debug)]
 pub(crate) struct Limits {
@@ -33,7 +36,9 @@ pub(crate) struct Limits {
     api_prefix: String,
     /// Paths of contents and files, which have a limit of their own, begin with one of these.
     content_prefixes: [String; 2],
+    calls_path: String,
     api: FixedWindows,
+    calls: FixedWindows,
     contents: FixedWindows,
     wrong_keys: FixedWindows,
     dead_links: FixedWindows,
@@ -68,6 +73,11 @@ impl Limits {
         Self {
             api_prefix: format!("{base_path}/api/"),
             content_prefixes: ["content", "files"].map(|it| format!("{base_path}/api/{it}/")),
+            calls_path: format!("{base_path}/api/calls"),
+            calls: FixedWindows::new(RateLimit {
+                max: api.max.saturating_mul(CALLS_FACTOR),
+                ..api
+            }),
             api: FixedWindows::new(api),
             contents: FixedWindows::new(contents),
             wrong_keys: FixedWindows::new(WRONG_KEYS),
@@ -94,6 +104,8 @@ impl Limits {
         let is_content = |prefix: &String| path.starts_with(prefix);
         if self.content_prefixes.iter().any(is_content) {
             Some(&self.contents)
+        } else if path == self.calls_path {
+            Some(&self.calls)
         } else if path.starts_with(&self.api_prefix) {
             Some(&self.api)
         } else {

@@ -5,7 +5,7 @@ use std::time::Duration;
 use serde_json::value::RawValue;
 use store::nodes::{MessageCursor, NodeId};
 
-use crate::api::{contents, jobs, metrics, workers};
+use crate::api::{contents, jobs, metrics, result_files, workers};
 use crate::app::App;
 use crate::cluster::rpc::{Message, RpcRequest, written};
 use crate::http::problem::ApiError;
@@ -71,6 +71,12 @@ async fn answer(app: &App, question: RpcRequest) -> Result<Box<RawValue>, ApiErr
         RpcRequest::Shards(job) => written(&jobs::shards::here(app, job).await?),
         RpcRequest::Session(worker) => written(&workers::locate_worker(app, &worker).await?),
         RpcRequest::IsTaken(worker) => written(&app.gateway.presence.is_taken(&worker).await),
+        RpcRequest::MayUpload(session, job) => {
+            written(&result_files::may_upload(app, session, job).await?)
+        }
+        RpcRequest::Unfollowed => {
+            written(&app.dispatch.unfollowed(app.jobs.calls_abandoned).await?)
+        }
         RpcRequest::Content(session, hash) => written(&contents::here(app, session, hash).await?),
     })
 }

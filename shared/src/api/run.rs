@@ -52,6 +52,16 @@ pub struct PackageView {
     pub version: String,
 }
 
+/// A job's requirements of a device.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
+#[serde(rename_all = "camelCase")]
+pub struct Requires {
+    /// Memory for one shard, in MB. By default it is estimated from packages and files.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub memory_mb: Option<u32>,
+}
+
 /// The body of `POST /api/jobs/run`. One of `code` and `program` is required.
 #[derive(Debug, Clone, Default, Serialize)]
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
@@ -124,6 +134,13 @@ pub struct RunRequest {
     /// them.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub known_results: Vec<KnownRow>,
+    /// Jobs with the same key, session, language and packages may share executors. 1 to 64 characters of
+    /// `A-Z a-z 0-9 . _ -`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub session: Option<String>,
+    /// The minimum that a device must offer.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub requires: Option<Requires>,
     /// Display name.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub name: Option<String>,

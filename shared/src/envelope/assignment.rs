@@ -129,6 +129,11 @@ impl Assignment {
         self.leaf.expires_at.since(self.leaf.issued_at)
     }
 
+    /// The jobs in it.
+    pub fn jobs(&self) -> &[LeafJob] {
+        &self.leaf.jobs
+    }
+
     /// Every content that the batch needs.
     pub fn contents(&self) -> impl Iterator<Item = Digest32> {
         self.leaf.jobs.iter().flat_map(|job| job.task.texts())

@@ -23,7 +23,7 @@ pub(super) fn check(
     now: UnixMillis,
     me: &Identity,
 ) -> Result<(), EnvelopeError> {
-    if leaf.version != ProtocolVersion::V1 {
+    if leaf.version != ProtocolVersion::CURRENT {
         return Err(EnvelopeError::WrongVersion(leaf.version));
     }
     if leaf.worker != me.worker {

@@ -29,7 +29,7 @@ fn add_leaf(nonce: u8, shards: u32) -> AssignLeaf {
         shards: vec![(ShardIndex(0), 1)],
     };
     AssignLeaf {
-        version: ProtocolVersion::V1,
+        version: ProtocolVersion::CURRENT,
         worker: me().worker,
         session: me().session,
         nonce: Nonce::from_bytes([nonce; 16]),

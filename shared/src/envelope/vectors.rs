@@ -82,7 +82,7 @@ fn good_leaf(nonce: u8) -> AssignLeaf {
         shards,
     };
     AssignLeaf {
-        version: ProtocolVersion::V1,
+        version: ProtocolVersion::CURRENT,
         worker: me().worker,
         session: me().session,
         nonce: Nonce::from_bytes([nonce; 16]),

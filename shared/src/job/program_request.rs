@@ -17,11 +17,13 @@ use crate::plan::{Plan, RandomMode, Sharding};
 use crate::reduce::Reducer;
 use crate::spec::language::Language;
 use crate::spec::policy::OnShardError;
-use crate::spec::program::{Data, JobFile, PROGRAM_FILE, Program, WHEELS};
+use crate::spec::program::{
+    Data, InlineItems, JobFile, PROGRAM_FILE, Program, WHEELS, files_of_items,
+};
 use crate::spec::redundancy::{CheckRule, KnownResult, Redundancy};
 
 /// Every field that a request may have.
-const FIELDS: [&str; 26] = [
+const FIELDS: [&str; 28] = [
     "allowDowngrade",
     "args",
     "checkRate",
@@ -41,7 +43,9 @@ const FIELDS: [&str; 26] = [
     "random",
     "redundancy",
     "reducer",
+    "requires",
     "seed",
+    "session",
     "shardConfig",
     "speculation",
     "timeoutMs",
@@ -61,6 +65,9 @@ const MAX_KNOWN: usize = 100;
 /// Characters of the name of a file, and of a job.
 const MAX_FILE_NAME: usize = 200;
 const MAX_NAME: usize = 120;
+/// Characters of a session's name.
+const MAX_SESSION: usize = 64;
+
 /// Default job name.
 const UNNAMED: &str = "program";
 
@@ -156,6 +163,14 @@ pub enum ProgramRequestError {
         "With redundancy, random must be 'seeded': other devices must get the same random numbers."
     )]
     Unrepeatable,
+    /// An invalid `session`.
+    #[error("session must be 1 to {MAX_SESSION} characters of A-Z a-z 0-9 . _ -")]
+    Session,
+    /// Invalid `requires`.
+    #[error(
+        "requires must be an object such as {{\"memoryMb\": 600}}, with a positive integer and no other field."
+    )]
+    Requires,
     /// An unknown `onShardError`.
     #[error("onShardError must be 'record', 'fold', 'fail' or 'skip'.")]
     OnShardError,
@@ -195,6 +210,9 @@ pub struct ProgramRequest {
     name: String,
     redundancy: Redundancy,
     known: Vec<KnownResult>,
+    session: Option<String>,
+    memory_mb: Option<u32>,
+    inline_items: Option<InlineItems>,
     said: RunJsRequest<Reducer>,
 }
 
@@ -217,6 +235,18 @@ impl ProgramRequest {
     /// # Errors
     /// [`ProgramRequestError`] for the first rule that is broken.
     pub fn read(body: &Value, limits: &JobLimits) -> Result<Self, ProgramRequestError> {
+        Self::read_with_items(body, None, limits)
+    }
+
+    /// Reads the body of a job whose items were taken out of it.
+    ///
+    /// # Errors
+    /// As [`Self::read`].
+    pub fn read_with_items(
+        body: &Value,
+        inline_items: Option<InlineItems>,
+        limits: &JobLimits,
+    ) -> Result<Self, ProgramRequestError> {
         let fields = body.as_object().ok_or(JobRequestError::NotAnObject)?;
         refuse_unknown(fields)?;
         let language = request::choice(fields, "language", ProgramRequestError::Language)?;
@@ -230,26 +260,27 @@ impl ProgramRequest {
             return Err(ProgramRequestError::CompiledText);
         }
         let items = read_items(fields)?;
+        let has_items = items.is_some() || inline_items.is_some();
         let units = read_units(fields)?;
         let on_shard_error =
             request::choice(fields, "onShardError", ProgramRequestError::OnShardError)?;
         let reducer = given(fields, "reducer");
         let mut said = request::read_with(String::new(), fields, limits, |plan| {
             let collect = Value::from_iter([("type", "collect")]);
-            let (reducer, max_bytes) = match (items, units.map(Plan::Sharded).or(plan)) {
+            let (reducer, max_bytes) = match (has_items, units.map(Plan::Sharded).or(plan)) {
                 // The room for all that people store bounds them, not a number for each job.
-                (Some(_), _) => (Some(reducer.unwrap_or(&collect)), u64::MAX),
-                (None, Some(Plan::Sharded(_))) => (reducer, limits.max_collect_bytes),
-                (None, Some(Plan::Single) | None) => return Ok(None),
+                (true, _) => (Some(reducer.unwrap_or(&collect)), u64::MAX),
+                (false, Some(Plan::Sharded(_))) => (reducer, limits.max_collect_bytes),
+                (false, Some(Plan::Single) | None) => return Ok(None),
             };
             Ok(Some(Reducer::read(reducer, max_bytes)?))
         })?;
         let is_sharded = matches!(said.plan, Some(Plan::Sharded(_)));
-        if u8::from(items.is_some()) + u8::from(units.is_some()) + u8::from(is_sharded) > 1 {
+        if u8::from(has_items) + u8::from(units.is_some()) + u8::from(is_sharded) > 1 {
             return Err(ProgramRequestError::OnePlan);
         }
         said.plan = units.map(Plan::Sharded).or(said.plan);
-        said.on_shard_error = on_shard_error.or(items.map(|_| OnShardError::Record));
+        said.on_shard_error = on_shard_error.or(has_items.then_some(OnShardError::Record));
         // Whoever asks here never wants another job than the one asked for.
         said.allow_downgrade = Some(false);
         if request::flag(fields, "deterministic", ProgramRequestError::Deterministic)? == Some(true)
@@ -272,6 +303,9 @@ impl ProgramRequest {
             name: read_name(fields)?,
             known: read_known(fields, redundancy)?,
             redundancy,
+            session: read_session(fields)?,
+            memory_mb: read_required_memory(fields)?,
+            inline_items,
             said,
         })
     }
@@ -287,7 +321,11 @@ impl ProgramRequest {
             Package::Named(_) => None,
         });
         let files = self.files.values().copied();
-        files.chain(wheels).chain(program).collect()
+        let of_items = self
+            .inline_items
+            .iter()
+            .flat_map(|it| files_of_items(&it.0));
+        files.chain(wheels).chain(program).chain(of_items).collect()
     }
 
     /// The job, with what was found. `seed` is used where the request has none.
@@ -319,9 +357,9 @@ impl ProgramRequest {
             items,
             bytes,
         });
-        if let Some(data) = data {
-            let sharding =
-                Sharding::new(data.items, 1).expect("a data set has items, fewer than 2^53");
+        let inline_count = self.inline_items.as_ref().map(InlineItems::count);
+        if let Some(count) = data.map(|data| data.items).or(inline_count) {
+            let sharding = Sharding::new(count, 1).expect("there are items, fewer than 2^53");
             said.plan = Some(Plan::Sharded(sharding));
         }
         let file = |(name, hash): (String, Digest32)| {
@@ -342,6 +380,9 @@ impl ProgramRequest {
             name: self.name,
             redundancy: self.redundancy,
             known: self.known,
+            session: self.session,
+            memory_mb: self.memory_mb,
+            inline_items: self.inline_items,
         })
     }
 }
@@ -411,6 +452,37 @@ fn is_file_name(name: &str) -> bool {
     name.len() <= MAX_FILE_NAME
         && name.bytes().all(is_plain)
         && name.split('/').all(|part| !matches!(part, "" | "." | ".."))
+}
+
+fn read_session(fields: &Fields) -> Result<Option<String>, ProgramRequestError> {
+    let is_allowed = |byte: u8| byte.is_ascii_alphanumeric() || b"._-".contains(&byte);
+    let is_valid =
+        |name: &&str| (1..=MAX_SESSION).contains(&name.len()) && name.bytes().all(is_allowed);
+    let read = |value: &Value| {
+        value
+            .as_str()
+            .filter(is_valid)
+            .map(str::to_owned)
+            .ok_or(ProgramRequestError::Session)
+    };
+    given(fields, "session").map(read).transpose()
+}
+
+fn read_required_memory(fields: &Fields) -> Result<Option<u32>, ProgramRequestError> {
+    let Some(requires) = given(fields, "requires") else {
+        return Ok(None);
+    };
+    let requires = requires
+        .as_object()
+        .filter(|it| it.keys().all(|name| name == "memoryMb"));
+    let memory = given(requires.ok_or(ProgramRequestError::Requires)?, "memoryMb");
+    let read = |value: &Value| {
+        let megabytes = value.as_u64().and_then(|it| u32::try_from(it).ok());
+        megabytes
+            .filter(|it| *it > 0)
+            .ok_or(ProgramRequestError::Requires)
+    };
+    memory.map(read).transpose()
 }
 
 fn read_items(fields: &Fields) -> Result<Option<DatasetId>, ProgramRequestError> {

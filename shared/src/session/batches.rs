@@ -9,6 +9,7 @@ use std::collections::{BTreeMap, VecDeque};
 use super::contents::ContentCache;
 use crate::envelope::{Assignment, Contents, LeafJob, NamedFile, Run, StartError, Tries};
 use crate::ids::{AttemptId, Digest32, JobId, Nonce};
+use crate::job::read_file_list;
 use crate::limits::MIN_FRAME_BYTES;
 use crate::time::{Millis, UnixMillis};
 use crate::wire::{
@@ -151,6 +152,26 @@ impl Batches {
             ahead.extend(near.map(|(_, hash)| *hash));
         }
         ahead
+    }
+
+    /// The jobs of the leaves with waiting attempts, each with the files on its list.
+    pub(super) fn job_files<'a>(
+        &'a self,
+        contents: &'a Contents,
+    ) -> impl Iterator<Item = (&'a LeafJob, Vec<Digest32>)> {
+        let batches = self
+            .queue
+            .iter()
+            .filter_map(|nonce| self.by_nonce.get(nonce));
+        batches
+            .flat_map(|batch| batch.assignment.jobs())
+            .filter_map(|job| {
+                let list = contents.get(job.task.file_list()?)?;
+                Some((
+                    job,
+                    read_file_list(&list).map(|(_, file)| file.hash).collect(),
+                ))
+            })
     }
 
     /// The oldest leaf with a waiting attempt that has all it needs.
@@ -514,7 +535,8 @@ fn size_of_result(result: &ShardResult) -> usize {
             .iter()
             .chain(&details.logs)
             .map(|line| line.len() + 8);
-        error + lines.sum::<usize>()
+        let buffers = details.buffers.iter().map(|buffer| buffer.len() + 8);
+        error + lines.chain(buffers).sum::<usize>()
     });
     ROW_SLACK + details + result.value.as_ref().map_or(0, String::len)
 }

@@ -76,6 +76,14 @@ impl ContentCache {
         });
     }
 
+    pub(super) fn wants_files(&self) -> bool {
+        self.wanted.values().any(|wanted| wanted.is_file)
+    }
+
+    pub(super) fn give_up(&mut self, hash: Digest32) {
+        self.wanted.remove(&hash);
+    }
+
     pub(super) fn has_file(&self, hash: Digest32) -> bool {
         self.files.contains_key(&hash)
     }

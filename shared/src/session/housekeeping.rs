@@ -43,6 +43,7 @@ impl Session {
         if is_doubtful || self.clock.wants_answer(now) {
             self.sync(now, entropy);
         }
+        self.tell_status();
         self.flush_if_due(now);
         self.beat_if_due(now);
         self.tell_slots();
@@ -82,6 +83,15 @@ impl Session {
             Stage::Queued | Stage::Finished => true,
         });
         self.send(&ToServer::Beat { held });
+    }
+
+    pub(super) fn tell_status(&mut self) {
+        if self.status_sent != self.worker_status
+            && let Some(status) = self.worker_status.clone()
+        {
+            self.status_sent = Some(status.clone());
+            self.send(&ToServer::Status(Box::new(status)));
+        }
     }
 
     fn tell_slots(&mut self) {

@@ -156,7 +156,7 @@ impl Tab {
             random: RandomMode::Seeded,
         });
         AssignLeaf {
-            version: ProtocolVersion::V1,
+            version: ProtocolVersion::CURRENT,
             worker: "worker-1".parse().unwrap(),
             session: SessionId::from_bytes([1; 16]),
             nonce: Nonce::from_bytes([nonce; 16]),

@@ -5,6 +5,7 @@ use crate::ids::{AttemptId, Digest32, JobId, WorkerId, WorkerSecret};
 use crate::time::Millis;
 use crate::wire::{
     ByeReason, Credential, DeviceFacts, RefusalReason, SelfTest, ShardResult, WireError,
+    WorkerStatus,
 };
 
 /// A session's source of random bytes. Must be unpredictable outside tests.
@@ -67,6 +68,12 @@ pub enum Input {
         /// Its size; `None` if the fetch failed or the hash did not match.
         bytes: Option<u64>,
     },
+    /// [`Action::FetchFile`] was not carried out, because the daily data limit is reached.
+    FileOverLimit(Digest32),
+    /// Attempts that were taken but not started, for the same reason.
+    RunOverLimit(Vec<AttemptId>),
+    /// The state of the executors and limits has changed.
+    Status(WorkerStatus),
     /// The sandbox responded to a ping, so its attempts count as running.
     SandboxAlive,
     /// The number of slots has changed.

@@ -1,12 +1,13 @@
 //! A program with its data, as `POST /api/jobs/run` takes it in.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Serialize};
 
-use super::redundancy::{KnownResult, Redundancy};
+use super::redundancy::{CheckRule, KnownResult, Redundancy};
 use super::text::SharedText;
 use crate::ids::{DatasetId, Digest32};
+use crate::plan::RandomMode;
 use crate::spec::kinds::RunJs;
 use crate::spec::language::Language;
 
@@ -27,6 +28,23 @@ pub struct Program {
     pub redundancy: Redundancy,
     /// Known-answer results, which need no second device.
     pub known: Vec<KnownResult>,
+    /// The client's name for the jobs that may share executors.
+    pub session: Option<String>,
+    /// The memory that a device must have for one shard, in MB.
+    pub memory_mb: Option<u32>,
+    /// The items of a job from `POST /api/calls`, which has no dataset.
+    pub inline_items: Option<InlineItems>,
+}
+
+/// Items that are stored with their job: one JSON text per line, without a trailing newline.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct InlineItems(pub SharedText);
+
+impl InlineItems {
+    /// The number of items, at least 1.
+    pub fn count(&self) -> u64 {
+        self.0.split('\n').count() as u64
+    }
 }
 
 /// The dataset of a job.
@@ -79,6 +97,46 @@ impl Runtimes {
 }
 
 impl Program {
+    /// The number of its items and their size in bytes; `None` if it has no items.
+    pub fn item_totals(&self) -> Option<(u64, u64)> {
+        let inline = self
+            .inline_items
+            .as_ref()
+            .map(|it| (it.count(), it.0.len() as u64));
+        self.data.map(|data| (data.items, data.bytes)).or(inline)
+    }
+
+    /// The stored files that it reads, apart from those of a dataset.
+    pub fn needed_files(&self) -> BTreeSet<Digest32> {
+        let of_items = self
+            .inline_items
+            .iter()
+            .flat_map(|it| files_of_items(&it.0));
+        self.files
+            .values()
+            .map(|file| file.hash)
+            .chain(of_items)
+            .collect()
+    }
+
+    /// The identity of the executors that it shares with other jobs of `owner`; `None` if it has its own.
+    ///
+    /// Results that are compared between devices must not depend on earlier jobs, and a hidden clock cannot be restored.
+    pub(crate) fn session_digest(&self, owner: &str, runtime: Option<JobFile>) -> Option<Digest32> {
+        let is_reproducible =
+            self.redundancy.rule != CheckRule::None || self.run.random == RandomMode::Deterministic;
+        let session = self.session.as_ref().filter(|_| !is_reproducible)?;
+        let wheels = self
+            .files
+            .iter()
+            .filter(|(name, _)| name.starts_with(WHEELS));
+        let wheels: Vec<_> = wheels.map(|(_, file)| file.hash).collect();
+        let identity = (owner, session, self.language, runtime, wheels);
+        Some(Digest32::of(
+            &postcard::to_stdvec(&identity).expect("it is serialisable"),
+        ))
+    }
+
     /// The files as workers are told of them, after the `runtime`: a line for each, hash, bytes and name with a space
     /// between. `None` for none.
     pub fn file_list(&self, runtime: Option<JobFile>) -> Option<SharedText> {

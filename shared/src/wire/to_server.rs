@@ -1,9 +1,10 @@
 //! Messages from worker to server.
 
 use serde::{Deserialize, Serialize};
+use serde_bytes::ByteBuf;
 
 use super::{AttemptRange, Held, ProtocolVersion};
-use crate::ids::{Nonce, WorkerId, WorkerSecret};
+use crate::ids::{JobId, Nonce, WorkerId, WorkerSecret};
 use crate::wire::SignedLeaf;
 
 /// A message from a worker.
@@ -47,6 +48,26 @@ pub enum ToServer {
     /// The device's numeric class. Browsers differ in the last digits of `Math.tan` and other functions, so
     /// only devices of one class are expected to return identical results.
     Arithmetic(u64),
+    /// The state of its executors and limits. Sent after `Hello` and on every change.
+    Status(Box<WorkerStatus>),
+}
+
+/// The state of a worker's executors and limits. The numbers are from
+/// [`environment_id`](crate::job::environment_id) and [`file_list_id`](crate::job::file_list_id).
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct WorkerStatus {
+    /// Environments with a loaded executor, and how long that took to load, in milliseconds.
+    pub warm: Vec<(u128, u32)>,
+    /// Environments that it is downloading or loading.
+    pub loading: Vec<u128>,
+    /// File lists whose files it has.
+    pub files: Vec<u128>,
+    /// Jobs whose result files it is uploading.
+    pub uploading: Vec<JobId>,
+    /// The most memory that one shard may require, in MB.
+    pub memory_mb: u32,
+    /// Bytes left of its daily data limit; `None` if it has none.
+    pub data_left: Option<u64>,
 }
 
 /// First frame of a connection.
@@ -280,6 +301,8 @@ pub struct ResultDetails {
     pub logs: Vec<String>,
     /// Console lines that were dropped.
     pub dropped_logs: u32,
+    /// The bytes that the value refers to by index. The gateway inlines them ([`super::buffers`]).
+    pub buffers: Vec<ByteBuf>,
     /// Attempts made on a permanently failed shard; 0 if not counted. Set by the server, and not part of the
     /// protocol.
     #[serde(skip)]

@@ -221,9 +221,10 @@ function muteStrayErrors() {
 
 function harden() {
   muteStrayErrors();
-  const left = removeGlobals();
   guardTimer('setTimeout');
   guardTimer('setInterval');
+  countWakeups();
+  const left = removeGlobals();
   guardCanvas();
   guardKeys();
   deleteProperty(URL, 'createObjectURL');

@@ -1,29 +1,48 @@
 // Programs in other languages than JavaScript.
 //
 // The first of a job's files is what runs them. In it are eight digits, the length of a script; that script,
-// which gives the function that runs a shard; and bytes for it (`languages/`).
-
+// which gives the runtime (`languages/README.md`); and bytes for it.
 const RUNTIME = ':runtime';
-
 let isForeign = false;
+let runtime = null;
 // `null` before it has started, and where it has ended with a shard.
 let foreign = null;
 
-async function startRuntime(hasItems) {
+async function startRuntime(shared, mayCache) {
   const pack = job.files[1];
-  const { code, args, seed } = job;
-  try {
-    const begin = 8 + +textIn(pack, 0, 8);
-    const start = new AsyncFunction(
-      'pack,job,files,itemFiles,console,hold',
-      '"use strict";\n' + textIn(pack, 8, begin),
-    );
-    const bytes = bytesIn(pack, begin);
-    const restartClock = () => {
+  const begin = 8 + +textIn(pack, 0, 8);
+  const start = new AsyncFunction('pack,host', '"use strict";\n' + textIn(pack, 8, begin));
+  const caches = filesOf(job.caches ?? []);
+  const host = {
+    console: freshConsole(),
+    hold: tellFrame,
+    restartClock() {
       reads = 0;
-    };
-    const shared = { code, args, seed, hasItems, restartClock };
-    foreign = await awaitable(start(bytes, shared, files, () => itemFiles, freshConsole(), tellFrame));
+    },
+    itemFiles: () => itemFiles,
+    bytesJson,
+    cached: (name) => caches[name]?.bytes(),
+  };
+  runtime = await awaitable(start(bytesIn(pack, begin), host));
+  const derived = await runtime.preload?.(shared);
+  // Other keys will read these, so nothing is kept once job code has run here.
+  if (!mayCache || !derived) return;
+  for (const name of keys(derived)) {
+    postBuffer(derived[name]);
+    post(port, 'cache\t' + name);
+  }
+  takeBuffers();
+}
+
+async function loadForeign(hasItems, isFirst) {
+  const { code, args, seed } = job;
+  const shared = { code, args, seed, hasItems, files, filesKey: job.fileList ?? '' };
+  const isBroken = foreign === null;
+  foreign = null;
+  try {
+    if (isBroken) await awaitable(startRuntime(shared, isFirst && job.reportsReady));
+    seedForLoading();
+    foreign = await runtime.load(shared);
     post(port, 'ready');
   } catch (thrown) {
     post(port, 'ready\t-' + stringify(excerpt(describe(thrown), MAX_LINE)));

@@ -111,11 +111,10 @@ function truncated(text, type, bytes) {
 
 // What a program returned is as it is, or an error.
 function fitting(text, note) {
-  if (isTooLong(text)) {
-    return failed('ResultTooLarge: ' + excess(utf8Bytes(text)), '');
-  }
   if (isTooDeep(text)) return failed('TypeError: the result is nested more than ' + MAX_DEPTH + ' deep', '');
-  return succeeded(text, null, note);
+  const tooMuch = deliverResult(text);
+  if (tooMuch !== null) return failed('ResultTooLarge: ' + tooMuch, '');
+  return succeeded(delivery === 'j' ? 'null' : text, null, note);
 }
 
 function returned(value) {

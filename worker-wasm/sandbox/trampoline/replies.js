@@ -21,6 +21,7 @@ function details(result) {
   const { type, message, stack, note } = result;
   if (type === null && message === null && note === null && linesWritten === 0) return '';
   let room = job.budget - ENVELOPE_BYTES - utf8Bytes(result.value);
+  if (result.status === RETURNED && delivery === 'b') room -= inlineBytes();
   let text = '';
   if (type !== null) text += '\tt' + stringify(type);
   if (message !== null) {
@@ -57,5 +58,5 @@ function flush() {
 // One line a shard: JSON text holds neither tabs nor line breaks.
 function reply(id, result, elapsedMs) {
   replies += id + '\t' + result.status + '\t' + round(elapsedMs * 1000) + '\t' + result.value
-    + details(result) + '\n';
+    + details(result) + takeBuffers() + '\n';
 }

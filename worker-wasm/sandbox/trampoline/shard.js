@@ -12,13 +12,19 @@ let mayStray = false;
 const defineGlobal = (name, value) =>
   defineProperty(G, name, { __proto__: null, value, writable: true, configurable: false, enumerable: true });
 
+// Whether the console has lines from loading, which go to the next shard.
+let keepsLines = false;
+
 async function load(message, hasItems) {
+  const isFirst = job === null;
   job = message;
-  files = filesOf(job.files);
+  files = filesOf(job.files, job.hashes);
   isForeign = job.files[0] === RUNTIME;
+  linesWritten = 0;
+  keepsLines = true;
   if (job.hidesTime) hideTime();
   if (isForeign) {
-    await startRuntime(hasItems);
+    await awaitable(loadForeign(hasItems, isFirst));
     return;
   }
   if (job.isProgram) {
@@ -29,7 +35,10 @@ async function load(message, hasItems) {
   // For the shell, which is not here.
   if (indexOf(job.code, '#!') === 0) job.code = '//' + sliceText(job.code, 2);
   mayStray = job.parentJobId === null && (indexOf(job.code, 'async') >= 0 || indexOf(job.code, 'Promise') >= 0);
-  await compileJob();
+  body = main = null;
+  isModule = isExpression = false;
+  await awaitable(job.reportsReady ? loadModule() : compileJob());
+  if (job.reportsReady) post(port, 'ready');
 }
 
 // A number of the table as a literal of the job would be: engines calculate several times as fast with
@@ -43,7 +52,8 @@ const seedRandom = (table, at) => {
 
 // Sets what a shard sees. Throws where an earlier shard has locked a part of it.
 function prepare(table, row, item) {
-  linesWritten = 0;
+  if (!keepsLines) linesWritten = 0;
+  keepsLines = false;
   counts = starts = null;
   seedRandom(table, row + 5);
   let isSet = setRandom(job.isSeeded ? seededRandom : nativeRandom);

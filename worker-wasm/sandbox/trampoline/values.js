@@ -31,19 +31,21 @@ function textIn(file, from, to) {
 }
 
 // A stored file as job code reads it.
-function fileOf(file) {
+const blobSize = getter(Blob.prototype, 'size');
+function fileOf(file, hash) {
   let known = null;
   const text = () => {
     if (known === null) known = textIn(file, 0);
     return known;
   };
-  return freeze({ text, json: () => parse(text()), bytes: () => bytesIn(file, 0) });
+  const size = isBuffer(file) ? bufferLength(file) : blobSize(file);
+  return freeze({ text, json: () => parse(text()), bytes: () => bytesIn(file, 0), size, hash });
 }
 
 // Files by their names or hashes, which stand before each in the list.
-function filesOf(list) {
+function filesOf(list, hashes) {
   const files = { __proto__: null };
-  for (let i = 0; i < list.length; i += 2) define(files, list[i], fileOf(list[i + 1]), false);
+  for (let i = 0; i < list.length; i += 2) define(files, list[i], fileOf(list[i + 1], hashes?.[i / 2] ?? list[i]), false);
   return freeze(files);
 }
 
@@ -56,6 +58,7 @@ function revived(name, value) {
   if (hash !== undefined) return itemFiles[hash.value] ?? value;
   const base64 = getOwnPropertyDescriptor(value, '$bytes');
   if (base64 === undefined) return value;
+  if (typeof base64.value?.bytes === 'function') return base64.value.bytes();
   const text = base64ToText(base64.value);
   const bytes = new Bytes(text.length);
   copyCodes(text, bytes, 0, text.length);
@@ -141,7 +144,7 @@ function listOfNumbers(numbers) {
 }
 
 function formOfBytes(bytes, kind) {
-  if (job.isProgram) return { __proto__: null, $bytes: toBase64(bytes) };
+  if (job.isProgram) return { __proto__: null, $bytes: referenceTo(bytes) };
   change(kind, 'a list');
   return listOfNumbers(bytes);
 }

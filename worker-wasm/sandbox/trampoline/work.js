@@ -14,9 +14,9 @@ async function work() {
     const { load: newJob, count, table, items, files: named } = head.message;
     head = head.next;
     if (head === null) tail = null;
-    if (newJob !== null) await load(newJob, items !== null);
+    if (newJob !== null) await awaitable(load(newJob, newJob.hasItems ?? items !== null));
     // Somebody only wants to know whether the code can run.
-    if (count === 0) reply(0, body === null ? failed(compileError, compilePlace) : succeeded('', null, null), 0);
+    if (count === 0 && !job.reportsReady) reply(0, body === null ? failed(compileError, compilePlace) : succeeded('', null, null), 0);
     // For shards that wait: what is finished must not wait with them.
     const timer = count > 1 ? setNativeTimeout(flush, FLUSH_MS) : 0;
     itemFiles = filesOf(named);
@@ -31,12 +31,13 @@ async function work() {
       const started = now();
       let result;
       try {
-        if (isForeign && foreign === null) await awaitable(startRuntime(items !== null));
+        if (isForeign && foreign === null) await awaitable(loadForeign(items !== null, false));
         if (isForeign) result = runForeign(table, row, item);
-        else if (body === null) result = failed(compileError, compilePlace);
+        else if (body === null && main === null) result = failed(compileError, compilePlace);
         else {
           let value = start(table, row, item);
           if (isPending) value = await value;
+          if (job.isProgram && isGenerator(value)) value = await awaitable(collectRows(value));
           result = returned(value);
         }
       } catch (thrown) {
@@ -46,16 +47,19 @@ async function work() {
       const ended = now();
       // What is thrown where nobody awaits it is told after this task.
       if (mayStray) await awaitable(straysTold());
+      const hasBuffers = bufferCount > 0;
       reply(table[row], result, ended - started);
-      if (ended - lastFlush >= FLUSH_MS || replies.length > FLUSH_CHARS) flush();
+      if (hasBuffers || ended - lastFlush >= FLUSH_MS || replies.length > FLUSH_CHARS) flush();
     }
     if (timer !== 0) clearNativeTimeout(timer);
+    if (foreign !== null && runtime.memoryBytes !== undefined) reportMemory();
     flush();
   }
   isRunning = false;
 }
 
 function receive(event) {
+  if (eventData(event) === null) return answerPing();
   const entry = { __proto__: null, message: eventData(event), next: null };
   if (tail === null) head = entry;
   else tail.next = entry;

@@ -81,6 +81,7 @@ impl Dom {
             ("chart-text", &old.chart_text, &new.chart_text),
             ("resume", old.resume_label, new.resume_label),
             ("computing-time", &old.computing_time, &new.computing_time),
+            ("data-limit-text", &old.data_limit, &new.data_limit),
             ("device", &old.device, &new.device),
         ] {
             if old != new {
@@ -97,6 +98,7 @@ impl Dom {
         self.set_hidden("resume", new.resume_label.is_empty());
         self.set_hidden("stop", !new.can_stop);
         self.set_hidden("slowed", !new.is_slowed);
+        self.set_hidden("data-limit", new.data_limit.is_empty());
         self.set_hidden("haunted", !new.has_runaway_code);
         self.set_hidden("settings", !new.are_settings_shown);
         self.set_hidden("current", new.jobs.is_empty() && new.source.is_none());

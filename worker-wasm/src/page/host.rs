@@ -44,6 +44,7 @@ enum HostEvent {
     /// Pause for so many minutes; 0 for until it is resumed.
     PausePressed(u8),
     ResumePressed,
+    MoreDataPressed,
     StopPressed,
     FinishPressed,
     /// A button of a job: its name, and the job.
@@ -184,6 +185,7 @@ impl Host {
             HostEvent::LeavePressed => self.leave(),
             HostEvent::PausePressed(minutes) => self.pause(minutes),
             HostEvent::ResumePressed => self.resume(),
+            HostEvent::MoreDataPressed => self.allow_more_data(),
             HostEvent::StopPressed => self.answer(&ToRuntime::StopRunning),
             HostEvent::FinishPressed => self.answer(&ToRuntime::Finish),
             HostEvent::JobPressed(name, job) if name == dom::REFUSE => {

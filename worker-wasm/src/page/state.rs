@@ -94,6 +94,12 @@ pub(super) struct State {
 }
 
 impl State {
+    /// Bytes transferred today.
+    #[cfg(target_family = "wasm")]
+    pub(super) fn day_bytes(&self) -> u64 {
+        self.status.as_ref().map_or(0, |status| status.day_bytes)
+    }
+
     /// Takes in what happened.
     pub(super) fn apply(&mut self, event: Event) {
         match event {

@@ -2,12 +2,12 @@
 
 use std::rc::Rc;
 
-use js_sys::{ArrayBuffer, Promise, Reflect, Uint8Array};
+use js_sys::{Array, ArrayBuffer, Promise, Reflect, Uint8Array};
 use sha2::{Digest, Sha256};
 use shared::ids::Digest32;
 use wasm_bindgen::prelude::*;
 use wasm_bindgen_futures::{JsFuture, spawn_local};
-use web_sys::{Blob, DedicatedWorkerGlobalScope, Request, Response};
+use web_sys::{Blob, DedicatedWorkerGlobalScope, Response};
 
 use super::event::{Emit, Event, File};
 use crate::bearer::request;
@@ -22,73 +22,175 @@ const BUNDLE_TYPE: &str = "application/x-pack";
 extern "C" {
     /// In the script that has started this program.
     fn unpack(packed: &Blob, hash: &str) -> Promise;
+
+    /// In `pages/file-cache.js`.
+    #[wasm_bindgen(js_name = cacheGet)]
+    fn cache_get(key: &str) -> Promise;
+    #[wasm_bindgen(js_name = cachePut)]
+    fn cache_put(key: &str, blob: &Blob);
+
+    /// In `pages/transfers.js`.
+    #[wasm_bindgen(js_name = nativeDigest)]
+    fn native_digest(blob: &Blob) -> Promise;
 }
 
-/// In which a content is wanted.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Form {
-    Text,
-    /// A file that the browser may keep elsewhere than in memory.
-    Blob,
-    /// A file of which each executor gets a copy.
-    Buffer,
-}
-
-/// Gets a content and emits what came of it. The session checks a text against its hash; a file is checked here.
-pub(super) fn fetch(
-    scope: &DedicatedWorkerGlobalScope,
-    url: &str,
-    token: Option<&str>,
+/// The request for one content.
+#[derive(Debug)]
+pub(super) struct Download {
+    scope: DedicatedWorkerGlobalScope,
+    url: String,
+    token: String,
     hash: Digest32,
-    form: Form,
-    emit: &Emit,
-) {
-    let is_file = form != Form::Text;
-    let url = format!("{url}{hash}");
-    let request = request(&url, token.unwrap_or_default());
-    let scope = scope.clone();
-    let emit = Rc::clone(emit);
-    spawn_local(async move {
-        let got = match request {
-            Ok(request) => answer(&scope, &request, is_file).await.ok(),
-            Err(_) => None,
-        };
-        emit(if is_file {
-            let mut file: Option<Blob> = got.map(JsCast::unchecked_into);
-            let bytes = if is_cached(&scope, &url) {
-                0
-            } else {
-                file.as_ref().map_or(0.0, Blob::size) as usize
-            };
-            let is_right = if let Some(packed) = file.take_if(|file| file.type_() == BUNDLE_TYPE) {
-                // That checks the hash, too.
-                let unpacked = JsFuture::from(unpack(&packed, &hash.to_string())).await;
-                file = unpacked.ok().map(JsCast::unchecked_into);
-                file.is_some()
-            } else if let Some(file) = &file {
-                digest(file).await.is_ok_and(|it| it == hash)
-            } else {
-                false
-            };
-            let file = match file.filter(|_| is_right) {
-                Some(file) => for_executors(file, form).await.ok(),
-                None => None,
-            };
-            Event::FetchedFile { hash, file, bytes }
-        } else {
-            let text = got.and_then(|text| text.as_string());
-            Event::Fetched { hash, text }
-        });
-    });
 }
 
-async fn for_executors(blob: Blob, form: Form) -> Result<File, JsValue> {
-    let bytes = blob.size() as u64;
-    let content = match form == Form::Buffer {
-        true => JsFuture::from(blob.array_buffer()).await?,
-        false => blob.into(),
+/// The handling of a file.
+#[derive(Debug, Clone, Copy)]
+pub(super) struct FileOptions {
+    /// Whether executors need it as a buffer. A blob is better, as the browser may keep it out of memory.
+    pub(super) as_buffer: bool,
+    /// Whether to keep it across page loads. The files of items are read once.
+    pub(super) is_persistent: bool,
+    /// Whether the data limit allows a download.
+    pub(super) may_download: bool,
+}
+
+impl Download {
+    pub(super) fn new(
+        scope: &DedicatedWorkerGlobalScope,
+        contents_url: &str,
+        token: Option<&str>,
+        hash: Digest32,
+    ) -> Self {
+        Self {
+            scope: scope.clone(),
+            url: format!("{contents_url}{hash}"),
+            token: token.unwrap_or_default().to_owned(),
+            hash,
+        }
+    }
+
+    /// Emits the text. The session checks it against its hash.
+    pub(super) fn text(self, emit: &Emit) {
+        let emit = Rc::clone(emit);
+        spawn_local(async move {
+            let text = self
+                .body(false)
+                .await
+                .ok()
+                .and_then(|text| text.as_string());
+            emit(Event::Fetched {
+                hash: self.hash,
+                text,
+            });
+        });
+    }
+
+    /// Emits the file, checked against its hash, from the cache if it is there.
+    pub(super) fn file(self, options: FileOptions, emit: &Emit) {
+        let emit = Rc::clone(emit);
+        spawn_local(async move { emit(self.get_file(options).await) });
+    }
+
+    async fn get_file(self, options: FileOptions) -> Event {
+        let (hash, key) = (self.hash, self.hash.to_string());
+        if options.is_persistent
+            && let Some(blob) = cached(&key).await
+            && let Some(file) = self.open(blob, options).await
+        {
+            return Event::FetchedFile {
+                hash,
+                file: Some(file),
+                bytes: 0,
+            };
+        }
+        if !options.may_download {
+            return Event::FileOverLimit(hash);
+        }
+        let Ok(blob) = self.body(true).await.map(Blob::unchecked_from_js) else {
+            return Event::FetchedFile {
+                hash,
+                file: None,
+                bytes: 0,
+            };
+        };
+        let bytes = if is_cached(&self.scope, &self.url) {
+            0
+        } else {
+            blob.size() as usize
+        };
+        let file = self.open(blob.clone(), options).await;
+        if options.is_persistent && file.is_some() {
+            cache_put(&key, &blob);
+        }
+        Event::FetchedFile { hash, file, bytes }
+    }
+
+    /// `None` if the blob has another hash.
+    async fn open(&self, mut blob: Blob, options: FileOptions) -> Option<File> {
+        if blob.type_() == BUNDLE_TYPE {
+            // That checks the hash, too.
+            let unpacked = JsFuture::from(unpack(&blob, &self.hash.to_string())).await;
+            blob = unpacked.ok()?.unchecked_into();
+        } else if digest(&blob).await.ok()? != self.hash {
+            return None;
+        }
+        let mut derived = None;
+        if options.is_persistent
+            && let Some(blob) = cached(&derived_key(self.hash)).await
+        {
+            derived = for_executors(blob, options).await;
+        }
+        Some(File {
+            bytes: blob.size() as u64,
+            content: for_executors(blob, options).await?,
+            derived,
+        })
+    }
+
+    /// The body of the response, as a blob or a string.
+    async fn body(&self, is_file: bool) -> Result<JsValue, JsValue> {
+        let response = self
+            .scope
+            .fetch_with_request(&request(&self.url, &self.token)?);
+        let response: Response = JsFuture::from(response).await?.unchecked_into();
+        if !response.ok() {
+            return Err(JsValue::NULL);
+        }
+        JsFuture::from(if is_file {
+            response.blob()
+        } else {
+            response.text()
+        }?)
+        .await
+    }
+}
+
+/// Caches what a runtime has derived from a file, and returns it in the form that executors get.
+pub(super) fn store_derived(hash: Digest32, buffer: ArrayBuffer, as_buffer: bool) -> JsValue {
+    let Ok(blob) = Blob::new_with_buffer_source_sequence(&Array::of1(&buffer)) else {
+        return buffer.into();
     };
-    Ok(File { content, bytes })
+    cache_put(&derived_key(hash), &blob);
+    if as_buffer {
+        buffer.into()
+    } else {
+        blob.into()
+    }
+}
+
+fn derived_key(hash: Digest32) -> String {
+    format!("{hash}:derived")
+}
+
+async fn cached(key: &str) -> Option<Blob> {
+    JsFuture::from(cache_get(key)).await.ok()?.dyn_into().ok()
+}
+
+async fn for_executors(blob: Blob, options: FileOptions) -> Option<JsValue> {
+    match options.as_buffer {
+        true => JsFuture::from(blob.array_buffer()).await.ok(),
+        false => Some(blob.into()),
+    }
 }
 
 /// Whether the browser had it, so that no line has carried it.
@@ -99,27 +201,15 @@ fn is_cached(scope: &DedicatedWorkerGlobalScope, url: &str) -> bool {
     size.and_then(|size| size.as_f64()) == Some(0.0)
 }
 
-/// The body of the answer, as a blob or a text.
-async fn answer(
-    scope: &DedicatedWorkerGlobalScope,
-    request: &Request,
-    is_file: bool,
-) -> Result<JsValue, JsValue> {
-    let response: Response = JsFuture::from(scope.fetch_with_request(request))
-        .await?
-        .unchecked_into();
-    if !response.ok() {
-        return Err(JsValue::NULL);
-    }
-    let body = if is_file {
-        response.blob()
-    } else {
-        response.text()
-    };
-    JsFuture::from(body?).await
-}
-
 async fn digest(file: &Blob) -> Result<Digest32, JsValue> {
+    if let Ok(native) = JsFuture::from(native_digest(file))
+        .await?
+        .dyn_into::<Uint8Array>()
+    {
+        let mut bytes = [0; 32];
+        native.copy_to(&mut bytes);
+        return Ok(Digest32::from_bytes(bytes));
+    }
     let mut hasher = Sha256::new();
     let mut at = 0.0;
     while at < file.size() {

@@ -2,17 +2,21 @@
 //!
 //! Each [`Event`] is handled to completion before the next. Decisions belong in those parts, not here.
 
+mod buffers;
 mod control;
 mod executors;
+mod limits;
 mod link;
 mod status;
 
 use std::cell::RefCell;
+use std::collections::BTreeMap;
 use std::rc::Rc;
 
+use shared::ids::{AttemptId, JobId};
 use shared::session::{Input, Session};
 use shared::time::{Millis, Reading};
-use shared::wire::{ByeReason, DeviceFacts};
+use shared::wire::{ByeReason, DeviceFacts, WorkerStatus};
 use wasm_bindgen::prelude::*;
 use web_sys::MessageEvent;
 
@@ -25,6 +29,7 @@ use super::sandbox::Sandbox;
 use super::self_test::SelfTest;
 use super::socket::Socket;
 use super::traffic::Traffic;
+use super::uploads::{Parts, Uploads};
 use crate::messages::{FromRuntime, JoinRequest, RuntimeStatus, SelfTestOutcome, to_js};
 use crate::runtime::contention::Contention;
 
@@ -77,6 +82,14 @@ struct Runtime {
     governor: Governor,
     contention: Contention,
     traffic: Traffic,
+    /// Buffers of the results that the pool is about to pass on.
+    to_upload: BTreeMap<AttemptId, Parts>,
+    uploads: Uploads,
+    /// Recent jobs with large results, and recent file lists.
+    heavy_jobs: Vec<JobId>,
+    file_lists: Vec<u128>,
+    /// The last status given to the session.
+    worker_status: Option<WorkerStatus>,
     /// Minute of the day, local time.
     minute: u16,
     next_second: Option<Millis>,
@@ -111,6 +124,11 @@ impl Runtime {
             governor: Governor::new(),
             contention: Contention::default(),
             traffic: Traffic::default(),
+            to_upload: BTreeMap::new(),
+            uploads: Uploads::default(),
+            heavy_jobs: Vec::new(),
+            file_lists: Vec::new(),
+            worker_status: None,
             minute: 0,
             next_second: None,
             order: None,
@@ -144,9 +162,15 @@ impl Runtime {
                 self.traffic.add_bytes(bytes);
                 let bytes = file.as_ref().map(|file| file.bytes);
                 if let Some(file) = file {
-                    self.sandbox.keep_file(hash, file.content);
+                    self.sandbox.keep_file(hash, file);
                 }
                 self.input(now, Input::FetchedFile { hash, bytes });
+            }
+            Event::FileOverLimit(hash) => self.input(now, Input::FileOverLimit(hash)),
+            Event::Uploaded { attempt, json } => {
+                if let Some(result) = self.uploads.finish(attempt, json) {
+                    self.finished(now, vec![(attempt, result)]);
+                }
             }
             Event::Timer => self.tick(now),
         }
@@ -193,7 +217,8 @@ impl Runtime {
             }
             if let Some(command) = self.pool.next_command() {
                 self.execute(now, command);
-            } else if !self.start_next(now) {
+            } else if !self.start_next(now) && !self.update_worker_status(now) {
+                self.to_upload.clear();
                 return;
             }
         }

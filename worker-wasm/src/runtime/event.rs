@@ -2,7 +2,8 @@
 
 use std::rc::Rc;
 
-use shared::ids::Digest32;
+use js_sys::ArrayBuffer;
+use shared::ids::{AttemptId, Digest32};
 use wasm_bindgen::JsValue;
 use web_sys::MessagePort;
 
@@ -30,6 +31,13 @@ pub(super) enum Event {
         /// What the line has carried.
         bytes: usize,
     },
+    /// The file is not cached, and the daily data limit forbids the download.
+    FileOverLimit(Digest32),
+    /// The JSON that refers to the stored parts of a result, or an error message.
+    Uploaded {
+        attempt: AttemptId,
+        json: Result<String, String>,
+    },
     Timer,
 }
 
@@ -52,6 +60,8 @@ pub(super) enum SandboxEvent {
     Closed,
     /// An executor broke.
     Died { id: ExecutorId, reason: String },
+    /// An executor sent bytes, which its next report refers to.
+    Buffer { id: ExecutorId, buffer: ArrayBuffer },
     /// An executor said something; `None` where it was no text.
     Message {
         id: ExecutorId,
@@ -65,4 +75,6 @@ pub(super) struct File {
     /// A `Blob` or an `ArrayBuffer`.
     pub(super) content: JsValue,
     pub(super) bytes: u64,
+    /// What a runtime has derived from it on this device, such as bytecode, in the same form.
+    pub(super) derived: Option<JsValue>,
 }

@@ -8,7 +8,9 @@ mod current;
 mod duty_cycle;
 mod executor;
 mod failure;
+mod idle_watch;
 mod recent;
+mod warm;
 
 use std::collections::{BTreeMap, VecDeque};
 use std::rc::Rc;
@@ -21,21 +23,17 @@ use shared::time::Millis;
 use shared::wire::ShardResult;
 
 use super::report::{ReadyReport, Report};
-use super::work::{JobPayload, Purpose, Work};
+use super::work::{JobPayload, Message, Purpose, Work};
 use batch_size::BatchSizer;
 use current::CurrentJobs;
 use duty_cycle::DutyCycle;
-use executor::{Executor, Overdue, Unreported};
+use executor::{Executor, KEEP_IDLE_MS, Overdue, Unreported};
 use failure::Failure;
 
 /// A terminated busy loop spins on for this long in Chromium, in milliseconds.
 const SPIN_AFTER_KILL_MS: u64 = 2_000;
 /// An executor, or a frame, that is not ready by then never will be, in milliseconds.
 const START_TIMEOUT_MS: u64 = 15_000;
-/// An interpreter that has not started by then never will, in milliseconds: on a slow phone it takes many seconds.
-const LOAD_TIMEOUT_MS: u64 = 120_000;
-/// A warm executor without work is kept this long, in milliseconds.
-const KEEP_IDLE_MS: u64 = 30_000;
 /// A job is refused when this many of its executors have died here.
 const MAX_DEATHS: u32 = 3;
 /// Executors in a row that fail to start before the frame is blamed.
@@ -45,9 +43,6 @@ const MAX_FAILED_STARTS: u32 = 3;
 /// times of what a start takes, which is many seconds on a slow phone.
 const RENEW_EVERY_MS: u64 = 30_000;
 const RENEW_EVERY_STARTS: u64 = 25;
-/// Shards after which an executor is replaced.
-const MAX_ROWS: u64 = 50_000;
-
 /// Names an executor towards the frame. Never used twice.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct ExecutorId(pub(crate) u32);
@@ -66,6 +61,8 @@ pub(crate) enum Command {
         rows: Vec<f64>,
         items: Option<Arc<str>>,
     },
+    /// Ask an idle executor whether job code still runs there.
+    Ping(ExecutorId),
     /// Replace the frame, and every executor with it. Answered by [`Pool::frame_opened`].
     RebuildFrame,
     /// Results for the session.
@@ -87,8 +84,8 @@ enum Frame {
 #[derive(Debug)]
 pub(crate) struct Pool {
     slots: usize,
-    /// Executors that may have an interpreter in them.
-    most_interpreters: usize,
+    /// Memory for all executors, in MB.
+    memory_mb: u32,
     frame: Frame,
     executors: BTreeMap<ExecutorId, Executor>,
     next_id: u32,
@@ -121,7 +118,7 @@ impl Pool {
     pub(crate) fn new(slots: u16) -> Self {
         Self {
             slots: usize::from(slots),
-            most_interpreters: usize::MAX,
+            memory_mb: u32::MAX,
             frame: Frame::Closed,
             executors: BTreeMap::default(),
             next_id: 1,
@@ -157,11 +154,6 @@ impl Pool {
     /// Changes the number of slots. What runs is not stopped.
     pub(crate) fn set_slots(&mut self, slots: u16) {
         self.slots = usize::from(slots);
-    }
-
-    /// Changes how many executors may have an interpreter in them.
-    pub(crate) const fn set_interpreters(&mut self, most: usize) {
-        self.most_interpreters = most;
     }
 
     /// Lets slots work for `duty` percent of their time, 1 to 100: after a shard they rest in
@@ -209,9 +201,10 @@ impl Pool {
 
     fn remove_idle(&mut self, matches: impl Fn(JobId) -> bool) {
         let idle = self.executors.iter();
-        let idle = idle.filter(|(_, it)| it.job().is_some_and(&matches) && !it.is_busy());
+        let idle = idle.filter(|(_, it)| it.job().is_some_and(&matches) && !it.has_wanted_rows());
         let idle: Vec<ExecutorId> = idle.map(|(id, _)| *id).collect();
         for id in idle {
+            // It may be loading, or running revoked shards. Nothing of that is reported.
             self.remove(id);
         }
     }
@@ -249,28 +242,27 @@ impl Pool {
         })
     }
 
-    /// Whether there is memory for a shard of `job`, where each of its executors needs an interpreter.
-    pub(crate) fn has_memory_for_interpreter(&self, job: JobId) -> bool {
-        let is_own = |id| {
-            self.executors
-                .get(&id)
-                .is_some_and(|it| it.job() == Some(job))
-        };
-        let purpose = Purpose { job, checks: false };
-        matches!(self.placement_for(purpose), Some(Placement::Existing(id)) if is_own(id))
-            || self.interpreters(Executor::is_busy) < self.most_interpreters
-    }
-
-    /// Takes in work, for which [`Pool::capacity_for`] must have found room.
+    /// Takes in work, for which [`Pool::capacity_for`] and [`Pool::has_memory_for`] must have found room.
     pub(crate) fn give(&mut self, now: Millis, work: Work) {
-        self.current.note(now, &work);
-        if work.load.language.needs_interpreter() {
-            self.evict_interpreters(work.job);
-        }
-        let id = match self.placement_for(work.purpose()) {
+        let purpose = work.purpose();
+        let used_mb = self
+            .executors
+            .values()
+            .filter(|it| it.is_busy())
+            .map(|it| u64::from(it.memory_mb()));
+        let is_memory_full =
+            used_mb.sum::<u64>() + u64::from(work.load.memory_mb) > self.memory_mb.into();
+        let top_up = self.top_up_for(purpose).filter(|_| is_memory_full);
+        let id = match top_up
+            .map(Placement::Existing)
+            .or_else(|| self.placement_for(purpose))
+        {
             Some(Placement::Existing(id))
                 if work.wants_fresh()
-                    && self.is_used_and_idle(id)
+                    && self
+                        .executors
+                        .get(&id)
+                        .is_some_and(Executor::may_be_spoiled)
                     && self.may_renew(now, work.load.language) =>
             {
                 self.remove(id);
@@ -279,39 +271,62 @@ impl Pool {
             Some(Placement::Existing(id)) => id,
             Some(Placement::New) | None => self.spawn(now),
         };
+        self.give_to(now, id, work);
+        self.evict();
+        self.keep_spare(now);
+    }
+
+    fn give_to(&mut self, now: Millis, id: ExecutorId, work: Work) {
+        self.current.note(now, &work);
         let executor = self.executors.get_mut(&id).expect("chosen or just made");
-        for (load, rows, items) in executor.give(now, &work) {
-            self.commands.push_back(Command::Post {
-                executor: id,
+        let messages = executor.give(now, work);
+        self.post(id, messages);
+    }
+
+    fn post(&mut self, executor: ExecutorId, messages: Vec<Message>) {
+        let posts = messages
+            .into_iter()
+            .map(|(load, rows, items)| Command::Post {
+                executor,
                 load,
                 rows,
                 items,
             });
-        }
-        self.trim_idle();
-        self.keep_spare(now);
+        self.commands.extend(posts);
+    }
+
+    /// The job of an executor, and the attempt of its pending row if that is still wanted.
+    pub(crate) fn attempt_of(&self, id: ExecutorId, row: u64) -> Option<(JobId, AttemptId)> {
+        let executor = self.executors.get(&id)?;
+        executor.job().zip(executor.attempt_of(row))
+    }
+
+    /// The program of an executor in which no other has been loaded, while it loads.
+    pub(crate) fn first_load(&self, id: ExecutorId) -> Option<&JobPayload> {
+        self.executors.get(&id).filter(|it| it.is_cold())?.payload()
     }
 
     /// Takes in what an executor says.
     pub(crate) fn reported(&mut self, now: Millis, id: ExecutorId, report: Report) {
+        let Some(executor) = self.executors.get_mut(&id) else {
+            return;
+        };
         match report {
             Report::Ready(ready) => self.ready(now, id, &ready),
+            Report::Pong { wakeups } => {
+                if executor.is_busy_unasked(wakeups) {
+                    self.remove(id);
+                }
+            }
+            Report::Memory(megabytes) => executor.set_measured_memory(megabytes),
+            Report::Cache(_) => {}
             Report::Outcomes(outcomes) => {
-                let Some(executor) = self.executors.get_mut(&id) else {
-                    return;
-                };
                 let (job, was_busy) = (executor.job(), executor.is_busy());
                 let reported = executor.take_outcomes(now, outcomes);
                 if let Some((job, per_shard_us)) = reported.batch_sizer {
                     recent::entry(&mut self.batch_sizers, job).observe(per_shard_us);
                 }
-                let is_idle = !executor.is_busy();
-                let is_worn = executor.rows_sent() >= MAX_ROWS && is_idle;
-                let busy_since = executor.busy_since();
                 self.units = self.units.saturating_add(reported.units);
-                if was_busy && is_idle {
-                    self.duty_cycle.earn(now, busy_since);
-                }
                 if let Some(job) = job {
                     self.current.touch(now, job);
                 }
@@ -320,10 +335,24 @@ impl Pool {
                 }
                 if !reported.is_honest {
                     self.died(now, id, "it answered what it was not asked");
-                } else if is_worn {
-                    self.remove(id);
+                } else if was_busy {
+                    self.note_if_idle(now, id);
                 }
             }
+        }
+    }
+
+    /// Handles an executor that was busy, and may no longer be.
+    fn note_if_idle(&mut self, now: Millis, id: ExecutorId) {
+        let Some(executor) = self.executors.get(&id).filter(|it| !it.is_busy()) else {
+            return;
+        };
+        self.duty_cycle.earn(now, executor.busy_since());
+        if executor.is_worn(now, self.memory_mb) {
+            self.remove(id);
+        } else if let Some(purpose) = executor.purpose() {
+            self.relieve_loading(now, id, purpose);
+            self.evict();
         }
     }
 
@@ -336,7 +365,11 @@ impl Pool {
             self.failed_starts += 1;
         }
         let job = executor.job().filter(|_| executor.is_busy());
-        let is_to_blame = executor.loading_since().is_none();
+        // A runtime that fails to start says more about the device than about the shard.
+        let has_runtime = executor
+            .payload()
+            .is_some_and(|it| it.language.needs_runtime());
+        let is_to_blame = executor.loading_since().is_none() || !has_runtime;
         self.settle(executor, is_to_blame.then_some(Failure::Died(reason)));
         if let Some(job) = job {
             self.note_death(job);
@@ -352,7 +385,10 @@ impl Pool {
     pub(crate) fn stop(&mut self, now: Millis, attempts: &[AttemptId]) {
         let mut idle_work = Vec::new();
         for (&id, executor) in &mut self.executors {
-            if executor.forget(attempts) && executor.is_running_unwanted() {
+            if executor.forget(attempts)
+                && executor.is_running_unwanted()
+                && !executor.outlives_revocation(now)
+            {
                 idle_work.push(id);
             }
         }
@@ -373,16 +409,20 @@ impl Pool {
         for id in self.overdue(now) {
             self.terminate(now, id, Some(Failure::TimedOut));
         }
-        let loads = self.executors.iter();
-        let overdue = loads.filter(|(_, it)| {
-            it.loading_since()
-                .is_some_and(|since| now.since(since) >= LOAD_TIMEOUT_MS)
+        let is_due = |deadline: Option<Millis>| deadline.is_some_and(|at| at <= now);
+        let overdue = self.executors.iter().filter_map(|(id, it)| {
+            let cause =
+                is_due(it.load_deadline()).then(|| Failure::LoadTimedOut(it.load_timeout_ms()));
+            (cause.is_some() || is_due(it.grace_deadline())).then_some((*id, cause))
         });
-        let overdue: Vec<ExecutorId> = overdue.map(|(id, _)| *id).collect();
-        for id in overdue {
-            self.died(now, id, "it did not load");
+        for (id, cause) in overdue.collect::<Vec<_>>() {
+            self.terminate(now, id, cause);
         }
-        self.drop_idle(now);
+        self.check_idle(now);
+        let over = self.current.idle_since(now, KEEP_IDLE_MS);
+        if let Some(job) = over.filter(|job| !self.is_running(*job)) {
+            self.current.forget(job);
+        }
         self.keep_spare(now);
     }
 
@@ -398,8 +438,9 @@ impl Pool {
                 executor
                     .starting_since()
                     .map(|at| at.plus(START_TIMEOUT_MS)),
-                executor.loading_since().map(|at| at.plus(LOAD_TIMEOUT_MS)),
-                executor.idle_since().map(|at| at.plus(KEEP_IDLE_MS)),
+                executor.load_deadline(),
+                executor.grace_deadline(),
+                executor.idle_deadline(),
             ]
             .into_iter()
             .flatten()
@@ -420,12 +461,19 @@ impl Pool {
             let reason = format!("it could not be prepared: {left}");
             return self.died(now, id, &reason);
         }
-        if let Some(since) = executor.loading_since()
-            && executor.has_interpreter()
-        {
-            self.start_ms = now.since(since);
+        let was_loading = executor.loading_since().is_some();
+        let is_interpreter = executor.is_cold()
+            && executor
+                .payload()
+                .is_some_and(|it| it.language.needs_interpreter());
+        let messages = executor.started(now);
+        if is_interpreter && was_loading {
+            self.start_ms = executor.start_ms();
         }
-        executor.started(now);
+        self.post(id, messages);
+        if was_loading {
+            self.note_if_idle(now, id);
+        }
         self.failed_starts = 0;
     }
 
@@ -466,6 +514,7 @@ impl Pool {
             found.map(|(id, _)| Placement::Existing(*id))
         };
         find(&|it| it.purpose() == Some(purpose))
+            .or_else(|| find(&|it| it.purpose().is_some_and(|own| own.shares_with(purpose))))
             .or_else(|| find(&|it| it.job().is_none()))
             .unwrap_or(Placement::New)
     }
@@ -479,35 +528,13 @@ impl Pool {
         self.executors
             .iter()
             .filter(|(_, it)| {
-                it.is_busy() && it.purpose() == Some(purpose) && it.outstanding() <= ahead
+                it.is_busy()
+                    && !it.is_cold()
+                    && it.purpose() == Some(purpose)
+                    && it.outstanding() <= ahead
             })
             .min_by_key(|(_, it)| it.outstanding())
             .map(|(id, _)| *id)
-    }
-
-    /// Executors with an interpreter in them that `filter_by`.
-    fn interpreters(&self, filter_by: impl Fn(&Executor) -> bool) -> usize {
-        let executors = self.executors.values();
-        let executors = executors.filter(|it| it.has_interpreter() && filter_by(it));
-        executors.count()
-    }
-
-    /// Interpreters that other jobs have left behind go, where there is no memory for more.
-    fn evict_interpreters(&mut self, job: JobId) {
-        while self.interpreters(|_| true) >= self.most_interpreters {
-            let is_left =
-                |it: &Executor| it.has_interpreter() && !it.is_busy() && it.job() != Some(job);
-            let left = self.executors.iter().find(|(_, it)| is_left(it));
-            let Some(id) = left.map(|(id, _)| *id) else {
-                return;
-            };
-            self.remove(id);
-        }
-    }
-
-    fn is_used_and_idle(&self, id: ExecutorId) -> bool {
-        let executor = self.executors.get(&id);
-        executor.is_some_and(|it| it.rows_sent() > 0 && !it.is_busy())
     }
 
     /// Whether work that wants a fresh executor is worth one, which it then gets.
@@ -547,40 +574,6 @@ impl Pool {
         let has_spare = self.executors.values().any(|it| it.job().is_none());
         if self.frame == Frame::Open && !has_spare {
             self.spawn(now);
-        }
-    }
-
-    /// No more executors are kept warm than there are slots, and as many for checks.
-    fn trim_idle(&mut self) {
-        for checks in [false, true] {
-            let matches = |it: &Executor| it.purpose().is_some_and(|it| it.checks == checks);
-            let warm = self.executors.values().filter(|it| matches(it));
-            let surplus = warm.count().saturating_sub(self.slots);
-            for _ in 0..surplus {
-                let idle = self.executors.iter().filter(|(_, it)| matches(it));
-                let oldest = idle
-                    .filter_map(|(id, it)| it.idle_since().map(|since| (since, *id)))
-                    .min_by_key(|(since, _)| *since);
-                if let Some((_, id)) = oldest {
-                    self.remove(id);
-                }
-            }
-        }
-    }
-
-    fn drop_idle(&mut self, now: Millis) {
-        let is_old = |it: &Executor| {
-            it.idle_since()
-                .is_some_and(|since| now.since(since) >= KEEP_IDLE_MS)
-        };
-        let old = self.executors.iter().filter(|(_, it)| is_old(it));
-        let old: Vec<ExecutorId> = old.map(|(id, _)| *id).collect();
-        for id in old {
-            self.remove(id);
-        }
-        let over = self.current.idle_since(now, KEEP_IDLE_MS);
-        if let Some(job) = over.filter(|job| !self.is_running(*job)) {
-            self.current.forget(job);
         }
     }
 

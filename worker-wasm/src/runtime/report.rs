@@ -21,6 +21,23 @@ pub(crate) enum Report {
     Ready(ReadyReport),
     /// Outcomes of rows, in the order in which they ran.
     Outcomes(Vec<Outcome>),
+    /// The response to a ping: how often job code has asked to be woken since the last one, while there was no work.
+    Pong { wakeups: u64 },
+    /// Its language runtime has grown to this size, in MB.
+    Memory(u32),
+    /// The buffer before this message is to be cached for the job's file of this name.
+    Cache(String),
+}
+
+/// The way in which the buffers of a result reach the server.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Delivery {
+    /// In the frame.
+    Frame,
+    /// As files.
+    Upload,
+    /// As files, and the last buffer has the JSON.
+    UploadJson,
 }
 
 /// What an executor found when it started.
@@ -37,6 +54,8 @@ pub(crate) struct ReadyReport {
 pub(crate) struct Outcome {
     pub(crate) id: u64,
     pub(crate) result: ShardResult,
+    /// The number of buffers that came ahead of it, if any.
+    pub(crate) buffers: Option<(usize, Delivery)>,
 }
 
 /// A message that no executor of ours sends.
@@ -46,6 +65,19 @@ pub(crate) struct Malformed;
 
 /// Reads a message. A value may have `max_value_bytes`.
 pub(crate) fn parse(text: &str, max_value_bytes: usize) -> Result<Report, Malformed> {
+    match text.split_once('\t') {
+        Some(("pong", count)) => {
+            return count
+                .parse()
+                .map(|wakeups| Report::Pong { wakeups })
+                .or(Err(Malformed));
+        }
+        Some(("memory", megabytes)) => {
+            return megabytes.parse().map(Report::Memory).or(Err(Malformed));
+        }
+        Some(("cache", name)) => return Ok(Report::Cache(name.into())),
+        Some(_) | None => {}
+    }
     let report = match text.strip_prefix(READY) {
         Some(fields) => parse_ready(fields).map(Report::Ready),
         None => text
@@ -83,9 +115,14 @@ fn parse_line(line: &str, max_value_bytes: usize) -> Option<Outcome> {
     if value.is_some_and(|value| !is_acceptable(value, max_value_bytes)) {
         return None;
     }
-    let mut details = None;
+    let (mut details, mut buffers) = (None, None);
     for field in fields {
-        add_detail(details.get_or_insert_default(), field)?;
+        match field.split_at_checked(1)? {
+            ("b", count) => buffers = Some((count.parse().ok()?, Delivery::Frame)),
+            ("u", count) => buffers = Some((count.parse().ok()?, Delivery::Upload)),
+            ("j", count) => buffers = Some((count.parse().ok()?, Delivery::UploadJson)),
+            _ => add_detail(details.get_or_insert_default(), field)?,
+        }
     }
     let bytes = value.map_or(0, str::len) + details.as_ref().map_or(0, text_bytes);
     if bytes > max_value_bytes.saturating_add(MAX_DETAIL_BYTES) {
@@ -93,6 +130,7 @@ fn parse_line(line: &str, max_value_bytes: usize) -> Option<Outcome> {
     }
     Some(Outcome {
         id,
+        buffers,
         result: ShardResult {
             status,
             duration_us: duration_us.min(MAX_DURATION_US),

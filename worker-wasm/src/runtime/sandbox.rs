@@ -1,21 +1,24 @@
 //! The runtime's message ports: one to the broker in the frame, and one to each executor.
 //!
-//! Only strings are accepted from an executor; `report` parses them.
+//! Only strings and buffers are accepted from an executor; `report` parses the strings.
 
 use std::collections::BTreeMap;
 use std::rc::Rc;
 
-use js_sys::{Array, Float64Array, Object, Reflect};
+use js_sys::{Array, ArrayBuffer, Float64Array, Object, Reflect};
 use serde::{Deserialize, Serialize};
 use shared::ids::Digest32;
-use shared::job::{files_of_items, read_file_list};
+use shared::job::{JobFile, files_of_items, read_file_list};
 use wasm_bindgen::prelude::*;
 use web_sys::{MessageChannel, MessageEvent, MessagePort};
 
-use super::event::{Emit, Event, SandboxEvent};
+use super::event::{Emit, Event, File, SandboxEvent};
 use super::pool::ExecutorId;
 use super::work::{COLUMNS, JobPayload};
 use crate::messages::to_js;
+
+/// Unclaimed buffers of one executor: those of one result, and its JSON.
+const MAX_BUFFERS: usize = 1001;
 
 /// A message to `sandbox/broker.js`.
 #[derive(Serialize)]
@@ -112,7 +115,9 @@ pub(super) struct Sandbox {
     emit: Emit,
     control: Option<(PortListener, CloseListener)>,
     executors: BTreeMap<ExecutorId, PortListener>,
-    files: BTreeMap<Digest32, JsValue>,
+    /// Buffers that no report has claimed yet.
+    buffers: BTreeMap<ExecutorId, Vec<ArrayBuffer>>,
+    files: BTreeMap<Digest32, File>,
 }
 
 impl Sandbox {
@@ -121,6 +126,7 @@ impl Sandbox {
             emit: Rc::clone(emit),
             control: None,
             executors: BTreeMap::default(),
+            buffers: BTreeMap::default(),
             files: BTreeMap::default(),
         }
     }
@@ -151,6 +157,7 @@ impl Sandbox {
     pub(super) fn detach(&mut self) {
         self.control = None;
         self.executors.clear();
+        self.buffers.clear();
     }
 
     /// Lets the frame start an executor.
@@ -158,8 +165,13 @@ impl Sandbox {
         let channel = MessageChannel::new().expect_throw("workers have message channels");
         let emit = Rc::clone(&self.emit);
         let port_listener = PortListener::on(channel.port1(), move |event| {
-            let text = event.data().as_string();
-            emit(Event::Sandbox(SandboxEvent::Message { id, text }));
+            emit(Event::Sandbox(match event.data().dyn_into() {
+                Ok(buffer) => SandboxEvent::Buffer { id, buffer },
+                Err(data) => SandboxEvent::Message {
+                    id,
+                    text: data.as_string(),
+                },
+            }));
         });
         self.executors.insert(id, port_listener);
         let port = channel.port2();
@@ -174,12 +186,46 @@ impl Sandbox {
     /// Lets the frame terminate an executor; nothing is heard of it any more.
     pub(super) fn kill(&mut self, id: ExecutorId) {
         self.executors.remove(&id);
+        self.buffers.remove(&id);
         self.command(&BrokerCommand::Kill { id: id.0 }, &[]);
     }
 
     /// Asks the frame whether it is alive.
     pub(super) fn ping(&self) {
         self.command(&BrokerCommand::Ping { id: 0 }, &[]);
+    }
+
+    pub(super) fn ping_executor(&self, id: ExecutorId) {
+        if let Some(executor) = self.executors.get(&id) {
+            executor
+                .port
+                .post_message(&JsValue::NULL)
+                .expect_throw("null can be cloned");
+        }
+    }
+
+    /// Keeps a buffer until a report claims it. Returns whether the executor is within the bound.
+    pub(super) fn keep_buffer(&mut self, id: ExecutorId, buffer: ArrayBuffer) -> bool {
+        let buffers = self.buffers.entry(id).or_default();
+        buffers.push(buffer);
+        buffers.len() <= MAX_BUFFERS
+    }
+
+    /// The oldest `count` buffers of an executor; `None` if it has sent fewer.
+    pub(super) fn take_buffers(
+        &mut self,
+        id: ExecutorId,
+        count: usize,
+    ) -> Option<Vec<ArrayBuffer>> {
+        let buffers = self.buffers.get_mut(&id).filter(|it| it.len() >= count)?;
+        Some(buffers.drain(..count).collect())
+    }
+
+    /// Replaces what later executors get as derived from a file.
+    pub(super) fn keep_derived(&mut self, hash: Digest32, derived: JsValue) {
+        if let Some(file) = self.files.get_mut(&hash) {
+            file.derived = Some(derived);
+        }
     }
 
     /// Sends rows to an executor, with their items, and before them what they share.
@@ -210,7 +256,7 @@ impl Sandbox {
     }
 
     /// Keeps a file that job code may read.
-    pub(super) fn keep_file(&mut self, hash: Digest32, file: JsValue) {
+    pub(super) fn keep_file(&mut self, hash: Digest32, file: File) {
         self.files.insert(hash, file);
     }
 
@@ -229,7 +275,7 @@ impl Sandbox {
         for (name, hash) in names {
             if let Some(file) = self.files.get(&hash) {
                 list.push(&name.into());
-                list.push(file);
+                list.push(&file.content);
             }
         }
         list.into()
@@ -237,7 +283,19 @@ impl Sandbox {
 
     fn load_record(&self, load: &JobPayload) -> JsValue {
         let parent_job_id = load.parent_job_id.as_deref();
-        let files = read_file_list(load.files.as_deref().unwrap_or_default());
+        let list = load.files.as_deref().unwrap_or_default();
+        let files = read_file_list(list);
+        let (hashes, caches) = (Array::new(), Array::new());
+        for (name, JobFile { hash, .. }) in read_file_list(list) {
+            let Some(file) = self.files.get(&hash) else {
+                continue;
+            };
+            hashes.push(&hash.to_string().into());
+            if let Some(derived) = &file.derived {
+                caches.push(&name.into());
+                caches.push(derived);
+            }
+        }
         record([
             ("code", (*load.code).into()),
             ("args", (*load.args).into()),
@@ -252,6 +310,12 @@ impl Sandbox {
             ("hidesTime", load.hides_time.into()),
             ("budget", load.budget.into()),
             ("isProgram", load.is_program.into()),
+            ("reportsReady", load.is_program.into()),
+            ("hasItems", load.has_items.into()),
+            ("maxOutput", (load.max_output_bytes as f64).into()),
+            ("fileList", list.into()),
+            ("hashes", hashes.into()),
+            ("caches", caches.into()),
             (
                 "files",
                 self.named_files(files.map(|(name, file)| (name, file.hash))),
@@ -272,7 +336,7 @@ impl Sandbox {
 }
 
 /// Builds an object directly: messages to executors are on the per-shard path.
-fn record<const N: usize>(members: [(&str, JsValue); N]) -> JsValue {
+pub(super) fn record<const N: usize>(members: [(&str, JsValue); N]) -> JsValue {
     let record = Object::new();
     for (name, value) in members {
         Reflect::set(&record, &name.into(), &value).expect_throw("a fresh object takes any member");

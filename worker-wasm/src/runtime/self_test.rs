@@ -200,6 +200,10 @@ fn check_work() -> (Rc<JobPayload>, Vec<f64>) {
         is_program: false,
         language: Language::Javascript,
         files: None,
+        session: None,
+        memory_mb: 0,
+        max_output_bytes: 0,
+        has_items: false,
     };
     let shard = Shard {
         attempt: AttemptId {
@@ -232,6 +236,7 @@ mod tests {
 
     fn check(json: &str) -> Option<Report> {
         Some(Report::Outcomes(vec![Outcome {
+            buffers: None,
             id: 0,
             result: ShardResult {
                 status: ResultStatus::Returned,

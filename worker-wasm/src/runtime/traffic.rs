@@ -1,9 +1,40 @@
 //! The counter of bytes transferred since local midnight.
 
-/// Bytes that a day may carry before files are left to other devices, where the volunteer has set no cap.
-const ENOUGH_BYTES: u64 = 200_000_000;
-/// As [`ENOUGH_BYTES`], on a line that is paid by what it carries.
-const ENOUGH_METERED_BYTES: u64 = 50_000_000;
+use std::net::IpAddr;
+
+/// The daily limit if the volunteer has set none, and the same with Save-Data, in MB.
+const DEFAULT_LIMIT_MB: u32 = 200;
+const SAVE_DATA_LIMIT_MB: u32 = 50;
+
+const MB: u64 = 1_000_000;
+
+/// The server is told what is left in steps of this size, so that it is told rarely.
+const REPORTED_STEP_BYTES: u64 = 5 * MB;
+
+/// The daily data limit in MB; `None` for none. `own_mb` is the volunteer's, or 0.
+pub(super) const fn daily_limit_mb(
+    own_mb: u32,
+    saves_data: bool,
+    is_unmetered: bool,
+) -> Option<u32> {
+    match (own_mb, saves_data, is_unmetered) {
+        (1.., _, _) => Some(own_mb),
+        (0, true, _) => Some(SAVE_DATA_LIMIT_MB),
+        (0, false, true) => None,
+        (0, false, false) => Some(DEFAULT_LIMIT_MB),
+    }
+}
+
+/// Whether the host of a URL is this machine or a private IP address, so that traffic to it is not metered.
+pub(crate) fn is_local_host(host: &str) -> bool {
+    match host.trim_matches(['[', ']']).parse() {
+        Ok(IpAddr::V4(ip)) => ip.is_loopback() || ip.is_private() || ip.is_link_local(),
+        Ok(IpAddr::V6(ip)) => {
+            ip.is_loopback() || ip.is_unique_local() || ip.is_unicast_link_local()
+        }
+        Err(_) => host == "localhost" || host.ends_with(".localhost"),
+    }
+}
 
 /// See the module.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
@@ -19,14 +50,13 @@ impl Traffic {
         self.bytes = self.bytes.saturating_add(bytes as u64);
     }
 
-    /// Whether files may still be fetched where the volunteer has set no cap.
-    pub(super) const fn takes_files(&self, is_metered: bool) -> bool {
-        self.bytes
-            < if is_metered {
-                ENOUGH_METERED_BYTES
-            } else {
-                ENOUGH_BYTES
-            }
+    /// The bytes left of a limit, rounded up; 0 only once it is reached.
+    pub(super) const fn left_of(&self, limit_mb: u32) -> u64 {
+        let limit = limit_mb as u64 * MB;
+        let left = limit
+            .saturating_sub(self.bytes)
+            .next_multiple_of(REPORTED_STEP_BYTES);
+        if left < limit { left } else { limit }
     }
 
     /// It is `day`: what was carried on another does not count.
@@ -59,10 +89,44 @@ mod tests {
     }
 
     #[test]
-    fn files_are_left_to_others_after_a_while_and_sooner_on_a_metered_line() {
-        let at = |bytes| Traffic { day: 7, bytes };
-        assert!(at(50_000_000).takes_files(false) && !at(50_000_000).takes_files(true));
-        assert!(!at(200_000_000).takes_files(false) && at(49_999_999).takes_files(true));
+    fn only_the_default_limit_is_lifted_on_an_unmetered_connection() {
+        assert_eq!(daily_limit_mb(0, false, false), Some(200));
+        assert_eq!(daily_limit_mb(0, false, true), None);
+        assert_eq!(daily_limit_mb(0, true, true), Some(50));
+        assert_eq!(daily_limit_mb(7, true, true), Some(7));
+    }
+
+    #[test]
+    fn nothing_is_left_only_once_the_limit_is_reached() {
+        let left = |bytes| Traffic { day: 7, bytes }.left_of(12);
+        assert_eq!(
+            [0, 11_999_999, 12_000_000].map(left),
+            [12_000_000, 5_000_000, 0]
+        );
+    }
+
+    #[test]
+    fn only_loopback_and_private_addresses_are_local() {
+        for host in [
+            "localhost",
+            "127.0.0.1",
+            "10.1.2.3",
+            "172.31.0.1",
+            "192.168.1.5",
+            "[::1]",
+            "[fd00::1]",
+        ] {
+            assert!(is_local_host(host), "{host}");
+        }
+        for host in [
+            "example.org",
+            "10.example.org",
+            "172.32.0.1",
+            "203.0.113.7",
+            "[2001:db8::1]",
+        ] {
+            assert!(!is_local_host(host), "{host}");
+        }
     }
 
     #[test]

@@ -5,7 +5,8 @@ use std::sync::Arc;
 
 use shared::api::Language;
 use shared::envelope::{Run, Tries};
-use shared::ids::{AttemptId, JobId};
+use shared::ids::{AttemptId, Digest32, JobId};
+use shared::job::{SCRIPT_MEMORY_MB, environment_id};
 use shared::limits::MAX_SAFE_INTEGER;
 use shared::rng;
 
@@ -33,6 +34,13 @@ pub(crate) struct JobPayload {
     pub(crate) language: Language,
     /// The list of its files.
     pub(crate) files: Option<Arc<str>>,
+    /// Jobs with the same digest may share an executor.
+    pub(crate) session: Option<Digest32>,
+    /// The memory that an executor is expected to take, in MB.
+    pub(crate) memory_mb: u32,
+    /// The most that a result may upload, in bytes.
+    pub(crate) max_output_bytes: u64,
+    pub(crate) has_items: bool,
 }
 
 impl JobPayload {
@@ -69,22 +77,40 @@ pub(crate) struct Work {
     pub(crate) is_alone: bool,
 }
 
-/// What an executor is for. It belongs to one job, as what one shard leaves behind may spoil a later one, and that is
-/// harmless only within a job. It does harm where it checks another device's answer: such shards have executors of their
-/// own, one for all of them, as starting one takes as long as hundreds of short shards. An interpreter takes too much
-/// memory for that, and is shared.
+/// The work that an executor may take.
+///
+/// A shard can leave state behind that affects later ones, so an executor serves one job, or the jobs of one session.
+/// Checks of other devices' results must not see even that: they have an executor of their own, except in Python, where
+/// that would take too much memory. Jobs that are checked have no session.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct Purpose {
     pub(crate) job: JobId,
+    pub(crate) session: Option<Digest32>,
     pub(crate) checks: bool,
 }
 
 impl Purpose {
-    pub(crate) fn new(job: JobId, language: Language, tries: Tries) -> Self {
+    pub(crate) fn new(
+        job: JobId,
+        session: Option<Digest32>,
+        language: Language,
+        tries: Tries,
+    ) -> Self {
         Self {
             job,
-            checks: tries == Tries::Later && !language.needs_interpreter(),
+            session,
+            checks: tries == Tries::Later && session.is_none() && !language.needs_interpreter(),
         }
+    }
+
+    /// Whether one executor may serve both.
+    pub(crate) fn shares_with(self, other: Self) -> bool {
+        self == other || (self.session.is_some() && self.session == other.session)
+    }
+
+    /// The scheduler's name for its executors.
+    pub(crate) fn environment(self) -> u128 {
+        environment_id(self.job, self.session)
     }
 }
 
@@ -120,13 +146,13 @@ impl Work {
 
     /// Which executors may run it.
     pub(crate) fn purpose(&self) -> Purpose {
-        Purpose::new(self.job, self.load.language, self.tries)
+        Purpose::new(self.job, self.load.session, self.load.language, self.tries)
     }
 
     /// Whether nothing should have run before it in its executor. A shard that comes by itself may be what killed the
     /// worker that had it, or what ran there before it may be. And interpreters have no other way to check an answer.
     pub(crate) fn wants_fresh(&self) -> bool {
-        let is_shared = self.load.language.needs_interpreter();
+        let is_shared = self.load.language.needs_interpreter() || self.load.session.is_some();
         self.tries == Tries::Later && (self.is_alone || is_shared)
     }
 
@@ -134,6 +160,7 @@ impl Work {
     /// `max(4096, 0.9 * max_result_bytes)` bytes.
     pub(crate) fn of(run: &Run, max_result_bytes: u32) -> Option<Self> {
         let (task, code, args) = run.kind().script()?;
+        let data = run.kind().data();
         let first = run.shards().first().and_then(|shard| run.brain(shard));
         let shards = run.shards().iter().map(|shard| {
             let brain = run.brain(shard);
@@ -170,7 +197,11 @@ impl Work {
                     .kind()
                     .data()
                     .map_or_else(Language::default, |it| it.language),
-                files: run.kind().data().and_then(|data| data.files.clone()),
+                files: data.and_then(|data| data.files.clone()),
+                session: data.and_then(|data| data.session),
+                memory_mb: data.map_or(SCRIPT_MEMORY_MB, |data| data.memory_mb),
+                max_output_bytes: data.map_or(0, |data| data.max_output_bytes),
+                has_items: run.items().is_some(),
             }),
         })
     }

@@ -166,8 +166,11 @@ impl Page {
                  threads.dispatchEvent(new Event('change', {{ bubbles: true }}));"
             )
         });
-        let start =
-            format!("(() => {{ {set_threads} document.getElementById('start').click(); }})()");
+        // Nobody is there to raise the default data limit.
+        let start = format!(
+            "(() => {{ {set_threads} document.body.toggleAttribute('data-unattended', true);
+               document.getElementById('start').click(); }})()"
+        );
         self.engine.evaluate(&start).map(drop).map_err(broken)
     }
 

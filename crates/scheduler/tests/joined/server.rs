@@ -154,7 +154,7 @@ impl Server {
             shards: it.shards.clone(),
         };
         AssignLeaf {
-            version: ProtocolVersion::V1,
+            version: ProtocolVersion::CURRENT,
             worker: self.workers[&session].clone(),
             session,
             nonce,

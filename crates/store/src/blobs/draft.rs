@@ -102,6 +102,12 @@ impl FileDraft {
         })
     }
 
+    /// The same with another size limit, in bytes.
+    #[must_use]
+    pub fn with_limit(self, max: u64) -> Self {
+        Self { max, ..self }
+    }
+
     /// What came.
     pub fn stored(&self) -> FileStored {
         FileStored {

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use shared::api::{FileList, FileRow, FileStored, IsoTime};
-use shared::ids::Digest32;
+use shared::ids::{Digest32, JobId};
 
 use super::draft::FileDraft;
 use super::error::BlobError;
@@ -22,6 +22,35 @@ impl BlobStore {
         let FileStored { hash, bytes } = file.stored();
         // Nothing goes while its bytes are in place and its row is not there yet.
         let _stays = self.changes.read().await;
+        self.place_file(file).await?;
+        let new = NewFile {
+            hash,
+            bytes,
+            owner: owner.clone(),
+            answer,
+        };
+        let is_new = self.store.add_file(new).await?;
+        self.count_file(&owner, hash, bytes);
+        Ok((FileStored { hash, bytes }, is_new))
+    }
+
+    /// Stores a part of a job's result, which counts against the quota of the job's `owner`.
+    pub async fn add_result_file(
+        self: Arc<Self>,
+        file: FileDraft,
+        job: JobId,
+        owner: String,
+    ) -> Result<FileStored, BlobError> {
+        let FileStored { hash, bytes } = file.stored();
+        let _stays = self.changes.read().await;
+        self.place_file(file).await?;
+        self.store.add_result_file(job, hash, bytes).await?;
+        self.count_file(&owner, hash, bytes);
+        Ok(FileStored { hash, bytes })
+    }
+
+    async fn place_file(self: &Arc<Self>, file: FileDraft) -> Result<(), BlobError> {
+        let FileStored { hash, bytes } = file.stored();
         let folder = self.folder.clone();
         blocking(move || {
             let draft = file.draft;
@@ -31,18 +60,22 @@ impl BlobStore {
             Ok(())
         })
         .await?;
-        self.share(Stored::File(hash)).await?;
-        let new = NewFile {
-            hash,
-            bytes,
-            owner: owner.clone(),
-            answer,
-        };
-        let is_new = self.store.add_file(new).await?;
-        self.usage.add(&owner, Stored::File(hash), in_blocks(bytes));
+        self.share(Stored::File(hash)).await
+    }
+
+    fn count_file(&self, owner: &str, hash: Digest32, bytes: u64) {
+        self.usage.add(owner, Stored::File(hash), in_blocks(bytes));
         self.budget.remove_remote(&[Stored::File(hash)]);
         self.changed.notify_one();
-        Ok((FileStored { hash, bytes }, is_new))
+    }
+
+    /// Whether a file is part of a result. If so, this node has it afterwards.
+    pub async fn use_result_file(self: &Arc<Self>, hash: Digest32) -> Result<bool, StoreError> {
+        let is_known = self.store.is_result_file(hash).await?;
+        if is_known {
+            self.bring_if_it_can(Stored::File(hash)).await;
+        }
+        Ok(is_known)
     }
 
     /// Bytes of a file of the owner's, which stays for a while from here on.

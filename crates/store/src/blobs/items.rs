@@ -8,6 +8,7 @@ use std::os::unix::fs::FileExt;
 use std::path::Path;
 
 use shared::ids::DatasetId;
+use shared::job::{InlineItems, SharedText};
 
 /// Bytes of items that are read at once, if there are more than one.
 const PAGE_BYTES: u64 = 4 << 20;
@@ -68,24 +69,56 @@ impl ItemsWriter {
     }
 }
 
-/// A data set that is read, by any number of threads.
+/// The items of a job, which any number of threads may read.
 #[derive(Debug)]
 pub struct Items {
-    pub dataset: DatasetId,
-    items: File,
-    ends: File,
+    source: Source,
     count: u64,
 }
 
+#[derive(Debug)]
+enum Source {
+    Dataset {
+        id: DatasetId,
+        items: File,
+        ends: File,
+    },
+    Inline {
+        items: SharedText,
+        ends: Vec<u64>,
+    },
+}
+
 impl Items {
-    pub fn open(dataset: DatasetId, folder: &Path) -> io::Result<Self> {
-        let ends = File::open(folder.join(ENDS))?;
+    pub fn open(id: DatasetId, folder: &Path) -> io::Result<Self> {
+        let (items, ends) = (
+            File::open(folder.join(ITEMS))?,
+            File::open(folder.join(ENDS))?,
+        );
         Ok(Self {
-            dataset,
-            items: File::open(folder.join(ITEMS))?,
             count: ends.metadata()?.len() / END_BYTES,
-            ends,
+            source: Source::Dataset { id, items, ends },
         })
+    }
+
+    pub fn inline(InlineItems(items): &InlineItems) -> Self {
+        let breaks = memchr::memchr_iter(b'\n', items.as_bytes()).chain([items.len()]);
+        let ends: Vec<u64> = breaks.map(|at| at as u64 + 1).collect();
+        Self {
+            count: ends.len() as u64,
+            source: Source::Inline {
+                items: items.clone(),
+                ends,
+            },
+        }
+    }
+
+    /// `None` for inline items.
+    pub const fn dataset(&self) -> Option<DatasetId> {
+        match self.source {
+            Source::Dataset { id, .. } => Some(id),
+            Source::Inline { .. } => None,
+        }
     }
 
     pub const fn count(&self) -> u64 {
@@ -115,9 +148,17 @@ impl Items {
         let Some(Ok(bytes)) = bytes else {
             return Err(io::Error::from(io::ErrorKind::InvalidData));
         };
-        let filled = text.len();
-        text.resize(filled + bytes, 0);
-        self.items.read_exact_at(&mut text[filled..], start)
+        match &self.source {
+            Source::Dataset { items, .. } => {
+                let filled = text.len();
+                text.resize(filled + bytes, 0);
+                items.read_exact_at(&mut text[filled..], start)
+            }
+            Source::Inline { items, .. } => {
+                text.extend_from_slice(&items.as_bytes()[start as usize..][..bytes]);
+                Ok(())
+            }
+        }
     }
 
     /// Where the first `count` items end.
@@ -125,9 +166,17 @@ impl Items {
         let Some(place) = count.checked_sub(1) else {
             return Ok(0);
         };
-        let mut end = [0; END_BYTES as usize];
-        self.ends.read_exact_at(&mut end, place * END_BYTES)?;
-        Ok(u64::from_le_bytes(end))
+        match &self.source {
+            Source::Dataset { ends, .. } => {
+                let mut end = [0; END_BYTES as usize];
+                ends.read_exact_at(&mut end, place * END_BYTES)?;
+                Ok(u64::from_le_bytes(end))
+            }
+            Source::Inline { ends, .. } => {
+                let end = ends.get(place as usize).copied();
+                end.ok_or_else(|| io::ErrorKind::UnexpectedEof.into())
+            }
+        }
     }
 }
 

@@ -57,6 +57,9 @@ fn job_with(dataset: DatasetId, file: Digest32) -> NewJob {
         bytes: 10,
     };
     let program = Program {
+        session: None,
+        memory_mb: None,
+        inline_items: None,
         run: *run,
         language: Language::Javascript,
         data: Some(Data {

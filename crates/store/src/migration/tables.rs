@@ -31,7 +31,7 @@ const fn numbered(name: &'static str, columns: &'static [&'static str]) -> Table
 }
 
 /// Those that others refer to come first.
-const TABLES: [Table; 16] = [
+const TABLES: [Table; 17] = [
     table("own_times", &["id", "running_ms", "signing_ms"]),
     table(
         "workers",
@@ -93,6 +93,7 @@ const TABLES: [Table; 16] = [
     table("dataset_files", &["dataset", "file"]),
     table("jobs", &["id", "created_ms", "owner", "spec"]),
     table("job_needs", &["job", "dataset", "file"]),
+    table("result_files", &["job", "file"]),
 ];
 
 /// Copies them; how many rows.

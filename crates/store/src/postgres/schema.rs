@@ -24,6 +24,7 @@ const MIGRATIONS: &[Migration] = &[
         after: include_str!("schema/2-after.sql"),
     },
     Migration::of(include_str!("schema/3.sql")),
+    Migration::of(include_str!("schema/4.sql")),
 ];
 
 /// The schema version that this program writes.

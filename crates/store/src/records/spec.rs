@@ -53,6 +53,12 @@ pub(super) struct Program {
     check: CheckRule,
     check_digits: u8,
     known: Vec<KnownResult>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    session: Option<String>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    memory_mb: Option<u32>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    inline_items: Option<String>,
 }
 
 #[derive(Serialize, Deserialize)]
@@ -209,6 +215,9 @@ impl From<&job::Program> for Program {
             check: program.redundancy.rule.into(),
             check_digits: program.redundancy.digits,
             known: known.collect(),
+            session: program.session.clone(),
+            memory_mb: program.memory_mb,
+            inline_items: program.inline_items.as_ref().map(|it| it.0.as_str().into()),
         }
     }
 }
@@ -240,6 +249,9 @@ impl TryFrom<Program> for job::Program {
                 digits: program.check_digits,
             },
             known: known.collect(),
+            session: program.session,
+            memory_mb: program.memory_mb,
+            inline_items: program.inline_items.map(|it| job::InlineItems(it.into())),
         })
     }
 }

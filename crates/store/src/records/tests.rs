@@ -48,6 +48,9 @@ fn script() -> RunJs {
 
 fn program() -> Program {
     Program {
+        session: None,
+        memory_mb: None,
+        inline_items: None,
         run: script(),
         language: Language::Python,
         data: None,

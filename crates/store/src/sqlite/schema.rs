@@ -256,6 +256,15 @@ const MIGRATIONS: &[&str] = &[
     "
     -- From this version on, specs, results and reducer states are written in record format 3 (CBOR).
     ",
+    "
+    -- Files that workers uploaded as parts of results. From this version on, a spec may also contain its items.
+    CREATE TABLE result_files (
+        job  BLOB NOT NULL REFERENCES jobs (id) ON DELETE CASCADE,
+        file BLOB NOT NULL REFERENCES files (hash),
+        PRIMARY KEY (job, file)
+    ) STRICT, WITHOUT ROWID;
+    CREATE INDEX results_of_files ON result_files (file);
+    ",
 ];
 
 /// Brings a database to the newest version.

@@ -25,6 +25,14 @@ impl<S: SqlStore> BlobIndex for S {
         self.update(move |tx| files::mark_used(tx, file, &owner))
     }
 
+    fn add_result_file(&self, job: JobId, file: Digest32, bytes: u64) -> StoreFuture<()> {
+        self.update(move |tx| files::add_to_result(tx, job, file, bytes))
+    }
+
+    fn is_result_file(&self, file: Digest32) -> StoreFuture<bool> {
+        self.query(move |db| files::is_in_result(db, file))
+    }
+
     fn job_usage(&self) -> StoreFuture<JobUsage> {
         self.usage()
     }
@@ -92,6 +100,8 @@ impl<S: SqlStore> BlobIndex for S {
     fn inventory(&self) -> StoreFuture<Vec<OwnedBlob>> {
         self.query(|db| {
             let sql = "SELECT hash AS id, bytes, owner FROM files LEFT JOIN file_owners USING (hash) \
+                       UNION SELECT f.hash, f.bytes, j.owner FROM result_files r \
+                       JOIN files f ON f.hash = r.file JOIN jobs j ON j.id = r.job \
                        UNION ALL SELECT id, bytes, owner FROM datasets";
             db.all(sql, &[], |row| {
                 Ok(OwnedBlob {
@@ -113,7 +123,10 @@ pub(crate) fn all_blobs(db: &mut dyn Sql) -> SqlResult<Vec<Stored>> {
 }
 
 fn remove_unused(db: &mut dyn Sql, before: UnixMillis, bytes: u64) -> SqlResult<Vec<Stored>> {
-    let sql = "SELECT hash AS id, bytes, used_ms FROM files f WHERE used_ms < $1 \
+    // A file without an owner was part of a result, and goes as soon as its job has.
+    let sql = "SELECT hash AS id, bytes, used_ms FROM files f \
+               WHERE (used_ms < $1 OR NOT EXISTS (SELECT 1 FROM file_owners WHERE hash = f.hash)) \
+               AND NOT EXISTS (SELECT 1 FROM result_files WHERE file = f.hash) \
                AND NOT EXISTS (SELECT 1 FROM job_needs WHERE file = f.hash) \
                AND NOT EXISTS (SELECT 1 FROM dataset_files WHERE file = f.hash) \
                UNION ALL SELECT id, bytes, used_ms FROM datasets d WHERE used_ms < $1 \

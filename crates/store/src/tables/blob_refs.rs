@@ -1,7 +1,5 @@
 //! References from unfinished jobs to the files and datasets that they keep from being deleted.
 
-use std::collections::BTreeSet;
-
 use shared::ids::{Digest32, JobId};
 use shared::job::JobSpec;
 use shared::time::UnixMillis;
@@ -17,11 +15,8 @@ pub(crate) fn hold(db: &mut dyn Sql, job: JobId, spec: &JobSpec) -> SqlResult<()
         let sql = "INSERT INTO job_needs (job, dataset) VALUES ($1, $2)";
         db.execute(sql, &[job.as_bytes(), data.dataset.as_bytes()])?;
     }
-    let files: BTreeSet<_> = program
-        .files
-        .values()
-        .map(|it| it.hash.as_bytes())
-        .collect();
+    let files = program.needed_files();
+    let files = files.iter().map(Digest32::as_bytes);
     let sql = "INSERT INTO job_needs (job, file) VALUES ($1, $2)";
     db.execute_for(sql, job.as_bytes(), &Vec::from_iter(files))
         .map(drop)
@@ -40,11 +35,8 @@ pub(crate) fn all_exist(db: &mut dyn Sql, spec: &JobSpec) -> SqlResult<bool> {
     {
         return Ok(false);
     }
-    for file in program.files.values() {
-        if !db.has(
-            "SELECT 1 FROM files WHERE hash = $1",
-            &[file.hash.as_bytes()],
-        )? {
+    for file in program.needed_files() {
+        if !db.has("SELECT 1 FROM files WHERE hash = $1", &[file.as_bytes()])? {
             return Ok(false);
         }
     }

@@ -1,6 +1,6 @@
 //! The tables of uploaded files and their owners.
 
-use shared::ids::Digest32;
+use shared::ids::{Digest32, JobId};
 
 use super::backend::Tx;
 use super::idempotency;
@@ -22,6 +22,29 @@ pub(super) fn add(tx: &mut Tx<'_>, file: &NewFile) -> SqlResult<bool> {
         idempotency::keep(tx.db, &record, tx.running)?;
     }
     Ok(is_new)
+}
+
+/// Adds a file without an owner, which stays as long as its job.
+pub(super) fn add_to_result(
+    tx: &mut Tx<'_>,
+    job: JobId,
+    file: Digest32,
+    bytes: u64,
+) -> SqlResult<()> {
+    let sql = "INSERT INTO files (hash, bytes, used_ms) VALUES ($1, $2, $3) ON CONFLICT (hash) DO UPDATE SET used_ms = $3";
+    tx.db
+        .execute(sql, &[file.as_bytes(), &bytes, &tx.running.0])?;
+    let sql = "INSERT INTO result_files (job, file) SELECT id, $2 FROM jobs WHERE id = $1 ON CONFLICT (job, file) DO NOTHING";
+    tx.db
+        .execute(sql, &[job.as_bytes(), file.as_bytes()])
+        .map(drop)
+}
+
+pub(super) fn is_in_result(db: &mut dyn Sql, file: Digest32) -> SqlResult<bool> {
+    db.has(
+        "SELECT 1 FROM result_files WHERE file = $1 LIMIT 1",
+        &[file.as_bytes()],
+    )
 }
 
 pub(super) fn is_owned(db: &mut dyn Sql, file: Digest32, owner: &str) -> SqlResult<bool> {
@@ -86,7 +109,8 @@ pub(super) fn remove(db: &mut dyn Sql, file: Digest32, owner: &str) -> SqlResult
         "DELETE FROM file_owners WHERE hash = $1 AND owner = $2",
         &[hash, &owner],
     )?;
-    let sql = "DELETE FROM files WHERE hash = $1 AND NOT EXISTS (SELECT 1 FROM file_owners WHERE hash = $1)";
+    let sql = "DELETE FROM files WHERE hash = $1 AND NOT EXISTS (SELECT 1 FROM file_owners WHERE hash = $1) \
+               AND NOT EXISTS (SELECT 1 FROM result_files WHERE file = $1)";
     Ok(match db.execute(sql, &[hash])? {
         0 => Removal::Shared,
         _ => Removal::Last,

@@ -121,7 +121,7 @@ async fn open(base: &str) -> Result<Socket> {
 fn hello(invite: &str, name: &str, device: &Device) -> Result<Hello> {
     let secret = Digest32::of(name.as_bytes()).as_bytes()[..16].try_into()?;
     Ok(Hello {
-        version: ProtocolVersion::V1,
+        version: ProtocolVersion::CURRENT,
         credential: Credential::Invite(invite.into()),
         worker: name.parse()?,
         secret: WorkerSecret::from_bytes(secret),

@@ -102,7 +102,7 @@ impl RawSocket {
 
 fn hello(token: &str) -> Hello {
     Hello {
-        version: ProtocolVersion::V1,
+        version: ProtocolVersion::CURRENT,
         credential: Credential::Invite(token.into()),
         worker: "worker-raw000".parse().unwrap(),
         secret: WorkerSecret::from_bytes([3; 16]),

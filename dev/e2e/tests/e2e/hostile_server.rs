@@ -246,7 +246,7 @@ impl Tab<'_> {
         };
         let shards = script.shards.iter().map(|shard| (ShardIndex(*shard), 1));
         AssignLeaf {
-            version: ProtocolVersion::V1,
+            version: ProtocolVersion::CURRENT,
             worker: self.hello.worker.clone(),
             session: self.session,
             nonce: Nonce::from_bytes(nonce),
@@ -311,6 +311,9 @@ impl Tab<'_> {
             unreachable!("a script was made");
         };
         leaf.jobs[0].task = Task::Program(ProgramTask {
+            session: None,
+            memory_mb: 20,
+            max_output_bytes: 0,
             script: task,
             language: if files.contains(RUNTIME_FILE) {
                 Language::Python

@@ -80,7 +80,7 @@ fn seeds() -> Vec<Vec<u8>> {
         })),
     };
     let hello = Hello {
-        version: ProtocolVersion::V1,
+        version: ProtocolVersion::CURRENT,
         credential: Credential::Invite("v1.e30.AAAA".into()),
         worker: "worker-ab12cd".parse().expect("an id"),
         secret: WorkerSecret::from_bytes([1; 16]),

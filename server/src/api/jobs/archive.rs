@@ -159,12 +159,16 @@ pub(crate) async fn remove(
 ) -> Result<StatusCode, ApiError> {
     let job = lookup::job_id(job)?;
     lookup::check_owner(&app, &client, job).await?;
+    delete(app, job).await?;
+    Ok(StatusCode::NO_CONTENT)
+}
+
+pub(super) async fn delete(app: App, job: JobId) -> Result<(), ApiError> {
     run_to_completion(async move {
         match app.store.remove_job(job).await? {
             JobRemoval::Removed(stored) => {
                 app.storage.results.forget(job, &stored.owner);
-                app.dispatch.forget(&stored).await?;
-                Ok(StatusCode::NO_CONTENT)
+                Ok(app.dispatch.forget(&stored).await?)
             }
             JobRemoval::Unfinished => Err(ApiError::Conflict(
                 "The job has not ended; cancel it first.",

@@ -117,7 +117,7 @@ async fn order(
 ///
 /// The job's visible state proves nothing about this request: it may match because an earlier request is not stored
 /// yet.
-async fn settled(app: &App, job: JobId, seq: u64) -> Result<Option<JobState>, ApiError> {
+pub(super) async fn settled(app: &App, job: JobId, seq: u64) -> Result<Option<JobState>, ApiError> {
     let reached = tokio::time::timeout(TIMEOUT, reached(app, job, seq)).await;
     if reached.unwrap_or(Err(StoreError::Slow.into()))? {
         return Ok(None);

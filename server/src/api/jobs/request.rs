@@ -3,7 +3,7 @@
 use axum::Json;
 use axum::extract::rejection::PathRejection;
 use axum::extract::{Path, State};
-use shared::api::{Args, Language, ReducerView, RedundancyName, RunRequest};
+use shared::api::{Args, Language, ReducerView, RedundancyName, Requires, RunRequest};
 use shared::job::{CheckRule, JobSpec, PROGRAM_FILE, Program, Redundancy, RunJs, WHEELS};
 
 use super::lookup;
@@ -22,6 +22,10 @@ pub(crate) async fn request(
     match &stored.spec {
         JobSpec::Add(_) => Err(ApiError::BadRequest(
             "An add job has no program; its operands are in the job's state.".into(),
+        )),
+        spec if spec.is_calls() => Err(ApiError::BadRequest(
+            "This job holds function calls from a client program; run that program again instead."
+                .into(),
         )),
         JobSpec::RunJs(run) => Ok(Json(of_script(run))),
         JobSpec::Program(program) => Ok(Json(of_program(program))),
@@ -69,6 +73,9 @@ fn of_program(program: &Program) -> RunRequest {
     RunRequest {
         language: Some(program.language),
         name: Some(program.name.clone()),
+        requires: program.memory_mb.map(|it| Requires {
+            memory_mb: Some(it),
+        }),
         ..request
     }
 }

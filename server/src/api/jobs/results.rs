@@ -3,7 +3,7 @@
 //! This module parses the query and pages through the database as the job progresses. Line formats are in
 //! `results/lines`, and tables in `results/table`.
 
-mod lines;
+pub(super) mod lines;
 mod table;
 
 use std::collections::HashMap;
@@ -33,7 +33,7 @@ use crate::http::problem::ApiError;
 use table::csv::{self, CsvOptions};
 use table::{Table, parquet, xlsx};
 
-/// Time between two looks at the store for somebody who follows.
+/// Longest pause between two database reads for a follower.
 const PACE: Duration = Duration::from_millis(100);
 /// An empty line comes so often, by which proxies and clients see that a silent connection is alive.
 const KEEP_ALIVE: Duration = Duration::from_secs(15);
@@ -171,6 +171,7 @@ pub(crate) async fn results(
         end,
         watch,
         stage: Stage::First,
+        began: Instant::now(),
         silent_since: Instant::now(),
     };
     let content_type = match params.format {
@@ -281,6 +282,7 @@ struct Reader {
     /// Of a job that has not ended; only for those who follow.
     watch: Option<Watch>,
     stage: Stage,
+    began: Instant,
     silent_since: Instant,
 }
 
@@ -326,7 +328,8 @@ impl Reader {
     }
 
     async fn wait(&mut self) {
-        tokio::time::sleep(PACE).await;
+        // A short job is answered at once; a long one is read in larger chunks.
+        tokio::time::sleep(PACE.min(self.began.elapsed() / 10)).await;
         let left = KEEP_ALIVE.saturating_sub(self.silent_since.elapsed());
         if let Some(watch) = &mut self.watch
             && let Ok(Err(_)) = timeout(left, watch.changed()).await

@@ -1,19 +1,22 @@
 //! Submission of programs, with the files and dataset that they reference.
 
+use std::collections::{BTreeMap, BTreeSet};
 use std::io::Read;
 
 use axum::Json;
 use axum::extract::State;
 use axum::http::StatusCode;
+use futures_util::future::try_join_all;
+use serde_json::Value;
 use shared::api::{ControlState, JobCreated, Language};
 use shared::ids::Digest32;
 use shared::job::{Found, JobSpec, ProgramRequest, Source};
 use store::random;
 
-use super::checking;
 use super::submit::accept;
+use super::{checking, data_limits};
 use crate::api::extract::ApiClient;
-use crate::api::idempotency::Submission;
+use crate::api::idempotency::{Origin, Submission};
 use crate::api::packages;
 use crate::app::App;
 use crate::http::problem::ApiError;
@@ -21,54 +24,66 @@ use crate::http::problem::ApiError;
 /// Bytes of a program that is a stored file: the server holds it while the job runs, and so does each tab.
 const MAX_PROGRAM_BYTES: u64 = 4 * 1024 * 1024;
 
+/// Well below the length of the database's write queue.
+const LOOKUPS_AT_ONCE: usize = 64;
+
 /// `POST /api/jobs/run`
 pub(crate) async fn submit_program(
     State(app): State<App>,
     Submission { body, origin }: Submission,
 ) -> Result<(StatusCode, Json<JobCreated>), ApiError> {
-    let limits = app.jobs.limits();
-    let request = ProgramRequest::read(&body, &limits)?;
+    let request = ProgramRequest::read(&body, &app.jobs.limits())?;
+    submit(&app, origin, &body, request).await
+}
+
+/// Stores and starts the program that `request` was read from `body` for.
+pub(super) async fn submit(
+    app: &App,
+    origin: Origin,
+    body: &Value,
+    request: ProgramRequest,
+) -> Result<(StatusCode, Json<JobCreated>), ApiError> {
     if request.language.needs_runtime() && app.pages.runtimes().of(request.language).is_none() {
         return Err(ApiError::BadRequest(
             "This server was built without Python; rebuild it on a machine with Node.js and npm."
                 .into(),
         ));
     }
-    let found = find(&app, &origin.client, &request).await?;
+    let found = find(app, &origin.client, &request).await?;
+    let file_bytes: u64 = found.files.values().sum();
     let seed = u64::from_le_bytes(random::bytes());
-    let mut program = request.understood(found, &limits, seed)?;
-    let note = checking::of_program(&app, &body, &mut program);
+    let mut program = request.understood(found, &app.jobs.limits(), seed)?;
+    let (wheels, others) = program.file_bytes();
+    let notes = [
+        checking::of_program(app, body, &mut program).map(str::to_owned),
+        data_limits::note(app, &program, file_bytes.saturating_sub(wheels + others)).await?,
+    ];
+    let note = notes
+        .into_iter()
+        .flatten()
+        .reduce(|all, note| format!("{all} {note}"));
     let execution_model = program.run.plan.into();
     let created = move |job_id, status| JobCreated {
         job_id,
         status,
         control_state: ControlState::Running,
         execution_model,
-        note: note.map(str::to_owned),
+        note: note.clone(),
     };
-    accept(&app, origin, JobSpec::Program(Box::new(program)), created).await
+    accept(app, origin, JobSpec::Program(Box::new(program)), created).await
 }
 
 /// Looks up what a request names.
 async fn find(app: &App, client: &ApiClient, request: &ProgramRequest) -> Result<Found, ApiError> {
     let mut found = Found::default();
-    let mut missing = Vec::new();
-    for hash in request.hashes() {
-        match app.storage.use_file(hash, client.owner()).await? {
-            Some(bytes) => {
-                found.files.insert(hash, bytes);
-            }
-            None => missing.push(hash),
-        }
-    }
-    if !missing.is_empty() {
-        return Err(ApiError::MissingFiles(missing));
-    }
-    for (name, hash) in packages::find(app, client, &request.packages).await? {
-        let bytes = app.storage.use_file(hash, client.owner()).await?;
-        found.files.insert(hash, bytes.unwrap_or_default());
-        found.packages.insert(name, hash);
-    }
+    found.files = file_sizes(app, client, request.hashes()).await?;
+    found.packages = packages::find(app, client, &request.packages).await?;
+    let unknown = found
+        .packages
+        .values()
+        .filter(|it| !found.files.contains_key(it));
+    let wheels = file_sizes(app, client, unknown.copied().collect()).await?;
+    found.files.extend(wheels);
     if let Some(dataset) = request.items {
         let view = app.storage.dataset(dataset).await?;
         let view = view.ok_or_else(|| {
@@ -84,6 +99,31 @@ async fn find(app: &App, client: &ApiClient, request: &ProgramRequest) -> Result
         found.code = Some(read_program(app, hash).await?);
     }
     Ok(found)
+}
+
+/// Marks the client's files as used, all in one commit.
+async fn file_sizes(
+    app: &App,
+    client: &ApiClient,
+    hashes: BTreeSet<Digest32>,
+) -> Result<BTreeMap<Digest32, u64>, ApiError> {
+    let hashes = Vec::from_iter(hashes);
+    let (mut sizes, mut missing) = (BTreeMap::new(), Vec::new());
+    for hashes in hashes.chunks(LOOKUPS_AT_ONCE) {
+        let lookups = hashes
+            .iter()
+            .map(|hash| app.storage.use_file(*hash, client.owner()));
+        for (hash, bytes) in hashes.iter().zip(try_join_all(lookups).await?) {
+            match bytes {
+                Some(bytes) => sizes.extend([(*hash, bytes)]),
+                None => missing.push(*hash),
+            }
+        }
+    }
+    match missing.is_empty() {
+        true => Ok(sizes),
+        false => Err(ApiError::MissingFiles(missing)),
+    }
 }
 
 async fn read_program(app: &App, hash: Digest32) -> Result<String, ApiError> {

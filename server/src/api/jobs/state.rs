@@ -105,7 +105,9 @@ fn named(owner: &str) -> Option<String> {
 
 /// Whether its results are those of items, which are read by themselves.
 fn has_items(spec: &JobSpec) -> bool {
-    let program = spec.program().filter(|program| program.data.is_some());
+    let program = spec
+        .program()
+        .filter(|program| program.item_totals().is_some());
     program.is_some_and(|program| program.run.keeps_rows())
 }
 

@@ -62,7 +62,7 @@ impl Offer {
 
     pub(crate) fn hello(&self) -> Hello {
         Hello {
-            version: ProtocolVersion::V1,
+            version: ProtocolVersion::CURRENT,
             credential: self.credential.clone(),
             worker: self.worker.parse::<WorkerId>().unwrap(),
             secret: WorkerSecret::from_bytes([self.secret; 16]),

@@ -17,6 +17,9 @@ fn assign(tab: &mut Tab, items: &[String], files: &str) {
     };
     let items = items.join("\n");
     leaf.jobs[0].task = Task::Program(ProgramTask {
+        session: None,
+        memory_mb: 20,
+        max_output_bytes: 0,
         script,
         language: Language::Javascript,
         items: Some(Digest32::of(items.as_bytes())),

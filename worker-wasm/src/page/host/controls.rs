@@ -11,18 +11,22 @@ use crate::messages::ToRuntime;
 use crate::page::{address, form, invite_input, wake_lock};
 use crate::slots::slots_of;
 
+/// As the button says.
+const MORE_DATA_MB: u32 = 1000;
+
 /// An element, an event of it, and what that means.
 type Control = (&'static str, &'static str, fn() -> HostEvent);
 
 impl Host {
     pub(super) fn listen_to_buttons(&self) {
-        let plain: [Control; 14] = [
+        let plain: [Control; 15] = [
             ("start", "click", || HostEvent::StartPressed),
             ("leave", "click", || HostEvent::LeavePressed),
             ("pause-10", "click", || HostEvent::PausePressed(10)),
             ("pause-60", "click", || HostEvent::PausePressed(60)),
             ("pause-0", "click", || HostEvent::PausePressed(0)),
             ("resume", "click", || HostEvent::ResumePressed),
+            ("more-data", "click", || HostEvent::MoreDataPressed),
             ("stop", "click", || HostEvent::StopPressed),
             ("finish", "click", || HostEvent::FinishPressed),
             ("source-all", "click", || HostEvent::SourceWanted),
@@ -85,6 +89,15 @@ impl Host {
         form::show(&self.dom, &self.settings, self.slots);
         self.notify(&ToRuntime::Settings(self.settings));
         self.keep_awake();
+    }
+
+    /// Makes today's data plus [`MORE_DATA_MB`] the volunteer's own limit.
+    pub(super) fn allow_more_data(&mut self) {
+        let used_mb = u32::try_from(self.state.day_bytes().div_ceil(1_000_000)).unwrap_or(u32::MAX);
+        self.settings.data_cap_mb = used_mb.saturating_add(MORE_DATA_MB);
+        self.persisted.save_settings(&self.settings);
+        form::show(&self.dom, &self.settings, self.slots);
+        self.answer(&ToRuntime::Settings(self.settings));
     }
 
     pub(super) fn keep_awake(&self) {

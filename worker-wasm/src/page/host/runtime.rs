@@ -11,6 +11,7 @@ use crate::messages::{FromRuntime, JoinRequest, LinkView, RuntimeStatus, ToRunti
 use crate::page::blocked::BlockedReason;
 use crate::page::state::Event;
 use crate::page::{address, device};
+use crate::runtime::is_local_host;
 
 const CONTENTS_PATH: &str = "api/content/";
 /// What a device carries is kept in steps of this many bytes: a crash forgets one.
@@ -168,6 +169,8 @@ impl Host {
             contents_url: address::below_base(&self.document, CONTENTS_PATH)?.href(),
             device: self.facts(),
             is_webkit: device::is_webkit(&self.window),
+            is_unmetered: is_local_host(&self.window.location().hostname().ok()?)
+                || self.document.body()?.has_attribute("data-unattended"),
         })
     }
 

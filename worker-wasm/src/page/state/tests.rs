@@ -43,6 +43,8 @@ fn status(link: LinkView) -> RuntimeStatus {
         pause: None,
         is_finishing: false,
         is_slowed: false,
+        is_loading: false,
+        reached_limit_mb: None,
         has_runaway_code: false,
         day: 0,
         day_bytes: 0,

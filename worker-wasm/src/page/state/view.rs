@@ -39,6 +39,8 @@ pub(in crate::page) struct View {
     pub(in crate::page) are_settings_shown: bool,
     pub(in crate::page) is_slowed: bool,
     pub(in crate::page) has_runaway_code: bool,
+    /// The notice that the daily data limit is reached; empty for none.
+    pub(in crate::page) data_limit: String,
     /// What was done here is worth showing.
     pub(in crate::page) is_work_shown: bool,
     /// There is a field to type an invite into.
@@ -120,6 +122,18 @@ impl State {
             are_settings_shown: can_leave || matches!(mode, Mode::Preparing | Mode::Ready),
             is_slowed: can_leave && status.is_some_and(|it| it.is_slowed),
             has_runaway_code: status.is_some_and(|it| it.has_runaway_code),
+            data_limit: match status
+                .and_then(|it| it.reached_limit_mb)
+                .filter(|_| can_leave)
+            {
+                Some(limit) if pause.is_some() => {
+                    format!("Today's data limit of {limit} MB is reached.")
+                }
+                Some(limit) => format!(
+                    "Today's data limit of {limit} MB is reached. Only work without downloads goes on."
+                ),
+                None => String::new(),
+            },
             is_work_shown: match mode {
                 Mode::Preparing | Mode::Blocked | Mode::Ready => false,
                 Mode::Left | Mode::Dismissed => status.is_some_and(|status| status.done > 0),
@@ -244,6 +258,11 @@ impl State {
                 | None => ("Connecting", "Joining the cluster.".into()),
             },
             Mode::Checking => ("Verifying", "Asking the server for the exact time.".into()),
+            Mode::Idle | Mode::Running if self.status.as_ref().is_some_and(|it| it.is_loading) => (
+                "Loading",
+                "Getting a program and its libraries ready. This can take a minute the first time."
+                    .into(),
+            ),
             Mode::Idle => (
                 "Waiting for work",
                 if self.was_asleep {

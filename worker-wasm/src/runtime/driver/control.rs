@@ -1,7 +1,7 @@
 //! Handling of the volunteer's commands, settings and pause rules.
 
 use shared::ids::JobId;
-use shared::session::{Input, Session};
+use shared::session::{Input, LinkStatus, Session};
 use shared::time::{Reading, UnixMillis};
 use shared::wire::RefusalReason;
 use web_sys::MessagePort;
@@ -11,7 +11,7 @@ use crate::messages::{FromRuntime, ToRuntime};
 use crate::rules::Conditions;
 use crate::runtime::governor::{GovernorAction, InFlight, MINUTES_A_DAY};
 use crate::runtime::traffic::Traffic;
-use crate::slots::{interpreters_of, slots_of};
+use crate::slots::{executor_memory_mb, slots_of};
 
 impl Runtime {
     pub(super) fn on_page_message(
@@ -93,7 +93,8 @@ impl Runtime {
                 },
             );
         }
-        if self.governor.pause_view(now).is_some() {
+        let link = self.session.as_ref().map(|it| it.status(now).link);
+        if self.governor.pause_view(now).is_some() || matches!(link, Some(LinkStatus::Stopped(_))) {
             self.pool.cool_down();
         }
     }
@@ -121,7 +122,7 @@ impl Runtime {
 
     /// Uses as many slots as device, volunteer and server allow, fewer while the device is busy.
     pub(super) fn set_slots(&mut self, now: Reading) {
-        self.pool.set_interpreters(interpreters_of(&self.device));
+        self.pool.set_memory(executor_memory_mb(&self.device));
         let slots = self.contention.left_of(self.allowed_slots());
         let slots = slots.saturating_sub(self.runaway_slots()).max(1);
         if slots != self.pool.slots() {

@@ -41,6 +41,11 @@ impl Runtime {
                 self.follow(now, step);
             }
             SandboxEvent::Died { id, reason } => self.pool.died(now.mono, id, &reason),
+            SandboxEvent::Buffer { id, buffer } => {
+                if !self.sandbox.keep_buffer(id, buffer) {
+                    self.pool.died(now.mono, id, "it sent too many buffers");
+                }
+            }
             SandboxEvent::Message { id: PROBE, text } => {
                 let report = text.and_then(|text| report::parse(&text, usize::MAX).ok());
                 let step = self.self_test.reported(report);
@@ -69,7 +74,12 @@ impl Runtime {
     ) {
         let most = self.max_result_bytes() as usize;
         match text.map(|text| report::parse(&text, most.max(4096))) {
-            Some(Ok(report)) => self.pool.reported(now.mono, id, report),
+            Some(Ok(mut report)) => match self.claim_buffers(id, &mut report) {
+                Some(()) => self.pool.reported(now.mono, id, report),
+                None => self
+                    .pool
+                    .died(now.mono, id, "its report does not match its buffers"),
+            },
             Some(Err(malformed)) => self.pool.died(now.mono, id, &malformed.to_string()),
             None => self.pool.died(now.mono, id, "it sent no text"),
         }
@@ -106,7 +116,11 @@ impl Runtime {
                 self.sandbox.post(executor, load, &rows, items);
             }
             Command::RebuildFrame => self.replace_frame(),
-            Command::Finished(results) => self.finished(now, results),
+            Command::Ping(id) => self.sandbox.ping_executor(id),
+            Command::Finished(results) => {
+                let complete = self.upload(results);
+                self.finished(now, complete);
+            }
             Command::Interrupted(attempts) => self.input(now, Input::Interrupted(attempts)),
             Command::RefuseJob(job) => {
                 self.refuse_job(now, job, "it broke the sandbox");
@@ -131,24 +145,34 @@ impl Runtime {
         let Some(session) = &mut self.session else {
             return false;
         };
+        if self.uploads.is_full() {
+            return false;
+        }
         let queued = session.queued();
-        let room = session.next_job().and_then(|(job, tries)| {
-            if job.task.needs_executor() {
-                let language = job.task.language();
-                let purpose = Purpose::new(job.job, language, tries);
-                let is_borne =
-                    !language.needs_interpreter() || self.pool.has_memory_for_interpreter(job.job);
-                is_borne
-                    .then(|| self.pool.capacity_for(purpose, queued))
-                    .flatten()
-            } else {
-                Some(1)
-            }
-        });
+        let Some((job, task, tries)) = session
+            .next_job()
+            .map(|(it, tries)| (it.job, it.task, tries))
+        else {
+            return false;
+        };
+        let room = if task.needs_executor() {
+            let purpose = Purpose::new(job, task.session(), task.language(), tries);
+            let room = self.pool.capacity_for(purpose, queued);
+            room.filter(|_| self.pool.has_memory_for(purpose, task.memory_mb()))
+        } else {
+            Some(1)
+        };
         let Some(run) = room.and_then(|room| session.take_run(now, room)) else {
             return false;
         };
+        if let Some(hash) = task.file_list() {
+            self.note_file_list(hash);
+        }
         match Work::of(&run, self.max_result_bytes()) {
+            Some(work) if self.is_over_limit(now, &work) => {
+                let attempts = work.shards.iter().map(|shard| shard.attempt);
+                self.input(now, Input::RunOverLimit(attempts.collect()));
+            }
             Some(work) => self.pool.give(now.mono, work),
             None => {
                 self.added += run.shards().len() as u64;

@@ -8,7 +8,7 @@ use shared::wire::SelfTest as SelfTestFact;
 
 use super::Runtime;
 use crate::messages::{FromRuntime, JoinRequest, SelfTestOutcome};
-use crate::runtime::contents;
+use crate::runtime::contents::{Download, FileOptions};
 use crate::runtime::event::SocketEvent;
 use crate::runtime::numeric_class::arithmetic;
 use crate::runtime::socket::Socket;
@@ -38,6 +38,7 @@ impl Runtime {
             self_test: SelfTestFact::Passed { probes },
         };
         self.session = Some(Session::new(config, KeyRing::new(key)));
+        self.worker_status = None;
         self.order = Some(order);
     }
 
@@ -79,18 +80,19 @@ impl Runtime {
                     socket.send(&frame);
                 }
             }
-            Action::Fetch(hash) => self.fetch(hash, false),
-            Action::FetchFile(hash) if self.takes_files() => self.fetch(hash, true),
-            Action::FetchFile(hash) => self.input(now, Input::FetchedFile { hash, bytes: None }),
+            Action::Fetch(hash) => {
+                if let Some(download) = self.download(hash) {
+                    download.text(&self.emit);
+                }
+            }
+            Action::FetchFile(hash) => self.fetch_file(now, hash),
             Action::ForgetFile(hash) => self.sandbox.forget_file(hash),
-            Action::Stop(attempts) => self.pool.stop(now.mono, &attempts),
+            Action::Stop(attempts) => {
+                self.uploads.cancel(&attempts);
+                self.pool.stop(now.mono, &attempts);
+            }
             Action::Notice(notice) => self.noticed(notice),
         }
-    }
-
-    fn takes_files(&self) -> bool {
-        let is_metered = self.device.save_data == Some(true);
-        self.governor.settings.data_cap_mb > 0 || self.traffic.takes_files(is_metered)
     }
 
     pub(super) fn connect(&mut self, now: Reading) {
@@ -105,16 +107,22 @@ impl Runtime {
         }
     }
 
-    pub(super) fn fetch(&self, hash: Digest32, is_file: bool) {
-        if let (Some(order), Some(session)) = (&self.order, &self.session) {
-            let (url, token) = (&order.contents_url, session.token());
-            let scope = self.platform.scope();
-            let form = match (is_file, order.is_webkit) {
-                (false, _) => contents::Form::Text,
-                (true, false) => contents::Form::Blob,
-                (true, true) => contents::Form::Buffer,
-            };
-            contents::fetch(scope, url, token, hash, form, &self.emit);
+    fn download(&self, hash: Digest32) -> Option<Download> {
+        let (url, token) = (
+            &self.order.as_ref()?.contents_url,
+            self.session.as_ref()?.token(),
+        );
+        Some(Download::new(self.platform.scope(), url, token, hash))
+    }
+
+    fn fetch_file(&self, now: Reading, hash: Digest32) {
+        let options = FileOptions {
+            as_buffer: self.order.as_ref().is_some_and(|it| it.is_webkit),
+            is_persistent: self.session.as_ref().is_some_and(|it| it.is_job_file(hash)),
+            may_download: self.reached_limit_mb(now).is_none(),
+        };
+        if let Some(download) = self.download(hash) {
+            download.file(options, &self.emit);
         }
     }
 

@@ -42,6 +42,8 @@ impl Runtime {
             is_finishing: self.governor.is_finishing(),
             is_slowed: self.contention.is_throttling(),
             has_runaway_code: self.runaway_slots() > 0,
+            is_loading: self.pool.is_loading(now.mono) || !session.downloading().is_empty(),
+            reached_limit_mb: self.reached_limit_mb(now),
             day: self.traffic.day,
             day_bytes: self.traffic.bytes,
             jobs: self.jobs(now.mono),

@@ -5,13 +5,13 @@
 use std::collections::VecDeque;
 use std::rc::Rc;
 
-use shared::api::Language;
 use shared::ids::{AttemptId, JobId};
 use shared::time::Millis;
 use shared::wire::ShardResult;
 
+use super::idle_watch::{IdleAction, IdleWatch};
 use crate::runtime::report::Outcome;
-use crate::runtime::work::{self, COLUMNS, Purpose, Shard, Work};
+use crate::runtime::work::{self, COLUMNS, JobPayload, Purpose, Shard, Work};
 
 /// A shard may have begun this long after the report before it, in milliseconds: what was finished
 /// in between waits for the next report.
@@ -21,12 +21,41 @@ const SLACK_MS: u64 = 20;
 /// A deadline that is noticed later than this was slept through, in milliseconds.
 const ASLEEP_MS: u64 = 1_000;
 
+/// Time limit for loading, in milliseconds, unless the job's own limit is longer. A slow phone takes many seconds.
+pub(super) const LOAD_TIMEOUT_MS: u64 = 120_000;
+
+/// The same for a job without a time limit.
+const LONG_LOAD_TIMEOUT_MS: u64 = 600_000;
+
+/// A warm executor's change of job counts as loading after this time, in milliseconds.
+const SLOW_LOAD_MS: u64 = 250;
+
+/// Idle time after which an executor is dropped, in milliseconds: that of a job, and that of a session.
+pub(super) const KEEP_IDLE_MS: u64 = 30_000;
+pub(super) const KEEP_SESSION_MS: u64 = 600_000;
+
+/// A revoked shard may run on for this long to save a session's executor, in milliseconds. In Chromium, terminating it
+/// would block the slot for as long.
+pub(super) const REVOKED_GRACE_MS: u64 = 2_000;
+
+/// Shards after which an executor is replaced.
+pub(super) const MAX_ROWS: u64 = 50_000;
+
+/// Jobs after which it is replaced if it cannot report its memory, which bounds the leaks of a JavaScript session.
+const MAX_JOBS: u32 = 500;
+
+/// Neither happens until it has lived this many times as long as it took to load.
+const MIN_LIFE_IN_STARTS: u64 = 100;
+
+/// Memory beside a runtime's heap, in MB.
+const OVERHEAD_MB: u32 = 100;
+
 #[derive(Debug)]
 enum Stage {
     Starting {
         since: Millis,
     },
-    /// It prepares what runs the job's language, which is no shard's time.
+    /// It loads a runtime, packages or a module, which counts towards no shard's time limit.
     Loading {
         since: Millis,
     },
@@ -51,10 +80,7 @@ struct Message {
 #[derive(Debug)]
 struct Assigned {
     purpose: Purpose,
-    language: Language,
-    /// Whether WebAssembly may run: what runs the language is such, or the code names it.
-    has_wasm: bool,
-    is_single: bool,
+    load: Rc<JobPayload>,
     timeout_ms: u64,
 }
 
@@ -71,6 +97,20 @@ pub(super) struct Executor {
     message_began: Millis,
     /// The last sign of progress: a report, or the beginning of the message.
     progress: Millis,
+    spawned_at: Millis,
+    /// It was sent a program, and has not reported that as loaded.
+    is_loading: bool,
+    /// The time that its first program took to load, in milliseconds.
+    start_ms: Option<u64>,
+    /// The first work and its messages. They wait here during the first load, so that they can still go elsewhere.
+    deferred: Option<(Work, Vec<work::Message>)>,
+    jobs: u32,
+    /// The heap of its runtime, in MB.
+    measured_mb: Option<u32>,
+    /// A shard has failed here, perhaps because of what an earlier one left behind.
+    has_failed: bool,
+    revoked_at: Option<Millis>,
+    idle_watch: IdleWatch,
 }
 
 /// Whether the shard that runs has had its time.
@@ -110,6 +150,15 @@ impl Executor {
             busy_since: now,
             message_began: now,
             progress: now,
+            spawned_at: now,
+            is_loading: false,
+            start_ms: None,
+            deferred: None,
+            jobs: 0,
+            measured_mb: None,
+            has_failed: false,
+            revoked_at: None,
+            idle_watch: IdleWatch::new(now),
         }
     }
 
@@ -125,7 +174,7 @@ impl Executor {
 
     /// The shard that runs; `None` in single runs, too.
     pub(super) fn shard(&self) -> Option<u64> {
-        self.assigned.as_ref().filter(|it| !it.is_single)?;
+        self.payload()?.parent_job_id.as_ref()?;
         Some(self.messages.front()?.rows.front()?.shard)
     }
 
@@ -140,7 +189,7 @@ impl Executor {
     }
 
     pub(super) fn is_busy(&self) -> bool {
-        !self.messages.is_empty()
+        self.is_loading || !self.messages.is_empty()
     }
 
     pub(super) const fn is_starting(&self) -> bool {
@@ -169,15 +218,67 @@ impl Executor {
         }
     }
 
-    /// Whether it holds, or will hold, an interpreter.
-    pub(super) fn has_interpreter(&self) -> bool {
-        let language = self.assigned.as_ref().map(|it| it.language);
-        language.is_some_and(Language::needs_interpreter)
+    /// The job that it has loaded last.
+    pub(super) fn payload(&self) -> Option<&JobPayload> {
+        self.assigned.as_ref().map(|it| &*it.load)
+    }
+
+    /// The environment that it is warm for, or loading; `None` for scripts and checks.
+    pub(super) fn environment(&self) -> Option<u128> {
+        let assigned = self
+            .assigned
+            .as_ref()
+            .filter(|it| it.load.is_program && !it.purpose.checks);
+        assigned.map(|it| it.purpose.environment())
+    }
+
+    pub(super) fn start_ms(&self) -> u64 {
+        self.start_ms.unwrap_or(0)
+    }
+
+    /// Whether it is loading its first program.
+    pub(super) const fn is_cold(&self) -> bool {
+        self.is_loading && self.start_ms.is_none()
+    }
+
+    /// Whether its loading is worth reporting.
+    pub(super) fn is_slow_to_load(&self, now: Millis) -> bool {
+        self.is_cold()
+            || self
+                .loading_since()
+                .is_some_and(|since| now.since(since) >= SLOW_LOAD_MS)
+    }
+
+    /// The memory that it is expected or known to take, in MB.
+    pub(super) fn memory_mb(&self) -> u32 {
+        let measured = self
+            .measured_mb
+            .map_or(0, |it| it.saturating_add(OVERHEAD_MB));
+        self.payload().map_or(0, |it| it.memory_mb.max(measured))
+    }
+
+    pub(super) const fn set_measured_memory(&mut self, megabytes: u32) {
+        self.measured_mb = Some(megabytes);
+    }
+
+    /// Whether it should be replaced: it has served for long, or outgrown both its estimate and the pool's memory.
+    pub(super) fn is_worn(&self, now: Millis, pool_mb: u32) -> bool {
+        let is_old =
+            self.rows_sent >= MAX_ROWS || (self.jobs >= MAX_JOBS && self.measured_mb.is_none());
+        let has_paid_off = now.since(self.spawned_at) >= MIN_LIFE_IN_STARTS * self.start_ms();
+        let expected_mb = self.payload().map_or(0, |it| it.memory_mb);
+        (is_old && has_paid_off) || self.memory_mb() > pool_mb.max(expected_mb.saturating_mul(2))
+    }
+
+    /// Whether a repeated attempt should avoid it. A session's executor is too valuable to drop without a reason.
+    pub(super) fn may_be_spoiled(&self) -> bool {
+        let has_session = self.payload().is_some_and(|it| it.session.is_some());
+        !self.is_busy() && self.rows_sent > 0 && (self.has_failed || !has_session)
     }
 
     /// Whether WebAssembly may be what it is busy with.
     pub(super) fn may_be_in_wasm(&self) -> bool {
-        self.is_busy() && self.assigned.as_ref().is_some_and(|it| it.has_wasm)
+        self.is_busy() && self.payload().is_some_and(JobPayload::has_wasm)
     }
 
     /// Since when it is warm and without work; `None` for spares.
@@ -185,41 +286,78 @@ impl Executor {
         (self.assigned.is_some() && !self.is_busy()).then_some(self.progress)
     }
 
-    /// It takes work, or runs what it was given.
-    pub(super) fn started(&mut self, now: Millis) {
-        self.stage = if self.is_starting() && self.must_load() {
-            Stage::Loading { since: now }
-        } else {
-            Stage::Ready
+    /// When it is dropped, if it is idle. Other jobs take turns with its own, so a slow start is kept longer.
+    fn expires_at(&self) -> Option<Millis> {
+        let keep_ms = match self.payload()?.session {
+            Some(_) => KEEP_SESSION_MS,
+            None => (20 * self.start_ms()).clamp(KEEP_IDLE_MS, KEEP_SESSION_MS),
         };
-        self.busy_since = now;
-        self.begin_message(now);
+        Some(self.idle_since()?.plus(keep_ms))
     }
 
-    fn must_load(&self) -> bool {
-        let language = self.assigned.as_ref().map(|it| it.language);
-        language.is_some_and(Language::needs_runtime)
+    /// When [`Self::check_idle`] is due.
+    pub(super) fn idle_deadline(&self) -> Option<Millis> {
+        Some(self.expires_at()?.min(self.idle_watch.due()))
+    }
+
+    pub(super) fn check_idle(&mut self, now: Millis) -> IdleAction {
+        match self.expires_at() {
+            None => IdleAction::Wait,
+            Some(at) if at <= now => IdleAction::Terminate,
+            Some(_) => self.idle_watch.tick(now),
+        }
+    }
+
+    /// Takes a pong, and returns whether job code runs although there is no work.
+    pub(super) fn is_busy_unasked(&mut self, wakeups: u64) -> bool {
+        !self.idle_watch.is_idle_after(wakeups) && !self.is_busy()
+    }
+
+    /// It is hardened, or has loaded its program. Returns the messages that waited for that.
+    pub(super) fn started(&mut self, now: Millis) -> Vec<work::Message> {
+        self.begin_message(now);
+        if self.is_starting() {
+            self.busy_since = now;
+            self.stage = if self.is_loading {
+                Stage::Loading { since: now }
+            } else {
+                Stage::Ready
+            };
+            return Vec::new();
+        }
+        if let Some(since) = self.loading_since() {
+            self.start_ms.get_or_insert(now.since(since));
+        }
+        self.stage = Stage::Ready;
+        self.is_loading = false;
+        self.idle_watch = IdleWatch::new(now);
+        self.revoked_at = self.revoked_at.map(|_| now);
+        self.deferred
+            .take()
+            .map_or_else(Vec::new, |(_, messages)| messages)
     }
 
     /// Queues work and returns the messages to post. Shards that were tried before go alone, so that
     /// one of them that fails again is known.
-    pub(super) fn give(&mut self, now: Millis, work: &Work) -> Vec<work::Message> {
+    pub(super) fn give(&mut self, now: Millis, work: Work) -> Vec<work::Message> {
         if !self.is_busy() {
             self.busy_since = now;
             self.begin_message(now);
         }
-        let is_single = work.load.parent_job_id.is_none();
-        let mut load = self.assigned.is_none().then(|| Rc::clone(&work.load));
+        let mut load = (self.job() != Some(work.job)).then(|| Rc::clone(&work.load));
         self.assigned = Some(Assigned {
             purpose: work.purpose(),
-            language: work.load.language,
-            has_wasm: work.load.has_wasm(),
-            is_single,
+            load: Rc::clone(&work.load),
             timeout_ms: work.timeout_ms,
         });
-        if load.is_some() && !self.is_starting() && self.must_load() {
-            self.stage = Stage::Loading { since: now };
+        self.jobs += u32::from(load.is_some());
+        if load.is_some() && work.load.is_program {
+            self.is_loading = true;
+            if !self.is_starting() {
+                self.stage = Stage::Loading { since: now };
+            }
         }
+        let first_load = load.take_if(|_| self.is_cold());
         let is_together = |a: &Shard, b: &Shard| a.number == 1 && b.number == 1;
         let mut first = 0;
         let chunks = work.shards.chunk_by(is_together).map(|shards| {
@@ -227,7 +365,75 @@ impl Executor {
             first += shards.len();
             (load.take(), self.queue_message(shards), items)
         });
-        chunks.collect()
+        let messages = chunks.collect();
+        if first_load.is_none() {
+            return messages;
+        }
+        self.deferred = Some((work, messages));
+        vec![(first_load, Vec::new(), None)]
+    }
+
+    /// Gives up the work that waits for its first load, if an executor for `purpose` can run it.
+    pub(super) fn take_deferred(&mut self, purpose: Purpose) -> Option<Work> {
+        let is_whole = self
+            .messages
+            .iter()
+            .flat_map(|it| &it.rows)
+            .all(|row| row.is_wanted);
+        let (work, _) = self
+            .deferred
+            .take_if(|(work, _)| is_whole && work.purpose().shares_with(purpose))?;
+        self.messages.clear();
+        Some(work)
+    }
+
+    /// Lets it go on although its running shards were revoked, if a session would otherwise load it again. Returns
+    /// whether it does.
+    pub(super) fn outlives_revocation(&mut self, now: Millis) -> bool {
+        let has_session = self.payload().is_some_and(|it| it.session.is_some());
+        if !has_session || !(self.is_loading || self.start_ms() >= SLOW_LOAD_MS) {
+            return false;
+        }
+        if !self.has_wanted_rows() && self.deferred.take().is_some() {
+            self.messages.clear();
+        } else {
+            self.revoked_at.get_or_insert(now);
+        }
+        true
+    }
+
+    pub(super) fn has_wanted_rows(&self) -> bool {
+        self.messages
+            .iter()
+            .flat_map(|it| &it.rows)
+            .any(|row| row.is_wanted)
+    }
+
+    /// When its revoked shards must have ended.
+    pub(super) fn grace_deadline(&self) -> Option<Millis> {
+        self.revoked_at
+            .filter(|_| !self.is_loading)
+            .map(|at| at.plus(REVOKED_GRACE_MS))
+    }
+
+    /// The time limit of its loading, in milliseconds.
+    pub(super) fn load_timeout_ms(&self) -> u64 {
+        match (self.has_wanted_rows(), self.timeout_ms()) {
+            (false, _) => LOAD_TIMEOUT_MS,
+            (true, 0) => LONG_LOAD_TIMEOUT_MS,
+            (true, limit_ms) => limit_ms.max(LOAD_TIMEOUT_MS),
+        }
+    }
+
+    pub(super) fn load_deadline(&self) -> Option<Millis> {
+        Some(self.loading_since()?.plus(self.load_timeout_ms()))
+    }
+
+    /// The attempt of a pending row that is still wanted.
+    pub(super) fn attempt_of(&self, row: u64) -> Option<AttemptId> {
+        let mut rows = self.messages.iter().flat_map(|it| &it.rows);
+        rows.find(|it| it.id == row && it.is_wanted)
+            .map(|it| it.attempt)
     }
 
     fn queue_message(&mut self, shards: &[Shard]) -> Vec<f64> {
@@ -269,6 +475,7 @@ impl Executor {
                 if outcome.result.has_returned() {
                     reported.units += row.units;
                 }
+                self.has_failed |= !outcome.result.has_returned();
                 reported.results.push((row.attempt, outcome.result));
             }
             if let Some(size) = self.take_finished_message() {
@@ -278,6 +485,8 @@ impl Executor {
             }
         }
         self.progress = now;
+        self.idle_watch = IdleWatch::new(now);
+        self.revoked_at = self.revoked_at.filter(|_| self.is_running_unwanted());
         reported
     }
 

@@ -5,6 +5,8 @@ use shared::wire::{ResultStatus, ShardResult};
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Failure<'a> {
     TimedOut,
+    /// With the limit, in milliseconds.
+    LoadTimedOut(u64),
     Died(&'a str),
 }
 
@@ -16,6 +18,14 @@ impl Failure<'_> {
                 ResultStatus::TimedOut,
                 timeout_ms.saturating_mul(1000),
                 "Execution timeout exceeded".to_owned(),
+            ),
+            Self::LoadTimedOut(limit_ms) => (
+                ResultStatus::TimedOut,
+                limit_ms.saturating_mul(1000),
+                format!(
+                    "Loading the program and its packages took more than {} seconds",
+                    limit_ms / 1000
+                ),
             ),
             Self::Died(reason) => (
                 ResultStatus::ExecutorFailed,

@@ -3,11 +3,14 @@
 use shared::wire::ResultStatus;
 
 use super::current::CURRENT_MS;
+use super::executor::{LOAD_TIMEOUT_MS, MAX_ROWS};
 use super::*;
 use crate::runtime::report::Outcome;
 use crate::runtime::work::Shard;
 use shared::envelope::Tries;
 use shared::ids::Nonce;
+
+mod sessions;
 
 const ONE: JobId = JobId::from_bytes([1; 16]);
 const TWO: JobId = JobId::from_bytes([2; 16]);
@@ -23,6 +26,9 @@ struct Tab {
     interrupted: Vec<u32>,
     refused: Vec<JobId>,
     rebuilds: usize,
+    pinged: Vec<ExecutorId>,
+    /// The executor that was sent anything last.
+    target: ExecutorId,
 }
 
 impl Tab {
@@ -38,6 +44,8 @@ impl Tab {
             interrupted: Vec::new(),
             refused: Vec::new(),
             rebuilds: 0,
+            pinged: Vec::new(),
+            target: ExecutorId(0),
         };
         tab.pool.frame_opened(Millis(0));
         tab.collect();
@@ -57,8 +65,12 @@ impl Tab {
                     let ids = rows
                         .chunks(super::super::work::COLUMNS)
                         .map(|row| row[0] as u64);
-                    self.posts.push((executor, ids.collect()));
+                    self.target = executor;
+                    if !rows.is_empty() {
+                        self.posts.push((executor, ids.collect()));
+                    }
                 }
+                Command::Ping(id) => self.pinged.push(id),
                 Command::RebuildFrame => self.rebuilds += 1,
                 Command::Finished(results) => {
                     let results = results.into_iter();
@@ -102,6 +114,10 @@ impl Tab {
                 is_program: false,
                 language: Language::Javascript,
                 files: None,
+                session: None,
+                memory_mb: 20,
+                max_output_bytes: 0,
+                has_items: false,
             }),
             timeout_ms,
             shards: shards.collect(),
@@ -117,7 +133,7 @@ impl Tab {
 
     /// For shards that nobody was given before.
     fn capacity_for(&self, job: JobId) -> Option<usize> {
-        self.pool.capacity_for(Purpose { job, checks: false }, 0)
+        self.pool.capacity_for(first_attempts_of(job), 0)
     }
 
     /// Gives shards that others were given before.
@@ -152,10 +168,11 @@ impl Tab {
     /// The same for the try of this number.
     fn try_python(&mut self, job: JobId, timeout_ms: u64, number: u32) -> ExecutorId {
         let mut work = self.work(job, 1, timeout_ms, number);
-        Rc::make_mut(&mut work.load).language = Language::Python;
+        let load = Rc::make_mut(&mut work.load);
+        (load.language, load.is_program, load.memory_mb) = (Language::Python, true, 150);
         self.pool.give(Millis(self.now), work);
         self.collect();
-        self.posts.last().expect("it was posted").0
+        self.target
     }
 
     fn ready(&mut self, id: ExecutorId, left: &[&str]) {
@@ -179,6 +196,7 @@ impl Tab {
         let (id, _) = self.posts[place];
         let outcomes = rows.iter().map(|id| Outcome {
             id: *id,
+            buffers: None,
             result: ShardResult {
                 status: ResultStatus::Returned,
                 duration_us: 10,
@@ -203,6 +221,14 @@ impl Tab {
     fn die(&mut self, id: ExecutorId) {
         self.pool.died(Millis(self.now), id, "it crashed");
         self.collect();
+    }
+}
+
+fn first_attempts_of(job: JobId) -> Purpose {
+    Purpose {
+        job,
+        session: None,
+        checks: false,
     }
 }
 
@@ -241,13 +267,16 @@ fn an_interpreter_that_does_not_start_is_no_shards_fault() {
 #[test]
 fn there_are_no_more_interpreters_than_memory_bears() {
     let mut tab = Tab::new(4);
-    tab.pool.set_interpreters(1);
+    tab.pool.set_memory(250);
     let first = tab.give_python(ONE, 0);
     tab.ready(first, &[]);
-    assert!(!tab.pool.has_memory_for_interpreter(TWO));
-    assert!(tab.capacity_for(TWO).is_some(), "for other languages");
+    assert!(!tab.pool.has_memory_for(first_attempts_of(TWO), 150));
+    assert!(
+        tab.pool.has_memory_for(first_attempts_of(TWO), 20),
+        "for other languages"
+    );
     tab.answer(0, &[0]);
-    assert!(tab.pool.has_memory_for_interpreter(ONE) && tab.pool.has_memory_for_interpreter(TWO));
+    assert!(tab.pool.has_memory_for(first_attempts_of(TWO), 150));
     tab.give_python(TWO, 0);
     assert_eq!(tab.killed, [first]);
 }
@@ -293,12 +322,12 @@ fn short_shards_travel_together_and_the_next_message_waits_behind() {
 }
 
 #[test]
-fn an_executor_never_changes_its_job() {
+fn jobs_without_a_session_never_share_an_executor() {
     let mut tab = Tab::new(1);
     tab.warm_up(ONE);
     tab.give(TWO, 1, 0);
     assert_ne!(tab.posts[0].0, tab.posts[1].0);
-    assert_eq!(tab.killed, [tab.posts[0].0], "only one is kept warm");
+    assert!(tab.killed.is_empty(), "both are kept warm");
 }
 
 #[test]

@@ -9,7 +9,12 @@ use shared::wire::ShardResult;
 
 /// Writes a result without a line break. What job code returned is passed on as the text it came as, in which
 /// line breaks can only stand between tokens.
-pub(super) fn write(index: ShardIndex, seq: Option<u64>, result: &ShardResult, text: &mut Vec<u8>) {
+pub(in crate::api::jobs) fn write(
+    index: ShardIndex,
+    seq: Option<u64>,
+    result: &ShardResult,
+    text: &mut Vec<u8>,
+) {
     let line = match ItemError::of(result) {
         None => {
             let value = result.value.as_deref().unwrap_or("null");

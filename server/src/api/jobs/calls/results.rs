@@ -1,0 +1,190 @@
+//! The response stream of `POST /api/calls`: results, progress and the end of each followed job.
+
+use std::collections::BTreeMap;
+use std::io::Write;
+use std::time::Duration;
+
+use axum::body::Bytes;
+use futures_util::{Stream, StreamExt, stream};
+use serde_json::json;
+use shared::api::CallsProgress;
+use shared::ids::JobId;
+use shared::wire::buffers;
+use store::{Arrival, Outcome};
+use tokio::time::{Instant, sleep, timeout, timeout_at};
+
+use crate::api::jobs::results::lines;
+use crate::app::App;
+use crate::dispatch::{Watch, job_status};
+use crate::http::problem::ApiError;
+
+/// Most calls are over before their first progress line.
+const FIRST_PROGRESS: Duration = Duration::from_millis(50);
+const PROGRESS_INTERVAL: Duration = Duration::from_millis(200);
+
+/// A worker's state changes a job's `waiting` without a notification.
+const IDLE_PROGRESS_INTERVAL: Duration = Duration::from_secs(1);
+
+/// Interval of the empty lines that keep proxies from closing the connection.
+const KEEP_ALIVE: Duration = Duration::from_secs(15);
+
+/// Time that another node's job may need to reach this one.
+const ADOPTION: Duration = Duration::from_millis(500);
+
+/// Follows each job after the given `seq`, until all have ended or the server stops.
+pub(super) fn follow(
+    app: &App,
+    jobs: BTreeMap<JobId, u64>,
+) -> impl Stream<Item = Result<Bytes, ApiError>> + use<> {
+    let followers = jobs.into_iter().map(|(job, after)| {
+        let follower = Follower {
+            app: app.clone(),
+            job,
+            after,
+            watch: None,
+            progress: None,
+            progress_due: Instant::now() + FIRST_PROGRESS,
+        };
+        stream::try_unfold(Some(follower), Follower::next).boxed()
+    });
+    stream::unfold(stream::select_all(followers), async |mut chunks| {
+        let next = timeout(KEEP_ALIVE, chunks.next()).await;
+        Some((next.unwrap_or(Some(Ok(Bytes::from_static(b"\n"))))?, chunks))
+    })
+}
+
+struct Follower {
+    app: App,
+    job: JobId,
+    /// The `seq` of the last result sent.
+    after: u64,
+    watch: Option<Watch>,
+    /// The last progress sent.
+    progress: Option<CallsProgress>,
+    progress_due: Instant,
+}
+
+impl Follower {
+    async fn next(follower: Option<Self>) -> Result<Option<(Bytes, Option<Self>)>, ApiError> {
+        let Some(mut this) = follower else {
+            return Ok(None);
+        };
+        loop {
+            if this
+                .watch
+                .as_ref()
+                .is_none_or(|watch| watch.has_changed().is_err())
+            {
+                let watch = this.app.dispatch.watch(this.job).await?;
+                this.watch = watch.filter(|watch| watch.has_changed().is_ok());
+            }
+            // Read before the results: whatever is stored after the end is complete.
+            let end = match this.watch {
+                Some(_) => None,
+                None => this.end_line().await?,
+            };
+            let chunk = this.results().await?;
+            if !chunk.is_empty() {
+                return Ok(Some((chunk.into(), Some(this))));
+            }
+            if let Some(end) = end {
+                return Ok(Some((end.into(), None)));
+            }
+            if this.watch.is_none() {
+                // The server is stopping, or has not adopted the job yet.
+                sleep(ADOPTION).await;
+                let watch = this.app.dispatch.watch(this.job).await?;
+                if watch.is_none_or(|watch| watch.has_changed().is_err()) {
+                    return Ok(None);
+                }
+            } else if let Some(line) = this.wait().await? {
+                return Ok(Some((line.into(), Some(this))));
+            }
+        }
+    }
+
+    async fn results(&mut self) -> Result<Vec<u8>, ApiError> {
+        let mut chunk = Vec::new();
+        for Arrival {
+            place,
+            shard,
+            mut result,
+        } in self.app.store.arrivals(self.job, self.after).await?
+        {
+            let extracted = result.value.as_deref().and_then(buffers::extract);
+            let buffers = extracted.map(|(json, buffers)| {
+                result.value = Some(json);
+                buffers
+            });
+            lines::write(shard, Some(place), &result, &mut chunk);
+            // Reopens the object.
+            chunk.pop();
+            if let Some(buffers) = &buffers {
+                let lengths: Vec<_> = buffers.iter().map(Vec::len).collect();
+                write!(chunk, r#","buffers":{}"#, json!(lengths)).expect("memory can be written");
+            }
+            writeln!(chunk, r#","jobId":"{}"}}"#, self.job).expect("memory can be written");
+            for buffer in buffers.into_iter().flatten() {
+                chunk.extend_from_slice(&buffer);
+            }
+            self.after = place;
+        }
+        Ok(chunk)
+    }
+
+    /// Waits for a change, and returns a progress line if one is due.
+    async fn wait(&mut self) -> Result<Option<String>, ApiError> {
+        let now = Instant::now();
+        let mut wake = self.progress_due;
+        if wake <= now {
+            let progress = self.read_progress().await?;
+            if progress.is_some() && progress != self.progress {
+                self.progress_due = now + PROGRESS_INTERVAL;
+                self.progress = progress;
+                let line = json!({"jobId": self.job.to_string(), "progress": self.progress});
+                return Ok(Some(format!("{line}\n")));
+            }
+            wake = now + IDLE_PROGRESS_INTERVAL;
+        }
+        if let Some(watch) = &mut self.watch {
+            let _ = timeout_at(wake, watch.changed()).await;
+        }
+        Ok(None)
+    }
+
+    async fn read_progress(&self) -> Result<Option<CallsProgress>, ApiError> {
+        Ok(self.app.dispatch.job(self.job).await?.map(|live| {
+            let progress = &live.view.progress;
+            CallsProgress {
+                started: progress.total.saturating_sub(progress.waiting),
+                completed: progress.completed,
+                waiting: job_status::waiting_for(
+                    progress,
+                    live.view.checked.as_deref(),
+                    live.has_workers,
+                ),
+            }
+        }))
+    }
+
+    /// `None` if the job has not ended.
+    async fn end_line(&self) -> Result<Option<String>, ApiError> {
+        let end = match self
+            .app
+            .store
+            .job(self.job)
+            .await?
+            .map(|stored| stored.outcome)
+        {
+            None => json!({"status": "unknown"}),
+            Some(None) => return Ok(None),
+            Some(Some(Outcome::Single(_) | Outcome::Reduced)) => json!({"status": "done"}),
+            Some(Some(Outcome::Failed(error))) => json!({"status": "failed", "error": error}),
+            Some(Some(Outcome::Cancelled)) => json!({"status": "cancelled"}),
+        };
+        Ok(Some(format!(
+            "{}\n",
+            json!({"jobId": self.job.to_string(), "end": end})
+        )))
+    }
+}

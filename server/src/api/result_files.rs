@@ -1,0 +1,71 @@
+//! Uploads from workers: the parts of a result that are too large for a frame.
+
+use std::sync::Arc;
+
+use axum::Json;
+use axum::extract::rejection::PathRejection;
+use axum::extract::{Path, Request, State};
+use shared::api::FileStored;
+use shared::ids::{JobId, SessionId};
+use store::blobs::FileDraft;
+
+use super::run_to_completion;
+use super::upload::{receive, reject};
+use crate::api::extract::SessionWorker;
+use crate::app::App;
+use crate::cluster::rpc::RpcRequest;
+use crate::http::problem::ApiError;
+
+/// `POST /api/content/results/<job>`. The file is stored before the result that names it is sent.
+pub(crate) async fn upload(
+    State(app): State<App>,
+    SessionWorker { session, .. }: SessionWorker,
+    job: Result<Path<String>, PathRejection>,
+    request: Request,
+) -> Result<Json<FileStored>, ApiError> {
+    let (job, owner, draft) = match prepare(&app, session, job).await {
+        Ok(prepared) => prepared,
+        Err(error) => return reject(request, error).await,
+    };
+    let file = receive(request, draft).await?;
+    let storage = Arc::clone(&app.storage);
+    let stored = async move { Ok(storage.add_result_file(file, job, owner).await?) };
+    run_to_completion(stored).await.map(Json)
+}
+
+async fn prepare(
+    app: &App,
+    session: SessionId,
+    job: Result<Path<String>, PathRejection>,
+) -> Result<(JobId, String, FileDraft), ApiError> {
+    let job = job.ok().and_then(|Path(job)| job.parse().ok());
+    let job = job.ok_or(ApiError::UnknownJob)?;
+    // A load balancer may have sent the worker's socket to another node.
+    let question = RpcRequest::MayUpload(session, job);
+    if !may_upload(app, session, job).await?
+        && !app.node_client.ask(&question).await.contains(&true)
+    {
+        return Err(ApiError::UnknownJob);
+    }
+    let owner = app.store.owner(job).await?.ok_or(ApiError::UnknownJob)?;
+    let account = app
+        .storage
+        .account(app.client_keys.claim_to_make(owner.clone()))
+        .await?;
+    let draft = FileDraft::new(&app.storage, account)?.with_limit(app.jobs.max_output_bytes);
+    Ok((job, owner, draft))
+}
+
+/// Whether the session holds an attempt, on this node, of a job whose results may have files.
+pub(crate) async fn may_upload(
+    app: &App,
+    session: SessionId,
+    job: JobId,
+) -> Result<bool, ApiError> {
+    let has_files = app
+        .dispatch
+        .job(job)
+        .await?
+        .is_some_and(|live| live.spec.has_result_files());
+    Ok(has_files && app.dispatch.holds(session, job).await?)
+}

@@ -1,0 +1,35 @@
+//! The request and the response lines of `POST /api/calls`.
+
+use std::collections::BTreeMap;
+
+use serde::{Deserialize, Serialize};
+use serde_json::value::RawValue;
+
+/// Media type of the response: JSON lines, some of them followed by raw bytes.
+pub const CALLS_CONTENT_TYPE: &str = "application/vnd.cluster.calls";
+
+/// The body of `POST /api/calls`.
+#[derive(Debug, Default, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
+#[serde(default, deny_unknown_fields)]
+pub struct CallsRequest {
+    /// A job to submit and follow: the body of `POST /api/jobs/run`, with `items` as a list of values.
+    #[cfg_attr(feature = "schema", schemars(with = "Option<serde_json::Value>"))]
+    pub job: Option<Box<RawValue>>,
+    /// Further jobs to follow, each with the last `seq` received, or 0.
+    pub follow: BTreeMap<String, u64>,
+    /// Jobs from this route that are no longer needed. They are cancelled and deleted.
+    pub release: Vec<String>,
+}
+
+/// The state of a followed job.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct CallsProgress {
+    /// Items that are finished or with a device.
+    pub started: u64,
+    /// Items that are finished.
+    pub completed: u64,
+    /// The reason why it makes no progress.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub waiting: Option<String>,
+}

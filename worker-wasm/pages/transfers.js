@@ -1,0 +1,69 @@
+// @ts-check
+// Uploads of results that are too large for a frame, and native hashing. The page builder puts it in front of
+// `worker-runtime.js`.
+
+/** Smaller buffers stay in the JSON as base64, in bytes. */
+const MIN_FILE_BYTES = 65536;
+/** `crypto.subtle` cannot hash in parts, so it gets only what fits in memory easily. */
+const MAX_NATIVE_HASH_BYTES = 128 * 2 ** 20;
+const FIRST_BACKOFF_MS = 250;
+const MAX_BACKOFF_MS = 10000;
+/** Too large, and over the storage quota. After other errors the server may be restarting. */
+const FINAL_STATUSES = [413, 507];
+const BUFFER_REFERENCE = /\{"\$bytes":(\d+)\}/g;
+
+/**
+ * @param {Blob} blob
+ * @returns {Promise<Uint8Array | undefined>} its SHA-256; nothing on plain http, or if it is too large
+ */
+async function nativeDigest(blob) {
+  if (!crypto.subtle || blob.size > MAX_NATIVE_HASH_BYTES) return undefined;
+  return new Uint8Array(await crypto.subtle.digest('SHA-256', await blob.arrayBuffer()));
+}
+
+/** @typedef {{ url: string, token: string, signal: AbortSignal }} UploadTarget */
+
+/**
+ * @param {Blob} body
+ * @param {UploadTarget} target
+ * @returns {Promise<string>} the hash under which the server has stored it
+ */
+async function uploadFile(body, { url, token, signal }) {
+  for (let backoffMs = FIRST_BACKOFF_MS; ; backoffMs = Math.min(2 * backoffMs, MAX_BACKOFF_MS)) {
+    const request = { method: 'POST', body, signal, headers: { 'x-worker-token': token } };
+    const response = await fetch(url, request).catch(() => null);
+    const json = await response?.json().catch(() => null);
+    if (response?.ok && json) return json.hash;
+    if (response && FINAL_STATUSES.includes(response.status)) {
+      throw new Error(json?.error ?? 'A proxy in front of the server limits the size of requests.');
+    }
+    signal.throwIfAborted();
+    await new Promise((resolve) => setTimeout(resolve, backoffMs));
+  }
+}
+
+/**
+ * Stores the large parts of a result. The same result always gets the same JSON, so that devices can be compared.
+ * @param {string | undefined} json nothing if the last buffer has it
+ * @param {ArrayBuffer[]} buffers
+ * @param {number} maxBytes of the JSON that is returned
+ * @param {UploadTarget} target
+ * @returns {Promise<string>} the JSON that refers to the stored parts
+ */
+async function uploadResult(json, buffers, maxBytes, target) {
+  const parts = json === undefined ? buffers.slice(0, -1) : buffers;
+  const references = /** @type {string[]} */ ([]);
+  for (const part of parts) {
+    references.push(
+      part.byteLength < MIN_FILE_BYTES
+        ? JSON.stringify({ $bytes: btoa(Array.from(new Uint8Array(part), (it) => String.fromCharCode(it)).join('')) })
+        : JSON.stringify({ $file: await uploadFile(new Blob([part]), target) }),
+    );
+  }
+  const text = json ?? new TextDecoder().decode(buffers.at(-1));
+  const resolved = text.replace(BUFFER_REFERENCE, (reference, index) => references[index] ?? reference);
+  const blob = new Blob([resolved]);
+  return blob.size <= maxBytes ? resolved : JSON.stringify({ $file: await uploadFile(blob, target), json: true });
+}
+
+Object.assign(globalThis, { nativeDigest, uploadResult });

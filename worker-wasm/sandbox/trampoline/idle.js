@@ -1,0 +1,67 @@
+// @ts-check
+// Detection of job code that goes on while its executor has no work.
+//
+// Code that never yields misses the runtime's ping. Code that does yield must ask the browser to wake it again, so
+// those requests are counted, and the response to a ping has their number.
+
+/** Functions that wake their caller later, by the path of their owner. */
+const WAKERS = {
+  '': ['setTimeout', 'setInterval', 'createImageBitmap'],
+  AbortSignal: ['timeout'],
+  Atomics: ['waitAsync'],
+  WebAssembly: ['compile', 'instantiate'],
+  'Blob.prototype': ['arrayBuffer', 'bytes', 'text', 'stream'],
+  'MessagePort.prototype': ['postMessage'],
+  'OffscreenCanvas.prototype': ['convertToBlob'],
+  'ReadableStream.prototype': ['pipeTo', 'pipeThrough'],
+  'ReadableStreamDefaultController.prototype': ['enqueue'],
+  'ReadableStreamDefaultReader.prototype': ['read'],
+  'SubtleCrypto.prototype': [
+    'decrypt', 'deriveBits', 'deriveKey', 'digest', 'encrypt', 'exportKey', 'generateKey', 'importKey', 'sign',
+    'unwrapKey', 'verify', 'wrapKey',
+  ],
+  'WritableStreamDefaultWriter.prototype': ['write'],
+};
+
+/** Growth of a runtime's memory that is worth a message, in bytes. */
+const MEMORY_STEP_BYTES = 16e6;
+
+let idleWakeups = 0;
+let reportedMemory = 0;
+
+/** Must run before any job code, and while the classes of `WAKERS` are still globals. */
+function countWakeups() {
+  for (const [path, names] of Object.entries(WAKERS)) {
+    const owner = path.split('.').reduce((/** @type {any} */ object, name) => (name === '' ? object : object?.[name]), G);
+    for (const name of names) {
+      const descriptor = owner && getOwnPropertyDescriptor(owner, name);
+      if (!descriptor) continue;
+      const native = descriptor.value;
+      const { [name]: counted } = {
+        [name]() {
+          if (!isRunning) idleWakeups += 1;
+          return apply(native, this, arguments);
+        },
+      };
+      defineProperty(owner, name, { ...descriptor, value: counted });
+    }
+  }
+}
+
+function answerPing() {
+  if (!isRunning) clearTimers();
+  post(port, 'pong\t' + idleWakeups);
+  idleWakeups = 0;
+}
+
+/** Tells the pool how large a runtime has grown, so that it can replace one that leaks. */
+function reportMemory() {
+  try {
+    const bytes = +runtime.memoryBytes();
+    if (!(bytes >= reportedMemory + MEMORY_STEP_BYTES && bytes < 2 ** 40)) return;
+    reportedMemory = bytes;
+    post(port, 'memory\t' + round(bytes / 1e6));
+  } catch {
+    // The runtime is broken, and the next shard starts it again.
+  }
+}

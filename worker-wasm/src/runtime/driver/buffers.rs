@@ -1,0 +1,111 @@
+//! Binary data from executors: parts of results, and what a runtime wants cached.
+
+use js_sys::Uint8Array;
+use shared::ids::{AttemptId, Digest32};
+use shared::job::{WHEELS, read_file_list};
+use shared::wire::ShardResult;
+
+use super::Runtime;
+use super::limits::LIGHT_BYTES;
+use crate::runtime::contents::store_derived;
+use crate::runtime::pool::ExecutorId;
+use crate::runtime::report::{Delivery, Outcome, Report};
+use crate::runtime::uploads::{Destination, Parts};
+
+impl Runtime {
+    /// Takes the buffers that a report refers to. `None` if the executor has not sent them.
+    pub(super) fn claim_buffers(&mut self, id: ExecutorId, report: &mut Report) -> Option<()> {
+        match report {
+            Report::Outcomes(outcomes) => {
+                outcomes.iter_mut().try_for_each(|it| self.attach(id, it))
+            }
+            Report::Cache(name) => self.cache_derived(id, name),
+            Report::Ready(_) | Report::Pong { .. } | Report::Memory(_) => Some(()),
+        }
+    }
+
+    fn attach(&mut self, id: ExecutorId, outcome: &mut Outcome) -> Option<()> {
+        let is_large = outcome
+            .result
+            .value
+            .as_ref()
+            .is_some_and(|it| it.len() > LIGHT_BYTES);
+        if outcome.buffers.is_none() && !is_large {
+            return Some(());
+        }
+        let wanted = self.pool.attempt_of(id, outcome.id);
+        if let Some((job, _)) = wanted {
+            self.note_heavy(job);
+        }
+        let Some((count, delivery)) = outcome.buffers else {
+            return Some(());
+        };
+        let buffers = self.sandbox.take_buffers(id, count)?;
+        let Some((job, attempt)) = wanted.filter(|_| outcome.result.has_returned()) else {
+            return Some(());
+        };
+        if delivery != Delivery::Frame {
+            self.to_upload.insert(
+                attempt,
+                Parts {
+                    job,
+                    buffers,
+                    delivery,
+                },
+            );
+            return Some(());
+        }
+        let bytes: u64 = buffers.iter().map(|it| u64::from(it.byte_length())).sum();
+        let copies = buffers.iter().map(|it| Uint8Array::new(it).to_vec().into());
+        (bytes <= self.max_result_bytes().into()).then(|| {
+            outcome.result.details.get_or_insert_default().buffers = copies.collect();
+        })
+    }
+
+    /// Starts the uploads of these results, and returns those that need none.
+    pub(super) fn upload(
+        &mut self,
+        results: Vec<(AttemptId, ShardResult)>,
+    ) -> Vec<(AttemptId, ShardResult)> {
+        let (Some(order), Some(session), false) =
+            (&self.order, &self.session, self.to_upload.is_empty())
+        else {
+            return results;
+        };
+        let destination = Destination {
+            contents_url: &order.contents_url,
+            token: session.token().unwrap_or_default(),
+            max_json_bytes: self.max_result_bytes() / 10 * 9,
+        };
+        let mut complete = Vec::new();
+        for result in results {
+            match self.to_upload.remove(&result.0) {
+                Some(parts) => self.traffic.add_bytes(self.uploads.start(
+                    result,
+                    parts,
+                    destination,
+                    &self.emit,
+                )),
+                None => complete.push(result),
+            }
+        }
+        complete
+    }
+
+    /// Every key reads this cache. So it takes only what was derived from the server's own wheels, before job code ran.
+    fn cache_derived(&mut self, id: ExecutorId, name: &str) -> Option<()> {
+        let buffer = self.sandbox.take_buffers(id, 1)?.pop()?;
+        let list = self.pool.first_load(id)?.files.as_deref()?;
+        let (_, file) = read_file_list(list).find(|(listed, _)| *listed == name)?;
+        let wheel = name
+            .strip_prefix(WHEELS)
+            .and_then(|it| it.strip_suffix(".whl"));
+        // An uploaded wheel is named by its hash.
+        if wheel.is_some_and(|it| it.parse::<Digest32>().is_err()) {
+            let as_buffer = self.order.as_ref().is_some_and(|it| it.is_webkit);
+            self.sandbox
+                .keep_derived(file.hash, store_derived(file.hash, buffer, as_buffer));
+        }
+        Some(())
+    }
+}

@@ -1,0 +1,107 @@
+//! Warm executors: their memory budget, eviction, idle checks, and the move of work from cold ones.
+
+use shared::limits::MAX_STATUS_ENTRIES;
+use shared::time::Millis;
+use shared::wire::WorkerStatus;
+
+use super::executor::Executor;
+use super::idle_watch::IdleAction;
+use super::{Command, ExecutorId, Pool};
+use crate::runtime::work::Purpose;
+
+/// Executors that are kept for each slot, memory permitting.
+pub(super) const WARM_PER_SLOT: usize = 4;
+
+impl Pool {
+    /// Sets the memory for all executors together, in MB. One executor runs even if it needs more.
+    pub(crate) const fn set_memory(&mut self, megabytes: u32) {
+        self.memory_mb = megabytes;
+    }
+
+    /// Whether work for `purpose` fits into memory now, if a new executor for it takes `needed_mb`.
+    pub(crate) fn has_memory_for(&self, purpose: Purpose, needed_mb: u32) -> bool {
+        let used_mb = self.memory_of(Executor::is_busy);
+        used_mb == 0
+            || used_mb + u64::from(needed_mb) <= self.memory_mb.into()
+            || self.top_up_for(purpose).is_some()
+    }
+
+    /// Its part of the worker's status.
+    pub(crate) fn status(&self, now: Millis) -> WorkerStatus {
+        let mut status = WorkerStatus::default();
+        let programs = || {
+            self.executors
+                .values()
+                .filter_map(|it| Some((it.environment()?, it)))
+        };
+        for (environment, executor) in programs().filter(|(_, it)| !it.is_slow_to_load(now)) {
+            if status.warm.len() < MAX_STATUS_ENTRIES
+                && status.warm.iter().all(|it| it.0 != environment)
+            {
+                status.warm.push((environment, executor.start_ms() as u32));
+            }
+        }
+        for (environment, _) in programs().filter(|(_, it)| it.is_slow_to_load(now)) {
+            let is_known = status.loading.contains(&environment)
+                || status.warm.iter().any(|it| it.0 == environment);
+            if !is_known && status.loading.len() < MAX_STATUS_ENTRIES {
+                status.loading.push(environment);
+            }
+        }
+        status
+    }
+
+    /// Whether an executor is starting a runtime, packages or a module.
+    pub(crate) fn is_loading(&self, now: Millis) -> bool {
+        self.executors.values().any(|it| it.is_slow_to_load(now))
+    }
+
+    /// Removes the longest-idle executors until count and memory are within their limits.
+    pub(super) fn evict(&mut self) {
+        loop {
+            let count = self
+                .executors
+                .values()
+                .filter(|it| it.job().is_some())
+                .count();
+            let is_over_memory = count > 1 && self.memory_of(|_| true) > self.memory_mb.into();
+            let idle = self
+                .executors
+                .iter()
+                .filter_map(|(id, it)| Some((it.idle_since()?, *id)));
+            match idle.min() {
+                Some((_, id)) if is_over_memory || count > WARM_PER_SLOT * self.slots => {
+                    self.remove(id)
+                }
+                Some(_) | None => return,
+            };
+        }
+    }
+
+    /// Gives an executor that has become idle the work that waits for another one to load.
+    pub(super) fn relieve_loading(&mut self, now: Millis, id: ExecutorId, purpose: Purpose) {
+        let mut others = self.executors.values_mut();
+        if !self.duty_cycle.are_due()
+            && let Some(work) = others.find_map(|it| it.take_deferred(purpose))
+        {
+            self.give_to(now, id, work);
+        }
+    }
+
+    /// Pings idle executors, and removes those that have expired or do not respond.
+    pub(super) fn check_idle(&mut self, now: Millis) {
+        let ids: Vec<ExecutorId> = self.executors.keys().copied().collect();
+        for id in ids {
+            match self.executors.get_mut(&id).map(|it| it.check_idle(now)) {
+                Some(IdleAction::Ping) => self.commands.push_back(Command::Ping(id)),
+                Some(IdleAction::Terminate) => drop(self.remove(id)),
+                Some(IdleAction::Wait) | None => {}
+            }
+        }
+    }
+
+    fn memory_of(&self, filter: impl Fn(&Executor) -> bool) -> u64 {
+        let executors = self.executors.values().filter(|it| filter(it));
+        executors.map(|it| u64::from(it.memory_mb())).sum()
+    }
+}

@@ -1,0 +1,144 @@
+//! Results whose large parts are being uploaded as files (`pages/transfers.js`). Their attempts count as running.
+
+use std::collections::BTreeMap;
+use std::rc::Rc;
+
+use js_sys::{Array, ArrayBuffer, Error, Promise};
+use shared::ids::{AttemptId, JobId};
+use shared::limits::MAX_STATUS_ENTRIES;
+use shared::wire::{ResultStatus, ShardResult};
+use wasm_bindgen::prelude::*;
+use wasm_bindgen_futures::{JsFuture, spawn_local};
+use web_sys::AbortController;
+
+use super::event::{Emit, Event};
+use super::report::Delivery;
+use super::sandbox::record;
+
+/// No shard starts while more than this waits to be uploaded, in bytes.
+const MAX_PENDING_BYTES: usize = 64 << 20;
+
+#[wasm_bindgen]
+extern "C" {
+    #[wasm_bindgen(js_name = uploadResult)]
+    fn upload_result(
+        json: Option<&str>,
+        buffers: &Array,
+        max_bytes: u32,
+        target: &JsValue,
+    ) -> Promise;
+}
+
+/// The buffers of one result.
+#[derive(Debug)]
+pub(super) struct Parts {
+    pub(super) job: JobId,
+    pub(super) buffers: Vec<ArrayBuffer>,
+    pub(super) delivery: Delivery,
+}
+
+/// The place that results go to, and the largest JSON that a frame may carry.
+#[derive(Debug, Clone, Copy)]
+pub(super) struct Destination<'a> {
+    pub(super) contents_url: &'a str,
+    pub(super) token: &'a str,
+    pub(super) max_json_bytes: u32,
+}
+
+#[derive(Debug)]
+struct Upload {
+    job: JobId,
+    result: ShardResult,
+    bytes: usize,
+    abort: AbortController,
+}
+
+#[derive(Debug, Default)]
+pub(super) struct Uploads(BTreeMap<AttemptId, Upload>);
+
+impl Uploads {
+    /// Starts an upload, which ends with [`Event::Uploaded`]. Returns its size in bytes.
+    pub(super) fn start(
+        &mut self,
+        (attempt, result): (AttemptId, ShardResult),
+        parts: Parts,
+        to: Destination<'_>,
+        emit: &Emit,
+    ) -> usize {
+        let Parts {
+            job,
+            buffers,
+            delivery,
+        } = parts;
+        let abort = AbortController::new().expect_throw("workers can abort requests");
+        let target = record([
+            ("url", format!("{}results/{job}", to.contents_url).into()),
+            ("token", to.token.into()),
+            ("signal", abort.signal().into()),
+        ]);
+        let json = result
+            .value
+            .as_deref()
+            .filter(|_| delivery != Delivery::UploadJson);
+        let uploaded = upload_result(json, &buffers.iter().collect(), to.max_json_bytes, &target);
+        let emit = Rc::clone(emit);
+        spawn_local(async move {
+            let json = match JsFuture::from(uploaded).await {
+                Ok(json) => Ok(json.as_string().unwrap_or_default()),
+                Err(error) => Err(error.unchecked_into::<Error>().message().into()),
+            };
+            emit(Event::Uploaded { attempt, json });
+        });
+        let bytes = buffers.iter().map(|it| it.byte_length() as usize).sum();
+        self.0.insert(
+            attempt,
+            Upload {
+                job,
+                result,
+                bytes,
+                abort,
+            },
+        );
+        bytes
+    }
+
+    /// The result for an upload that has ended; `None` if it was cancelled.
+    pub(super) fn finish(
+        &mut self,
+        attempt: AttemptId,
+        json: Result<String, String>,
+    ) -> Option<ShardResult> {
+        let result = self.0.remove(&attempt)?.result;
+        Some(match json {
+            Ok(json) => ShardResult {
+                value: Some(json),
+                ..result
+            },
+            Err(error) => ShardResult::failed(
+                ResultStatus::Threw,
+                result.duration_us,
+                format!("ResultNotStored: {error}"),
+            ),
+        })
+    }
+
+    pub(super) fn cancel(&mut self, attempts: &[AttemptId]) {
+        for upload in attempts.iter().filter_map(|attempt| self.0.remove(attempt)) {
+            upload.abort.abort();
+        }
+    }
+
+    pub(super) fn is_full(&self) -> bool {
+        self.0.values().map(|it| it.bytes).sum::<usize>() > MAX_PENDING_BYTES
+    }
+
+    pub(super) fn jobs(&self) -> Vec<JobId> {
+        let mut jobs = Vec::new();
+        for upload in self.0.values() {
+            if jobs.len() < MAX_STATUS_ENTRIES && !jobs.contains(&upload.job) {
+                jobs.push(upload.job);
+            }
+        }
+        jobs
+    }
+}
