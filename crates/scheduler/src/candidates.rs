@@ -5,39 +5,57 @@ use std::collections::{BTreeMap, BTreeSet};
 use shared::ids::WorkerId;
 use shared::limits::MAX_SHARD_ATTEMPTS;
 
-use crate::event::{Network, VoterId};
+use crate::config::MAX_REFUSERS;
+use crate::event::{BlockedReason, Network, VoterId};
 
 /// Number of devices among which one will respond, whatever happens to the others.
 pub(crate) const PLENTY: usize = 5;
 
+/// The limits that a worker has reported.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) struct Limits {
+    pub(crate) memory_mb: u32,
+    pub(crate) data_left: Option<u64>,
+}
+
+impl Limits {
+    pub(crate) const NONE: Self = Self {
+        memory_mb: u32::MAX,
+        data_left: None,
+    };
+}
+
 /// The workers that may be given work.
 #[derive(Debug, Default)]
 pub(crate) struct Active {
-    workers: BTreeMap<WorkerId, VoterId>,
+    workers: BTreeMap<WorkerId, (VoterId, Limits)>,
     /// How many there are in each network.
     networks: BTreeMap<Network, usize>,
+    /// How many there are with each amount of memory.
+    memories: BTreeMap<u32, usize>,
+    /// How many have a data limit, and the bytes that they have left.
+    limited: usize,
+    data_left: u128,
+    /// Workers that are inactive because they have reached their data limit.
+    pub(crate) out_of_data: usize,
 }
 
 impl Active {
-    pub(crate) fn insert(&mut self, worker: WorkerId, voter: VoterId) {
-        if let Some(old) = self.workers.insert(worker, voter) {
-            self.leave(old.network);
-        }
+    pub(crate) fn insert(&mut self, worker: WorkerId, voter: VoterId, limits: Limits) {
+        self.remove(&worker);
+        self.workers.insert(worker, (voter, limits));
         *self.networks.entry(voter.network).or_default() += 1;
+        *self.memories.entry(limits.memory_mb).or_default() += 1;
+        self.limited += usize::from(limits.data_left.is_some());
+        self.data_left += u128::from(limits.data_left.unwrap_or(0));
     }
 
     pub(crate) fn remove(&mut self, worker: &WorkerId) {
-        if let Some(voter) = self.workers.remove(worker) {
-            self.leave(voter.network);
-        }
-    }
-
-    fn leave(&mut self, network: Network) {
-        if let Some(count) = self.networks.get_mut(&network) {
-            *count -= 1;
-            if *count == 0 {
-                self.networks.remove(&network);
-            }
+        if let Some((voter, limits)) = self.workers.remove(worker) {
+            decrement(&mut self.networks, voter.network);
+            decrement(&mut self.memories, limits.memory_mb);
+            self.limited -= usize::from(limits.data_left.is_some());
+            self.data_left -= u128::from(limits.data_left.unwrap_or(0));
         }
     }
 
@@ -49,8 +67,84 @@ impl Active {
         self.workers.is_empty()
     }
 
-    fn contains(&self, worker: &WorkerId) -> bool {
-        self.workers.contains_key(worker)
+    /// See [`crate::Scheduler::data_left`].
+    pub(crate) fn data_left(&self) -> Option<(usize, u64)> {
+        let devices = self.len() + self.out_of_data;
+        let bytes = u64::try_from(self.data_left).unwrap_or(u64::MAX);
+        (devices > 0 && self.limited == self.len()).then_some((devices, bytes))
+    }
+
+    fn short_of(&self, memory_mb: u32) -> usize {
+        self.memories
+            .range(..memory_mb)
+            .map(|(_, count)| count)
+            .sum()
+    }
+
+    fn has(&self, worker: &WorkerId, memory_mb: u32) -> bool {
+        let found = self.workers.get(worker);
+        found.is_some_and(|(_, limits)| limits.memory_mb >= memory_mb)
+    }
+}
+
+/// Lowers a count, and removes its entry at zero.
+pub(crate) fn decrement<K: Ord>(counts: &mut BTreeMap<K, usize>, key: K) {
+    if let Some(count) = counts.get_mut(&key) {
+        *count -= 1;
+        if *count == 0 {
+            counts.remove(&key);
+        }
+    }
+}
+
+/// The workers that must not be given a job.
+#[derive(Debug, Default)]
+pub(crate) struct Exclusions {
+    /// Workers that refuse it, by their volunteer's choice or after too many executor crashes.
+    refusers: BTreeSet<WorkerId>,
+    /// Other workers, whose data limit does not allow it. Each has a session, which bounds their number.
+    lacking_data: BTreeSet<WorkerId>,
+    /// Workers with less memory are excluded too.
+    pub(crate) memory_mb: u32,
+}
+
+impl Exclusions {
+    pub(crate) fn new(memory_mb: u32) -> Self {
+        Self {
+            memory_mb,
+            ..Self::default()
+        }
+    }
+
+    pub(crate) fn add_refuser(&mut self, worker: &WorkerId) {
+        if self.refusers.len() < MAX_REFUSERS {
+            self.lacking_data.remove(worker);
+            self.refusers.insert(worker.clone());
+        }
+    }
+
+    pub(crate) fn remove_refuser(&mut self, worker: &WorkerId) {
+        self.refusers.remove(worker);
+    }
+
+    pub(crate) fn lacks_data(&self, worker: &WorkerId) -> bool {
+        self.lacking_data.contains(worker)
+    }
+
+    pub(crate) fn set_lacks_data(&mut self, worker: &WorkerId, lacks_data: bool) {
+        if lacks_data && !self.refusers.contains(worker) {
+            self.lacking_data.insert(worker.clone());
+        } else {
+            self.lacking_data.remove(worker);
+        }
+    }
+
+    pub(crate) fn excludes(&self, worker: &WorkerId, limits: Limits) -> bool {
+        limits.memory_mb < self.memory_mb || self.names(worker)
+    }
+
+    fn names(&self, worker: &WorkerId) -> bool {
+        self.refusers.contains(worker) || self.lacks_data(worker)
     }
 }
 
@@ -66,23 +160,48 @@ impl VoterId {
     }
 }
 
-/// The workers that may be given a job: the active ones that do not refuse it.
+/// The workers that may be given a job: the active ones that are not excluded.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Candidates<'a> {
     pub(crate) active: &'a Active,
-    pub(crate) refusers: &'a BTreeSet<WorkerId>,
+    pub(crate) exclusions: &'a Exclusions,
 }
 
 impl<'a> Candidates<'a> {
     /// Whether there is one that is not among `tried`, however busy.
     pub(crate) fn has_other(self, tried: &[WorkerId]) -> bool {
-        let Self { active, refusers } = self;
-        if active.len() > refusers.len() + tried.len() {
+        let Self { active, exclusions } = self;
+        let (refusers, lacking_data) = (&exclusions.refusers, &exclusions.lacking_data);
+        let fitting = active.len() - active.short_of(exclusions.memory_mb);
+        if fitting > refusers.len() + lacking_data.len() + tried.len() {
             return true;
         }
-        let refuse = refusers.iter().filter(|it| active.contains(it)).count();
-        let tried = tried.iter().filter(|it| !refusers.contains(*it));
-        active.len() > refuse + tried.filter(|it| active.contains(it)).count()
+        let tried = tried.iter().filter(|it| !exclusions.names(it));
+        let named = refusers.iter().chain(lacking_data).chain(tried);
+        fitting
+            > named
+                .filter(|it| active.has(it, exclusions.memory_mb))
+                .count()
+    }
+
+    /// The reason why there are no candidates, if limits are part of it.
+    pub(crate) fn unfit(self) -> Option<BlockedReason> {
+        let Self { active, exclusions } = self;
+        let count = |workers: &BTreeSet<WorkerId>, memory_mb| {
+            workers
+                .iter()
+                .filter(|it| active.has(it, memory_mb))
+                .count()
+        };
+        let devices = active.len() + active.out_of_data;
+        let refused = count(&exclusions.refusers, 0);
+        let data_limit = active.out_of_data + count(&exclusions.lacking_data, exclusions.memory_mb);
+        (devices > refused).then_some(BlockedReason::Unfit {
+            devices,
+            data_limit,
+            memory: devices - refused - data_limit,
+            refused,
+        })
     }
 
     /// Whether `worker` may run a shard that the workers in `tried` failed: it is not one of them, or there
@@ -166,8 +285,9 @@ impl<'a> Candidates<'a> {
 
     fn willing(self) -> impl Iterator<Item = (&'a WorkerId, VoterId)> {
         let workers = self.active.workers.iter();
-        let willing = workers.filter(move |(worker, _)| !self.refusers.contains(*worker));
-        willing.map(|(worker, voter)| (worker, *voter))
+        let willing =
+            workers.filter(move |(it, (_, limits))| !self.exclusions.excludes(it, *limits));
+        willing.map(|(worker, (voter, _))| (worker, *voter))
     }
 }
 
@@ -191,17 +311,18 @@ mod tests {
     fn active(names: &str) -> Active {
         let mut active = Active::default();
         for (name, number) in workers(names).into_iter().zip(1..) {
-            active.insert(name, voter(number, number));
+            active.insert(name, voter(number, number), Limits::NONE);
         }
         active
     }
 
     #[test]
     fn a_worker_tries_again_only_where_no_other_accepts_the_job() {
-        let (active, refusers) = (active("a b c"), workers("c d"));
+        let (active, mut exclusions) = (active("a b c"), Exclusions::default());
+        exclusions.refusers = workers("c d");
         let candidates = Candidates {
             active: &active,
-            refusers: &refusers,
+            exclusions: &exclusions,
         };
         let tried: Vec<WorkerId> = workers("a c").into_iter().collect();
         assert!(!candidates.may_run(&tried[0], &tried), "b is there");
@@ -214,11 +335,11 @@ mod tests {
 
     #[test]
     fn answers_are_confirmed_by_other_devices_and_from_elsewhere_where_there_is_an_elsewhere() {
-        let (mut active, refusers) = (active("a b"), BTreeSet::new());
+        let (mut active, exclusions) = (active("a b"), Exclusions::default());
         let may_vote = |active: &Active, it: VoterId| {
             let candidates = Candidates {
                 active,
-                refusers: &refusers,
+                exclusions: &exclusions,
             };
             candidates.may_get((&"c".parse().unwrap(), it), &[], &[voter(1, 1)])
         };

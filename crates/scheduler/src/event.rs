@@ -50,6 +50,11 @@ pub enum Event {
         session: SessionId,
         class: u64,
     },
+    /// The worker's status changed. Workers need not send it.
+    WorkerStatus {
+        session: SessionId,
+        status: Box<WorkerStatus>,
+    },
     /// The worker leaves permanently.
     WorkerLeft {
         session: SessionId,
@@ -142,6 +147,28 @@ pub enum Event {
     Tick,
 }
 
+/// Numeric ID of the executors that jobs share: one per session and package set, else one per job. File lists
+/// have IDs of the same type.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord)]
+pub struct Environment(pub u128);
+
+/// A worker's executors, cached files and limits. The worker is not trusted to report them truthfully.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct WorkerStatus {
+    /// Environments with a loaded executor, each with its measured start time in milliseconds.
+    pub warm: Vec<(Environment, u32)>,
+    /// Environments with an executor that is loading.
+    pub loading: Vec<Environment>,
+    /// Cached file lists.
+    pub files: Vec<Environment>,
+    /// Jobs whose results are being uploaded.
+    pub uploading: Vec<JobId>,
+    /// The most memory that one shard may need.
+    pub memory_mb: u32,
+    /// Bytes left of today's data limit; `None` without a limit.
+    pub data_left: Option<u64>,
+}
+
 /// Numeric ID of a worker's network. All workers on one network may belong to one person.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Network(pub u128);
@@ -219,6 +246,13 @@ pub struct JobOutline {
     pub timeout_ms: u64,
     /// Maximum shards that a worker holds beyond one per slot, which bounds the data sent for them.
     pub max_held: u32,
+    pub environment: Environment,
+    /// The ID of its file list, if it has files.
+    pub files: Option<Environment>,
+    /// Estimated time to start an executor, in milliseconds; 0 for plain JavaScript.
+    pub start_ms: u64,
+    /// Memory that a worker must have for one shard; 0 for no requirement.
+    pub memory_mb: u32,
     /// Sequence number of the last committed delta; 0 for a new job.
     pub seq: u64,
     pub completed: RangeSetBlaze<u64>,
@@ -498,6 +532,8 @@ pub struct JobProgress {
     pub is_paused: bool,
     /// The job runs, or ran, at least one shard.
     pub started: bool,
+    /// Devices that load the job's environment; 0 once any device runs the job.
+    pub loading: usize,
     /// The reason, if the job cannot progress or no connected worker can be given any of it.
     pub blocked_reason: Option<BlockedReason>,
 }
@@ -509,6 +545,14 @@ pub enum BlockedReason {
     NoWorkers,
     /// Every connected worker refuses the job.
     Refusals,
+    /// No connected worker can run the job, and at least one because of a limit. Each of the `devices` is
+    /// counted under one cause.
+    Unfit {
+        devices: usize,
+        data_limit: usize,
+        memory: usize,
+        refused: usize,
+    },
     /// The store rejects its results, and its end as well.
     Store,
     /// The storage quota for its results is reached.

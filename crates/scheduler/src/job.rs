@@ -23,11 +23,10 @@ use shared::reduce::{Reducer, ReducerState};
 use shared::time::Millis;
 use shared::wire::Disposition;
 
-use crate::candidates::{Active, Candidates};
+use crate::candidates::{Active, Candidates, Exclusions};
 use crate::checks::Checks;
-use crate::config::MAX_REFUSERS;
 use crate::event::{
-    BlockedReason, Command, JobEnd, JobKind, JobOutline, JobProgress, JobView, Owner,
+    BlockedReason, Command, Environment, JobEnd, JobKind, JobOutline, JobProgress, JobView, Owner,
     QuotaExceeded, VoterId,
 };
 use crate::ledger::{Ledger, Pending, Uncommitted, Verdict};
@@ -36,6 +35,7 @@ use crate::pending_shards::{Holder, Issued, Lost, PendingShards};
 use crate::queue_position::QueuePosition;
 use crate::rounds::Round;
 use crate::run_times::RunTimes;
+use crate::session::Session;
 use crate::speed::Speed;
 use crate::trust::Trust;
 use delta::Batch;
@@ -72,8 +72,8 @@ pub(crate) struct Job {
     /// Scan cursors for workers that are free for a suspect shard, or idle for a straggler.
     pub(crate) free_round: Round<(u64, SessionId)>,
     pub(crate) idle_round: Round<(u64, SessionId)>,
-    /// Workers that refuse it, by their volunteer's choice or after too many executor crashes.
-    refusers: BTreeSet<WorkerId>,
+    pub(crate) exclusions: Exclusions,
+    pub(crate) environment: Environment,
     /// `None` if results are accepted unchecked.
     checks: Option<Box<Checks>>,
     /// Executor crashes per worker.
@@ -160,7 +160,8 @@ impl Job {
             queue_entry: QueuePosition::default(),
             free_round: Round::default(),
             idle_round: Round::default(),
-            refusers: BTreeSet::new(),
+            exclusions: Exclusions::new(outline.memory_mb),
+            environment: outline.environment,
             checks: Checks::new(outline.redundancy, &outline.known, outline.language),
             deaths: BTreeMap::new(),
             uncompiled: Vec::new(),
@@ -195,11 +196,11 @@ impl Job {
         }
     }
 
-    /// `active` are the workers that may be given work.
-    pub(crate) fn view(&self, active: &Active) -> JobView {
+    /// See [`Job::progress`] for the parameters.
+    pub(crate) fn view(&self, active: &Active, loading: usize) -> JobView {
         JobView {
             stored_seq: self.shown.seq,
-            progress: self.progress(active),
+            progress: self.progress(active, loading),
             reducer_state: match &self.shared {
                 Some(shared) => {
                     shared.whole_state(self.reducer.as_ref(), &self.shown.reducer_state)
@@ -225,8 +226,8 @@ impl Job {
         })
     }
 
-    /// `active` are the workers that may be given work.
-    pub(crate) fn progress(&self, active: &Active) -> JobProgress {
+    /// `active` are the workers that may be given work, and `loading` is [`JobProgress::loading`].
+    pub(crate) fn progress(&self, active: &Active, loading: usize) -> JobProgress {
         let elsewhere = self.shared.as_ref().map(|shared| shared.elsewhere());
         let (completed, failed, open) =
             elsewhere.map_or((0, 0, 0), |it| (it.completed, it.failed, it.open));
@@ -239,6 +240,7 @@ impl Job {
             withheld: self.pending_shards.withheld(),
             is_paused: self.shown.is_paused,
             started: self.was_started || completed + open > 0,
+            loading,
             blocked_reason: self.blocked_reason(active),
         }
     }
@@ -260,9 +262,17 @@ impl Job {
                 .missing_voters(candidates, false)
                 .map(BlockedReason::Voters);
             // Of the workers of other servers only the number is known.
-            voters.or((!self.is_shared()).then_some(BlockedReason::NoWorkers))
+            let reason = candidates.unfit().unwrap_or(BlockedReason::NoWorkers);
+            voters.or((!self.is_shared()).then_some(reason))
         } else if !candidates.has_other(&[]) {
-            Some(BlockedReason::Refusals)
+            let has_remote = self
+                .shared
+                .as_ref()
+                .is_some_and(|it| it.elsewhere().workers > 0);
+            match candidates.unfit() {
+                Some(unfit) => (!has_remote).then_some(unfit),
+                None => Some(BlockedReason::Refusals),
+            }
         } else if self.pending_shards.is_lost_on_all(candidates) {
             Some(BlockedReason::Losses)
         } else {
@@ -296,9 +306,7 @@ impl Job {
 
     /// The worker is not given the job again, not in another session either.
     pub(crate) fn refused_by(&mut self, worker: &WorkerId) {
-        if self.refusers.len() < MAX_REFUSERS {
-            self.refusers.insert(worker.clone());
-        }
+        self.exclusions.add_refuser(worker);
     }
 
     /// Schedules a check of each device's last results, once nothing else is left to assign.
@@ -334,7 +342,7 @@ impl Job {
     pub(crate) const fn candidates<'a>(&'a self, active: &'a Active) -> Candidates<'a> {
         Candidates {
             active,
-            refusers: &self.refusers,
+            exclusions: &self.exclusions,
         }
     }
 
@@ -346,8 +354,8 @@ impl Job {
         active: &Active,
         holder: impl Fn(u32) -> Holder,
     ) -> Vec<Issued> {
-        let refusers = &self.refusers;
-        let candidates = Candidates { active, refusers };
+        let exclusions = &self.exclusions;
+        let candidates = Candidates { active, exclusions };
         self.pending_shards
             .issue(places, worker, candidates, holder)
     }
@@ -360,14 +368,16 @@ impl Job {
         now: Millis,
         holder: Holder,
     ) -> Option<Issued> {
-        let refusers = &self.refusers;
-        let candidates = Candidates { active, refusers };
+        let exclusions = &self.exclusions;
+        let candidates = Candidates { active, exclusions };
         self.pending_shards
             .issue_suspect(worker, candidates, now, holder)
     }
 
-    pub(crate) fn is_refused_by(&self, worker: &WorkerId) -> bool {
-        !self.refusers.is_empty() && self.refusers.contains(worker)
+    /// Whether the worker refuses the job, or lacks the memory or data for it.
+    pub(crate) fn excludes(&self, session: &Session) -> bool {
+        self.exclusions
+            .excludes(&session.worker, session.status.limits())
     }
 
     /// Its weight in the fair queue.
@@ -451,7 +461,7 @@ impl Job {
     ) {
         let candidates = Candidates {
             active,
-            refusers: &self.refusers,
+            exclusions: &self.exclusions,
         };
         let is_deadly = match self.kind {
             JobKind::Add => return self.pending_shards.take_back(shard, by),

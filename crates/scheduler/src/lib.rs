@@ -8,6 +8,7 @@
 //! until the store has committed it. *First result wins*: a worker may return an attempt's result, however
 //! late, until some result of that shard is accepted.
 
+mod affinity;
 mod assignment_batch;
 mod candidates;
 mod checks;
@@ -30,15 +31,17 @@ mod run_times;
 mod scheduler;
 mod session;
 mod speed;
+mod status;
 mod timers;
 mod trust;
 mod watched;
 
 pub use config::SchedulerConfig;
 pub use event::{
-    BlockedReason, Claim, Command, Contribution, Delta, Effect, Ending, Event, Granted, HeldShard,
-    JobAssignment, JobEnd, JobKind, JobOutline, JobProgress, JobView, Network, Owner, Profile,
-    QuotaExceeded, RemoteState, RunningShard, ShardResults, ShardVotes, Share, VoterId, WorkerView,
+    BlockedReason, Claim, Command, Contribution, Delta, Effect, Ending, Environment, Event,
+    Granted, HeldShard, JobAssignment, JobEnd, JobKind, JobOutline, JobProgress, JobView, Network,
+    Owner, Profile, QuotaExceeded, RemoteState, RunningShard, ShardResults, ShardVotes, Share,
+    VoterId, WorkerStatus, WorkerView,
 };
 pub use scheduler::Scheduler;
 pub use trust::{Reputation, Strikes, TrustEvidence, TrustScope};

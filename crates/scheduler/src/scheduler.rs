@@ -14,6 +14,7 @@ mod invariants;
 mod leases;
 mod membership;
 mod queues;
+mod reports;
 mod results;
 mod runs;
 mod shares;
@@ -154,7 +155,8 @@ impl Scheduler {
 
     /// The client-visible state of a running job.
     pub fn job(&self, job: JobId) -> Option<JobView> {
-        self.jobs.get(&job).map(|job| job.view(&self.queues.active))
+        let job = self.jobs.get(&job)?;
+        Some(job.view(&self.queues.active, self.loading(job)))
     }
 
     /// Sequence number of a running job's last delta, committed or not; 0 for none.
@@ -182,6 +184,17 @@ impl Scheduler {
     pub fn was_given(&self, session: SessionId, job: JobId) -> bool {
         let job = self.jobs.get(&job);
         job.is_some_and(|job| job.members.contains(&session))
+    }
+
+    /// Whether a session holds an attempt of the job.
+    pub fn holds(&self, session: SessionId, job: JobId) -> bool {
+        self.sessions.get(&session).is_some_and(|it| it.holds(job))
+    }
+
+    /// The number of available workers, including those stopped by their data limit, and the bytes that they
+    /// have left today. `None` if there are none, or one has no limit.
+    pub fn data_left(&self) -> Option<(usize, u64)> {
+        self.queues.active.data_left()
     }
 
     /// All workers that are connected or in grace.
@@ -218,14 +231,14 @@ impl Scheduler {
     /// Progress of every running job, in ID order. Cheap, as it omits reducer states.
     pub fn progress(&self) -> impl Iterator<Item = (JobId, JobProgress)> + '_ {
         let jobs = self.jobs.iter();
-        jobs.map(|(id, job)| (*id, job.progress(&self.queues.active)))
+        jobs.map(|(id, job)| (*id, job.progress(&self.queues.active, self.loading(job))))
     }
 
     /// A worker that holds an attempt of the job; the only one there is, for a job of one shard.
     pub fn holder(&self, job: JobId) -> Option<&WorkerId> {
         let members = self.jobs.get(&job)?.members.iter();
         let mut sessions = members.filter_map(|id| self.sessions.get(id));
-        let holder = sessions.find(|it| it.shares.get(&job).is_some_and(|share| share.held > 0));
+        let holder = sessions.find(|it| it.holds(job));
         holder.map(|session| &session.worker)
     }
 
@@ -298,6 +311,7 @@ impl Scheduler {
                     session.voter.class = class;
                 }
             }
+            Event::WorkerStatus { session, status } => self.on_status(session, status),
             Event::WorkerLeft { session } => self.end_session(session, SessionEnd::Orderly),
             Event::WorkerDraining { session } => self.on_draining(session),
             Event::TicketProved {

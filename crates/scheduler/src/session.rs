@@ -10,10 +10,12 @@ use shared::time::Millis;
 use shared::wire::{Disposition, Held};
 
 use crate::assignment_batch::{AssignmentBatch, Slot, SlotState, attempt};
+use crate::candidates::Limits;
 use crate::event::{Owner, VoterId};
 use crate::pending_shards::Lost;
 use crate::rounds::{JobsRound, Round};
 use crate::speed::{Latency, Speed};
+use crate::status::Status;
 
 /// Maximum revoked attempts whose results may still count; the oldest are dropped first. A worker keeps no
 /// more results than this.
@@ -41,6 +43,8 @@ pub(crate) struct Share {
     pub(crate) speed: Speed,
     /// Attempts that it should hold at most, were this its only job; at least 1 once it holds any.
     pub(crate) capacity: u32,
+    /// The last time at which the worker stopped loading or uploading for the job.
+    pub(crate) excused_until: Millis,
 }
 
 impl Share {
@@ -103,6 +107,9 @@ pub(crate) struct QueuePositions {
     pub(crate) is_reserved: bool,
     /// Slots counted in the cluster's total; 0 while it gets no work.
     pub(crate) counted_slots: u32,
+    /// Its limits in the list of active workers; `None` while it gets no work.
+    pub(crate) limits: Option<Limits>,
+    pub(crate) is_out_of_data: bool,
     /// The load charged to each owner.
     pub(crate) loads: Vec<(Owner, u64)>,
 }
@@ -129,6 +136,7 @@ pub(crate) struct Session {
     pub(crate) shares: BTreeMap<JobId, Share>,
     pub(crate) unproved: Unproved,
     pub(crate) latency: Latency,
+    pub(crate) status: Status,
     /// Start of its current work: the last result, or the first assignment after being idle.
     pub(crate) busy_since: Millis,
     pub(crate) places: QueuePositions,
@@ -164,6 +172,7 @@ impl Session {
             shares: BTreeMap::new(),
             unproved: Unproved::default(),
             latency: Latency::default(),
+            status: Status::default(),
             busy_since: now,
             places: QueuePositions::default(),
             jobs_round: JobsRound::default(),
@@ -200,6 +209,19 @@ impl Session {
     /// May be given work at all.
     pub(crate) const fn is_active(&self) -> bool {
         self.is_connected && !self.is_paused && !self.is_draining && self.limit > 0
+    }
+
+    /// Whether it takes no work because it has reached its data limit.
+    pub(crate) fn is_out_of_data(&self) -> bool {
+        self.limit == 0
+            && self.is_connected
+            && !self.is_draining
+            && self.status.limits().data_left == Some(0)
+    }
+
+    /// Whether it holds an attempt of the job.
+    pub(crate) fn holds(&self, job: JobId) -> bool {
+        self.shares.get(&job).is_some_and(|share| share.held > 0)
     }
 
     /// The job of which it holds the most.

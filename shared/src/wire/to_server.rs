@@ -364,4 +364,6 @@ pub enum RefusalReason {
     Interrupted,
     /// This device refuses the job. It should not be sent there again.
     JobRefused,
+    /// The job needs more data than the device's daily limit leaves. It may be sent again once that rises.
+    DataLimit,
 }

@@ -142,8 +142,8 @@ impl Job {
             session: from.session,
             attempt,
         };
-        let refusers = &self.refusers;
-        let candidates = Candidates { active, refusers };
+        let exclusions = &self.exclusions;
+        let candidates = Candidates { active, exclusions };
         // Whoever had the shard before it had an answer may still give one.
         if self
             .pending_shards
@@ -193,7 +193,7 @@ impl Job {
             self.refused_by(worker);
         }
         for worker in &cleared {
-            self.refusers.remove(worker);
+            self.exclusions.remove_refuser(worker);
         }
         for source in to_settle {
             self.answer(source.session, source.attempt, Disposition::Durable);

@@ -223,8 +223,8 @@ impl Job {
         if workers == 0 || self.is_ending {
             return Vec::new();
         }
-        let refusers = &self.refusers;
-        let candidates = Candidates { active, refusers };
+        let exclusions = &self.exclusions;
+        let candidates = Candidates { active, exclusions };
         let goes = |voters: &[VoterId]| {
             !candidates.has_voter(voters)
                 && voters.len() < workers.saturating_add(candidates.devices())

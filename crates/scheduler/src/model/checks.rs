@@ -171,6 +171,7 @@ impl Checks {
             Event::Results { .. }
             | Event::WorkerSuspended { .. }
             | Event::NumericClassReported { .. }
+            | Event::WorkerStatus { .. }
             | Event::Beat { .. }
             | Event::Slots { .. }
             | Event::Committed { .. }

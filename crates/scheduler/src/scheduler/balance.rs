@@ -126,7 +126,7 @@ impl Scheduler {
             let voters = job.pending_shards.voters(shard);
             let candidates = job.candidates(&self.queues.active);
             takers.iter().any(|taker| {
-                !job.is_refused_by(&taker.worker)
+                !job.excludes(taker)
                     && !job.pending_shards.was_tried_by(shard, &taker.worker)
                     && candidates.may_get(taker.identity(), &[], voters)
             })

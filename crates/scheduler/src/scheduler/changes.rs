@@ -31,7 +31,12 @@ impl Scheduler {
             for (worker, strikes) in job.strike(&mut self.trust) {
                 self.outbox.struck(worker, strikes);
             }
-            let room = (self.config.reserve_block, self.queues.slots);
+            let slots = if self.queues.cannot_run(job) {
+                0
+            } else {
+                self.queues.slots
+            };
+            let room = (self.config.reserve_block, slots);
             let closed = job.close_batch(room, &mut self.uncommitted, self.now);
             match job.pending_shards.rest_ends() {
                 Some(at) => self.timers.set(Timer::Rest(id), at),

@@ -146,7 +146,7 @@ impl Scheduler {
             self.withdraw_job(*session, id);
         }
         self.queues.remove_job(&job);
-        let progress = job.progress(&self.queues.active);
+        let progress = job.progress(&self.queues.active, 0);
         self.outbox.job_ended(id, progress, ending);
     }
 

@@ -84,7 +84,7 @@ pub(super) fn wanted(
     all_slots: u64,
 ) -> u32 {
     let share = session.shares.get(&job.id);
-    if job.is_refused_by(&session.worker) {
+    if job.excludes(session) {
         return 0;
     }
     let added = filling.leaf.len();

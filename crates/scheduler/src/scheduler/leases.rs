@@ -47,7 +47,7 @@ impl Scheduler {
             return;
         }
         let is_late = |run: &Run| late_ms(&run.job).is_some_and(|late_ms| run.run_ms > late_ms);
-        let mut runs = session.runs(self.now);
+        let mut runs = self.timed_runs(session);
         runs.retain(is_late);
         for Run { attempt, .. } in runs {
             let session = id;
@@ -127,13 +127,23 @@ impl Scheduler {
         }
     }
 
-    pub(super) fn on_refused(&mut self, id: SessionId, refusals: &[Refused]) {
-        let Some(session) = self.sessions.change(id) else {
-            return;
-        };
-        if let Some(pause_ms) = session.note_refusal() {
+    /// Backs a worker off after too many consecutive refusals.
+    pub(super) fn count_refusal(&mut self, id: SessionId) {
+        if let Some(session) = self.sessions.change(id)
+            && let Some(pause_ms) = session.note_refusal()
+        {
             session.is_paused = true;
             self.timers.set(Timer::Pause(id), self.now.plus(pause_ms));
+        }
+    }
+
+    pub(super) fn on_refused(&mut self, id: SessionId, refusals: &[Refused]) {
+        // A job that is refused for its data is not offered again, so no backoff is needed.
+        if refusals
+            .iter()
+            .any(|it| it.reason != RefusalReason::DataLimit)
+        {
+            self.count_refusal(id);
         }
         let mut budget = MAX_LISTED;
         for refusal in refusals {
@@ -161,13 +171,17 @@ impl Scheduler {
             }
             return;
         }
-        if reason == RefusalReason::JobRefused
+        if matches!(reason, RefusalReason::JobRefused | RefusalReason::DataLimit)
             && let Some(session) = self.sessions.get(&id)
             && let Some(leaf) = session.leaves.get(&attempt.nonce)
             && let Some((job, _)) = leaf.segment(attempt.index)
             && let Some(job) = self.jobs.change(job)
         {
-            job.refused_by(&session.worker);
+            if reason == RefusalReason::DataLimit {
+                job.exclusions.set_lacks_data(&session.worker, true);
+            } else {
+                job.refused_by(&session.worker);
+            }
         }
         self.take_back(holder);
     }

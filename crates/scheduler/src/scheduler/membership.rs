@@ -147,6 +147,7 @@ impl Scheduler {
             (SessionEnd::Orderly, _) | (_, None) => BTreeSet::new(),
         };
         self.forget_migrated(id, false);
+        self.lift_data_limit(id);
         let held: Vec<Holder> = self.held_by(id);
         for holder in held {
             self.take_from_lost(holder, running.contains(&holder.attempt));
@@ -167,7 +168,7 @@ impl Scheduler {
         true
     }
 
-    fn held_by(&self, id: SessionId) -> Vec<Holder> {
+    pub(super) fn held_by(&self, id: SessionId) -> Vec<Holder> {
         let Some(session) = self.sessions.get(&id) else {
             return Vec::new();
         };

@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 
 use shared::ids::{JobId, SessionId};
 
+use crate::affinity::Affinity;
 use crate::candidates::Active;
 use crate::fair_queue::{FairQueue, move_place};
 use crate::job::Job;
@@ -38,11 +39,18 @@ pub(crate) struct Queues {
     pub(super) slots: u64,
     /// These workers.
     pub(super) active: Active,
+    pub(super) affinity: Affinity,
 }
 
 impl Queues {
     pub(super) fn has_work(&self) -> bool {
         !self.jobs.is_empty()
+    }
+
+    /// Whether a multi-node job must be left to other nodes, because of the limits of this node's workers.
+    pub(super) fn cannot_run(&self, job: &Job) -> bool {
+        let candidates = job.candidates(&self.active);
+        job.is_shared() && !candidates.has_other(&[]) && candidates.unfit().is_some()
     }
 
     pub(super) fn remove_job(&mut self, job: &Job) {
@@ -62,9 +70,11 @@ impl Queues {
         self.jobs.replace_loads(&places.loads, &[]);
         self.reserved -= usize::from(places.is_reserved);
         self.slots -= u64::from(places.counted_slots);
-        if places.counted_slots > 0 {
+        if places.limits.is_some() {
             self.active.remove(&session.worker);
         }
+        self.active.out_of_data -= usize::from(places.is_out_of_data);
+        self.affinity.remove_report(&session.status);
     }
 
     /// Repositions a job, moving it back if it `was_served`.
@@ -100,6 +110,8 @@ impl Queues {
             } else {
                 0
             },
+            limits: session.is_active().then(|| session.status.limits()),
+            is_out_of_data: session.is_out_of_data(),
             loads: session.loads().collect(),
         };
         self.jobs.replace_loads(&old.loads, &new.loads);
@@ -112,11 +124,15 @@ impl Queues {
         self.reserved += usize::from(new.is_reserved);
         self.reserved -= usize::from(old.is_reserved);
         self.slots = self.slots + u64::from(new.counted_slots) - u64::from(old.counted_slots);
-        match (old.counted_slots > 0, new.counted_slots > 0) {
-            (false, true) => self.active.insert(session.worker.clone(), session.voter),
-            (true, false) => self.active.remove(&session.worker),
-            (true, true) | (false, false) => {}
+        match new.limits {
+            _ if new.limits == old.limits => {}
+            Some(limits) => self
+                .active
+                .insert(session.worker.clone(), session.voter, limits),
+            None => self.active.remove(&session.worker),
         }
+        self.active.out_of_data += usize::from(new.is_out_of_data);
+        self.active.out_of_data -= usize::from(old.is_out_of_data);
         session.places = new;
     }
 

@@ -190,7 +190,8 @@ impl IncomingResults<'_> {
         let Some(row) = batch.rows.first() else {
             return;
         };
-        if std::mem::take(&mut leaf.tells_latency) {
+        let has_loaded = self.session.status.last_loading(self.now) >= Some(leaf.sent);
+        if std::mem::take(&mut leaf.tells_latency) && !has_loaded {
             let run_ms = row.result.duration_us / 1000;
             let ms = self.now.since(leaf.sent).saturating_sub(run_ms);
             self.session.latency.note(ms);
@@ -200,14 +201,19 @@ impl IncomingResults<'_> {
     }
 
     /// Updates the shard run time from the reported time or the observed throughput, whichever is slower, so
-    /// that protocol overhead counts too.
+    /// that protocol overhead counts too. Time spent loading does not.
     fn note_pace(&mut self) {
         let rows: u64 = self.stats_by_job.values().map(|stats| stats.rows).sum();
         if rows == 0 {
             return;
         }
         self.session.note_results();
-        let wall_us = self.now.since(self.session.busy_since).saturating_mul(1000);
+        let last_loading = self.session.status.last_loading(self.now);
+        let since = self
+            .session
+            .busy_since
+            .max(last_loading.unwrap_or_default());
+        let wall_us = self.now.since(since).saturating_mul(1000);
         let by_wall = wall_us.saturating_mul(self.busy_slots.into()) / rows;
         for (id, stats) in &self.stats_by_job {
             let Some(by_run) = stats.run_us.checked_div(stats.rows) else {

@@ -18,7 +18,7 @@ impl Scheduler {
             .members
             .iter()
             .filter_map(|id| self.sessions.get(id))
-            .filter(|it| it.shares.get(&job).is_some_and(|share| share.held > 0));
+            .filter(|it| it.holds(job));
         let mut running: Vec<RunningShard> = sessions
             .take(MAX_LOOKED_AT)
             .flat_map(|session| {

@@ -36,10 +36,11 @@ impl Scheduler {
         if job.note_elsewhere(elsewhere, seen) {
             self.outbox.job_switched(id, is_paused);
         }
-        let verdicts = match has_servers && self.queues.active.is_empty() {
-            true => job.leave(),
-            false => job.refer(&self.queues.active),
-        };
+        let verdicts =
+            match has_servers && (self.queues.active.is_empty() || self.queues.cannot_run(job)) {
+                true => job.leave(),
+                false => job.refer(&self.queues.active),
+            };
         job.migrated.note_remote_change();
         let overdue = job.migrated.overdue(self.now);
         self.outbox.job_changed(id);

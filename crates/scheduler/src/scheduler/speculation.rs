@@ -111,7 +111,7 @@ impl Scheduler {
 
     /// Shards of a job that a worker runs.
     fn running_of(&self, job: JobId, id: SessionId, session: &Session) -> Vec<Straggler> {
-        let runs = session.runs(self.now).into_iter();
+        let runs = self.timed_runs(session).into_iter();
         let of_job = runs.filter(|run| run.job == job).map(|run| Straggler {
             shard: run.slot.shard,
             is_tracked: run.slot.is_tracked,
@@ -141,7 +141,7 @@ impl Scheduler {
         let is_fit = |session: &Session| {
             session.is_idle()
                 && (!is_suspect || (session.is_free() && self.may_reserve()))
-                && !job.is_refused_by(&session.worker)
+                && !job.excludes(session)
                 && candidates.may_get(session.identity(), &tried, job.pending_shards.voters(shard))
         };
         let others = idle

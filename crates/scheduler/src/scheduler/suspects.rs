@@ -81,7 +81,7 @@ impl Scheduler {
         };
         let candidates = job.candidates(&self.queues.active);
         session.held() > 0
-            && !job.is_refused_by(&session.worker)
+            && !job.excludes(session)
             && job
                 .pending_shards
                 .has_suspect_for(session.identity(), candidates, self.now)
@@ -99,7 +99,7 @@ impl Scheduler {
         let (Some(session), Some(job)) = (self.sessions.get(&id), self.jobs.change(job_id)) else {
             return;
         };
-        if session.remaining_credit() == 0 || job.is_refused_by(&session.worker) {
+        if session.remaining_credit() == 0 || job.excludes(session) {
             return;
         }
         let holder = Holder {

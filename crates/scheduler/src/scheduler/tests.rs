@@ -29,6 +29,7 @@ mod failures;
 mod happy_path;
 mod hostile;
 mod late_results;
+mod limits;
 mod policy;
 mod restart;
 mod sharing;
@@ -132,6 +133,20 @@ impl Bench {
             credit: 4096,
         });
         session
+    }
+
+    /// Reports a status without executors or limits, except for what `change` sets.
+    fn report(&mut self, session: SessionId, change: impl FnOnce(&mut crate::WorkerStatus)) {
+        let mut status = Box::new(crate::WorkerStatus {
+            warm: Vec::new(),
+            loading: Vec::new(),
+            files: Vec::new(),
+            uploading: Vec::new(),
+            memory_mb: 4_096,
+            data_left: None,
+        });
+        change(&mut status);
+        self.step(Event::WorkerStatus { session, status });
     }
 
     fn results(&mut self, session: SessionId, given: &[Given]) {
@@ -428,6 +443,10 @@ fn sharded(name: u8, shards: u64) -> JobOutline {
         timeout_ms: 0,
         owner: crate::Owner::default(),
         max_held: u32::MAX,
+        environment: crate::Environment(name.into()),
+        files: None,
+        start_ms: 0,
+        memory_mb: 0,
         is_paused: false,
         high_water: SchedulerConfig::default().first_high_water(shards),
         reclaim: false,

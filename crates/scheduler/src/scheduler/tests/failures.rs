@@ -2,6 +2,7 @@ use shared::job::OnShardError;
 use shared::wire::{RefusalReason, Refused};
 
 use super::*;
+use crate::candidates::Limits;
 use crate::config::MAX_REFUSERS;
 use crate::job::Job;
 use crate::pending_shards::MAX_WAITING;
@@ -282,6 +283,9 @@ fn of_very_many_workers_that_refuse_a_job_the_last_are_asked_again() {
     for number in 0..=MAX_REFUSERS {
         job.refused_by(&name(number));
     }
-    assert!(job.is_refused_by(&name(MAX_REFUSERS - 1)));
-    assert!(!job.is_refused_by(&name(MAX_REFUSERS)));
+    assert!(
+        job.exclusions
+            .excludes(&name(MAX_REFUSERS - 1), Limits::NONE)
+    );
+    assert!(!job.exclusions.excludes(&name(MAX_REFUSERS), Limits::NONE));
 }

@@ -1,0 +1,116 @@
+//! Status reports of workers, and their effect on eligibility and on run times.
+
+use shared::ids::{JobId, SessionId};
+
+use super::Scheduler;
+use crate::event::WorkerStatus;
+use crate::job::Job;
+use crate::session::{Run, Session};
+
+/// Maximum time that loading and uploading may add to an attempt, in milliseconds.
+const MAX_EXCUSED_MS: u64 = 15 * 60_000;
+
+/// Maximum workers examined to find one that runs a job.
+const MAX_LOOKED_AT: usize = 100;
+
+impl Scheduler {
+    pub(super) fn on_status(&mut self, id: SessionId, report: Box<WorkerStatus>) {
+        let Some(session) = self.sessions.change(id) else {
+            return;
+        };
+        let old = session.status.limits();
+        let is_loading_changed = session.status.loading() != report.loading;
+        let held = session.shares.iter_mut().filter(|(_, it)| it.held > 0);
+        for (job, share) in held.filter_map(|(job, it)| Some((self.jobs.get(job)?, it))) {
+            if session
+                .status
+                .is_loading_or_uploading(job.id, job.environment)
+            {
+                share.excused_until = self.now;
+            }
+            if is_loading_changed {
+                self.outbox.job_changed(job.id);
+            }
+        }
+        self.queues.affinity.remove_report(&session.status);
+        session.status.replace(report, self.now);
+        self.queues.affinity.add_report(&session.status);
+        let new = session.status.limits();
+        if new.memory_mb < old.memory_mb {
+            self.take_back_oversized(id, new.memory_mb);
+        }
+        let has_more_data = new.data_left.unwrap_or(u64::MAX) > old.data_left.unwrap_or(u64::MAX);
+        // Counted as a refusal, so that alternating refusals and reports end in a backoff.
+        if has_more_data && self.lift_data_limit(id) {
+            self.count_refusal(id);
+        }
+    }
+
+    /// Makes a worker eligible again for the jobs that it refused for lack of data. Returns whether there were
+    /// any.
+    pub(super) fn lift_data_limit(&mut self, id: SessionId) -> bool {
+        let Some(session) = self.sessions.get(&id) else {
+            return false;
+        };
+        let mut is_lifted = false;
+        for job in session.shares.keys() {
+            let is_excluded = |job: &Job| job.exclusions.lacks_data(&session.worker);
+            if self.jobs.get(job).is_some_and(is_excluded)
+                && let Some(job) = self.jobs.change(*job)
+            {
+                job.exclusions.set_lacks_data(&session.worker, false);
+                self.outbox.job_changed(job.id);
+                is_lifted = true;
+            }
+        }
+        is_lifted
+    }
+
+    /// Revokes unstarted attempts that need more memory than the worker has, such as those that were assigned
+    /// before its first report.
+    fn take_back_oversized(&mut self, id: SessionId, memory_mb: u32) {
+        for holder in self.held_by(id) {
+            let is_oversized = self.find(holder).is_some_and(|(job, slot)| {
+                let job = self.jobs.get(&job);
+                slot.running_since().is_none()
+                    && job.is_some_and(|job| job.exclusions.memory_mb > memory_mb)
+            });
+            if is_oversized {
+                self.take_back(holder);
+                self.revoke(holder);
+            }
+        }
+    }
+
+    /// The running attempts of a session. Their run times exclude loading and uploading, up to a limit.
+    pub(super) fn timed_runs(&self, session: &Session) -> Vec<Run> {
+        let mut runs = session.runs(self.now);
+        for run in &mut runs {
+            let since_excuse_ms = self.since_excuse_ms(session, run.job);
+            let at_least_ms = run.run_ms.saturating_sub(MAX_EXCUSED_MS);
+            run.run_ms = run.run_ms.min(since_excuse_ms).max(at_least_ms);
+        }
+        runs
+    }
+
+    fn since_excuse_ms(&self, session: &Session, id: JobId) -> u64 {
+        match (self.jobs.get(&id), session.shares.get(&id)) {
+            (Some(job), _) if session.status.is_loading_or_uploading(id, job.environment) => 0,
+            (_, Some(share)) => self.now.since(share.excused_until),
+            (_, None) => u64::MAX,
+        }
+    }
+
+    /// The number of workers that load the job's environment, or 0 if any runs the job.
+    pub(super) fn loading(&self, job: &Job) -> usize {
+        let loading = self.queues.affinity.loading(job.environment);
+        if loading == 0 || job.pending_shards.in_flight() == 0 {
+            return 0;
+        }
+        let members = job.members.iter().take(MAX_LOOKED_AT);
+        let is_running = members
+            .filter_map(|id| self.sessions.get(id))
+            .any(|it| it.holds(job.id) && !it.status.is_only_loading(job.environment));
+        if is_running { 0 } else { loading }
+    }
+}
