@@ -1,6 +1,6 @@
-// How an executor runs compiled programs, after `memory.js` and `wasi.js`: the body of an async function of `pack`,
-// `job`, `files`, `itemFiles` and `console`. Gives the function that runs one shard: a fresh instance, as what one
-// leaves behind must not change the next one's result.
+// How an executor runs compiled programs, after `memory.js` and `wasi.js`: the body of an async function of `pack`
+// and `host`, which returns the runtime. Each shard gets a fresh instance, as what one leaves behind must not change
+// the next one's result.
 
 const PROGRAM = ':program';
 // How modules begin: a zero and `asm`; then the version.
@@ -41,11 +41,12 @@ async function compiled(bytes) {
 }
 
 // Job files are under /data, those that items name under /items.
-const known = {};
+let files = {};
+let known = {};
 function fileAt(path) {
   const [folder, ...rest] = path.replace(/\/$/, '').split('/');
   const name = rest.join('/');
-  const list = { data: files, items: itemFiles() }[folder];
+  const list = { data: files, items: host.itemFiles() }[folder];
   if (list === undefined) return folder === '' || folder === '.' ? null : undefined;
   if (name !== '' && !name.startsWith(':') && list[name] !== undefined) return (known[path] ??= list[name].bytes());
   return name === '' || Object.keys(list).some((it) => it.startsWith(`${name}/`)) ? null : undefined;
@@ -55,16 +56,20 @@ const isSimple = (value) => value !== null && typeof value !== 'object';
 const variables = (values) => Object.keys(values).filter((name) => isSimple(values[name])).map((name) => `${name}=${values[name]}`);
 
 const wasi = createWasi(fileAt);
-const args = JSON.parse(job.args);
-const ofArgs = args !== null && typeof args === 'object' ? variables(args) : [];
-const imports = { [WASI]: {} };
-let program = null;
-let fault = null;
-try {
-  program = await compiled(files[PROGRAM].bytes());
-  for (const name of program.names) imports[WASI][name] = wasi.call(name);
-} catch (error) {
-  fault = `!${JSON.stringify([`${error.name}: ${error.message}`, 'job.wasm:'])}`;
+const MAX_PROGRAMS = 4;
+// Compiled programs by hash, the most recently used last.
+const programs = new Map();
+
+async function programOf(file) {
+  let program = programs.get(file.hash);
+  if (program === undefined) {
+    program = await compiled(file.bytes());
+    program.imports = { [WASI]: Object.fromEntries(program.names.map((name) => [name, wasi.call(name)])) };
+  }
+  programs.delete(file.hash);
+  programs.set(file.hash, program);
+  if (programs.size > MAX_PROGRAMS) programs.delete(programs.keys().next().value);
+  return program;
 }
 
 // Integers that JavaScript would round keep their digits, where the browser can do that.
@@ -94,11 +99,11 @@ function explained(name, message, stack, errors) {
   return `!${JSON.stringify([`${panic === null ? name : 'Panic'}: ${said}`, place])}`;
 }
 
-function run() {
+function run(program) {
   // Before there is an instance, as a module may start by itself.
   const memory = program.freshMemory();
   wasi.attach(memory);
-  const instance = new WebAssembly.Instance(program.module, { ...imports, '': { '': memory } });
+  const instance = new WebAssembly.Instance(program.module, { ...program.imports, '': { '': memory } });
   if (memory === null) wasi.attach(instance.exports.memory);
   try {
     instance.exports._start();
@@ -109,8 +114,8 @@ function run() {
   return 0;
 }
 
-return (item, index, units, offset) => {
-  if (fault !== null) return fault;
+function runShard({ job, program, ofArgs }, item, index, units, offset) {
+  if (files !== job.files) [files, known] = [job.files, {}];
   const shard = { index, units, offset, shard: index, seed: job.seed };
   wasi.begin({
     args: () => ['job.wasm'],
@@ -125,12 +130,25 @@ return (item, index, units, offset) => {
   });
   let answer;
   try {
-    const code = run();
+    const code = run(program);
     answer = code === 0 ? `=\n${resultOf(wasi.output())}` : explained('ExitCode', String(code), '', wasi.errors());
   } catch (error) {
     answer = explained(error.name, error.message, error.stack, wasi.errors());
   }
   const errors = wasi.errors();
-  if (errors !== '') for (const line of errors.split('\n')) if (line !== '') console.warn(line);
+  if (errors !== '') for (const line of errors.split('\n')) if (line !== '') host.console.warn(line);
   return answer;
+}
+
+return {
+  async load(job) {
+    try {
+      const args = JSON.parse(job.args);
+      const ofArgs = args !== null && typeof args === 'object' ? variables(args) : [];
+      const loaded = { job, ofArgs, program: await programOf(job.files[PROGRAM]) };
+      return (item, index, units, offset) => runShard(loaded, item, index, units, offset);
+    } catch (error) {
+      return () => `!${JSON.stringify([`${error.name}: ${error.message}`, 'job.wasm:'])}`;
+    }
+  },
 };
