@@ -135,7 +135,7 @@ pub enum RunKind {
         /// JSON text with the hash `task.args`.
         args: Arc<str>,
         /// `None` for scripts that know nothing of items and files.
-        data: Option<ProgramData>,
+        data: Option<Box<ProgramData>>,
     },
 }
 
@@ -374,14 +374,14 @@ impl Task {
                 task: task.script,
                 code: known(task.script.code)?,
                 args: known(task.script.args)?,
-                data: Some(ProgramData {
+                data: Some(Box::new(ProgramData {
                     language: task.language,
                     items: task.items.map(known).transpose()?,
                     files: task.files.map(known).transpose()?,
                     session: task.session,
                     memory_mb: task.memory_mb,
                     max_output_bytes: task.max_output_bytes,
-                }),
+                })),
             },
         })
     }
@@ -399,10 +399,10 @@ impl RunKind {
     }
 
     /// A program's inputs other than its args; `None` for every other kind.
-    pub const fn data(&self) -> Option<&ProgramData> {
+    pub fn data(&self) -> Option<&ProgramData> {
         match self {
             Self::Add { .. } => None,
-            Self::RunJs { data, .. } => data.as_ref(),
+            Self::RunJs { data, .. } => data.as_deref(),
         }
     }
 

@@ -93,6 +93,7 @@ pub(super) const fn refusal(reason: RefusalReason) -> &'static str {
         RefusalReason::TimeUnknown => "the time was not known",
         RefusalReason::Interrupted => "interrupted by another piece",
         RefusalReason::JobRefused => "refused on this device",
+        RefusalReason::DataLimit => "the daily data limit is reached",
     }
 }
 

@@ -94,6 +94,7 @@ impl ResultRecord<'_> {
             notes: details.notes,
             logs: details.logs,
             dropped_logs: details.dropped_logs,
+            buffers: Vec::new(),
             attempts: details.attempts,
         });
         Ok(ShardResult {

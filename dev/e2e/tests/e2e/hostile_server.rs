@@ -379,7 +379,8 @@ impl Tab<'_> {
                 | ToServer::Credit { .. }
                 | ToServer::Slots { .. }
                 | ToServer::Device(_)
-                | ToServer::Arithmetic(_) => {}
+                | ToServer::Arithmetic(_)
+                | ToServer::Status(_) => {}
                 message @ (ToServer::Hello(_)
                 | ToServer::Tickets(_)
                 | ToServer::Results(_)

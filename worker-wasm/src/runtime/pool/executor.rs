@@ -196,10 +196,6 @@ impl Executor {
         matches!(self.stage, Stage::Starting { .. })
     }
 
-    pub(super) const fn rows_sent(&self) -> u64 {
-        self.rows_sent
-    }
-
     pub(super) fn outstanding(&self) -> usize {
         self.messages.iter().map(|message| message.rows.len()).sum()
     }
