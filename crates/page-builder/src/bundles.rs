@@ -16,15 +16,6 @@ use crate::compress::brotli;
 use crate::digest::hex_sha256;
 
 const LANGUAGES: &str = "worker-wasm/languages";
-const PYTHON: [&str; 7] = [
-    "adapter.py",
-    "package-lock.json",
-    "package.json",
-    "prepare.mjs",
-    "run.js",
-    "start.js",
-    "values.py",
-];
 const WASM: [&str; 3] = ["memory.js", "wasi.js", "run.js"];
 
 /// The file name and bytes of a bundle.
@@ -61,8 +52,8 @@ fn has_node() -> bool {
 /// `folder` is for what it is made of, and for what came out.
 fn python(sources: &Path, folder: &Path, demand: Mode) -> Result<Vec<u8>> {
     let mut hash = Sha256::new();
-    for name in PYTHON {
-        hash.update(Sha256::digest(read(&sources.join(name))?));
+    for path in files_in(sources)? {
+        hash.update(Sha256::digest(read(&path)?));
     }
     let key = &hex_sha256(&hash.finalize())[..16];
     let kept = |quality| folder.join(format!("{key}-{quality}.pack"));
@@ -93,6 +84,15 @@ fn python(sources: &Path, folder: &Path, demand: Mode) -> Result<Vec<u8>> {
     let made = folder.join("python.pack");
     fs::rename(&made, kept(quality))?;
     read(&kept(quality))
+}
+
+/// The files directly in `directory`, sorted by name.
+fn files_in(directory: &Path) -> Result<Vec<PathBuf>> {
+    let entries = fs::read_dir(directory)?.map(|entry| Ok(entry?.path()));
+    let mut paths = entries.collect::<Result<Vec<_>>>()?;
+    paths.retain(|path| path.is_file());
+    paths.sort();
+    Ok(paths)
 }
 
 fn run(command: &mut Command) -> Result<()> {

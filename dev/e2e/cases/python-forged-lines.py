@@ -1,5 +1,5 @@
 # expect: ^error\|SyntaxError: line breaks in a value
-import values
+from _cluster import values
 
 
 def run(item):

@@ -1,5 +1,5 @@
 # expect: ^error\|SyntaxError
-import values
+from _cluster import values
 
 
 def run(item):

@@ -48,10 +48,12 @@ pub(crate) fn lint() -> Result<()> {
             .current_dir(tools::root()),
     )?;
     let tools_folder = python_client_folder(&tools::target_dir()?).join("bin");
-    for (program, arguments) in [("ruff", &["check"][..]), ("mypy", &[])] {
-        let mut command = Command::new(tools_folder.join(program));
-        let command = command.args(arguments).current_dir(folder("python"));
-        tools::run(command).with_context(|| program.to_owned())?;
+    for project in [folder("python"), worker_scripts().join("languages/python")] {
+        for (program, arguments) in [("ruff", &["check", "--no-cache"][..]), ("mypy", &[])] {
+            let mut command = Command::new(tools_folder.join(program));
+            let command = command.args(arguments).current_dir(&project);
+            tools::run(command).with_context(|| program.to_owned())?;
+        }
     }
     Ok(())
 }

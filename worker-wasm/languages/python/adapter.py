@@ -4,47 +4,17 @@ Part of the memory snapshot that every executor starts from. What is imported he
 """
 
 import ast
-import builtins
-import importlib
 import inspect
-import io
 import json
-import linecache
-import pathlib
-import random
+import os
 import sys
 import traceback
 import types
-import zipfile
-
-import values
 
 FILE = 'job.py'
-OWN_FILES = (__file__, values.__file__)
-FILES_OF_ITEMS = pathlib.Path('/items')
+OWN_FILES = (os.path.dirname(__file__), '<frozen importlib')
 # What a function may ask for by name beside the members of `args`.
 SHARD = ('index', 'units', 'offset', 'shard', 'seed', 'args')
-
-
-class Lines(io.TextIOBase):
-    """A stream that hands on whole lines, so that what was printed before a crash is kept."""
-
-    def __init__(self, emit):
-        self.emit = emit
-        self.rest = ''
-
-    def writable(self):
-        return True
-
-    def write(self, text):
-        *lines, self.rest = (self.rest + text).split('\n')
-        for line in lines:
-            self.emit(line)
-        return len(text)
-
-    def finish(self):
-        if self.rest:
-            self.write('\n')
 
 
 def module_of(name, **members):
@@ -142,7 +112,6 @@ def defines(node, name):
 
 
 def read_program(source, has_items):
-    linecache.cache[FILE] = (len(source), None, source.splitlines(keepends=True), FILE)
     tree = ast.parse(source, FILE)
     if any(defines(node, 'run') for node in tree.body):
         return Function(tree, 'run', has_items)
@@ -161,7 +130,7 @@ def stack_of(error):
     report = traceback.TracebackException.from_exception(error, compact=True)
     part = report
     while part is not None:
-        part.stack = traceback.StackSummary.from_list([frame for frame in part.stack if frame.filename not in OWN_FILES])
+        part.stack = traceback.StackSummary.from_list([frame for frame in part.stack if not frame.filename.startswith(OWN_FILES)])
         part = part.__cause__ or (None if part.__suppress_context__ else part.__context__)
     return ''.join(report.format()).strip()
 
@@ -212,88 +181,5 @@ def explain(error, is_compiled):
     return '!' + json.dumps([f'{type(error).__name__}: {message}', stack])
 
 
-class Job:
-    """A user's program with all that its shards share."""
-
-    def __init__(self, source, args, has_items, seed, restart_clock, item_file):
-        self.source = source
-        self.args = args
-        self.has_items = has_items
-        self.seed = seed
-        self.restart_clock = restart_clock
-        self.item_file = item_file
-        self.program = None
-        self.fault = None
-
-    def run(self, item, index, units, offset, entropy):
-        """JSON text of the result after a `=`, after a note and a line break, or an error after a `!`."""
-        try:
-            if self.program is None:
-                if self.fault is not None:
-                    return self.fault
-                # What a module draws by itself is the same in every executor.
-                reseed(self.seed)
-                self.read()
-                self.restart_clock()
-            reseed(int(entropy))
-            known = values.load(self.args, self.file)
-            if not isinstance(known, dict):
-                known = {'args': known}
-            for name, value in zip(SHARD, (index, units, offset, index, self.seed, known), strict=True):
-                known.setdefault(name, value)
-            has_item = item is not None
-            result = self.program(known, values.load(item, self.file) if has_item else None, has_item)
-            text, note = values.dump(result)
-            return f'={note}\n{text}'
-        except BaseException as error:
-            return self.fault or explain(error, not lacks_module(error))
-        finally:
-            sys.stdout.finish()
-            sys.stderr.finish()
-
-    def read(self):
-        try:
-            self.program = read_program(self.source, self.has_items)
-        except Exception as error:
-            # Not what the module did when it ran, but what it is.
-            if isinstance(error, SyntaxError) and error.filename == FILE or not place_of(error):
-                self.fault = explain(error, False)
-            raise
-
-    def file(self, name):
-        """A stored file that an item names, as a path."""
-        path = FILES_OF_ITEMS / name
-        if not path.exists():
-            content = self.item_file(name)
-            if content is None:
-                return None
-            FILES_OF_ITEMS.mkdir(exist_ok=True)
-            path.write_bytes(content.to_bytes())
-        return path
-
-
-def reseed(seed):
-    random.seed(seed)
-    numpy = sys.modules.get('numpy')
-    if numpy is not None and hasattr(numpy, 'random'):
-        numpy.random.seed(seed % 2**32)
-
-
-def install(wheels):
-    """Puts wheels where imports look for them."""
-    packages = next(path for path in sys.path if path.endswith('site-packages'))
-    for wheel in wheels:
-        zipfile.ZipFile(wheel).extractall(packages)
-    importlib.invalidate_caches()
-
-
 def no_input(prompt='', /):
     raise EOFError('nobody is there to answer `input()`: give the job what it asks for as args')
-
-
-def start(source, args, has_items, seed, restart_clock, item_file, log, warn):
-    """Gives the function that runs one shard."""
-    sys.stdout = Lines(log)
-    sys.stderr = Lines(warn)
-    builtins.input = no_input
-    return Job(source, args, has_items, seed, restart_clock, item_file).run

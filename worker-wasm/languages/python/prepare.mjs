@@ -5,7 +5,7 @@
 //
 // A pack is compressed with Brotli. In it are eight digits, the length of a script; that script, which is the body of a
 // function; and the bytes that it is given.
-import { readFileSync, writeFileSync } from 'node:fs';
+import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 import { brotliCompressSync, constants } from 'node:zlib';
 
@@ -25,14 +25,14 @@ function factory() {
 }
 
 const { info } = JSON.parse(read('pyodide-lock.json'));
+const modules = readdirSync(new URL('.', import.meta.url)).filter((name) => name.endsWith('.py')).sort();
 const files = {
   'pyodide.js': Buffer.from(`${read('pyodide.js')}\nreturn loadPyodide.loadPyodide;`),
   'pyodide.asm.js': Buffer.from(factory()),
   'pyodide.asm.wasm': read('pyodide.asm.wasm'),
   'python_stdlib.zip': read('python_stdlib.zip'),
   'lock.json': Buffer.from(JSON.stringify({ info, packages: {} })),
-  'values.py': here('values.py'),
-  'adapter.py': here('adapter.py'),
+  ...Object.fromEntries(modules.map((name) => [name, here(name)])),
 };
 const startPython = new Function(`${here('start.js')}\nreturn startPython;`)();
 
@@ -100,12 +100,17 @@ const kept = Buffer.concat(stretches.map(([from, to]) => memory.subarray(from, t
 const given = { ...programs, 'lock.json': lock, snapshot: kept, 'python_stdlib.zip': library };
 globalThis.process = node;
 // They are in the snapshot.
-delete given['values.py'];
-delete given['adapter.py'];
+for (const name of modules) delete given[name];
 
 const parts = Object.entries(given).map(([name, bytes]) => [name, bytes.length]);
-const snapshotOf = JSON.stringify({ bytes: memory.length, stretches });
-const script = Buffer.from(`const PARTS = ${JSON.stringify(parts)};\nconst SNAPSHOT = ${snapshotOf};\n${here('start.js')}\n${here('run.js')}`);
+const definitions = Object.entries({
+  PARTS: parts,
+  SNAPSHOT: { bytes: memory.length, stretches },
+  BYTECODE_TAG: `cpython-${info.python.split('.', 2).join('')}`,
+  BYTECODE_VERSION: `pyodide ${JSON.parse(read('package.json')).version}, format 1`,
+}).map(([name, value]) => `const ${name} = ${JSON.stringify(value)};`);
+const scripts = ['start.js', 'filesystem.js', 'zip.js', 'wheels.js', 'runtime.js', 'run.js'].map(here);
+const script = Buffer.from([...definitions, ...scripts].join('\n'));
 const pack = Buffer.concat([Buffer.from(String(script.length).padStart(8, '0')), script, ...Object.values(given)]);
 const params = {
   [constants.BROTLI_PARAM_QUALITY]: Number(quality),

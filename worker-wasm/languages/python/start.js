@@ -1,14 +1,14 @@
 // Starts Pyodide from bytes alone: no fetch, no import, no object URL. The same in the executor and, to make
 // the snapshot, in Node. `files` has the prepared scripts, the standard library, the module, the adapter and,
 // in executors, the snapshot.
-async function startPython(files, options) {
+async function startPython(files, options, randomByte = () => Math.random() * 256) {
   const textOf = (name) => new TextDecoder().decode(files[name]);
 
   // Asked for "head -c16 /dev/urandom | base64 …": all that is random in Python comes from here.
   function system(shell, [, command]) {
     const length = Number(/-c(\d+)/.exec(command)[1]);
     let text = '';
-    for (let i = 0; i < length; i += 1) text += String.fromCharCode(Math.random() * 256);
+    for (let i = 0; i < length; i += 1) text += String.fromCharCode(randomByte());
     return btoa(text);
   }
 
@@ -32,8 +32,11 @@ async function startPython(files, options) {
   });
   if (!options._loadSnapshot) {
     const folder = pyodide.runPython('import site; site.getsitepackages()[0]');
-    for (const name of ['values.py', 'adapter.py']) pyodide.FS.writeFile(`${folder}/${name}`, files[name]);
-    pyodide.runPython('import adapter');
+    pyodide.FS.mkdir(`${folder}/_cluster`);
+    for (const name of Object.keys(files)) {
+      if (name.endsWith('.py')) pyodide.FS.writeFile(`${folder}/_cluster/${name}`, files[name]);
+    }
+    pyodide.runPython('import _cluster.bytecode, _cluster.jobs');
   }
   return pyodide;
 }

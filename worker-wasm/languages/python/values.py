@@ -15,7 +15,17 @@ class Special(Exception):
     """A value that JSON has no form for by itself."""
 
 
+# Stands for a buffer in encoded text, until the whole value is known to be valid.
+BUFFER = '\0buffer 6f1c9e52d7a4\0'
+buffers = []
+# Gives the JSON text for a buffer; set by `jobs`.
+bytes_json: collections.abc.Callable[[memoryview], str]
+
+
 def give_up(value):
+    if isinstance(value, bytes | bytearray | memoryview):
+        buffers.append(value)
+        return BUFFER
     raise Special
 
 
@@ -25,14 +35,15 @@ encode = json.JSONEncoder(
 ).encode
 
 
-def load(text, file):
-    """The value of a JSON text. `file` gives the path of a stored file."""
+def load(text, file, content):
+    """The value of a JSON text. `file` gives the path of a stored file, and `content` the bytes for such a path."""
     if '"$' not in text:
         return json.loads(text)
 
     def revive(value):
         if '$bytes' in value:
-            return base64.b64decode(value['$bytes'])
+            data = value['$bytes']
+            return content(data) if isinstance(data, os.PathLike) else base64.b64decode(data)
         if '$file' in value:
             return file(value['$file']) or value
         return value
@@ -43,17 +54,44 @@ def load(text, file):
 def dump(value):
     """JSON text of a result, and what was changed in it."""
     changes = []
+    return text_of(value, 'result', changes), note_of(changes)
+
+
+def dump_rows(rows):
+    """The same for a generator. Each row is encoded at once, since the generator may go on to change it."""
+    changes = []
+    texts = [text_of(row, f'result.{index}', changes) for index, row in enumerate(rows)]
+    return f'{{"$rows":[{",".join(texts)}]}}', note_of(changes)
+
+
+def note_of(changes):
+    return f'Changed in the result: {", ".join(changes)}' if changes else ''
+
+
+def text_of(value, place, changes):
     try:
-        text = encode(value)
-    except (Special, TypeError, ValueError):
-        text = None
-    if text is None:
-        text = encode(Plain(changes).of(value, 'result'))
-    try:
-        text.encode()
-    except UnicodeEncodeError:
-        text = json.dumps(json.loads(text), separators=(',', ':'))
-    return text, f'Changed in the result: {", ".join(changes)}' if changes else ''
+        try:
+            text = encode(value)
+        except (Special, TypeError, ValueError):
+            text = None
+        if text is None:
+            buffers.clear()
+            text = encode(Plain(changes).of(value, place))
+        try:
+            text.isascii() or text.encode()
+        except UnicodeEncodeError:
+            text = json.dumps(json.loads(text), separators=(',', ':'))
+        if not buffers:
+            return text
+        first, *rest = text.split(encode(BUFFER))
+        return first + ''.join(bytes_json(flat(data)) + after for data, after in zip(buffers, rest, strict=True))
+    finally:
+        buffers.clear()
+
+
+def flat(data):
+    view = memoryview(data)
+    return view.cast('B') if view.c_contiguous and view.nbytes else memoryview(view.tobytes())
 
 
 class Plain:
@@ -62,6 +100,7 @@ class Plain:
     def __init__(self, changes):
         self.changes = changes
         self.around = set()
+        self.is_iterating = False
 
     def change(self, what):
         if what not in self.changes:
@@ -83,7 +122,8 @@ class Plain:
             self.change(f'{name} to null')
             return None
         if isinstance(value, bytes | bytearray | memoryview):
-            return {'$bytes': base64.b64encode(value).decode()}
+            # An iterator may reuse its buffer.
+            return bytes(value) if self.is_iterating else value
         if id(value) in self.around:
             raise ValueError(f'{place} contains itself, which cannot be sent')
         self.around.add(id(value))
@@ -123,6 +163,7 @@ class Plain:
         if isinstance(value, os.PathLike):
             return os.fspath(value)
         if isinstance(value, collections.abc.Iterable) and not isinstance(value, type | io.IOBase):
+            self.is_iterating = True
             return self.listed(value, place)
         kind = type(value).__name__
         raise TypeError(f'{place} is of type {kind}, which cannot be sent: return numbers, text, lists or dicts')

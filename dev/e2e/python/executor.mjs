@@ -1,0 +1,86 @@
+// @ts-check
+// The Python runtime bundle in Node, called as an executor's trampoline calls it.
+import { createHash } from 'node:crypto';
+import { readFileSync, readdirSync } from 'node:fs';
+import { join } from 'node:path';
+import process from 'node:process';
+import { brotliDecompressSync } from 'node:zlib';
+
+const root = join(import.meta.dirname, '../../..');
+const pack = brotliDecompressSync(readFileSync(process.env.PYTHON_PACK ?? join(root, 'dist/python.pack')));
+const mirror = process.env.PYTHON_WHEELS ?? join(root, 'target/python-wheels');
+
+// Pyodide must not see that this is Node, and a channel of its scheduler would keep the process alive.
+for (const name of ['process', 'MessageChannel']) Reflect.deleteProperty(globalThis, name);
+
+/** @typedef {Record<string, string | Uint8Array>} Contents */
+
+/** @param {Contents} contents */
+function filesOf(contents) {
+  const entries = Object.entries(contents).map(([name, content]) => {
+    const data = Buffer.from(content);
+    const hash = createHash('sha256').update(data).digest('hex');
+    return /** @type {const} */ ([name, { size: data.length, hash, bytes: () => new Uint8Array(data) }]);
+  });
+  return Object.fromEntries(entries);
+}
+
+/**
+ * Wheels of the test mirror, under the names that the server gives them.
+ * @param {string[]} names
+ */
+export function wheels(...names) {
+  const files = readdirSync(mirror).filter((file) => names.includes(file.split('-')[0]));
+  return Object.fromEntries(files.map((file) => [`:wheels/${file.split('-')[0]}.whl`, readFileSync(join(mirror, file))]));
+}
+
+/**
+ * @param {string} code
+ * @param {{ files?: Contents, args?: unknown, seed?: number, hasItems?: boolean, isChecked?: boolean }} options
+ */
+export function job(code, { files: contents = {}, args = {}, seed = 1, hasItems = false, isChecked = false } = {}) {
+  const files = filesOf(contents);
+  const filesKey = Object.entries(files).map(([name, file]) => name + file.hash).join();
+  return { code, args: JSON.stringify(args), seed, hasItems, isChecked, files, filesKey };
+}
+
+/** @param {Record<string, Uint8Array>} cache the device's bytecode */
+export async function startExecutor(cache = {}) {
+  /** @type {string[]} */
+  const lines = [];
+  /** @type {Uint8Array[]} */
+  const buffers = [];
+  let itemFiles = filesOf({});
+  const host = {
+    console: {
+      log: (/** @type {string} */ line) => lines.push(line),
+      warn: (/** @type {string} */ line) => lines.push(`warn: ${line}`),
+    },
+    hold() {},
+    restartClock() {},
+    itemFiles: () => itemFiles,
+    bytesJson: (/** @type {Uint8Array} */ bytes) => `{"$bytes":${buffers.push(bytes.slice()) - 1}}`,
+    cached: (/** @type {string} */ name) => cache[name],
+  };
+  const end = 8 + Number(pack.toString('latin1', 0, 8));
+  const start = new Function('pack', 'host', `"use strict"; return (async () => {${pack.toString('utf8', 8, end)}\n})()`);
+  const runtime = await start(new Uint8Array(pack.buffer, pack.byteOffset + end, pack.length - end), host);
+
+  /**
+   * Loads a job and runs one shard. Gives its value, or `{ error, stack }`.
+   * @param {ReturnType<typeof job>} loaded
+   * @param {unknown} [item]
+   * @param {Contents} named the files that the item names
+   */
+  async function call(loaded, item, named = {}) {
+    lines.length = buffers.length = 0;
+    const run = await runtime.load(loaded);
+    itemFiles = filesOf(named);
+    /** @type {string} */
+    const answer = run(item === undefined ? null : JSON.stringify(item), 0, 1, 0);
+    if (answer[0] === '=') return JSON.parse(answer.slice(answer.indexOf('\n')));
+    const [error, stack] = JSON.parse(answer.slice(1));
+    return { error, stack };
+  }
+  return { runtime, call, lines, buffers };
+}

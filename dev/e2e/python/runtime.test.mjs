@@ -1,0 +1,148 @@
+// Tests of the Python runtime bundle. `tests/e2e/python_packages.rs` runs them once the bundle is built.
+import assert from 'node:assert/strict';
+import { execFileSync } from 'node:child_process';
+import { test } from 'node:test';
+import { job, startExecutor, wheels } from './executor.mjs';
+
+const { call, runtime, lines, buffers } = await startExecutor();
+const counter = 'print("top")\ncalls = []\ndef run(n=0):\n  calls.append(n)\n  return calls\n';
+
+function wheel(members) {
+  const script = `import io, json, sys, zipfile
+data = io.BytesIO()
+with zipfile.ZipFile(data, 'w', zipfile.ZIP_DEFLATED) as archive:
+    for name, text in json.load(sys.stdin).items(): archive.writestr(name, text)
+sys.stdout.buffer.write(data.getvalue())`;
+  return execFileSync('python3', ['-c', script], { input: JSON.stringify(members) });
+}
+
+test('a module is reused by later jobs, with their arguments', async () => {
+  assert.deepEqual(await call(job(counter, { args: { n: 1 } })), [1]);
+  assert.deepEqual(lines, ['top']);
+  assert.equal(await call(job('import sys\n"job" in sys.modules')), false);
+  assert.deepEqual(await call(job(counter, { args: { n: 2 }, seed: 2 })), [1, 2]);
+  assert.deepEqual(lines, []);
+  for (let other = 0; other < 10; other += 1) assert.equal(await call(job(`${other}`)), other);
+  assert.deepEqual(await call(job(counter)), [0]);
+});
+
+test('a top level that draws random numbers runs again for another seed', async () => {
+  const draw = (seed) => call(job('import random\nx = random.random()\nprint("top")\ndef run(): return x', { seed }));
+  assert.equal(await draw(1), 0.13436424411240122);
+  assert.equal(await draw(1), 0.13436424411240122);
+  assert.deepEqual(lines, []);
+  assert.equal(await draw(2), 0.9560342718892494);
+});
+
+test('unseeded top-level generators follow the job only where results are compared', async (t) => {
+  t.mock.method(Math, 'random', () => 0.5);
+  const code = 'import os\nx = os.urandom(8).hex()\ndef run(): return x';
+  assert.equal(await call(job(code, { isChecked: true })), '80'.repeat(8));
+  assert.notEqual(await call(job(`${code}\n`)), '80'.repeat(8));
+});
+
+test('files and sibling modules belong to their job', async () => {
+  const code = 'import os, values\nfrom lib.deep import name\nopen("/data/made", "a").write("x")\n'
+    + 'def run(): return [values.n, name, sorted(os.listdir("/data")), open("/data/made").read()]';
+  const first = job(code, { files: { 'values.py': 'n = 1', 'lib/deep.py': 'name = "a"', 'only.txt': '' } });
+  const second = job(code, { files: { 'values.py': 'n = 2', 'lib/deep.py': 'name = "b"' } });
+  for (let round = 0; round < 2; round += 1) {
+    assert.deepEqual(await call(first), [1, 'a', ['lib', 'made', 'only.txt', 'values.py'], 'x']);
+    assert.deepEqual(await call(second), [2, 'b', ['lib', 'made', 'values.py'], 'x']);
+  }
+  assert.match((await call(job('import values'))).error, /^ModuleNotFoundError/);
+  const { stack } = await call(job('import broken', { files: { 'broken.py': 'x = 1\n1 / 0' } }));
+  assert.match(stack, /"\/data\/broken.py", line 2/);
+  assert.doesNotMatch(stack, /importlib|_cluster/);
+});
+
+test('the files of earlier jobs and items do not accumulate', async () => {
+  const MIB = 1 << 20;
+  const read = 'import os\ndef run(item): return [len(item.read_bytes()), len(open("/data/a", "rb").read()), os.listdir("/items")]';
+  const sizes = [];
+  for (let round = 0; round < 24; round += 1) {
+    const loaded = job(read, { hasItems: true, files: { a: Buffer.alloc(MIB, round) } });
+    assert.deepEqual(await call(loaded, { $file: `h${round}` }, { [`h${round}`]: Buffer.alloc(MIB) }), [MIB, MIB, [`h${round}`]]);
+    sizes.push(runtime.memoryBytes());
+  }
+  assert.ok(sizes[6] > sizes[0] + 5 * MIB);
+  assert.ok(sizes[23] < sizes[10] + MIB, `${sizes}`);
+});
+
+test('bytes travel as buffers in both directions', async () => {
+  const code = 'import array\ndef run(item): return [item, bytearray(), memoryview(b"abcd")[::2], memoryview(array.array("H", [1])), {3}]';
+  const item = [{ $bytes: { $file: 'h' } }, { $bytes: 'AQI=' }];
+  const value = await call(job(code, { hasItems: true }), item, { h: 'xyz' });
+  assert.deepEqual(value, [[{ $bytes: 0 }, { $bytes: 1 }], { $bytes: 2 }, { $bytes: 3 }, { $bytes: 4 }, [3]]);
+  assert.deepEqual(buffers.map((bytes) => [...bytes]), [[120, 121, 122], [1, 2], [], [97, 99], [1, 0]]);
+});
+
+test('a generator function yields rows, and a returned iterable stays one value', async () => {
+  assert.deepEqual(await call(job('def run():\n  row = {}\n  for row["n"] in 1, 2: yield row')), { $rows: [{ n: 1 }, { n: 2 }] });
+  assert.deepEqual(await call(job('def run(): yield from ()')), { $rows: [] });
+  assert.deepEqual(await call(job('def run(): return (n for n in (1, 2))')), [1, 2]);
+  assert.match((await call(job('def run():\n  yield 1\n  yield object()'))).error, /^TypeError: result\.1 is of type object/);
+});
+
+test('standard output is a complete text stream', async () => {
+  const code = `import io, sys
+sys.stdout.reconfigure(line_buffering=True)
+sys.stdout.buffer.write("ä\\n".encode())
+sys.stdout = io.TextIOWrapper(sys.stdout.buffer, "utf-8")
+print("wrapped", end="")
+print(sys.stderr.encoding, file=sys.stderr)`;
+  assert.equal(await call(job(code)), null);
+  assert.deepEqual(lines, ['ä', 'warn: utf-8', 'wrapped']);
+  await call(job('print("next")'));
+  assert.deepEqual(lines, ['next']);
+});
+
+test('errors of the top level are reported by shards', async () => {
+  assert.deepEqual(await call(job('def run(:')), { error: 'SyntaxError: invalid syntax', stack: 'job.py:1:9' });
+  assert.equal((await call(job('import gone\ndef run(): pass'))).stack, 'job.py:1:1');
+  assert.match((await call(job('1 / 0\ndef run(): pass'))).stack, /^Traceback.*\njob.py:1:1$/s);
+});
+
+test('a top level that ends the interpreter does not fail the next job', async (t) => {
+  t.mock.method(console, 'error', () => {});
+  await assert.rejects(call(job('import os\nos.abort()\ndef run(): pass')));
+  assert.equal(await call(job('6 * 7')), 42);
+});
+
+test('wheels are installed by their scheme, and uploaded ones are never compiled for the cache', async () => {
+  const uploaded = `:wheels/${'a'.repeat(64)}.whl`;
+  const files = {
+    ':wheels/own.whl': wheel({
+      'own/__init__.py': 'print("own")\nfrom . import (\n  used as alias,  # comment\n)',
+      'own/used.py': 'n = 1',
+      'own/unused.py': '',
+    }),
+    [uploaded]: wheel({ 'x-1.data/purelib/pure.py': 'print("pure")', 'x.pth': 'extra', 'extra/more.py': '', 'own/used.py': 'n = 2' }),
+  };
+  const loaded = job('def run():\n  import own, pure, more\n  return own.alias.n', { files });
+  const cold = await startExecutor();
+  const cache = await cold.runtime.preload(loaded);
+  assert.deepEqual(Object.keys(cache), [':wheels/own.whl']);
+  const index = JSON.parse(Buffer.from(cache[':wheels/own.whl']).toString('latin1').split('\n')[1]);
+  assert.deepEqual(index.map(([path]) => path), ['own/__init__.py', 'own/used.py']);
+  assert.deepEqual(cold.lines, []);
+  await cold.runtime.load(loaded);
+  assert.deepEqual(cold.lines, ['own', 'pure']);
+  assert.equal(await cold.call(loaded), 2);
+});
+
+test('NumPy draws the same numbers from source, from cached bytecode and when warm', async () => {
+  const code = 'import numpy as np\nx = np.random.rand()\ndef run(): return x';
+  const files = wheels('numpy');
+  const first = await startExecutor({ ':wheels/numpy.whl': Buffer.from('another version\n[]\n') });
+  const cache = await first.runtime.preload(job(code, { files }));
+  assert.equal(await first.call(job(code, { files, seed: 2 })), 0.43599490214200376);
+  assert.equal(await first.call(job(code, { files, seed: 1 })), 0.417022004702574);
+
+  const second = await startExecutor(cache);
+  assert.equal(await second.runtime.preload(job(code, { files })), undefined);
+  const compiled = 'import sys\nseen = []\nsys.addaudithook(lambda event, args: event == "compile" and seen.append(str(args[1])))\n'
+    + 'import numpy.random\n[name for name in seen if name.endswith("__init__.py")]';
+  assert.deepEqual(await second.call(job(`# environ\n${compiled}`, { files })), []);
+  assert.equal(await second.call(job(code, { files, seed: 1 })), 0.417022004702574);
+});

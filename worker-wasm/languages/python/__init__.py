@@ -1,0 +1,1 @@
+"""The Python side of the runtime, installed in the interpreter as the package `_cluster`."""

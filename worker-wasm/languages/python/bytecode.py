@@ -1,0 +1,43 @@
+"""Bytecode for the server's wheels, compiled without running any of their code."""
+
+import importlib.util
+import marshal
+import re
+import warnings
+from collections.abc import Iterable
+from pathlib import Path
+
+from .imports import SITE, imported_by, with_parents
+
+# A hash-based file that is not checked against its source (PEP 552).
+_HEADER = importlib.util.MAGIC_NUMBER + (1).to_bytes(4, 'little') + bytes(8)
+# Top-level blocks whose imports do not run with the module.
+_DEFERRED = re.compile(r'\n(?:def |class |if (?:\w+\.)?TYPE_CHECKING|if __name__).*(?:\n(?:[ \t)].*|(?=\n)))*')
+
+
+def compile_reachable(names: Iterable[str], sources: Iterable[str]) -> str:
+    """Compiles the modules `names` and those that importing them would load.
+
+    `sources` are the paths below site-packages that have no bytecode yet. Returns those that now have, one per line.
+    """
+    missing = {path.removesuffix('.py').removesuffix('/__init__').replace('/', '.'): path for path in sources}
+    pending = [parent for name in names for parent in with_parents(name)]
+    compiled = []
+    with warnings.catch_warnings(action='ignore'):
+        for name in pending:
+            path = missing.pop(name, None)
+            if path is None:
+                continue
+            file = Path(SITE, path)
+            source = file.read_bytes()
+            try:
+                code = compile(source, file, 'exec', dont_inherit=True)
+            except (SyntaxError, ValueError):
+                continue
+            target = Path(importlib.util.cache_from_source(file))
+            target.parent.mkdir(exist_ok=True)
+            target.write_bytes(_HEADER + marshal.dumps(code))
+            compiled.append(path)
+            package = path.rpartition('/')[0].replace('/', '.')
+            pending += imported_by(_DEFERRED.sub('', source.decode(errors='replace')), package)
+    return '\n'.join(compiled)

@@ -1,0 +1,114 @@
+"""Imports: finding them in source text, running them ahead of time, and tracking a job's own modules."""
+
+import contextlib
+import gc
+import importlib
+import linecache
+import re
+import site
+import sys
+import zipimport
+from collections.abc import Callable, Iterator
+from importlib.machinery import ModuleSpec
+from pathlib import Path
+from types import ModuleType
+from typing import Any
+
+from . import seeding
+
+DATA = '/data'
+SITE = site.getsitepackages()[0]
+
+_STATEMENT = re.compile(
+    r'(?:^|[;:])[ \t]*(?:from[ \t]+([\w.]+)[ \t]+)?import[ \t]+(\([^()]*\)|(?:[\w., \t*]|\\\n)+)', re.MULTILINE
+)
+_NAME = re.compile(r'#.*|\bas\s+\w+|([\w.]+)')
+
+#: Names of the imported modules that came from the job's files.
+own_modules: set[str] = set()
+
+# importlib has no public hook around the execution of a module. The interpreter's version is pinned.
+_bootstrap: Any = sys.modules['_frozen_importlib']
+_load_unlocked: Callable[[ModuleSpec], ModuleType] = _bootstrap._load_unlocked
+
+
+def _load(spec: ModuleSpec) -> ModuleType:
+    location = spec.origin or next(iter(spec.submodule_search_locations or ()), '')
+    if location.startswith(f'{DATA}/'):
+        own_modules.add(spec.name)
+        return _load_unlocked(spec)
+    # Libraries create many objects and almost no garbage while they are imported.
+    collects = gc.isenabled()
+    gc.disable()
+    try:
+        module = _load_unlocked(spec)
+    finally:
+        if collects:
+            gc.enable()
+    if spec.name == seeding.NUMPY:
+        seeding.seed_numpy()
+    return module
+
+
+def install() -> None:
+    _bootstrap._load_unlocked = _load
+    sys.path.insert(0, DATA)
+    # File times cannot tell two versions of a job's module apart.
+    sys.dont_write_bytecode = True
+
+
+def forget_data() -> None:
+    """Clears all that the import system has cached about the job's files."""
+    caches: list[dict[str, Any]] = [sys.path_importer_cache, linecache.cache, vars(zipimport)['_zip_directory_cache']]
+    for cache in caches:
+        for path in [path for path in cache if str(path).startswith(DATA)]:
+            del cache[path]
+
+
+def imported_by(source: str, package: str = '') -> Iterator[str]:
+    """Yields the absolute names that `source` imports, parents first. Some are attributes and not modules."""
+    for origin, members in _STATEMENT.findall(source):
+        if origin.startswith('.'):
+            relative = origin.lstrip('.')
+            base = package.rsplit('.', len(origin) - len(relative) - 1)[0]
+            origin = f'{base}.{relative}' if relative else base
+        if origin:
+            yield from with_parents(origin)
+        for member in filter(None, _NAME.findall(members)):
+            yield from [f'{origin}.{member}'] if origin else with_parents(member)
+
+
+def with_parents(name: str) -> list[str]:
+    parts = name.split('.')
+    return ['.'.join(parts[: end + 1]) for end in range(len(parts))]
+
+
+def import_packages(source: str) -> None:
+    """Imports the wheel modules that `source` and its sibling modules name, so that no shard spends its time on it."""
+    installed = {path.name.partition('.')[0] for path in Path(SITE).iterdir()} - {__package__, 'README'}
+    pending = [(source, '')] if installed else []
+    seen = set()
+    for text, package in pending:
+        for name in imported_by(text, package):
+            if name in seen or name.endswith('__main__'):
+                continue
+            seen.add(name)
+            # The program's own import statement reports a failure, if it is ever reached.
+            with contextlib.suppress(Exception, SystemExit):
+                if sibling := _sibling(name):
+                    pending.append(sibling)
+                elif name.partition('.')[0] in installed:
+                    importlib.import_module(name)
+        # NumPy imports this on first use.
+        if 'numpy' in sys.modules and '.random' in text:
+            with contextlib.suppress(Exception):
+                importlib.import_module(seeding.NUMPY)
+
+
+def _sibling(name: str) -> tuple[str, str] | None:
+    """The source and package of a module among the job's files."""
+    stem = Path(DATA, *name.split('.'))
+    for path, package in (stem / '__init__.py', name), (stem.with_suffix('.py'), name.rpartition('.')[0]):
+        if path.is_file():
+            return path.read_text(errors='replace'), package
+    return None

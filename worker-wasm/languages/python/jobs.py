@@ -1,0 +1,141 @@
+"""Programs that share one interpreter, and the shards that they run."""
+
+import builtins
+import inspect
+import linecache
+import sys
+from collections.abc import Callable
+from pathlib import Path
+from types import GeneratorType, ModuleType
+from typing import Any, Protocol
+
+from . import adapter, imports, seeding, streams, values
+
+
+class Host(Protocol):
+    """The functions that `runtime.js` provides."""
+
+    def log(self, line: str) -> None: ...
+    def warn(self, line: str) -> None: ...
+    def restart_clock(self) -> None: ...
+    def bytes_json(self, data: memoryview) -> str: ...
+    def item_path(self, file_hash: str) -> str | None: ...
+    def item_bytes(self, file_hash: str) -> Any: ...
+
+
+class Program:
+    """A program whose top level has run, with the interpreter state that belongs to it."""
+
+    def __init__(self, source: str, seed: int, output: tuple[streams.Lines, streams.Lines]) -> None:
+        self.lines = (len(source), None, source.splitlines(keepends=True), adapter.FILE)
+        self.seed = seed
+        self.streams: tuple[Any, Any] = (output[0].text(), output[1].text())
+        self.modules: dict[str, ModuleType] = {}
+        self.call: Callable[[dict[str, Any], Any, bool], Any] = lambda *_: None
+        self.yields_rows = False
+        self.depends_on_seed = False
+        #: The answer to every shard, if the top level has failed.
+        self.failure: str | None = None
+
+    def is_reusable(self, seed: int) -> bool:
+        return self.failure is None and (seed == self.seed or not self.depends_on_seed)
+
+    def enter(self) -> None:
+        linecache.cache[adapter.FILE] = self.lines
+        sys.stdout, sys.stderr = self.streams
+        sys.modules.update(self.modules)
+        imports.own_modules.update(self.modules, ['job'])
+
+    def leave(self) -> None:
+        self.streams = sys.stdout, sys.stderr
+        self.modules = {name: sys.modules.pop(name) for name in imports.own_modules if name in sys.modules}
+        imports.own_modules.clear()
+
+
+class Interpreter:
+    """The entry points for `runtime.js`. Shards run with the program and arguments that were selected last."""
+
+    program: Program
+
+    def __init__(self, host: Host) -> None:
+        self.restart_clock = host.restart_clock
+        self.item_path = host.item_path
+        self.item_bytes = host.item_bytes
+        self.output = streams.Lines('<stdout>', host.log), streams.Lines('<stderr>', host.warn)
+        self.program = Program('', 0, self.output)
+        self.args = '{}'
+        self.seed = 0
+        values.bytes_json = host.bytes_json
+        builtins.input = adapter.no_input
+        imports.install()
+
+    def select(self, program: Program, args: str, seed: int) -> bool:
+        """Switches to a program, unless its top level has to run again for this job."""
+        if not program.is_reusable(seed):
+            return False
+        if program is not self.program:
+            self.program.leave()
+            self.program = program
+            program.enter()
+        self.args, self.seed = args, seed
+        return True
+
+    def start(self, source: str, has_items: bool, args: str, seed: int) -> Program:
+        """Selects a new program, and runs its top level and its imports."""
+        program = Program(source, seed, self.output)
+        self.select(program, args, seed)
+        seeding.reseed(seed)
+        self.restart_clock()
+        try:
+            program.call = adapter.read_program(source, has_items)
+            program.depends_on_seed = seeding.has_drawn()
+            if isinstance(program.call, adapter.Function):
+                function = program.call.function
+                program.yields_rows = any(map(inspect.isgeneratorfunction, (function, inspect.unwrap(function))))
+            else:
+                # A script has not run yet, and may configure a package through the environment before importing it.
+                source = source.partition('environ')[0]
+            imports.import_packages(source)
+        except BaseException as error:
+            program.failure = adapter.explain(error, not _fails_everywhere(error))
+        finally:
+            streams.finish(*self.output)
+        return program
+
+    def run(self, item: str | None, index: int, units: int, offset: int, entropy: float) -> str:
+        """Runs a shard. Returns `=NOTE\\nJSON`, or `!` and the error."""
+        program = self.program
+        if program.failure is not None:
+            return program.failure
+        try:
+            seeding.reseed(int(entropy))
+            known = values.load(self.args, self.file, self.content)
+            if not isinstance(known, dict):
+                known = {'args': known}
+            for name, value in zip(adapter.SHARD, (index, units, offset, index, self.seed, known), strict=True):
+                known.setdefault(name, value)
+            has_item = item is not None
+            result = program.call(known, values.load(item, self.file, self.content) if has_item else None, has_item)
+            has_rows = program.yields_rows and isinstance(result, GeneratorType)
+            text, note = values.dump_rows(result) if has_rows else values.dump(result)
+            return f'={note}\n{text}'
+        except BaseException as error:
+            answer: str = adapter.explain(error, not adapter.lacks_module(error))
+            return answer
+        finally:
+            streams.finish(*self.output)
+
+    def file(self, file_hash: str) -> Path | None:
+        path = self.item_path(file_hash)
+        return Path(path) if path else None
+
+    def content(self, path: Path) -> bytes:
+        data: bytes = self.item_bytes(path.name).to_bytes()
+        return data
+
+
+def _fails_everywhere(error: BaseException) -> bool:
+    """Tells whether the program itself is invalid, so that a retry on another device is pointless."""
+    is_syntax = isinstance(error, SyntaxError) and error.filename == adapter.FILE
+    is_shape = isinstance(error, Exception) and not adapter.place_of(error)
+    return is_syntax or is_shape or bool(adapter.lacks_module(error))

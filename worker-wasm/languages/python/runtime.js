@@ -1,0 +1,193 @@
+// @ts-check
+// The Python runtime that the trampoline calls: several jobs, one after another, in one interpreter.
+
+/**
+ * @typedef {object} Host
+ * @property {{ log: (line: string) => void, warn: (line: string) => void }} console
+ * @property {() => void} restartClock
+ * @property {() => JobFiles} itemFiles
+ * @property {(bytes: Uint8Array) => string} bytesJson
+ * @property {(fileName: string) => Uint8Array | undefined} cached
+ */
+/**
+ * @typedef {object} Job
+ * @property {string} code
+ * @property {string} args JSON text
+ * @property {number} seed
+ * @property {boolean} hasItems
+ * @property {boolean} [isChecked] results are compared between devices
+ * @property {JobFiles} files
+ * @property {unknown} filesKey
+ */
+/** @typedef {(item: string | null, index: number, units: number, offset: number) => string} Run */
+/** @typedef {{ key: unknown, parkedAt: string }} FileSet */
+/** @typedef {{ code: string, hasItems: boolean, fileSet: FileSet, program: any }} LoadedProgram */
+
+const KEPT_PROGRAMS = 8;
+const KEPT_FILE_BYTES = 128 << 20;
+const PARKED = '/.parked';
+
+class Interpreter {
+  /** @type {LoadedProgram[]} Most recently used first. */
+  programs = [];
+  /** @type {FileSet | undefined} The one at `/data`. */
+  mounted;
+  fileSetCount = 0;
+  hasItemFiles = false;
+
+  /**
+   * @param {Pyodide} python
+   * @param {Host} host
+   */
+  constructor(python, host) {
+    this.python = python;
+    this.wheels = new Wheels(python, (name) => host.cached(name));
+    const jobs = python.pyimport('_cluster.jobs').Interpreter({
+      log: (/** @type {string} */ line) => host.console.log(line),
+      warn: (/** @type {string} */ line) => host.console.warn(line),
+      restart_clock: () => host.restartClock(),
+      bytes_json: (/** @type {any} */ memory) => {
+        const buffer = memory.getBuffer('u8');
+        try {
+          return host.bytesJson(buffer.data);
+        } finally {
+          buffer.release();
+        }
+      },
+      item_bytes: (/** @type {string} */ hash) => host.itemFiles()[hash].bytes(),
+      item_path: (/** @type {string} */ hash) => {
+        const file = host.itemFiles()[hash];
+        if (file === undefined) return undefined;
+        this.hasItemFiles = true;
+        addLazyFile(python, python.FS.root, `items/${hash}`, file.size, () => file.bytes());
+        return `/items/${hash}`;
+      },
+    });
+    // Each attribute access would create a proxy.
+    this.select = jobs.select.copy();
+    this.start = jobs.start.copy();
+    this.runShard = jobs.run.copy();
+    this.forgetData = python.pyimport('_cluster.imports').forget_data.copy();
+    python.FS.mkdir(PARKED);
+  }
+
+  /** @param {Job} job */
+  load(job) {
+    const { code, hasItems, args, seed } = job;
+    const fileSet = this.mount(job);
+    let loaded = this.programs.find((it) => it.fileSet === fileSet && it.hasItems === hasItems && it.code === code);
+    this.programs = this.programs.filter((it) => it !== loaded);
+    if (loaded === undefined || !this.select(loaded.program, args, seed)) {
+      loaded?.program.destroy();
+      this.evict();
+      loaded = { code, hasItems, fileSet, program: this.start(code, hasItems, args, seed) };
+    }
+    this.programs.unshift(loaded);
+  }
+
+  /**
+   * Puts the job's files at `/data`. The previous directory is parked whole, since its programs may have written to it.
+   * @param {Job} job
+   * @returns {FileSet}
+   */
+  mount({ files, filesKey }) {
+    if (this.mounted !== undefined && this.mounted.key === filesKey) return this.mounted;
+    const { python } = this;
+    let fileSet = this.programs.find((it) => it.fileSet.key === filesKey)?.fileSet;
+    if (this.mounted !== undefined) {
+      directoryAt(python, '/data');
+      python.FS.rename('/data', this.mounted.parkedAt);
+    }
+    this.mounted = undefined;
+    if (fileSet === undefined) {
+      fileSet = { key: filesKey, parkedAt: `${PARKED}/${(this.fileSetCount += 1)}` };
+      this.wheels.install(files);
+      const data = directoryAt(python, '/data');
+      for (const [name, file] of Object.entries(files)) {
+        if (!name.startsWith(':')) addLazyFile(python, data, name, file.size, () => file.bytes());
+      }
+    } else {
+      python.FS.rename(fileSet.parkedAt, '/data');
+    }
+    this.forgetData();
+    return (this.mounted = fileSet);
+  }
+
+  /** Makes room for one more program. */
+  evict() {
+    const parked = directoryAt(this.python, PARKED);
+    while (this.programs.length >= KEPT_PROGRAMS || bytesBelow(parked) > KEPT_FILE_BYTES) {
+      const oldest = this.programs.pop();
+      if (oldest === undefined) return;
+      oldest.program.destroy();
+      if (!this.programs.some((it) => it.fileSet === oldest.fileSet)) removeTree(this.python, oldest.fileSet.parkedAt);
+    }
+  }
+
+  /** @type {Run} */
+  run(item, index, units, offset) {
+    // Only `undefined` becomes `None`.
+    const answer = this.runShard(item ?? undefined, index, units, offset, Math.floor(Math.random() * 2 ** 53));
+    if (this.hasItemFiles) removeTree(this.python, '/items');
+    this.hasItemFiles = false;
+    return answer;
+  }
+
+  memoryBytes() {
+    return this.python._module.HEAPU8.length + this.wheels.archiveBytes + bytesBelow(this.python.FS.root);
+  }
+}
+
+/**
+ * @param {(randomByte: () => number) => Promise<Pyodide>} boot starts Pyodide with that source for `os.urandom`
+ * @param {Host} host
+ */
+async function createRuntime(boot, host) {
+  // A generator that the top level creates without a seed must differ between executors, or each of them would repeat
+  // the others' samples. So `os.urandom` is not seeded during loading, except where results have to agree.
+  let isUnseeded = false;
+  const randomByte = () => (isUnseeded ? crypto.getRandomValues(new Uint8Array(1))[0] : Math.random() * 256);
+  /** @type {Interpreter | undefined} Absent after a fatal error, such as an overflow of the native stack. */
+  let current = new Interpreter(await boot(randomByte), host);
+
+  return {
+    /** @param {Job} job */
+    async preload({ files, code, args }) {
+      try {
+        return current?.wheels.precompile(files, `${code} ${args}`);
+      } catch {
+        // `load` meets a damaged wheel again, and reports it.
+        current = undefined;
+        return undefined;
+      }
+    },
+
+    /**
+     * @param {Job} job
+     * @returns {Promise<Run>}
+     */
+    async load(job) {
+      const interpreter = current ?? new Interpreter(await boot(randomByte), host);
+      current = undefined;
+      isUnseeded = !job.isChecked;
+      try {
+        interpreter.load(job);
+      } catch (error) {
+        return () => {
+          throw error;
+        };
+      } finally {
+        isUnseeded = false;
+      }
+      current = interpreter;
+      return (item, index, units, offset) => {
+        current = undefined;
+        const answer = interpreter.run(item, index, units, offset);
+        current = interpreter;
+        return answer;
+      };
+    },
+
+    memoryBytes: () => current?.memoryBytes() ?? 0,
+  };
+}

@@ -1,0 +1,47 @@
+"""Standard output and error of a program, forwarded line by line to the shard's log."""
+
+import contextlib
+import io
+import sys
+from collections.abc import Callable
+from typing import Any
+
+
+class Lines(io.BufferedIOBase):
+    """A binary stream that emits each line at once, so that output before a crash is kept."""
+
+    def __init__(self, name: str, emit: Callable[[str], object]) -> None:
+        self.name = name
+        self._emit = emit
+        self._rest = bytearray()
+
+    def writable(self) -> bool:
+        return True
+
+    def write(self, data: Any, /) -> int:
+        chunk = bytes(memoryview(data))
+        self._rest += chunk
+        if b'\n' in chunk:
+            *lines, self._rest = self._rest.split(b'\n')
+            for line in lines:
+                self._emit(line.decode(errors='replace'))
+        return len(chunk)
+
+    def close(self) -> None:
+        """Stays open: a discarded text wrapper closes its buffer, which later jobs still need."""
+
+    def text(self) -> io.TextIOWrapper:
+        return io.TextIOWrapper(self, encoding='utf-8', errors='backslashreplace', write_through=True)
+
+    def finish(self) -> None:
+        if self._rest:
+            self.write(b'\n')
+
+
+def finish(*buffers: Lines) -> None:
+    """Emits incomplete lines, including those held by a wrapper that the program has installed."""
+    for stream in sys.stdout, sys.stderr:
+        with contextlib.suppress(Exception):
+            stream.flush()
+    for buffer in buffers:
+        buffer.finish()
