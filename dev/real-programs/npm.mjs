@@ -1,0 +1,114 @@
+// @ts-check
+// npm libraries, each used as its README shows for browsers.
+import assert from 'node:assert/strict';
+
+/** @type {(packages: string, expected: unknown, source: string) => import('./run.mjs').RealProgram} */
+function library(packages, expected, source) {
+  const npm = packages.split(' ');
+  const name = packages.replace(/(.)@.*/, '$1');
+  return {
+    name,
+    npm,
+    async check({ cluster, write }) {
+      const program = write(`${name.replace(/\W/g, '')}.js`, source);
+      assert.deepEqual(JSON.parse((await cluster('run', program, '--timeout-ms', '120000')).stdout), [expected]);
+    },
+  };
+}
+
+export default [
+  library('lodash@4.18.1', [[1, 2], [3]], `
+    import _ from 'lodash';
+    export default () => [_.chunk([1, 2, 3], 2)];`),
+  library('mathjs@15.3.0', '2 * x + 1', `
+    import { derivative } from 'mathjs';
+    export default () => [derivative('x^2 + x', 'x').toString()];`),
+  library('simple-statistics@8.0.0', 2, `
+    import { standardDeviation } from 'simple-statistics';
+    export default () => [standardDeviation([2, 4, 4, 4, 5, 5, 7, 9])];`),
+  library('chess.js@1.4.0', 20, `
+    import { Chess } from 'chess.js';
+    export default () => [new Chess().moves().length];`),
+  library('pdf-lib@1.17.1', 1, `
+    import { PDFDocument } from 'pdf-lib';
+    export default async () => {
+      const pdf = await PDFDocument.create();
+      pdf.addPage().drawText('Hello');
+      return [(await PDFDocument.load(await pdf.save())).getPageCount()];
+    };`),
+  library('hash-wasm@4.13.0', '900150983cd24fb0d6963f7d28e17f72', `
+    import { md5 } from 'hash-wasm';
+    export default async () => [await md5('abc')];`),
+  library('papaparse@5.7.2', [{ a: '1', b: 'x,y' }], `
+    const Papa = require('papaparse');
+    module.exports = () => [Papa.parse('a,b\\n1,"x,y"', { header: true }).data];`),
+  library('cheerio@1.2.0', 'Hello', `
+    import * as cheerio from 'cheerio';
+    export default () => [cheerio.load('<h2 class="title">Hello</h2>')('h2.title').text()];`),
+  library('ml-random-forest@2.1.0', [0, 1], `
+    import { RandomForestClassifier } from 'ml-random-forest';
+    export default () => {
+      const rows = Array.from({ length: 40 }, (_, i) => [i, 2 * i, -i]);
+      const forest = new RandomForestClassifier({ seed: 3, maxFeatures: 0.8, replacement: true, nEstimators: 25 });
+      forest.train(rows, rows.map(([i]) => Number(i >= 20)));
+      return [forest.predict([rows[2], rows[37]])];
+    };`),
+  {
+    name: 'jimp',
+    npm: ['jimp@1.6.0'],
+    /** @param {import('./harness.mjs').Harness} harness */
+    async check(harness) {
+      harness.write('jimp.js', `
+        import { Jimp } from 'jimp';
+        export default () => new Jimp({ width: 8, height: 8, color: 0xff0000ff }).getBuffer('image/jpeg');`);
+      harness.write('jimp-in/a.jpg', 'x');
+      await harness.cluster('map', 'jimp.js', '--input', 'jimp-in', '--output', 'jimp-out');
+      assert.equal(harness.read('jimp-out/a.jpg').toString('hex', 0, 2), 'ffd8');
+    },
+  },
+  library('sql.js@1.17.0', 42, `
+    import initSqlJs from 'sql.js';
+    const SQL = await initSqlJs({ locateFile: (file) => 'https://sql.js.org/dist/' + file });
+    export default () => new SQL.Database().exec('select 6 * 7')[0].values[0];`),
+  library('pdfjs-dist@4.10.38 pdf-lib@1.17.1', 'Hello', `
+    import { PDFDocument } from 'pdf-lib';
+    import { GlobalWorkerOptions, getDocument } from 'pdfjs-dist';
+    GlobalWorkerOptions.workerSrc = new URL('pdfjs-dist/build/pdf.worker.mjs', import.meta.url).href;
+    export default async () => {
+      const written = await PDFDocument.create();
+      written.addPage().drawText('Hello');
+      const pdf = await getDocument({ data: await written.save() }).promise;
+      return (await (await pdf.getPage(1)).getTextContent()).items.map((item) => item.str);
+    };`),
+  library('@jsquash/jpeg@1.6.0', [16, 8], `
+    import { decode, encode } from '@jsquash/jpeg';
+    export default async () => {
+      const { width, height } = await decode(await encode(new ImageData(16, 8)));
+      return [[width, height]];
+    };`),
+  library('@ffmpeg/core@0.12.10', 'ID3', `
+    import createFFmpegCore from '@ffmpeg/core';
+    export default async () => {
+      const ffmpeg = await createFFmpegCore();
+      ffmpeg.exec('-f', 'lavfi', '-i', 'sine=duration=0.2', 'tone.mp3');
+      return [String.fromCharCode(...ffmpeg.FS.readFile('tone.mp3').subarray(0, 3))];
+    };`),
+  library('highs@1.15.4', 11, `
+    import loadHighs from 'highs';
+    const highs = await loadHighs();
+    const problem = 'Maximize\\n obj: 3 x + 2 y\\nSubject To\\n c: x + y <= 4\\nBounds\\n x <= 3\\nEnd';
+    export default () => [highs.solve(problem).ObjectiveValue];`),
+  library('tesseract.js@7.0.0 @tesseract.js-data/eng@1.0.0', 'Hello world', `
+    import { createWorker } from 'tesseract.js';
+    export default async () => {
+      const canvas = new OffscreenCanvas(400, 80);
+      const context = canvas.getContext('2d');
+      context.fillStyle = 'white';
+      context.fillRect(0, 0, 400, 80);
+      Object.assign(context, { fillStyle: 'black', font: '48px sans-serif' }).fillText('Hello world', 20, 56);
+      const worker = await createWorker('eng');
+      const { data } = await worker.recognize(canvas);
+      await worker.terminate();
+      return [data.text.trim()];
+    };`),
+];
