@@ -10,7 +10,7 @@ use std::time::Duration;
 use axum::extract::{Request, State};
 use axum::http::header;
 use axum::response::{IntoResponse, Response};
-use futures_util::{StreamExt, stream};
+use futures_util::{StreamExt, TryStreamExt, stream};
 use scheduler::Command;
 use serde_json::value::RawValue;
 use serde_json::{Value, json};
@@ -87,6 +87,8 @@ pub(crate) async fn calls(
         follow.entry(job_id).or_insert(0);
     }
     let lines = stream::iter(accepted).chain(results::follow(&app, follow));
+    // The connection is aborted, and the client follows its jobs again.
+    let lines = lines.map_err(|error| format!("{error:?}"));
     let headers = [
         (header::CONTENT_TYPE.as_str(), CALLS_CONTENT_TYPE),
         ("x-accel-buffering", "no"),
@@ -163,7 +165,7 @@ async fn release(app: &App, owner: &str, jobs: Vec<JobId>) {
         let outcomes =
             futures_util::future::join_all(jobs.iter().map(|job| release_one(*job))).await;
         for error in outcomes.into_iter().filter_map(Result::err) {
-            tracing::debug!(%error, "cannot release a job");
+            tracing::debug!(?error, "cannot release a job");
         }
     }
 }

@@ -279,6 +279,7 @@ mod tests {
             in_flight,
             waiting: total - completed - in_flight,
             withheld: 0,
+            loading: 0,
             blocked_reason: None,
             is_paused: false,
             started: in_flight > 0 || completed > 0,
