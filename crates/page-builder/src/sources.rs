@@ -28,7 +28,7 @@ const FILE_CACHE: &str = "file-cache.js";
 /// The frame that job code runs in.
 const SANDBOX_DIR: &str = "worker-wasm/sandbox";
 /// The scripts that run before job code, as one function: each may use what those before it have made.
-const TRAMPOLINE: [&str; 17] = [
+const TRAMPOLINE: [&str; 21] = [
     "primordials",
     "text",
     "values",
@@ -37,6 +37,10 @@ const TRAMPOLINE: [&str; 17] = [
     "random",
     "clock",
     "guards",
+    "module-syntax",
+    "modules",
+    "workers",
+    "web",
     "compile",
     "languages",
     "shard",

@@ -71,8 +71,8 @@ function compileModule(code, error) {
     const replacement = replacementOf(sliceText(checked, at));
     if (replacement === null) {
       throw new NativeSyntaxError(
-        'there are no other files to import from: bundle them into one first, for example with '
-          + 'esbuild --bundle --format=esm',
+        'import statements need bundling: submit the program with cluster run or cluster map, '
+          + 'or load a job file with await import("./NAME.js")',
       );
     }
     const end = at + replacement[0].length;
@@ -101,7 +101,7 @@ let onFault = null;
 
 // Engines tell where code is wrong only of an error that nobody catches.
 async function findFault() {
-  const parameters = checked === job.code ? PARAMETERS : EXPORTED;
+  const parameters = checked === (job.isProgram ? withLocalImports(job.code) : job.code) ? PARAMETERS : EXPORTED;
   await new NativePromise((resolve) => {
     onFault = resolve;
     setNativeTimeout(() => compile(parameters, checked));
@@ -160,7 +160,7 @@ function endOf(code) {
 const VALUE = /^(?:\s|\/\/.*(?:\n|$)|\/\*[^*]*\*+(?:[^*\/][^*]*\*+)*\/)*(?:[(\d]|async\b|function\b|[\w$]+\s*=>)/;
 
 async function compileJob() {
-  const { code } = job;
+  const code = job.isProgram ? withLocalImports(job.code) : job.code;
   try {
     body = compile(PARAMETERS, code);
   } catch (error) {

@@ -5,7 +5,7 @@ function describe(thrown) {
     if (typeof thrown !== 'object' || thrown === null) return textOf(thrown);
     if (!('message' in thrown)) return excerpt(looked(thrown, MAX_PREVIEW + 1), MAX_PREVIEW);
     const { name, message, cause } = thrown;
-    const text = typeof name === 'string' ? name + ': ' + message : textOf(message);
+    const text = (typeof name === 'string' ? name + ': ' + message : textOf(message)) + sourceOfError(thrown);
     return cause === undefined ? text : text + ' (caused by ' + describe(cause) + ')';
   } catch {
     return 'unprintable error';
@@ -40,7 +40,7 @@ function stackOf(thrown) {
     const stack = typeof thrown === 'object' && thrown !== null ? thrown.stack : null;
     if (typeof stack !== 'string') return null;
     const named = replaceAll(stack, SELF_URL, isBase64, () => 'sandbox');
-    return replaceAll(named, JOB_FILE + ':', isDigit, (line) => JOB_FILE + ':' + (line - LINES_BEFORE));
+    return sourceStack(replaceAll(named, JOB_FILE + ':', isDigit, (line) => JOB_FILE + ':' + (line - LINES_BEFORE)));
   } catch {
     return null;
   }
@@ -58,5 +58,5 @@ function placeOf(thrown) {
 // Whoever reads only that `subtle` is undefined looks for the fault in the job.
 function whatLacks() {
   const isMissed = !isSecure && indexOf(job.code, 'subtle') >= 0;
-  return isMissed ? ' (crypto.subtle is missing on this device: it opened its page over plain http)' : '';
+  return isMissed ? ' (crypto.subtle is missing on this device: it opened its page over plain http)' : missingFiles();
 }

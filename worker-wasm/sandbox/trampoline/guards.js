@@ -159,6 +159,14 @@ function makeKeys() {
   then(made, settle(resolve), settle(reject));
 }
 
+function queueNativeWork(make, resolve, reject) {
+  const entry = { __proto__: null, make, resolve, reject, next: null };
+  if (nextKey === null) nextKey = entry;
+  else lastKey.next = entry;
+  lastKey = entry;
+  makeKeys();
+}
+
 function guardKeys() {
   if (typeof SubtleCrypto === 'undefined') return;
   for (const name of ['generateKey', 'deriveKey', 'deriveBits']) {
@@ -170,11 +178,7 @@ function guardKeys() {
         return new NativePromise((resolve, reject) => {
           given[0] = bounded(algorithm);
           boundLength(name, given);
-          const entry = { __proto__: null, make, resolve, reject, next: null };
-          if (nextKey === null) nextKey = entry;
-          else lastKey.next = entry;
-          lastKey = entry;
-          makeKeys();
+          queueNativeWork(make, resolve, reject);
         });
       },
     };

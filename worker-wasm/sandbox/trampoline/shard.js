@@ -25,6 +25,7 @@ async function load(message, hasItems) {
     defineGlobal('item', undefined);
     defineGlobal('index', 0);
     defineGlobal('files', files);
+    installWeb(files);
   }
   // For the shell, which is not here.
   if (indexOf(job.code, '#!') === 0) job.code = '//' + sliceText(job.code, 2);

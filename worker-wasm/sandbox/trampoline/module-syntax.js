@@ -1,0 +1,186 @@
+// @ts-check
+// A source transform from ES modules to function bodies, because the frame's policy blocks the engine's own loader.
+// Every line and column stays where it was.
+//
+// This file and `modules.js`, `web.js` and `workers.js` run with the privileges of job code, which may have replaced any
+// built-in that they use. They must never hold the port or a removed global, except through `decodeImage`.
+
+/** @typedef {{ text: string, at: number }} Token */
+
+// Whitespace and comments, then a word, a string, or an operator that matters here.
+const TOKEN = /(?:\s+|\/\/.*|\/\*[^]*?\*\/)*([\w$#\u0080-\uffff]+|"[^"\\\n]*(?:\\[^][^"\\\n]*)*"|'[^'\\\n]*(?:\\[^][^'\\\n]*)*'|\.\.\.|\+\+|--|[^]|$)/y;
+const REGEXP_REST = /(?:[^\\/[\n]|\\.|\[(?:[^\\\]\n]|\\.)*\])+\//y;
+const TEMPLATE_REST = /[^\\\x60$]*(?:(?:\\[^]|\$(?!\{))[^\\\x60$]*)*(\x60|\$\{|\\?$)/y;
+// A slash after one of these tokens starts a regular expression, and otherwise divides.
+const BEFORE_REGEXP = /^(?:|[-+*/%&|^!~<>=?:;,([{}]|\.\.\.|await|case|delete|do|else|in|instanceof|of|return|throw|typeof|void|yield)$/;
+const BEFORE_CONDITION = /^(?:for|if|while|with)$/;
+const IDENTIFIER = /^[a-zA-Z_$\u0080-\uffff]/;
+
+/**
+ * The tokens outside all braces, brackets and parentheses (these included), and the offsets of `import` in `import(...)`
+ * and `import.meta`.
+ * @param {string} code
+ */
+function scanSource(code) {
+  /** @type {Token[]} */
+  const top = [];
+  /** @type {Set<number>} */
+  const imports = new Set();
+  // For each open bracket: the token before it, the bracket, and the offset of that token.
+  /** @type {[string, string, number][]} */
+  const brackets = [];
+  let previous = '';
+  let previousAt = 0;
+  let closedCall = -1;
+  for (let end = 0; end < code.length;) {
+    TOKEN.lastIndex = end;
+    let text = TOKEN.exec(code)?.[1] ?? '';
+    end = TOKEN.lastIndex;
+    const at = end - text.length;
+    // `import() {` defines a method.
+    if (text === '{' && closedCall >= 0 && !code.slice(previousAt, at).includes('\n')) imports.delete(closedCall);
+    closedCall = -1;
+    if (previous === 'import' && (text === '(' || text === '.')) imports.add(previousAt);
+    const closed = text === ')' || text === ']' || text === '}' ? brackets.pop() : undefined;
+    if (previous === '.' && IDENTIFIER.test(text)) text = '.' + text;
+    if (brackets.length === 0) top.push({ text, at });
+    if (text === '\x60' || closed?.[1] === '${') {
+      TEMPLATE_REST.lastIndex = end;
+      const isOpen = TEMPLATE_REST.exec(code)?.[1] === '${';
+      end = TEMPLATE_REST.lastIndex;
+      if (isOpen) brackets.push(['', '${', at]);
+      text = isOpen ? '(' : '""';
+    } else if (text === '(' || text === '[' || text === '{') {
+      brackets.push([previous, text, previousAt]);
+    } else if (text === ')' && closed !== undefined) {
+      if (closed[0] === 'import') closedCall = closed[2];
+      if (BEFORE_CONDITION.test(closed[0])) text = ';';
+    } else if (text === '/' && BEFORE_REGEXP.test(previous)) {
+      REGEXP_REST.lastIndex = end;
+      if (REGEXP_REST.test(code)) [end, text] = [REGEXP_REST.lastIndex, '""'];
+    }
+    previous = text;
+    previousAt = at;
+  }
+  return { top, imports };
+}
+
+/** @typedef {[from: number, to: number, text: string]} Edit */
+
+/** @type {(code: string, edits: Edit[]) => string} */
+function applyEdits(code, edits) {
+  let edited = '';
+  let done = 0;
+  for (const [from, to, text] of edits.sort((a, b) => a[0] - b[0])) {
+    edited += code.slice(done, from) + code.slice(from, to - text.length).replace(/./g, ' ') + text;
+    done = to;
+  }
+  return edited + code.slice(done);
+}
+
+// Stands for the keyword `import`, and is as long.
+const IMPORTER = '$mport';
+
+/** @type {(imports: Set<number>, nameAt: (offset: number) => string) => Edit[]} */
+const importEdits = (imports, nameAt) => Array.from(imports, (at) => [at, at + IMPORTER.length, nameAt(at)]);
+
+/**
+ * A script or program whose `import(...)` and `import.meta` use the global `$mport`.
+ * @param {string} code
+ */
+function withLocalImports(code) {
+  if (indexOf(code, 'import') < 0) return code;
+  try {
+    return applyEdits(code, importEdits(scanSource(code).imports, () => IMPORTER));
+  } catch {
+    // An earlier job of the session has broken the built-ins.
+    return code;
+  }
+}
+
+/** @type {(code: string, from: Token, to: Token) => string} */
+const textBetween = (code, from, to) => code.slice(from.at + 1, to.at).replace(/\/\/.*|\/\*[^]*?\*\//g, '');
+
+/** The names in `a, b as c`, as pairs. @type {(list: string) => [string, string][]} */
+const aliasesIn = (list) => list.split(',').filter((entry) => entry.trim() !== '').map((entry) => {
+  const [name, alias = name] = entry.replace(/["']/g, '').trim().split(/\s+as\s+/);
+  return [name, alias];
+});
+
+/**
+ * The variables of the `var`, `let` or `const` declaration whose keyword is `top[first]`.
+ * @type {(code: string, top: Token[], first: number) => string[]}
+ */
+function declaredNames(code, top, first) {
+  const names = [];
+  for (let i = first + 1; i < top.length && !/^(?:;|const|export|let|var)$/.test(top[i].text); i += 1) {
+    if (i > first + 1 && top[i - 1].text !== ',') continue;
+    if (IDENTIFIER.test(top[i].text)) names.push(top[i].text);
+    else names.push(...textBetween(code, top[i], top[i + 1]).replace(/=[^,}\]]*|[\w$]+\s*:/g, '').match(/[\w$]+/g) ?? []);
+  }
+  return names;
+}
+
+/**
+ * An `import` or `export ... from` statement. Each name is a pair: that of the other module (`*` for all of it), and
+ * the one that it gets here (`*` for `export * from`).
+ * @typedef {{ specifier: string, names: [string, string][], isExport: boolean }} ModuleRequest
+ */
+
+/**
+ * Blanks the `import` and `export` statements of a module, and lists them.
+ * @param {string} code
+ * @param {(offset: number) => string} importerAt The variable that stands for the `import` at this offset.
+ */
+function parseModule(code, importerAt) {
+  const { top, imports } = scanSource(code);
+  const edits = importEdits(imports, importerAt);
+  /** @type {ModuleRequest[]} */
+  const requests = [];
+  /** Pairs of a variable and its exported name. @type {[string, string][]} */
+  const exported = [];
+  const word = (/** @type {number} */ i) => top[i]?.text ?? '';
+  const endOfToken = (/** @type {number} */ i) => top[i].at + top[i].text.length;
+  // The name of the function or class that is declared at `i`, and the index of the token before it.
+  const declaration = (/** @type {number} */ i) => {
+    let last = word(i) === 'async' ? i + 1 : i;
+    if (word(last) !== 'function' && word(last) !== 'class') return null;
+    if (word(last + 1) === '*') last += 1;
+    return { last, name: IDENTIFIER.test(word(last + 1)) && word(last + 1) !== 'extends' ? word(last + 1) : null };
+  };
+
+  top.forEach(({ text, at }, i) => {
+    const isExport = text === 'export';
+    if (!isExport && (text !== 'import' || imports.has(at))) return;
+    if (isExport && word(i + 1) === 'default') {
+      const declared = declaration(i + 2);
+      exported.push([declared?.name ?? '$default', 'default']);
+      edits.push([at, endOfToken(i + 1), declared?.name ? '' : '$default=']);
+      // Unlike a declaration, the assignment needs a semicolon.
+      if (declared?.name === null) {
+        const end = top.findIndex((token, j) => j > i && token.text === '}');
+        if (end >= 0) edits.push([endOfToken(end), endOfToken(end), ';']);
+      }
+    } else if (isExport && word(i + 1) !== '{' && word(i + 1) !== '*') {
+      const name = declaration(i + 1)?.name;
+      for (const variable of name ? [name] : declaredNames(code, top, i + 1)) exported.push([variable, variable]);
+      edits.push([at, endOfToken(i), '']);
+    } else if (isExport && word(i + 1) === '{' && word(i + 3) !== 'from') {
+      exported.push(...aliasesIn(textBetween(code, top[i + 1], top[i + 2])));
+      edits.push([at, endOfToken(i + 2), ';']);
+    } else {
+      /** @type {[string, string][]} */
+      const names = [];
+      let j = i + 1;
+      for (; j < top.length && !/^["']/.test(word(j)); j += 1) {
+        if (word(j) === '{') names.push(...aliasesIn(textBetween(code, top[j], top[j + 1])));
+        else if (word(j) === '*') names.push(['*', word(j + 1) === 'as' ? word(j + 2) : '*']);
+        else if (j === i + 1) names.push(['default', word(j)]);
+      }
+      if (j === top.length) throw new NativeSyntaxError('an ' + text + ' statement names no module');
+      requests.push({ specifier: word(j).slice(1, -1), names, isExport });
+      edits.push([at, endOfToken(word(j + 1) === 'with' && word(j + 2) === '{' ? j + 3 : j), ';']);
+    }
+  });
+  return { body: applyEdits(code, edits), requests, exported };
+}
