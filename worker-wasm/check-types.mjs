@@ -38,7 +38,7 @@ function errorsIn(files, lib, types) {
     .filter(({ code }) => !FUNCTION_BODY_ERRORS.includes(code));
 }
 
-const sources = ts.sys.readDirectory(root, ['.js', '.mjs', '.d.ts'], ['**/node_modules'], ['worker-wasm', 'dev']);
+const sources = ts.sys.readDirectory(root, ['.js', '.mjs', '.d.ts'], ['**/node_modules'], ['worker-wasm', 'dev', 'crates/cli']);
 const errors = [...new Set(sources.map(dirname))].flatMap((directory) => {
   const own = sources.filter((file) => dirname(file) === directory);
   const inherited = sources.filter((file) => file.endsWith('.d.ts') && dirname(file) === dirname(directory));

@@ -1,6 +1,7 @@
 //! The subcommands: their help, and dispatch to the modules that implement them.
 
 mod bench;
+mod bundle;
 mod doctor;
 mod invite;
 mod invites;
@@ -47,6 +48,9 @@ pub(crate) enum Command {
     /// Retry the failed items or shards of a job
     #[command(after_help = "Example: cluster retry 0b1e7c52-6f0a-4d3b-9a41-2c5d8e7f9013")]
     Retry(JobArgs),
+    /// Bundle a JavaScript or TypeScript project for another client, and print its code and files as JSON
+    #[command(after_help = "Example: cluster bundle embed.ts --output build")]
+    Bundle(bundle::BundleArgs),
     /// Save a server address and client key as the defaults for other commands
     #[command(after_help = "Example: cluster login --host https://cluster.example.org")]
     Login(ServerArgs),
@@ -142,6 +146,7 @@ impl Command {
             Self::Run(args) => run::run(&args),
             Self::Results(args) => results::run(&args),
             Self::Retry(args) => retry::run(&args),
+            Self::Bundle(args) => bundle::run(args),
             Self::Login(args) => login::run(&args),
             Self::Join(args) => join::run(&args),
             Self::Keys(args) => keys::run(&args),

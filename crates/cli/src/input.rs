@@ -15,6 +15,7 @@ use crate::failure::Failure;
 use crate::progress::Progress;
 use crate::upload::{FileResult, Pieces, Uploader, rejection};
 use crate::{advice, output};
+pub(crate) use directory::{files_in, name_in};
 
 const CHUNK_BYTES: usize = 64 << 10;
 /// The most items that the server returns at once.

@@ -7,7 +7,7 @@ use shared::job::{JobRequestError, Priority};
 use crate::failure::Failure;
 use crate::flags;
 
-#[derive(Debug, clap::Args)]
+#[derive(Debug, Default, clap::Args)]
 pub(crate) struct JobOptions {
     /// Random seed; the same seed reproduces the same numbers [default: random]
     #[arg(long, value_name = "N")]

@@ -13,6 +13,7 @@ mod blocked;
 mod command_line;
 mod commands;
 mod delivery;
+mod discovery;
 mod engine;
 mod exit_code;
 mod failure;
@@ -28,6 +29,7 @@ mod outcome;
 mod output;
 mod program;
 mod progress;
+mod project;
 #[cfg(test)]
 mod reference;
 mod resume;

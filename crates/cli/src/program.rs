@@ -1,12 +1,12 @@
 //! The program of `run` and `map`: its flags, its files, and its submission.
 
 mod args;
+mod job_files;
 mod reducer;
 mod redundancy;
 
 use std::collections::BTreeMap;
 use std::fs::File;
-use std::io::Write;
 use std::path::{Path, PathBuf};
 
 use sdk::{Client, FileDigest, Submission};
@@ -18,6 +18,7 @@ use crate::failure::Failure;
 use crate::job_options::JobOptions;
 use crate::outage::Outage;
 use crate::progress::Progress;
+use crate::project::Project;
 use crate::upload::{Uploader, unreadable};
 use crate::{flags, output, text_file};
 
@@ -28,9 +29,9 @@ const MAX_NAME_CHARS: usize = 120;
 /// Between two tries the server may have thrown away what it was sent, to make room.
 const MAX_ATTEMPTS: usize = 3;
 
-#[derive(Debug, clap::Args)]
+#[derive(Debug, Default, clap::Args)]
 pub(crate) struct ProgramArgs {
-    /// A .js, .py or .wasm file, or - for JavaScript on standard input (required)
+    /// A .js, .ts, .py or .wasm file, or - for JavaScript on standard input (required)
     pub(crate) program: Option<String>,
     /// Set args.NAME to a number, true, false, null, or else a string (repeatable)
     #[arg(long, value_name = "NAME=VALUE")]
@@ -38,7 +39,7 @@ pub(crate) struct ProgramArgs {
     /// Set args from JSON, @FILE, or - for standard input
     #[arg(long, value_name = "JSON")]
     args_json: Option<String>,
-    /// Make a file available to the program as files["NAME"] (repeatable)
+    /// Make a file available to the program as files["NAME"], or a directory as files["NAME/…"] (repeatable)
     #[arg(long, value_name = "[NAME=]PATH")]
     file: Vec<String>,
     /// Load a Python package: one that the server provides, or a .whl file (repeatable)
@@ -77,8 +78,11 @@ pub(crate) struct Program {
     pub(crate) request: RunRequest,
     /// The files whose hashes stand in the request.
     files: BTreeMap<String, (PathBuf, FileDigest)>,
-    /// What one of them is.
-    code: Option<NamedTempFile>,
+    /// Generated files among them.
+    temporary: Vec<NamedTempFile>,
+    /// Hashes of JavaScript job files whose names the server would reject.
+    aliased: BTreeMap<String, String>,
+    pub(crate) project: Option<Project>,
 }
 
 impl Program {
@@ -103,7 +107,9 @@ impl Program {
                 ..RunRequest::default()
             },
             files: BTreeMap::new(),
-            code: None,
+            temporary: Vec::new(),
+            aliased: BTreeMap::new(),
+            project: None,
         };
         redundancy::read(
             args.redundancy.as_deref(),
@@ -136,49 +142,13 @@ impl Program {
         let code = text_file::read(path).map_err(|error| {
             Failure::message(format!("Cannot read the program '{path}': {error}"))
         })?;
+        let code = self.bundled(path, code)?;
         if code.len() > MAX_INLINE_BYTES {
             self.request.program = Some(self.named_text(&code)?);
         } else {
             self.request.code = Some(code);
         }
         Ok(())
-    }
-
-    /// A long program, as it was understood: its file may be in another encoding.
-    fn named_text(&mut self, code: &str) -> Result<String, Failure> {
-        let unkept = |error| {
-            Failure::message(format!(
-                "Cannot write the program to a temporary file: {error}"
-            ))
-        };
-        let mut file = NamedTempFile::new().map_err(unkept)?;
-        file.write_all(code.as_bytes()).map_err(unkept)?;
-        let hash = self.named_file(file.path())?;
-        self.code = Some(file);
-        Ok(hash)
-    }
-
-    /// `NAME=PATH`, or a path whose last part is the name.
-    fn read_file(&mut self, typed: &str) -> Result<(), Failure> {
-        let (name, path) = match typed.split_once('=') {
-            Some((name, path)) => (Some(name.to_owned()), Path::new(path)),
-            None => {
-                let path = Path::new(typed);
-                let name = path
-                    .file_name()
-                    .map(|name| name.to_string_lossy().into_owned());
-                (name, path)
-            }
-        };
-        let name =
-            name.ok_or_else(|| Failure::usage(format!("--file {typed} has no file name")))?;
-        let hash = self.named_file(path)?;
-        match self.request.files.insert(name.clone(), hash) {
-            None => Ok(()),
-            Some(_) => Err(Failure::usage(format!(
-                "Two files are called {name}; give one another name, like --file other.json=PATH"
-            ))),
-        }
     }
 
     fn named_file(&mut self, path: &Path) -> Result<String, Failure> {
@@ -258,7 +228,6 @@ fn language_of(path: &str) -> Result<Option<Language>, Failure> {
     let advice = match ending.map(str::to_lowercase).as_deref() {
         Some("py") => return Ok(Some(Language::Python)),
         Some("wasm") => return Ok(Some(Language::Wasm)),
-        Some("ts" | "tsx" | "jsx") => "compile it to JavaScript first",
         Some("ipynb") => "save the notebook's code as a .py file first",
         Some("c" | "cc" | "cpp" | "go" | "rs" | "zig") => {
             "compile it to a .wasm file for WASI preview 1 first"

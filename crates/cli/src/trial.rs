@@ -8,8 +8,7 @@ use std::time::Duration;
 use sdk::Client;
 use serde::Deserialize;
 use serde_json::json;
-use serde_json::value::RawValue;
-use shared::api::{DatasetItems, KnownRow, RunEnvelope};
+use shared::api::{DatasetItems, KnownRow, RunEnvelope, RunRequest};
 
 use crate::engine::{Engine, InspectorError};
 use crate::failure::{Failure, Reason};
@@ -62,13 +61,10 @@ pub(crate) fn run_first(
     }
     let item = match &program.request.items {
         None => None,
-        Some(dataset) => {
-            let first: DatasetItems = client.dataset_items(dataset, 0, 1)?;
-            let Some(item) = first.items.into_iter().next() else {
-                return Ok(());
-            };
-            Some(item)
-        }
+        Some(dataset) => match first_item(client, dataset)? {
+            None => return Ok(()),
+            item => item,
+        },
     };
     program.send_files(client)?;
     let longest = match program.request.timeout_ms {
@@ -76,30 +72,9 @@ pub(crate) fn run_first(
         // The start of its page counts.
         Some(limit) => Duration::from_millis(limit).max(MIN_RUN_TIME),
     };
-    let request = serde_json::to_string(&program.request).expect("a request is JSON");
-    let asked = json!({
-        "request": request,
-        "more": {
-            "item": item.as_deref().map(RawValue::get),
-            "key": server.key()?,
-            "longestMs": u64::try_from(longest.as_millis()).unwrap_or(u64::MAX),
-        },
-    });
-    let page = format!("{}/client", client.host().with_login());
-    let tried = Engine::browser(None).and_then(|mut browser| {
-        let opened = browser.open(&page);
-        let tried = opened.and_then(|()| browser.call(TRY, &asked, MAX_START_TIME + longest));
-        interrupt::check()?;
-        tried.map_err(|error| trial_failure(client, &error))
-    })?;
-    let unread = |error| {
-        trial_failure(
-            client,
-            &InspectorError::Refused(format!("it answers {error}")),
-        )
-    };
-    let Tried { run, request } = serde_json::from_value(tried).map_err(unread)?;
-    let run: RunEnvelope = serde_json::from_str(&run).map_err(unread)?;
+    let mut page = TrialPage::open(server, client)?;
+    let (run, request) = page.run(client, &program.request, item.as_deref(), longest)?;
+    drop(page);
     let value = outcome::returned(&run)?;
     let what = if item.is_some() { "item" } else { "shard" };
     output::err(&format!(
@@ -107,10 +82,64 @@ pub(crate) fn run_first(
         run.duration_ms,
         output::one_line(value.get())
     ));
-    let known: Known = serde_json::from_str(&request).map_err(unread)?;
+    let known: Known = serde_json::from_str(&request).map_err(|error| unread(client, &error))?;
     program.request.seed = known.seed.or(program.request.seed.take());
     program.request.known_results = known.known_results;
     Ok(())
+}
+
+/// The JSON text of a dataset's first item.
+pub(crate) fn first_item(client: &Client, dataset: &str) -> Result<Option<String>, Failure> {
+    let first: DatasetItems = client.dataset_items(dataset, 0, 1)?;
+    Ok(first.items.first().map(|item| item.get().to_owned()))
+}
+
+/// The dashboard in a local browser.
+pub(crate) struct TrialPage {
+    browser: Engine,
+    key: Option<String>,
+}
+
+impl TrialPage {
+    pub(crate) fn open(server: &ServerArgs, client: &Client) -> Result<Self, Failure> {
+        let key = server.key()?;
+        let mut browser = Engine::browser(None)?;
+        let opened = browser.open(&format!("{}/client", client.host().with_login()));
+        interrupt::check()?;
+        opened.map_err(|error| trial_failure(client, &error))?;
+        Ok(Self { browser, key })
+    }
+
+    /// Runs the first shard, or `item`. Returns the run, and the request's JSON with that result as a known one.
+    pub(crate) fn run(
+        &mut self,
+        client: &Client,
+        request: &RunRequest,
+        item: Option<&str>,
+        longest: Duration,
+    ) -> Result<(RunEnvelope, String), Failure> {
+        let asked = json!({
+            "request": serde_json::to_string(request).expect("a request is JSON"),
+            "more": {
+                "item": item,
+                "key": self.key,
+                "longestMs": u64::try_from(longest.as_millis()).unwrap_or(u64::MAX),
+            },
+        });
+        let tried = self.browser.call(TRY, &asked, MAX_START_TIME + longest);
+        interrupt::check()?;
+        let tried = tried.map_err(|error| trial_failure(client, &error))?;
+        let unread = |error| unread(client, &error);
+        let Tried { run, request } = serde_json::from_value(tried).map_err(unread)?;
+        Ok((serde_json::from_str(&run).map_err(unread)?, request))
+    }
+}
+
+fn unread(client: &Client, error: &serde_json::Error) -> Failure {
+    trial_failure(
+        client,
+        &InspectorError::Refused(format!("it answers {error}")),
+    )
 }
 
 fn trial_failure(client: &Client, why: &InspectorError) -> Failure {

@@ -411,7 +411,7 @@ fn each_kind_of_failure_has_its_exit_code() {
             &["run", "f.js", "--reducer", "median"],
             "--reducer must be one of",
         ),
-        (&["run", "f.ts"], "devices run JavaScript"),
+        (&["run", "f.go"], "devices run JavaScript"),
         (&["map", "f.js"], "Missing --input"),
         (
             &["map", "f.js", "--input", "f.js", "--output", "out"],

@@ -7,7 +7,7 @@ use crate::outcome::{self, OutputOptions};
 use crate::program::{Program, ProgramArgs};
 use crate::resume::Bookmark;
 use crate::settings::ServerArgs;
-use crate::{interrupt, output, trial};
+use crate::{discovery, interrupt, output, trial};
 
 #[derive(Debug, clap::Args)]
 pub(crate) struct MapArgs {
@@ -42,6 +42,9 @@ pub(super) fn run(mut args: MapArgs) -> Result<(), Failure> {
     let client = args.server.checked_client()?;
     interrupt::end_with("No job was submitted yet. The same command resumes the upload".into())?;
     let uploaded = input.upload(&client, destination.path())?;
+    let first_item = || trial::first_item(&client, &uploaded.dataset.to_string());
+    discovery::add_library_files(&args.server, &client, &mut program, first_item)
+        .inspect_err(|_| input::discard(&client, uploaded.dataset))?;
     let bookmark = Bookmark::new(&client, &program.request, &uploaded.fingerprint);
     let job = match bookmark.resume(&client)? {
         Some(job) => {

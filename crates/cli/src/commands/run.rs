@@ -6,7 +6,7 @@ use crate::outcome::{self, OutputOptions};
 use crate::program::{Program, ProgramArgs};
 use crate::resume::Bookmark;
 use crate::settings::ServerArgs;
-use crate::{flags, trial};
+use crate::{discovery, flags, trial};
 
 #[derive(Debug, clap::Args)]
 pub(crate) struct RunArgs {
@@ -27,6 +27,7 @@ pub(super) fn run(args: &RunArgs) -> Result<(), Failure> {
     program.request.units = args.units;
     program.request.units_per_shard = args.units_per_shard;
     let client = args.server.checked_client()?;
+    discovery::add_library_files(&args.server, &client, &mut program, || Ok(None))?;
     let bookmark = Bookmark::new(&client, &program.request, "");
     let job = match bookmark.resume(&client)? {
         Some(job) => job,

@@ -103,7 +103,11 @@ fn upload_files(
 }
 
 /// All regular files below `root`, sorted by path. Prints a note for each kind of entry that is skipped.
-fn files_in(root: &Path, output: &Path, mut report: impl FnMut(&Path, FileError)) -> Vec<PathBuf> {
+pub(crate) fn files_in(
+    root: &Path,
+    output: &Path,
+    mut report: impl FnMut(&Path, FileError),
+) -> Vec<PathBuf> {
     let mut files = Vec::new();
     let mut skipped: BTreeMap<&str, Vec<String>> = BTreeMap::new();
     let output = resolved(output);
@@ -184,7 +188,7 @@ fn is_hidden(name: &OsStr) -> bool {
 }
 
 /// The relative path, with `/` as the separator on every platform.
-fn name_in(root: &Path, path: &Path) -> String {
+pub(crate) fn name_in(root: &Path, path: &Path) -> String {
     let inner = path.strip_prefix(root).unwrap_or(path);
     let parts = inner.iter().map(|part| part.to_string_lossy());
     parts.collect::<Vec<_>>().join("/")
