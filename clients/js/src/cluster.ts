@@ -7,6 +7,7 @@ import { Job, type Abortable, type JobOptions, type Reducer, submit } from './jo
 import { type Items, mapped } from './mapping.js';
 import { openFile, serverOfPage, variable } from './platform.js';
 import { Draft, type Files, nameOf, reducerOf } from './programs.js';
+import { bundled, isProject } from './projects.js';
 import { type Dataset, type Reading, createDataset } from './storage.js';
 import { encode } from './values.js';
 
@@ -139,6 +140,10 @@ export class Cluster {
   }
 
   async #run<Value>(program: unknown, options: RunOptions): Promise<Job<Value>> {
+    if (await isProject(program)) {
+      const dataset = options.items === undefined ? undefined : await this.#idOf(options.items, options.signal);
+      [program, options] = await bundled(program as string | URL, options, dataset, this.#http.variables());
+    }
     const { args, files = {}, items, reducer, signal, uses = {}, ...fields } = options;
     const draft = new Draft(this.#http, fields, signal);
     await draft.setProgram(program, uses, args);

@@ -54,8 +54,11 @@ export class Http {
   /** Headers that show the key. */
   readonly #shown: Readonly<Record<string, string>>;
   #hasAnswered = false;
+  /** Environment variables that lead the `cluster` command to the same server. */
+  readonly variables: () => Record<string, string>;
 
   constructor(address: string, key: string) {
+    this.variables = () => ({ CLUSTER_HOST: address, CLIENT_API_KEY: key });
     this.#base = baseOf(address);
     this.#shown = shownTo(address, key);
     if (!/^[\x20-\x7e]+$/.test(key)) {

@@ -116,14 +116,14 @@ const MODULE = /^[ \t]*export\s+(?:default\b|\{)/m;
 /** One line that ends like a program's file, and does not look like a script itself. */
 const PATH = /^(?!\s*(?:await|const|export|let|return|throw)\s)[^\n;{}=]+\.(?:[cm]?[jt]s|py|wasm)$/i;
 
-const isPath = (program: unknown): program is string | URL =>
+export const isPath = (program: unknown): program is string | URL =>
   program instanceof URL || (typeof program === 'string' && PATH.test(program));
 
 type Language = 'javascript' | 'python' | 'wasm';
 
 function languageOf(path: string): Language {
   const ending = path.split('.').at(-1)?.toLowerCase() ?? '';
-  if (ending.endsWith('ts')) throw new TypeError(`${path}: devices run JavaScript, so compile it first`);
+  if (ending.endsWith('ts')) throw new TypeError(`${path}: TypeScript is bundled only from a local file; compile it first`);
   return ending === 'py' ? 'python' : ending === 'wasm' ? 'wasm' : 'javascript';
 }
 
@@ -132,7 +132,7 @@ export function nameOf(fn: { readonly name: string }): string {
   return fn.name === '' ? 'function' : fn.name.slice(0, LONGEST_NAME);
 }
 
-async function bytesOf(content: FileContent, name: string): Promise<Bytes> {
+export async function bytesOf(content: FileContent, name: string): Promise<Bytes> {
   if (typeof content === 'string' || content instanceof URL) content = await openFile(content);
   if (content instanceof Blob) content = await content.arrayBuffer();
   if (content instanceof ArrayBuffer || content instanceof Uint8Array) return new Uint8Array(content);

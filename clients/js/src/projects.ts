@@ -1,0 +1,96 @@
+/** Programs with imports, and TypeScript. `cluster bundle` prepares them, so they run as they do from the command line. */
+
+import { openFile, serverOfPage, variable } from './platform.js';
+import { type Files, bytesOf, isPath } from './programs.js';
+import { encode } from './values.js';
+
+const TYPESCRIPT = /\.[cm]?ts$/i;
+const JAVASCRIPT = /\.[cm]?js$/i;
+/** May also match a comment or a string. The command decides whether bundling is needed. */
+const IMPORTS = /\bimport\s*[\w$*{("']|\bfrom\s*["']|\brequire\s*\(|\bexports\b/;
+const IMPORT_STATEMENT = /^import\s[^\n]*["'{];?\s*$/m;
+const LONGEST_NAME = 120;
+
+interface Options {
+  readonly args?: unknown;
+  readonly files?: Files;
+  readonly signal?: AbortSignal | undefined;
+}
+
+/** The output of `cluster bundle`. */
+interface Bundle {
+  readonly code: string;
+  /** Paths by name. */
+  readonly files: Record<string, string>;
+  readonly requires: object | null;
+}
+
+/** Whether `program` is a local file that may need bundling. */
+export async function isProject(program: unknown): Promise<boolean> {
+  if (!isPath(program) || serverOfPage() !== undefined) return false;
+  if (program instanceof URL && program.protocol !== 'file:') return false;
+  const path = program instanceof URL ? program.pathname : program;
+  return TYPESCRIPT.test(path) || (JAVASCRIPT.test(path) && IMPORTS.test(await (await openFile(program)).text()));
+}
+
+/** The program and options to submit for a project. `server` has the environment variables that name the server. */
+export async function bundled<Given extends Options>(
+  program: string | URL,
+  options: Given,
+  dataset: string | undefined,
+  server: Record<string, string>,
+): Promise<[string | URL, Given]> {
+  const [fs, os, path, url] = await Promise.all([
+    builtin<typeof import('node:fs/promises')>('fs/promises'),
+    builtin<typeof import('node:os')>('os'),
+    builtin<typeof import('node:path')>('path'),
+    builtin<typeof import('node:url')>('url'),
+  ]);
+  const entry = program instanceof URL ? url.fileURLToPath(program) : program;
+  const given = dataset === undefined ? options : { ...options, items: dataset };
+  const directory = await fs.mkdtemp(path.join(os.tmpdir(), 'cluster-bundle-'));
+  try {
+    const flags = [`--output=${directory}`, ...(dataset === undefined ? [] : [`--items=${dataset}`])];
+    const write = async (content: string | Uint8Array): Promise<string> => {
+      const file = path.join(directory, String(flags.length));
+      await fs.writeFile(file, content);
+      return file;
+    };
+    if (options.args !== undefined) flags.push(`--args-json=@${await write(await encode(options.args, 'args'))}`);
+    for (const [name, content] of Object.entries(options.files ?? {})) {
+      flags.push(`--file=${name}=${typeof content === 'string' ? content : await write(await bytesOf(content, name))}`);
+    }
+    const bundle = await runCommand(['bundle', ...flags, '--', entry], server, options.signal);
+    if (bundle === undefined) {
+      // Without the command, a self-contained program still runs.
+      if (!TYPESCRIPT.test(entry) && !IMPORT_STATEMENT.test(await fs.readFile(entry, 'utf8'))) return [program, given];
+      throw new TypeError(`${entry} needs bundling: install the cluster command, or set CLUSTER_BIN to its path`);
+    }
+    const files: Record<string, Uint8Array> = {};
+    for (const [name, file] of Object.entries(bundle.files)) files[name] = await fs.readFile(file);
+    const name = path.basename(entry).slice(-LONGEST_NAME);
+    return [bundle.code, { name, ...(bundle.requires === null ? {} : { requires: bundle.requires }), ...given, files }];
+  } finally {
+    await fs.rm(directory, { recursive: true, force: true });
+  }
+}
+
+/** Resolves with `undefined` if the command is not installed. */
+async function runCommand(args: string[], server: Record<string, string>, signal?: AbortSignal): Promise<Bundle | undefined> {
+  const { execFile } = await builtin<typeof import('node:child_process')>('child_process');
+  const options = { env: { ...process.env, ...server }, maxBuffer: 64 << 20, ...(signal === undefined ? {} : { signal }) };
+  return new Promise((resolve, reject) => {
+    execFile(variable('CLUSTER_BIN') ?? 'cluster', args, options, (error, stdout, stderr) => {
+      if (error === null) {
+        process.stderr.write(stderr);
+        resolve(JSON.parse(stdout) as Bundle);
+      } else if (error.code === 'ENOENT') resolve(undefined);
+      else reject(signal?.aborted === true ? (signal.reason as Error) : new Error(stderr.trim() || error.message));
+    });
+  });
+}
+
+/** The name is computed, so that bundlers do not look for it when they build for browsers. */
+async function builtin<Module>(name: string): Promise<Module> {
+  return (await import(/* @vite-ignore */ /* webpackIgnore: true */ `node:${name}`)) as Module;
+}
