@@ -12,7 +12,7 @@ import { promisify } from 'node:util';
 import { Browser } from './browser.mjs';
 
 export const ROOT = fileURLToPath(new URL('../..', import.meta.url));
-const BIN = process.env.CLUSTER_BIN_DIR ?? path.join(ROOT, 'target/debug');
+export const BIN = process.env.CLUSTER_BIN_DIR ?? path.join(ROOT, 'target/debug');
 const COMMAND_TIMEOUT_MS = 600_000;
 const JOIN = `(async () => {
   for (let tries = 0; document.body?.dataset.state !== 'idle'; tries += 1) {

@@ -50,6 +50,7 @@ mod pictures;
 mod plain_pages;
 mod politeness;
 mod programs;
+mod projects;
 mod quiet;
 mod refusals;
 mod restart;

@@ -1,0 +1,25 @@
+//! JavaScript projects, npm libraries and a model on two real tabs (`dev/real-programs/projects.test.mjs`).
+
+use std::process::Command;
+
+use anyhow::{Context, Result, ensure};
+use testkit::artifacts;
+
+use crate::cluster::{Cluster, KEY};
+
+#[tokio::test(flavor = "multi_thread")]
+async fn projects_run_with_their_libraries_and_models() -> Result<()> {
+    let net = Cluster::start().await?;
+    net.join_two().await?;
+    let program = artifacts::program("cluster")?;
+    let mut node = Command::new("node");
+    node.arg(artifacts::root().join("dev/real-programs/projects.test.mjs"))
+        .env("CLUSTER_BIN_DIR", program.parent().context("a directory")?)
+        .env("CLUSTER_HOST", net.server.base())
+        .env("CLIENT_API_KEY", KEY);
+    let output = tokio::task::spawn_blocking(move || node.output()).await??;
+    let stdout = String::from_utf8_lossy(&output.stdout);
+    let stderr = String::from_utf8_lossy(&output.stderr);
+    ensure!(output.status.success(), "{stdout}\n{stderr}");
+    net.close().await
+}

@@ -1,0 +1,21 @@
+// Extracts the text of each PDF file in a directory, with PDF.js.
+//
+//   npm install
+//   cluster map extract.js --input documents --output texts --output-name '{stem}.txt'
+import { GlobalWorkerOptions, getDocument } from 'pdfjs-dist';
+
+GlobalWorkerOptions.workerSrc = new URL('pdfjs-dist/build/pdf.worker.min.mjs', import.meta.url).href;
+
+export default async ({ file }) => {
+  const pdf = await getDocument({ data: file.bytes() }).promise;
+  try {
+    const pages = [];
+    for (let number = 1; number <= pdf.numPages; number += 1) {
+      const { items } = await (await pdf.getPage(number)).getTextContent();
+      pages.push(items.map(({ str, hasEOL }) => (hasEOL ? `${str}\n` : str)).join(''));
+    }
+    return pages.join('\n\n');
+  } finally {
+    await pdf.destroy();
+  }
+};
