@@ -28,7 +28,7 @@ const RUNTIME_PARTS: [&str; 2] = ["file-cache.js", "transfers.js"];
 /// The frame that job code runs in.
 const SANDBOX_DIR: &str = "worker-wasm/sandbox";
 /// The scripts that run before job code, as one function: each may use what those before it have made.
-const TRAMPOLINE: [&str; 21] = [
+const TRAMPOLINE: [&str; 25] = [
     "primordials",
     "text",
     "values",
@@ -37,13 +37,17 @@ const TRAMPOLINE: [&str; 21] = [
     "random",
     "clock",
     "guards",
+    "module-syntax",
+    "modules",
+    "workers",
+    "web",
     "compile",
     "languages",
     "shard",
     "errors",
     "outcomes",
     "binary",
-    "modules",
+    "loading",
     "rows",
     "idle",
     "replies",
