@@ -1,30 +1,117 @@
-//! Index of the workers' executors by environment.
+//! Indexes of workers by their executors and cached files.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
+use shared::ids::SessionId;
+
+use crate::candidates::decrement;
 use crate::event::Environment;
 use crate::status::Status;
 
-#[derive(Debug, Default)]
+const FIRST: SessionId = SessionId::from_bytes([0; 16]);
+const LAST: SessionId = SessionId::from_bytes([u8::MAX; 16]);
+
+/// Idle workers by environment or file list, and by their position in the queue of idle workers.
+#[derive(Debug, Default, PartialEq, Eq)]
+pub(crate) struct IdleIndex(BTreeSet<(Environment, u64, SessionId)>);
+
+impl IdleIndex {
+    /// The most recently idle come first, so that consecutive calls stay on one device.
+    pub(crate) fn get(&self, key: Environment) -> impl Iterator<Item = SessionId> {
+        let found = self.0.range((key, 0, FIRST)..=(key, u64::MAX, LAST));
+        found.rev().map(|(_, _, id)| *id)
+    }
+
+    pub(crate) fn is_empty(&self) -> bool {
+        self.0.is_empty()
+    }
+
+    fn shift(&mut self, key: Environment, id: SessionId, old: Option<u64>, new: Option<u64>) {
+        if let Some(old) = old {
+            self.0.remove(&(key, old, id));
+        }
+        self.0.extend(new.map(|new| (key, new, id)));
+    }
+}
+
+#[derive(Debug, Default, PartialEq, Eq)]
 pub(crate) struct Affinity {
-    /// The number of workers that load each environment.
+    pub(crate) idle_warm: IdleIndex,
+    pub(crate) idle_with_files: IdleIndex,
+    /// Workers that hold attempts for a costly environment and have no executor for it yet.
+    pub(crate) starting: BTreeSet<(Environment, SessionId)>,
+    /// The number of workers that load each environment, and that are warm for it.
     loading: BTreeMap<Environment, usize>,
+    warm: BTreeMap<Environment, usize>,
 }
 
 impl Affinity {
-    pub(crate) fn add_report(&mut self, status: &Status) {
+    /// Indexes a worker's report. `idle` is its position in the queue of idle workers.
+    pub(crate) fn add_report(&mut self, id: SessionId, status: &Status, idle: Option<u64>) {
         for environment in status.loading() {
             *self.loading.entry(*environment).or_default() += 1;
         }
+        for (environment, _) in status.warm() {
+            *self.warm.entry(*environment).or_default() += 1;
+        }
+        self.move_idle(id, status, None, idle);
     }
 
-    pub(crate) fn remove_report(&mut self, status: &Status) {
+    pub(crate) fn remove_report(&mut self, id: SessionId, status: &Status, idle: Option<u64>) {
         for environment in status.loading() {
-            crate::candidates::decrement(&mut self.loading, *environment);
+            decrement(&mut self.loading, *environment);
         }
+        for (environment, _) in status.warm() {
+            decrement(&mut self.warm, *environment);
+        }
+        self.move_idle(id, status, idle, None);
+    }
+
+    /// Follows a worker's move in the queue of idle workers.
+    pub(crate) fn move_idle(
+        &mut self,
+        id: SessionId,
+        status: &Status,
+        old: Option<u64>,
+        new: Option<u64>,
+    ) {
+        if old == new {
+            return;
+        }
+        for (environment, _) in status.warm() {
+            self.idle_warm.shift(*environment, id, old, new);
+        }
+        for files in status.files() {
+            self.idle_with_files.shift(*files, id, old, new);
+        }
+    }
+
+    pub(crate) fn move_starting(
+        &mut self,
+        id: SessionId,
+        old: &[Environment],
+        new: &[Environment],
+    ) {
+        for environment in old {
+            self.starting.remove(&(*environment, id));
+        }
+        self.starting.extend(new.iter().map(|it| (*it, id)));
+    }
+
+    pub(crate) fn starting(&self, environment: Environment) -> impl Iterator<Item = SessionId> {
+        let found = self
+            .starting
+            .range((environment, FIRST)..=(environment, LAST));
+        found.map(|(_, id)| *id)
     }
 
     pub(crate) fn loading(&self, environment: Environment) -> usize {
         self.loading.get(&environment).copied().unwrap_or(0)
+    }
+
+    /// Whether a worker gets none of an environment's shards until it has loaded, because others can run
+    /// them sooner.
+    pub(crate) fn defers(&self, status: &Status, environment: Environment) -> bool {
+        status.is_only_loading(environment) && self.warm.contains_key(&environment)
     }
 }

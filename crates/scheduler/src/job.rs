@@ -37,7 +37,9 @@ use crate::rounds::Round;
 use crate::run_times::RunTimes;
 use crate::session::Session;
 use crate::speed::Speed;
+use crate::start_cost::StartCost;
 use crate::trust::Trust;
+use crate::usage::Home;
 use delta::Batch;
 use results::given_up;
 use share::Shared;
@@ -74,6 +76,8 @@ pub(crate) struct Job {
     pub(crate) idle_round: Round<(u64, SessionId)>,
     pub(crate) exclusions: Exclusions,
     pub(crate) environment: Environment,
+    pub(crate) files: Option<Environment>,
+    pub(crate) start: StartCost,
     /// `None` if results are accepted unchecked.
     checks: Option<Box<Checks>>,
     /// Executor crashes per worker.
@@ -162,6 +166,8 @@ impl Job {
             idle_round: Round::default(),
             exclusions: Exclusions::new(outline.memory_mb),
             environment: outline.environment,
+            files: outline.files,
+            start: StartCost::estimated(outline.start_ms),
             checks: Checks::new(outline.redundancy, &outline.known, outline.language),
             deaths: BTreeMap::new(),
             uncompiled: Vec::new(),
@@ -380,6 +386,24 @@ impl Job {
             .excludes(&session.worker, session.status.limits())
     }
 
+    /// Its environment, if starting an executor for it is costly.
+    pub(crate) fn costly_environment(&self) -> Option<Environment> {
+        self.start.is_costly().then_some(self.environment)
+    }
+
+    /// Whether the worker must finish a costly start before it can run the job.
+    pub(crate) fn needs_start_on(&self, session: &Session) -> bool {
+        self.start.is_costly() && session.status.lacks(self.environment)
+    }
+
+    pub(crate) const fn home(&self) -> Home {
+        Home {
+            owner: self.owner,
+            environment: self.environment,
+            weight: self.weight(),
+        }
+    }
+
     /// Its weight in the fair queue.
     pub(crate) const fn weight(&self) -> u64 {
         self.policy.priority.weight() as u64
@@ -395,7 +419,7 @@ impl Job {
         has_none && self.reducer.as_ref().is_some_and(Reducer::keeps_rows)
     }
 
-    const fn is_open(&self) -> bool {
+    pub(crate) const fn is_open(&self) -> bool {
         !self.is_ending && !self.is_paused && !self.is_over_quota
     }
 

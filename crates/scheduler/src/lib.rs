@@ -31,9 +31,11 @@ mod run_times;
 mod scheduler;
 mod session;
 mod speed;
+mod start_cost;
 mod status;
 mod timers;
 mod trust;
+mod usage;
 mod watched;
 
 pub use config::SchedulerConfig;

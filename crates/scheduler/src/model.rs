@@ -1,9 +1,9 @@
 //! Model test: the scheduler in a simulated cluster, against a naive reference.
 //!
 //! A schedule is a random cluster history in virtual time. Devices join, disconnect, return, freeze, reload,
-//! refuse, lie and leave; commits are slow, fail, are rejected or have an unknown outcome; the server
-//! restarts. Invariants I1, I2, I3 and I7 of `ARCHITECTURE.md` are checked after each step. Then the faults
-//! stop and every job must end (I5).
+//! refuse, lie, report arbitrary executors and limits, and leave; commits are slow, fail, are rejected or have
+//! an unknown outcome; the server restarts. Invariants I1, I2, I3 and I7 of `ARCHITECTURE.md` are checked after
+//! each step. Then the faults stop and every job must end (I5).
 //!
 //! A schedule is determined by its seed. Add a failing seed as a line of `tests/seeds.txt`, which is always
 //! run. `MODEL_FIRST_SEED` and `MODEL_SCHEDULES` select other seeds, and `MODEL_LOG` prints every event and
@@ -35,7 +35,9 @@ fn kept_schedules_hold() {
         .lines()
         .filter(|line| !line.is_empty() && !line.starts_with('#'));
     for seed in seeds {
-        run(seed.parse().unwrap());
+        for has_reports in [false, true] {
+            run_with(seed.parse().unwrap(), has_reports);
+        }
     }
 }
 
@@ -88,7 +90,11 @@ fn has_failed(seed: u64) -> bool {
 
 /// Runs a schedule to its end. Gives a digest of all that the scheduler said.
 fn run(seed: u64) -> [u8; 32] {
-    let mut world = World::new(seed);
+    run_with(seed, true)
+}
+
+fn run_with(seed: u64, has_reports: bool) -> [u8; 32] {
+    let mut world = World::new(seed, has_reports);
     world.live();
     world.settle_down();
     world.trace()

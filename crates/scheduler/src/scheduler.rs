@@ -20,7 +20,9 @@ mod runs;
 mod shares;
 mod speculation;
 mod suspects;
+mod switching;
 mod tickets;
+mod warm_workers;
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -32,7 +34,8 @@ use shared::time::Millis;
 use crate::assignment_batch::AssignmentBatch;
 use crate::config::SchedulerConfig;
 use crate::event::{
-    Command, Effect, Event, HeldShard, JobOutline, JobProgress, JobView, QuotaExceeded, WorkerView,
+    Command, Effect, Environment, Event, HeldShard, JobOutline, JobProgress, JobView,
+    QuotaExceeded, WorkerView,
 };
 use crate::job::Job;
 use crate::ledger::Uncommitted;
@@ -60,6 +63,8 @@ pub struct Scheduler {
     config: SchedulerConfig,
     nonces: Nonces,
     now: Millis,
+    /// Serial number of the first batch that this step assigns.
+    first_serial: u64,
     /// No worker is declared lost or late before this time.
     timeouts_deferred_until: Millis,
     jobs: Watched<JobId, Job>,
@@ -75,6 +80,8 @@ pub struct Scheduler {
     suspected_round: Round<JobId>,
     clearing_round: Round<(u64, SessionId)>,
     loaded_round: Round<(u64, SessionId)>,
+    /// Scan cursor for workers whose attempts wait for an executor to start.
+    starting_round: Round<(Environment, SessionId)>,
     /// The last work-stealing scan found nothing; the next one waits for the timer.
     is_balanced: bool,
     /// Scan cursor for jobs that can claim more shards.
@@ -96,6 +103,7 @@ impl Scheduler {
             config,
             nonces: Nonces::new(seed),
             now: Millis::default(),
+            first_serial: 0,
             timeouts_deferred_until: Millis::default(),
             jobs: Watched::default(),
             sessions: Watched::default(),
@@ -107,6 +115,7 @@ impl Scheduler {
             suspected_round: Round::default(),
             clearing_round: Round::default(),
             loaded_round: Round::default(),
+            starting_round: Round::default(),
             is_balanced: false,
             claiming_round: Round::default(),
             speculating: BTreeSet::new(),
@@ -132,6 +141,8 @@ impl Scheduler {
     /// Events for unknown sessions and jobs are ignored: they may have raced with the effect that ended them.
     pub fn step(&mut self, now: Millis, event: Event) -> Vec<Effect> {
         self.now = self.now.max(now);
+        self.queues.usage.set_time(self.now);
+        self.first_serial = self.nonces.peek().1;
         self.note_stall();
         self.handle(event);
         while let Some(timer) = self.timers.pop_due(self.now) {
@@ -412,6 +423,7 @@ impl Scheduler {
             let at = self.now.plus(self.config.reclaim_ms);
             self.timers.set(Timer::Reclaim(id), at);
         }
+        self.queues.usage.add_job(job.home());
         self.jobs.insert(id, job);
     }
 }

@@ -11,11 +11,12 @@ use shared::wire::{Disposition, Held};
 
 use crate::assignment_batch::{AssignmentBatch, Slot, SlotState, attempt};
 use crate::candidates::Limits;
-use crate::event::{Owner, VoterId};
+use crate::event::{Environment, Owner, VoterId};
 use crate::pending_shards::Lost;
 use crate::rounds::{JobsRound, Round};
 use crate::speed::{Latency, Speed};
 use crate::status::Status;
+use crate::usage::Home;
 
 /// Maximum revoked attempts whose results may still count; the oldest are dropped first. A worker keeps no
 /// more results than this.
@@ -38,6 +39,8 @@ pub(crate) const FULL: u64 = 1_000_000;
 pub(crate) struct Share {
     /// The job's owner.
     pub(crate) owner: Owner,
+    /// The job's environment, if its start is costly.
+    pub(crate) environment: Option<Environment>,
     /// Attempts that the worker holds.
     pub(crate) held: u32,
     pub(crate) speed: Speed,
@@ -110,6 +113,10 @@ pub(crate) struct QueuePositions {
     /// Its limits in the list of active workers; `None` while it gets no work.
     pub(crate) limits: Option<Limits>,
     pub(crate) is_out_of_data: bool,
+    /// The home that its busy slots are charged to, and their number.
+    pub(crate) home: Option<(Home, u32)>,
+    /// Its entries in the index of starting workers.
+    pub(crate) starting: Vec<Environment>,
     /// The load charged to each owner.
     pub(crate) loads: Vec<(Owner, u64)>,
 }
@@ -137,6 +144,11 @@ pub(crate) struct Session {
     pub(crate) unproved: Unproved,
     pub(crate) latency: Latency,
     pub(crate) status: Status,
+    /// The costly environment that it works in, and that one's start time in milliseconds.
+    pub(crate) home: Option<Home>,
+    pub(crate) home_start_ms: u64,
+    /// The environment that it last switched to, and the time before which it does not switch again.
+    pub(crate) stay: Option<(Environment, Millis)>,
     /// Start of its current work: the last result, or the first assignment after being idle.
     pub(crate) busy_since: Millis,
     pub(crate) places: QueuePositions,
@@ -173,6 +185,9 @@ impl Session {
             unproved: Unproved::default(),
             latency: Latency::default(),
             status: Status::default(),
+            home: None,
+            home_start_ms: 0,
+            stay: None,
             busy_since: now,
             places: QueuePositions::default(),
             jobs_round: JobsRound::default(),
@@ -222,6 +237,21 @@ impl Session {
     /// Whether it holds an attempt of the job.
     pub(crate) fn holds(&self, job: JobId) -> bool {
         self.shares.get(&job).is_some_and(|share| share.held > 0)
+    }
+
+    /// For each job whose attempts wait for a costly start: its environment, and their number.
+    pub(crate) fn starting(&self) -> impl Iterator<Item = (Environment, u32)> {
+        let held = self.shares.values().filter(|share| share.held > 0);
+        held.filter_map(|share| Some((share.environment?, share.held)))
+            .filter(|(environment, _)| self.status.lacks(*environment))
+    }
+
+    /// Forgets a job that has ended, and the home if no other job is in it.
+    pub(crate) fn remove_share(&mut self, job: JobId) {
+        self.shares.remove(&job);
+        let mut shares = self.shares.values();
+        self.home
+            .take_if(|home| shares.all(|it| it.environment != Some(home.environment)));
     }
 
     /// The job of which it holds the most.

@@ -9,7 +9,7 @@ use crate::event::{Environment, WorkerStatus};
 /// Maximum entries kept of each list in a report, which bounds the cost of a lookup.
 const MAX_ENTRIES: usize = 64;
 
-/// The last report. A worker that never reports has no limits and no warm executors.
+/// The last report. A worker that never reports has no limits, and is scheduled without affinity.
 #[derive(Debug, Default)]
 pub(crate) struct Status {
     report: Option<Box<WorkerStatus>>,
@@ -18,7 +18,8 @@ pub(crate) struct Status {
 }
 
 impl Status {
-    pub(crate) fn replace(&mut self, mut report: Box<WorkerStatus>, now: Millis) {
+    /// Returns the previous status.
+    pub(crate) fn replace(&mut self, mut report: Box<WorkerStatus>, now: Millis) -> Self {
         if !self.loading().is_empty() {
             self.loaded_at = Some(now);
         }
@@ -29,7 +30,10 @@ impl Status {
             list.dedup();
         }
         report.uploading.truncate(MAX_ENTRIES);
-        self.report = Some(report);
+        Self {
+            report: self.report.replace(report),
+            loaded_at: None,
+        }
     }
 
     pub(crate) fn limits(&self) -> Limits {
@@ -47,13 +51,28 @@ impl Status {
         self.report.as_ref().map_or(&[], |report| &report.loading)
     }
 
-    pub(crate) fn is_warm(&self, environment: Environment) -> bool {
-        self.warm().iter().any(|(warm, _)| *warm == environment)
+    pub(crate) fn files(&self) -> &[Environment] {
+        self.report.as_ref().map_or(&[], |report| &report.files)
+    }
+
+    pub(crate) const fn is_reported(&self) -> bool {
+        self.report.is_some()
+    }
+
+    /// The measured start time of a warm environment, in milliseconds.
+    pub(crate) fn start_ms(&self, environment: Environment) -> Option<u32> {
+        let found = self.warm().iter().find(|(warm, _)| *warm == environment);
+        found.map(|(_, ms)| *ms)
+    }
+
+    /// Whether the worker is known to have no executor for the environment.
+    pub(crate) fn lacks(&self, environment: Environment) -> bool {
+        self.is_reported() && self.start_ms(environment).is_none()
     }
 
     /// Whether the environment is loading, and no executor can run its shards meanwhile.
     pub(crate) fn is_only_loading(&self, environment: Environment) -> bool {
-        self.loading().contains(&environment) && !self.is_warm(environment)
+        self.loading().contains(&environment) && self.lacks(environment)
     }
 
     /// Whether the worker spends time on the job that is not run time.

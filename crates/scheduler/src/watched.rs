@@ -55,6 +55,11 @@ impl<K: Copy + Ord, V> Watched<K, V> {
         self.all.remove(&id)
     }
 
+    /// The changed entries.
+    pub(crate) fn changed(&self) -> impl Iterator<Item = &V> {
+        self.changed.iter().filter_map(|id| self.all.get(id))
+    }
+
     /// Visits the changed entries, which stay marked.
     pub(crate) fn for_each_changed(&mut self, mut look: impl FnMut(&mut V)) {
         let Self { all, changed } = self;

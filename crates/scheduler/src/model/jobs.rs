@@ -9,10 +9,12 @@ use shared::reduce::{Collect, Reducer, ReducerState, Sum};
 use shared::wire::{ResultStatus, ShardResult};
 
 use super::rng::{Rng, mix};
-use crate::{JobEnd, JobKind, JobOutline, SchedulerConfig};
+use crate::{Environment, JobEnd, JobKind, JobOutline, SchedulerConfig};
 
 /// Shards of a job where a device is mute: each may wait for it.
 const MUTE_SHARDS: u64 = 40;
+
+pub(super) const ENVIRONMENTS: u64 = 3;
 
 /// What a job does.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -246,6 +248,11 @@ impl Spec {
         }
     }
 
+    /// One of a few, so that jobs share them.
+    pub(super) fn environment(&self) -> Environment {
+        Environment((self.salt % ENVIRONMENTS).into())
+    }
+
     /// The job as just submitted.
     pub(super) fn outline(&self, config: &SchedulerConfig) -> JobOutline {
         JobOutline {
@@ -260,10 +267,10 @@ impl Spec {
             owner: crate::Owner::default(),
             timeout_ms: self.timeout_ms,
             max_held: u32::MAX,
-            environment: crate::Environment(self.salt.into()),
-            files: None,
-            start_ms: 0,
-            memory_mb: 0,
+            environment: self.environment(),
+            files: (self.salt & 8 == 0).then(|| self.environment()),
+            start_ms: [0, 0, 200, 5_000][(self.salt >> 4) as usize % 4],
+            memory_mb: [0, 600][(self.salt >> 6) as usize % 2],
             seq: 0,
             completed: RangeSetBlaze::new(),
             failed_shards: 0,

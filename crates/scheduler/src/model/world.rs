@@ -10,11 +10,12 @@ use shared::wire::{RefusalReason, Refused, ResultBatch, ResultRow};
 
 use super::checks::Checks;
 use super::device::{Device, Inbound, Work};
-use super::jobs::Spec;
+use super::jobs::{ENVIRONMENTS, Spec};
 use super::rng::Rng;
 use super::store::{Rejection, Store};
 use crate::{
-    Command, Effect, Event, JobView, Network, Profile, Scheduler, SchedulerConfig, VoterId,
+    Command, Effect, Environment, Event, JobView, Network, Profile, Scheduler, SchedulerConfig,
+    VoterId, WorkerStatus,
 };
 
 /// Steps between two looks into the machine.
@@ -47,6 +48,9 @@ pub(super) struct World {
     fate: Rng,
     /// Chance that a job is refused by the store from a step on, in percent.
     refusals: u64,
+    /// Source of status reports, and the chance of one per step in percent.
+    reports: Rng,
+    reporting: u64,
     now: Millis,
     config: SchedulerConfig,
     weather: Weather,
@@ -67,7 +71,8 @@ pub(super) struct World {
 }
 
 impl World {
-    pub(super) fn new(seed: u64) -> Self {
+    /// Kept schedules run without `has_reports` too, as they did when they failed.
+    pub(super) fn new(seed: u64, has_reports: bool) -> Self {
         let mut rng = Rng::new(seed);
         let mut fate = Rng::new(!seed);
         let config = SchedulerConfig {
@@ -116,6 +121,12 @@ impl World {
             devices,
             refusals: fate.pick(&[0, 0, 0, 1]),
             fate,
+            reports: Rng::new(seed.rotate_left(16)),
+            reporting: if has_reports && seed.is_multiple_of(2) {
+                10
+            } else {
+                0
+            },
             now: Millis(1),
             scheduler: Scheduler::new([0; 32], config),
             config,
@@ -140,6 +151,9 @@ impl World {
             self.let_time_pass();
             if self.fate.percent(self.refusals) {
                 self.some_job_is_refused();
+            }
+            if self.reports.percent(self.reporting) {
+                self.some_device_reports();
             }
             match self.rng.below(100) {
                 0..5 => self.submit(),
@@ -352,6 +366,63 @@ impl World {
             let job = self.fate.pick(&jobs);
             let refusal = self.fate.pick(&[Rejection::Results, Rejection::Everything]);
             self.store.begin_to_refuse(job, refusal);
+        }
+    }
+
+    fn some_device_reports(&mut self) {
+        let index = self.reports.below(self.devices.len() as u64) as usize;
+        let mut status = self.random_status();
+        status.loading = self.some_environments();
+        status.uploading = self
+            .specs
+            .keys()
+            .copied()
+            .filter(|_| self.reports.percent(10))
+            .collect();
+        status.memory_mb = self.reports.pick(&[100, 4_096, 4_096]);
+        status.data_left = Some(self.reports.below(3));
+        self.report(index, status);
+        let device = &mut self.devices[index];
+        if let Some(session) = device
+            .session
+            .filter(|_| device.is_joined && self.reports.percent(20))
+        {
+            let refusals = device.drop_waiting(5).into_iter().map(|range| Refused {
+                range: Some(range),
+                reason: RefusalReason::DataLimit,
+            });
+            let refusals = refusals.collect();
+            device
+                .outbox
+                .push_back(Event::Refused { session, refusals });
+        }
+    }
+
+    /// Executors and files that have nothing to do with what the device runs, and no limits.
+    fn random_status(&mut self) -> Box<WorkerStatus> {
+        let start_ms = self.reports.pick(&[0, 900, u32::MAX]);
+        let warm = self.some_environments().into_iter();
+        Box::new(WorkerStatus {
+            warm: warm.map(|it| (it, start_ms)).collect(),
+            loading: Vec::new(),
+            files: self.some_environments(),
+            uploading: Vec::new(),
+            memory_mb: 4_096,
+            data_left: None,
+        })
+    }
+
+    fn some_environments(&mut self) -> Vec<Environment> {
+        let chosen = (0..ENVIRONMENTS).filter(|_| self.reports.percent(40));
+        chosen.map(|it| Environment(it.into())).collect()
+    }
+
+    fn report(&mut self, index: usize, status: Box<WorkerStatus>) {
+        let device = &mut self.devices[index];
+        if let Some(session) = device.session.filter(|_| device.is_connected) {
+            device
+                .outbox
+                .push_back(Event::WorkerStatus { session, status });
         }
     }
 
@@ -599,6 +670,14 @@ impl World {
                     self.devices[index].outbox.push_back(event);
                 }
                 Some(_) | None => self.connect(index),
+            }
+            if self.reporting > 0 {
+                // A rise of the data limit lifts the exclusions.
+                for data_left in [Some(0), None] {
+                    let mut status = self.random_status();
+                    status.data_left = data_left;
+                    self.report(index, status);
+                }
             }
         }
     }

@@ -11,6 +11,7 @@ use shared::limits::BATCH_TARGET_MS;
 
 use super::Scheduler;
 use crate::assignment_batch::attempt;
+use crate::job::Job;
 use crate::pending_shards::Holder;
 use crate::session::Session;
 use crate::timers::Timer;
@@ -72,6 +73,8 @@ impl Scheduler {
         if waits_ms < MIN_STEAL_WAIT_MS {
             return false;
         }
+        // An estimate that has already been exceeded must not keep cold workers away for ever.
+        let waits_ms = waits_ms.max(self.now.since(giver.busy_since));
         let takers: Vec<&Session> = idle
             .iter()
             .filter_map(|(_, idle)| self.sessions.get(idle))
@@ -79,7 +82,7 @@ impl Scheduler {
         let free: u32 = takers.iter().map(|it| it.slots - it.busy_slots()).sum();
         let queued = giver.queued();
         let count = queued.min(free.max(queued.div_ceil(2)));
-        let moved = self.last_queued(id, giver, &takers, count as usize);
+        let moved = self.last_queued(id, giver, &takers, count as usize, waits_ms);
         for holder in &moved {
             self.take_back(*holder);
             self.revoke(*holder);
@@ -97,6 +100,7 @@ impl Scheduler {
         giver: &Session,
         takers: &[&Session],
         count: usize,
+        waits_ms: u64,
     ) -> Vec<Holder> {
         let mut leaves: Vec<_> = giver.leaves.iter().collect();
         leaves.sort_unstable_by_key(|(_, leaf)| Reverse(leaf.serial));
@@ -108,9 +112,9 @@ impl Scheduler {
             .filter(|(_, leaf, (index, slot))| {
                 slot.running_since().is_none()
                     && self.now.since(leaf.sent) >= MIN_STEAL_WAIT_MS
-                    && leaf
-                        .segment(*index)
-                        .is_some_and(|(job, _)| self.may_any_take(takers, job, slot.shard))
+                    && leaf.segment(*index).is_some_and(|(job, _)| {
+                        self.may_any_take(takers, job, slot.shard, waits_ms)
+                    })
             })
             .take(count)
             .map(|(nonce, _, (index, _))| Holder {
@@ -120,16 +124,26 @@ impl Scheduler {
             .collect()
     }
 
-    /// Whether one of the idle workers may run a shard that another one has.
-    fn may_any_take(&self, takers: &[&Session], job: JobId, shard: u64) -> bool {
+    /// Whether one of the idle workers may run a shard that another one has, and could start it within
+    /// `waits_ms`.
+    fn may_any_take(&self, takers: &[&Session], job: JobId, shard: u64, waits_ms: u64) -> bool {
         self.jobs.get(&job).is_some_and(|job| {
-            let voters = job.pending_shards.voters(shard);
-            let candidates = job.candidates(&self.queues.active);
-            takers.iter().any(|taker| {
-                !job.excludes(taker)
-                    && !job.pending_shards.was_tried_by(shard, &taker.worker)
-                    && candidates.may_get(taker.identity(), &[], voters)
-            })
+            let is_sooner = |taker: &Session| {
+                let is_deferred = self.queues.affinity.defers(&taker.status, job.environment);
+                !job.needs_start_on(taker) || (job.start.ms() < waits_ms && !is_deferred)
+            };
+            takers
+                .iter()
+                .any(|it| is_sooner(it) && self.may_take(it, job, shard))
         })
+    }
+
+    /// Whether a worker may run a shard that another one has.
+    pub(super) fn may_take(&self, taker: &Session, job: &Job, shard: u64) -> bool {
+        let voters = job.pending_shards.voters(shard);
+        let candidates = job.candidates(&self.queues.active);
+        !job.excludes(taker)
+            && !job.pending_shards.was_tried_by(shard, &taker.worker)
+            && candidates.may_get(taker.identity(), &[], voters)
     }
 }

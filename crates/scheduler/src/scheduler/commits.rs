@@ -172,7 +172,7 @@ impl Scheduler {
             }
             session.put_leaf(nonce, leaf);
         }
-        session.shares.remove(&job);
+        session.remove_share(job);
         for attempt in held {
             self.revoke(Holder {
                 session: id,

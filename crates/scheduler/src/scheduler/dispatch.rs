@@ -1,8 +1,8 @@
 //! Dispatch: matching queued sessions with the shards of queued jobs.
 //!
-//! Sessions with an idle slot are served first, oldest first, then those that could hold more. Each kind has
-//! its own queue, so ten thousand idle workers cost nothing while there is no work, and neither do jobs
-//! without work.
+//! Sessions with an idle slot are served first (warm ones, then the oldest), then those that could hold more.
+//! Each kind has its own queue, so ten thousand idle workers cost nothing while there is no work, and neither
+//! do jobs without work.
 
 use std::collections::BTreeSet;
 use std::ops::Bound;
@@ -31,12 +31,14 @@ impl Scheduler {
         if !self.uncommitted.is_too_much(self.now) {
             self.serve_suspects();
             self.serve_idle();
+            self.relieve_starting();
             self.serve_wanting();
         }
         self.balance();
     }
 
     pub(super) fn serve_idle(&mut self) {
+        self.serve_warm();
         self.serve(|queues| &queues.idle, self.config.looks);
     }
 
@@ -64,7 +66,7 @@ impl Scheduler {
     }
 
     /// Gives a worker as many batches as it should get. Returns whether it got any.
-    fn serve_session(&mut self, id: SessionId) -> bool {
+    pub(super) fn serve_session(&mut self, id: SessionId) -> bool {
         let mut leaves = 0;
         while leaves < MAX_LEAVES && self.assign_leaf(id) {
             leaves += 1;
@@ -86,11 +88,8 @@ impl Scheduler {
         let leaf = AssignmentBatch::new(serial, self.now, session.held() == 0);
         let mut filling = Filling::new(leaf, session.fill());
         let Queues { jobs, slots, .. } = &self.queues;
-        for job in jobs.look(&mut session.jobs_round, self.config.looks, *slots) {
-            if filling.jobs.len() < MAX_JOBS_PER_LEAF {
-                self.fill_from(id, job, &mut filling);
-            }
-        }
+        let jobs = jobs.look(&mut session.jobs_round, self.config.looks, *slots);
+        self.fill(id, &jobs, &mut filling);
         if filling.jobs.is_empty() {
             return false;
         }
@@ -109,7 +108,9 @@ impl Scheduler {
             for (assignment, capacity) in filling.jobs.iter().zip(filling.capacities) {
                 let share = session.shares.entry(assignment.job).or_default();
                 share.capacity = capacity;
-                share.owner = self.jobs[&assignment.job].owner;
+                let job = &self.jobs[&assignment.job];
+                share.owner = job.owner;
+                share.environment = job.costly_environment();
             }
         }
         self.watch_leases(id);
@@ -121,23 +122,33 @@ impl Scheduler {
         if let Some(job) = self.jobs.change(job_id) {
             job.mark_started();
             job.members.insert(id);
+            if job.start.is_costly()
+                && let Some(session) = self.sessions.change(id)
+            {
+                session.home = Some(job.home());
+            }
             self.outbox.job_changed(job_id);
         }
     }
 
-    /// Adds shards of a job to a batch.
-    fn fill_from(&mut self, id: SessionId, job_id: JobId, filling: &mut Filling) {
+    /// Adds shards of a job to a batch. Returns whether there were any.
+    pub(super) fn fill_from(
+        &mut self,
+        id: SessionId,
+        job_id: JobId,
+        filling: &mut Filling,
+    ) -> bool {
         let (nonce, _) = self.nonces.peek();
         let (Some(session), Some(job)) = (self.sessions.get(&id), self.jobs.get(&job_id)) else {
-            return;
+            return false;
         };
         let capacity = capacity(session, job, &self.trust);
         let count = wanted(session, job, capacity, filling, self.queues.slots);
-        if count == 0 {
-            return;
+        if count == 0 || filling.jobs.len() == MAX_JOBS_PER_LEAF {
+            return false;
         }
         let Some(job) = self.jobs.change(job_id) else {
-            return;
+            return false;
         };
         let holder = |index: u32| Holder {
             session: id,
@@ -147,10 +158,11 @@ impl Scheduler {
         let places = first..first + count;
         let issued = job.issue(places, session.identity(), &self.queues.active, holder);
         if issued.is_empty() {
-            return;
+            return false;
         }
         self.queues.place_job(job, true);
         filling.add(job_id, capacity, &issued, self.now);
         self.note_handed_out(id, job_id);
+        true
     }
 }

@@ -75,6 +75,20 @@ pub(super) fn capacity(session: &Session, job: &Job, trust: &Trust) -> u32 {
     }
 }
 
+/// See [`speed::guided`].
+pub(super) fn guided(session: &Session, job: &Job, remaining: u64, all_slots: u64) -> u32 {
+    let own_us = session
+        .shares
+        .get(&job.id)
+        .and_then(|it| it.speed.shard_us());
+    speed::guided(
+        remaining,
+        (session.slots, all_slots),
+        own_us,
+        session.latency,
+    )
+}
+
 /// How many more attempts of the job the worker should get into the leaf that is being filled.
 pub(super) fn wanted(
     session: &Session,
@@ -89,14 +103,8 @@ pub(super) fn wanted(
     }
     let added = filling.leaf.len();
     let held = share.map_or(0, |share| share.held);
-    let own_us = share.and_then(|share| share.speed.shard_us());
-    let guided = speed::guided(
-        job.pending_shards.remaining(),
-        (session.slots, all_slots),
-        own_us,
-        session.latency,
-    );
-    let most = capacity.min(guided);
+    let remaining = job.pending_shards.remaining();
+    let most = capacity.min(guided(session, job, remaining, all_slots));
     let is_idle = session.held() + added < session.slots;
     if !is_idle && 2 * held > most {
         return 0;

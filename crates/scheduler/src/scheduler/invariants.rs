@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use shared::ids::{JobId, SessionId};
 
 use super::Scheduler;
+use crate::affinity::Affinity;
 use crate::assignment_batch::{Slot, SlotState, attempt};
 use crate::pending_shards::Holder;
 use crate::session::{FULL, Session};
@@ -24,6 +25,7 @@ impl Scheduler {
         }
         assert_eq!(self.workers.len(), self.sessions.len());
         self.check_queues();
+        self.check_affinity();
         let (held, taken) = self.attempts_by_job();
         for (id, job) in self.jobs.iter() {
             let none = BTreeMap::new();
@@ -50,6 +52,7 @@ impl Scheduler {
     /// Nothing is kept of jobs that are over, and little of sessions.
     pub(crate) fn check_nothing_is_left(&self) {
         assert!(self.jobs.is_empty());
+        assert!(self.queues.usage.is_empty(), "{:?}", self.queues.usage);
         assert_eq!(self.uncommitted.bytes(), 0);
         for session in self.sessions.values() {
             assert!(session.leaves.is_empty(), "{:?}", session.leaves);
@@ -91,6 +94,18 @@ impl Scheduler {
             }
         }
         (held, taken)
+    }
+
+    fn check_affinity(&self) {
+        let mut expected = Affinity::default();
+        for (id, session) in self.sessions.iter() {
+            expected.add_report(*id, &session.status, session.places.idle);
+            let starting: Vec<_> = session.starting().map(|(it, _)| it).collect();
+            expected.move_starting(*id, &[], &starting);
+        }
+        assert_eq!(self.queues.affinity, expected);
+        let out_of_data = self.sessions.values().filter(|it| it.is_out_of_data());
+        assert_eq!(self.queues.active.out_of_data, out_of_data.count());
     }
 
     fn check_queues(&self) {

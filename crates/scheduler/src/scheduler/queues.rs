@@ -9,6 +9,7 @@ use crate::candidates::Active;
 use crate::fair_queue::{FairQueue, move_place};
 use crate::job::Job;
 use crate::session::{QueuePositions, Session};
+use crate::usage::Usage;
 
 /// The scheduler's queues. Each entry is a sequence stamp and an ID.
 #[derive(Debug, Default)]
@@ -40,6 +41,7 @@ pub(crate) struct Queues {
     /// These workers.
     pub(super) active: Active,
     pub(super) affinity: Affinity,
+    pub(super) usage: Usage,
 }
 
 impl Queues {
@@ -57,6 +59,7 @@ impl Queues {
         self.suspected.remove(&job.id);
         self.claimable.remove(&job.id);
         self.jobs.remove(job);
+        self.usage.remove_job(job.home());
     }
 
     pub(super) fn remove_session(&mut self, id: SessionId, session: &Session) {
@@ -74,7 +77,10 @@ impl Queues {
             self.active.remove(&session.worker);
         }
         self.active.out_of_data -= usize::from(places.is_out_of_data);
-        self.affinity.remove_report(&session.status);
+        self.affinity
+            .remove_report(id, &session.status, places.idle);
+        self.affinity.move_starting(id, &places.starting, &[]);
+        self.usage.replace(places.home, None);
     }
 
     /// Repositions a job, moving it back if it `was_served`.
@@ -112,9 +118,19 @@ impl Queues {
             },
             limits: session.is_active().then(|| session.status.limits()),
             is_out_of_data: session.is_out_of_data(),
+            home: session
+                .home
+                .filter(|_| session.is_connected && session.held() > 0)
+                .map(|home| (home, session.busy_slots())),
+            starting: session.starting().map(|(it, _)| it).collect(),
             loads: session.loads().collect(),
         };
         self.jobs.replace_loads(&old.loads, &new.loads);
+        self.usage.replace(old.home, new.home);
+        self.affinity
+            .move_starting(id, &old.starting, &new.starting);
+        self.affinity
+            .move_idle(id, &session.status, old.idle, new.idle);
         move_place(&mut self.idle, id, old.idle, new.idle);
         move_place(&mut self.wanting, id, old.wanting, new.wanting);
         move_place(&mut self.backlog, id, old.backlog, new.backlog);

@@ -32,9 +32,18 @@ impl Scheduler {
                 self.outbox.job_changed(job.id);
             }
         }
-        self.queues.affinity.remove_report(&session.status);
-        session.status.replace(report, self.now);
-        self.queues.affinity.add_report(&session.status);
+        let previous = session.status.replace(report, self.now);
+        let (affinity, idle) = (&mut self.queues.affinity, session.places.idle);
+        affinity.remove_report(id, &previous, idle);
+        affinity.add_report(id, &session.status, idle);
+        for job in session.shares.keys() {
+            if let Some(job) = self.jobs.unnoted(*job)
+                && previous.start_ms(job.environment).is_none()
+                && let Some(ms) = session.status.start_ms(job.environment)
+            {
+                job.start.note(ms);
+            }
+        }
         let new = session.status.limits();
         if new.memory_mb < old.memory_mb {
             self.take_back_oversized(id, new.memory_mb);

@@ -125,7 +125,8 @@ impl Scheduler {
     }
 
     /// One of `idle` that still is, for the shard: none that has it, and of the others rather one that
-    /// has not tried it. A suspect one runs alone there too.
+    /// has not tried it. A suspect one runs alone there too. Warm workers come first, and a cold one only once
+    /// the shard has run for longer than a start takes.
     fn taker_for(
         &self,
         id: JobId,
@@ -150,7 +151,9 @@ impl Scheduler {
             .filter(|id| *id != holder.session);
         others
             .filter_map(|id| Some((id, self.sessions.get(&id)?)))
-            .find(|(_, session)| is_fit(session))
+            .filter(|(_, session)| is_fit(session))
+            .filter(|(_, it)| !job.needs_start_on(it) || job.start.ms() < straggler.run_ms)
+            .min_by_key(|(_, session)| job.needs_start_on(session))
             .map(|(id, _)| id)
     }
 

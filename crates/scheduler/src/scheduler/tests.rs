@@ -20,6 +20,7 @@ use crate::{
     JobEnd, JobKind, JobOutline, Network, Profile, SchedulerConfig, VoterId,
 };
 
+mod affinity;
 mod checks;
 mod commits;
 mod contributions;

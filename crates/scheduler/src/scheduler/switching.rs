@@ -1,0 +1,175 @@
+//! Selection of the costly jobs that a worker may be given, so that it rarely starts another executor.
+
+use std::cmp::Reverse;
+
+use shared::ids::{JobId, SessionId};
+
+use super::Scheduler;
+use super::filling::Filling;
+use crate::event::Environment;
+use crate::job::Job;
+use crate::session::Session;
+use crate::usage::Move;
+
+/// A worker that has switched stays for this many start times while the new environment has work. This limits
+/// switching to a twentieth of its time.
+const STAY_STARTS: u64 = 20;
+
+/// The most by which a worker is believed to start faster or slower than the average.
+const MAX_SPEED_RATIO: u64 = 4;
+
+impl Scheduler {
+    /// Fills a batch from `jobs`, which are in the fair queue's order. Jobs that would need a costly start
+    /// are skipped while the worker has others, unless a switch is due or slots would stay idle.
+    pub(super) fn fill(&mut self, id: SessionId, jobs: &[JobId], filling: &mut Filling) {
+        let ready = self.find_home(id, jobs);
+        let has_home = !ready.is_empty();
+        let is_staying = |(environment, until)| self.now < until && ready.contains(&environment);
+        if has_home && !self.sessions[&id].stay.is_some_and(is_staying) {
+            self.switch_if_due(id, jobs, ready.len() > 1, filling);
+        }
+        let mut skipped = Vec::new();
+        for job in jobs {
+            if has_home && self.with(id, *job, is_cold) {
+                skipped.push(*job);
+            } else {
+                self.fill_unless_starting(id, *job, filling);
+            }
+        }
+        for job in skipped {
+            let added = filling.leaf.len();
+            if self.with(id, job, |session, _| session.held() + added < session.slots) {
+                self.fill_unless_starting(id, job, filling);
+            }
+        }
+    }
+
+    fn with(&self, id: SessionId, job: JobId, test: impl FnOnce(&Session, &Job) -> bool) -> bool {
+        let found = self.sessions.get(&id).zip(self.jobs.get(&job));
+        found.is_some_and(|(session, job)| test(session, job))
+    }
+
+    /// Sets the worker's home to one of the costly `jobs` that it needs no start for, preferably the current
+    /// one. Returns the environments of all these jobs.
+    fn find_home(&mut self, id: SessionId, jobs: &[JobId]) -> Vec<Environment> {
+        let mut ready = Vec::new();
+        let Some(session) = self
+            .sessions
+            .unnoted(id)
+            .filter(|it| it.status.is_reported())
+        else {
+            return ready;
+        };
+        let current = session.home.map(|home| home.environment);
+        for job in jobs.iter().filter_map(|job| self.jobs.get(job)) {
+            let is_ready =
+                job.start.is_costly() && !is_cold(session, job) && !job.excludes(session);
+            if !is_ready || ready.contains(&job.environment) {
+                continue;
+            }
+            if ready.is_empty() || Some(job.environment) == current {
+                session.home = Some(job.home());
+                session.home_start_ms = job.start.ms();
+            }
+            ready.push(job.environment);
+        }
+        ready
+    }
+
+    /// Gives the worker shards of a cold job that fairness requires it to switch to: the one furthest behind.
+    /// It `is_mixed` if it serves several environments already.
+    fn switch_if_due(
+        &mut self,
+        id: SessionId,
+        jobs: &[JobId],
+        is_mixed: bool,
+        filling: &mut Filling,
+    ) {
+        let due = jobs
+            .iter()
+            .filter_map(|job| Some((*job, self.due_switch(id, *job, is_mixed)?)));
+        let mut due: Vec<_> = due.collect();
+        due.sort_by_key(|(_, (lag, _))| Reverse(*lag));
+        for (job, (_, start_ms)) in due {
+            if self.fill_unless_starting(id, job, filling)
+                && let Some(session) = self.sessions.unnoted(id)
+            {
+                let until = self.now.plus((STAY_STARTS + 1) * start_ms);
+                session.stay = session.home.map(|home| (home.environment, until));
+                return;
+            }
+        }
+    }
+
+    /// If the worker's switch to the job is due: the job's lag, and the cost in milliseconds.
+    fn due_switch(&mut self, id: SessionId, job: JobId, is_mixed: bool) -> Option<(i128, u64)> {
+        let (session, job) = (self.sessions.get(&id)?, self.jobs.get(&job)?);
+        let from = session.home?;
+        if !is_cold(session, job) || job.excludes(session) {
+            return None;
+        }
+        let usage = &mut self.queues.usage;
+        let work_ms = job
+            .speed
+            .shard_us()
+            .map(|us| us.saturating_mul(job.pending_shards.remaining()) / 1000);
+        let slots = usage.slots(job.home());
+        if slots > 0 && work_ms.is_some_and(|ms| ms / slots < job.start.ms()) {
+            return None;
+        }
+        let charged = session.places.home.filter(|(home, _)| *home == from);
+        let start_ms = job.start.ms().max(session.home_start_ms);
+        let own_start_ms = session
+            .status
+            .start_ms(from.environment)
+            .map_or(start_ms, |measured| {
+                let scaled = start_ms * u64::from(measured) / session.home_start_ms.max(1);
+                scaled.clamp(start_ms / MAX_SPEED_RATIO, start_ms * MAX_SPEED_RATIO)
+            });
+        let last_loading = session.status.last_loading(self.now).filter(|_| !is_mixed);
+        let lag = usage.lag_if_due(Move {
+            from,
+            to: job.home(),
+            slots: session.slots,
+            charged_slots: charged.map_or(0, |(_, slots)| slots),
+            cluster_slots: self.queues.slots,
+            start_ms,
+            own_start_ms,
+            settled_ms: last_loading.map_or(0, |at| self.now.since(at)),
+        })?;
+        Some((lag, own_start_ms))
+    }
+
+    /// Adds shards of a job, unless all the worker's slots are about to start another costly environment:
+    /// that might evict the job's executors. Returns whether any were added.
+    fn fill_unless_starting(&mut self, id: SessionId, job: JobId, filling: &mut Filling) -> bool {
+        let is_blocked = self.with(id, job, |session, job| {
+            job.start.is_costly()
+                && (self
+                    .queues
+                    .affinity
+                    .defers(&session.status, job.environment)
+                    || self.starting_elsewhere(session, job, filling) >= session.slots)
+        });
+        !is_blocked && self.fill_from(id, job, filling)
+    }
+
+    /// Attempts, held or in the batch, that wait for the start of an environment other than the job's.
+    fn starting_elsewhere(&self, session: &Session, job: &Job, filling: &Filling) -> u32 {
+        let added = filling.jobs.iter().filter_map(|it| {
+            let environment = self.jobs.get(&it.job)?.costly_environment()?;
+            let is_starting = session.status.lacks(environment);
+            is_starting.then_some((environment, it.shards.len() as u32))
+        });
+        let starting = session.starting().chain(added);
+        let others = starting.filter(|(environment, _)| *environment != job.environment);
+        others.map(|(_, attempts)| attempts).sum()
+    }
+}
+
+/// Whether giving the job to the worker would cause a costly start that is not already under way.
+fn is_cold(session: &Session, job: &Job) -> bool {
+    job.needs_start_on(session)
+        && !session.status.loading().contains(&job.environment)
+        && session.starting().all(|(it, _)| it != job.environment)
+}
