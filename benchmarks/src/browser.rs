@@ -11,7 +11,7 @@ mod verification;
 
 use std::time::Duration;
 
-use anyhow::Result;
+use anyhow::{Context, Result};
 use tempfile::TempDir;
 use testkit::{ApiClient, Browser, BrowserKind, ServerProcess, WorkerTab};
 
@@ -40,6 +40,12 @@ pub(crate) struct Cluster {
 impl Cluster {
     pub(crate) async fn start(setting: &Setting) -> Result<Self> {
         let data = setting.folder()?;
+        if let Some(wheels) = &setting.wheels {
+            let wheels = wheels
+                .canonicalize()
+                .with_context(|| wheels.display().to_string())?;
+            std::os::unix::fs::symlink(wheels, data.path().join("wheels"))?;
+        }
         let server = setting.server(data.path(), DEVICES)?.start()?;
         let invite = server.api().invite_url()?;
         let mut devices = Vec::new();

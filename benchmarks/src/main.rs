@@ -1,7 +1,9 @@
 //! `bench`: measures the server against physical baselines of the same run.
 
 mod browser;
+mod calls;
 mod checks;
+mod classroom;
 mod clean_build;
 mod cluster;
 mod compare;
@@ -21,6 +23,7 @@ mod rates;
 mod report;
 mod restart;
 mod setting;
+mod sharing;
 mod sizes;
 mod steps;
 mod store;
@@ -66,6 +69,9 @@ struct Args {
     /// The server to measure, instead of the one built beside this program.
     #[arg(long, value_name = "PROGRAM")]
     server: Option<PathBuf>,
+    /// A directory with Pyodide's wheels of pandas and its dependencies. Without it, `sharing` omits pandas.
+    #[arg(long, value_name = "DIRECTORY")]
+    wheels: Option<PathBuf>,
     /// GiB of the large data set.
     #[arg(long, value_name = "N", default_value_t = 1)]
     gib: u64,
@@ -126,6 +132,12 @@ enum Part {
     Data,
     /// Programs in Python and compiled ones, beside the same without a cluster.
     Languages,
+    /// Python calls on two tabs, against Dask and a process pool.
+    Calls,
+    /// Three jobs at once against one, on two tabs.
+    Sharing,
+    /// Two users' jobs on 30 simulated devices, against the ideal time.
+    Classroom,
     /// From a clean clone to the programs. A smoke test leaves it out.
     Build,
 }
@@ -153,6 +165,9 @@ impl Part {
             Self::Dashboard => dashboard::run(setting).await,
             Self::Data => data::run(setting).await,
             Self::Languages => languages::run(setting).await,
+            Self::Calls => calls::run(setting).await,
+            Self::Sharing => sharing::run(setting).await,
+            Self::Classroom => classroom::run(setting),
             Self::Build => clean_build::run(setting).await,
         }
     }
@@ -187,6 +202,7 @@ async fn measure(args: &Args) -> Result<()> {
     let disk = args.disk.clone().unwrap_or_else(std::env::temp_dir);
     let mut setting = Setting::new(args.smoke, args.server.clone(), disk)?;
     (setting.gib, setting.is_long) = (args.gib, args.long);
+    setting.wheels.clone_from(&args.wheels);
     let old = args.compare.as_deref().map(compare::read).transpose()?;
     let mut report = Report::begin(&root(), args.smoke);
     println!("{}\n", report.heading());

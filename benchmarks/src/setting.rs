@@ -21,6 +21,8 @@ pub(crate) struct Setting {
     pub(crate) gib: u64,
     /// Whether to measure what takes ten times as long as all else.
     pub(crate) is_long: bool,
+    /// A directory with Python wheels for the server.
+    pub(crate) wheels: Option<PathBuf>,
     server: PathBuf,
     disk: PathBuf,
 }
@@ -32,6 +34,7 @@ impl Setting {
             is_smoke,
             gib: 1,
             is_long: false,
+            wheels: None,
             server: server.map_or_else(|| program("cluster-server"), Ok)?,
             disk,
         })
@@ -55,6 +58,7 @@ impl Setting {
     /// A server with its data in `folder`, for `workers` that all say hello from one address.
     pub(crate) fn server(&self, folder: &Path, workers: usize) -> Result<ServerSetup> {
         let setup = ServerSetup::new(self.server.clone(), folder, KEY)?;
+        let setup = setup.env("PYTHON_PACKAGES_URL", "off");
         Ok(setup.env("WS_MAX_CONNECTIONS_PER_IP", workers.max(1).to_string()))
     }
 }

@@ -98,6 +98,11 @@ pub fn python_client_folder(target: &Path) -> PathBuf {
     target.join("python-client")
 }
 
+/// The Python environment with Dask, which a benchmark compares with.
+pub fn dask_folder(target: &Path) -> PathBuf {
+    target.join("dask")
+}
+
 /// The directory in `target` for a newer Caddy than Debian's, which keeps sockets across a reload.
 pub fn newer_caddy_folder(target: &Path) -> PathBuf {
     target.join("newer-caddy")

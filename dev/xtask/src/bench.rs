@@ -4,6 +4,7 @@ use std::os::unix::process::CommandExt;
 use std::process::Command;
 
 use anyhow::{Context, Result};
+use devenv::artifacts::dask_folder;
 
 use crate::{tools, wasm};
 
@@ -42,6 +43,11 @@ pub(crate) fn run(args: &Args) -> Result<()> {
     let has = |word| args.harness.iter().any(|it| it == word);
     if has("store") && !has("--smoke") {
         tools::step("size of the database", measure_completed_shards)?;
+    }
+    let names_parts = args.harness.first().is_some_and(|it| !it.starts_with('-'));
+    if (has("calls") || !names_parts) && !has("--smoke") && !has("--help") {
+        let folder = dask_folder(&tools::target_dir()?);
+        tools::ensure_python_program(&folder, "dask", &["dask[distributed]"], &tools::root())?;
     }
     let mut harness = Command::new(tools::target_dir()?.join("release/bench"));
     // It takes our place, so that signals reach it and whoever waits for us waits for it.

@@ -1,0 +1,40 @@
+//! Two users' jobs on 30 simulated devices, against the ideal time. The scheduler is real, and time is
+//! simulated, so the figures do not depend on this machine.
+
+#[path = "../../crates/scheduler/tests/affinity/device.rs"]
+mod device;
+#[path = "../../crates/scheduler/tests/affinity/classroom.rs"]
+mod lesson;
+#[path = "../../crates/scheduler/tests/affinity/simulation.rs"]
+mod simulation;
+
+use anyhow::{Result, ensure};
+
+use crate::report::Figure;
+use crate::setting::Setting;
+
+/// The samples differ in which third of the devices leaves.
+pub(crate) fn run(setting: &Setting) -> Result<Vec<Figure>> {
+    let lessons: Vec<_> = (0..setting.pick(3, 1))
+        .map(|third| lesson::run(1, third))
+        .collect();
+    for lesson in &lessons {
+        ensure!(lesson.seconds.is_finite(), "a job did not end: {lesson:?}");
+    }
+    let samples = |of: fn(&lesson::Lesson) -> f64| lessons.iter().map(of).collect();
+    Ok(vec![
+        Figure::baseline("classroom: ideal", "s", samples(|it| it.ideal)),
+        Figure::low("classroom: both jobs", "s", samples(|it| it.seconds)),
+        Figure::low(
+            "classroom: executors started",
+            "starts",
+            samples(|it| it.outcome.starts as f64),
+        ),
+        Figure::low(
+            "classroom: both jobs / ideal",
+            "times",
+            samples(|it| it.seconds / it.ideal),
+        )
+        .goal(lesson::GOAL),
+    ])
+}
