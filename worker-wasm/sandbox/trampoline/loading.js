@@ -16,7 +16,7 @@ function seedForLoading() {
 }
 
 /** Compiles the job's code. If it is a module, runs its top level, so that no shard's time limit applies to that. */
-async function loadModule() {
+async function loadProgram() {
   for (let i = 0; i < MAX_MODULES; i += 1) {
     const known = loadedModules[i];
     if (known === undefined || known.code !== job.code || known.fileList !== job.fileList) continue;

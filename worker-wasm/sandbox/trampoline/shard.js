@@ -38,7 +38,7 @@ async function load(message, hasItems) {
   mayStray = job.parentJobId === null && (indexOf(job.code, 'async') >= 0 || indexOf(job.code, 'Promise') >= 0);
   body = main = null;
   isModule = isExpression = false;
-  await awaitable(job.reportsReady ? loadModule() : compileJob());
+  await awaitable(job.reportsReady ? loadProgram() : compileJob());
   if (job.reportsReady) post(port, 'ready');
 }
 
