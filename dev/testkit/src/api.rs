@@ -72,6 +72,15 @@ impl ApiClient {
         self.ask(Method::POST, path, Some(body))
     }
 
+    /// POST `body` to `path` and return the bytes of the response.
+    ///
+    /// # Errors
+    /// The server cannot be reached.
+    pub fn post_bytes(&self, path: &str, body: &Value) -> Result<Vec<u8>> {
+        let body = body.to_string().into_bytes();
+        Ok(self.0.ask(Method::POST, path, Some(body))?.body)
+    }
+
     /// DELETE `path`, accepting any status.
     ///
     /// # Errors

@@ -162,7 +162,7 @@ async fn another_protocol_version_is_told_so() {
     let server = TestServer::start().await;
     let mut worker = Worker::connect(&server.url).await;
     let hello = Hello {
-        version: ProtocolVersion(2),
+        version: ProtocolVersion(1),
         ..Offer::invited(&server.client.invite().await).hello()
     };
     worker.say(&ToServer::Hello(Box::new(hello))).await;

@@ -6,6 +6,7 @@ mod api;
 mod archive;
 mod backup;
 mod bad_input;
+mod calls;
 mod checks;
 mod clocks;
 mod control;

@@ -200,7 +200,7 @@ fn refused_leaves(signers: &TestSigners<'_>, cases: &mut Vec<Case>) {
         "another protocol version",
         "WrongVersion",
         changed(26, |leaf| {
-            leaf.version = ProtocolVersion(2);
+            leaf.version = ProtocolVersion(1);
         }),
     );
     add(

@@ -56,6 +56,7 @@ mod refusals;
 mod restart;
 mod scripts;
 mod secrets;
+mod sessions;
 mod settings;
 mod spinning;
 mod translated;

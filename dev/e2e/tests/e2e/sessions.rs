@@ -1,0 +1,214 @@
+//! Sessions and calls in real tabs: warm executors and their boundary, binary and large results, memory and data limits.
+
+use std::time::Duration;
+
+use anyhow::{Context, Result, ensure};
+use serde_json::{Value, json};
+use shared::ids::Digest32;
+use testkit::{ApiClient, WorkerTab};
+
+use crate::cluster::{AWAY, Cluster, JOB_LIMIT, text};
+
+/// Count their calls in a global.
+const COUNTERS: [(&str, &str); 2] = [
+    (
+        "javascript",
+        "return globalThis.calls = (globalThis.calls ?? 0) + 1",
+    ),
+    (
+        "python",
+        "import sys\ndef run(item):\n    sys.calls = getattr(sys, 'calls', 0) + 1\n    return sys.calls",
+    ),
+];
+
+/// The lines of a response without buffers, except progress.
+fn lines(api: &ApiClient, body: &Value) -> Result<Vec<Value>> {
+    let response = api.post_bytes("/api/calls", body)?;
+    let lines = serde_json::Deserializer::from_slice(&response).into_iter::<Value>();
+    let lines: Vec<Value> = lines.collect::<Result<_, _>>()?;
+    Ok(lines
+        .into_iter()
+        .filter(|it| it["progress"].is_null())
+        .collect())
+}
+
+/// Submits one call, and returns its line once the job has ended.
+async fn call(api: &ApiClient, mut job: Value) -> Result<Value> {
+    job["items"] = json!([0]);
+    let api = api.clone();
+    let lines = tokio::task::spawn_blocking(move || lines(&api, &json!({"job": job}))).await??;
+    ensure!(
+        lines.len() == 3 && lines[2]["end"]["status"] == "done",
+        "{lines:?}"
+    );
+    Ok(lines[1].clone())
+}
+
+async fn join(cluster: &Cluster) -> Result<WorkerTab> {
+    let tab = cluster.join().await?;
+    cluster.api().joined(1, JOB_LIMIT).await?;
+    Ok(tab)
+}
+
+/// Tabs get one slot, so that every call meets the same executors.
+async fn start() -> Result<Cluster> {
+    Cluster::start_with(|setup| {
+        setup
+            .env("WORKER_MAX_CONCURRENT_JOBS", "1")
+            .env("RESULT_MAX_BYTES", "8mb")
+    })
+    .await
+}
+
+async fn waiting_reason(api: &ApiClient, job: &str, part: &str) -> Result<String> {
+    for _ in 0..600 {
+        if let Some(reason) = api.job(job)?["waiting"]
+            .as_str()
+            .filter(|it| it.contains(part))
+        {
+            return Ok(reason.to_owned());
+        }
+        tokio::time::sleep(Duration::from_millis(100)).await;
+    }
+    anyhow::bail!("the job does not wait for {part}: {}", api.job(job)?)
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn state_survives_within_a_session_and_reaches_no_other() -> Result<()> {
+    let cluster = start().await?;
+    let tab = join(&cluster).await?;
+    let api = cluster.api();
+    let key = api.post("/api/keys", &json!({"name": "other", "role": "submit"}))?;
+    let other = ApiClient::new(api.base(), text(&key.body, "key")?);
+    for (language, code) in COUNTERS {
+        let job = |session: Value| json!({"language": language, "code": code, "session": session});
+        let mut counts = Vec::new();
+        for (api, session) in [
+            (&api, json!("a")),
+            (&api, json!("a")),
+            (&api, json!("b")),
+            (&other, json!("a")),
+            (&api, Value::Null),
+            (&api, json!("a")),
+        ] {
+            counts.push(call(api, job(session)).await?["value"].clone());
+        }
+        assert_eq!(counts, [1, 2, 1, 1, 1, 3], "{language}");
+    }
+    tab.check_console(&[])?;
+    cluster.close().await
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_module_loads_once_outside_its_time_limit_and_survives_a_restart() -> Result<()> {
+    let mut cluster = start().await?;
+    let tab = join(&cluster).await?;
+    let code = "await new Promise((done) => setTimeout(done, 3000));\nlet calls = 0;\nexport default () => ++calls";
+    let job = json!({"code": code, "session": "a", "timeoutMs": 2000});
+    let first = call(&cluster.api(), job.clone()).await?;
+    assert_eq!(first["value"], 1, "{first}");
+
+    cluster.server.kill()?;
+    cluster.server.start_again()?;
+    let (api, id) = (cluster.api(), text(&first, "jobId")?);
+    assert_eq!(lines(&api, &json!({"follow": {id: 0}}))?[0], first);
+    assert_eq!(call(&api, job.clone()).await?["value"], 2);
+
+    lines(&api, &json!({"release": [id]}))?;
+    assert_eq!(api.get(&format!("/api/jobs/{id}"))?.status, 404);
+
+    tab.page().click("#pause-0").await?;
+    tab.wait_for_state(&["paused"], JOB_LIMIT).await?;
+    tab.page().click("#resume").await?;
+    assert_eq!(
+        call(&api, job).await?["value"],
+        1,
+        "a pause drops the executor"
+    );
+    tab.check_console(AWAY)?;
+    cluster.close().await
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn results_of_every_size_arrive_whole() -> Result<()> {
+    let cluster = start().await?;
+    let _tab = join(&cluster).await?;
+    let api = cluster.api();
+    let bytes = |count: usize| json!({"code": format!("return {{ a: new Uint8Array({count}).fill(7) }}"), "items": [0]});
+
+    let response = api.post_bytes("/api/calls", &json!({"job": bytes(5000)}))?;
+    let line = br#""value":{"a":{"$bytes":0}},"buffers":[5000]"#;
+    let at = response
+        .windows(line.len())
+        .position(|it| it == line)
+        .context("a line with a buffer")?;
+    let start = at
+        + response[at..]
+            .iter()
+            .position(|it| *it == b'\n')
+            .context("its end")?
+        + 1;
+    assert_eq!(response[start..start + 5000], [7; 5000]);
+
+    let hash = Digest32::of(&vec![7; 5_000_000]);
+    let large = call(&api, bytes(5_000_000)).await?;
+    assert_eq!(large["value"], json!({"a": {"$file": hash.to_string()}}));
+    assert_eq!(
+        Digest32::of(api.text(&format!("/api/files/{hash}"))?.as_bytes()),
+        hash
+    );
+
+    let code = "return [Array(200000).fill(0.125), new Uint8Array(5000000).fill(7)]";
+    let long = call(&api, json!({"code": code})).await?;
+    assert_eq!(long["value"]["json"], true, "{long}");
+    let value = api
+        .get(&format!("/api/files/{}", text(&long["value"], "$file")?))?
+        .body;
+    assert_eq!(
+        value,
+        json!([vec![0.125; 200_000], {"$file": hash.to_string()}])
+    );
+
+    let too_large = call(&api, bytes(9_000_000)).await?;
+    assert_eq!(too_large["error"]["type"], "ResultTooLarge", "{too_large}");
+    assert!(text(&too_large["error"], "message")?.contains("RESULT_MAX_BYTES"));
+
+    let rows = call(
+        &api,
+        json!({"code": "export default async function* () { yield 1; yield [2]; }"}),
+    )
+    .await?;
+    assert_eq!(rows["rows"], json!([1, [2]]), "{rows}");
+    cluster.close().await
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_job_says_which_limit_of_the_devices_it_waits_for() -> Result<()> {
+    let cluster = start().await?;
+    let tab = join(&cluster).await?;
+    let api = cluster.api();
+    let submit = |body: Value| {
+        Ok::<_, anyhow::Error>(text(&api.post("/api/jobs/run", &body)?.body, "jobId")?.to_owned())
+    };
+
+    let hungry = submit(json!({"code": "return 1", "requires": {"memoryMb": 1_000_000}}))?;
+    assert_eq!(
+        waiting_reason(&api, &hungry, "memory").await?,
+        "a suitable device (1 device: 1 has too little memory)"
+    );
+    api.cancel(&hungry)?;
+
+    call(&api, json!({"code": "return new Uint8Array(2000000)"})).await?;
+    let limit = "const field = document.querySelector('#data-cap'); field.value = 1; \
+                 field.dispatchEvent(new Event('change', { bubbles: true }))";
+    tab.page().evaluate(limit).await?;
+    tab.wait_for_state(&["paused"], JOB_LIMIT).await?;
+    let blocked = submit(json!({"code": "return 1"}))?;
+    assert_eq!(
+        waiting_reason(&api, &blocked, "data").await?,
+        "a suitable device (1 device: 1 has reached its daily data limit)"
+    );
+    tab.page().click("#more-data").await?;
+    assert_eq!(api.result(&blocked, JOB_LIMIT).await?["returnValue"], 1);
+    cluster.close().await
+}
