@@ -212,3 +212,72 @@ async fn a_job_says_which_limit_of_the_devices_it_waits_for() -> Result<()> {
     assert_eq!(api.result(&blocked, JOB_LIMIT).await?["returnValue"], 1);
     cluster.close().await
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_session_goes_on_after_its_executor_or_its_device_is_lost() -> Result<()> {
+    let cluster = start().await?;
+    let tab = join(&cluster).await?;
+    let api = cluster.api();
+    let job = |before: &str| {
+        let code = format!("{before}; {}", COUNTERS[0].1);
+        json!({"code": code, "session": "a", "timeoutMs": 2000})
+    };
+    assert_eq!(call(&api, job("")).await?["value"], 1);
+
+    let killed = call(&api, job("for (;;);")).await?;
+    assert_eq!(killed["error"]["type"], "Timeout", "{killed}");
+    assert_eq!(call(&api, job("")).await?["value"], 1);
+
+    // Timers are cleared after a shard, so this keeps the CPU busy through messages.
+    let spin = "const { port1, port2 } = new MessageChannel(); \
+                port1.onmessage = () => port2.postMessage(0); port2.postMessage(0)";
+    assert_eq!(call(&api, job(spin)).await?["value"], 2);
+    // The second ping comes after 6 s.
+    tokio::time::sleep(Duration::from_secs(12)).await;
+    assert_eq!(
+        call(&api, job("")).await?["value"],
+        1,
+        "it never became idle"
+    );
+
+    tab.close().await?;
+    let _other = cluster.join().await?;
+    assert_eq!(call(&api, job("")).await?["value"], 1);
+    cluster.close().await
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn python_that_leaks_is_replaced() -> Result<()> {
+    let cluster = start().await?;
+    let _tab = join(&cluster).await?;
+    let code = "leaked = []\ndef run(item):\n    leaked.append(bytearray(300_000_000))\n    return len(leaked)";
+    let mut counts = Vec::new();
+    // Together more than WebAssembly can address.
+    for _ in 0..15 {
+        let job = json!({"language": "python", "code": code, "session": "a"});
+        let line = call(&cluster.api(), job).await?;
+        counts.push(line["value"].as_u64().with_context(|| line.to_string())?);
+    }
+    assert!(counts.iter().all(|it| *it <= 7), "{counts:?}");
+    cluster.close().await
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_file_is_not_downloaded_again_after_a_reload() -> Result<()> {
+    let cluster = start().await?;
+    let tab = join(&cluster).await?;
+    let api = cluster.api();
+    let stored = call(&api, json!({"code": "return new Uint8Array(2000000)"})).await?;
+    let job =
+        json!({"code": "return files.a.bytes().length", "files": {"a": stored["value"]["$file"]}});
+    assert_eq!(call(&api, job.clone()).await?["value"], 2_000_000);
+    let downloads = || cluster.server.log().matches("/api/content/{hash}").count();
+    assert_eq!(downloads(), 1);
+
+    tab.page().reload().await?;
+    tab.wait_for_start().await?;
+    tab.start().await?;
+    assert_eq!(call(&api, job).await?["value"], 2_000_000);
+    assert_eq!(downloads(), 1);
+    cluster.close().await
+}

@@ -38,6 +38,9 @@ pub(super) const KEEP_SESSION_MS: u64 = 600_000;
 /// would block the slot for as long.
 pub(super) const REVOKED_GRACE_MS: u64 = 2_000;
 
+/// Size at which an executor is replaced even on a large device, in MB: half of what WebAssembly can address.
+const MAX_GROWTH_MB: u32 = 2_000;
+
 /// Shards after which an executor is replaced.
 pub(super) const MAX_ROWS: u64 = 50_000;
 
@@ -263,7 +266,10 @@ impl Executor {
             self.rows_sent >= MAX_ROWS || (self.jobs >= MAX_JOBS && self.measured_mb.is_none());
         let has_paid_off = now.since(self.spawned_at) >= MIN_LIFE_IN_STARTS * self.start_ms();
         let expected_mb = self.payload().map_or(0, |it| it.memory_mb);
-        (is_old && has_paid_off) || self.memory_mb() > pool_mb.max(expected_mb.saturating_mul(2))
+        let limit_mb = pool_mb
+            .min(MAX_GROWTH_MB)
+            .max(expected_mb.saturating_mul(2));
+        (is_old && has_paid_off) || self.memory_mb() > limit_mb
     }
 
     /// Whether a repeated attempt should avoid it. A session's executor is too valuable to drop without a reason.
