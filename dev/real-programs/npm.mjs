@@ -1,5 +1,5 @@
 // @ts-check
-// npm libraries, each used as its README shows for browsers.
+// npm libraries, each used as its documentation shows.
 import assert from 'node:assert/strict';
 
 /** @type {(packages: string, expected: unknown, source: string) => import('./run.mjs').RealProgram} */
@@ -72,8 +72,7 @@ export default [
     export default () => new SQL.Database().exec('select 6 * 7')[0].values[0];`),
   library('pdfjs-dist@4.10.38 pdf-lib@1.17.1', 'Hello', `
     import { PDFDocument } from 'pdf-lib';
-    import { GlobalWorkerOptions, getDocument } from 'pdfjs-dist';
-    GlobalWorkerOptions.workerSrc = new URL('pdfjs-dist/build/pdf.worker.mjs', import.meta.url).href;
+    import { getDocument } from 'pdfjs-dist/legacy/build/pdf.mjs';
     export default async () => {
       const written = await PDFDocument.create();
       written.addPage().drawText('Hello');

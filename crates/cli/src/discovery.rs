@@ -159,6 +159,16 @@ fn hashed(path: Option<PathBuf>) -> Result<Option<(PathBuf, FileDigest)>, Failur
     Ok(Some((path, digest)))
 }
 
+/// Names files by address, since the path of a cached model says nothing.
+fn with_addresses(failure: Failure, found: &Found) -> Failure {
+    let Failure::Message(text) = failure else {
+        return failure;
+    };
+    Failure::Message(found.iter().fold(text, |text, (address, (path, _))| {
+        text.replace(&*path.to_string_lossy(), &output::one_line(address))
+    }))
+}
+
 struct Discovery<'a> {
     project: &'a Project,
     library: &'a LibraryFiles,
@@ -177,7 +187,9 @@ impl Discovery<'_> {
         let mut absent = BTreeSet::new();
         for _ in 0..MAX_RUNS {
             let request = program.with_files(found)?;
-            program.send_files(client)?;
+            program
+                .send_files(client)
+                .map_err(|error| with_addresses(error, found))?;
             let Some(report) = self.try_item(client, request, &absent)? else {
                 return Ok(true);
             };

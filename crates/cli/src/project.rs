@@ -39,6 +39,8 @@ const LOADERS: [&str; 7] = [
 pub(crate) struct Project {
     /// The bundle's name among the job's files. It contains the bundle's hash.
     pub(crate) bundle_name: String,
+    /// A module to import before the bundle.
+    preload: Option<String>,
     /// `None` for a program from standard input.
     pub(crate) lock_path: Option<PathBuf>,
     /// `None` if the bundle cannot load files.
@@ -87,6 +89,7 @@ impl Project {
         ];
         let project = Self {
             bundle_name,
+            preload: pdfjs_worker(code, &bundle.origins.sources),
             lock_path: (path != "-").then(|| format!("{path}.lock").into()),
             library_files: loads_files.then_some(library_files),
         };
@@ -95,9 +98,27 @@ impl Project {
 
     /// A JavaScript expression for the program's function. CommonJS may export it as `exports.default`.
     pub(crate) fn main_function(&self) -> String {
-        format!(
+        let main = format!(
             "await import('./{}').then(({{ default: main }}) => main?.default ?? main)",
             self.bundle_name
-        )
+        );
+        match &self.preload {
+            Some(module) => format!("(await import({}), {main})", serde_json::json!(module)),
+            None => main,
+        }
     }
+}
+
+/// The worker module of PDF.js, unless the program provides it. In Node the library finds it by itself, so programs
+/// written for Node do not name it; elsewhere it uses one that was imported before.
+fn pdfjs_worker(code: &str, sources: &[String]) -> Option<String> {
+    if code.contains("workerSrc") || sources.iter().any(|it| it.contains("/pdf.worker.")) {
+        return None;
+    }
+    sources.iter().find_map(|source| {
+        let (directory, name) = source.rsplit_once('/')?;
+        let is_pdfjs =
+            directory.contains("/pdfjs-dist/") && matches!(name, "pdf.mjs" | "pdf.min.mjs");
+        is_pdfjs.then(|| format!("./{directory}/pdf.worker.min.mjs"))
+    })
 }

@@ -14,7 +14,7 @@ use crate::output;
 /// Nothing is minified: error messages contain identifiers, and `positions` reads the comments.
 const OPTIONS: &str = "--bundle --format=esm --platform=browser --target=es2022 \
     --sourcemap=inline --sources-content=false --log-level=error --log-limit=5 --color=false \
-    --define:global=globalThis --define:process.env.NODE_ENV=\"production\" \
+    --define:global=globalThis --define:process.env={} --define:process.env.NODE_ENV=\"production\" \
     --loader:.wasm=binary --loader:.bin=binary --loader:.csv=text";
 const NODE_BUILTINS: &str = "assert assert/strict async_hooks buffer child_process cluster console constants crypto dgram \
     diagnostics_channel dns dns/promises domain events fs fs/promises http http2 https inspector module net os path \
