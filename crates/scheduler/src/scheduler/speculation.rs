@@ -111,7 +111,7 @@ impl Scheduler {
 
     /// Shards of a job that a worker runs.
     fn running_of(&self, job: JobId, id: SessionId, session: &Session) -> Vec<Straggler> {
-        let runs = session.runs(self.now).into_iter();
+        let runs = self.timed_runs(session).into_iter();
         let of_job = runs.filter(|run| run.job == job).map(|run| Straggler {
             shard: run.slot.shard,
             is_tracked: run.slot.is_tracked,
@@ -125,7 +125,8 @@ impl Scheduler {
     }
 
     /// One of `idle` that still is, for the shard: none that has it, and of the others rather one that
-    /// has not tried it. A suspect one runs alone there too.
+    /// has not tried it. A suspect one runs alone there too. Warm workers come first, and a cold one only once
+    /// the shard has run for longer than a start takes.
     fn taker_for(
         &self,
         id: JobId,
@@ -141,7 +142,7 @@ impl Scheduler {
         let is_fit = |session: &Session| {
             session.is_idle()
                 && (!is_suspect || (session.is_free() && self.may_reserve()))
-                && !job.is_refused_by(&session.worker)
+                && !job.excludes(session)
                 && candidates.may_get(session.identity(), &tried, job.pending_shards.voters(shard))
         };
         let others = idle
@@ -150,7 +151,9 @@ impl Scheduler {
             .filter(|id| *id != holder.session);
         others
             .filter_map(|id| Some((id, self.sessions.get(&id)?)))
-            .find(|(_, session)| is_fit(session))
+            .filter(|(_, session)| is_fit(session))
+            .filter(|(_, it)| !job.needs_start_on(it) || job.start.ms() < straggler.run_ms)
+            .min_by_key(|(_, session)| job.needs_start_on(session))
             .map(|(id, _)| id)
     }
 

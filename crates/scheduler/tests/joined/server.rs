@@ -154,7 +154,7 @@ impl Server {
             shards: it.shards.clone(),
         };
         AssignLeaf {
-            version: ProtocolVersion::V1,
+            version: ProtocolVersion::CURRENT,
             worker: self.workers[&session].clone(),
             session,
             nonce,
@@ -238,6 +238,7 @@ impl Server {
         }
         let event = match message {
             ToServer::Hello(_) => unreachable!("handled above"),
+            ToServer::Status(_) => unreachable!("these workers have no executors"),
             ToServer::Sync { challenge } => {
                 self.challenges.insert(session, challenge);
                 return self.tell_time(now, session);
