@@ -11,7 +11,7 @@ use std::time::Duration;
 use indicatif::DecimalBytes;
 use sdk::{Client, FileDigest};
 use serde::Deserialize;
-use shared::api::RunRequest;
+use shared::api::{Requires, RunRequest};
 use shared::ids::Digest32;
 
 use crate::failure::Failure;
@@ -63,7 +63,9 @@ pub(crate) fn add_library_files(
     if model_bytes > 0 {
         let memory_mb =
             BASE_MEMORY_MB + (model_bytes * MEMORY_PERCENT_OF_MODEL / 100).div_ceil(1_000_000);
-        let _ = memory_mb; // REQUIRES
+        program.request.requires.get_or_insert(Requires {
+            memory_mb: Some(u32::try_from(memory_mb).unwrap_or(u32::MAX)),
+        });
     }
     program.request = program.with_files(&found)?;
     Ok(())

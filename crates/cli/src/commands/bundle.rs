@@ -65,6 +65,6 @@ pub(super) fn run(args: BundleArgs) -> Result<(), Failure> {
         .and_then(|hash| program.local_file(hash));
     let stored = stored.and_then(|(path, _)| fs::read_to_string(path).ok());
     let code = stored.or(program.request.code);
-    output::json(&json!({"code": code, "files": files})); // REQUIRES
+    output::json(&json!({"code": code, "files": files, "requires": program.request.requires}));
     Ok(())
 }
