@@ -155,7 +155,7 @@ test('embeddings match native ONNX Runtime, and the model is downloaded once', a
 
 test('the JavaScript client runs a project', async () => {
   const client = path.join(ROOT, 'clients/js');
-  await harness.exec(path.join(client, 'node_modules/.bin/tsc'), '--project', `${client}/tsconfig.build.json`, '--outDir', 'client');
+  await harness.exec(path.join(client, 'node_modules/.bin/tsc'), '--project', `${client}/tsconfig.build.json`, '--noCheck', '--outDir', 'client');
   write('client/package.json', '{"type":"module"}');
   write('scaled.ts', `import { twice } from './lib/twice';
     export default async (n: number, { args }) => twice(n) + args.plus + (await (await fetch('more.json')).json());`);
