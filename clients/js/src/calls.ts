@@ -1,15 +1,12 @@
-/** `Cluster.submit`: single calls, which travel together if they are made at about the same time. */
+/** `Cluster.submit`: single calls. Those that are made while the previous ones are being sent become one job. */
 
 import { ClusterError, errorOf } from './errors.js';
 import type { Http } from './http.js';
-import { fieldsOf, lineOf } from './items.js';
-import { Job, submit } from './jobs.js';
+import { type Item, type Part, itemOf, partsOf } from './items.js';
 import type { Draft } from './programs.js';
-import { encode } from './values.js';
+import { type Row, outcomeOf } from './results.js';
+import type { Session } from './session.js';
 import { Tie, reasonOf } from './waiting.js';
-
-/** Calls of one function within this time are one job. */
-const GATHER_MS = 50;
 
 /** A promise of what a function returns on another device. */
 export interface Call<Result> extends Promise<Result> {
@@ -18,47 +15,53 @@ export interface Call<Result> extends Promise<Result> {
 }
 
 interface Pending {
-  readonly json: string | Promise<string>;
+  readonly item: Item | Promise<Item>;
   readonly resolve: (value: unknown) => void;
   readonly reject: (error: unknown) => void;
   isSettled: boolean;
 }
 
-/** Calls of one function that become one job. */
+/** Calls of one function that are sent together. */
 export class Batch {
+  /** Whether calls can still be added. */
+  isOpen = true;
+  /** Resolves when the server has accepted the calls, or they have failed. */
+  readonly sent: Promise<void>;
   readonly #http: Http;
-  readonly #draft: () => Promise<Draft>;
+  readonly #session: Session;
   readonly #calls: Pending[] = [];
   readonly #stop: Tie;
   /** Calls that somebody waits for. */
   #left = 0;
 
-  /** `close` is called when no further call can be added. */
-  constructor(http: Http, draft: () => Promise<Draft>, close: () => void, signal?: AbortSignal) {
+  /** The batch takes calls until `turn` resolves. */
+  constructor(http: Http, session: Session, draft: () => Promise<Draft>, turn: Promise<unknown>, signal?: AbortSignal) {
     this.#http = http;
-    this.#draft = draft;
+    this.#session = session;
     this.#stop = new Tie(signal);
-    setTimeout(() => {
-      close();
-      void this.#run();
-    }, GATHER_MS);
+    this.#stop.signal.addEventListener('abort', () => {
+      this.isOpen = false;
+      this.#fail(this.#calls, reasonOf(this.#stop.signal));
+    });
+    this.sent = turn.then(() => this.#send(draft));
   }
 
   add<Result>(args: readonly unknown[]): Call<Result> {
     let call: Pending | undefined;
     const promise = new Promise<unknown>((resolve, reject) => {
       // Now, as the caller may change them afterwards.
-      const json = encode(args.slice(0, args.findLastIndex((it) => it !== undefined) + 1), 'arguments');
-      call = { json, resolve, reject, isSettled: false };
+      const item = itemOf(args.slice(0, args.findLastIndex((it) => it !== undefined) + 1), 'arguments');
+      // A Blob that cannot be read is reported when the batch is sent.
+      if (item instanceof Promise) item.catch(() => undefined);
+      call = { item, resolve, reject, isSettled: false };
       this.#calls.push(call);
       this.#left += 1;
     }) as Promise<Result>;
     const cancel = (): void => {
-      if (call === undefined || !this.#settle(call)) return;
+      if (call === undefined || call.isSettled) return;
       // Who gives up a call need not wait for it.
       promise.catch(() => undefined);
-      call.reject(new DOMException('The call was cancelled', 'AbortError'));
-      if (this.#left === 0) this.#stop.abort(new DOMException('All calls were cancelled', 'AbortError'));
+      this.#fail([call], new DOMException('The call was cancelled', 'AbortError'));
     };
     return Object.assign(promise, { cancel });
   }
@@ -68,46 +71,73 @@ export class Batch {
     if (call.isSettled) return false;
     call.isSettled = true;
     this.#left -= 1;
+    if (this.#left === 0) this.#finish();
     return true;
   }
 
-  async #run(): Promise<void> {
+  #finish(): void {
+    this.#stop.release();
+    this.#stop.abort(FINISHED);
+  }
+
+  #fail(calls: readonly Pending[], error: unknown): void {
+    for (const call of calls) if (this.#settle(call)) call.reject(error);
+  }
+
+  async #send(draft: () => Promise<Draft>): Promise<void> {
+    this.isOpen = false;
     const { signal } = this.#stop;
-    let job: Job | undefined;
-    let isOver = false;
-    const cancel = (): void => {
-      for (const call of this.#calls) if (this.#settle(call)) call.reject(reasonOf(signal));
-    };
-    signal.addEventListener('abort', cancel);
-    if (signal.aborted) cancel();
+    if (signal.aborted) this.#fail(this.#calls, reasonOf(signal));
+    const calls = this.#calls.filter((call) => !call.isSettled);
+    if (calls.length === 0) {
+      this.#finish();
+      return;
+    }
     try {
-      const calls = this.#calls.filter((call) => !call.isSettled);
-      if (calls.length === 0) return;
-      const draft = await this.#draft();
-      const lines = await Promise.all(calls.map((call) => lineOf(this.#http, call.json, signal)));
-      const submission = draft.with(await fieldsOf(this.#http, lines, 0, signal));
-      job = new Job(this.#http, await submit(this.#http, submission, signal));
-      isOver = await this.#follow(job, calls, signal);
+      const items: Item[] = [];
+      for (const { item } of calls) items.push(item instanceof Promise ? await item : item);
+      for (const part of await partsOf(this.#http, items, (await draft()).with({}), signal)) {
+        await this.#start(part, calls.slice(0, part.items.length));
+        calls.splice(0, part.items.length);
+      }
     } catch (error) {
-      for (const call of this.#calls) if (this.#settle(call)) call.reject(error);
-    } finally {
-      this.#stop.release();
-      if (!isOver) await job?.abandon();
+      this.#fail(calls, error);
     }
   }
 
-  /** Settles each call as soon as its result is there. Whether the job has come to its end. */
-  async #follow(job: Job, calls: readonly Pending[], signal: AbortSignal): Promise<boolean> {
-    let results = 0;
-    for await (const { index, value, error } of job.results({ order: 'done', signal })) {
-      results += 1;
-      const call = calls[index];
-      if (call === undefined || !this.#settle(call)) continue;
-      if (error === undefined) call.resolve(value);
-      else call.reject(errorOf(error, job.id, index));
-      if (this.#left === 0) break;
-    }
-    if (this.#left > 0) throw new ClusterError(`Job ${job.id} ended without all of its results`);
-    return results === calls.length;
+  /** Submits a job, and settles each call as soon as its result is there. */
+  async #start(part: Part, calls: readonly Pending[]): Promise<void> {
+    const { signal } = this.#stop;
+    const answered = new Set<Pending>();
+    let listedAs: string | undefined;
+    const receive = async (call: Pending, row: Row, id: string): Promise<void> => {
+      const { index, value, error } = await outcomeOf(this.#http, row, signal);
+      // The error names its job, so one job with an error stays for inspection.
+      if (error !== undefined) listedAs = `error ${String(part.submission.fields['name'])}`;
+      if (error !== undefined) throw errorOf(error, id, index);
+      if (this.#settle(call)) call.resolve(value);
+    };
+    const job = await this.#session.start({
+      ...part,
+      signal,
+      onRow: (row, id) => {
+        const call = calls[row.index ?? 0];
+        if (call === undefined) return;
+        answered.add(call);
+        if (call.isSettled) return;
+        receive(call, row, id).catch((error: unknown) => {
+          this.#fail([call], error);
+        });
+      },
+      onEnd: (error, id) => {
+        const missing = calls.filter((call) => !answered.has(call));
+        if (missing.length > 0) this.#fail(missing, error ?? new ClusterError(`Job ${id} ended without all of its results`));
+      },
+    });
+    const close = (): void => void job.close(answered.size === calls.length, listedAs);
+    if (signal.aborted) close();
+    else signal.addEventListener('abort', close);
   }
 }
+
+const FINISHED = new DOMException('All calls are settled', 'AbortError');

@@ -7,10 +7,14 @@ import { Job, type Abortable, type JobOptions, type Reducer, submit } from './jo
 import { type Items, mapped } from './mapping.js';
 import { openFile, serverOfPage, variable } from './platform.js';
 import { Draft, type Files, nameOf, reducerOf } from './programs.js';
+import { Session } from './session.js';
 import { type Dataset, type Reading, createDataset } from './storage.js';
 import { encode } from './values.js';
+import { sleep } from './waiting.js';
 
 const USUAL_ADDRESS = 'http://127.0.0.1:8080';
+/** Random numbers depend on a call's position in its job, so calls with a `seed` wait this long for others. */
+const SEEDED_BATCH_MS = 50;
 
 /** How functions are called. */
 export interface CallOptions extends JobOptions, Abortable {
@@ -42,6 +46,8 @@ export interface RunOptions extends CallOptions {
 export interface ClusterOptions extends Abortable {
   /** The client key; `CLIENT_API_KEY` if it is left out. */
   readonly key?: string;
+  /** Lets several clients or processes of one key share warm executors. Random if it is left out. */
+  readonly session?: string;
 }
 
 /** A job that is being submitted: it can be awaited, or asked at once. */
@@ -49,7 +55,12 @@ export type Submitted<Value> = Promise<Job<Value>> & Pick<Job<Value>, 'cancel' |
 
 type AnyFunction = (...args: never[]) => unknown;
 
-interface OpenBatch {
+type Generated = Generator<unknown, unknown, never> | AsyncGenerator<unknown, unknown, never>;
+
+/** The list of what a generator yields. */
+type Rows<Result> = Result extends Iterable<infer Row> | AsyncIterable<infer Row> ? Row[] : Result;
+
+interface UnsentBatch {
   /** Its source: nothing else of a function travels, so two that read alike are the same. */
   readonly text: string;
   readonly options: CallOptions;
@@ -60,8 +71,8 @@ interface OpenBatch {
 export class Cluster {
   readonly #http: Http;
   readonly #options: CallOptions;
-  /** Those that still take calls. */
-  readonly #batches: Set<OpenBatch>;
+  readonly #session: Session;
+  readonly #batches: Set<UnsentBatch>;
 
   /**
    * `address` defaults to `CLUSTER_HOST`, in browsers to the server of the page. `signal` ends all that is called here.
@@ -74,17 +85,19 @@ export class Cluster {
     if (from instanceof Cluster) {
       this.#http = from.#http;
       this.#options = from.#with(options);
+      this.#session = from.#session;
       this.#batches = from.#batches;
       return;
     }
     const isAddress = typeof from === 'string' || from instanceof URL;
     const address = isAddress ? from : (variable('CLUSTER_HOST') ?? serverOfPage() ?? USUAL_ADDRESS);
-    const { key = variable('CLIENT_API_KEY'), signal } = isAddress ? options : { ...options, ...from };
+    const { key = variable('CLIENT_API_KEY'), signal, session } = isAddress ? options : { ...options, ...from };
     if (key === undefined) {
       throw new TypeError('There is no key: set CLIENT_API_KEY to the API key of the server, or pass it as { key }');
     }
     this.#http = new Http(String(address), key);
-    this.#options = { signal };
+    this.#session = new Session(this.#http);
+    this.#options = { signal, session: session ?? this.#session.id };
     this.#batches = new Set();
   }
 
@@ -96,30 +109,44 @@ export class Cluster {
   /**
    * Calls `fn(item, index)` for each item, on all devices. Gives what it returns in the order of the items, as it comes.
    * The first error ends it. Items may be without end: so many are taken as keep the devices busy.
+   * A generator function gives a list of rows for each item.
    */
+  map<Item, Result extends Generated>(
+    fn: (item: Item, index: number) => Result,
+    items: Items<Item>,
+    options?: CallOptions,
+  ): AsyncGenerator<Rows<Result>, void, undefined>;
   map<Item, Result>(
     fn: (item: Item, index: number) => Result,
     items: Items<Item>,
-    options: CallOptions = {},
-  ): AsyncGenerator<Awaited<Result>, void, undefined> {
+    options?: CallOptions,
+  ): AsyncGenerator<Awaited<Result>, void, undefined>;
+  map(fn: AnyFunction, items: Items<unknown>, options: CallOptions = {}): AsyncGenerator<unknown, void, undefined> {
     callableOf(fn);
     if (!isItems(items)) throw new TypeError('The items of map must be an array or another iterable');
     const all = this.#with(options);
-    return mapped(this.#http, () => this.#draftOf(fn, all, 'item'), items, all.signal);
+    return mapped(this.#http, this.#session, items, {
+      draft: () => this.#draftOf(fn, all, 'item'),
+      source: `${all.name ?? ''} ${textOf(fn)}`,
+      isSeeded: all.seed !== undefined,
+      signal: all.signal,
+    });
   }
 
-  /** Calls a function on another device. Calls of the same function within 50 ms travel as one job. */
-  submit<Args extends unknown[], Result>(fn: (...args: Args) => Result, ...args: Args): Call<Awaited<Result>> {
+  /** Calls a function on another device. Calls that are made together, or while one is being sent, share a job. */
+  submit<Args extends unknown[], Result extends Generated>(fn: (...args: Args) => Result, ...args: Args): Call<Rows<Result>>;
+  submit<Args extends unknown[], Result>(fn: (...args: Args) => Result, ...args: Args): Call<Awaited<Result>>;
+  submit(fn: AnyFunction, ...args: unknown[]): Call<unknown> {
     const options = this.#options;
     const text = textOf(fn);
-    for (const open of this.#batches) {
-      if (open.text === text && isSame(open.options, options)) return open.batch.add(args);
-    }
-    const draft = (): Promise<Draft> => this.#draftOf(fn, options, 'arguments');
-    const close = (): boolean => this.#batches.delete(open);
-    const open: OpenBatch = { text, options, batch: new Batch(this.#http, draft, close, options.signal) };
-    this.#batches.add(open);
-    return open.batch.add(args);
+    const previous = Array.from(this.#batches).findLast((it) => it.text === text && isSame(it.options, options))?.batch;
+    if (previous?.isOpen === true) return previous.add(args);
+    const turn = options.seed === undefined ? (previous?.sent ?? Promise.resolve()) : sleep(SEEDED_BATCH_MS);
+    const batch = new Batch(this.#http, this.#session, () => this.#draftOf(fn, options, 'arguments'), turn, options.signal);
+    const unsent = { text, options, batch };
+    this.#batches.add(unsent);
+    void batch.sent.then(() => this.#batches.delete(unsent));
+    return batch.add(args);
   }
 
   /**

@@ -15,6 +15,17 @@ export class ClusterError extends Error {
   }
 }
 
+const shownNotes = new WeakMap<object, Set<string>>();
+
+/** Shows a note of the server, once for each client. Notes that differ only in their numbers count as one. */
+export function notify(client: object, note: string | null | undefined): void {
+  if (!note) return;
+  const shown = shownNotes.get(client) ?? new Set();
+  const kind = note.replace(/\d[\d.,]*/g, '');
+  if (!shown.has(kind)) console.warn(`cluster-client: ${harmless(note)}`);
+  shownNotes.set(client, shown.add(kind));
+}
+
 /** An error of job code whose class does not exist here. */
 export class RemoteError extends Error {
   override readonly name = 'RemoteError';

@@ -33,9 +33,9 @@ const RESERVED = new Set(
 /** How the exported function calls that of the user, which is called `NAME`. */
 const CALLS = {
   /** An item of `map`. */
-  item: '(item, job) => NAME($item(item, job), job.args.offset + job.index)',
+  item: '(item, job) => NAME($item(item), job.args.offset + job.index)',
   /** A call of `submit`: its arguments. */
-  arguments: '(item, job) => NAME(...$item(item, job))',
+  arguments: '(item) => NAME(...$item(item))',
   /** A program. */
   shard: 'NAME',
   /** A program whose args are too large for a request: they are among what it uses. */
@@ -43,17 +43,13 @@ const CALLS = {
 };
 
 /**
- * Reads constants, and items as `items` sends them: in `args`, in a data set, or as a file of their own. `__name` is what
+ * Reads constants, and items that `items` sends as a file of their own. `__name` is what
  * esbuild, and so tsx, puts around functions.
  */
 const PRELUDE = `
-const $revive = (_, value) => typeof value?.$bytes === 'string'
-  ? Uint8Array.from(atob(value.$bytes), (char) => char.charCodeAt(0)) : value;
-const $value = (text) => JSON.parse(text, $revive);
-const $item = (item, { args, index }) => {
-  const it = args.items === undefined ? item : args.items[index];
-  return it?.$large === undefined ? it : $value(it.$large.text());
-};
+const $value = (text, files) => JSON.parse(text, (_, value) => typeof value?.$bytes === 'string'
+  ? Uint8Array.from(atob(value.$bytes), (char) => char.charCodeAt(0)) : files?.[value?.$bytes?.$file]?.bytes() ?? value);
+const $item = (item) => item?.$large === undefined ? item : $value(item.$large.text(), item.files);
 const __name = (it) => it;
 `;
 
@@ -98,10 +94,6 @@ async function constantOf(
 export function callableOf(fn: unknown): string {
   if (typeof fn !== 'function') throw new TypeError(`${describe(fn)} is not a function`);
   const place = fn.name === '' ? 'The function' : fn.name;
-  const kind = Object.prototype.toString.call(fn);
-  if (kind.endsWith('GeneratorFunction]')) {
-    throw new TypeError(`${place} is a generator, and cannot travel: return a list instead`);
-  }
   const expression = expressionOf(fn, place);
   if (/^\(class\b/.test(expression)) {
     throw new TypeError(`${place} is a class: pass a function that instantiates it, and the class in 'uses'`);

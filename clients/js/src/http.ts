@@ -6,7 +6,7 @@
  */
 
 import { ClusterError } from './errors.js';
-import { Pauses, Tie, sleep, throwIfAborted } from './waiting.js';
+import { Pauses, Semaphore, Tie, sleep, throwIfAborted } from './waiting.js';
 
 /** A server that never answered is probably not there, and its address wrong. */
 const FIRST_CONTACT_MS = 5_000;
@@ -50,6 +50,10 @@ export class RefusedError extends ClusterError {
 }
 
 export class Http {
+  /** Permits for uploads and downloads of files. */
+  readonly transfers = new Semaphore(4);
+  /** Hashes of files that were uploaded. The server may have deleted them since. */
+  readonly uploaded = new Set<string>();
   readonly #base: string;
   /** Headers that show the key. */
   readonly #shown: Readonly<Record<string, string>>;
@@ -83,46 +87,59 @@ export class Http {
     });
   }
 
-  /**
-   * The lines of an answer that stays open, as they come; empty ones are left out. They end where the connection does,
-   * also if it breaks.
-   */
+  /** The non-empty lines of a streamed response. They end with the connection, also if it breaks. */
   async *lines(request: Request): AsyncGenerator<string, void, undefined> {
-    let tie = new Tie(request.signal);
+    const decoder = new TextDecoder();
+    let rest = '';
+    for await (const chunk of this.chunks(request)) {
+      const lines = decoder.decode(chunk, { stream: true }).split('\n');
+      lines[0] = rest + (lines[0] ?? '');
+      rest = lines.pop() ?? '';
+      for (const line of lines) if (line.trim() !== '') yield line;
+    }
+    throwIfAborted(request.signal);
+  }
+
+  /**
+   * The body of a streamed response. It ends without an error if the connection breaks or falls silent, or a signal is
+   * aborted. Unlike the request's signal, `close` also ends a request that `finishes`. Returns whether the
+   * body was complete.
+   */
+  async *chunks(request: Request, close?: AbortSignal): AsyncGenerator<Uint8Array, boolean, undefined> {
+    const signals = [close, request.finishes === true ? undefined : request.signal];
+    let tie = new Tie();
     let timer: ReturnType<typeof setTimeout> | undefined;
-    const watch = (): void => {
+    const watch = (ms = LONGEST_SILENCE_MS): void => {
       clearTimeout(timer);
       timer = setTimeout(() => {
         tie.abort(new DOMException('The connection is silent', 'TimeoutError'));
-      }, LONGEST_SILENCE_MS);
+      }, ms);
     };
+    let isComplete = false;
     try {
       const answer = await this.#insist(request, async () => {
         tie.release();
-        tie = new Tie(request.signal);
-        watch();
+        tie = new Tie(...signals);
+        watch(request.limitMs);
         return this.#send(request, tie.signal);
       });
-      if (answer.body === null) return;
-      const reader = answer.body.pipeThrough(new TextDecoderStream()).getReader();
-      let rest = '';
+      const reader = answer.body?.getReader();
       for (;;) {
         watch();
-        const { done, value } = await reader.read();
-        if (done) return;
-        const lines = (rest + value).split('\n');
-        rest = lines.pop() ?? '';
-        for (const line of lines) if (line.trim() !== '') yield line;
+        const chunk = (await reader?.read())?.value;
+        if (chunk === undefined) break;
+        yield chunk;
       }
+      isComplete = true;
     } catch (error) {
-      throwIfAborted(request.signal);
       if (error instanceof ClusterError) throw error;
       // A broken stream: who reads knows whether something is missing.
     } finally {
       clearTimeout(timer);
-      tie.abort(new DOMException('Nobody listens any more', 'AbortError'));
+      if (!isComplete) tie.abort(new DOMException('Nobody listens any more', 'AbortError'));
       tie.release();
     }
+    return isComplete;
   }
 
   /** What `attempt` gives, which is tried again as long as that may help. */
@@ -205,12 +222,15 @@ function retryAfterMs(answer: Response): number | undefined {
   return Number.isNaN(ms) ? undefined : Math.max(0, ms);
 }
 
+/** 32 hexadecimal digits. `crypto.randomUUID` is missing on pages that came over plain http. */
+export function randomId(): string {
+  const words = crypto.getRandomValues(new Uint32Array(4));
+  return Array.from(words, (word) => word.toString(16).padStart(8, '0')).join('');
+}
+
 function withTag(request: Request): Request {
   if (request.method !== 'POST') return request;
-  // `crypto.randomUUID` is missing on pages that came over plain http.
-  const words = crypto.getRandomValues(new Uint32Array(4));
-  const tag = Array.from(words, (word) => word.toString(16).padStart(8, '0')).join('');
-  return { ...request, headers: { ...request.headers, 'idempotency-key': tag } };
+  return { ...request, headers: { ...request.headers, 'idempotency-key': randomId() } };
 }
 
 /** Where a web server in front wants a login (`https://NAME:PASSWORD@…`), that takes the usual header. */

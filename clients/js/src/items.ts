@@ -1,41 +1,86 @@
 /**
- * How items get to devices: a few small ones within the request, all others as a data set. One that is too large for that
- * is a file. `PRELUDE` in `functions` is the other end.
+ * Items of calls. They are sent in the request, except for large buffers and large JSON, which are uploaded as files.
+ * `PRELUDE` in `functions` is the other end.
  */
 
-import type { Http } from './http.js';
-import { createDataset, storeFile } from './storage.js';
+import { type Http, randomId } from './http.js';
+import type { Submission } from './jobs.js';
+import { storeAll } from './storage.js';
+import { encode } from './values.js';
 
-/** Items of data sets may have 1 MiB. */
-const LONGEST_ITEM = 512 << 10;
-/** Each shard reads all that are in the request, and servers take 32 KiB. */
-const LONGEST_REQUEST = 8 << 10;
+type Bytes = Uint8Array<ArrayBuffer>;
 
-const LARGE = '{"$large":';
+/** The server allows 1 MiB for an item, and 8 MiB for a request. */
+const MAX_ITEM_BYTES = 512 << 10;
+const MAX_JOB_BYTES = 7 << 20;
+const MAX_JOB_ITEMS = 50_000;
+const MAX_JOB_FILES = 10_000;
+const MIN_FILE_BYTES = 16 << 10;
 
-/** An item as a line of JSON. */
-export async function lineOf(http: Http, json: string | Promise<string>, signal?: AbortSignal): Promise<string> {
-  const text = await json;
-  if (text.length * 3 <= LONGEST_ITEM) return text;
-  const bytes = new TextEncoder().encode(text);
-  if (bytes.length <= LONGEST_ITEM) return text;
-  return `${LARGE}{"$file":"${await storeFile(http, bytes, signal)}"}}`;
+/** A copy of a value. In its JSON, a random prefix and an index stand for the hash of a buffer. */
+export interface Item {
+  readonly json: string;
+  readonly buffers: readonly Bytes[];
 }
 
-/** The fields of a submission that runs its program for each of `lines`; `offset` is the index of the first. */
-export async function fieldsOf(
+let placeholder: string | undefined;
+const prefix = (): string => (placeholder ??= `${randomId()}:`);
+const fileAt = (index: number): object => ({ $file: prefix() + String(index) });
+
+/** Copies a value at once; only Blobs are read later. `place` is its name in errors. */
+export function itemOf(value: unknown, place: string): Item | Promise<Item> {
+  const buffers: Bytes[] = [];
+  const indices = new Map<object, number>();
+  const json = encode(value, place, (bytes, source) => {
+    if (bytes.length < MIN_FILE_BYTES) return undefined;
+    const index = indices.get(source) ?? buffers.push(new Uint8Array(bytes)) - 1;
+    indices.set(source, index);
+    return fileAt(index);
+  });
+  return typeof json === 'string' ? { json, buffers } : json.then((text) => ({ json: text, buffers }));
+}
+
+/** Items that fit into one request, and the submission that runs them. */
+export interface Part {
+  readonly items: string[];
+  readonly submission: Submission;
+}
+
+/** Uploads the files of `items`, and splits the items into requests. */
+export async function partsOf(
   http: Http,
-  lines: readonly string[],
-  offset: number,
-  signal?: AbortSignal,
-): Promise<Readonly<Record<string, unknown>>> {
-  const length = lines.reduce((sum, line) => sum + line.length, 0);
-  if (length > LONGEST_REQUEST || lines.some((line) => line.startsWith(LARGE))) {
-    const data = new Blob([lines.join('\n')]);
-    const { dataset } = await createDataset(http, data, { format: 'ndjson' }, signal);
-    return { items: dataset, args: { offset } };
+  items: readonly Item[],
+  { fields, files: programFiles }: Submission,
+  signal: AbortSignal,
+): Promise<Part[]> {
+  const files = new Map(programFiles);
+  const store = async (buffers: readonly Bytes[]): Promise<string[]> => {
+    const hashes = await storeAll(http, buffers, signal);
+    for (const [index, bytes] of buffers.entries()) files.set(String(hashes[index]), bytes);
+    return hashes;
+  };
+  const hashes = await store(items.flatMap(({ buffers }) => buffers));
+  const pattern = new RegExp(`${prefix()}(\\d+)`, 'g');
+  const parts: Part[] = [];
+  let part = { items: [] as string[], bytes: Infinity, files: 0 };
+  let used = 0;
+  for (const { json, buffers } of items) {
+    const own = hashes.slice(used, (used += buffers.length));
+    let text = own.length === 0 ? json : json.replace(pattern, (_, index) => String(own[Number(index)]));
+    let size = text.length;
+    if (/[^\0-\x7f]/.test(text)) size = new TextEncoder().encode(text).length;
+    if (size > MAX_ITEM_BYTES) {
+      const [hash] = await store([new TextEncoder().encode(text)]);
+      text = JSON.stringify({ $large: { $file: hash }, files: Object.fromEntries(own.map((it) => [it, { $file: it }])) });
+      size = text.length;
+    }
+    if (part.bytes + size > MAX_JOB_BYTES || part.items.length === MAX_JOB_ITEMS || part.files >= MAX_JOB_FILES) {
+      part = { items: [], bytes: 0, files: 0 };
+      parts.push({ items: part.items, submission: { fields, files } });
+    }
+    part.items.push(text);
+    part.bytes += size + 1;
+    part.files += own.length;
   }
-  const items = lines.map((line) => JSON.parse(line) as unknown);
-  const shards = { units: lines.length, unitsPerShard: 1, reducer: { type: 'collect' }, onShardError: 'record' };
-  return { ...shards, args: { offset, items } };
+  return parts;
 }

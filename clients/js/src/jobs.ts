@@ -1,6 +1,6 @@
 /** Jobs: how they are submitted, and what can be asked of them. */
 
-import { ClusterError, errorOf } from './errors.js';
+import { ClusterError, errorOf, notify } from './errors.js';
 import { type Http, RefusedError } from './http.js';
 import { type End, type Order, type Outcome, follow } from './results.js';
 import { storeFile } from './storage.js';
@@ -34,6 +34,10 @@ export interface JobOptions {
   readonly tolerance?: number;
   /** True: clocks begin at the same instant for each shard, and go on by a millisecond at each look. */
   readonly deterministic?: boolean;
+  /** Jobs of one key with the same session may share warm executors. Each `Cluster` has its own by default. */
+  readonly session?: string;
+  /** Only devices that meet these requirements get the job. */
+  readonly requires?: { readonly memoryMb?: number };
 }
 
 /** What came of comparing the results of devices. */
@@ -89,13 +93,26 @@ const MOST_TRIES = 3;
 const ABANDON_LIMIT_MS = 5_000;
 
 /** Submits a job. One that may have been accepted is waited for, also if `signal` is aborted. */
-export async function submit(http: Http, { fields, files }: Submission, signal?: AbortSignal): Promise<string> {
+export async function submit(http: Http, submission: Submission, signal?: AbortSignal): Promise<string> {
   const headers = { 'content-type': 'application/json' };
-  const body = JSON.stringify(fields);
+  const body = JSON.stringify(submission.fields);
+  const request = { method: 'POST', path: '/api/jobs/run', headers, body, signal, finishes: true } as const;
+  const accepted = await withFiles(http, submission, signal, () => http.ask(request));
+  const { jobId, note } = accepted as { jobId: string; note?: string | null };
+  notify(http, note);
+  return jobId;
+}
+
+/** Calls `send`, and again after uploading the files that the server reports as missing. */
+export async function withFiles<T>(
+  http: Http,
+  { files }: Submission,
+  signal: AbortSignal | undefined,
+  send: () => Promise<T>,
+): Promise<T> {
   for (let tries = 1; ; tries += 1) {
     try {
-      const request = { method: 'POST', path: '/api/jobs/run', headers, body, signal, finishes: true } as const;
-      return ((await http.ask(request)) as { jobId: string }).jobId;
+      return await send();
     } catch (error) {
       const missing = error instanceof RefusedError ? error.refusal.missing : undefined;
       if (missing === undefined || tries === MOST_TRIES) throw error;
@@ -130,8 +147,7 @@ export class Job<Value = unknown> {
    * keeps all values the list of them. Throws the first error of the program, if there is one.
    */
   async result({ signal }: Abortable = {}): Promise<Value> {
-    await this.#end(signal);
-    const state = (await this.#http.ask({ path: `/api/jobs/${this.id}`, signal })) as Ended;
+    const state = await this.#end(signal);
     if (state.status === 'failed') throw failure(this.id, state);
     const { reducer, aggregate } = state.result ?? {};
     if (reducer !== undefined && reducer.type !== 'collect') return aggregate as Value;
@@ -150,7 +166,12 @@ export class Job<Value = unknown> {
   async *results<Item = Value extends readonly (infer One)[] ? One : Value>(
     { signal, order = 'index' }: Abortable & { readonly order?: Order } = {},
   ): AsyncGenerator<Outcome<Item>, void, undefined> {
-    const end = yield* follow<Item>(this.#http, this.id, order, signal);
+    yield* this.resultsFrom<Item>(0, order, signal);
+  }
+
+  /** @internal The results from an index on. */
+  async *resultsFrom<Item>(from: number, order: Order, signal?: AbortSignal): AsyncGenerator<Outcome<Item>, void, undefined> {
+    const end = yield* follow<Item>(this.#http, this.id, from, order, signal);
     if (end.status !== 'done') throw await this.failure(end, signal);
   }
 
@@ -174,14 +195,14 @@ export class Job<Value = unknown> {
     return failure(this.id, await this.status({ signal }));
   }
 
-  async #end(signal?: AbortSignal): Promise<void> {
+  async #end(signal?: AbortSignal): Promise<Ended> {
     const pauses = new Pauses(Infinity, 2_000);
     for (;;) {
-      const { status } = await this.status({ signal });
-      if (status === 'done' || status === 'failed') return;
       // The stream of changes ends with the job, and also where a connection is cut.
       const changes = this.#http.lines({ path: `/api/jobs/${this.id}/stream`, signal });
       while ((await changes.next()).done !== true);
+      const state = (await this.#http.ask({ path: `/api/jobs/${this.id}`, signal })) as Ended;
+      if (state.status === 'done' || state.status === 'failed') return state;
       await sleep(pauses.next() ?? 0, signal);
     }
   }

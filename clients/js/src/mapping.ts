@@ -5,13 +5,12 @@
  * is ahead of who reads the results, so that neither this program nor the server fills up.
  */
 
-import { ClusterError, errorOf } from './errors.js';
+import { ChunkResults } from './chunk-results.js';
 import type { Http } from './http.js';
-import { fieldsOf, lineOf } from './items.js';
-import { Job, submit } from './jobs.js';
+import { type Item, itemOf, partsOf } from './items.js';
 import type { Draft } from './programs.js';
-import { encode } from './values.js';
-import { Tie, reasonOf, sleep, throwIfAborted } from './waiting.js';
+import type { Session } from './session.js';
+import { Tie, sleep, throwIfAborted, unlessAborted } from './waiting.js';
 
 /** Jobs that are computed beside the one whose results are read. */
 const MOST_AHEAD = 2;
@@ -19,7 +18,8 @@ const FIRST_ITEMS = 1_000;
 const MOST_ITEMS = 50_000;
 const GROWTH = 4;
 const MOST_CHARS = 8 << 20;
-/** An item that is there does not wait longer than this for others, in the first job and in large ones. */
+const MOST_BUFFER_BYTES = 64 << 20;
+/** While an earlier job keeps the devices busy, an item waits at most this long for others: at first, and later. */
 const FIRST_WAIT_MS = 200;
 const MOST_WAIT_MS = 2_000;
 /** Other parts of the program have their turn so often while items are made. */
@@ -29,7 +29,7 @@ const BREATH_MS = 20;
 export type Items<Item> = Iterable<Item> | AsyncIterable<Item>;
 
 interface Chunk {
-  readonly lines: readonly string[];
+  readonly items: readonly Item[];
   /** Index of the first. */
   readonly offset: number;
 }
@@ -38,7 +38,6 @@ interface Chunk {
 class Cutter {
   readonly #iterator: Iterator<unknown> | AsyncIterator<unknown>;
   readonly #isAsync: boolean;
-  readonly #line: (item: unknown, index: number) => Promise<string>;
   #next: Promise<IteratorResult<unknown>> | null = null;
   #isOver = false;
   /** What the source has thrown: it comes after the results of the items before it. */
@@ -47,42 +46,53 @@ class Cutter {
   #mostItems = FIRST_ITEMS;
   #waitMs = FIRST_WAIT_MS;
 
-  constructor(items: Items<unknown>, line: (item: unknown, index: number) => Promise<string>) {
+  constructor(items: Items<unknown>) {
     this.#isAsync = Symbol.asyncIterator in items;
     this.#iterator = Symbol.asyncIterator in items ? items[Symbol.asyncIterator]() : items[Symbol.iterator]();
-    this.#line = line;
   }
 
-  /** `null` after the last one. */
-  async cut(hasWaited: boolean, signal: AbortSignal): Promise<Chunk | null> {
+  /** `null` after the last one. Once `idle` has resolved, a chunk waits for its first item only. */
+  async cut(hasWaited: boolean, idle: Promise<void>, signal: AbortSignal): Promise<Chunk | null> {
     const offset = this.#index;
-    const lines: string[] = [];
+    const items: Item[] = [];
+    const waiting = new Tie(signal);
+    let late: Promise<null> | undefined;
     let chars = 0;
+    let bytes = 0;
     let deadline = Infinity;
     let breath = Date.now();
-    while (lines.length < this.#mostItems && chars < MOST_CHARS && !this.#isOver) {
-      const left = deadline - Date.now();
-      const step = left <= 0 ? null : await this.#stepOrFailure(left, signal);
-      if (step === null) break;
-      if (step.done === true) {
-        this.#isOver = true;
-        break;
+    try {
+      while (items.length < this.#mostItems && chars < MOST_CHARS && bytes < MOST_BUFFER_BYTES && !this.#isOver) {
+        const step = Date.now() >= deadline ? null : await this.#stepOrFailure(late, signal);
+        if (step === null) break;
+        if (step.done === true) {
+          this.#isOver = true;
+          break;
+        }
+        const item = await itemOf(step.value, `items[${String(this.#index)}]`);
+        this.#index += 1;
+        items.push(item);
+        chars += item.json.length;
+        for (const buffer of item.buffers) bytes += buffer.length;
+        if (items.length === 1) {
+          deadline = Date.now() + this.#waitMs;
+          const timers = [sleep(this.#waitMs, waiting.signal), idle.then(() => sleep(0, waiting.signal))];
+          late = Promise.race(timers).then(() => null, () => null);
+        }
+        if (Date.now() - breath > BREATH_MS) {
+          await sleep(0, signal);
+          breath = Date.now();
+        }
       }
-      const line = await this.#line(step.value, this.#index);
-      this.#index += 1;
-      lines.push(line);
-      chars += line.length;
-      if (lines.length === 1) deadline = Date.now() + this.#waitMs;
-      if (Date.now() - breath > BREATH_MS) {
-        await sleep(0, signal);
-        breath = Date.now();
-      }
+    } finally {
+      waiting.abort(new DOMException('The chunk is complete', 'AbortError'));
+      waiting.release();
     }
-    if (hasWaited || lines.length === this.#mostItems) {
+    if (hasWaited || items.length === this.#mostItems) {
       this.#mostItems = Math.min(this.#mostItems * GROWTH, MOST_ITEMS);
       this.#waitMs = Math.min(this.#waitMs * GROWTH, MOST_WAIT_MS);
     }
-    return lines.length > 0 ? { lines, offset } : this.#end();
+    return items.length > 0 ? { items, offset } : this.#end();
   }
 
   #end(): null {
@@ -90,9 +100,9 @@ class Cutter {
     return null;
   }
 
-  async #stepOrFailure(ms: number, signal: AbortSignal): Promise<IteratorResult<unknown> | null> {
+  async #stepOrFailure(late: Promise<null> | undefined, signal: AbortSignal): Promise<IteratorResult<unknown> | null> {
     try {
-      return await this.#step(ms, signal);
+      return await this.#step(late, signal);
     } catch (error) {
       throwIfAborted(signal);
       this.#failure = { error };
@@ -100,21 +110,13 @@ class Cutter {
     }
   }
 
-  /** The next item, or `null` if it takes longer than `ms`: then it is the first of the next chunk. */
-  async #step(ms: number, signal: AbortSignal): Promise<IteratorResult<unknown> | null> {
+  /** The next item, or `null` if `late` resolves first: then it is the first of the next chunk. */
+  async #step(late: Promise<null> | undefined, signal: AbortSignal): Promise<IteratorResult<unknown> | null> {
     if (!this.#isAsync) return (this.#iterator as Iterator<unknown>).next();
     this.#next ??= (this.#iterator as AsyncIterator<unknown>).next();
-    const tie = new Tie(signal);
-    try {
-      const late = ms === Infinity ? aborted(tie.signal) : sleep(ms, tie.signal).then(() => null);
-      late.catch(() => undefined);
-      const step = await Promise.race([this.#next, late]);
-      if (step !== null) this.#next = null;
-      return step;
-    } finally {
-      tie.abort(new DOMException('It is there', 'AbortError'));
-      tie.release();
-    }
+    const step = await (late === undefined ? unlessAborted(this.#next, signal) : Promise.race([this.#next, late]));
+    if (step !== null) this.#next = null;
+    return step;
   }
 
   /** Tells the source that nobody wants more. */
@@ -130,39 +132,45 @@ class Cutter {
   }
 }
 
-/** Never resolves. */
-const aborted = (signal: AbortSignal): Promise<never> =>
-  new Promise((_, reject) => {
-    signal.addEventListener('abort', () => {
-      reject(reasonOf(signal));
-    });
-  });
-
-interface Started {
-  readonly job: Job;
-  readonly items: number;
+/** What `map` runs, and how. */
+export interface Mapping {
+  readonly draft: () => Promise<Draft>;
+  /** Identifies the function: its first job stays in the job list. */
+  readonly source: string;
+  /** Random numbers depend on an item's position in its job, so a seeded map always waits for further items. */
+  readonly isSeeded: boolean;
+  readonly signal: AbortSignal | undefined;
 }
 
-/** Runs the program of `draft` on each item. Gives the results in the order of the items, as they come. */
+/** Runs a function on each item. Gives the results in the order of the items, as they come. */
 export async function* mapped<Result>(
   http: Http,
-  draft: () => Promise<Draft>,
+  session: Session,
   items: Items<unknown>,
-  signal?: AbortSignal,
+  { draft, source, isSeeded, signal }: Mapping,
 ): AsyncGenerator<Result, void, undefined> {
   const stop = new Tie(signal);
-  const cutter = new Cutter(items, (item, index) =>
-    lineOf(http, encode(item, `items[${String(index)}]`), stop.signal),
-  );
-  const ahead: Promise<Started | null>[] = [];
+  const cutter = new Cutter(items);
+  /** Submitted jobs that were not read to their end, oldest first. */
+  const open: ChunkResults[] = [];
+  /** For each chunk, the number of its jobs. */
+  const ahead: Promise<number>[] = [];
   let program: Promise<Draft> | undefined;
   let last: Promise<unknown> = Promise.resolve();
-  const start = async (hasWaited: boolean): Promise<Started | null> => {
-    const chunk = await cutter.cut(hasWaited, stop.signal);
-    if (chunk === null) return null;
-    const ready = await (program ??= draft());
-    const submission = ready.with(await fieldsOf(http, chunk.lines, chunk.offset, stop.signal));
-    return { job: new Job(http, await submit(http, submission, stop.signal)), items: chunk.lines.length };
+  const start = async (hasWaited: boolean): Promise<number> => {
+    const idle = isSeeded ? new Promise<void>(() => undefined) : (open.at(-1)?.ended ?? Promise.resolve());
+    const chunk = await cutter.cut(hasWaited, idle, stop.signal);
+    if (chunk === null) return 0;
+    const parts = await partsOf(http, chunk.items, (await (program ??= draft())).with({}), stop.signal);
+    let { offset } = chunk;
+    for (const { items: some, submission: { fields, files } } of parts) {
+      const submission = { fields: { ...fields, args: { offset } }, files };
+      const job = new ChunkResults(http, session, { items: some, submission }, stop.signal);
+      open.push(job);
+      await job.accepted;
+      offset += some.length;
+    }
+    return parts.length;
   };
   const fill = (hasWaited: boolean): void => {
     while (ahead.length < MOST_AHEAD) {
@@ -172,28 +180,27 @@ export async function* mapped<Result>(
       ahead.push(started);
     }
   };
-  let current: Started | null = null;
+  let listedAs = source;
   try {
     fill(false);
     for (;;) {
-      current = (await ahead.shift()) ?? null;
-      if (current === null) return;
+      const jobs = (await ahead.shift()) ?? 0;
+      if (jobs === 0) return;
       fill(true);
-      const { job, items: count } = current;
-      let next = 0;
-      for await (const { index, value, error } of job.results<Result>({ signal: stop.signal })) {
-        if (error !== undefined) throw errorOf(error, job.id, index);
-        next += 1;
-        yield value;
+      for (const job of open.slice(0, jobs)) {
+        yield* job.values<Result>();
+        await open.shift()?.close(source);
       }
-      if (next !== count) throw new ClusterError(`Job ${job.id} ended without all of its results`);
-      current = null;
     }
+  } catch (error) {
+    // The error names its job, so one job with an error stays for inspection.
+    listedAs = `error ${source}`;
+    throw error;
   } finally {
     cutter.close();
     stop.abort(new DOMException('Nobody reads the results any more', 'AbortError'));
     stop.release();
-    const open = [Promise.resolve(current), ...ahead];
-    await Promise.allSettled(open.map(async (started) => (await started)?.job.abandon()));
+    await Promise.allSettled(ahead);
+    await Promise.allSettled(open.map((job, index) => job.close(index === 0 ? listedAs : undefined)));
   }
 }

@@ -17,6 +17,27 @@ export function serverOfPage(): string | undefined {
   return document === undefined || location === undefined ? undefined : new URL('.', location.href).href;
 }
 
+const exitTasks = new Set<() => void>();
+
+function runExitTasks(): void {
+  for (const task of exitTasks) task();
+}
+
+/** Calls `task` after `ms`, or earlier if the process has nothing else to do. The returned function cancels both. */
+export function beforeExit(ms: number, task: () => void): () => void {
+  const { process } = globalThis as { process?: Partial<NodeJS.Process> };
+  const timer = setTimeout(task, ms);
+  // A number in browsers.
+  (timer as Partial<NodeJS.Timeout>).unref?.();
+  if (exitTasks.size === 0) process?.on?.('beforeExit', runExitTasks);
+  exitTasks.add(task);
+  return () => {
+    clearTimeout(timer);
+    exitTasks.delete(task);
+    if (exitTasks.size === 0) process?.off?.('beforeExit', runExitTasks);
+  };
+}
+
 /** A file by its path, or by its address relative to the page. It is read where it is used. */
 export async function openFile(path: string | URL): Promise<Blob> {
   if (serverOfPage() !== undefined || (path instanceof URL && path.protocol !== 'file:')) {

@@ -6,7 +6,7 @@ import { type Source, type Uses, sourceOf } from './functions.js';
 import type { Http } from './http.js';
 import type { JobOptions, Reducer, Submission } from './jobs.js';
 import { openFile } from './platform.js';
-import { storeFile } from './storage.js';
+import { storeAll } from './storage.js';
 import { encode } from './values.js';
 
 type Bytes = Uint8Array<ArrayBuffer>;
@@ -50,7 +50,7 @@ export class Draft {
   }
 
   async #store(bytes: Bytes): Promise<string> {
-    const hash = await storeFile(this.#http, bytes, this.#signal);
+    const [hash = ''] = await storeAll(this.#http, [bytes], this.#signal);
     this.#files.set(hash, bytes);
     return hash;
   }

@@ -1,14 +1,15 @@
 /** What comes out of a job's items or shards, as it comes. */
 
+import { BadResultError, Downloads } from './downloads.js';
 import { ClusterError, type ItemError } from './errors.js';
 import type { Http } from './http.js';
 import { decode } from './values.js';
 import { Pauses, sleep } from './waiting.js';
 
-/** What an item or a shard came to. */
+/** What an item or a shard came to. If the program is a generator, `value` and `rows` both have what it yielded. */
 export type Outcome<Value> =
-  | { readonly index: number; readonly value: Value; readonly error?: undefined }
-  | { readonly index: number; readonly error: ItemError; readonly value?: undefined };
+  | { readonly index: number; readonly value: Value; readonly rows?: readonly unknown[]; readonly error?: undefined }
+  | { readonly index: number; readonly error: ItemError; readonly value?: undefined; readonly rows?: undefined };
 
 /** `index`: in the order of the items. `done`: each as soon as it is there. */
 export type Order = 'index' | 'done';
@@ -20,12 +21,32 @@ export interface End {
   readonly failed: number;
 }
 
-interface Line {
+/** A result as the server sends it. */
+export interface Row {
   readonly index?: number;
   readonly seq?: number;
   readonly value?: unknown;
+  readonly rows?: unknown;
   readonly error?: ItemError;
-  readonly end?: End;
+  /** The buffers that `{"$bytes": INDEX}` refers to. */
+  readonly buffers?: readonly Uint8Array[];
+  /** Its approximate size in bytes. */
+  readonly size?: number;
+}
+
+/** Completes a row with its buffers and files. A file that is missing or wrong fails only this item. */
+export async function outcomeOf<Value>(http: Http, row: Row, signal?: AbortSignal): Promise<Outcome<Value>> {
+  const { index = 0, error, buffers = [] } = row;
+  if (error !== undefined) return { index, error };
+  try {
+    const value = await new Downloads(http, buffers, signal).complete(row.rows ?? row.value);
+    const yielded = (value as { $rows?: unknown } | null | undefined)?.$rows;
+    const rows = row.rows === undefined ? yielded : (yielded ?? value);
+    return Array.isArray(rows) ? { index, value: rows as Value, rows } : { index, value: value as Value };
+  } catch (thrown) {
+    if (!(thrown instanceof BadResultError)) throw thrown;
+    return { index, error: { type: 'InvalidResult', message: thrown.message } };
+  }
 }
 
 /** A server that starts anew tells again after a while; one that never does has lost its store. */
@@ -35,21 +56,22 @@ const SILENT_LIMIT_MS = 5 * 60_000;
 export async function* follow<Value>(
   http: Http,
   job: string,
+  from: number,
   order: Order,
   signal?: AbortSignal,
 ): AsyncGenerator<Outcome<Value>, End, undefined> {
-  let place = order === 'done' ? 'order=done&after=0' : 'from=0';
+  let place = order === 'done' ? 'order=done&after=0' : `from=${String(from)}`;
   let pauses = new Pauses(SILENT_LIMIT_MS);
   for (;;) {
     let isMoving = false;
     const path = `/api/jobs/${job}/results?follow=1&${place}`;
     for await (const text of http.lines({ path, signal })) {
-      const line = decode(text) as Line;
+      const line = decode(text) as Row & { readonly end?: End };
       if (line.end !== undefined) return line.end;
-      const { index = 0, seq, error } = line;
+      const { index = 0, seq } = line;
       place = seq === undefined ? `from=${String(index + 1)}` : `order=done&after=${String(seq)}`;
       isMoving = true;
-      yield error === undefined ? { index, value: line.value as Value } : { index, error };
+      yield await outcomeOf<Value>(http, line, signal);
     }
     if (isMoving) pauses = new Pauses(SILENT_LIMIT_MS);
     const pause = pauses.next();

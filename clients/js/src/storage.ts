@@ -6,7 +6,7 @@
  */
 
 import { ClusterError } from './errors.js';
-import type { Http } from './http.js';
+import type { Http, Request } from './http.js';
 
 type Bytes = Uint8Array<ArrayBuffer>;
 
@@ -43,7 +43,10 @@ export interface Dataset {
 
 const PIECE_BYTES = 8 << 20;
 /** Of larger files the server is asked first whether it has them. */
-const LEAST_ASKED_BYTES = 64 << 10;
+const LEAST_ASKED_BYTES = 512 << 10;
+/** Smaller bodies are not compressed. Of larger files, this much is compressed first to see whether it helps. */
+const SAMPLE_BYTES = 16 << 10;
+const MAX_REMEMBERED_UPLOADS = 100_000;
 /** A piece may take long on a slow line. */
 const UPLOAD_LIMIT_MS = 15 * 60_000;
 /** The server reads a whole data set before it answers. */
@@ -51,20 +54,52 @@ const READ_LIMIT_MS = 60 * 60_000;
 
 /** Sees to it that the server has these bytes. Returns their hash. */
 export async function storeFile(http: Http, bytes: Bytes, signal?: AbortSignal): Promise<string> {
-  const hash = await hashOf(bytes);
-  const upload = { signal, limitMs: UPLOAD_LIMIT_MS };
-  if (hash === null) {
-    const headers = { 'content-type': 'application/octet-stream', 'content-encoding': 'gzip' };
-    const body = await packed(bytes);
-    const stored = await http.ask({ ...upload, method: 'POST', path: '/api/files', headers, body });
-    return (stored as { hash: string }).hash;
-  }
-  const path = `/api/files/${hash}`;
-  if (bytes.length >= LEAST_ASKED_BYTES && (await isStored(http, path, signal))) return hash;
-  const headers = { 'content-type': 'application/octet-stream', 'content-encoding': 'gzip' };
-  await http.ask({ ...upload, method: 'PUT', path, headers, body: await packed(bytes) });
-  return hash;
+  return upload(http, bytes, await hashOf(bytes), signal);
 }
+
+/** Uploads several files at once, except those that this client has sent before. Returns their hashes. */
+export async function storeAll(http: Http, files: readonly Bytes[], signal?: AbortSignal): Promise<string[]> {
+  if (http.uploaded.size > MAX_REMEMBERED_UPLOADS) http.uploaded.clear();
+  const uploads = new Map<string | null, Promise<string>>();
+  let hasFailed = false;
+  const store = async (bytes: Bytes): Promise<string> => {
+    if (hasFailed) return '';
+    try {
+      const known = await hashOf(bytes);
+      if (known !== null && http.uploaded.has(known)) return known;
+      const uploading = uploads.get(known) ?? upload(http, bytes, known, signal);
+      if (known !== null) uploads.set(known, uploading);
+      http.uploaded.add(await uploading);
+      return await uploading;
+    } catch (error) {
+      hasFailed = true;
+      throw error;
+    }
+  };
+  return Promise.all(files.map((bytes) => http.transfers.run(() => store(bytes))));
+}
+
+async function upload(http: Http, bytes: Bytes, hash: string | null, signal?: AbortSignal): Promise<string> {
+  const path = hash === null ? '/api/files' : `/api/files/${hash}`;
+  if (hash !== null && bytes.length >= LEAST_ASKED_BYTES && (await isStored(http, path, signal))) return hash;
+  const content = await bodyOf(bytes, 'application/octet-stream');
+  const stored = await http.ask({ ...content, method: hash === null ? 'POST' : 'PUT', path, signal, limitMs: UPLOAD_LIMIT_MS });
+  return hash ?? (stored as { hash: string }).hash;
+}
+
+type Content = Pick<Request, 'body' | 'headers' | 'limitMs'>;
+
+async function bodyOf(bytes: Bytes, type: string): Promise<Content> {
+  const plain = { body: bytes, headers: { 'content-type': type } };
+  if (bytes.length <= SAMPLE_BYTES) return plain;
+  const middle = (bytes.length - SAMPLE_BYTES) >>> 1;
+  const sample = await packed(bytes.subarray(middle, middle + SAMPLE_BYTES));
+  if (sample.length > 0.9 * SAMPLE_BYTES) return { ...plain, limitMs: UPLOAD_LIMIT_MS };
+  return { body: await packed(bytes), headers: { ...plain.headers, 'content-encoding': 'gzip' }, limitMs: UPLOAD_LIMIT_MS };
+}
+
+/** JSON as the body of a request. */
+export const jsonBody = (json: string): Promise<Content> => bodyOf(new TextEncoder().encode(json), 'application/json');
 
 async function isStored(http: Http, path: string, signal?: AbortSignal): Promise<boolean> {
   try {
@@ -77,7 +112,7 @@ async function isStored(http: Http, path: string, signal?: AbortSignal): Promise
 }
 
 /** `null` on pages that came over plain http, which have no `crypto.subtle`. */
-async function hashOf(bytes: Bytes): Promise<string | null> {
+export async function hashOf(bytes: Bytes): Promise<string | null> {
   const { subtle } = crypto as { subtle?: SubtleCrypto };
   if (subtle === undefined) return null;
   const digest = new Uint8Array(await subtle.digest('SHA-256', bytes));

@@ -10,16 +10,19 @@ const MOST_DEPTH = 100;
 /** Arguments that one call of a function surely takes. */
 const CHUNK = 32_768;
 
+/** Gives what is written for `bytes` instead of base64, if anything. `source` is the object that holds them. */
+export type Attach = (bytes: Uint8Array, source: object) => object | undefined;
+
 /** The JSON text of a value; a promise of it where there are Blobs to be read. `place` is what errors call it. */
-export function encode(value: unknown, place: string): string | Promise<string> {
+export function encode(value: unknown, place: string, attach?: Attach): string | Promise<string> {
   const blobs = new Map<Blob, Uint8Array | null>();
-  const text = new Writer(place, blobs).write(value);
-  return blobs.size === 0 ? text : encodeBlobs(value, place, blobs);
+  const write = (): string => new Writer(place, blobs, attach).write(value);
+  const text = write();
+  return blobs.size === 0 ? text : readBlobs(blobs).then(write);
 }
 
-async function encodeBlobs(value: unknown, place: string, blobs: Map<Blob, Uint8Array | null>): Promise<string> {
+async function readBlobs(blobs: Map<Blob, Uint8Array | null>): Promise<void> {
   for (const blob of blobs.keys()) blobs.set(blob, new Uint8Array(await blob.arrayBuffer()));
-  return new Writer(place, blobs).write(value);
 }
 
 /** The value that a JSON text stands for. */
@@ -51,17 +54,17 @@ function base64Of(bytes: Uint8Array): string {
   return btoa(text);
 }
 
-const written = (bytes: Uint8Array): object => ({ $bytes: base64Of(bytes) });
-
 class Writer {
   readonly #place: string;
   readonly #blobs: Map<Blob, Uint8Array | null>;
+  readonly #attach: Attach | undefined;
   /** The objects around the value that is written: as they were given, as they are written, and their names. */
   readonly #given: object[] = [];
   readonly #shapes: object[] = [];
   readonly #names: string[] = [];
 
-  constructor(place: string, blobs: Map<Blob, Uint8Array | null>) {
+  constructor(place: string, blobs: Map<Blob, Uint8Array | null>, attach: Attach | undefined) {
+    this.#attach = attach;
     this.#place = place;
     this.#blobs = blobs;
   }
@@ -101,8 +104,10 @@ class Writer {
   #shapeOf(object: object, name: string): object {
     const kind = Object.prototype.toString.call(object).slice(8, -1);
     if (kind === 'Object' || kind === 'Array') return object;
-    if (object instanceof Uint8Array || object instanceof Uint8ClampedArray) return written(new Uint8Array(object));
-    if (object instanceof ArrayBuffer) return written(new Uint8Array(object));
+    if (object instanceof Uint8Array) return this.#shapeOfBytes(object, object);
+    if (object instanceof Uint8ClampedArray || object instanceof ArrayBuffer) {
+      return this.#shapeOfBytes(new Uint8Array(object), object);
+    }
     if (object instanceof Blob) return this.#shapeOfBlob(object);
     if (object instanceof Set) return sorted(object);
     if (object instanceof Map) return this.#shapeOfMap(object, name);
@@ -114,7 +119,11 @@ class Writer {
   #shapeOfBlob(blob: Blob): object {
     const bytes = this.#blobs.get(blob);
     if (bytes === undefined) this.#blobs.set(blob, null);
-    return bytes ? written(bytes) : {};
+    return bytes ? this.#shapeOfBytes(bytes, blob) : {};
+  }
+
+  #shapeOfBytes(bytes: Uint8Array, source: object): object {
+    return { $bytes: this.#attach?.(bytes, source) ?? base64Of(bytes) };
   }
 
   #shapeOfMap(map: ReadonlyMap<unknown, unknown>, name: string): object {

@@ -26,19 +26,66 @@ export function throwIfAborted(signal: AbortSignal | undefined): void {
   if (signal?.aborted === true) throw reasonOf(signal);
 }
 
+/** Settles like `promise`, or rejects as soon as the signal is aborted. */
+export function unlessAborted<T>(promise: Promise<T>, signal: AbortSignal): Promise<T> {
+  return new Promise((resolve, reject) => {
+    const stop = (): void => {
+      reject(reasonOf(signal));
+    };
+    if (signal.aborted) stop();
+    signal.addEventListener('abort', stop);
+    void promise.then(resolve, reject).finally(() => {
+      signal.removeEventListener('abort', stop);
+    });
+  });
+}
+
+/** A limit on the tasks that run at once. The others start in the order in which they came. */
+export class Semaphore {
+  #free: number;
+  readonly #waiting = new Set<() => void>();
+
+  constructor(permits: number) {
+    this.#free = permits;
+  }
+
+  async run<T>(task: () => Promise<T>): Promise<T> {
+    if (this.#free > 0) this.#free -= 1;
+    else await new Promise<void>((resolve) => this.#waiting.add(resolve));
+    try {
+      return await task();
+    } finally {
+      const [next] = this.#waiting;
+      if (next === undefined) this.#free += 1;
+      else if (this.#waiting.delete(next)) next();
+    }
+  }
+}
+
+const ties = new WeakMap<AbortSignal, Set<Tie>>();
+
+/** One listener serves all ties of a signal, as Node warns of more than ten. */
+function tiesOf(signal: AbortSignal): Set<Tie> {
+  const known = ties.get(signal);
+  if (known !== undefined) return known;
+  const added = new Set<Tie>();
+  ties.set(signal, added);
+  signal.addEventListener('abort', () => {
+    for (const tie of added) tie.abort(reasonOf(signal));
+  });
+  return added;
+}
+
 /** A signal that is aborted with each of `signals`, or by hand. `release` ends the tie. */
 export class Tie {
   readonly #controller = new AbortController();
   readonly #signals: readonly AbortSignal[];
-  readonly #pass = (event: Event): void => {
-    this.abort(reasonOf(event.target as AbortSignal));
-  };
 
   constructor(...signals: readonly (AbortSignal | undefined)[]) {
     this.#signals = signals.filter((signal) => signal !== undefined);
     for (const signal of this.#signals) {
       if (signal.aborted) this.abort(reasonOf(signal));
-      else signal.addEventListener('abort', this.#pass, { once: true });
+      else tiesOf(signal).add(this);
     }
   }
 
@@ -51,7 +98,7 @@ export class Tie {
   }
 
   release(): void {
-    for (const signal of this.#signals) signal.removeEventListener('abort', this.#pass);
+    for (const signal of this.#signals) ties.get(signal)?.delete(this);
   }
 }
 

@@ -6,7 +6,7 @@ import { test } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
 
 import { Cluster, RemoteError, RemoteStack } from '../src/index.js';
-import { real } from './real.js';
+import { api, real } from './real.js';
 
 async function all<T>(results: AsyncIterable<T>): Promise<T[]> {
   const list: T[] = [];
@@ -175,10 +175,7 @@ void test('jobs can be cancelled, and waits given up', real, async () => {
 
 /** Jobs of this name that go on. */
 async function unfinished(name: string): Promise<number> {
-  const { CLUSTER_HOST: host = '', CLIENT_API_KEY: key = '' } = process.env;
-  const headers = { authorization: `Bearer ${key}` };
-  const answer = await fetch(`${host}/api/jobs?status=unfinished&q=${name}`, { headers });
-  return ((await answer.json()) as { jobs: unknown[] }).jobs.length;
+  return (await api<{ jobs: unknown[] }>('GET', `jobs?status=unfinished&q=${name}`)).jobs.length;
 }
 
 void test('what the server refuses is said in its words', real, async () => {

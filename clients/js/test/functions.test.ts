@@ -64,6 +64,13 @@ void test('every kind of function computes there what it does here', async () =>
   assert.equal(await call(eval('(function default_(x = 2) { return x })'), []), 2);
 });
 
+void test('generator functions and methods travel', async () => {
+  const methods = Object.values({ *method(n: number) { yield n; } });
+  for (const fn of [...methods, function* (n: number) { yield n; }]) {
+    assert.deepEqual(Array.from((await call(fn, [7])) as Iterable<number>), [7]);
+  }
+});
+
 void test('a function may call itself by its name', async () => {
   const factorial = (n: number): number => (n < 2 ? 1 : n * factorial(n - 1));
   assert.equal(await call(factorial, [5]), 120);
@@ -103,7 +110,6 @@ void test('what cannot travel is named', () => {
     [Math.max, 'max cannot travel, because it is built in'],
     [shapes.method.bind(null), 'bound method cannot travel, because it is bound to an object'],
     [Counter, 'Counter is a class'],
-    [function* numbers() { yield 1; }, 'numbers is a generator'],
     [Counter.secret, '#secret is a method with a private or computed name'],
     ['score', "'score' is not a function"],
     [undefined, 'A value of type undefined is not a function'],

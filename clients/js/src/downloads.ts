@@ -1,0 +1,132 @@
+/** The parts of a result that are not in its JSON: buffers of the response, and files to download. */
+
+import { ClusterError } from './errors.js';
+import type { Http } from './http.js';
+import { hashOf } from './storage.js';
+import { decode } from './values.js';
+import { Pauses, sleep, throwIfAborted } from './waiting.js';
+
+/** Devices choose the files, so their total is bounded. Servers allow 256 MiB by default. */
+const MAX_RESULT_BYTES = 2 ** 30;
+const RESUME_LIMIT_MS = 5 * 60_000;
+const HASH = /^[0-9a-f]{64}$/;
+
+/** A result that refers to something it cannot have. */
+export class BadResultError extends Error {}
+
+type Holder = Record<string, unknown>;
+
+interface Reference {
+  readonly holder: Holder;
+  readonly name: string;
+  readonly hash: string;
+}
+
+/** The downloads of one result. */
+export class Downloads {
+  readonly #http: Http;
+  readonly #buffers: readonly Uint8Array[];
+  readonly #signal: AbortSignal | undefined;
+  #bytesLeft = MAX_RESULT_BYTES;
+
+  constructor(http: Http, buffers: readonly Uint8Array[], signal?: AbortSignal) {
+    this.#http = http;
+    this.#buffers = buffers;
+    this.#signal = signal;
+  }
+
+  /** Replaces the references in `value` by their bytes. */
+  async complete(value: unknown): Promise<unknown> {
+    if (typeof value !== 'object' || value === null) return value;
+    const whole = (value as Holder)['json'] === true ? hashIn(value as Holder, 2) : undefined;
+    const root = { value: whole === undefined ? value : parse(await this.#download(whole), whole) };
+    const references = this.#resolveBuffers(root);
+    await Promise.all(references.map(async ({ holder, name, hash }) => (holder[name] = await this.#download(hash))));
+    return root.value;
+  }
+
+  /** Puts the buffers in place, and returns the references to files. */
+  #resolveBuffers(root: Holder): Reference[] {
+    const references: Reference[] = [];
+    const holders = [root];
+    for (let holder = holders.pop(); holder !== undefined; holder = holders.pop()) {
+      for (const name of Array.isArray(holder) ? holder.keys() : Object.keys(holder)) {
+        const member = holder[name] as Holder | null;
+        if (typeof member !== 'object' || member === null || member instanceof Uint8Array) continue;
+        const buffer = typeof member['$bytes'] === 'number' ? this.#buffers[member['$bytes']] : undefined;
+        const hash = hashIn(member, 1);
+        if (buffer !== undefined) holder[name] = buffer;
+        else if (hash !== undefined) references.push({ holder, name: String(name), hash });
+        else holders.push(member);
+      }
+    }
+    return references;
+  }
+
+  async #download(hash: string): Promise<Uint8Array> {
+    try {
+      return await this.#http.transfers.run(async () => {
+        const bytes = await this.#read(hash);
+        const actual = (await hashOf(bytes)) ?? hash;
+        if (actual !== hash) throw new BadResultError(`the result's file ${hash} arrived with the SHA-256 ${actual}`);
+        return bytes;
+      });
+    } catch (error) {
+      // The other downloads of this result are of no use now.
+      this.#bytesLeft = -1;
+      if (!(error instanceof ClusterError) || error.status !== 404) throw error;
+      throw new BadResultError(`the result refers to the file ${hash}, which the server does not have`);
+    }
+  }
+
+  /** Reads a file, and starts again if the connection breaks. */
+  async #read(hash: string): Promise<Uint8Array<ArrayBuffer>> {
+    const pauses = new Pauses(RESUME_LIMIT_MS);
+    for (;;) {
+      const chunks: Uint8Array[] = [];
+      let length = 0;
+      const body = this.#http.chunks({ path: `/api/files/${hash}`, signal: this.#signal });
+      for (;;) {
+        if (this.#bytesLeft < 0) {
+          await body.return(false);
+          throw new BadResultError(`the files of the result exceed ${String(MAX_RESULT_BYTES)} bytes: return less per item`);
+        }
+        const step = await body.next();
+        if (step.done === true && step.value) return joined(chunks, length);
+        if (step.done === true) break;
+        chunks.push(step.value);
+        length += step.value.length;
+        this.#bytesLeft -= step.value.length;
+      }
+      this.#bytesLeft += length;
+      throwIfAborted(this.#signal);
+      const pause = pauses.next();
+      if (pause === null) throw new ClusterError(`The download of the file ${hash} keeps breaking off`);
+      await sleep(pause, this.#signal);
+    }
+  }
+}
+
+/** The hash in `{"$file": HASH}`, if the object has this many fields. */
+function hashIn(object: Holder, fields: number): string | undefined {
+  const hash = object['$file'];
+  return typeof hash === 'string' && HASH.test(hash) && Object.keys(object).length === fields ? hash : undefined;
+}
+
+function parse(bytes: Uint8Array, hash: string): unknown {
+  try {
+    return decode(new TextDecoder().decode(bytes));
+  } catch {
+    throw new BadResultError(`the result's file ${hash} is not valid JSON`);
+  }
+}
+
+function joined(chunks: readonly Uint8Array[], length: number): Uint8Array<ArrayBuffer> {
+  const bytes = new Uint8Array(length);
+  let offset = 0;
+  for (const chunk of chunks) {
+    bytes.set(chunk, offset);
+    offset += chunk.length;
+  }
+  return bytes;
+}

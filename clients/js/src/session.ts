@@ -1,0 +1,240 @@
+/**
+ * The jobs of `map` and `submit`, each submitted and followed in one `POST /api/calls`.
+ *
+ * One submission at a time waits to be accepted. Its response then stays open for results, and can take over the jobs
+ * of an earlier one. The last `seq` of each job makes every result arrive once, across takeovers and reconnections.
+ */
+
+import { ClusterError, notify } from './errors.js';
+import { type Ending, type Frame, framesOf } from './frames.js';
+import { type Http, randomId } from './http.js';
+import { Job, type Submission, withFiles } from './jobs.js';
+import { Releases } from './releases.js';
+import type { Row } from './results.js';
+import { jsonBody } from './storage.js';
+import { Pauses, sleep, throwIfAborted, unlessAborted } from './waiting.js';
+
+/** Browsers allow six connections per host. More streams are opened only when all are full. */
+const MAX_STREAMS = 4;
+const MAX_JOBS_PER_STREAM = 256;
+const RECONNECT_LIMIT_MS = 5 * 60_000;
+/** Jobs that ran this long stay in the job list. */
+const LISTED_AFTER_MS = 5_000;
+const MAX_REMEMBERED = 1_000;
+
+/** A submission, and where its results go. */
+export interface CallRequest {
+  readonly submission: Submission;
+  /** Each as JSON. */
+  readonly items: readonly string[];
+  /** Called once for each item, in completion order. */
+  readonly onRow: (row: Row, job: string) => void;
+  /** Called after the last row, unless the job was closed before. */
+  readonly onEnd: (error: Error | undefined, job: string) => void;
+  /** Stops the submission. One that may have been accepted is waited for, so that its job can be closed. */
+  readonly signal: AbortSignal;
+}
+
+/** An accepted job. */
+export interface CallJob {
+  readonly id: string;
+  /** Stops the rows, but still follows the job, so that the server does not take it for abandoned. */
+  skipRows(): void;
+  /** Cancels the job if it is unfinished. Then deletes it, unless it ran long or is the first to be `listedAs` this. */
+  close(isFinished: boolean, listedAs?: string): Promise<void>;
+}
+
+interface Followed {
+  readonly request: CallRequest;
+  readonly startedAt: number;
+  endedAt?: number;
+  seq: number;
+  stream: Stream;
+}
+
+interface Stream {
+  readonly jobs: Set<string>;
+  connection: AbortController;
+  isConnected: boolean;
+}
+
+export class Session {
+  /** The default `session` of this client's jobs. */
+  readonly id = randomId();
+  readonly #http: Http;
+  readonly #releases: Releases;
+  readonly #jobs = new Map<string, Followed>();
+  /** Those that have jobs. */
+  readonly #streams = new Set<Stream>();
+  readonly #listed = new Set<string>();
+  #queue: Promise<unknown> = Promise.resolve();
+
+  constructor(http: Http) {
+    this.#http = http;
+    this.#releases = new Releases(http);
+  }
+
+  /** Resolves when the server has committed the job. */
+  async start(request: CallRequest): Promise<CallJob> {
+    const { submission, signal } = request;
+    const previous = this.#queue;
+    const job = unlessAborted(previous, signal).then(() =>
+      withFiles(this.#http, submission, signal, () => this.#submit(request)),
+    );
+    this.#queue = Promise.allSettled([previous, job]).then(() => undefined);
+    return job;
+  }
+
+  async #submit(request: CallRequest): Promise<CallJob> {
+    const job = `${JSON.stringify(request.submission.fields).slice(0, -1)},"items":[${request.items.join()}]}`;
+    const key = randomId();
+    const pauses = new Pauses(RECONNECT_LIMIT_MS);
+    const release = this.#releases.take();
+    try {
+      for (;;) {
+        const stream = { jobs: new Set<string>(), connection: new AbortController(), isConnected: true };
+        const inherited = this.#jobsToTakeOver();
+        const body = `{"job":${job},"follow":${this.#cursors(inherited)},"release":${JSON.stringify(release)}}`;
+        const frames = await this.#open(stream, body, { key, signal: request.signal });
+        let first: IteratorResult<Frame[]>;
+        do first = await frames.next();
+        while (first.done !== true && first.value.length === 0);
+        const [accepted, ...others] = first.done === true ? [] : first.value;
+        if (accepted?.accepted === true) {
+          notify(this.#http, accepted.note);
+          const handle = this.#add(accepted.jobId, request, stream);
+          for (const id of inherited) this.#move(id, stream);
+          void this.#follow(stream, others, frames);
+          return handle;
+        }
+        stream.connection.abort();
+        await backOff(pauses, request.signal);
+      }
+    } catch (error) {
+      this.#releases.add(release);
+      throwIfAborted(request.signal);
+      if (!(error instanceof ClusterError) || error.status !== 404) throw error;
+      const advice = 'The server has no route /api/calls: upgrade it, or check the base path of its address';
+      throw new ClusterError(advice, { status: 404, cause: error });
+    }
+  }
+
+  #jobsToTakeOver(): string[] {
+    if (this.#streams.size < MAX_STREAMS) return [];
+    const { jobs } = Array.from(this.#streams).reduce((a, b) => (b.jobs.size < a.jobs.size ? b : a));
+    return jobs.size < MAX_JOBS_PER_STREAM ? Array.from(jobs) : [];
+  }
+
+  #cursors(jobs: Iterable<string>): string {
+    return JSON.stringify(Object.fromEntries(Array.from(jobs, (id) => [id, this.#jobs.get(id)?.seq])));
+  }
+
+  async #open(
+    { connection }: Stream,
+    body: string,
+    submitting?: { key: string; signal: AbortSignal },
+  ): Promise<AsyncGenerator<Frame[], void>> {
+    const content = await jsonBody(body);
+    const options = submitting
+      ? { headers: { ...content.headers, 'idempotency-key': submitting.key }, signal: submitting.signal, finishes: true }
+      : { signal: connection.signal };
+    return framesOf(this.#http.chunks({ method: 'POST', path: '/api/calls', ...content, ...options }, connection.signal));
+  }
+
+  #add(id: string, request: CallRequest, stream: Stream): CallJob {
+    const job: Followed = { request, stream, seq: 0, startedAt: Date.now() };
+    this.#jobs.set(id, job);
+    this.#streams.add(stream);
+    stream.jobs.add(id);
+    return {
+      id,
+      skipRows: () => {
+        job.seq = Number.MAX_SAFE_INTEGER;
+        if (this.#jobs.has(id)) job.stream.connection.abort();
+      },
+      close: async (isFinished, listedAs) => {
+        this.#remove(id, isFinished && job.stream.isConnected ? job.stream : undefined);
+        if (!isFinished) await new Job(this.#http, id).abandon();
+        const isLong = (job.endedAt ?? Date.now()) - job.startedAt >= LISTED_AFTER_MS;
+        if (!this.#isFirst(listedAs) && !isLong) this.#releases.add([id]);
+      },
+    };
+  }
+
+  #isFirst(name: string | undefined): boolean {
+    if (name === undefined || this.#listed.has(name) || this.#listed.size >= MAX_REMEMBERED) return false;
+    this.#listed.add(name);
+    return true;
+  }
+
+  #move(id: string, to: Stream): void {
+    const job = this.#jobs.get(id);
+    if (job === undefined) return;
+    this.#remove(id);
+    this.#jobs.set(id, job);
+    job.stream = to;
+    to.jobs.add(id);
+  }
+
+  /** Stops following a job. A stream that is left without jobs is closed, unless the server is about to end it. */
+  #remove(id: string, endedOn?: Stream): void {
+    const stream = this.#jobs.get(id)?.stream;
+    this.#jobs.delete(id);
+    if (stream?.jobs.delete(id) !== true || stream.jobs.size > 0) return;
+    this.#streams.delete(stream);
+    if (stream !== endedOn) stream.connection.abort();
+  }
+
+  /** Reads a stream, and reconnects until it has no jobs left. */
+  async #follow(stream: Stream, received: Frame[], frames: AsyncIterable<Frame[]>): Promise<void> {
+    let pauses = new Pauses(RECONNECT_LIMIT_MS);
+    try {
+      for (const frame of received) this.#deliver(frame, stream);
+      for (;;) {
+        for await (const some of frames) {
+          stream.isConnected = true;
+          for (const frame of some) this.#deliver(frame, stream);
+        }
+        if (stream.isConnected) pauses = new Pauses(RECONNECT_LIMIT_MS);
+        stream.isConnected = false;
+        if (stream.jobs.size > 0 && !stream.connection.signal.aborted) await backOff(pauses);
+        if (stream.jobs.size === 0) return;
+        stream.connection = new AbortController();
+        frames = await this.#open(stream, `{"follow":${this.#cursors(stream.jobs)}}`);
+      }
+    } catch (error) {
+      for (const id of stream.jobs) this.#end(id, stream, error as Error);
+    }
+  }
+
+  #deliver(frame: Frame, stream: Stream): void {
+    const { jobId: id, seq = 0, end } = frame;
+    const job = this.#jobs.get(id);
+    if (job === undefined) return;
+    if (end !== undefined) this.#end(id, stream, failureOf(id, end));
+    if (seq <= job.seq) return;
+    job.seq = seq;
+    job.request.onRow(frame, id);
+  }
+
+  #end(id: string, stream: Stream, error: Error | undefined): void {
+    const job = this.#jobs.get(id);
+    if (job === undefined) return;
+    this.#remove(id, stream);
+    job.endedAt = Date.now();
+    job.request.onEnd(error, id);
+  }
+}
+
+async function backOff(pauses: Pauses, signal?: AbortSignal): Promise<void> {
+  const pause = pauses.next();
+  if (pause === null) throw new ClusterError('The response to /api/calls keeps disconnecting');
+  await sleep(pause, signal);
+}
+
+function failureOf(job: string, { status, error }: Ending): ClusterError | undefined {
+  if (status === 'done') return undefined;
+  if (status === 'cancelled') return new ClusterError(`Job ${job} was cancelled`);
+  if (status === 'unknown') return new ClusterError(`Job ${job} no longer exists on the server`);
+  return new ClusterError(`Job ${job} failed: ${error ?? 'the server gave no reason'}`);
+}
