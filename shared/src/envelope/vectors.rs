@@ -82,7 +82,7 @@ fn good_leaf(nonce: u8) -> AssignLeaf {
         shards,
     };
     AssignLeaf {
-        version: ProtocolVersion::V1,
+        version: ProtocolVersion::CURRENT,
         worker: me().worker,
         session: me().session,
         nonce: Nonce::from_bytes([nonce; 16]),
@@ -200,7 +200,7 @@ fn refused_leaves(signers: &TestSigners<'_>, cases: &mut Vec<Case>) {
         "another protocol version",
         "WrongVersion",
         changed(26, |leaf| {
-            leaf.version = ProtocolVersion(2);
+            leaf.version = ProtocolVersion(1);
         }),
     );
     add(

@@ -1,0 +1,92 @@
+//! A worker's last reported status: executors, cached files and limits.
+
+use shared::ids::JobId;
+use shared::time::Millis;
+
+use crate::candidates::Limits;
+use crate::event::{Environment, WorkerStatus};
+
+/// Maximum entries kept of each list in a report, which bounds the cost of a lookup.
+const MAX_ENTRIES: usize = 64;
+
+/// The last report. A worker that never reports has no limits, and is scheduled without affinity.
+#[derive(Debug, Default)]
+pub(crate) struct Status {
+    report: Option<Box<WorkerStatus>>,
+    /// The last time at which a report that listed a loading executor was replaced.
+    loaded_at: Option<Millis>,
+}
+
+impl Status {
+    /// Returns the previous status.
+    pub(crate) fn replace(&mut self, mut report: Box<WorkerStatus>, now: Millis) -> Self {
+        if !self.loading().is_empty() {
+            self.loaded_at = Some(now);
+        }
+        report.warm.truncate(MAX_ENTRIES);
+        for list in [&mut report.loading, &mut report.files] {
+            list.truncate(MAX_ENTRIES);
+            list.sort_unstable();
+            list.dedup();
+        }
+        report.uploading.truncate(MAX_ENTRIES);
+        Self {
+            report: self.report.replace(report),
+            loaded_at: None,
+        }
+    }
+
+    pub(crate) fn limits(&self) -> Limits {
+        self.report.as_ref().map_or(Limits::NONE, |report| Limits {
+            memory_mb: report.memory_mb,
+            data_left: report.data_left,
+        })
+    }
+
+    pub(crate) fn warm(&self) -> &[(Environment, u32)] {
+        self.report.as_ref().map_or(&[], |report| &report.warm)
+    }
+
+    pub(crate) fn loading(&self) -> &[Environment] {
+        self.report.as_ref().map_or(&[], |report| &report.loading)
+    }
+
+    pub(crate) fn files(&self) -> &[Environment] {
+        self.report.as_ref().map_or(&[], |report| &report.files)
+    }
+
+    pub(crate) const fn is_reported(&self) -> bool {
+        self.report.is_some()
+    }
+
+    /// The measured start time of a warm environment, in milliseconds.
+    pub(crate) fn start_ms(&self, environment: Environment) -> Option<u32> {
+        let found = self.warm().iter().find(|(warm, _)| *warm == environment);
+        found.map(|(_, ms)| *ms)
+    }
+
+    /// Whether the worker is known to have no executor for the environment.
+    pub(crate) fn lacks(&self, environment: Environment) -> bool {
+        self.is_reported() && self.start_ms(environment).is_none()
+    }
+
+    /// Whether the environment is loading, and no executor can run its shards meanwhile.
+    pub(crate) fn is_only_loading(&self, environment: Environment) -> bool {
+        self.loading().contains(&environment) && self.lacks(environment)
+    }
+
+    /// Whether the worker spends time on the job that is not run time.
+    pub(crate) fn is_loading_or_uploading(&self, job: JobId, environment: Environment) -> bool {
+        self.report.as_ref().is_some_and(|report| {
+            report.loading.contains(&environment) || report.uploading.contains(&job)
+        })
+    }
+
+    /// The last time at which an executor may have been loading.
+    pub(crate) fn last_loading(&self, now: Millis) -> Option<Millis> {
+        match self.loading() {
+            [] => self.loaded_at,
+            _ => Some(now),
+        }
+    }
+}
