@@ -1,45 +1,64 @@
-"""A device without a browser: a Python of its own that knows a program and its items, and nothing else."""
+"""A device without a browser: an isolated Python process that only gets programs, arguments and items."""
 
-from __future__ import annotations
-
+import base64
 import json
+import pickle
 import subprocess
 import sys
-from collections.abc import Callable, Sequence
-from pathlib import Path
-from typing import Any
+from contextlib import closing
 
 from cluster_client._errors import raised
-from cluster_client._program import Program, packed, written
+from cluster_client._program import packed, program
 
-_SHARD = """
-import json, pathlib, sys
-def revived(value):
-    return pathlib.Path(value["$file"]) if "$file" in value else value
-names = {"__name__": "job"}
-exec(compile(open(sys.argv[1]).read(), "job.py", "exec"), names)
-print(json.dumps([names["run"](item) for item in json.load(sys.stdin, object_hook=revived)], default=list))
+_LOOP = """
+import base64, json, pickle, sys
+requests, responses, programs = sys.stdin.buffer, sys.stdout.buffer, {}
+sys.stdout = sys.stderr
+def plain(value):
+    if isinstance(value, bytes):
+        return {"$bytes": base64.b64encode(value).decode()}
+    return list(value)
+while True:
+    text, args, item = pickle.load(requests)
+    if text not in programs:
+        programs[text] = {"__name__": "job"}
+        exec(compile(text, "job.py", "exec"), programs[text])
+    try:
+        line = json.dumps({"value": programs[text]["run"](item, **args)}, default=plain)
+    except Exception as error:
+        line = json.dumps({"error": {"type": type(error).__name__, "message": str(error)}})
+    responses.write(line.encode() + b"\\n")
+    responses.flush()
 """
 
 
-def run(program: Program, items: Sequence[Any], folder: Path) -> list[Any]:
-    """What the program returns for each item."""
-    for name, content in program.files.items():
-        (folder / name).parent.mkdir(parents=True, exist_ok=True)
-        (folder / name).write_bytes(content)
-    job = folder / "job.py"
-    job.write_text(program.text.replace('"/data/', f'"{folder}/'), "utf-8")
-    command = [sys.executable, "-I", "-c", _SHARD, str(job)]
-    done = subprocess.run(command, input=json.dumps(items), capture_output=True, text=True, cwd=folder, check=False)
-    assert done.returncode == 0, done.stderr
-    results: list[Any] = json.loads(done.stdout)
-    return results
+class Device:
+    """One interpreter, which the jobs of a session share. `folder` stands for `/data`."""
+
+    def __init__(self, folder):
+        self._folder = folder
+        command = [sys.executable, "-I", "-c", _LOOP]
+        self._process = subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, cwd=folder)
+
+    def run(self, text, args, item):
+        """A line with `value` or `error`."""
+        pickle.dump((text.replace('"/data/', f'"{self._folder}/'), args, item), self._process.stdin)
+        self._process.stdin.flush()
+        return json.loads(self._process.stdout.readline())
+
+    def close(self):
+        self._process.kill()
+        self._process.communicate()
 
 
-def call(folder: Path, function: Callable[..., Any], *arguments: Any, **named: Any) -> Any:
-    """One call, as `submit` makes it."""
+def call(folder, function, *arguments, **named):
+    """One call, as `Cluster.submit` makes it."""
     sent = packed(function)
-    [[[value], errors]] = run(written([sent], is_named=True), [[[0, arguments, named]]], folder)
+    args = {"calls": {"definitions": [[sent.key, base64.b64encode(sent.payload).decode()]]}}
+    with closing(Device(folder)) as device:
+        line = device.run(program(frozenset(sent.needs.imports)), args, [0, None, [arguments, named]])
+    assert "error" not in line, line
+    [value], errors, _ = line["value"]
     if errors:
         raise raised(errors["0"], sent.places)
     return value

@@ -1,163 +1,256 @@
-"""A server as the client sees it, which fails when it is told to. Its device is a Python of this machine."""
+"""A server that fails when a test tells it to. It has one slot, which is a Python process of this machine."""
 
-from __future__ import annotations
-
+import base64
+import contextlib
 import gzip
 import hashlib
 import json
 import re
+import socket
 import threading
-from collections.abc import Iterator
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
-from pathlib import Path
-from typing import Any, ClassVar
 
-import device
-
-from cluster_client._program import Program
+from device import Device
 
 KEY = "a key of the tests"
 
 
-class State:
-    """What the server keeps, and the faults that come next."""
+class Job:
+    def __init__(self, fields):
+        self.fields = fields
+        self.items = fields["items"]
+        self.started = 0
+        self.results = []
+        self.is_cancelled = self.is_released = False
 
-    def __init__(self, folder: Path) -> None:
+    @property
+    def status(self):
+        return "done" if len(self.results) == len(self.items) else "cancelled" if self.is_cancelled else None
+
+
+class State:
+    """The server's data, and the faults that come next."""
+
+    def __init__(self, folder):
         self.folder = folder
-        self.files: dict[str, bytes] = {}
-        self.packages: list[str] = []
-        self.datasets: list[list[Any]] = []
-        self.jobs: list[dict[str, Any]] = []
-        self.results: list[list[Any]] = []
-        self.cancelled: set[int] = set()
-        #: For each next request whose path matches: a status with headers, or None for a cut connection.
-        self.faults: list[tuple[str, tuple[int, dict[str, str]] | None]] = []
-        #: Results are cut off after so many lines.
-        self.cut_after: int | None = None
-        self.answers: dict[str, tuple[int, bytes]] = {}
-        self.asked: list[str] = []
+        self.files = {}
+        self.packages = []
+        self.datasets = []
+        self.jobs = []
+        #: For each next request that matches: a status with headers, or None for a cut connection.
+        self.faults = []
+        #: Responses are cut off after this many results.
+        self.cut_after = None
+        #: The number of items that may still start, or None for all.
+        self.permits = None
+        #: While true, submissions wait before they are accepted.
+        self.is_holding = False
+        #: Replaces the device's line for an item.
+        self.forged = None
+        self.answers = {}
+        self.asked = []
+        self.connections = self.streams = 0
         #: What `Authorization` and `x-client-token` may say.
-        self.accepted: set[tuple[str | None, str | None]] = {(f"Bearer {KEY}", None)}
+        self.accepted = {(f"Bearer {KEY}", None)}
         #: Bytes of each body as it came.
-        self.received: list[int] = []
-        self.lock = threading.Lock()
+        self.received = []
+        self.changed = threading.Condition()
+        self.is_stopped = False
+        self.devices = {}
+
+    @property
+    def cancelled(self):
+        return {number for number, job in enumerate(self.jobs) if job.status == "cancelled"}
+
+    def set(self, **values):
+        with self.changed:
+            vars(self).update(values)
+            self.changed.notify_all()
+
+    def wait_for(self, condition):
+        with self.changed:
+            assert self.changed.wait_for(condition, 60)
+
+    def work(self):
+        def runnable():
+            waiting = (job for job in self.jobs if job.started < len(job.items) and not job.is_cancelled)
+            return None if self.permits == 0 else next(waiting, None)
+
+        while True:
+            with self.changed:
+                self.changed.wait_for(lambda: self.is_stopped or runnable())
+                if self.is_stopped:
+                    return
+                job = runnable()
+                index, job.started = job.started, job.started + 1
+                self.permits = self.permits and self.permits - 1
+                self.changed.notify_all()
+            line = self.forged or self._run(job.fields, job.items[index])
+            with self.changed:
+                job.results.append({"index": index, "seq": index + 1, **line})
+                self.changed.notify_all()
+
+    def _run(self, fields, item):
+        def revived(value):
+            if "$file" in value:
+                return self.files[value["$file"]]
+            content = value.get("$bytes", value)
+            return base64.b64decode(content) if isinstance(content, str) else content
+
+        for name, digest in fields.get("files", {}).items():
+            (self.folder / name).parent.mkdir(exist_ok=True)
+            (self.folder / name).write_bytes(self.files[digest])
+        if fields["session"] not in self.devices:
+            self.devices[fields["session"]] = Device(self.folder)
+        item = json.loads(json.dumps(item), object_hook=revived)
+        try:
+            return self.devices[fields["session"]].run(self.files[fields["program"]].decode(), fields["args"], item)
+        except (OSError, ValueError) as error:
+            return {"error": {"type": "Error", "message": f"the device is gone: {error}"}}
 
 
 class Handler(BaseHTTPRequestHandler):
-    """Answers one connection."""
-
     protocol_version = "HTTP/1.1"
-    state: ClassVar[State]
+    disable_nagle_algorithm = True
 
-    def log_message(self, *_: object) -> None:
-        """Says nothing."""
+    def setup(self):
+        super().setup()
+        self.state = self.server.state
+        self.state.connections += 1
 
-    def do_GET(self) -> None:
+    def log_message(self, *_):
+        pass
+
+    def do_GET(self):
         self._answer(b"")
 
-    def do_POST(self) -> None:
+    def do_POST(self):
         body = self.rfile.read(int(self.headers.get("content-length", 0)))
         self.state.received.append(len(body))
         if self.headers.get("content-encoding") == "gzip":
             body = gzip.decompress(body)
         self._answer(body)
 
-    def do_PUT(self) -> None:
+    def do_PUT(self):
         self.do_POST()
 
-    def _answer(self, body: bytes) -> None:
+    def _answer(self, body):
         state = self.state
         state.asked.append(f"{self.command} {self.path}")
-        if (self.headers["authorization"], self.headers["x-client-token"]) not in self.state.accepted:
+        if (self.headers["authorization"], self.headers["x-client-token"]) not in state.accepted:
             return self._json(401, {"error": "Unauthorized"})
         for number, (pattern, fault) in enumerate(state.faults):
             if re.search(pattern, f"{self.command} {self.path}"):
+                if fault is None and self._do(body)[0] == 409:
+                    break
                 del state.faults[number]
-                if fault is None:
-                    # What was asked is done, and nobody hears of it.
-                    self._do(body)
+                if fault is None:  # The request was carried out, and its response is lost.
                     self.close_connection = True
                     return None
                 status, headers = fault
                 return self._json(status, {"error": f"status {status} of the tests"}, headers)
-        if found := re.fullmatch(r"/api/jobs/(\d+)/results\?follow=1&(.*)", self.path):
-            return self._stream(int(found[1]), found[2])
-        return self._json(*self._do(body))
+        status, told = self._do(body)
+        if self.path == "/api/calls" and status == 200:
+            return self._stream(told, json.loads(body).get("follow", {}))
+        return self._json(status, told)
 
-    def _do(self, body: bytes) -> tuple[int, Any]:
+    def _do(self, body):
         """Once for each idempotency key."""
-        key = self.headers.get("idempotency-key")
-        with self.state.lock:
-            if key is None:
-                return self._done(body)
-            if key not in self.state.answers:
-                status, told = self._done(body)
-                self.state.answers[key] = status, json.dumps(told).encode()
-            status, text = self.state.answers[key]
-            return status, json.loads(text)
+        key, state = self.headers.get("idempotency-key"), self.state
+        with state.changed:
+            state.changed.notify_all()
+            state.changed.wait_for(lambda: not state.is_holding or b'"job"' not in body)
+            answer = state.answers.get(key) or self._done(body)
+            if key and answer[0] < 400:
+                state.answers[key] = answer
+            state.changed.notify_all()
+            return answer
 
-    def _done(self, body: bytes) -> tuple[int, Any]:
+    def _done(self, body):
         state, path = self.state, self.path.partition("?")[0]
         if path == "/api/public-config":
             return 200, {"customJobLimits": {"maxCodeBytes": 32768, "maxArgsBytes": 32768}}
         if path == "/api/packages":
-            return 200, {"packages": [{"name": name, "version": "1"} for name in state.packages]}
+            return 200, {"packages": state.packages}
+        if path == "/api/workers":
+            return 200, {"workers": [{"maxSlots": 1}]}
+        if path.startswith("/api/files/") and self.command == "GET":
+            return (200, state.files[path[11:]]) if path[11:] in state.files else (404, {"error": "Not found."})
         if path.startswith("/api/files/"):
             state.files[hashlib.sha256(body).hexdigest()] = body
-            (state.folder / path[11:]).write_bytes(body)
             return 201, {"hash": path[11:], "bytes": len(body)}
         if path == "/api/datasets":
             if "files+json" in self.headers["content-type"]:
                 body = b"".join(state.files[it] for it in json.loads(body)["files"])
             state.datasets.append([json.loads(line) for line in body.splitlines()])
             return 201, {"dataset": str(len(state.datasets) - 1), "items": len(state.datasets[-1]), "bytes": len(body)}
-        if path == "/api/jobs/run":
-            return self._run(json.loads(body))
-        if found := re.fullmatch(r"/api/jobs/(\d+)(/cancel)?", path):
-            job = int(found[1])
-            if found[2]:
-                state.cancelled.add(job)
-            shards = len(state.results[job])
-            task = {"language": "python", "shards": {"total": shards, "completed": shards, "failed": 0}}
-            return 200, {"jobId": found[1], "status": "done", "controlState": "running", "task": task}
+        if path == "/api/calls":
+            return self._calls(body)
+        if found := re.fullmatch(r"/api/jobs/(\d+)/cancel", path):
+            state.jobs[int(found[1])].is_cancelled = True
+            return 200, {}
         return 404, {"error": "Not found."}
 
-    def _run(self, job: dict[str, Any]) -> tuple[int, Any]:
-        state = self.state
-        named = [*job.get("files", {}).values(), *([job["program"]] if "program" in job else [])]
-        if missing := [it for it in named if it not in state.files]:
+    def _calls(self, body):
+        state, request = self.state, json.loads(body)
+        assert len(body) <= 8 << 20 and len(request.get("follow", ())) <= 256
+        for job in request.get("release", ()):
+            state.jobs[int(job)].is_cancelled = state.jobs[int(job)].is_released = True
+        if "job" not in request:
+            return 200, None
+        job = request["job"]
+        assert len(json.dumps(job["args"])) <= 32768
+        named = {job["program"], *job.get("files", {}).values(), *re.findall(r'"\$file":"(\w+)"', body.decode())}
+        if missing := sorted(named - state.files.keys()):
             return 409, {"error": "Files are missing.", "missing": missing}
-        text = job["code"] if "code" in job else state.files[job["program"]].decode()
-        files = {name: state.files[it] for name, it in job.get("files", {}).items()}
-        items = state.datasets[int(job["items"])]
-        state.jobs.append(job)
-        state.results.append(device.run(Program(text, files), items, state.folder))
-        return 201, {"jobId": str(len(state.jobs) - 1)}
+        state.jobs.append(Job(job))
+        return 200, str(len(state.jobs) - 1)
 
-    def _stream(self, job: int, query: str) -> None:
+    def _stream(self, accepted, followed):
         self.send_response(200)
         self.send_header("transfer-encoding", "chunked")
         self.end_headers()
-        for number, line in enumerate(self._lines(job, query)):
-            if number == self.state.cut_after:
+        results = 0
+        for line in self._lines(accepted, followed):
+            results += "index" in line
+            if self.state.cut_after is not None and results > self.state.cut_after:
                 self.close_connection = True
                 return
-            text = json.dumps(line).encode() + b"\n"
+            content, buffer = line.get("value"), b""
+            if isinstance(content, dict) and len(str(content.get("$bytes"))) > 4096:
+                buffer = base64.b64decode(content["$bytes"])
+                line = {**line, "value": {"$bytes": 0}, "buffers": [len(buffer)]}
+            text = json.dumps(line).encode() + b"\n" + buffer
             self.wfile.write(b"%x\r\n%s\r\n" % (len(text), text))
         self.wfile.write(b"0\r\n\r\n")
 
-    def _lines(self, job: int, query: str) -> Iterator[Any]:
-        results = self.state.results[job]
-        begin = int(query.rpartition("=")[2])
-        order = list(enumerate(results))
-        if "order=done" in query:
-            order.reverse()
-        for number, (index, value) in list(enumerate(order))[begin:]:
-            yield {"index": index, "seq": number + 1, "value": value}
-        yield {"end": {"status": "done", "items": len(results), "failed": 0}}
+    def _lines(self, accepted, followed):
+        state, started = self.state, {}
+        if accepted is not None:
+            yield {"jobId": accepted, "accepted": True}
+            followed[accepted] = 0
 
-    def _json(self, status: int, told: Any, headers: dict[str, str] | None = None) -> None:
-        text = json.dumps(told).encode()
+        def news():
+            lines = []
+            for name, seq in list(followed.items()):
+                job = state.jobs[int(name)]
+                if started.get(name, 0) != job.started:
+                    started[name] = job.started
+                    lines.append({"jobId": name, "progress": {"started": job.started, "completed": len(job.results)}})
+                lines += [{"jobId": name, **line} for line in job.results[seq:]]
+                followed[name] = len(job.results)
+                if job.status:
+                    lines.append({"jobId": name, "end": {"status": job.status}})
+                    del followed[name]
+            return lines
+
+        while followed and not state.is_stopped:
+            with state.changed:
+                lines = state.changed.wait_for(lambda: news() or (state.is_stopped and [{}]))
+            yield from lines
+
+    def _json(self, status, told, headers=None):
+        text = told if isinstance(told, bytes) else json.dumps(told).encode()
         self.send_response(status)
         for name, value in {"content-length": str(len(text)), **(headers or {})}.items():
             self.send_header(name, value)
@@ -166,16 +259,25 @@ class Handler(BaseHTTPRequestHandler):
 
 
 class Server(ThreadingHTTPServer):
-    """Says nothing of clients that go away."""
+    request_queue_size = socket.SOMAXCONN
 
-    def handle_error(self, *_: object) -> None:
-        """As they may."""
+    def handle_error(self, *_):
+        """Clients may go away."""
 
 
-def start(folder: Path) -> tuple[ThreadingHTTPServer, State]:
-    """Serves on a loopback port until it is shut down."""
-    state = State(folder)
-    handler = type("Handler", (Handler,), {"state": state})
-    server = Server(("127.0.0.1", 0), handler)
-    threading.Thread(target=server.serve_forever, daemon=True).start()
-    return server, state
+@contextlib.contextmanager
+def running(folder):
+    """Serves on a loopback port. The state has the address as `url`."""
+    server = Server(("127.0.0.1", 0), Handler)
+    state = server.state = State(folder)
+    state.url = f"http://127.0.0.1:{server.server_port}"
+    threading.Thread(target=server.serve_forever, args=(0.01,), daemon=True).start()
+    threading.Thread(target=state.work, daemon=True).start()
+    try:
+        yield state
+    finally:
+        state.set(is_stopped=True, is_holding=False)
+        server.shutdown()
+        server.server_close()
+        for device in list(state.devices.values()):
+            device.close()

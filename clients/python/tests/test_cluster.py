@@ -17,7 +17,7 @@ from typing import Any
 
 import pytest
 
-from cluster_client import CannotTravel, Cluster, Job, KeyRefused, Refused, RemoteError
+from cluster_client import Cluster, Job, KeyRefused, Refused, RemoteError
 from cluster_client._http import Http
 
 pytestmark = pytest.mark.skipif(
@@ -200,9 +200,7 @@ def test_files_and_packages(cluster: Cluster) -> None:
             return networkx.shortest_path(networkx.Graph(json.load(file)), "a", name)
 
     roads = {"roads.json": b'[["a","b"],["b","c"]]'}
-    with pytest.raises(CannotTravel, match=r"add packages=\['networkx'\]"):
-        cluster.map(found, ["c"])
-    assert list(cluster.map(found, ["c"], packages=["networkx"], files=roads)) == [["a", "b", "c"]]
+    assert list(cluster.map(found, ["c"], files=roads)) == [["a", "b", "c"]]
 
 
 def test_a_map_that_nobody_reads_any_more_is_cancelled(cluster: Cluster) -> None:

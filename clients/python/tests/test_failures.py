@@ -10,25 +10,14 @@ import socket
 import subprocess
 import sys
 import time
-from collections.abc import Iterator
 from concurrent.futures import as_completed
 from pathlib import Path
 
 import pytest
 import server
 
-from cluster_client import Cluster, KeyRefused, Refused, Unreachable
+from cluster_client import Cluster, KeyRefused, Refused, Unreachable, ValueChanged
 from cluster_client._errors import reported
-
-
-@pytest.fixture
-def state(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[server.State]:
-    http, state = server.start(tmp_path)
-    monkeypatch.setenv("CLUSTER_HOST", f"http://127.0.0.1:{http.server_port}")
-    monkeypatch.setenv("CLIENT_API_KEY", server.KEY)
-    yield state
-    http.shutdown()
-    http.server_close()
 
 
 def square(number: int) -> int:
@@ -36,17 +25,17 @@ def square(number: int) -> int:
 
 
 def test_what_was_done_and_not_heard_is_not_done_again(state: server.State) -> None:
-    state.faults = [("POST /api/datasets", None), ("POST /api/jobs/run", None), ("GET .*/results", None)]
+    state.faults = [("PUT /api/files", None), ("POST /api/calls", None), ("POST /api/calls", None)]
     assert list(Cluster().map(square, range(5))) == [0, 1, 4, 9, 16]
-    assert (len(state.datasets), len(state.jobs)) == (1, 1)
+    assert (state.faults, len(state.jobs)) == ([], 1)
 
 
 def test_busy_servers_are_asked_again_when_they_say(state: server.State) -> None:
     state.faults = [
-        ("POST /api/datasets", (503, {})),
-        ("POST /api/jobs/run", (429, {"retry-after": "1"})),
-        ("POST /api/jobs/run", (409, {"retry-after": "0"})),
-        ("GET .*/results", (502, {})),
+        ("PUT /api/files", (503, {})),
+        ("POST /api/calls", (429, {"retry-after": "1"})),
+        ("POST /api/calls", (409, {"retry-after": "0"})),
+        ("POST /api/calls", (502, {})),
     ]
     begin = time.monotonic()
     assert list(Cluster().map(square, [3])) == [9]
@@ -69,12 +58,12 @@ def test_results_go_on_where_they_were_cut(state: server.State) -> None:
     cluster = Cluster()
     futures = [cluster.submit(square, number) for number in range(5)]
     assert sorted(future.result() for future in as_completed(futures)) == [0, 1, 4, 9, 16]
-    assert len(state.jobs) == 2
-    assert sum("/results" in asked for asked in state.asked) > 5
+    assert sum(len(job.items) for job in state.jobs) == 12
+    assert state.asked.count("POST /api/calls") > 5
 
 
 def test_what_is_refused_is_not_asked_again(state: server.State) -> None:
-    state.faults = [("POST /api/datasets", (507, {}))]
+    state.faults = [("POST /api/calls", (507, {}))]
     with pytest.raises(Refused, match="status 507 of the tests") as caught:
         Cluster().map(square, [1])
     assert caught.value.status == 507
@@ -92,20 +81,21 @@ def test_who_never_answered_is_not_waited_for() -> None:
 
 
 def test_endless_arguments_are_sent_in_growing_jobs_and_the_rest_is_cancelled(state: server.State) -> None:
+    state.permits = 1200
     results = Cluster().map(square, itertools.count())
     assert list(itertools.islice(results, 1500)) == [number * number for number in range(1500)]
-    results.close()  # type: ignore[attr-defined]
-    sizes = [sum(map(len, items)) for items in state.datasets]
-    assert sizes == [1000, 4000, 16000]
-    # What is sent ahead is not started before its turn.
-    assert (len(state.jobs), state.cancelled) == (2, {1})
+    state.wait_for(lambda: len(state.jobs) == 3)
+    results.close()
+    assert [sum(len(item) - 2 for item in job.items) for job in state.jobs] == [1000, 4000, 16000]
+    state.wait_for(lambda: state.cancelled == {1, 2})
 
 
 def test_what_nobody_has_asked_for_ends_with_the_map_or_the_program(state: server.State, tmp_path: Path) -> None:
+    state.permits = 0
     results = Cluster().map(square, [1])
-    assert state.cancelled == set()
+    assert (len(state.jobs), state.cancelled) == (1, set())
     del results
-    assert state.cancelled == {0}
+    state.wait_for(lambda: state.cancelled == {0})
     program = tmp_path / "leaves.py"
     program.write_text("from cluster_client import Cluster\nresults = Cluster().map(lambda n: n, [1])\n", "utf-8")
     subprocess.run([sys.executable, program], check=True)
@@ -114,11 +104,30 @@ def test_what_nobody_has_asked_for_ends_with_the_map_or_the_program(state: serve
 
 def test_large_arguments_and_constants_travel_as_files(state: server.State) -> None:
     cluster = Cluster()
-    assert list(cluster.map(len, ["é" * 300_000, "x" * 3_000_000, ""])) == [300_000, 3_000_000, 0]
-    assert [len(str(items)) < 200 for items in state.datasets[0]] == [True] * 3
+    large = ["é" * 300_000, "x" * 3_000_000, "", b"x" * 20_000, [b"x" * 20_000, "x" * 300_000]]
+    assert list(cluster.map(len, large)) == [300_000, 3_000_000, 0, 20_000, 2]
+    assert [len(str(item)) < 200 for item in state.jobs[0].items] == [True] * 5
     table = list(range(1000, 60_000))
-    assert cluster.submit(lambda: len(table)).result() == 59_000
-    assert list(state.jobs[-1]["files"]) == ["cluster-client/values-0.pickle"]
+    assert cluster.submit(lambda: sum(table)).result() == sum(table)
+    assert len(state.jobs[-1].fields["files"]) == 1
+
+
+def test_each_kind_of_conversion_is_reported_once(state: server.State) -> None:
+    cluster = Cluster()
+    with pytest.warns(ValueChanged, match="Use ClusterExecutor") as caught:
+        for _ in range(2):
+            assert cluster.submit(lambda a, b: (a, {1: b}), (1,), {2}).result() == [[1], {"1": [2]}]
+    assert [str(it.message).partition(". ")[0] for it in caught if it.category is ValueChanged] == [
+        "argument 1 of lambda: a tuple arrives as a list",
+        "argument 2 of lambda: a set arrives as a sorted list",
+        "the result of lambda: a value of type dict with keys that are not strings was converted to JSON",
+        "the result of lambda: a value of type tuple was converted to JSON",
+    ]
+
+
+def test_remote_output_stays_out_of_standard_output(state: server.State, capsys: pytest.CaptureFixture[str]) -> None:
+    assert Cluster().submit(print, "apple").result() is None
+    assert capsys.readouterr().out == ""
 
 
 def test_much_data_goes_in_pieces_and_packed(state: server.State, monkeypatch: pytest.MonkeyPatch) -> None:
@@ -134,11 +143,12 @@ def test_much_data_goes_in_pieces_and_packed(state: server.State, monkeypatch: p
 
 
 def test_an_exception_ends_a_map_and_its_job(state: server.State) -> None:
+    state.permits = 2
     results = Cluster().map(square, [1, "a", 3], chunksize=1)
     assert next(results) == 1
     with pytest.raises(TypeError, match="can't multiply"):
         next(results)
-    assert state.cancelled == {0}
+    state.wait_for(lambda: state.cancelled == {0})
     assert list(results) == []
 
 
@@ -152,26 +162,26 @@ class Shelf:
         return book <= self.width
 
 
-def test_calls_that_come_together_are_one_job(state: server.State) -> None:
+def test_each_call_is_as_it_was_when_it_was_submitted(state: server.State) -> None:
     with Cluster() as cluster:
         shelf = Shelf(3)
         futures = [cluster.submit(shelf.holds, book) for book in range(200)]
         assert [future.result() for future in futures] == [book <= 3 for book in range(200)]
-        assert len(state.jobs) == 1
-        assert cluster.submit(shelf.holds, 2).result()
-        # Others too, and each as it was when it was submitted.
+        shelf.width = 1
+        assert not cluster.submit(shelf.holds, 2).result()
         factors = []
         for factor in range(1, 5):
             factors.append(cluster.submit(lambda: factor * 10))  # noqa: B023
             factors.append(cluster.submit(lambda number: number * factor, 2))  # noqa: B023
         assert [future.result() for future in factors] == [10, 2, 20, 4, 30, 6, 40, 8]
-    assert len(state.jobs) == 3
+    assert sum(len(job.items) for job in state.jobs) == 209
 
 
 def test_who_runs_out_of_time_reads_which_limit_it_was(state: server.State) -> None:
+    state.permits = 0
     with pytest.raises(TimeoutError, match="within `timeout`: increase it"):
         list(Cluster().map(square, [1], timeout=0))
-    assert state.cancelled == {0}
+    state.wait_for(lambda: state.cancelled == {0})
     late = reported({"type": "Timeout", "message": "Execution timeout exceeded"}, is_python=True)
     assert isinstance(late, TimeoutError)
     assert str(late) == "Execution timeout exceeded: raise timeout_ms, or give each run less to do"
@@ -186,7 +196,7 @@ def test_what_takes_an_executor_takes_a_cluster(state: server.State) -> None:
         assert asyncio.run(squares()) == [0, 1, 4, 9]
     with pytest.raises(RuntimeError, match="after shutdown"):
         cluster.submit(square, 1)
-    assert len(state.jobs) == 1
+    assert sum(len(job.items) for job in state.jobs) == 4
 
 
 def test_how_jobs_run_is_said_once_or_of_each(state: server.State) -> None:
@@ -194,5 +204,5 @@ def test_how_jobs_run_is_said_once_or_of_each(state: server.State) -> None:
     assert cluster.submit(square, 3).result() == 9
     assert list(cluster.map(square, [4], redundancy="adaptive", check_rate=0.1)) == [16]
     names = ("redundancy", "quorum", "checkRate", "timeoutMs")
-    said = [[job.get(name) for name in names] for job in state.jobs]
+    said = [[job.fields.get(name) for name in names] for job in state.jobs]
     assert said == [["quorum", 3, None, 5000], ["adaptive", None, 0.1, 5000]]

@@ -24,6 +24,12 @@ TYPED = [
     "_ = (folder / 'results.json').write_text(json.dumps(results))",
     "raise SystemExit",
 ]
+SHELL = (
+    "import sys, json\n"
+    "from IPython.core.interactiveshell import InteractiveShell\n"
+    "shell = InteractiveShell.instance()\n"
+    "for cell in json.load(sys.stdin): shell.run_cell(cell, store_history=True).raise_error()\n"
+)
 
 
 def environment() -> dict[str, str]:
@@ -39,15 +45,33 @@ def read_all(line: int, shown: list[bytes]) -> None:
 @pytest.mark.skipif(importlib.util.find_spec("IPython") is None, reason="IPython is not installed")
 def test_cells_of_a_notebook(tmp_path: Path) -> None:
     cells = [f"import pathlib; folder = pathlib.Path({str(tmp_path)!r})", *TYPED[:-1]]
-    program = (
-        "import sys, json\n"
-        "from IPython.core.interactiveshell import InteractiveShell\n"
-        "shell = InteractiveShell.instance()\n"
-        "for cell in json.load(sys.stdin): shell.run_cell(cell, store_history=True).raise_error()\n"
-    )
-    command = [sys.executable, "-c", program]
+    command = [sys.executable, "-c", SHELL]
     subprocess.run(command, input=json.dumps(cells), text=True, env=environment(), check=True)
     assert json.loads((tmp_path / "results.json").read_text()) == [12, 5, 3]
+
+
+@pytest.mark.skipif(importlib.util.find_spec("IPython") is None, reason="IPython is not installed")
+def test_magics_and_cells_that_were_edited(state: object) -> None:
+    cells = [
+        "import dataclasses, math\nfrom cluster_client import ClusterExecutor\npool = ClusterExecutor()",
+        "%time print(list(pool.map(lambda n: n + 1, [1, 2])), pool.submit(lambda n: math.sqrt(n), 9).result())",
+        "%%time\nclass Timed:\n    size = 2\ndef timed(n):\n    return n * Timed.size",
+        "%time print(list(pool.map(lambda n: n + 2, [1, 2])), pool.submit(timed, 4).result())",
+        "%%time\ndef timed(n):\n    return n * 100\nprint([pool.submit(timed, 4).result()])",
+        "%timeit -n 1 -r 1 print([pool.submit(lambda: 7).result()])",
+        "@dataclasses.dataclass\nclass Point:\n    x: int\nold = Point(1)",
+        "@dataclasses.dataclass\nclass Point:\n    x: int\n    y: int = 5",
+        "print(list(pool.map(lambda it: it, [old, Point(2)])))",
+    ]
+    command = [sys.executable, "-c", SHELL]
+    done = subprocess.run(command, input=json.dumps(cells), text=True, capture_output=True, check=False)
+    printed = [line for line in done.stdout.splitlines() if line.startswith("[")]
+    assert printed == ["[2, 3] 3.0", "[3, 4] 8", "[400]", "[7]", "[Point(x=1), Point(x=2, y=5)]"], done
+
+
+def test_code_on_the_command_line(state: object) -> None:
+    code = "import cluster_client\nprint(cluster_client.ClusterExecutor().submit(lambda n: n + 1, 1).result())"
+    assert subprocess.run([sys.executable, "-c", code], capture_output=True, text=True, check=True).stdout == "2\n"
 
 
 @pytest.mark.skipif(sys.version_info < (3, 13) or sys.platform == "win32", reason="Python 3.13 or later keeps sources")
@@ -65,7 +89,8 @@ def test_lines_of_the_interpreter(tmp_path: Path) -> None:
             time.sleep(0.3)
             os.write(line, typed.replace("\n", "\r").encode() + b"\r")
         python.wait(30)
-        assert json.loads((tmp_path / "results.json").read_text()) == [12, 5, 3], b"".join(shown)[-2000:]
+        assert (tmp_path / "results.json").exists(), b"".join(shown)[-6000:].decode(errors="replace")
+        assert json.loads((tmp_path / "results.json").read_text()) == [12, 5, 3]
     finally:
         python.kill()
         python.wait()

@@ -1,68 +1,118 @@
-"""Packages are those of the server, or wheels that pip finds for browsers."""
+"""Packages: those that the server offers, and wheels that pip finds in a directory that stands for an index."""
 
-from __future__ import annotations
-
+import warnings
 import zipfile
-from collections.abc import Callable, Mapping, Sequence
-from pathlib import Path
-from typing import Any
 
 import pytest
 
-from cluster_client import CannotTravel
+from cluster_client import CannotTravel, ClusterExecutor, DeviceDiffers
+from cluster_client._modules import Needs
 from cluster_client._packages import Finder
+
+OFFERED = [
+    {"name": "numpy", "version": "2.4.3", "imports": ["numpy"]},
+    {"name": "scikit-learn", "version": "1.8.0", "imports": ["sklearn"]},
+    {"name": "Zope.Interface", "version": "1.9"},
+    {"name": "tzdata", "version": "2026.6", "imports": ["tzdata"]},
+]
 
 
 class Calls:
-    """A server that offers two packages."""
-
-    def get(self, path: str) -> Any:
+    def get(self, path):
         assert path == "/api/packages"
-        return {"packages": [{"name": "numpy", "version": "2"}, {"name": "zope-interface", "version": "7"}]}
+        return {"packages": OFFERED}
 
 
-Find = Callable[..., tuple[Sequence[str], Sequence[Path]]]
-
-
-@pytest.fixture
-def find() -> Find:
-    return Finder(Calls()).find  # type: ignore[arg-type]
-
-
-def wheel(folder: Path, name: str) -> Path:
-    path = folder / f"{name}-1-py3-none-any.whl"
+def wheel(folder, name, version="1", *headers):
+    path = folder / f"{name}-{version}-py3-none-any.whl"
+    metadata = ["Metadata-Version: 2.1", f"Name: {name}", f"Version: {version}", *headers]
     with zipfile.ZipFile(path, "w") as file:
         file.writestr(f"{name}/__init__.py", "")
+        file.writestr(f"{name}-{version}.dist-info/METADATA", "\n".join(metadata) + "\n")
+        file.writestr(f"{name}-{version}.dist-info/WHEEL", "Wheel-Version: 1.0\nTag: py3-none-any\n")
     return path
 
 
-def test_names_of_the_server_and_own_wheels_are_taken_as_they_are(find: Find, tmp_path: Path) -> None:
-    own = wheel(tmp_path, "own")
-    assert find([own, "Zope.Interface>=7"], {"own": "f()"}) == (["zope-interface"], [own])
-    assert find([], {"numpy": "f()"}) == (["numpy"], [])
+@pytest.fixture
+def find(tmp_path, monkeypatch):
+    """Returns the server's names and the wheels' file names."""
+    monkeypatch.setenv("PIP_NO_INDEX", "1")
+    monkeypatch.setenv("PIP_FIND_LINKS", str(tmp_path))
+    finder = Finder(Calls())
+
+    def find(wanted, *modules):
+        needs = Needs()
+        for module in modules:
+            needs.note(module, "f()")
+        names, wheels = finder.find(wanted, needs)
+        return names, [it.name.removesuffix("-py3-none-any.whl") for it in wheels]
+
+    return find
+
+
+def test_imports_select_the_servers_packages_and_the_set_only_grows(find):
+    assert find([], "json") == ([], [])
+    assert find([], "sklearn.svm") == (["scikit-learn"], [])
+    assert find([], "zoneinfo") == (["scikit-learn", "tzdata"], [])
+    assert find([]) == (["scikit-learn", "tzdata"], [])
+
+
+def test_own_wheels_are_taken_with_what_they_need(find, tmp_path):
+    own = wheel(tmp_path, "own", "1", "Requires-Dist: numpy>=2", "Requires-Dist: unobtainable")
+    assert find([own, "zope_interface>=1.2"], "own") == (["numpy", "zope-interface"], ["own-1"])
+
+
+def test_dependencies_follow_the_markers_of_devices_and_leave_out_the_servers(find, tmp_path):
+    needs = ["numpy>=1", "here; sys_platform != 'emscripten'", "there<2; sys_platform == 'emscripten'"]
+    headers = [f"Requires-Dist: {it}" for it in (*needs, "colours; extra == 'plot'")]
+    wheel(tmp_path, "charts", "1", "Provides-Extra: plot", *headers)
+    for name, version in (("there", "1"), ("there", "2"), ("colours", "1")):
+        wheel(tmp_path, name, version)
+    assert find([], "charts") == (["numpy"], ["charts-1", "there-1"])
+    assert find(["charts[plot]"]) == (["numpy"], ["charts-1", "colours-1", "there-1"])
+    with pytest.raises(CannotTravel, match="charts has no extra named typo"):
+        find(["charts[typo]"])
+
+
+def test_a_version_is_honoured_or_refused(find, tmp_path):
+    wheel(tmp_path, "zope_interface", "1.10")
+    assert find(["zope.interface==1.10"]) == ([], ["zope_interface-1.10"])
+    with pytest.raises(CannotTravel, match=r"no wheel of numpy==1\.0 .* the server offers only 2\.4\.3"):
+        find(["numpy==1.0"])
 
 
 @pytest.mark.parametrize(
     ("wanted", "modules", "words"),
     [
-        ([], {"pytest": "f()"}, r"f\(\) uses the module pytest, .* add packages=\['pytest'\]"),
-        ([], {"tkinter": "f()"}, r"tkinter, which Python in browsers does not have"),
-        (["none.whl"], {}, "none.whl is not a valid wheel"),
+        ([], ["pytest"], r"f\(\) uses the module pytest\. There is no wheel of pytest that runs in browsers"),
+        ([], ["tkinter"], "tkinter, which Python in browsers does not have"),
+        (["none.whl"], [], "none.whl is not a valid wheel"),
+        (["zope.interface[docs]"], [], "extras of the server's zope-interface 1.9 are not known"),
+        (["--pre"], [], "not a valid requirement"),
     ],
 )
-def test_what_devices_will_lack_is_named(
-    find: Find, wanted: Sequence[str], modules: Mapping[str, str], words: str
-) -> None:
+def test_what_devices_will_lack_is_named(find, wanted, modules, words):
     with pytest.raises(CannotTravel, match=words):
-        find(wanted, modules)
+        find(wanted, *modules)
+    assert find([], "numpy") == (["numpy"], [])
     with pytest.raises(TypeError, match=r"packages must be a list: \['numpy'\]"):
         find("numpy")
 
 
-def test_pip_finds_wheels_for_browsers_with_what_they_need(find: Find) -> None:
-    """Asks the registry that pip is set up for."""
-    names, wheels = find(["pydantic"], {"pydantic": "f()", "pydantic_core": "f()"})
-    assert names == []
+def test_another_version_is_reported_once_before_anything_is_sent(state):
+    state.packages = [{"name": "pytest", "version": "0.1", "imports": ["pytest"]}]
+    with ClusterExecutor() as pool:
+        with warnings.catch_warnings(), pytest.raises(DeviceDiffers, match=r"pip install pytest==0\.1$"):
+            warnings.simplefilter("error", DeviceDiffers)
+            pool.submit(lambda: pytest.__name__)
+        assert state.jobs == []
+        with warnings.catch_warnings():
+            warnings.simplefilter("error", DeviceDiffers)
+            assert pool.submit(lambda: pytest.__name__).result() == "pytest"
+    assert state.jobs[0].fields["packages"] == ["pytest"]
+
+
+def test_pip_finds_compiled_wheels_for_browsers():
+    """Asks the index that pip is set up for."""
+    _, wheels = Finder(Calls()).find(["pydantic-core"])
     assert any("pydantic_core" in it.name and "wasm32" in it.name for it in wheels)
-    with pytest.raises(CannotTravel, match="no wheel of pyzmq that runs in browsers"):
-        find(["pyzmq"])

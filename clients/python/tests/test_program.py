@@ -2,15 +2,18 @@
 
 from __future__ import annotations
 
+import base64
 import collections
 import contextlib
 import dataclasses
 import enum
 import functools
+import importlib
 import math
 import os.path
 import re
 import sqlite3
+import sys
 import threading
 import traceback
 from collections.abc import Callable, Iterator
@@ -18,16 +21,15 @@ from pathlib import Path
 from typing import Any, ClassVar
 
 import pytest
-from device import call, run
+from device import Device, call
 from helpers import shapes
 from helpers.text import shortened
 
 from cluster_client import CannotTravel, RemoteError
-from cluster_client._program import packed, written
+from cluster_client._program import packed, program
 
 LIMIT = 3
 TABLE: dict[Any, Any] = {"a": 1, 2: ("b", frozenset("c")), "pattern": re.compile("x+")}
-LARGE = list(range(100_000))
 Point = collections.namedtuple("Point", "x y", defaults=[7])
 
 
@@ -51,13 +53,6 @@ def from_table() -> list[Any]:
 
 def test_values_arrive_as_they_are_here(tmp_path: Path) -> None:
     assert call(tmp_path, from_table) == [1, "b", ["c"], "xx", [1, 7]]
-
-
-def test_large_constants_travel_as_a_file(tmp_path: Path) -> None:
-    program = written([packed(lambda: sum(LARGE))], is_named=False)
-    assert len(program.text) < 30_000
-    assert list(program.files) == ["cluster-client/values-0.pickle"]
-    assert run(program, [[[]]], tmp_path) == [[[4999950000], {}]]
 
 
 def test_lambdas_of_one_line_are_told_apart(tmp_path: Path) -> None:
@@ -191,7 +186,7 @@ def area_of_square(side: float) -> str:
 def test_own_modules_travel_with_what_is_used_of_them(tmp_path: Path) -> None:
     assert call(tmp_path, area_of_square, 3) == "9 m²abc…"
     # The module also imports what no device has.
-    assert packed(area_of_square).modules == {}
+    assert packed(area_of_square).needs.modules == {}
 
 
 def test_functions_of_python_itself(tmp_path: Path) -> None:
@@ -222,7 +217,7 @@ def test_exceptions_come_back_with_the_lines_of_the_users_file(tmp_path: Path) -
     assert '{"a": 1}[kind]' in shown
     assert "_remote" not in shown and "job.py" not in shown
     # Devices do not learn in which folder it is.
-    assert str(Path(__file__).parent) not in packed(troubled).sources
+    assert bytes(Path(__file__).parent) not in packed(troubled).payload
     with pytest.raises(RemoteError, match=r"Trouble: \('no luck', 3\)") as other:
         call(tmp_path, troubled, "own")
     assert other.value.type == "Trouble"
@@ -235,9 +230,32 @@ def test_a_file_that_is_not_there_is_named(tmp_path: Path) -> None:
 
 
 def test_one_failure_leaves_the_other_calls_alone(tmp_path: Path) -> None:
-    [[values, errors]] = run(written([packed(math.sqrt)], is_named=False), [[[4], [-1], [9]]], tmp_path)
+    with contextlib.closing(Device(tmp_path)) as device:
+        sent = packed(math.sqrt)
+        args = {"calls": {"definitions": [[sent.key, base64.b64encode(sent.payload).decode()]]}}
+        line = device.run(program(frozenset()), args, [0, None, [[4], {}], [[-1], {}], [[9], {}]])
+    values, errors, _ = line["value"]
     assert values == [2, None, 3]
     assert errors["1"]["type"] == "ValueError"
+
+
+def test_imports_are_at_the_top_level_of_the_program() -> None:
+    imports = packed(lambda: os.fspath(re.escape("a"))).needs.imports
+    assert {"os", "re"} <= imports
+    assert f"\nfor name in {sorted(imports)}:" in program(frozenset(imports))
+
+
+def test_a_file_that_was_edited_since_it_was_loaded_is_not_sent(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.syspath_prepend(tmp_path)
+    monkeypatch.setattr(sys, "dont_write_bytecode", True)
+    (tmp_path / "edited.py").write_text("def rate():\n    return 1\n")
+    edited = importlib.import_module("edited")
+    (tmp_path / "edited.py").write_text("def rate():\n    return 22\n")
+    with pytest.raises(CannotTravel, match="has changed since it was loaded"):
+        packed(edited.rate)
+    assert call(tmp_path, importlib.reload(edited).rate) == 22
 
 
 LOG = open(__file__)  # noqa: SIM115, PTH123
@@ -275,7 +293,7 @@ def test_modules_that_devices_lack_are_listed_with_who_uses_them() -> None:
 
         return pytest.approx(1), _pytest.outcomes
 
-    assert packed(own).modules == {
+    assert packed(own).needs.modules == {
         "pytest": "test_modules_that_devices_lack_are_listed_with_who_uses_them.<locals>.own()",
         "_pytest": "test_modules_that_devices_lack_are_listed_with_who_uses_them.<locals>.own()",
     }

@@ -18,13 +18,9 @@ def check() -> None:
     assert (failed, tried > 10) == (0, True)
 
 
-def test_with_the_server_of_the_tests(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    http, _ = server.start(tmp_path)
-    monkeypatch.setenv("CLUSTER_HOST", f"http://127.0.0.1:{http.server_port}")
-    monkeypatch.setenv("CLIENT_API_KEY", server.KEY)
-    monkeypatch.chdir(tmp_path)
+def test_with_the_server_of_the_tests(state: server.State, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.chdir(state.folder)
     check()
-    http.shutdown()
 
 
 @pytest.mark.skipif(

@@ -9,12 +9,12 @@ import pytest
 
 from cluster_client import ClusterError
 from cluster_client._errors import raised, reported
-from cluster_client._sending import outcomes
-from cluster_client._values import from_json
+from cluster_client._outcomes import json_outcomes
+from cluster_client._results import Restorer
 
 
 def test_what_is_no_base64_stays_the_object_that_it_is() -> None:
-    assert from_json(b'[{"$bytes":"A"},{"$bytes":"AA=="}]') == [{"$bytes": "A"}, b"\0"]
+    assert Restorer(None).value([{"$bytes": "A"}, {"$bytes": "AA=="}]) == [{"$bytes": "A"}, b"\0"]
 
 
 def test_the_error_of_a_device_steers_no_terminal() -> None:
@@ -41,7 +41,7 @@ def test_an_error_that_no_function_raises_is_an_error_like_others(name: str, mes
         assert "\x1b" not in "".join(traceback.format_exception(type(error), error, None))
 
 
-@pytest.mark.parametrize("value", [[[], {}], [[1, 2, 3], {}], [[1, 2], {"7": {}}], 5, None])
+@pytest.mark.parametrize("value", [[[], {}, []], [[1, 2, 3], {}, []], [[1, 2], {"7": {}}, []], 5, None])
 def test_an_answer_of_another_length_shifts_no_values(value: Any) -> None:
-    found = outcomes({"value": value}, 2, {})
-    assert [type(error) for _, error in found] == [ClusterError] * 2
+    with pytest.raises(ClusterError, match="malformed"):
+        json_outcomes({"value": value}, 2, {}, "f()", set())

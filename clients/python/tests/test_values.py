@@ -14,7 +14,8 @@ from typing import Any
 import pytest
 
 from cluster_client import CannotTravel, ValueChanged
-from cluster_client._values import from_json, to_json
+from cluster_client._results import Restorer
+from cluster_client._values import to_json
 
 Pair = namedtuple("Pair", "a b")
 
@@ -58,7 +59,7 @@ def test_bytes_travel_both_ways() -> None:
     for value in (b"\x00\xff", bytearray(b"\x00\xff"), memoryview(b"\x00\xff")):
         text = to_json({"x": [value]}, "the item")
         assert text == '{"x":[{"$bytes":"AP8="}]}'
-        assert from_json(text.encode()) == {"x": [b"\x00\xff"]}
+        assert Restorer(None).value(json.loads(text)) == {"x": [b"\x00\xff"]}
 
 
 @pytest.mark.parametrize(

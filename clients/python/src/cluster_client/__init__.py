@@ -1,12 +1,14 @@
 """Calls Python functions on a cluster of browsers.
 
-`Cluster` is a `concurrent.futures.Executor`: `map` and `submit` run functions on devices, `run` whole programs.
+`ClusterExecutor` replaces `ProcessPoolExecutor`. `Cluster` passes JSON values instead, and also runs whole programs.
 """
 
 from ._cluster import Cluster
+from ._comparison import Comparison
 from ._errors import (
     CannotTravel,
     ClusterError,
+    DeviceDiffers,
     JobFailed,
     KeyRefused,
     Refused,
@@ -14,6 +16,7 @@ from ._errors import (
     RemoteTraceback,
     Unreachable,
 )
+from ._executor import ClusterExecutor
 from ._job import Job, Result
 from ._options import CallOptions, Checks, JobOptions, WrongResults
 from ._storage import DataSet
@@ -25,7 +28,10 @@ __all__ = [
     "Checks",
     "Cluster",
     "ClusterError",
+    "ClusterExecutor",
+    "Comparison",
     "DataSet",
+    "DeviceDiffers",
     "Job",
     "JobFailed",
     "JobOptions",

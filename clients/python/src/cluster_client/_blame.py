@@ -6,7 +6,7 @@ from collections.abc import Iterator
 from types import FunctionType
 from typing import Any
 
-from . import _names
+from . import _names, _source
 from ._errors import CannotTravel
 from ._pickler import FAILURES, Pickler
 
@@ -17,8 +17,11 @@ def blamed(function: object, error: Exception) -> str:
     """Why `function` could not be pickled, which failed with `error`."""
     way = []
     culprit: Any = function
+    seen = []
     for _ in range(_DEEPEST):
-        found = next(((how, it) for how, it in _uses(culprit) if _failure(it)), None)
+        seen.append(culprit)
+        unseen = ((how, it) for how, it in _uses(culprit) if not any(it is other for other in seen))
+        found = next(((how, it) for how, it in unseen if _failure(it)), None)
         if found is None:
             break
         way.append(found[0])
@@ -34,9 +37,14 @@ def blamed(function: object, error: Exception) -> str:
     return f"it uses {', which uses '.join(way)}, {_described(culprit)}. {_advice(culprit)}"
 
 
+def can_travel(value: object) -> bool:
+    """Whether a value can be pickled for devices."""
+    return _failure(value) is None
+
+
 def _failure(value: object) -> Exception | None:
     try:
-        Pickler().pickled(value)
+        Pickler().pickled([value])
     except FAILURES as error:
         return error
     return None
@@ -57,8 +65,8 @@ def _uses(value: Any) -> Iterator[tuple[str, Any]]:
     elif isinstance(value, list | tuple | set | frozenset):
         yield from ((f"[{number}]", it) for number, it in enumerate(value))
     elif isinstance(value, type):
-        functions = (it for it in vars(value).values() if isinstance(it, FunctionType))
-        yield from ((f"{it.__name__}()", it) for it in functions)
+        yield from ((f"{it.__name__}()", it) for it in _source.methods_of(value))
+        yield from ((f".{name}", it) for name, it in vars(value).items() if not name.startswith("_"))
     elif hasattr(value, "__self__"):
         yield f"the {type(value.__self__).__name__} that it belongs to", value.__self__
     elif isinstance(getattr(value, "__dict__", None), dict):

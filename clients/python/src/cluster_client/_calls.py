@@ -2,17 +2,16 @@
 
 from __future__ import annotations
 
-import contextlib
 import json
 import random
 import time
 import uuid
-from collections.abc import Collection, Mapping
+from collections.abc import Mapping
 from functools import cached_property
 from typing import Any
 
 from ._errors import ClusterError, KeyRefused, OutOfTime, Refused, Unreachable
-from ._http import Answer, Http, packed
+from ._http import Answer, Http, Stream, packed
 
 #: How long a server may be away that has answered before: it starts again, or the line is gone.
 _PATIENCE_SECONDS = 600
@@ -21,15 +20,10 @@ _FIRST_PATIENCE_SECONDS = 3
 _FIRST_PAUSE, _LONGEST_PAUSE = 0.1, 10.0
 #: Busy, starting, or behind a proxy that does not find it.
 _PASSING = frozenset((408, 429, 502, 503, 504))
+#: The server sends an empty line every 15 s, so a stream that is silent for longer is broken.
+_LONGEST_SILENCE = 45
 #: What is smaller is not worth packing.
 _LEAST_PACKED = 4 << 10
-
-
-def cancel(http: Http, jobs: Collection[str]) -> None:
-    """Ends jobs whose results nobody waits for any more, if the server hears it."""
-    with contextlib.suppress(ClusterError):
-        for job in list(jobs):
-            http.ask("POST", f"/api/jobs/{job}/cancel", seconds=5)
 
 
 class Calls:
@@ -88,6 +82,34 @@ class Calls:
             if answer.status not in _PASSING and not (answer.status == 409 and after):
                 raise refused
             pauses.rest(refused, after)
+
+    def stream(
+        self,
+        path: str,
+        pauses: Pauses,
+        until: float | None = None,
+        body: bytes | None = None,
+        headers: Mapping[str, str] | None = None,
+    ) -> Stream | None:
+        """A response to read as it comes, or None after the backoff for an error that may pass."""
+        if body and len(body) >= _LEAST_PACKED and not self.http.is_near:
+            body, encoding = packed(body)
+            headers = {**(headers or {}), **encoding}
+        try:
+            stream = self.http.stream(path, _LONGEST_SILENCE, until, body, headers)
+        except Unreachable as error:
+            pauses.rest(error)
+            return None
+        self.has_answered = True
+        if stream.status < 400:
+            return stream
+        refused = refusal(self.http.url, stream.status, stream.read())
+        stream.close()
+        after = stream.headers.get("retry-after")
+        if stream.status not in _PASSING and not (stream.status == 409 and after):
+            raise refused
+        pauses.rest(refused, after)
+        return None
 
     def pauses(self, until: float | None = None) -> Pauses:
         """For one call that is tried again. `until` is a time of the monotonic clock."""

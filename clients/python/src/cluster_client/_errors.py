@@ -53,6 +53,10 @@ class JobFailed(ClusterError):
         return _harmless(super().__str__())
 
 
+class DeviceDiffers(UserWarning):
+    """Devices may compute other results than this machine: they have 32 bits, or another version of a package."""
+
+
 class RemoteError(ClusterError):
     """Job code raised an exception that is not one of Python's own."""
 
@@ -74,15 +78,19 @@ class RemoteTraceback(Exception):
 
 
 def raised(error: Mapping[str, Any], places: Mapping[str, str]) -> Exception:
-    """What a call of a sent function raised, from how `_remote` describes it; `places` are those of `Program`."""
+    """What a call of a sent function raised, from how `_runner` describes it; `places` are those of `Packed`."""
     type_name, message = _harmless(error["type"]), _harmless(error["message"])
     own = None
     if error.get("module") == "builtins":
         own = _builtin(type_name, error.get("args"))
-    traceback = str(error.get("traceback", ""))
+    return with_traceback(own or RemoteError(message, type_name), str(error.get("traceback", "")), places)
+
+
+def with_traceback(error: Exception, traceback: str, places: Mapping[str, str]) -> Exception:
+    """Makes a device's traceback, with the caller's file names, the cause of `error`."""
     for name, file in places.items():
         traceback = traceback.replace(f'  File "{name}", line', f'  File "{file}", line')
-    return _with_cause(own or RemoteError(message, type_name), traceback)
+    return _with_cause(error, traceback)
 
 
 def reported(error: Mapping[str, Any], *, is_python: bool) -> Exception:
@@ -134,5 +142,6 @@ def _builtin(name: str, args: object) -> Exception | None:
 
 def _with_cause(error: Exception, traceback: object) -> Exception:
     if traceback:
-        error.__cause__ = RemoteTraceback(_harmless(traceback))
+        # Frozen dataclasses reject assignments.
+        BaseException.__setattr__(error, "__cause__", RemoteTraceback(_harmless(traceback)))
     return error

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import base64
+import contextlib
 import gzip
 import http.client
 import socket
@@ -10,7 +11,7 @@ import ssl
 import threading
 import time
 import urllib.request
-from collections.abc import Iterator, Mapping
+from collections.abc import Callable, Iterator, Mapping
 from contextlib import closing
 from typing import NamedTuple
 from urllib.parse import unquote, urlsplit
@@ -19,7 +20,7 @@ from ._errors import OutOfTime, Unreachable
 
 _CONNECT_SECONDS = 10
 _CHUNK_BYTES = 256 << 10
-_TOO_LATE = "Not all results arrived within `timeout`: increase it, or submit less work at a time"
+TOO_LATE = "Not all results arrived within `timeout`: increase it, or submit less work at a time"
 
 #: What the network raises.
 _BROKEN = (OSError, http.client.HTTPException)
@@ -75,8 +76,7 @@ class Http:
         except BaseException:
             connection.close()
             raise
-        with self._lock:
-            self._idle.append(connection)
+        self._keep(connection)
         return answer
 
     def _ask(
@@ -86,17 +86,39 @@ class Http:
         with closing(connection.getresponse()) as response:
             return Answer(response.status, response.headers, response.read())
 
-    def stream(self, path: str, silence: float, until: float | None = None) -> Stream:
-        """A GET whose answer is read as it comes. `until`, of the monotonic clock, ends it with TimeoutError."""
-        connection = self._open(silence)
+    def stream(
+        self,
+        path: str,
+        silence: float,
+        until: float | None = None,
+        body: bytes | None = None,
+        headers: Mapping[str, str] | None = None,
+    ) -> Stream:
+        """A GET, or with `body` a POST, whose response is read as it comes.
+
+        `until`, of the monotonic clock, ends it with TimeoutError.
+        """
+        connection, is_used = self._connection(silence)
         try:
-            connection.request("GET", self._target(path), headers=self._headers)
+            connection.request(
+                "POST" if body else "GET", self._target(path), body, {**self._headers, **(headers or {})}
+            )
             line = connection.sock
             response = connection.getresponse()
         except _BROKEN as error:
             connection.close()
+            if is_used and not isinstance(error, TimeoutError):
+                self.close()
+                return self.stream(path, silence, until, body, headers)
             raise self._unreachable(error) from error
-        return Stream(connection, line, response, silence, until)
+        except BaseException:
+            connection.close()
+            raise
+        return Stream(connection, line, response, silence, until, self._keep)
+
+    def _keep(self, connection: http.client.HTTPConnection) -> None:
+        with self._lock:
+            self._idle.append(connection)
 
     def close(self) -> None:
         """Ends connections that wait."""
@@ -108,10 +130,9 @@ class Http:
     def _connection(self, seconds: float) -> tuple[http.client.HTTPConnection, bool]:
         with self._lock:
             idle = self._idle.pop() if self._idle else None
-        if idle is None:
+        if idle is None or idle.sock is None:
             return self._open(seconds), False
-        if idle.sock is not None:
-            idle.sock.settimeout(seconds)
+        idle.sock.settimeout(seconds)
         return idle, True
 
     def _open(self, seconds: float) -> http.client.HTTPConnection:
@@ -153,7 +174,11 @@ class Stream:
         response: http.client.HTTPResponse,
         silence: float,
         until: float | None,
+        keep: Callable[[http.client.HTTPConnection], None],
     ) -> None:
+        self._keep = keep
+        self._lock = threading.Lock()
+        self._is_broken = self._is_closed = False
         self._connection, self._line, self._response = connection, line, response
         self._silence, self._until = silence, until
         self.status = response.status
@@ -162,7 +187,7 @@ class Stream:
     def blocks(self) -> Iterator[bytes]:
         """Whole lines, as many as there are each time. Ends where the answer does, also if it breaks off."""
         rest = b""
-        while chunk := self._chunk():
+        while chunk := self.chunk():
             whole, separator, tail = chunk.rpartition(b"\n")
             if separator:
                 yield rest + whole
@@ -170,32 +195,48 @@ class Stream:
             else:
                 rest += tail
 
-    def _chunk(self) -> bytes:
+    def chunk(self) -> bytes:
+        """The next bytes; none at the end of the response, or if it breaks off."""
         if self._until is not None:
             left = self._until - time.monotonic()
             if left <= 0:
-                raise OutOfTime(_TOO_LATE)
+                raise OutOfTime(TOO_LATE)
             self._line.settimeout(min(left, self._silence))
         try:
             return self._response.read1(_CHUNK_BYTES)
-        except TimeoutError:
-            if self._until is not None and time.monotonic() >= self._until:
-                raise OutOfTime(_TOO_LATE) from None
-            return b""
-        except _BROKEN:
+        except _BROKEN as error:
+            self._is_broken = True
+            if isinstance(error, TimeoutError) and self._until is not None and time.monotonic() >= self._until:
+                raise OutOfTime(TOO_LATE) from None
             return b""
 
-    def read(self) -> bytes:
-        """All that is left, as far as it comes."""
+    def read(self, limit: int | None = None) -> bytes:
+        """All that is left, up to `limit` bytes, as far as it comes."""
         try:
-            return self._response.read()
+            return self._response.read(limit)
         except _BROKEN:
+            self._is_broken = True
             return b""
+
+    def interrupt(self) -> None:
+        """Ends the response for another thread that is reading it."""
+        with self._lock, contextlib.suppress(OSError):
+            if not self._is_closed:
+                self._is_broken = True
+                socket.socket.shutdown(self._line, socket.SHUT_RDWR)
 
     def close(self) -> None:
-        """Reads no more."""
+        """Reads no more. The connection is reused if the response was read to its end."""
+        with self._lock:
+            if self._is_closed:
+                return
+            self._is_closed = True
+        is_complete = self._response.isclosed() and not self._is_broken
         self._response.close()
-        self._connection.close()
+        if is_complete:
+            self._keep(self._connection)
+        else:
+            self._connection.close()
 
 
 def packed(body: bytes) -> tuple[bytes, dict[str, str]]:

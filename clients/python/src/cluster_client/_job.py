@@ -5,16 +5,15 @@ from __future__ import annotations
 import time
 from collections.abc import Iterator
 from concurrent.futures import CancelledError
+from contextlib import closing
 from dataclasses import dataclass
 from typing import Any
 
 from ._calls import Calls
-from ._errors import ClusterError, JobFailed, OutOfTime, out_of_time, reported
+from ._errors import JobFailed, OutOfTime, Unreachable, out_of_time, reported
 from ._options import Checks
-from ._results import follow
-from ._values import restored
+from ._results import Restorer, follow
 
-_FIRST_PAUSE, _LONGEST_PAUSE = 0.05, 1.0
 _ENDED = ("done", "failed")
 
 
@@ -26,6 +25,8 @@ class Result:
     value: Any
     #: What was raised instead, else None.
     error: Exception | None
+    #: The rows that a generator function yielded, else None. They are also the `value`.
+    rows: list[Any] | None = None
 
 
 class Job:
@@ -75,19 +76,24 @@ class Job:
             if _status(told) == "cancelled":
                 raise CancelledError(f"The job {self.id} was cancelled")
             raise _failure(told.get("error"), is_python=is_python)
-        return self._value(restored(told["result"]), is_python=is_python)
+        return self._value(Restorer(self._calls).value(told["result"]), is_python=is_python)
 
     def wait(self, timeout: float | None = None) -> None:
         """Returns when the job has ended, or raises TimeoutError."""
         until = None if timeout is None else time.monotonic() + timeout
-        pause = _FIRST_PAUSE
+        pauses = self._calls.pauses(until)
         while self.details["status"] not in _ENDED:
-            if until is not None:
-                if time.monotonic() >= until:
-                    raise OutOfTime(f"The job {self.id} has not finished: wait again, or cancel() it")
-                pause = min(pause, max(until - time.monotonic(), 0))
-            time.sleep(pause)
-            pause = min(pause * 1.5, _LONGEST_PAUSE)
+            try:
+                # The status stream ends with the job.
+                if stream := self._calls.stream(f"/api/jobs/{self.id}/stream", pauses, until):
+                    with closing(stream):
+                        for _ in stream.blocks():
+                            pauses = self._calls.pauses(until)
+                    if self.details["status"] in _ENDED:
+                        return
+                    pauses.rest(Unreachable(f"{self._calls.http.url} stopped sending the status of job {self.id}"))
+            except OutOfTime:
+                raise OutOfTime(f"The job {self.id} has not finished: wait again, or cancel() it") from None
 
     def results(self, *, in_order: bool = True) -> Iterator[Result]:
         """What comes out of each item or shard, while the job runs; as it is ready, if not `in_order`."""
@@ -95,10 +101,16 @@ class Job:
         for lines in follow(self._calls, self.id, in_order=in_order):
             for line in lines:
                 if "index" in line:
-                    error = line.get("error")
-                    yield Result(
-                        line["index"], line.get("value"), reported(error, is_python=is_python) if error else None
-                    )
+                    yield self._result(line, is_python=is_python)
+
+    def _result(self, line: dict[str, Any], *, is_python: bool) -> Result:
+        if error := line.get("error"):
+            return Result(line["index"], None, reported(error, is_python=is_python))
+        value = Restorer(self._calls).value(line.get("rows", line.get("value")))
+        if "rows" in line:
+            return Result(line["index"], value, None, value)
+        rows = _rows(value)
+        return Result(line["index"], value if rows is None else rows, None, rows)
 
     def _value(self, result: Any, *, is_python: bool) -> Any:
         if not isinstance(result, dict):
@@ -120,6 +132,12 @@ def _status(told: dict[str, Any]) -> str:
     return str(control)
 
 
+def _rows(value: Any) -> list[Any] | None:
+    """The rows, if `value` is the stored form of a generator's output."""
+    rows = value.get("$rows") if isinstance(value, dict) and len(value) == 1 else None
+    return rows if isinstance(rows, list) else None
+
+
 def _value_of(result: Result) -> Any:
     if result.error:
         raise result.error
@@ -129,7 +147,8 @@ def _value_of(result: Result) -> Any:
 def _returned(run: dict[str, Any], *, is_python: bool) -> Any:
     """The value of a run, or what it raised."""
     if run.get("ok", True):
-        return run.get("returnValue")
+        rows = _rows(run.get("returnValue"))
+        return run.get("returnValue") if rows is None else rows
     error = run.get("error") or {}
     if run.get("exitCode") == 124:
         raise out_of_time(str(error.get("message") or ""))
@@ -143,12 +162,10 @@ def _failure(error: Any, *, is_python: bool) -> Exception:
     return JobFailed(str(error or "The job failed, and the server gave no reason"))
 
 
-def ended_early(calls: Calls, job: str) -> Exception:
-    """Why a job ended before all of its results were there."""
-    try:
-        told = calls.get(f"/api/jobs/{job}?result=none")
-    except ClusterError as error:
-        return error
-    if _status(told) == "cancelled":
+def ended_early(job: str, end: dict[str, Any]) -> Exception:
+    """The error for calls whose job ended without their results. `end` is the job's last line."""
+    if end.get("status") == "cancelled":
         return CancelledError(f"The job {job} was cancelled")
-    return _failure(told.get("error"), is_python=True)
+    if end.get("status") == "unknown":
+        return JobFailed(f"The server no longer has the job {job}: submit the calls again")
+    return _failure(end.get("error"), is_python=True)

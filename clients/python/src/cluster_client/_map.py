@@ -1,161 +1,232 @@
-"""Calls of one function for many arguments, in order."""
+"""Calls of one function for many arguments, in chunks and in order."""
 
 from __future__ import annotations
 
-import json
 import time
 import weakref
+from collections import deque
 from collections.abc import Callable, Iterator, Sequence
+from concurrent import futures
+from dataclasses import dataclass
 from typing import Any, NamedTuple
 
-from ._calls import Calls, cancel
-from ._errors import CannotTravel
-from ._job import ended_early
+from ._dispatcher import Dispatcher
+from ._errors import CannotTravel, ClusterError, JobFailed, OutOfTime, Refused, Unreachable
+from ._http import TOO_LATE
+from ._packing import LONGEST_ITEM, Packer, Part
+from ._program import Packed
 from ._progress import Progress
-from ._results import follow
-from ._sending import LONGEST_ITEM, Sending
-from ._values import arguments_json, plain_json
+from ._sending import Sending, Task
 
-#: Of arguments without end each job gets more: the first results come soon, and later jobs are worth their start.
+#: Batches of an input of unknown length grow, so that the first results come soon.
 _FIRST_CALLS, _GROWTH = 1_000, 4
-#: What a job has at most.
-_MOST_CALLS, _MOST_BYTES = 200_000, 64 << 20
-#: Who waits so long for arguments sends those that are there.
+#: Of a batch.
+_MAX_CALLS, _MAX_BYTES = 200_000, 32 << 20
+#: After waiting this long for arguments, those that are there are sent.
 _GATHER_SECONDS = 0.5
-#: Calls are sent one by one up to here, and beyond as so many items.
+#: Up to this many calls are sent one by one, and more as this many items.
 _USUAL_ITEMS = 1_000
+#: Errors that concern a whole job, so that repeating single calls would not help.
+_OF_JOBS = (JobFailed, Refused, Unreachable, futures.CancelledError)
 
 
-class _Item(NamedTuple):
-    text: str
-    #: How many are in it.
+@dataclass(frozen=True)
+class Plan:
+    """The parts of a `map` that its executor provides."""
+
+    sending: Sending
+    new_packer: Callable[[], Packer]
+    #: Checks the packages of definitions, and makes the task for a callable and its calls.
+    check: Callable[[Packed], None]
+    new_task: Callable[[str, Packed, Sequence[Part]], Task]
+    count: int | None
+    chunksize: int | None
+    buffersize: int | None
+    #: A time of the monotonic clock.
+    until: float | None
+    is_shown: bool | None
+
+
+class _Chunk(NamedTuple):
+    #: An error stands for a call that could not be sent.
+    task: Task | ClusterError
     calls: int
-
-
-class _Batch(NamedTuple):
-    #: The id of the data set.
-    data: str
-    items: Sequence[_Item]
+    #: The definitions and parts of several calls, to repeat them one by one.
+    again: tuple[Packed, Sequence[Part]] | None = None
 
 
 class Mapped:
-    """What is sent and not yet returned of a map."""
+    """The calls of a `map` that are submitted and not yet returned."""
 
-    def __init__(
-        self,
-        calls: Calls,
-        sending: Sending,
-        arguments: Iterator[tuple[Any, ...]],
-        *,
-        name: str,
-        count: int | None,
-        chunk: int | None,
-        until: float | None,
-    ) -> None:
-        self._calls, self._sending, self._arguments = calls, sending, arguments
-        self._name, self._chunk, self._until = name, chunk, until
-        self._size = _FIRST_CALLS if count is None else min(max(count, 1), _MOST_CALLS)
-        self._sent = 0
-        self._has_more = True
-        #: Jobs whose results are not all here.
-        self._jobs: list[str] = []
-        # Also for who never asks for a result, and at the end of the program.
-        self._cancel = weakref.finalize(self, cancel, calls.http, self._jobs)
-        self._first = self._next()
-        self._first_job = self._start(self._first) if self._first else ""
+    def __init__(self, dispatcher: Dispatcher, plan: Plan, arguments: Iterator[tuple[Any, ...]]) -> None:
+        self._dispatcher, self._plan = dispatcher, plan
+        self._arguments: Iterator[tuple[Any, ...]] | None = arguments
+        self._packer = plan.new_packer()
+        plan.check(self._packer.definitions())
+        self._name = self._packer.name
+        self._size = _FIRST_CALLS if plan.count is None else min(max(plan.count, 1), _MAX_CALLS)
+        self._chunks: deque[_Chunk] = deque()
+        #: The next batch is submitted when fewer chunks than this are left.
+        self._low_water = 0
+        self._packed = self._finished = 0
+        self._fails_alone = True
 
-    def _next(self) -> _Batch | None:
-        """Sends the next arguments, if there are any."""
-        sent = self._sent
-        items = self._gathered() if self._has_more else []
-        if self._sent - sent == self._size:
-            self._size = min(self._size * _GROWTH, _MOST_CALLS)
-        return _Batch(self._sending.store(item.text for item in items), items) if items else None
+    def start(self) -> None:
+        """Submits all calls, or as many as `buffersize` allows. One that cannot be sent fails at its position."""
+        try:
+            self._refill()
+            while self._arguments and not self._plan.buffersize:
+                self._submit_batch(self._size)
+        except BaseException:
+            _abandon(self._dispatcher, self._chunks)
+            raise
 
-    def _gathered(self) -> list[_Item]:
-        items: list[_Item] = []
-        calls: list[tuple[Any, ...]] = []
-        chunk = self._chunk or -(-self._size // _USUAL_ITEMS)
-        left, room = self._size, _MOST_BYTES
-        patience = _GATHER_SECONDS
-        while left and room > 0 and patience > 0:
+    def start_lazily(self) -> None:
+        """Submits the first batch, and raises if that fails. Calls are cancelled when nobody can read their results."""
+        self._fails_alone = self._plan.sending.is_awaited = False
+        weakref.finalize(self, _abandon, self._dispatcher, self._chunks).atexit = False
+        try:
+            self._refill()
+            if self._chunks and isinstance(first := self._chunks[0].task, Task):
+                self._dispatcher.wait_until_accepted(first)
+        except BaseException:
+            _abandon(self._dispatcher, self._chunks)
+            raise
+
+    def _refill(self) -> None:
+        if self._plan.buffersize:
+            while self._arguments and (room := self._plan.buffersize - len(self._chunks)) > 0:
+                self._submit_batch(room * (self._plan.chunksize or 1))
+        elif self._arguments and len(self._chunks) <= self._low_water:
+            self._low_water = self._submit_batch(self._size)
+
+    def _submit_batch(self, size: int) -> int:
+        """Returns the number of its chunks."""
+        first = self._packed
+        calls = self._gathered(size)
+        if len(calls) == self._size:
+            self._size = min(self._size * _GROWTH, _MAX_CALLS)
+        length = self._plan.chunksize or (1 if self._plan.buffersize else -(-size // _USUAL_ITEMS))
+        try:
+            chunks = self._chunked(self._packer, [part for _, part in calls], length)
+        except CannotTravel:  # An argument has brought a function or class that cannot be sent.
+            chunks = [self._alone(arguments, number) for number, (arguments, _) in enumerate(calls, first)]
+            self._packer = self._plan.new_packer()
+        self._chunks += chunks
+        self._dispatcher.submit(it.task for it in chunks if isinstance(it.task, Task))
+        return len(chunks)
+
+    def _gathered(self, size: int) -> list[tuple[tuple[Any, ...], Part | CannotTravel]]:
+        calls: list[tuple[tuple[Any, ...], Part | CannotTravel]] = []
+        room, patience = _MAX_BYTES, _GATHER_SECONDS
+        counted: set[str] = set()
+        while self._arguments and len(calls) < size and room > 0 and patience > 0:
             begin = time.monotonic()
             arguments = next(self._arguments, None)
             patience -= time.monotonic() - begin
             if arguments is None:
-                self._has_more = False
+                self._arguments = None
                 break
-            calls.append(arguments)
-            left -= 1
-            if len(calls) == chunk:
-                items += self._items(calls)
-                room -= len(items[-1].text)
-                calls = []
-        return items + self._items(calls)
-
-    def _items(self, calls: list[tuple[Any, ...]]) -> list[_Item]:
-        """Calls for one device, or each alone if they are large."""
-        if not calls:
-            return []
-        first = self._sent
-        self._sent += len(calls)
-        text = plain_json(calls)
-        if text and (len(text) <= LONGEST_ITEM or len(calls) == 1):
-            return [_Item(text, len(calls))]
-        # Here it matters which call it is.
-        texts = []
-        for number, call in enumerate(calls, first):
             try:
-                texts.append(arguments_json(call, self._name))
+                part = self._packer.call(arguments, {})
             except CannotTravel as error:
-                raise CannotTravel(f"{error}. This is in call {number}, counted from 0") from None
-        if sum(map(len, texts)) <= LONGEST_ITEM:
-            return [_Item(f"[{','.join(texts)}]", len(texts))]
-        return [_Item(f"[{text}]", 1) for text in texts]
+                calls.append((arguments, self._numbered(error, self._packed)))
+            else:
+                calls.append((arguments, part))
+                room -= len(part.text)
+                for blob in part.blobs:
+                    room -= 0 if blob.hash in counted else blob.size
+                    counted.add(blob.hash)
+            self._packed += 1
+        return calls
 
-    def _start(self, batch: _Batch) -> str:
-        job = self._sending.start(batch.data)
-        self._jobs.append(job)
-        return job
+    def _numbered(self, error: CannotTravel, number: int) -> CannotTravel:
+        numbered = CannotTravel(f"{error}. This is in call {number}, counted from 0")
+        if not self._fails_alone:
+            raise numbered from None
+        return numbered
 
-    def results(self, progress: Callable[[], Progress]) -> Iterator[Any]:
-        """Values in order. Raises what a call has raised, and then cancels the others, as when it is closed."""
-        shown = progress()
-        batch, job = self._first, self._first_job
+    def _alone(self, arguments: tuple[Any, ...], number: int) -> _Chunk:
         try:
-            while batch:
-                # At the server, but not started: a device that works on two jobs by turns starts Python for each turn.
-                following = self._next()
-                shown.follow(job, sum(item.calls for item in batch.items))
-                yield from self._values(batch.items, job, shown)
-                batch = following
-                job = self._start(batch) if batch else ""
-        finally:
-            shown.close()
-            self._cancel()
+            packer = self._plan.new_packer()
+            return self._chunked(packer, [packer.call(arguments, {})], 1)[0]
+        except CannotTravel as error:
+            return _Chunk(self._numbered(error, number), 1)
 
-    def _values(self, items: Sequence[_Item], job: str, progress: Progress) -> Iterator[Any]:
-        count = 0
-        for lines in follow(self._calls, job, until=self._until):
-            for line in lines:
-                if "end" in line:
-                    break
-                item = items[count]
-                count += 1
-                if item.calls > 1 and "error" in line:
-                    yield from self._one_by_one(item, progress)
-                    continue
-                for value, error in self._sending.outcomes(line, item.calls):
-                    progress.received += 1
-                    if error:
+    def _chunked(self, packer: Packer, calls: Sequence[Part | CannotTravel], length: int) -> list[_Chunk]:
+        definitions = packer.definitions()
+        self._plan.check(definitions)
+        groups: list[list[Part] | CannotTravel] = []
+        group: list[Part] = []
+        size = 0
+        for call in calls:
+            if isinstance(call, CannotTravel):
+                groups.append(call)
+                group = []
+                continue
+            # The files of a chunk are in a device's memory together.
+            weight = len(call.text) + sum(blob.size for blob in call.blobs) // 128 if call.blobs else len(call.text)
+            if not group or len(group) > length or size + weight > LONGEST_ITEM:
+                group, size = [packer.callee], 0
+                groups.append(group)
+            group.append(call)
+            size += weight
+        return [_Chunk(it, 1) if isinstance(it, CannotTravel) else self._chunk(definitions, it) for it in groups]
+
+    def _chunk(self, definitions: Packed, parts: Sequence[Part]) -> _Chunk:
+        calls = len(parts) - 1
+        task = self._plan.new_task(self._name, definitions, parts)
+        return _Chunk(task, calls, (definitions, parts) if calls > 1 else None)
+
+    def results(self) -> Iterator[Any]:
+        """The values in order. Raises what a call has raised, and then cancels the others, as when it is closed."""
+        progress = Progress(self._name, self._plan.count, self._state, is_shown=self._plan.is_shown)
+        self._plan.sending.has_bar = progress.is_visible
+        try:
+            self._refill()
+            while self._chunks:
+                outcomes = self._next_outcomes()
+                while outcomes:
+                    self._finished += 1
+                    if (error := outcomes[-1][1]) is not None:
                         raise error
-                    yield value
-        if count < len(items):
-            raise ended_early(self._calls, job)
-        self._jobs.remove(job)
+                    yield outcomes.pop()[0]
+        finally:
+            progress.close()
+            self._arguments = None
+            _abandon(self._dispatcher, self._chunks)
 
-    def _one_by_one(self, item: _Item, progress: Progress) -> Iterator[Any]:
-        """One call has taken the others of its item with it: they do not suffer for it."""
-        calls = [_Item(f"[{arguments_json(call, self._name)}]", 1) for call in json.loads(item.text)]
-        batch = _Batch(self._sending.store(call.text for call in calls), calls)
-        yield from self._values(calls, self._start(batch), progress)
+    def _next_outcomes(self) -> list[tuple[Any, Exception | None]]:
+        """Those of the first chunk, in reverse, so that a value is freed once it is returned."""
+        task, _, again = self._chunks[0]
+        if not isinstance(task, Task):
+            raise task
+        try:
+            error = task.exception(self._time_left())
+        except futures.TimeoutError:
+            raise OutOfTime(TOO_LATE) from None
+        self._chunks.popleft()
+        if error is not None and again and not isinstance(error, _OF_JOBS):
+            # One call has made the whole item fail, and the others should not suffer for it.
+            definitions, (callee, *calls) = again
+            chunks = [self._chunk(definitions, (callee, call)) for call in calls]
+            self._chunks.extendleft(reversed(chunks))
+            self._dispatcher.submit(it.task for it in chunks if isinstance(it.task, Task))
+            return []
+        outcomes: list[tuple[Any, Exception | None]] = task.result()
+        outcomes.reverse()
+        self._refill()
+        return outcomes
+
+    def _time_left(self) -> float | None:
+        return None if self._plan.until is None else max(self._plan.until - time.monotonic(), 0)
+
+    def _state(self) -> tuple[int, str | None]:
+        ahead = sum(it.calls for it in self._chunks.copy() if isinstance(it.task, Task) and it.task.done())
+        return self._finished + ahead, self._plan.sending.waiting
+
+
+def _abandon(dispatcher: Dispatcher, chunks: deque[_Chunk]) -> None:
+    tasks = [it.task for it in chunks if isinstance(it.task, Task)]
+    chunks.clear()
+    dispatcher.abandon(tasks)

@@ -36,7 +36,7 @@ def is_own(name: str) -> bool:
     top = name.partition(".")[0]
     if top in ("__main__", "__mp_main__"):
         return True
-    if top in sys.stdlib_module_names:
+    if top in sys.stdlib_module_names or top == __package__:
         return False
     module = sys.modules.get(name) or sys.modules.get(top)
     file = getattr(module, "__file__", None)
@@ -65,7 +65,45 @@ def _is_installed(file: str) -> bool:
     return any(folder in path.parents or folder == path for folder in _package_folders())
 
 
+@lru_cache(maxsize=256)
 def distribution_of(module: str) -> str:
-    """The package to ask for if one wants to import `module`."""
+    """The package to ask for in order to import `module`."""
     known = importlib.metadata.packages_distributions().get(module)
     return known[0] if known else module
+
+
+def installed_version(package: str) -> str | None:
+    """The version of a package on this machine."""
+    try:
+        return importlib.metadata.version(package)
+    except importlib.metadata.PackageNotFoundError:
+        return None
+
+
+class Needs:
+    """The modules, other than the caller's own, that pickled values need on a device."""
+
+    def __init__(self) -> None:
+        #: Full names, which the program imports before the time limit starts.
+        self.imports: set[str] = set()
+        #: Top-level modules that devices lack without a package, each with what uses it.
+        self.modules: dict[str, str] = {}
+        #: Top-level modules that the code can do without.
+        self.optional: set[str] = set()
+
+    def note(self, module: str, user: str) -> None:
+        """Records that `user` needs a module."""
+        top = module.partition(".")[0]
+        if module in self.imports or top in ("builtins", __package__) or is_own(module):
+            return
+        self.imports.add(module)
+        if top in ("zoneinfo", "pandas"):
+            self.optional.add("tzdata")
+        if not is_of_python(module):
+            self.modules.setdefault(top, user)
+
+    def update(self, other: Needs) -> None:
+        """Adds the needs of other values."""
+        self.imports |= other.imports
+        self.modules = other.modules | self.modules
+        self.optional |= other.optional

@@ -7,11 +7,27 @@ import ast
 import dis
 import importlib.util
 from collections.abc import Iterator
+from functools import lru_cache
 from types import CodeType
+from typing import NamedTuple
 
 _COMPREHENSIONS = ("<listcomp>", "<setcomp>", "<dictcomp>", "<genexpr>")
+_IMPORT_ERRORS = frozenset(("ImportError", "ModuleNotFoundError"))
+#: Analyses are cached because a function is packed again for each call. Their results must not be modified.
+_cached = lru_cache(maxsize=1024)
 
 
+class Import(NamedTuple):
+    """An import statement within a definition."""
+
+    module: str
+    #: The imported names with their aliases; empty for a whole module.
+    names: dict[str, str]
+    #: Whether the code handles `ImportError`.
+    is_optional: bool
+
+
+@_cached
 def globals_of(code: CodeType) -> set[str]:
     """What a function looks up outside of functions, with all that is defined in it."""
     loads = ("LOAD_GLOBAL", "LOAD_NAME", "LOAD_FROM_DICT_OR_GLOBALS")
@@ -21,6 +37,7 @@ def globals_of(code: CodeType) -> set[str]:
     return names
 
 
+@_cached
 def of_definition(text: str) -> tuple[set[str], set[str]]:
     """What must be there to run a definition, and what else is there to be used later."""
     flags = __future__.annotations.compiler_flag
@@ -54,12 +71,14 @@ def _inner(code: CodeType) -> Iterator[CodeType]:
     return (it for it in found if it.co_name != "__annotate__")
 
 
+@_cached
 def annotations_of(node: ast.AST) -> set[str]:
     """First names of the annotations of a class: data classes look at theirs."""
     found = (it.annotation for it in ast.iter_child_nodes(node) if isinstance(it, ast.AnnAssign))
     return {it.id for annotation in found for it in ast.walk(annotation) if isinstance(it, ast.Name)}
 
 
+@_cached
 def attributes_of(node: ast.AST, name: str) -> set[str] | None:
     """What is used of `name`: of `helpers` in `helpers.clean(helpers.LIMIT)` these two. None if it is used itself."""
     parts = name.split(".")
@@ -76,16 +95,40 @@ def _path(node: ast.AST) -> list[str] | None:
     return None
 
 
-def imports_of(node: ast.AST, package: str) -> Iterator[tuple[str, dict[str, str]]]:
-    """Modules that a definition imports when it runs, and what of them under which names; nothing for a whole one."""
+@_cached
+def paths_of(node: ast.AST, name: str) -> set[tuple[str, ...]]:
+    """The chains of attributes below `name`: `("linalg",)` and `("linalg", "norm")` in `np.linalg.norm(x)`."""
+    paths = (_path(it) for it in ast.walk(node) if isinstance(it, ast.Attribute))
+    return {tuple(path[1:]) for path in paths if path and path[0] == name}
+
+
+@_cached
+def loaded_in(node: ast.AST) -> set[str]:
+    """The plain names that are read anywhere in a definition."""
+    return {it.id for it in ast.walk(node) if isinstance(it, ast.Name) and isinstance(it.ctx, ast.Load)}
+
+
+@_cached
+def imports_of(node: ast.AST, package: str) -> list[Import]:
+    """The imports that a definition makes when it runs."""
+    guarded = {
+        inner
+        for it in ast.walk(node)
+        if isinstance(it, ast.Try) and any(_IMPORT_ERRORS & loaded_in(h.type) for h in it.handlers if h.type)
+        for statement in it.body
+        for inner in ast.walk(statement)
+    }
+    found = []
     for it in ast.walk(node):
         if isinstance(it, ast.Import):
-            yield from ((alias.name, {}) for alias in it.names)
+            found += [Import(alias.name, {}, it in guarded) for alias in it.names]
         elif isinstance(it, ast.ImportFrom):
             module = importlib.util.resolve_name("." * it.level + (it.module or ""), package)
-            yield module, {alias.name: alias.asname or alias.name for alias in it.names}
+            found.append(Import(module, {alias.name: alias.asname or alias.name for alias in it.names}, it in guarded))
+    return found
 
 
+@_cached
 def alias_of(node: ast.AST, module: str) -> str:
     """The name that `import` gives to a whole module."""
     found = (alias for it in ast.walk(node) if isinstance(it, ast.Import) for alias in it.names)

@@ -1,30 +1,33 @@
-"""Pickles what a function uses, with the caller's own functions and classes as references to their source."""
+"""Pickling for devices. The caller's own functions and classes are written as source, with their current state."""
 
 from __future__ import annotations
 
 import ast
 import contextlib
+import enum
 import importlib
 import io
 import pickle
 import re
 import sys
-import types
 from collections import namedtuple
-from collections.abc import Iterable, Mapping
-from functools import partial
+from collections.abc import Callable, Iterable, Mapping, Sequence
+from functools import cached_property, partial
 from types import FunctionType, MappingProxyType, ModuleType
 from typing import Any, NamedTuple
 
-from . import _modules, _names, _remote, _source
+from . import _classes, _libraries, _modules, _names, _remote, _source
 from ._errors import CannotTravel
+from ._modules import Needs
 from ._source import Definition
 
 #: What pickling raises for what it cannot do.
-FAILURES = (CannotTravel, TypeError, AttributeError, ValueError, RecursionError, pickle.PicklingError)
+FAILURES = (CannotTravel, TypeError, AttributeError, ValueError, RuntimeError, pickle.PicklingError)
 
 #: `inspect.CO_COROUTINE` and `CO_ASYNC_GENERATOR`
 _ASYNCHRONOUS = 0x80 | 0x200
+#: Smaller buffers stay within the pickle.
+_SEPARATE_BYTES = 16 << 10
 
 
 class _Part(NamedTuple):
@@ -34,64 +37,112 @@ class _Part(NamedTuple):
     uses: dict[str, Any]
 
 
+class ArgumentPickler:
+    """Pickles data. The functions and classes in it are only numbered, and `Pickler` sends them once for all calls."""
+
+    def __init__(self) -> None:
+        #: What `_remote.sent()` finds by number.
+        self.definitions: list[Any] = []
+        self.needs = Needs()
+        self._numbers: dict[int, int] = {}
+
+    def pickled(self, value: object) -> list[bytes | memoryview]:
+        """The pickle, followed by its large buffers. Fails with one of `FAILURES`."""
+        file = io.BytesIO()
+        buffers: list[bytes | memoryview] = []
+
+        def is_within(buffer: pickle.PickleBuffer) -> bool:
+            if (view := buffer.raw()).nbytes < _SEPARATE_BYTES:
+                return True
+            buffers.append(view)
+            return False
+
+        pickler = _Overridden(file, 5, buffer_callback=is_within)
+        pickler.reducer_override = self._reduce  # type: ignore[method-assign]
+        pickler.dump(value)
+        return [file.getvalue(), *buffers]
+
+    def _reduce(self, value: Any) -> Any:
+        if not _is_definition(value):
+            return _libraries.reduce(value, self.needs)
+        if id(value) not in self._numbers:
+            self._numbers[id(value)] = len(self.definitions)
+            self.definitions.append(value)
+        return _remote.sent, (self._numbers[id(value)],)
+
+
+class _Overridden(pickle.Pickler):
+    """Unlike its base, it accepts `reducer_override` as an attribute of the instance."""
+
+
+def _is_definition(value: object) -> bool:
+    if isinstance(value, type):
+        return _modules.is_own(value.__module__) or _is_record(value)
+    if isinstance(value, FunctionType):
+        return _modules.is_own(_module_of(value)) or not _is_importable(value) or bool(_wrapped(value))
+    if isinstance(value, ModuleType):
+        return _modules.is_own(value.__name__)
+    return callable(value) and (bool(_decorated_by_others(value)) or _is_cache(value))
+
+
+def _is_record(kind: type) -> bool:
+    """Whether a library's class is an enum or named tuple, which may come back once the caller has sent it."""
+    return issubclass(kind, enum.Enum) or (issubclass(kind, tuple) and "_fields" in vars(kind))
+
+
 class Pickler(pickle.Pickler):
-    """Pickles one value for `_remote.load()`."""
+    """Pickles definitions for `_remote.Scope.load()`."""
 
     def __init__(self) -> None:
         self._file = io.BytesIO()
-        super().__init__(self._file, protocol=4)
-        #: What `_remote.define()` finds by number.
-        self.definitions: list[Definition] = []
-        #: Where they are here, by the names that devices know their files by.
+        super().__init__(self._file, protocol=5)
+        #: The classes whose instances may come back.
+        self.classes: list[type] = []
+        #: Where the source files are here, by the names that devices know them by.
         self.places: dict[str, str] = {}
-        #: Top-level modules that are neither Python's nor the caller's, with who uses them.
-        self.modules: dict[str, str] = {}
+        self.needs = Needs()
 
-    def pickled(self, value: object) -> bytes:
+    def pickled(self, definitions: Sequence[object]) -> bytes:
         """Fails with one of `FAILURES`."""
-        self.dump(value)
+        self.dump(list(definitions))
+        self.dump(list(self.classes))
         return self._file.getvalue()
 
     def reducer_override(self, value: Any) -> Any:
-        """What `pickle` asks of anything but plain values and containers."""
+        """Called by `pickle` for anything but plain values and containers."""
         if isinstance(value, _Part):
-            return _remote.part, tuple(value)
+            return _remote.home, (value.name,), value.uses, None, None, _remote.assign
+        if isinstance(value, property):
+            return property, (value.fget, value.fset, value.fdel)
+        if isinstance(value, classmethod | staticmethod | cached_property):
+            state = {"attrname": value.attrname} if isinstance(value, cached_property) else None
+            return type(value), (value.func if isinstance(value, cached_property) else value.__func__,), state
+        if not _is_definition(value):
+            return _libraries.reduce(value, self.needs)
         if isinstance(value, ModuleType):
-            return self._module(value)
+            return self.reducer_override(_part(value, None))
         if isinstance(value, type):
             return self._class(value)
         if isinstance(value, FunctionType):
             return self._function(value)
         if original := _decorated_by_others(value):
             return self._decorated(original)
-        if isinstance(value, types.BuiltinFunctionType) and isinstance(value.__module__, str):
-            self._note(value.__module__, value.__name__)
-        return NotImplemented
-
-    def _note(self, module: str, user: str) -> None:
-        if not (_modules.is_of_python(module) or _modules.is_own(module)):
-            self.modules.setdefault(module.partition(".")[0], user)
-
-    def _module(self, module: ModuleType) -> Any:
-        if _modules.is_own(module.__name__):
-            return _remote.part, tuple(_part(module, None))
-        self._note(module.__name__, f"the module {module.__name__}")
-        return importlib.import_module, (module.__name__,)
+        return _remote.cached, (value.__wrapped__, value.cache_parameters())
 
     def _function(self, function: FunctionType) -> Any:
         module = _module_of(function)
-        if module == _remote.__name__:
-            return NotImplemented
         if isinstance(cases := getattr(function, "registry", None), MappingProxyType):
             return _remote.dispatcher, (), dict(cases), None, None, _remote.dispatch
-        if not _modules.is_own(module):
-            if original := _decorated_by_others(function):
-                return self._decorated(original)
-            self._note(module, function.__qualname__)
-            return NotImplemented
-        if owner := _owner(function):
-            return getattr, (owner, function.__name__)
-        return self._defined(function, _source.of_function(function), {})
+        if _modules.is_own(module):
+            if owner := _owner(function):
+                return getattr, (owner, function.__name__)
+            return self._defined(function, _source.of_function(function), {})
+        if original := _decorated_by_others(function):
+            return self._decorated(original)
+        self.needs.note(module, function.__qualname__)
+        definition = _source.of_function(function)
+        arguments = (self._source(definition), definition.name, module, function.__code__.co_freevars)
+        return _remote.define_in_library, arguments, _state(function, {}), None, None, _remote.complete
 
     def _decorated(self, original: FunctionType) -> Any:
         """By its source with its decorators, as what these made cannot be taken apart."""
@@ -104,78 +155,73 @@ class Pickler(pickle.Pickler):
         user = f"{function.__qualname__}()"
         if function.__code__.co_flags & _ASYNCHRONOUS:
             raise CannotTravel(f"{user} is asynchronous: use a regular function")
-        names = _names.globals_of(function.__code__)
-        state = {
-            "module": _module_of(function),
-            "uses": self._used(names, [function.__globals__], definition, user),
-            "free": _free(function),
-            "attributes": _attributes(function, definition),
-        }
+        uses = self._used(_names.globals_of(function.__code__), [function.__globals__], definition, user)
         free = function.__code__.co_freevars
-        arguments = (self._number(definition), definition.name, _module_of(function), free, before)
-        return _remote.define, arguments, state, None, None, _remote.complete
+        arguments = (self._source(definition), definition.name, _module_of(function), free, before)
+        return _remote.define, arguments, _state(function, uses), None, None, _remote.complete
 
     def _class(self, kind: type) -> Any:
+        if kind not in self.classes:
+            self.classes.append(kind)
         if not _modules.is_own(kind.__module__):
-            self._note(kind.__module__, kind.__qualname__)
-            return NotImplemented
+            return _libraries.reduce(kind, self.needs)
+        make: tuple[Any, ...]
+        state: dict[str, Any] = {"module": kind.__module__, "uses": {}}
         try:
             definition = _source.of_class(kind)
         except CannotTravel:
-            if fields := getattr(kind, "_fields", None):  # made by `namedtuple()`
-                defaults = tuple(getattr(kind, "_field_defaults", {}).values())
-                return partial(namedtuple, defaults=defaults), (kind.__name__, fields)
-            raise
+            make = _without_source(kind)
+            if not make:
+                raise
+            state |= _classes.state_of(kind, None, _is_picklable)
+        else:
+            make = self._with_source(kind, definition, state)
+            state |= _classes.state_of(kind, definition.node, _is_picklable)
+        return _remote.define_class, (id(kind), *make), state, None, None, _remote.complete_class
+
+    def _with_source(self, kind: type, definition: Definition, state: dict[str, Any]) -> tuple[Any, ...]:
+        """The call that makes a class. Adds the variables that its methods use to `state`."""
+        if outer := _outer(kind):
+            return getattr, outer, kind.__name__
         before, later = _names.of_definition(definition.text)
         around, free = _around(kind)
-        before |= {it for it in _names.annotations_of(definition.node) if _is_light(around.get(it))}
-        module, user = kind.__module__, f"the class {kind.__qualname__}"
+        before = before | {it for it in _names.annotations_of(definition.node) if _is_light(around.get(it))}
+        user = f"the class {kind.__qualname__}"
         if free:
-            module = f"{module}_{id(kind)}"  # Variables of a function, which are nobody else's.
+            state["module"] = f"{kind.__module__}_{id(kind)}"  # Variables of a function, which are nobody else's.
+        # A base may have been defined again since, as in a notebook.
+        places = [free, {base.__name__: base for base in kind.__bases__ if base.__name__ != kind.__name__}, around]
         bases = {base.__name__: base for base in kind.__bases__}
-        places = [free, around, bases]
-        arguments = (
-            self._number(definition),
-            definition.name,
-            module,
-            (),
-            self._used(before, places, definition, user),
-        )
-        state = {
-            "module": module,
-            "uses": self._used(later, places, definition, user),
-            "free": {},
-            "attributes": {},
-        }
-        return _remote.define, arguments, state, None, None, _remote.complete
+        state["uses"] = self._used(later, [free, around, bases], definition, user)
+        uses = self._used(before, [*places, bases], definition, user)
+        return _remote.define, self._source(definition), definition.name, state["module"], (), uses
 
-    def _number(self, definition: Definition) -> int:
-        definition = definition._replace(file=self._name(definition.file))
-        if definition not in self.definitions:
-            self.definitions.append(definition)
-        return self.definitions.index(definition)
-
-    def _name(self, file: str) -> str:
-        """Without its folders, which concern nobody else."""
-        name = re.split(r"[/\\]", file)[-1]
-        while self.places.setdefault(name, file) != file:
+    def _source(self, definition: Definition) -> _remote.Source:
+        """Devices do not learn the directory of the file."""
+        name = re.split(r"[/\\]", definition.file)[-1]
+        while self.places.setdefault(name, definition.file) != definition.file:
             name = f"{name}'"
-        return name
+        return name, definition.line, definition.text
 
     def _used(
-        self, names: Iterable[str], places: Iterable[Mapping[str, Any]], definition: Definition, user: str
+        self, names: Iterable[str], places: Sequence[Mapping[str, Any]], definition: Definition, user: str
     ) -> dict[str, Any]:
         """Values of names by the first place that has them; of the caller's modules only what is used of them."""
         found: dict[str, Any] = {}
         for name in sorted(names):
             place = next((place for place in places if name in place), None)
-            if place is not None and not name.startswith("__"):
+            if place is not None and not (name.startswith("__") and name != "__version__" and name.endswith("__")):
                 found[name] = self._lessened(place[name], definition.node, name, user)
-        package = str(next(iter(places)).get("__package__") or "")
-        for module, names_there in _names.imports_of(definition.node, package):
-            self._note(module, user)
+        package = str(next((place["__package__"] for place in places if "__package__" in place), None) or "")
+        for module, names_there, is_optional in _names.imports_of(definition.node, package):
             if _modules.is_own(module):
                 found[f"import {module}"] = self._imported(module, names_there, definition.node, user)
+            elif is_optional:
+                self.needs.optional.add(module.partition(".")[0])
+            else:
+                self.needs.note(module, user)
+                # `from scipy import stats` imports a module too.
+                self.needs.imports.update(f"{module}.{name}" for name in names_there if name.islower())
         return found
 
     def _imported(self, name: str, names: dict[str, str], node: ast.AST, user: str) -> Any:
@@ -191,13 +237,37 @@ class Pickler(pickle.Pickler):
     def _lessened(self, value: Any, node: ast.AST, name: str, user: str) -> Any:
         if not isinstance(value, ModuleType):
             return value
-        self._note(value.__name__, user)
         if not _modules.is_own(value.__name__):
+            self.needs.note(value.__name__, user)
+            # After `import xml.dom`, the function only names `xml`.
+            for path in _names.paths_of(node, name):
+                if (inner := ".".join((value.__name__, *path))) in sys.modules:
+                    self.needs.note(inner, user)
             return value
         part = _part(value, _names.attributes_of(node, name))
         for inner, member in part.uses.items():
             part.uses[inner] = self._lessened(member, node, f"{name}.{inner}", user)
         return part
+
+
+def _is_picklable(value: object) -> bool:
+    try:
+        ArgumentPickler().pickled(value)
+    except FAILURES:
+        return False
+    return True
+
+
+def _without_source(kind: Any) -> tuple[Any, ...]:
+    """The call that makes a class which was itself made by a call; empty if there is none."""
+    if "_fields" in vars(kind) and issubclass(kind, tuple):
+        make: Callable[..., Any] = partial(namedtuple, defaults=tuple(kind._field_defaults.values()), rename=True)
+        return make, kind.__name__, kind._fields
+    if issubclass(kind, enum.Enum):
+        return _remote.new_class, kind.__name__, kind.__bases__, {k: v.value for k, v in kind.__members__.items()}
+    if type(kind) is type and not vars(kind).keys() & {"__dataclass_fields__", "__slots__"}:
+        return _remote.new_class, kind.__name__, kind.__bases__, {}
+    return ()
 
 
 def _part(module: ModuleType, names: set[str] | None) -> _Part:
@@ -216,23 +286,53 @@ def _module_of(function: FunctionType) -> str:
     return str(function.__globals__.get("__name__", "__main__"))
 
 
-def _decorated_by_others(value: object) -> FunctionType | None:
-    """The caller's function in what a decorator of Python or a package has made of it."""
+def _named(module: str, path: Sequence[str]) -> Any:
+    found: Any = sys.modules.get(module)
+    for name in path:
+        found = getattr(found, name, None)
+    return found
+
+
+def _is_importable(function: FunctionType) -> bool:
+    return _named(function.__module__, function.__qualname__.split(".")) is function
+
+
+def _wrapped(value: object) -> FunctionType | None:
+    """The caller's function within a wrapper."""
     original = getattr(value, "__wrapped__", None)
     while getattr(original, "__wrapped__", None) is not None:
         original = getattr(original, "__wrapped__")  # noqa: B009
-    is_own = isinstance(original, FunctionType) and _modules.is_own(_module_of(original))
-    return original if is_own else None
+    return original if isinstance(original, FunctionType) and _modules.is_own(_module_of(original)) else None
+
+
+def _decorated_by_others(value: object) -> FunctionType | None:
+    """The caller's function, if `value` is what the decorators above its definition have made of it."""
+    original = _wrapped(value)
+    if original is None or isinstance(value, _libraries.METHODS):
+        return None
+    if not getattr(_source.of_function(original).node, "decorator_list", None):
+        return None
+    # A library may have wrapped the decorated function once more, as scikit-learn does with each task.
+    decorated = _named(_module_of(original), original.__qualname__.split("."))
+    return None if decorated is not None and getattr(value, "__wrapped__", None) is decorated else original
+
+
+def _is_cache(value: Any) -> bool:
+    return hasattr(type(value), "cache_info") and _wrapped(value) is not None
 
 
 def _owner(function: FunctionType) -> type | None:
     """The class whose method it is."""
-    path = function.__qualname__.split(".")
-    found: Any = sys.modules.get(_module_of(function))
-    for name in path[:-1]:
-        found = getattr(found, name, None)
-    is_method = isinstance(found, type) and vars(found).get(path[-1]) is function
-    return found if is_method else None
+    *path, name = function.__qualname__.split(".")
+    found = _named(_module_of(function), path)
+    return found if isinstance(found, type) and vars(found).get(name) is function else None
+
+
+def _outer(kind: type) -> type | None:
+    """The class in whose body it is defined."""
+    *path, name = kind.__qualname__.split(".")
+    found = _named(kind.__module__, path)
+    return found if isinstance(found, type) and vars(found).get(name) is kind else None
 
 
 def _free(function: FunctionType) -> dict[str, Any]:
@@ -246,13 +346,12 @@ def _free(function: FunctionType) -> dict[str, Any]:
     return found
 
 
-def _attributes(function: FunctionType, definition: Definition) -> dict[str, Any]:
-    """Defaults, unless the source has them as literals, and what was put onto the function."""
-    found = {name: value for name, value in vars(function).items() if not name.startswith("__")}
-    if not _source.has_literal_defaults(definition.node):
-        found["__defaults__"] = function.__defaults__
-        found["__kwdefaults__"] = function.__kwdefaults__
-    return found
+def _state(function: FunctionType, uses: dict[str, Any]) -> dict[str, Any]:
+    """The state for `_remote.complete()`."""
+    attributes = {name: value for name, value in vars(function).items() if not name.startswith("__")}
+    for name in ("__defaults__", "__kwdefaults__", "__name__", "__qualname__"):
+        attributes[name] = getattr(function, name)
+    return {"module": _module_of(function), "uses": uses, "free": _free(function), "attributes": attributes}
 
 
 def _around(kind: type) -> tuple[dict[str, Any], dict[str, Any]]:

@@ -1,94 +1,114 @@
-"""Functions, with all that they use, as the text of a program for devices.
+"""The program that devices run for calls, and the definitions that travel beside it.
 
-Definitions travel as source, so that any version of Python can run them. What they use is pickled: values by their
-members, the caller's functions and classes as source too, all else by its name. `_remote` puts it together again.
+The program is the same for all functions that import the same modules, so devices keep it loaded. Definitions travel as
+source, which any version of Python can run, with their current state pickled.
 """
 
 from __future__ import annotations
 
-import base64
-from collections.abc import Callable, Mapping, Sequence
+import hashlib
+from collections.abc import Mapping, Sequence
 from functools import partial
-from pathlib import Path
-from typing import Any, NamedTuple
+from importlib import resources
+from typing import NamedTuple
 
-from . import _remote
 from ._blame import blamed
 from ._errors import CannotTravel
+from ._modules import Needs
 from ._pickler import FAILURES, Pickler
 
-#: What is larger travels as a file, not within the text.
-_MOST_WITHIN = 16 << 10
+#: The modules of this package that also run on devices.
+_DEVICE_MODULES = ("_arrays", "_decoder", "_encoder", "_errors", "_exceptions", "_format", "_remote", "_runner")
+
+_PROGRAM = '''\
+"""Runs calls of Python functions for cluster_client. The functions are in the job's arguments and files."""
+
+import importlib.machinery
+import sys
+
+SOURCES = {{
+    "cluster_client": "",
+{sources}}}
+
+
+class Importer:
+    def find_spec(self, name, path, target=None):
+        if name in SOURCES:
+            return importlib.machinery.ModuleSpec(name, self, is_package="." not in name)
+
+    def create_module(self, spec):
+        return None
+
+    def exec_module(self, module):
+        exec(compile(SOURCES[module.__name__], "<" + module.__name__ + ">", "exec"), vars(module))
+
+
+if "cluster_client" not in sys.modules:
+    sys.meta_path.insert(0, Importer())
+
+from cluster_client import _runner
+
+# Imports at the top level do not count towards the time limit. A call reports those that fail.
+for name in {imports!r}:
+    try:
+        __import__(name)
+    except Exception:
+        pass
+
+
+def run(item, calls):
+    return _runner.run(item, calls)
+'''
 
 
 class Packed(NamedTuple):
-    """A function that has been looked through."""
+    """Functions and classes, as they were at one moment."""
 
-    name: str
-    #: Definitions as Python writes them, for `_remote.load()`.
-    sources: str
-    #: What they use, pickled.
-    values: bytes
-    #: Modules that are no part of Python, with who uses them.
-    modules: Mapping[str, str]
-    #: Files of the caller, by the names that tracebacks of devices have for them.
+    #: The input of `_remote.Scope.load()`, and its hash.
+    payload: bytes
+    key: str
+    needs: Needs
+    #: The caller's files, by the names that tracebacks of devices have for them.
     places: Mapping[str, str]
+    #: The classes whose instances may come back.
+    classes: Sequence[type]
 
 
-class Program(NamedTuple):
-    """What a job runs."""
-
-    text: str
-    #: Files that it reads, by their names.
-    files: Mapping[str, bytes]
+def packed(function: object) -> Packed:
+    """A callable with all that it uses. Fails for what cannot travel, and says why."""
+    check_callable(function)
+    return packed_all([function])
 
 
-def packed(function: Callable[..., Any]) -> Packed:
-    """Fails for what cannot travel, and says why."""
-    if not callable(function):
-        raise CannotTravel(f"{function!r} is not a function")
+def packed_all(definitions: Sequence[object]) -> Packed:
+    """The same for several functions and classes, which then share their modules."""
     pickler = Pickler()
     try:
-        values = pickler.pickled(function)
+        payload = pickler.pickled(definitions)
     except FAILURES as error:
-        raise CannotTravel(f"{name_of(function)} cannot travel: {blamed(function, error)}") from None
-    sources = "".join(f"    ({it.file!r}, {it.line}, {_quoted(it.text)}),\n" for it in pickler.definitions)
-    return Packed(name_of(function), sources, values, pickler.modules, pickler.places)
+        if len(definitions) > 1:
+            for definition in definitions:
+                packed_all([definition])
+        raise CannotTravel(f"{name_of(definitions[0])} cannot travel: {blamed(definitions[0], error)}") from None
+    return Packed(payload, hashlib.sha256(payload).hexdigest(), pickler.needs, pickler.places, pickler.classes)
 
 
-def written(functions: Sequence[Packed], *, is_named: bool) -> Program:
-    """A program whose items are lists of calls.
+def check_callable(function: object) -> None:
+    """Fails for what cannot be called."""
+    if not callable(function):
+        raise CannotTravel(f"{function!r} is not a function")
 
-    A call is a list of arguments for the only function; or with `is_named` the number of a function, such a list, and a
-    dict of named arguments.
-    """
-    files = {}
-    loads = []
-    for number, function in enumerate(functions):
-        if len(function.values) > _MOST_WITHIN:
-            name = f"cluster-client/values-{number}.pickle"
-            files[name] = function.values
-            read = f'open("/data/{name}", "rb").read()'
-        else:
-            read = f'base64.b64decode("{base64.b64encode(function.values).decode()}")'
-        loads.append(f"load([\n{function.sources}], {read}),\n")
-    text = (
-        f"{Path(_remote.__file__).read_text('utf-8')}\n\n"
-        f"_functions = [{''.join(loads)}]\n\n\n"
-        f"def run(item):\n    return call(_functions, item, {is_named})\n"
-    )
-    return Program(text, files)
+
+def program(imports: frozenset[str]) -> str:
+    """The text of the program for functions that import these modules."""
+    files = resources.files(__package__)
+    sources = ((f"cluster_client.{name}", files.joinpath(f"{name}.py").read_text("utf-8")) for name in _DEVICE_MODULES)
+    return _PROGRAM.format(sources="".join(f"    {it!r}: {text!r},\n" for it, text in sources), imports=sorted(imports))
 
 
 def name_of(function: object) -> str:
     """As messages and the server's lists call it."""
-    while isinstance(function, partial):
+    while isinstance(function, partial) and not hasattr(function, "__qualname__"):
         function = function.func
     name = getattr(function, "__qualname__", None) or type(function).__qualname__
     return "lambda" if name.endswith("<lambda>") else f"{name.rpartition('<locals>.')[2]}()"
-
-
-def _quoted(text: str) -> str:
-    """As text that people can read, where its own quotes and backslashes allow it."""
-    is_simple = text.replace("\n", "").isprintable() and not any(it in text for it in ("\\", "'''"))
-    return f"'''{text}'''" if is_simple and not text.endswith("'") else repr(text)

@@ -1,52 +1,44 @@
-"""Tells how far a map is: a bar in terminals and notebooks, elsewhere only that it waits for something."""
+"""Tells how far a map is: a bar in terminals and notebooks."""
 
 from __future__ import annotations
 
+import contextvars
 import html
-import json
-import logging
 import sys
 import threading
 import time
+from collections.abc import Callable
 from typing import Any
 
-from ._calls import Calls
-from ._errors import Unreachable
-
-_log = logging.getLogger("cluster_client")
 #: What is over sooner needs no bar.
 _FIRST_LOOK_SECONDS = 0.7
 _LOOK_SECONDS = 1.0
-#: A job may lack devices for a moment, as while a server starts.
-_WORTH_TELLING_SECONDS = 5.0
 _WIDTH = 24
 
 
 class Progress:
-    """Looks at the job that runs until it is closed."""
+    """Draws until it is closed. `state` gives the number of finished calls, and what the others wait for."""
 
-    def __init__(self, calls: Calls, name: str, total: int | None, *, is_shown: bool | None) -> None:
-        self._calls, self._name, self._total = calls, name, total
-        self._bar = _bar() if is_shown is not False else None
+    def __init__(
+        self, name: str, total: int | None, state: Callable[[], tuple[int, str | None]], *, is_shown: bool | None
+    ) -> None:
+        self._name, self._total, self._state = name, total, state
+        self._bar: Any = _bar() if is_shown is not False else None
         self._begin = time.monotonic()
         self._closed = threading.Event()
-        self._job = ""
-        self._calls_before = self._calls_in_it = 0
-        self._is_told = False
         self._is_drawn = False
-        #: Calls whose outcome is here.
-        self.received = 0
-        threading.Thread(target=self._look, name="cluster-progress", daemon=True).start()
-
-    def follow(self, job: str, count: int) -> None:
-        """From here on `job` is looked at, which has so many calls."""
-        self._job, self._calls_before, self._calls_in_it = job, self.received, count
+        #: Whether there is anything to draw on.
+        self.is_visible = self._bar is not None
+        if self._bar:
+            look = contextvars.copy_context().run
+            threading.Thread(target=look, args=(self._look,), name="cluster-progress", daemon=True).start()
 
     def close(self) -> None:
         """Draws for a last time, if ever."""
         self._closed.set()
         if self._bar and self._is_drawn:
-            self._bar.draw(self._text(self.received, None), 1.0 if self.received == self._total else None)
+            done, _ = self._state()
+            self._bar.draw(self._text(done, None), 1.0 if done == self._total else None)
             self._bar.end()
 
     def _look(self) -> None:
@@ -54,25 +46,8 @@ class Progress:
         while not self._closed.wait(pause):
             pause = _LOOK_SECONDS
             done, waiting = self._state()
-            if self._closed.is_set():
-                return
-            if self._bar:
-                self._is_drawn = True
-                self._bar.draw(self._text(done, waiting), done / self._total if self._total else None)
-            elif waiting and not self._is_told and time.monotonic() > self._begin + _WORTH_TELLING_SECONDS:
-                self._is_told = True
-                _log.warning("%s waits: %s (%s)", self._name, waiting, self._calls.http.url)
-
-    def _state(self) -> tuple[int, str | None]:
-        """How many calls are done, also those whose outcome is not here yet, and what the job waits for."""
-        try:
-            answer = self._calls.http.ask("GET", f"/api/jobs/{self._job}?result=none", seconds=10)
-            told = json.loads(answer.body)
-            shards = told["task"]["shards"]
-            share = shards["completed"] / max(shards["total"], 1)
-        except (Unreachable, ValueError, KeyError, TypeError):
-            return self.received, "the server is not responding"
-        return max(self.received, self._calls_before + round(share * self._calls_in_it)), told.get("waiting")
+            self._is_drawn = True
+            self._bar.draw(self._text(done, waiting), done / self._total if self._total else None)
 
     def _text(self, done: int, waiting: str | None) -> str:
         seconds = time.monotonic() - self._begin

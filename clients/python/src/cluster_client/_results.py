@@ -1,49 +1,44 @@
-"""Results of a job as they come, through restarts of the server and cut lines."""
+"""Streams of results, and the bytes and files that their values refer to."""
 
 from __future__ import annotations
 
+import base64
+import contextlib
+import hashlib
 import json
-from collections.abc import Iterator
+import re
+from collections.abc import Iterator, Sequence
 from typing import Any
 
-from ._calls import Calls, refusal
-from ._errors import Unreachable
-from ._values import restored
+from ._calls import Calls
+from ._errors import ClusterError, Refused, Unreachable
+from ._http import Stream
 
-#: The server sends an empty line every 15 s: a stream that is silent for longer is broken.
-_LONGEST_SILENCE = 45
-_PASSING = frozenset((408, 429, 502, 503, 504))
+#: Of the files of one result together. A device may name any file, any number of times.
+_MAX_FILE_BYTES = 1 << 30
+_HASH = re.compile(r"[0-9a-f]{64}")
 
 Line = dict[str, Any]
 
 
-def follow(
-    calls: Calls, job: str, *, begin: int = 0, in_order: bool = True, until: float | None = None
-) -> Iterator[list[Line]]:
-    """Lines with `value` or `error`, as many as there are each time; the last one has `end`.
+def follow(calls: Calls, job: str, *, in_order: bool = True) -> Iterator[list[Line]]:
+    """Lines with `value` or `error`, as many as there are each time, through restarts. The last one has `end`.
 
-    Without `in_order` they come as they are ready. `until` is a time of the monotonic clock, at which TimeoutError is
-    raised.
+    Without `in_order` they come as they are ready.
     """
-    place = f"from={begin}" if in_order else "order=done&after=0"
-    pauses = calls.pauses(until)
+    place = "from=0" if in_order else "order=done&after=0"
+    pauses = calls.pauses()
     while True:
-        try:
-            stream = calls.http.stream(f"/api/jobs/{job}/results?follow=1&{place}", _LONGEST_SILENCE, until)
-        except Unreachable as error:
-            pauses.rest(error)
+        stream = calls.stream(f"/api/jobs/{job}/results?follow=1&{place}", pauses)
+        if stream is None:
             continue
-        try:
-            if stream.status >= 400:
-                refused = refusal(calls.http.url, stream.status, stream.read())
-                if stream.status not in _PASSING:
-                    raise refused
-                pauses.rest(refused, stream.headers.get("retry-after"))
-                continue
+        with contextlib.closing(stream):
             for block in stream.blocks():
-                if lines := _parsed(block):
+                # One array is faster to parse than its lines. Empty lines keep the connection alive.
+                lines = json.loads(b"[" + b",".join(filter(None, block.split(b"\n"))) + b"]")
+                if lines:
                     yield lines
-                pauses = calls.pauses(until)
+                pauses = calls.pauses()
                 if not lines:
                     continue
                 last = lines[-1]
@@ -51,13 +46,92 @@ def follow(
                     return
                 is_in_order = in_order or "seq" not in last  # also where the server knows no other order
                 place = f"from={last['index'] + 1}" if is_in_order else f"order=done&after={last['seq']}"
-        finally:
-            stream.close()
         pauses.rest(Unreachable(f"{calls.http.url} stopped sending the results of job {job}"))
 
 
-def _parsed(block: bytes) -> list[Line]:
-    """Lines as one array, which is faster than one by one. Empty ones say that the line is alive."""
-    lines = [line for line in block.split(b"\n") if line]
-    parsed: list[Line] = json.loads(b"[" + b",".join(lines) + b"]")
-    return restored(parsed) if b'"$bytes"' in block else parsed
+def call_lines(stream: Stream) -> Iterator[Line]:
+    """The complete lines of a response of `POST /api/calls`. `buffers` holds the bytes that followed a line."""
+    pending = bytearray()
+    searched = 0
+    while True:
+        end = pending.find(b"\n", searched)
+        if end < 0:
+            searched = len(pending)
+            if not (chunk := stream.chunk()):
+                return
+            pending += chunk
+            continue
+        text, searched = pending[:end], 0
+        del pending[: end + 1]
+        line: Line = json.loads(text) if text else {}
+        line["hasReferences"] = b'"$' in text
+        for number, length in enumerate(line.get("buffers", ())):
+            while len(pending) < length:
+                if not (chunk := stream.chunk()):
+                    return
+                pending += chunk
+            with memoryview(pending) as view:
+                line["buffers"][number] = bytes(view[:length])
+            del pending[:length]
+        yield line
+
+
+class Restorer:
+    """Replaces the references in one result with bytes. What is not a valid reference stays the object that it is."""
+
+    def __init__(self, calls: Calls, buffers: Sequence[bytes] = ()) -> None:
+        self._calls, self._buffers = calls, buffers
+        self._room = _MAX_FILE_BYTES
+
+    def value(self, value: Any) -> Any:
+        """The restored value, which may be in a file as a whole."""
+        if isinstance(value, dict) and value.keys() == {"$file", "json"} and value["json"] is True:
+            text = self._download(value["$file"])
+            if text is None:
+                raise ClusterError("The server does not have the file of a large result: run it again")
+            try:
+                value = json.loads(text)
+            except ValueError:
+                raise ClusterError("A device returned a malformed result: try again with redundancy") from None
+        return self._member(value)
+
+    def _member(self, value: Any) -> Any:
+        if isinstance(value, list):
+            return [self._member(it) if isinstance(it, list | dict) else it for it in value]
+        if not isinstance(value, dict):
+            return value
+        if len(value) == 1:
+            reference = value.get("$bytes")
+            if type(reference) is int and 0 <= reference < len(self._buffers):
+                return self._buffers[reference]
+            if isinstance(reference, str):
+                with contextlib.suppress(ValueError):
+                    return base64.b64decode(reference, validate=True)
+            if "$file" in value and (content := self._download(value["$file"])) is not None:
+                return content
+        return {name: self._member(it) for name, it in value.items()}
+
+    def _download(self, digest: object) -> bytes | None:
+        if not (isinstance(digest, str) and _HASH.fullmatch(digest)):
+            return None
+        pauses = self._calls.pauses()
+        while True:
+            try:
+                stream = self._calls.stream(f"/api/files/{digest}", pauses)
+            except Refused as error:
+                if error.status in (403, 404):
+                    return None
+                raise
+            if stream is None:
+                continue
+            with contextlib.closing(stream):
+                size = int(stream.headers.get("content-length", 0))
+                content = b"" if size > self._room else stream.read(size or self._room + 1)
+            if max(size, len(content)) > self._room:
+                raise ClusterError(f"The files of a result have more than {_MAX_FILE_BYTES:,} bytes: return less")
+            if hashlib.sha256(content).hexdigest() == digest:
+                self._room -= len(content)
+                return content
+            if size and len(content) == size:
+                raise ClusterError(f"The file {digest} of a result does not match its hash: run it again")
+            pauses.rest(Unreachable(f"{self._calls.http.url} stopped sending the file {digest}"))

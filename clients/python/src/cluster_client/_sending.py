@@ -1,100 +1,192 @@
-"""Functions as jobs: each item of a job is a list of calls."""
+"""Tasks, each one item with one or more calls, and the jobs that batches of them become."""
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Mapping, Sequence
+import base64
+import contextvars
+import hashlib
+import json
+from collections.abc import Callable, Mapping, Sequence
+from concurrent.futures import Future
 from dataclasses import dataclass, field
+from functools import lru_cache
 from pathlib import Path
 from typing import Any
 
-from ._calls import Calls
-from ._errors import ClusterError, raised, reported
+from ._modules import Needs
 from ._packages import Finder
-from ._program import Packed, written
-from ._results import Line
-from ._storage import Contents, store, store_items
+from ._packing import Part
+from ._program import Packed, program
+from ._storage import Blob, Uploads
 
-#: Characters, of which an item of a data set may have a million bytes.
-LONGEST_ITEM = 256 << 10
+#: Bytes, or paths of files, by the names below `/data` under which functions find them.
+Files = Mapping[str, bytes | str | Path]
+
+#: Of a request, which may have 8 MiB.
+_MAX_BYTES = 7 << 20
+_MAX_ITEMS = 100_000
+#: The first devices start while the files of later calls are still uploading.
+_MAX_UPLOAD_BYTES, _MAX_UPLOADS = 32 << 20, 256
+_MAX_DEFINITION_FILES = 16
+#: The room that the other members of `args` and each entry's key take.
+_ARGS_RESERVE, _ENTRY_BYTES = 256, 80
 
 
 @dataclass(frozen=True)
 class Options:
-    """What all jobs of a function have in common."""
+    """The settings that all jobs of a function have in common."""
 
     packages: Sequence[str | Path] = ()
-    #: Bytes, or paths of files, by the names below `/data` under which functions find them.
-    files: Mapping[str, bytes | str | Path] = field(default_factory=dict)
-    #: Members of the submission.
+    files: Files = field(default_factory=dict)
+    #: Fields of the submission.
     fields: Mapping[str, Any] = field(default_factory=dict)
+    initializer: Packed | None = None
 
 
 class Sending:
-    """Functions that can be sent with calls; of `written()` which."""
+    """The origin of tasks that may share a job: one `map`, or all `submit` calls of a client."""
+
+    def __init__(self, finder: Finder, uploads: Uploads, options: Options) -> None:
+        self.finder, self.uploads, self.options = finder, uploads, options
+        #: Whether the next job stays in the server's job list.
+        self.is_kept = False
+        #: Whether `shutdown` and the end of the program wait for the tasks.
+        self.is_awaited = True
+        #: The server's reason why the tasks wait, and whether a progress bar shows it.
+        self.waiting: str | None = None
+        self.has_bar = self.is_waiting_told = False
+        self._fixed = {name: uploads.blob(it) for name, it in options.files.items() if not isinstance(it, str | Path)}
+
+    def files(self) -> dict[str, Blob]:
+        """The caller's files as they are now."""
+        return {name: self._fixed.get(name) or self.uploads.blob(it) for name, it in self.options.files.items()}
+
+
+class Task(Future[Any]):
+    """The future of one item. It can be cancelled until a device has it."""
 
     def __init__(
-        self, calls: Calls, finder: Finder, functions: Sequence[Packed], options: Options, *, is_named: bool
+        self, sending: Sending, name: str, definitions: Packed, parts: Sequence[Part], read: Callable[..., Any]
     ) -> None:
-        """Fails for functions that need what devices do not have."""
-        self._calls = calls
-        self._contents = Contents()
-        program = written(functions, is_named=is_named)
-        self._places = {name: file for function in functions for name, file in function.places.items()}
-        modules = {name: user for function in functions for name, user in function.modules.items()}
-        found = finder.find(options.packages, modules)
-        names = list(dict.fromkeys(function.name for function in functions))
-        files = {**options.files, **program.files}
-        packages = [*found.names, *map(self._contents.add, found.wheels)]
-        self._job = {
+        """`parts` are the callable and the calls. `read` gets the line with the result, and returns or raises it."""
+        super().__init__()
+        self.sending, self.name = sending, name
+        self.definitions: Packed | None = definitions
+        self.parts = parts
+        self.read = read
+        #: Notebooks show output under the cell that this context names.
+        self.context = contextvars.copy_context()
+        self.is_accepted = False
+        self._is_started = False
+
+    def cancel(self) -> bool:
+        is_cancelled = super().cancel()
+        if is_cancelled:
+            self.start()  # `wait` and `as_completed` count a cancelled future only after this.
+        return is_cancelled
+
+    def start(self) -> bool:
+        """Marks it as running. Returns whether it still needs an outcome."""
+        with self._condition:
+            if not self._is_started:
+                self._is_started = True
+                self.set_running_or_notify_cancel()
+            return not self.done()
+
+    def drop_input(self) -> None:
+        """Frees the arguments once the server has them."""
+        self.definitions, self.parts, self.is_accepted = None, (), True
+
+
+class Batch:
+    """The tasks of one job."""
+
+    def __init__(self, sending: Sending, max_args_bytes: int) -> None:
+        self.sending = sending
+        self.tasks: list[Task] = []
+        #: The files that items name.
+        self.item_blobs: dict[str, Blob] = {}
+        self._items: list[str] = []
+        self._bytes = self._upload_bytes = 0
+        self._numbers: dict[str, int] = {}
+        self._entries: list[tuple[str, str | None]] = []
+        self._in_files: list[Packed] = []
+        self._needs = Needs()
+        self._latest: Packed | None = None
+        self._room = max_args_bytes - _ARGS_RESERVE
+        self._inline_bytes = self._room // 4
+        initializer = sending.options.initializer
+        self._initializer = initializer and self._entry(initializer)
+
+    def add(self, task: Task) -> bool:
+        """Adds a task, unless it needs another job."""
+        definitions = task.definitions
+        assert definitions is not None
+        text = ",".join([part.text for part in task.parts])
+        size = len(text) if text.isascii() else len(text.encode())
+        is_new = definitions.key not in self._numbers
+        if self.tasks and (
+            task.sending is not self.sending
+            or len(self.tasks) == _MAX_ITEMS
+            or self._bytes + size > _MAX_BYTES
+            or self._upload_bytes >= _MAX_UPLOAD_BYTES
+            or len(self.item_blobs) >= _MAX_UPLOADS
+            or (is_new and self._room < self._inline_bytes * 4 // 3 + _ENTRY_BYTES)
+            or (is_new and len(self._in_files) >= _MAX_DEFINITION_FILES)
+        ):
+            return False
+        if is_new:
+            self._numbers[definitions.key] = len(self._entries)
+            self._entries.append(self._entry(definitions))
+        elif definitions is not self._latest:
+            self._needs.update(definitions.needs)
+        self._latest = definitions
+        for part in task.parts:
+            for blob in part.blobs:
+                if blob.hash not in self.item_blobs:
+                    self.item_blobs[blob.hash] = blob
+                    self._upload_bytes += blob.size
+        self._items.append(f"[{self._numbers[definitions.key]},{text}]")
+        self._bytes += size + 8
+        self.tasks.append(task)
+        return True
+
+    def _entry(self, definitions: Packed) -> tuple[str, str | None]:
+        self._needs.update(definitions.needs)
+        self._room -= _ENTRY_BYTES
+        if len(definitions.payload) > self._inline_bytes:
+            self._in_files.append(definitions)
+            return definitions.key, None
+        text = base64.b64encode(definitions.payload).decode()
+        self._room -= len(text)
+        return definitions.key, text
+
+    def job(self) -> tuple[str, list[Blob]]:
+        """The JSON of the submission, and all files that it names."""
+        sending, options = self.sending, self.sending.options
+        found = sending.finder.find(options.packages, self._needs)
+        wheels = [sending.uploads.blob(path) for path in found.wheels]
+        files = sending.files() | {f"cluster-client/{it.key}": Blob(it.key, it.payload) for it in self._in_files}
+        code = _program_blob(frozenset(self._needs.imports))
+        names = list(dict.fromkeys(task.name for task in self.tasks))
+        # Output that differs from run to run would keep devices from agreeing.
+        is_captured = options.fields.get("redundancy", "none") == "none"
+        job = {
             "language": "python",
-            "name": names[0] if len(names) == 1 else f"{names[0]} and {len(names) - 1} more",
-            **self._code(program.text),
-            "files": {name: self._contents.add(content) for name, content in files.items()},
-            "packages": packages,
+            "name": names[0][:100] + (f" and {len(names) - 1} more" if len(names) > 1 else ""),
+            "program": code.hash,
+            "args": {
+                "calls": {"definitions": self._entries, "initializer": self._initializer, "isCaptured": is_captured}
+            },
+            **({"files": {name: blob.hash for name, blob in files.items()}} if files else {}),
+            **({"packages": [*found.names, *(it.hash for it in wheels)]} if found.names or wheels else {}),
             **options.fields,
         }
-
-    def _code(self, text: str) -> dict[str, str]:
-        content = text.encode()
-        if len(content) > self._calls.limits["maxCodeBytes"]:
-            return {"program": self._contents.add(content)}
-        return {"code": text}
-
-    def store(self, items: Iterable[str]) -> str:
-        """Sends items, each the JSON of a list of calls for one device, and gives the data set's id."""
-        return store_items(self._calls, map(self._item, items)).id
-
-    def start(self, items: str) -> str:
-        """Has the calls of a data set made, and gives the job's id."""
-        job = {name: value for name, value in self._job.items() if value}
-        return str(self._contents.start(self._calls, {**job, "items": items})["jobId"])
-
-    def _item(self, text: str) -> str:
-        """What is too long for an item is a file, which only its own device fetches."""
-        if len(text) <= LONGEST_ITEM:
-            return text
-        return f'{{"$file":"{store(self._calls, text.encode())}"}}'
-
-    def outcomes(self, line: Line, calls: int = 1) -> list[tuple[Any, Exception | None]]:
-        """Those of a line of results, with the places of these functions."""
-        return outcomes(line, calls, self._places)
+        text = f'{json.dumps(job, separators=(",", ":"))[:-1]},"items":[{",".join(self._items)}]}}'
+        return text, [code, *wheels, *files.values(), *self.item_blobs.values()]
 
 
-def outcomes(line: Line, calls: int, places: Mapping[str, str]) -> list[tuple[Any, Exception | None]]:
-    """Value or error of each call of an item. One that failed as a whole has one."""
-    if error := line.get("error"):
-        # Where a value is that has no form: within its list of calls the only one.
-        message = str(error.get("message", "")).replace("result.0.0", "result")
-        return [(None, reported({**error, "message": message}, is_python=True))]
-    try:
-        values, errors = line["value"]
-        found: list[tuple[Any, Exception | None]] = [(value, None) for value in values]
-        for number, error in errors.items():
-            found[int(number)] = None, raised(error, places)
-    except (AttributeError, LookupError, TypeError, ValueError):
-        found = []
-    if len(found) != calls:
-        # The values of all later calls would stand in the wrong places.
-        odd = ClusterError("A device returned a malformed result: try again with redundancy")
-        return [(None, odd)] * calls
-    return found
+@lru_cache(maxsize=32)
+def _program_blob(imports: frozenset[str]) -> Blob:
+    content = program(imports).encode()
+    return Blob(hashlib.sha256(content).hexdigest(), content)

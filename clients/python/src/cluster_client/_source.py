@@ -4,17 +4,33 @@
 """
 
 from __future__ import annotations
+import __future__
 
 import ast
+import contextlib
+import dis
 import inspect
 import linecache
+import re
 import sys
-from collections.abc import Iterator, Sequence
-from functools import lru_cache
+import time
+from collections.abc import Iterable, Iterator, Sequence
+from functools import cached_property, lru_cache
+from pathlib import Path
 from types import CodeType, FunctionType
-from typing import NamedTuple
+from typing import Any, NamedTuple
 
+from . import _names
 from ._errors import CannotTravel
+
+_STARTED = time.time()
+_MAX_CACHED = 4096
+#: The file names under which IPython compiles the code of `%time` and `%timeit`.
+_MAGIC_FILES = ("<timed ", "<magic-timeit")
+_OPTIONS = re.compile(r"\A(\s*(-[nrpv] ?\w+|--?[a-z-]+))+\s+")
+#: Instructions that depend on whether the compiler saw that a name is an imported module.
+_IGNORED_INSTRUCTIONS = frozenset(("PUSH_NULL", "EXTENDED_ARG", "NOP"))
+_Function = ast.FunctionDef | ast.AsyncFunctionDef | ast.Lambda
 
 
 class Definition(NamedTuple):
@@ -27,18 +43,59 @@ class Definition(NamedTuple):
     node: ast.AST
 
 
+#: By the `id` of a code object or class, which the entry keeps alive.
+_cache: dict[tuple[int, bool], tuple[object, Definition]] = {}
+
+
+def _remember(subject: object, is_decorated: bool, definition: Definition) -> Definition:
+    if len(_cache) >= _MAX_CACHED:
+        _cache.clear()
+    _cache[id(subject), is_decorated] = subject, definition
+    return definition
+
+
 def of_function(function: FunctionType, *, is_decorated: bool = False) -> Definition:
     """A function or lambda. Its defaults are None, unless they are literals. Decorators are left out, or not."""
     code = function.__code__
-    lines = _lines(function)
-    found = [node for node in _functions(lines) if _begins(node) == code.co_firstlineno]
-    node: ast.Lambda | ast.FunctionDef | ast.AsyncFunctionDef | None
-    if code.co_name == "<lambda>":
-        node = _meant([it for it in found if isinstance(it, ast.Lambda)], code)
-    else:
-        node = next((it for it in found if not isinstance(it, ast.Lambda) and it.name == code.co_name), None)
-    if node is None:
+    if known := _cache.get((id(code), is_decorated)):
+        return known[1]
+    has_source = False
+    for lines, is_certain in _texts(function):
+        has_source = has_source or not code.co_filename.startswith("<")
+        with contextlib.suppress(SyntaxError):
+            if node := _node(code, lines, is_certain):
+                return _remember(code, is_decorated, _of_node(code, lines, node, is_decorated))
+    if has_source:
         raise CannotTravel(f"The source of {function.__qualname__}() has changed since it was loaded: load it again")
+    advice = "define it in a file or a notebook"
+    if code.co_filename == "<stdin>" and sys.version_info < (3, 13):
+        advice += ", or use Python 3.13 or later, whose interactive interpreter keeps sources"
+    raise CannotTravel(f"The source of {function.__qualname__}() is not available: {advice}")
+
+
+def _node(code: CodeType, lines: Sequence[str], is_certain: bool) -> _Function | None:
+    """The definition of `code` in a text. Unless the text is certainly its source, they must compile to the same."""
+    found = [node for node in _functions(lines) if _begins(node) == code.co_firstlineno]
+    if code.co_name == "<lambda>":
+        lambdas = [it for it in found if isinstance(it, ast.Lambda)]
+        if is_certain and len(lambdas) == 1:
+            return lambdas[0]
+        return next((it for it in lambdas if _essence(_compiled(it, code.co_freevars)) == _essence(code)), None)
+    node = next((it for it in found if not isinstance(it, ast.Lambda) and it.name == code.co_name), None)
+    return node if node and (is_certain or _compiles_to(lines, code)) else None
+
+
+def _compiles_to(lines: Sequence[str], code: CodeType) -> bool:
+    flags = ast.PyCF_ALLOW_TOP_LEVEL_AWAIT | (code.co_flags & __future__.annotations.compiler_flag)
+    codes = [compile("".join(lines), "", "exec", flags, dont_inherit=True)]
+    for outer in codes:
+        codes += [it for it in outer.co_consts if isinstance(it, CodeType)]
+    same = (it for it in codes if (it.co_name, it.co_firstlineno) == (code.co_name, code.co_firstlineno))
+    # pytest rewrites assertions when it imports a file.
+    return any(_essence(it) == _essence(code) or "@pytest_ar" in _names.globals_of(code) for it in same)
+
+
+def _of_node(code: CodeType, lines: Sequence[str], node: _Function, is_decorated: bool) -> Definition:
     free = ", ".join(code.co_freevars)
     if isinstance(node, ast.Lambda):
         text = f"def _scope({free}): return ({_text(lines, node, node.lineno)}\n)"
@@ -54,28 +111,94 @@ def of_function(function: FunctionType, *, is_decorated: bool = False) -> Defini
 
 
 def of_class(kind: type) -> Definition:
-    """A class with its decorators."""
+    """A class with its decorators. Computed values of plain attributes are None, because current values follow."""
+    if known := _cache.get((id(kind), True)):
+        return known[1]
     for file, lines in _files_of(kind):
         for node in reversed(list(_classes(lines, kind.__qualname__.split(".")))):
             if not _holds(node, file, kind):
                 continue
             first = _begins(node)
-            text = _text(lines, node, first)
+            text = _text(lines, node, first, computed_attributes(node, kind).values())
             if text[:1].isspace():
-                return Definition(file, first - 1, f"if True:\n{text}", node.name, node)
-            return Definition(file, first, text, node.name, node)
+                return _remember(kind, True, Definition(file, first - 1, f"if True:\n{text}", node.name, node))
+            return _remember(kind, True, Definition(file, first, text, node.name, node))
     raise CannotTravel(f"The source of the class {kind.__qualname__} is not available")
 
 
-def _lines(function: FunctionType) -> Sequence[str]:
+def computed_attributes(node: ast.AST, kind: type) -> dict[str, ast.expr]:
+    """Assignments of data in the body of a plain class, which a device need not and may not be able to compute."""
+    assert isinstance(node, ast.ClassDef)
+    if node.decorator_list or type(kind).__module__ not in ("builtins", "abc") or issubclass(kind, tuple):
+        return {}
+    found = {}
+    for it in node.body:
+        targets = it.targets if isinstance(it, ast.Assign) else [it.target] if isinstance(it, ast.AnnAssign) else []
+        value = getattr(it, "value", None)
+        if len(targets) == 1 and isinstance(targets[0], ast.Name) and value and not _is_literal(value):
+            name = targets[0].id
+            current = vars(kind).get(name)
+            is_data = not hasattr(type(current), "__get__") and not _is_local_resource(current)
+            if is_data and not name.startswith("__") and name not in _names.loaded_in(node):
+                found[name] = value
+    return found
+
+
+def _is_local_resource(value: object) -> bool:
+    """Locks and the like cannot be pickled, so a device makes its own."""
+    return type(value).__module__ in ("_thread", "threading", "weakref", "itertools")
+
+
+def _texts(function: FunctionType) -> Iterator[tuple[Sequence[str], bool]]:
+    """Texts that may hold the source of a function, and whether one certainly does."""
+    file = function.__code__.co_filename
+    if file.startswith(_MAGIC_FILES):
+        yield from ((lines, False) for lines in _magics())
+        return
+    is_unchanged = True
+    with contextlib.suppress(OSError):
+        is_unchanged = Path(file).stat().st_mtime < _STARTED
+    if not is_unchanged and (cached := linecache.getlines(file)):
+        yield cached, False
     try:
-        return inspect.findsource(function)[0]
+        lines = inspect.findsource(function)[0]
     except (OSError, TypeError, IndexError):
-        pass
-    advice = "define it in a file or a notebook"
-    if function.__code__.co_filename == "<stdin>" and sys.version_info < (3, 13):
-        advice += ", or use Python 3.13 or later, whose interactive interpreter keeps sources"
-    raise CannotTravel(f"The source of {function.__qualname__}() is not available: {advice}")
+        lines = []
+    if lines:
+        yield lines, is_unchanged and file != "<string>"
+    if file == "<string>" and "-c" in sys.orig_argv[:-1]:
+        yield _command_line(), False
+
+
+def _command_line() -> Sequence[str]:
+    """The code of `python -c`."""
+    return sys.orig_argv[sys.orig_argv.index("-c") + 1].splitlines(keepends=True)
+
+
+def _cells() -> list[tuple[str, Sequence[str]]]:
+    """The names and lines of a notebook's cells and of the interactive interpreter's entries, the latest first."""
+    entries: list[Any] = [*linecache.cache.copy().values(), *getattr(linecache, "_interactive_cache", {}).values()]
+    typed = {id(it[2]): (it[3], it[2]) for it in entries if len(it) == 4 and it[1] is None}
+    return list(reversed(typed.values()))
+
+
+def _magics() -> Iterator[Sequence[str]]:
+    """The code that cells have passed to IPython's magics, the latest first."""
+    shell = sys.modules["IPython"].get_ipython() if "IPython" in sys.modules else None
+    if shell is None:
+        return
+    history = reversed(shell.history_manager.input_hist_parsed) if shell.history_manager else ()
+    for text in (*("".join(lines) for _, lines in _cells()), *history):
+        try:
+            nodes = list(ast.walk(_parsed(text))) if "_magic(" in text else []
+        except SyntaxError:
+            continue
+        for node in nodes:
+            if isinstance(node, ast.Call) and getattr(node.func, "attr", "") in ("run_line_magic", "run_cell_magic"):
+                for argument in node.args[1:]:
+                    if isinstance(argument, ast.Constant) and isinstance(argument.value, str):
+                        code = _OPTIONS.sub("", argument.value)
+                        yield shell.transform_cell(code).splitlines(keepends=True)
 
 
 @lru_cache(maxsize=32)
@@ -95,12 +218,6 @@ def _begins(node: ast.FunctionDef | ast.AsyncFunctionDef | ast.Lambda | ast.Clas
     return min([node.lineno, *(decorator.lineno for decorator in decorators)])
 
 
-def _meant(lambdas: Sequence[ast.Lambda], code: CodeType) -> ast.Lambda | None:
-    """Several may begin in one line: the one is meant that compiles to the same."""
-    same = [it for it in lambdas if _essence(_compiled(it, code.co_freevars)) == _essence(code)]
-    return next(iter(same or lambdas), None) if len(lambdas) == 1 or same else None
-
-
 def _compiled(node: ast.Lambda, free: Sequence[str]) -> CodeType:
     """The code of a lambda, in a function that has its free variables."""
     around = ast.parse(f"def _scope({', '.join(free)}): return 0")
@@ -112,21 +229,27 @@ def _compiled(node: ast.Lambda, free: Sequence[str]) -> CodeType:
     return next(it for it in scope.co_consts if isinstance(it, CodeType) and it.co_name == "<lambda>")
 
 
-def _essence(code: CodeType) -> tuple[object, ...]:
-    constants = (_essence(it) if isinstance(it, CodeType) else repr(it) for it in code.co_consts)
-    return code.co_code, code.co_names, code.co_varnames, code.co_freevars, *constants
+def _essence(code: CodeType) -> list[object]:
+    """The behaviour of code, without what depends on the module around it."""
+    found: list[object] = [code.co_argcount, code.co_kwonlyargcount, code.co_varnames]
+    for it in dis.get_instructions(code):
+        if it.opname not in _IGNORED_INSTRUCTIONS:
+            value = None if it.opcode in dis.hasjrel or it.opcode in dis.hasjabs else it.argval
+            name = "LOAD_ATTR" if it.opname == "LOAD_METHOD" else it.opname
+            shown = sorted(map(repr, value)) if isinstance(value, frozenset) else repr(value)
+            found.append((name, _essence(value) if isinstance(value, CodeType) else shown))
+    return found
 
 
-def _text(lines: Sequence[str], node: ast.AST, first: int) -> str:
-    """The lines of a node from `first` on; of a lambda nothing around it. Defaults that need names are None."""
-    assert isinstance(node, ast.FunctionDef | ast.AsyncFunctionDef | ast.Lambda | ast.ClassDef)
+def _text(lines: Sequence[str], node: _Function | ast.ClassDef, first: int, blanked: Iterable[ast.expr] = ()) -> str:
+    """The lines of a node from `first` on; of a lambda nothing around it. `blanked` and computed defaults are None."""
     assert node.end_lineno is not None and node.end_col_offset is not None
     own = [line.encode() for line in lines[first - 1 : node.end_lineno]]
     own[-1] = own[-1][: node.end_col_offset]
     if not isinstance(node, ast.ClassDef):
-        for default in reversed(_defaults(node)):
-            if not _is_literal(default):
-                _blank(own, default, first)
+        blanked = [it for it in _defaults(node) if not _is_literal(it)]
+    for expression in sorted(blanked, key=lambda it: (it.lineno, it.col_offset), reverse=True):
+        _blank(own, expression, first)
     if isinstance(node, ast.Lambda):
         own[0] = own[0][node.col_offset :]
     return b"".join(own).decode()
@@ -136,12 +259,6 @@ def _defaults(node: ast.FunctionDef | ast.AsyncFunctionDef | ast.Lambda) -> list
     """Default values in the order of the text."""
     found = [*node.args.defaults, *(it for it in node.args.kw_defaults if it is not None)]
     return sorted(found, key=lambda it: (it.lineno, it.col_offset))
-
-
-def has_literal_defaults(node: ast.AST) -> bool:
-    """Whether the text of a function has its defaults as they are."""
-    is_function = isinstance(node, ast.FunctionDef | ast.AsyncFunctionDef | ast.Lambda)
-    return not is_function or all(map(_is_literal, _defaults(node)))  # type: ignore[arg-type]
 
 
 def _is_literal(node: ast.expr) -> bool:
@@ -160,9 +277,9 @@ def _blank(lines: list[bytes], node: ast.expr, first: int) -> None:
     if top == bottom:
         lines[top] = lines[top][: node.col_offset] + b"None" + rest
         return
-    lines[top] = lines[top][: node.col_offset] + b"None\n"
+    lines[top] = lines[top][: node.col_offset] + b"(None\n"
     lines[top + 1 : bottom] = [b"\n"] * (bottom - top - 1)
-    lines[bottom] = rest
+    lines[bottom] = b")" + rest
 
 
 def _files_of(kind: type) -> Iterator[tuple[str, Sequence[str]]]:
@@ -171,17 +288,43 @@ def _files_of(kind: type) -> Iterator[tuple[str, Sequence[str]]]:
     module = sys.modules.get(kind.__module__)
     if (path := getattr(module, "__file__", None)) is not None:
         files.append(path)
-    # Cells of a notebook and entries of the interactive interpreter: the last one of a name counts.
-    files += [name for name, entry in reversed(linecache.cache.items()) if len(entry) > 1 and entry[1] is None]
+    cells = _cells()
     for file in dict.fromkeys(files):
-        if lines := linecache.getlines(file):
+        yield from (cell for cell in cells if cell[0] == file)
+        if file.startswith(_MAGIC_FILES):
+            yield from ((file, lines) for lines in _magics())
+        elif lines := linecache.getlines(file):
             yield file, lines
+    yield from cells
+    if "-c" in sys.orig_argv[:-1]:
+        yield "<string>", _command_line()
+    yield from (("<timed exec>", lines) for lines in _magics())
+    for file in files:  # The module was edited and reloaded.
+        linecache.checkcache(file)
+        yield file, linecache.getlines(file)
 
 
 def methods_of(kind: type) -> list[FunctionType]:
-    """The functions that a class defines, without their decorators."""
-    unwrapped = (inspect.unwrap(getattr(it, "__func__", it)) for it in vars(kind).values() if callable(it))
-    return [it for it in unwrapped if isinstance(it, FunctionType) and it.__module__ == kind.__module__]
+    """The functions in the body of a class, without their decorators."""
+    found = (function_of(it) for name, it in vars(kind).items() if not name.startswith("__annotate"))
+    own = (it for it in found if it and it.__module__ == kind.__module__ and not is_generated(it))
+    return [it for it in own if it.__qualname__.startswith(f"{kind.__qualname__}.")]
+
+
+def is_generated(function: FunctionType) -> bool:
+    """Whether a library such as `dataclasses` or `attrs` compiled the method from a template."""
+    file = function.__code__.co_filename
+    return (file == "<string>" and function.__name__.startswith("_")) or file.startswith("<attrs ")
+
+
+def function_of(member: object) -> FunctionType | None:
+    """The function behind a method or property."""
+    if isinstance(member, property | cached_property):
+        member = member.fget if isinstance(member, property) else member.func
+    elif isinstance(member, classmethod | staticmethod):
+        member = member.__func__
+    member = inspect.unwrap(member) if callable(member) and not isinstance(member, type) else None
+    return member if isinstance(member, FunctionType) else None
 
 
 def _classes(lines: Sequence[str], path: Sequence[str]) -> Iterator[ast.ClassDef]:
@@ -207,7 +350,13 @@ def _below(parent: ast.AST) -> Iterator[ast.ClassDef | ast.FunctionDef | ast.Asy
 
 
 def _holds(node: ast.ClassDef, file: str, kind: type) -> bool:
-    """Whether a class that has methods there has them within this definition."""
-    assert node.end_lineno is not None
-    firsts = [it.__code__.co_firstlineno for it in methods_of(kind) if it.__code__.co_filename == file]
-    return all(_begins(node) <= first <= node.end_lineno for first in firsts)
+    """Whether this is the definition of a class: notebooks keep the earlier versions of a cell."""
+    methods = [it.__code__ for it in methods_of(kind) if it.__code__.co_filename == file]
+    if not {it.co_firstlineno for it in methods} <= {_begins(it) for it in ast.walk(node) if isinstance(it, _Function)}:
+        return False
+    annotated = [it.target.id for it in node.body if isinstance(it, ast.AnnAssign) and isinstance(it.target, ast.Name)]
+    if fields := vars(kind).get("__dataclass_fields__") or vars(kind).get("_fields"):
+        inherited = {name for base in kind.__mro__[1:] for name in vars(base).get("__dataclass_fields__", ())}
+        is_made_by_call = not annotated and issubclass(kind, tuple)
+        return is_made_by_call or set(fields) - inherited == set(annotated) - inherited - {"_"}
+    return True

@@ -4,21 +4,27 @@ from __future__ import annotations
 
 import hashlib
 import json
-from collections.abc import Iterable, Iterator, Mapping, Sequence
+import threading
+import weakref
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 from itertools import chain, islice
 from pathlib import Path
-from typing import Any
+from typing import Any, TypeVar
 from urllib.parse import urlencode
 
 from ._calls import Calls
 from ._errors import ClusterError, Refused
 from ._values import to_json
 
+_T = TypeVar("_T")
+
 #: Large input is stored in pieces of this size: what breaks off goes on at the last of them.
 PIECE_BYTES = 8 << 20
 #: The server reads everything before it answers, at 80 MB a second or more.
 _READ_SECONDS = 3600
+_PARALLEL_UPLOADS = 6
+_MAX_REMEMBERED = 100_000
 
 
 @dataclass(frozen=True)
@@ -37,42 +43,90 @@ class DataSet:
     details: Mapping[str, Any] = field(default_factory=dict, repr=False)
 
 
-class Contents:
-    """Files that a job names by their hashes, to be sent if the server asks for them."""
+@dataclass(frozen=True, eq=False)
+class Blob:
+    """The content of a file on the server, with its hash."""
 
-    def __init__(self) -> None:
-        self._known: dict[str, bytes | Path] = {}
+    hash: str
+    content: bytes | Path
 
-    def add(self, content: bytes | str | Path) -> str:
-        """The hash of some bytes, or of a file with this name."""
-        known = Path(content) if isinstance(content, str) else content
-        if isinstance(known, Path):
-            try:
-                with known.open("rb") as file:
-                    digest = _digest(iter(lambda: file.read(1 << 20), b""))
-            except OSError as error:
-                raise ClusterError(f"Cannot read {known}: {error.strerror}") from None
-        else:
-            digest = _digest([known])
-        self._known[digest] = known
-        return digest
+    @property
+    def size(self) -> int:
+        """The bytes that it takes in memory."""
+        return len(self.content) if isinstance(self.content, bytes) else 0
 
-    def start(self, calls: Calls, job: Mapping[str, Any]) -> dict[str, Any]:
-        """Submits a job, and sends the files that the server misses for it."""
-        sent: set[str] = set()
+
+class Uploads:
+    """The files that one client sends. Threads may share it."""
+
+    def __init__(self, calls: Calls) -> None:
+        self._calls = calls
+        self._sent: set[str] = set()
+        #: Calls that wait with the same large argument share one copy of it.
+        self._blobs: weakref.WeakValueDictionary[str, Blob] = weakref.WeakValueDictionary()
+        self._paths: dict[Path, tuple[object, Blob]] = {}
+
+    def of_bytes(self, content: bytes | memoryview) -> Blob:
+        """A blob with the current content of a buffer."""
+        digest = hashlib.sha256(content).hexdigest()
+        return self._blobs.get(digest) or self._blobs.setdefault(digest, Blob(digest, bytes(content)))
+
+    def blob(self, content: bytes | str | Path) -> Blob:
+        """A blob with some bytes, or with the file of this name."""
+        if not isinstance(content, str | Path):
+            return self.of_bytes(content)
+        path = Path(content).absolute()
+        try:
+            status = path.stat()
+            version = status.st_ino, status.st_size, status.st_mtime_ns, status.st_ctime_ns
+            if self._paths.get(path, (None,))[0] != version:
+                with path.open("rb") as file:
+                    self._paths[path] = version, Blob(_digest(iter(lambda: file.read(1 << 20), b"")), path)
+        except OSError as error:
+            raise ClusterError(f"Cannot read {content}: {error.strerror}") from None
+        return self._paths[path][1]
+
+    def send(self, blobs: Iterable[Blob]) -> None:
+        """Uploads those that were not sent before, several at a time."""
+        if len(self._sent) > _MAX_REMEMBERED:
+            self._sent.clear()
+        queue = list({it.hash: it for it in blobs if it.hash not in self._sent}.values())
+        errors: list[Exception] = []
+
+        def upload() -> None:
+            while not errors:
+                try:
+                    blob = queue.pop()
+                except IndexError:
+                    return
+                try:
+                    content = blob.content if isinstance(blob.content, bytes) else blob.content.read_bytes()
+                    self._sent.add(store(self._calls, content, blob.hash))
+                except Exception as error:
+                    errors.append(error)
+
+        others = range(min(len(queue), _PARALLEL_UPLOADS) - 1)
+        threads = [threading.Thread(target=upload, name="cluster-upload", daemon=True) for _ in others]
+        for thread in threads:
+            thread.start()
+        upload()
+        for thread in threads:
+            thread.join()
+        if errors:
+            raise errors[0]
+
+    def submitted(self, submit: Callable[[], _T], blobs: Iterable[Blob]) -> _T:
+        """Calls `submit` until the server no longer misses any of `blobs`."""
+        unsent = {it.hash: it for it in blobs}
         while True:
             try:
-                started: dict[str, Any] = calls.post("/api/jobs/run", job)
+                return submit()
             except Refused as error:
-                missing = set(error.body.get("missing") or ()) - sent
-                if error.status != 409 or not missing or not missing <= self._known.keys():
+                missing = set(error.body.get("missing") or ()) & unsent.keys()
+                if error.status != 409 or not missing:
                     raise
-                for digest in missing:
-                    known = self._known[digest]
-                    store(calls, known if isinstance(known, bytes) else known.read_bytes(), digest)
-                sent |= missing
-            else:
-                return started
+                self._sent -= missing
+                self.send([unsent.pop(digest) for digest in missing])
 
 
 def _digest(chunks: Iterable[bytes]) -> str:

@@ -7,7 +7,6 @@ dates ISO text, sets sorted lists, bytes `{"$bytes": base64}`. A warning names w
 from __future__ import annotations
 
 import base64
-import contextlib
 import dataclasses
 import datetime
 import decimal
@@ -19,13 +18,12 @@ import os
 import sys
 import uuid
 import warnings
-from collections.abc import Collection, Iterable, Mapping
+from collections.abc import Callable, Collection, Iterable, Mapping
 from pathlib import Path
 from typing import Any
 
 from ._errors import CannotTravel
 
-_encode = json.JSONEncoder(ensure_ascii=False, allow_nan=False, separators=(",", ":")).encode
 _PACKAGE = str(Path(__file__).parent)
 
 
@@ -33,116 +31,131 @@ class ValueChanged(UserWarning):
     """A value arrives in another form than it has here."""
 
 
+def as_base64(content: bytes) -> dict[str, Any]:
+    """The JSON form of bytes."""
+    return {"$bytes": base64.b64encode(content).decode()}
+
+
 def to_json(value: object, owner: str) -> str:
-    """`value` as one line of JSON. `owner` says in errors and warnings whose it is."""
-    try:
-        if not _is_plain(value):
-            value = _changed(value, owner)
-        text = _encode(value)
-        text.encode()
-    except UnicodeEncodeError:
-        raise CannotTravel(
-            f"{owner} has a string with a lone surrogate, which JSON cannot represent"
-        ) from None
-    except RecursionError:
-        raise CannotTravel(f"{owner} is nested too deeply, or contains itself") from None
-    return text
+    """An item of a dataset as one line of JSON. `owner` names it in errors and warnings."""
+    return _items.json(value, owner)
 
 
-def plain_json(value: object) -> str | None:
-    """The same for a value that JSON holds as it is, else None."""
-    try:
-        text = _encode(value) if _is_plain(value) else None
-        return text if text is None or text.isascii() or text.encode() else None
-    except (UnicodeEncodeError, RecursionError):
-        return None
+def warn(warning: Warning) -> None:
+    """Warns as from the line that called this package."""
+    level, frame = 1, sys._getframe()
+    while frame.f_back and frame.f_code.co_filename.startswith(_PACKAGE):
+        level, frame = level + 1, frame.f_back
+    warnings.warn(warning, stacklevel=level)
 
 
-def arguments_json(arguments: Iterable[object], function: str) -> str:
-    """A list of arguments of a function, which errors and warnings call by their number."""
-    texts = (to_json(argument, f"argument {number} of {function}") for number, argument in enumerate(arguments, 1))
-    return f"[{','.join(texts)}]"
+def warn_once(warned: set[str], kind: str, text: str) -> None:
+    """Reports a kind of conversion in the calls of a `Cluster`, unless it is in `warned`."""
+    if kind not in warned:
+        warned.add(kind)
+        warn(ValueChanged(f"{text}. Use ClusterExecutor to keep values exact"))
 
 
-def from_json(text: bytes) -> Any:
-    """The value of some JSON."""
-    value = json.loads(text)
-    return restored(value) if b'"$bytes"' in text else value
-
-
-def restored(value: Any) -> Any:
-    """The same, with bytes where they are written as Base64."""
-    if isinstance(value, list):
-        return [restored(member) for member in value]
-    if isinstance(value, dict):
-        if len(value) == 1 and isinstance(value.get("$bytes"), str):
-            # What is no Base64 stays the object that it is.
-            with contextlib.suppress(ValueError):
-                return base64.b64decode(value["$bytes"], validate=True)
-        return {name: restored(member) for name, member in value.items()}
-    return value
-
-
-def _is_plain(value: object) -> bool:
-    """Whether JSON holds it as it is. Lists come back for tuples, which nobody is surprised by."""
+def _is_plain(value: Any) -> bool:
+    """Whether it arrives as it is."""
     kind = type(value)
-    if kind is str or kind is int or kind is bool or value is None:
+    if kind is str or kind is int or kind is bool or kind is bytes or value is None:
         return True
     if kind is float:
-        return math.isfinite(value)  # type: ignore[arg-type]
-    if kind is list or kind is tuple:
-        return all(map(_is_plain, value))  # type: ignore[call-overload]
-    if kind is dict:
-        return all(type(name) is str and _is_plain(it) for name, it in value.items())  # type: ignore[attr-defined]
-    return False
+        return math.isfinite(value)
+    if kind is list:
+        return all(map(_is_plain, value))
+    return kind is dict and all(type(name) is str and _is_plain(it) for name, it in value.items())
 
 
-def _changed(value: Any, place: str) -> Any:
-    """What JSON holds instead of `value`, which stands at `place`."""
-    if value is None or (isinstance(value, str | bool | int) and not isinstance(value, enum.Enum)):
-        return value
-    if isinstance(value, float):
-        if math.isfinite(value):
-            return float(value)
-        return _noted(None, place, f"{value} arrives as None")
-    if isinstance(value, bytes | bytearray | memoryview):
-        return {"$bytes": base64.b64encode(value).decode()}
-    if isinstance(value, Mapping):
-        return _changed_mapping(value, place)
-    if isinstance(value, list | tuple):
-        return [_changed(member, f"{place}[{index}]") for index, member in enumerate(value)]
-    if isinstance(value, set | frozenset):
-        return [_changed(member, place) for member in _sorted(value)]
-    if isinstance(value, enum.Enum):
-        return _noted(_changed(value.value, place), place, f"{value} arrives as its value")
-    if isinstance(value, datetime.date | datetime.time):
-        if value != value:  # NaT of pandas
-            return None
-        return _noted(value.isoformat(), place, f"a {type(value).__name__} arrives as ISO text")
-    if isinstance(value, decimal.Decimal | fractions.Fraction | uuid.UUID | os.PathLike):
-        return _noted(str(value), place, f"a {type(value).__name__} arrives as text")
-    if isinstance(value, complex):
-        return [value.real, value.imag]
-    if dataclasses.is_dataclass(value) and not isinstance(value, type):
-        members = {it.name: getattr(value, it.name) for it in dataclasses.fields(value)}
-        changed = _changed_mapping(members, place)
-        return _noted(changed, place, f"a {type(value).__name__} arrives as a dict")
-    if callable(getattr(value, "tolist", None)):  # numpy's arrays and scalars, pandas' columns
-        return _changed(value.tolist(), place)
-    if isinstance(value, Collection) and not hasattr(value, "columns"):
-        return [_changed(member, f"{place}[{index}]") for index, member in enumerate(value)]
-    raise CannotTravel(f"{place} is {_kind(value)}, which cannot travel: {_advice(value)}")
+class Converter:
+    """Writes values as JSON. With `warned`, they are arguments of calls, and each kind of change is reported once."""
+
+    def __init__(self, warned: set[str] | None = None, write_bytes: Callable[[bytes], Any] = as_base64) -> None:
+        self._warned = warned
+        self._encode = json.JSONEncoder(
+            ensure_ascii=False, allow_nan=False, separators=(",", ":"), default=write_bytes
+        ).encode
+
+    def json(self, value: object, owner: str) -> str:
+        """`value` as one line of JSON. `owner` names it in errors and warnings."""
+        try:
+            text = self._encode(value if _is_plain(value) else self._changed(value, owner))
+            text.encode()
+        except UnicodeEncodeError:
+            raise CannotTravel(f"{owner} has a string with a lone surrogate, which JSON cannot represent") from None
+        except RecursionError:
+            raise CannotTravel(f"{owner} is nested too deeply, or contains itself") from None
+        return text
+
+    def call(self, arguments: Iterable[object], named: Mapping[str, Any], function: str) -> str:
+        """The positional and the named arguments of a call."""
+        texts = [self.json(it, f"argument {number} of {function}") for number, it in enumerate(arguments, 1)]
+        return f"[[{','.join(texts)}],{self.json(named, f'a named argument of {function}') if named else '{}'}]"
+
+    def _changed(self, value: Any, place: str) -> Any:
+        """The value that JSON holds instead of `value`, which stands at `place`."""
+        if value is None or (isinstance(value, str | bool | int) and not isinstance(value, enum.Enum)):
+            return value
+        if isinstance(value, float):
+            if math.isfinite(value):
+                return float(value)
+            return self._noted(None, place, "NaN", f"{value} arrives as None")
+        if isinstance(value, bytes | bytearray | memoryview):
+            return self._retyped(bytes(value), value, place, "bytes")
+        if isinstance(value, Mapping):
+            return self._retyped(self._changed_mapping(value, place), value, place, "a dict")
+        if isinstance(value, set | frozenset):
+            return self._retyped([self._changed(it, place) for it in _sorted(value)], value, place, "a sorted list")
+        if isinstance(value, enum.Enum):
+            return self._noted(self._changed(value.value, place), place, "enum", f"{value} arrives as its value")
+        name = type(value).__name__
+        if isinstance(value, datetime.date | datetime.time):
+            if value != value:  # NaT of pandas
+                return self._retyped(None, value, place, "None")
+            return self._noted(value.isoformat(), place, name, f"a {name} arrives as ISO text")
+        if isinstance(value, decimal.Decimal | fractions.Fraction | uuid.UUID | os.PathLike):
+            return self._noted(str(value), place, name, f"a {name} arrives as text")
+        if isinstance(value, complex):
+            return self._retyped([value.real, value.imag], value, place, "a list")
+        if dataclasses.is_dataclass(value) and not isinstance(value, type):
+            members = {it.name: getattr(value, it.name) for it in dataclasses.fields(value)}
+            return self._noted(self._changed_mapping(members, place), place, name, f"a {name} arrives as a dict")
+        if callable(getattr(value, "tolist", None)):  # numpy's arrays and scalars, pandas' columns
+            plain = self._changed(value.tolist(), place)
+            return self._retyped(plain, value, place, _kind(plain))
+        if isinstance(value, Collection) and not hasattr(value, "columns"):
+            listed = [self._changed(member, f"{place}[{index}]") for index, member in enumerate(value)]
+            return self._retyped(listed, value, place, "a list")
+        advice = _advice(value) + ("" if self._warned is None or hasattr(value, "read") else ", or use ClusterExecutor")
+        raise CannotTravel(f"{place} is {_kind(value)}, which cannot travel: {advice}")
+
+    def _changed_mapping(self, value: Mapping[Any, Any], place: str) -> dict[str, Any]:
+        changed = {}
+        for name, member in value.items():
+            if not isinstance(name, str):
+                if not isinstance(name, int | float):
+                    raise CannotTravel(f"{place} has a {type(name).__name__} as a key, but JSON keys must be strings")
+                self._noted(None, place, "key", f"the key {name!r} of a dict arrives as the text {str(name)!r}")
+            changed[str(name)] = self._changed(member, f"{place}[{name!r}]")
+        return changed
+
+    def _retyped(self, changed: Any, value: object, place: str, form: str) -> Any:
+        """A change of type alone matters only to a Python function; a dataset is JSON in any language."""
+        if self._warned is None or type(changed) is type(value):
+            return changed
+        return self._noted(changed, place, type(value).__name__, f"{_kind(value)} arrives as {form}")
+
+    def _noted(self, changed: Any, place: str, kind: str, text: str) -> Any:
+        text = f"{place.partition('[')[0]}: {text}"
+        if self._warned is None:
+            warn(ValueChanged(text))
+        else:
+            warn_once(self._warned, kind, text)
+        return changed
 
 
-def _changed_mapping(value: Mapping[Any, Any], place: str) -> dict[str, Any]:
-    changed = {}
-    for name, member in value.items():
-        if not isinstance(name, str):
-            if not isinstance(name, int | float):
-                raise CannotTravel(f"{place} has a {type(name).__name__} as a key, but JSON keys must be strings")
-            _noted(None, place, f"the key {name!r} of a dict arrives as the text {str(name)!r}")
-        changed[str(name)] = _changed(member, f"{place}[{name!r}]")
-    return changed
+_items = Converter()
 
 
 def _sorted(members: Collection[Any]) -> list[Any]:
@@ -166,12 +179,3 @@ def _advice(value: object) -> str:
     if hasattr(value, "__next__"):
         return "convert it to a list"
     return "pass numbers, strings, lists or dicts"
-
-
-def _noted(changed: Any, place: str, text: str) -> Any:
-    """Warns as from the line that called this package. Python shows the same warning once a line."""
-    level, frame = 1, sys._getframe()
-    while frame.f_back and frame.f_code.co_filename.startswith(_PACKAGE):
-        level, frame = level + 1, frame.f_back
-    warnings.warn(f"{place.partition('[')[0]}: {text}", ValueChanged, stacklevel=level)
-    return changed

@@ -1,0 +1,383 @@
+"""numpy, pandas and scipy values in the closed value format, in both directions. Also runs on devices.
+
+Native code trusts shapes, codes and indices, so the decoders check them first.
+"""
+
+from __future__ import annotations
+
+import contextlib
+import datetime
+import math
+import re
+import sys
+from collections.abc import Callable
+from importlib import import_module
+from typing import Any
+
+from ._format import Unsupported
+
+#: Without long double, whose bytes mean different numbers on x86 and in WebAssembly.
+_DTYPE = re.compile(
+    r"\|(b1|[iu]1|S[1-9]\d{0,8})|[<>]([iu][248]|f[248]|c8|c16|U[1-9]\d{0,7}"
+    r"|[mM]8(\[([1-9]\d{0,5})?([YMWDhms]|[munpfa]s)\])?)"
+)
+_MASKED = {"b": "BooleanArray", "i": "IntegerArray", "u": "IntegerArray", "f": "FloatingArray"}
+_SPARSE = ("csr", "csc", "bsr", "coo", "dia", "lil", "dok")
+
+
+def encode(encoder: Any, value: Any) -> Any:
+    """The node for an instance of a class of one of the three packages."""
+    np, kind = import_module("numpy"), type(value)
+    if kind is np.ndarray:
+        return _array_node(encoder, value)
+    if isinstance(value, np.generic):
+        return ["np.scalar", _array_node(encoder, np.asarray(value))]
+    if isinstance(value, np.dtype):
+        return ["np.dtype", "O" if value.kind == "O" else _dtype_node(value)]
+    if kind.__name__ in ("matrix", "recarray"):
+        return [f"np.{kind.__name__}", _array_node(encoder, np.asarray(value))]
+    if kind.__name__ == "MaskedArray":
+        return ["np.masked", *encoder.members((value.data, np.ma.getmaskarray(value), value.fill_value))]
+    if kind.__module__.startswith("pandas"):
+        return _pandas_node(encoder, value)
+    if kind.__name__ == "OptimizeResult":
+        return ["scipy.OptimizeResult", *encoder.pairs(value.items())]
+    if (sparse := sys.modules.get("scipy.sparse")) and sparse.issparse(value):
+        return _sparse_node(encoder, value)
+    raise Unsupported.of(value)
+
+
+# numpy
+
+
+def _dtype_node(dtype: Any) -> Any:
+    if dtype.names:
+        fields = [[name, _dtype_node(dtype.fields[name][0]), dtype.fields[name][1]] for name in dtype.names]
+        return ["record", dtype.itemsize, fields]
+    if dtype.subdtype:
+        return ["subarray", _dtype_node(dtype.base), list(dtype.shape)]
+    if not _DTYPE.fullmatch(dtype.str):
+        raise Unsupported(f"has the dtype {dtype}")
+    return dtype.str
+
+
+def _dtype(node: Any) -> Any:
+    np = import_module("numpy")
+    match node:
+        case str() if _DTYPE.fullmatch(node):
+            return np.dtype(node)
+        case ["record", int(size), [_, *_] as fields] if size > 0:
+            names, formats, offsets = zip(*fields, strict=True)
+            layout = {"names": names, "formats": [*map(_dtype, formats)], "offsets": offsets, "itemsize": size}
+            return np.dtype(layout)
+        case ["subarray", base, shape] if math.prod(_shape(shape)):
+            return np.dtype((_dtype(base), _shape(shape)))
+    raise ValueError("invalid dtype")
+
+
+def _shape(node: Any) -> tuple[int, ...]:
+    if type(node) is not list or len(node) > 32 or not all(type(it) is int and 0 <= it < 2**63 for it in node):
+        raise ValueError("invalid shape")
+    return tuple(node)
+
+
+def _array_node(encoder: Any, array: Any) -> Any:
+    shape = list(array.shape)
+    if array.dtype.kind == "O":
+        return ["np.objects", shape, *encoder.members(array.flat)]
+    if array.dtype.kind == "T" and not hasattr(array.dtype, "na_object"):
+        return ["np.strings", shape, *array.ravel().tolist()]
+    order = "F" if array.flags.f_contiguous and not array.flags.c_contiguous else "C"
+    return ["np.array", _dtype_node(array.dtype), shape, order, encoder.buffer(array.tobytes(order))]
+
+
+def _array(decoder: Any, dtype: Any, shape: Any, order: str, length: int) -> Any:
+    flat = import_module("numpy").frombuffer(bytearray(decoder.buffer(length)), _dtype(dtype))
+    _check_text(flat)
+    return flat.reshape(_shape(shape), order={"C": "C", "F": "F"}[order])
+
+
+def _check_text(array: Any) -> None:
+    for name in array.dtype.names or ():
+        _check_text(array[name])
+    if array.dtype.kind == "U" and array.size:
+        points = import_module("numpy").frombuffer(array.tobytes(), f"{array.dtype.str[0]}u4")
+        if points.max() > sys.maxunicode:
+            raise ValueError("invalid character")
+
+
+def _objects(decoder: Any, shape: Any, *nodes: Any) -> Any:
+    array = import_module("numpy").empty(len(nodes), object)
+    for index, value in enumerate(decoder.values(nodes)):
+        array[index] = value
+    return array.reshape(_shape(shape))
+
+
+def _ndarray(decoder: Any, node: Any, kinds: str = "", dimensions: int | None = None) -> Any:
+    array = decoder.value(node, import_module("numpy").ndarray)
+    if (kinds and array.dtype.kind not in kinds) or dimensions not in (None, array.ndim):
+        raise TypeError("an array has the wrong dtype or shape")
+    return import_module("numpy").asarray(array)
+
+
+def _masked(decoder: Any, data: Any, mask: Any, fill: Any) -> Any:
+    data, mask = _ndarray(decoder, data), _ndarray(decoder, mask)
+    return import_module("numpy.ma").MaskedArray(data, mask, fill_value=decoder.value(fill))
+
+
+# pandas
+
+
+def _pandas_node(encoder: Any, value: Any) -> Any:
+    pd, kind = import_module("pandas"), type(value)
+    if value is pd.NA or value is pd.NaT:
+        return ["pd.NA" if value is pd.NA else "pd.NaT"]
+    if kind is pd.Timestamp:
+        return ["pd.Timestamp", encoder.node(value.to_datetime64()), _zone_node(encoder, value.tz)]
+    if kind is pd.Timedelta:
+        return ["pd.Timedelta", encoder.node(value.to_timedelta64())]
+    if kind is pd.Period:
+        return ["pd.Period", value.ordinal, value.freqstr]
+    if kind is pd.Interval:
+        return ["pd.Interval", *encoder.members((value.left, value.right, value.closed))]
+    if kind is pd.RangeIndex:
+        return ["pd.RangeIndex", *encoder.members((range(value.start, value.stop, value.step), value.name))]
+    if kind is pd.MultiIndex:
+        levels = [_column_node(encoder, level, ".levels") for level in value.levels]
+        codes = [_array_node(encoder, import_module("numpy").asarray(it)) for it in value.codes]
+        return ["pd.MultiIndex", levels, codes, encoder.node(list(value.names), ".names")]
+    if isinstance(value, pd.Index):
+        frequency = value.freqstr if kind in (pd.DatetimeIndex, pd.TimedeltaIndex) else None
+        return ["pd.Index", _column_node(encoder, value, ""), encoder.node(value.name, ".name"), frequency]
+    if kind is pd.Series:
+        column, index = _column_node(encoder, value, ""), encoder.node(value.index, ".index")
+        return ["pd.Series", column, index, encoder.node(value.name, ".name"), encoder.node(value.attrs, ".attrs")]
+    if kind is pd.DataFrame:
+        columns = [_column_node(encoder, column, f"[{name!r}]") for name, column in value.items()]
+        axes = [encoder.node(getattr(value, name), f".{name}") for name in ("index", "columns", "attrs")]
+        return ["pd.DataFrame", columns, *axes]
+    if isinstance(value, pd.api.extensions.ExtensionArray):
+        return _extension_node(encoder, value)
+    raise Unsupported.of(value)
+
+
+def _column_node(encoder: Any, column: Any, step: str) -> Any:
+    is_plain = isinstance(column.dtype, import_module("numpy").dtype)
+    return encoder.node(column.to_numpy() if is_plain else column.array, step)
+
+
+def _zone_node(encoder: Any, zone: Any) -> Any:
+    """pandas 2 uses pytz for named zones, and pandas 3 `zoneinfo`."""
+    name = getattr(zone, "zone", None)
+    if name == "UTC":
+        return encoder.node(datetime.timezone.utc)
+    return ["zoneinfo", name] if name else encoder.node(zone, ".tz")
+
+
+def _extension_node(encoder: Any, array: Any) -> Any:
+    pd, dtype = import_module("pandas"), array.dtype
+    if isinstance(dtype, pd.CategoricalDtype):
+        categories = _column_node(encoder, array.categories, ".categories")
+        return ["pd.Categorical", categories, encoder.node(array.codes), bool(array.ordered)]
+    if isinstance(dtype, pd.DatetimeTZDtype):
+        return ["pd.zoned", encoder.node(array.tz_convert(None).to_numpy()), _zone_node(encoder, dtype.tz)]
+    if isinstance(dtype, pd.PeriodDtype):
+        return ["pd.periods", encoder.node(array.asi8), array.freqstr]
+    if isinstance(dtype, pd.IntervalDtype):
+        return ["pd.intervals", *(_column_node(encoder, it, "") for it in (array.left, array.right)), array.closed]
+    if isinstance(dtype, pd.StringDtype):
+        return ["pd.strings", dtype.na_value is pd.NA, *encoder.members(array.to_numpy(object, na_value=None))]
+    if type(array).__name__ in _MASKED.values():
+        data = array.to_numpy(dtype.numpy_dtype, na_value=dtype.numpy_dtype.type(0))
+        return ["pd.nullable", encoder.node(data), encoder.node(array.isna())]
+    raise Unsupported(f"has the dtype {dtype}")
+
+
+def _column(decoder: Any, node: Any) -> Any:
+    column = decoder.value(
+        node, (import_module("numpy").ndarray, import_module("pandas").api.extensions.ExtensionArray)
+    )
+    if column.ndim != 1:
+        raise ValueError("a column has several dimensions")
+    return column
+
+
+def _plain_index(decoder: Any, node: Any) -> Any:
+    column = _column(decoder, node)
+    return import_module("pandas").Index(column, dtype=column.dtype, tupleize_cols=False)
+
+
+def _index(decoder: Any, node: Any, name: Any, frequency: Any) -> Any:
+    index = _plain_index(decoder, node)
+    index.name = decoder.value(name)
+    if frequency is not None:
+        with contextlib.suppress(ValueError):  # Custom calendars have no name, and versions of pandas differ in names.
+            index.freq = _frequency(frequency)
+    return index
+
+
+def _frequency(text: Any) -> Any:
+    if not re.fullmatch(r"-?([1-9]\d{0,8})?[A-Za-z][\w-]{0,16}", text):
+        raise ValueError("invalid frequency")
+    return text
+
+
+def _multi_index(decoder: Any, levels: Any, codes: Any, names: Any) -> Any:
+    levels = [_plain_index(decoder, level) for level in levels]
+    codes = [_ndarray(decoder, it, "i", 1) for it in codes]
+    for level, code in zip(levels, codes, strict=True):
+        _check_range(code, -1, len(level))
+    return import_module("pandas").MultiIndex(levels, codes, names=decoder.value(names, list), verify_integrity=True)
+
+
+def _check_range(numbers: Any, low: int, end: int) -> None:
+    if numbers.size and not (low <= int(numbers.min()) and int(numbers.max()) < end):
+        raise ValueError("an index is out of range")
+
+
+def _series(decoder: Any, node: Any, index: Any, name: Any, attrs: Any) -> Any:
+    pd = import_module("pandas")
+    column, index = _column(decoder, node), decoder.value(index, pd.Index)
+    if len(column) != len(index):
+        raise ValueError("a series and its index differ in length")
+    series = pd.Series(column, index, column.dtype, decoder.value(name), copy=False)
+    series.attrs = decoder.value(attrs, dict)
+    return series
+
+
+def _frame(decoder: Any, nodes: Any, index: Any, names: Any, attrs: Any) -> Any:
+    pd = import_module("pandas")
+    columns = [_column(decoder, node) for node in nodes]
+    index, names = decoder.values((index, names), pd.Index)
+    if len(names) != len(columns) or any(len(column) != len(index) for column in columns):
+        raise ValueError("the columns of a frame differ in length")
+    # An explicit dtype keeps pandas from inferring strings or dates in a column of objects.
+    typed = (pd.Series(it, dtype=object) if it.dtype == object else it for it in columns)
+    frame = pd.DataFrame(dict(enumerate(typed)), index=pd.RangeIndex(len(index)))
+    frame.index, frame.columns, frame.attrs = index, names, decoder.value(attrs, dict)
+    return frame
+
+
+def _categorical(decoder: Any, categories: Any, codes: Any, is_ordered: Any) -> Any:
+    categories, codes = _plain_index(decoder, categories), _ndarray(decoder, codes, "i", 1)
+    _check_range(codes, -1, len(categories))
+    return import_module("pandas").Categorical.from_codes(codes, categories, decoder.value(is_ordered, bool))
+
+
+def _zone(decoder: Any, node: Any) -> Any:
+    """By name where it has one, so that pandas chooses the class that its version compares equal."""
+    zone = decoder.value(node, datetime.tzinfo)
+    key = getattr(zone, "key", "UTC")
+    return zone if key == "UTC" or key.startswith("dateutil") else key
+
+
+def _timestamp(decoder: Any, instant: Any, zone: Any) -> Any:
+    stamp = import_module("pandas").Timestamp(decoder.value(instant, import_module("numpy").datetime64))
+    return stamp if zone is None else stamp.tz_localize("UTC").tz_convert(_zone(decoder, zone))
+
+
+def _zoned(decoder: Any, instants: Any, zone: Any) -> Any:
+    index = import_module("pandas").DatetimeIndex(_ndarray(decoder, instants, "M", 1))
+    return index.tz_localize("UTC").tz_convert(_zone(decoder, zone)).array
+
+
+def _periods(decoder: Any, ordinals: Any, frequency: Any) -> Any:
+    pd = import_module("pandas")
+    ordinals = _ndarray(decoder, ordinals, "i", 1).astype("int64")
+    return pd.arrays.PeriodArray(ordinals, dtype=pd.PeriodDtype(_frequency(frequency)))
+
+
+def _intervals(decoder: Any, left: Any, right: Any, closed: Any) -> Any:
+    left, right = _plain_index(decoder, left), _plain_index(decoder, right)
+    return import_module("pandas").arrays.IntervalArray.from_arrays(left, right, decoder.value(closed, str))
+
+
+def _strings(decoder: Any, is_nullable: Any, *nodes: Any) -> Any:
+    pd, texts = import_module("pandas"), decoder.values(nodes, (str, type(None)))
+    if decoder.value(is_nullable, bool):
+        return pd.array(texts, dtype="string")
+    if int(pd.__version__.partition(".")[0]) >= 3:
+        return pd.array(texts, dtype="str")
+    # Earlier versions keep text in columns of objects.
+    return import_module("numpy").array([math.nan if text is None else text for text in texts], object)
+
+
+def _nullable(decoder: Any, data: Any, mask: Any) -> Any:
+    data, mask = _ndarray(decoder, data, "biuf", 1), _ndarray(decoder, mask, "b", 1)
+    return getattr(import_module("pandas").arrays, _MASKED[data.dtype.kind])(data, mask)
+
+
+# scipy
+
+
+def _sparse_node(encoder: Any, matrix: Any) -> Any:
+    if matrix.format == "coo":
+        parts = (matrix.data, *(getattr(matrix, "coords", None) or (matrix.row, matrix.col)))
+    elif matrix.format == "dia":
+        parts = (matrix.data, matrix.offsets)
+    else:
+        rows = matrix.tocsr() if matrix.format in ("lil", "dok") else matrix
+        parts = (rows.data, rows.indices, rows.indptr)
+    is_array = type(matrix).__name__.endswith("_array")
+    return ["scipy.sparse", matrix.format, is_array, [*map(int, matrix.shape)], *encoder.members(parts)]
+
+
+def _sparse(decoder: Any, layout: str, is_array: Any, shape: Any, data: Any, *indices: Any) -> Any:
+    if layout not in _SPARSE:
+        raise ValueError("unknown sparse format")
+    stored = "csr" if layout in ("lil", "dok") else layout
+    kind = getattr(import_module("scipy.sparse"), f"{stored}_{'array' if decoder.value(is_array, bool) else 'matrix'}")
+    shape, data = _shape(shape), _ndarray(decoder, data, "biufc", {"bsr": 3, "dia": 2}.get(stored, 1))
+    parts = [_ndarray(decoder, it, "i", 1) for it in indices]
+    if stored == "coo":
+        for coordinates, size in zip(parts, shape, strict=True):
+            _check_range(coordinates, 0, size)
+        return kind((data, tuple(parts)), shape=shape)
+    if stored == "dia":
+        (offsets,) = parts
+        _check_range(offsets, -shape[0], shape[1] + 1)
+        return kind((data, offsets), shape=shape)
+    columns, starts = parts
+    _check_range(starts, 0, len(columns) + 1)
+    if (starts[1:] < starts[:-1]).any():
+        raise ValueError("the rows of a sparse matrix are out of order")
+    matrix = kind((data, columns, starts), shape=shape)
+    matrix.check_format(full_check=True)
+    return matrix.asformat(layout)
+
+
+DECODERS: dict[str, Callable[..., Any]] = {
+    "np.array": _array,
+    "np.objects": _objects,
+    "np.strings": lambda d, shape, *nodes: (
+        import_module("numpy").array(d.values(nodes, str), "T").reshape(_shape(shape))
+    ),
+    "np.scalar": lambda d, node: _ndarray(d, node, dimensions=0)[()],
+    "np.dtype": lambda _, node: import_module("numpy").dtype(object) if node == "O" else _dtype(node),
+    "np.matrix": lambda d, node: _ndarray(d, node, dimensions=2).view(import_module("numpy").matrix),
+    "np.recarray": lambda d, node: _ndarray(d, node).view(import_module("numpy").recarray),
+    "np.masked": _masked,
+    "pd.NA": lambda _: import_module("pandas").NA,
+    "pd.NaT": lambda _: import_module("pandas").NaT,
+    "pd.Timestamp": _timestamp,
+    "pd.Timedelta": lambda d, node: import_module("pandas").Timedelta(
+        d.value(node, import_module("numpy").timedelta64)
+    ),
+    "pd.Period": lambda d, ordinal, frequency: import_module("pandas").Period(
+        ordinal=d.value(ordinal, int), freq=_frequency(frequency)
+    ),
+    "pd.Interval": lambda d, left, right, closed: import_module("pandas").Interval(*d.values((left, right, closed))),
+    "pd.RangeIndex": lambda d, node, name: import_module("pandas").RangeIndex(d.value(node, range), name=d.value(name)),
+    "pd.MultiIndex": _multi_index,
+    "pd.Index": _index,
+    "pd.Series": _series,
+    "pd.DataFrame": _frame,
+    "pd.Categorical": _categorical,
+    "pd.zoned": _zoned,
+    "pd.periods": _periods,
+    "pd.intervals": _intervals,
+    "pd.strings": _strings,
+    "pd.nullable": _nullable,
+    "scipy.sparse": _sparse,
+    "scipy.OptimizeResult": lambda d, *nodes: import_module("scipy.optimize").OptimizeResult(d.pairs(nodes)),
+}

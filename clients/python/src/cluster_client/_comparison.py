@@ -1,0 +1,74 @@
+"""The comparison of a call's result on this machine with its result on a device."""
+
+from __future__ import annotations
+
+import cmath
+import dataclasses
+import reprlib
+import sys
+from collections.abc import Iterable, Mapping
+from typing import Any
+
+from ._format import fields_of
+
+#: Mathematical libraries round differently.
+_TOLERANCE = 1e-9
+
+
+@dataclasses.dataclass(frozen=True, repr=False)
+class Comparison:
+    """Both results of a call. True if they are equal, where floats may differ by one part in 10⁹."""
+
+    local: Any
+    remote: Any
+    #: The position and both values of the first difference, or None.
+    difference: str | None
+
+    def __bool__(self) -> bool:
+        return self.difference is None
+
+    def __repr__(self) -> str:
+        return f"<Comparison: {self.difference or 'equal'}>"
+
+
+def compared(local: Any, remote: Any) -> Comparison:
+    """Compares values. The width of a numpy dtype does not count."""
+    return Comparison(local, remote, _difference(local, remote, "result"))
+
+
+def _difference(here: Any, there: Any, place: str) -> str | None:
+    np = sys.modules.get("numpy")
+    if np and isinstance(here, np.generic) and isinstance(there, np.generic):
+        here, there = here.item(), there.item()
+    if type(here) is not type(there):
+        return f"{place} has the type {type(here).__name__} here and {type(there).__name__} on the device"
+    members = _members(here, there, place)
+    if members is not None:
+        return next(filter(None, (_difference(*it) for it in members)), None)
+    if here is there or here == there or (here != here and there != there):
+        return None
+    if isinstance(here, float | complex) and cmath.isclose(here, there, rel_tol=_TOLERANCE):
+        return None
+    return f"{place} is {reprlib.repr(here)} here and {reprlib.repr(there)} on the device"
+
+
+def _members(here: Any, there: Any, place: str) -> Iterable[tuple[Any, Any, str]] | None:
+    """The parts to compare, the most general first; None for a value without parts."""
+    if isinstance(here, Mapping):
+        if here.keys() != there.keys():
+            return [(set(here), set(there), f"{place}.keys()")]
+        return ((here[key], there[key], f"{place}[{key!r}]") for key in here)
+    if isinstance(here, list | tuple):
+        if len(here) != len(there):
+            return [(len(here), len(there), f"len({place})")]
+        return ((*pair, f"{place}[{index}]") for index, pair in enumerate(zip(here, there)))
+    if hasattr(here, "axes") and hasattr(here, "to_numpy"):
+        return [(here.axes, there.axes, f"{place}.axes"), (here.to_numpy(), there.to_numpy(), f"{place}.values")]
+    if hasattr(here, "toarray"):
+        return [(here.toarray(), there.toarray(), place)]
+    if hasattr(here, "tolist"):
+        return [(here.tolist(), there.tolist(), place)]
+    has_identity = not any("__eq__" in vars(base) for base in type(here).__mro__[:-1])
+    if dataclasses.is_dataclass(here) or (has_identity and fields_of(here)):
+        return [(fields_of(here), fields_of(there), f"vars({place})")]
+    return None

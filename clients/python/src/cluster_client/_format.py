@@ -1,0 +1,113 @@
+"""Rules that the encoder and the decoder of the closed value format share. Also runs on devices."""
+
+from __future__ import annotations
+
+import collections
+import contextlib
+import types
+from collections.abc import Container
+from typing import Any
+
+MAX_DEPTH = 200
+
+#: Permitted values of `defaultdict.default_factory`.
+FACTORIES: dict[str, Any] = {
+    "None": None,
+    **{it.__name__: it for it in (bool, int, float, complex, str, bytes, list, tuple, set, frozenset, dict)},
+    **{it.__name__: it for it in (collections.Counter, collections.OrderedDict, collections.deque)},
+}
+#: Attributes of built-in exceptions that are not in `__dict__`, with their permitted types.
+EXCEPTION_FIELDS: dict[type, dict[str, Any]] = {
+    OSError: {"errno": int, "strerror": str, "filename": object, "filename2": object},
+    ImportError: {"msg": str, "name": str, "path": str},
+    SyntaxError: {"msg": str, "filename": str, "lineno": int, "text": str},
+    StopIteration: {"value": object},
+    AttributeError: {"name": str},
+    NameError: {"name": str},
+}
+
+_STORAGE = (tuple, list, dict, set, frozenset, str, bytes, int, float, collections.OrderedDict)
+#: Modules whose classes have no state but Python attributes, and run no native code on them.
+_PLAIN_BASES = ("abc", "typing", "collections.abc", "collections")
+_HEAP_TYPE = 1 << 9
+
+
+class Unsupported(TypeError):
+    """A value has no form in the format."""
+
+    def __init__(self, problem: str) -> None:
+        super().__init__(problem)
+        self._steps: list[str] = []
+
+    @classmethod
+    def of(cls, value: object) -> Unsupported:
+        """The error for a value of an unknown type."""
+        kind = type(value)
+        module = "" if kind.__module__ in ("builtins", "__main__") else f"{kind.__module__}."
+        return cls(f"has the type {module}{kind.__qualname__}")
+
+    def prepend(self, step: str) -> None:
+        """Records the step from a container to the value, such as `[3]`."""
+        if step:
+            self._steps.insert(0, step)
+
+    def at(self, root: str) -> str:
+        """The problem, with the value's position below `root`."""
+        return f"{root}{''.join(self._steps[:12])}{'…' if len(self._steps) > 12 else ''} {self}"
+
+
+def storage_of(kind: type, classes: Container[type]) -> type | None:
+    """The built-in type that holds the content of instances: `object` if they only have attributes.
+
+    None if a base is not among the sent `classes` but a library's, whose native code may trust the attributes.
+    """
+    found: type = object
+    for base in kind.__mro__[:-1]:
+        if base in _STORAGE:
+            found = base if found is object else found
+        elif not (base in classes or "_fields" in vars(base) or _is_plain(base)):
+            return None
+    return found
+
+
+def _is_plain(kind: type) -> bool:
+    is_container = kind in (collections.defaultdict, collections.deque)
+    return kind.__module__ in _PLAIN_BASES and not is_container and bool(kind.__flags__ & _HEAP_TYPE)
+
+
+def content_of(base: Any, value: Any) -> Any:
+    """An instance of a subclass as its built-in type, whatever methods the subclass overrides."""
+    if issubclass(base, dict):
+        return base(base.items(value))
+    if base in (str, bytes, int, float):
+        return base.__getnewargs__(value)[0]
+    return base(base.__iter__(value))
+
+
+def slots_of(kind: type) -> dict[str, Any]:
+    """The descriptors of the `__slots__` of a class and its bases."""
+    bases = (base for base in reversed(kind.__mro__) if "__slots__" in vars(base))
+    members = (it for base in bases for it in vars(base).items())
+    return {name: it for name, it in members if isinstance(it, types.MemberDescriptorType)}
+
+
+def fields_of(value: object) -> dict[str, Any]:
+    """The attributes of an instance, without the typing hint that `Box[int]()` leaves."""
+    fields = dict(getattr(value, "__dict__", ()))
+    fields.pop("__orig_class__", None)
+    for name, slot in slots_of(type(value)).items():
+        with contextlib.suppress(AttributeError):
+            fields[name] = slot.__get__(value)
+    return fields
+
+
+def set_fields(value: object, fields: dict[str, Any]) -> None:
+    """Sets attributes without running properties or `__setattr__`."""
+    slots = slots_of(type(value))
+    for name, field in fields.items():
+        if type(name) is not str:
+            raise TypeError("the name of an attribute is not a string")
+        if name in slots:
+            slots[name].__set__(value, field)
+        else:
+            object.__getattribute__(value, "__dict__")[name] = field

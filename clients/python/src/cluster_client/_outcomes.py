@@ -1,0 +1,104 @@
+"""The value or exception of each call, from the untrusted result of an item."""
+
+from __future__ import annotations
+
+import sys
+import warnings
+from collections.abc import Mapping, Sequence
+from concurrent.futures.process import BrokenProcessPool
+from typing import Any
+
+from . import _decoder
+from ._errors import CannotTravel, ClusterError, raised, reported, with_traceback
+from ._exceptions import printable
+from ._results import Line
+from ._values import warn_once
+
+#: A value and None, or None and an exception.
+Outcome = tuple[Any, Exception | None]
+
+_MAX_KINDS_OF_CHANGE = 100
+
+
+def _malformed() -> ClusterError:
+    return ClusterError("A device returned a malformed result: try again with redundancy")
+
+
+def _value_of(line: Line) -> Any:
+    if error := line.get("error"):
+        # Within its list of calls, the only value is the result.
+        message = str(error.get("message", "")).replace("result.0.0", "result")
+        raise reported({**error, "message": message}, is_python=True)
+    return line.get("value")
+
+
+def json_outcomes(line: Line, count: int, places: Mapping[str, str], name: str, warned: set[str]) -> list[Outcome]:
+    """The outcomes of `count` calls of a `Cluster`. Raises the error of an item that failed as a whole."""
+    value = _value_of(line)
+    try:
+        values, errors, changed = value
+        outcomes: list[Outcome] = [(it, None) for it in values]
+        for position, error in errors.items():
+            outcomes[int(position)] = None, raised(error, places)
+        kinds = [printable(kind)[:60] for kind in changed[:_MAX_KINDS_OF_CHANGE]]
+    except (AttributeError, LookupError, TypeError, ValueError):
+        raise _malformed() from None
+    if len(outcomes) != count:  # The values of all later calls would be in the wrong places.
+        raise _malformed()
+    for kind in kinds if len(warned) < _MAX_KINDS_OF_CHANGE else ():
+        warn_once(warned, f"result {kind}", f"the result of {name}: a value of type {kind} was converted to JSON")
+    return outcomes
+
+
+def exact_outcomes(
+    line: Line, count: int, places: Mapping[str, str], name: str, classes: Sequence[type], shown: dict[Any, Any]
+) -> list[Outcome]:
+    """The same for a `ClusterExecutor`. Also shows the calls' output, and warnings that are not in `shown`."""
+    message = _value_of(line)
+    match _decoder.loads(message, classes) if isinstance(message, bytes) else None:
+        case (list(values), dict(failures), list(output), list(warned)) if len(values) == count:
+            outcomes: list[Outcome] = [(it, None) for it in values]
+        case _:
+            raise _malformed()
+    for position, failure in failures.items():
+        if type(position) is not int or not 0 <= position < count:
+            raise _malformed()
+        outcomes[position] = None, _failure(failure, places, name)
+    for piece in output:
+        _print(piece)
+    for warning in warned:
+        _warn(warning, places, shown)
+    return outcomes
+
+
+def _failure(failure: object, places: Mapping[str, str], name: str) -> Exception:
+    match failure:
+        case ("call", Exception() as error, str(traceback)):
+            return with_traceback(error, traceback, places)
+        case ("initializer", Exception() as error, str(traceback)):
+            broken = BrokenProcessPool(f"The initializer failed on a device: {type(error).__name__}: {error}")
+            broken.__cause__ = with_traceback(error, traceback, places)
+            return broken
+        case ("result", None, str(problem)):
+            return CannotTravel(
+                f"The result of {name} cannot come back from a device: {printable(problem)}. "
+                "Return plain data, arrays, frames or instances of your own classes"
+            )
+    return _malformed()
+
+
+def _print(piece: object) -> None:
+    match piece:
+        case (1 | 2 as number, str(text)) if stream := sys.stdout if number == 1 else sys.stderr:
+            encoding = getattr(stream, "encoding", None) or "utf-8"
+            stream.write(printable(text).encode(encoding, "backslashreplace").decode(encoding))
+            stream.flush()
+
+
+def _warn(warning: object, places: Mapping[str, str], shown: dict[Any, Any]) -> None:
+    match warning:
+        case (Exception() as message, str(file), int(line)):
+            # Python quotes the line from the file, so a device may only name the files that were sent.
+            place = places.get(file) or f"<{printable(file).rpartition('site-packages/')[2][-200:]} on a device>"
+            instance = message if isinstance(message, Warning) else UserWarning(str(message))
+            warnings.warn_explicit(instance, type(instance), place, min(max(line, 0), 10**9), registry=shown)

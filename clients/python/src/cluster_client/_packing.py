@@ -1,0 +1,149 @@
+"""Calls as the JSON of items: converted for `Cluster`, pickled for `ClusterExecutor`. `_runner` reads them."""
+
+from __future__ import annotations
+
+import binascii
+import pickle
+import time
+from collections.abc import Callable, Mapping, Sequence
+from concurrent.futures import Future
+from typing import Any, NamedTuple, Protocol
+
+from ._blame import blamed, can_travel
+from ._errors import CannotTravel
+from ._modules import Needs
+from ._pickler import FAILURES, ArgumentPickler
+from ._program import Packed, check_callable, name_of, packed, packed_all
+from ._storage import Blob, Uploads
+from ._values import Converter, as_base64
+
+#: Characters, of which an item may have a million bytes.
+LONGEST_ITEM = 240 << 10
+#: Larger buffers travel as files.
+_INLINE_BYTES = 16 << 10
+#: The same for the callable, which every item repeats.
+_INLINE_CALLEE_BYTES = 2 << 10
+_ATOMS = frozenset((int, float, str, bytes, bool, type(None)))
+#: Packing that takes longer is shared by the calls of a `Cluster` that follow within `_BURST_SECONDS`.
+_SLOW_SECONDS, _BURST_SECONDS = 0.005, 0.05
+
+
+class Part(NamedTuple):
+    """JSON text, and the files that it names."""
+
+    text: str
+    blobs: Sequence[Blob] = ()
+
+
+class Packer(Protocol):
+    """Packs the calls of one function."""
+
+    name: str
+    callee: Part
+
+    def call(self, arguments: tuple[Any, ...], named: Mapping[str, Any]) -> Part:
+        """A snapshot of the arguments. Raises `CannotTravel`."""
+
+    def definitions(self) -> Packed:
+        """The functions and classes that the calls so far need. Raises `CannotTravel`."""
+
+
+def _file(blob: Blob) -> str:
+    return f'{{"$bytes":{{"$file":"{blob.hash}"}}}}'
+
+
+class JsonPacker:
+    """Packs arguments as JSON values."""
+
+    def __init__(self, function: object, definitions: Packed, uploads: Uploads, warned: set[str]) -> None:
+        self.name = name_of(function)
+        self.callee = Part("null")
+        self._definitions, self._uploads, self._warned = definitions, uploads, warned
+        self._blobs: list[Blob] = []
+        self._converter = Converter(warned, self._write_bytes)
+
+    def call(self, arguments: tuple[Any, ...], named: Mapping[str, Any]) -> Part:
+        self._blobs = []
+        text = self._converter.call(arguments, named, self.name)
+        if len(text) <= LONGEST_ITEM:
+            return Part(text, self._blobs)
+        if self._blobs:  # A file cannot name further files.
+            text = Converter(self._warned).call(arguments, named, self.name)
+        blob = self._uploads.of_bytes(text.encode())
+        return Part(_file(blob), [blob])
+
+    def definitions(self) -> Packed:
+        return self._definitions
+
+    def _write_bytes(self, content: bytes) -> dict[str, Any]:
+        if len(content) < _INLINE_BYTES:
+            return as_base64(content)
+        self._blobs.append(self._uploads.of_bytes(content))
+        return {"$bytes": {"$file": self._blobs[-1].hash}}
+
+
+class RecentFunction:
+    """Spares a burst of `Cluster.submit` calls from pickling the same large variables again and again."""
+
+    def __init__(self) -> None:
+        self._slow: tuple[object, Packed] | None = None
+        self._future: Future[Any] | None = None
+        self._time = 0.0
+
+    def packed(self, function: Callable[..., Any]) -> Packed:
+        """The function as it is now, or as it was when the burst began."""
+        begin, slow, future = time.monotonic(), self._slow, self._future
+        if slow and future and not future.done() and begin < self._time + _BURST_SECONDS and slow[0] == function:
+            return slow[1]
+        fresh = packed(function)
+        is_slow = time.monotonic() > begin + _SLOW_SECONDS and len(fresh.payload) > 16 * _INLINE_BYTES
+        self._slow = (function, fresh) if is_slow else None
+        return fresh
+
+    def submitted(self, future: Future[Any]) -> None:
+        """Continues the burst."""
+        self._future, self._time = future if self._slow else None, time.monotonic()
+
+
+class ExactPacker:
+    """Pickles each call by itself, so that it gets its own copy of the callable and the arguments."""
+
+    def __init__(self, function: Callable[..., Any], uploads: Uploads) -> None:
+        check_callable(function)
+        self.name = name_of(function)
+        self._uploads = uploads
+        self._pickler = ArgumentPickler()
+        self._packed: tuple[int, Packed] | None = None
+        try:
+            self.callee = self._part(self._pickler.pickled(function), _INLINE_CALLEE_BYTES)
+        except FAILURES as error:
+            raise CannotTravel(f"{self.name} cannot travel: {blamed(function, error)}") from None
+
+    def call(self, arguments: tuple[Any, ...], named: Mapping[str, Any]) -> Part:
+        if not named and _ATOMS.issuperset(map(type, arguments)):
+            return self._part([pickle.dumps((arguments, {}), 5)], _INLINE_BYTES)
+        try:
+            return self._part(self._pickler.pickled((arguments, named)), _INLINE_BYTES)
+        except FAILURES as error:
+            given: list[tuple[object, Any]] = [*enumerate(arguments, 1), *named.items()]
+            which, value = next(((which, it) for which, it in given if not can_travel(it)), ("list", arguments))
+            raise CannotTravel(f"argument {which} of {self.name} cannot travel: {blamed(value, error)}") from None
+
+    def definitions(self) -> Packed:
+        definitions = self._pickler.definitions
+        if self._packed is None or self._packed[0] != len(definitions):
+            self._packed = len(definitions), packed_all(definitions)
+        needs = Needs()
+        needs.update(self._packed[1].needs)
+        needs.update(self._pickler.needs)
+        return self._packed[1]._replace(needs=needs)
+
+    def _part(self, pieces: Sequence[bytes | memoryview], inline: int) -> Part:
+        texts, blobs = [], []
+        for piece in pieces:
+            if len(piece) < inline:
+                texts.append(f'{{"$bytes":"{binascii.b2a_base64(piece, newline=False).decode()}"}}')
+            else:
+                blobs.append(self._uploads.of_bytes(piece))
+                texts.append(_file(blobs[-1]))
+        return Part(f"[{','.join(texts)}]", blobs)

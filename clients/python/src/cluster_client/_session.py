@@ -1,0 +1,231 @@
+"""The implementation that `Cluster` and `ClusterExecutor` share: one session on one server."""
+
+from __future__ import annotations
+
+import dataclasses
+import operator
+import time
+import uuid
+from abc import ABC, abstractmethod
+from collections.abc import Callable, Iterable, Mapping, Sequence
+from concurrent.futures import Executor
+from functools import cached_property, partial
+from pathlib import Path
+from types import TracebackType
+from typing import Any, NoReturn
+
+from ._calls import Calls
+from ._dispatcher import Dispatcher
+from ._errors import ClusterError, DeviceDiffers
+from ._http import Http
+from ._map import Mapped, Plan
+from ._outcomes import Outcome
+from ._packages import Finder
+from ._packing import Packer, Part
+from ._program import Packed, name_of
+from ._results import Line
+from ._sending import Files, Options, Sending, Task
+from ._settings import account
+from ._storage import Uploads
+from ._values import warn
+
+Reader = Callable[[Line], list[Outcome]]
+
+#: Fields that belong to one kind of redundancy, and do not carry over to another.
+_OF_REDUNDANCY = ("quorum", "checkRate")
+#: Libraries that hand out work keep at least this many calls submitted, so that joining devices find some.
+_MIN_PARALLELISM = 4
+_SLOTS_SECONDS = 10.0
+_32_BITS = (
+    "numpy's default integer has 32 bits on devices, so np.arange(100_000).sum() overflows there without an error. "
+    "Arrays that you send keep their dtype; give new ones dtype=np.int64. "
+    "ClusterExecutor.compare(function, *arguments) runs a call here and there"
+)
+
+
+class Session(Executor, ABC):
+    """An executor whose jobs share warm interpreters on devices."""
+
+    def __init__(
+        self,
+        url: str | None,
+        key: str | None,
+        packages: Sequence[str | Path],
+        files: Files,
+        progress: bool | None,
+        fields: Mapping[str, Any],
+        max_in_flight: int | None = None,
+        initializer: Packed | None = None,
+    ) -> None:
+        found = account(url, key)
+        self._calls = Calls(Http(found.url, found.key))
+        self._finder = Finder(self._calls)
+        self._uploads = Uploads(self._calls)
+        self._dispatcher = Dispatcher(self._calls, self._uploads, max_in_flight)
+        self._options = Options(packages, files, {"session": uuid.uuid4().hex, **_camel(fields)}, initializer)
+        self._progress, self._max_in_flight = progress, max_in_flight
+        #: The kinds of warning that were given, and the functions that were mapped.
+        self._warned: set[str] = set()
+        self._mapped: set[str] = set()
+        self._slots = (0, -_SLOTS_SECONDS)
+        self._is_shut = False
+
+    def __repr__(self) -> str:
+        return f"{type(self).__name__}({self.url!r})"
+
+    def __reduce__(self) -> NoReturn:
+        raise TypeError(f"a {type(self).__name__} cannot be pickled: job code has no access to the server")
+
+    @property
+    def url(self) -> str:
+        """The server's address."""
+        return self._calls.http.url
+
+    @property
+    def _max_workers(self) -> int:
+        """The number of calls to keep submitted. Dask reads this attribute of an executor."""
+        if self._max_in_flight:
+            return self._max_in_flight
+        if time.monotonic() > self._slots[1] + _SLOTS_SECONDS:
+            try:
+                slots = sum(int(it.get("maxSlots", 1)) for it in self._calls.get("/api/workers")["workers"])
+            except ClusterError:  # The key's role may not list workers.
+                slots = 32
+            self._slots = slots, time.monotonic()
+        # Twice the slots, so that a device has its next call while a result travels.
+        return max(2 * self._slots[0], _MIN_PARALLELISM)
+
+    def shutdown(self, wait: bool = True, *, cancel_futures: bool = False) -> None:
+        """Takes no more calls, and waits for those that were submitted. Ctrl-C cancels them."""
+        self._is_shut = True
+        if cancel_futures:
+            self._dispatcher.cancel_waiting()
+        if not wait:
+            return
+        try:
+            self._dispatcher.wait()
+        except KeyboardInterrupt:
+            self._dispatcher.abandon()
+            raise
+        finally:
+            self._dispatcher.clean_up()
+            self._calls.http.close()
+
+    def __exit__(
+        self, kind: type[BaseException] | None, error: BaseException | None, traceback: TracebackType | None
+    ) -> None:
+        if isinstance(error, KeyboardInterrupt):
+            self._dispatcher.abandon()
+        self.shutdown()
+
+    @abstractmethod
+    def _packer(self, function: Callable[..., Any]) -> Packer:
+        """The packer for the calls of a function, as it is now."""
+
+    @abstractmethod
+    def _reader(self, name: str, definitions: Packed, count: int) -> Reader:
+        """The reader for the result of an item with `count` calls."""
+
+    def _check_open(self) -> None:
+        if self._is_shut:
+            raise RuntimeError("cannot schedule new futures after shutdown")
+
+    def _fields_with(self, fields: Mapping[str, Any]) -> dict[str, Any]:
+        """The fields of every submission, unless `fields` says otherwise."""
+        common = self._options.fields
+        if "redundancy" in fields:
+            common = {name: value for name, value in common.items() if name not in _OF_REDUNDANCY}
+        return {**common, **_camel(fields)}
+
+    @cached_property
+    def _submitting(self) -> Sending:
+        options = dataclasses.replace(self._options, files=dict(self._options.files))
+        return Sending(self._finder, self._uploads, options)
+
+    def _check(self, options: Options, definitions: Packed) -> None:
+        """Fails for packages that devices cannot have, and warns of differences, before anything is sent."""
+        for packed in (options.initializer, definitions):
+            if packed and (packed.needs.modules or options.packages):
+                differences = self._finder.differences(options.packages, packed.needs)
+                for text in (*differences, *([_32_BITS] if "numpy" in packed.needs.modules else ())):
+                    if text not in self._warned:
+                        self._warned.add(text)
+                        warn(DeviceDiffers(text))
+
+    def _submit(self, packer: Packer, arguments: tuple[Any, ...], named: Mapping[str, Any]) -> Task:
+        call = packer.call(arguments, named)
+        definitions = packer.definitions()
+        self._check(self._options, definitions)
+        read = partial(_only_value, self._reader(packer.name, definitions, 1))
+        task = Task(self._submitting, packer.name, definitions, (packer.callee, call), read)
+        self._dispatcher.submit([task])
+        return task
+
+    def _map(
+        self,
+        function: Callable[..., Any],
+        iterables: Sequence[Iterable[Any]],
+        timeout: float | None,
+        chunksize: int | None,
+        buffersize: int | None,
+        packages: Sequence[str | Path] | None,
+        files: Files | None,
+        progress: bool | None,
+        fields: Mapping[str, Any],
+    ) -> Mapped:
+        self._check_open()
+        until = None if timeout is None else time.monotonic() + timeout
+        if chunksize is not None and chunksize < 1:
+            raise ValueError("chunksize must be >= 1.")
+        if buffersize is not None and not isinstance(buffersize, int):
+            raise TypeError("buffersize must be an integer or None")
+        if buffersize is not None and buffersize < 1:
+            raise ValueError("buffersize must be None or > 0")
+        options = Options(
+            self._options.packages if packages is None else packages,
+            dict(self._options.files if files is None else files),
+            self._fields_with(fields),
+            self._options.initializer,
+        )
+        sending = Sending(self._finder, self._uploads, options)
+        sending.is_kept = name_of(function) not in self._mapped
+        self._mapped.add(name_of(function))
+
+        def new_task(name: str, definitions: Packed, parts: Sequence[Part]) -> Task:
+            return Task(sending, name, definitions, parts, self._reader(name, definitions, len(parts) - 1))
+
+        plan = Plan(
+            sending,
+            partial(self._packer, function),
+            partial(self._check, options),
+            new_task,
+            _length(iterables),
+            chunksize,
+            buffersize,
+            until,
+            self._progress if progress is None else progress,
+        )
+        return Mapped(self._dispatcher, plan, zip(*iterables))
+
+
+def _only_value(read: Reader, line: Line) -> Any:
+    [(value, error)] = read(line)
+    if error is not None:
+        raise error
+    return value
+
+
+def _camel(fields: Mapping[str, Any]) -> dict[str, Any]:
+    """The API calls `timeout_ms` `timeoutMs`."""
+    renamed = {}
+    for name, value in fields.items():
+        first, *others = name.split("_")
+        is_nested = name == "requires" and isinstance(value, Mapping)
+        renamed[first + "".join(map(str.capitalize, others))] = _camel(value) if is_nested else value
+    return renamed
+
+
+def _length(iterables: Sequence[Iterable[Any]]) -> int | None:
+    """The number of calls, where that is known."""
+    lengths = (operator.length_hint(iterable, -1) for iterable in iterables)
+    return min((length for length in lengths if length >= 0), default=None)

@@ -1,0 +1,64 @@
+"""Fixtures: a server that fails on demand, and an executor on real devices where there are some."""
+
+import importlib.metadata
+import importlib.util
+import os
+
+import pytest
+import server
+
+from cluster_client import ClusterExecutor
+
+REAL = {"url": os.environ.get("CLUSTER_HOST"), "key": os.environ.get("CLIENT_API_KEY")}
+LOCAL_PACKAGES = {
+    "numpy": "numpy",
+    "pandas": "pandas",
+    "scipy": "scipy",
+    "sklearn": "scikit-learn",
+    "joblib": "joblib",
+    "dask": "dask",
+    "toolz": "toolz",
+}
+
+
+@pytest.fixture
+def state(tmp_path, monkeypatch):
+    """The test server, which the environment names."""
+    with server.running(tmp_path) as state:
+        monkeypatch.setenv("CLUSTER_HOST", state.url)
+        monkeypatch.setenv("CLIENT_API_KEY", server.KEY)
+        yield state
+
+
+@pytest.fixture(scope="session")
+def account(tmp_path_factory):
+    """`url` and `key` of the real server, else of a test server that offers this machine's packages."""
+    if all(REAL.values()):
+        yield REAL
+        return
+    with server.running(tmp_path_factory.mktemp("device")) as state:
+        state.packages = [
+            {"name": name, "version": importlib.metadata.version(name), "imports": [module]}
+            for module, name in LOCAL_PACKAGES.items()
+            if importlib.util.find_spec(module)
+        ]
+        yield {"url": state.url, "key": server.KEY}
+
+
+@pytest.fixture(scope="session")
+def pool(account):
+    """One executor for many tests, so that devices start Python once."""
+    with ClusterExecutor(**account, progress=False) as pool:
+        yield pool
+
+
+@pytest.fixture(scope="session")
+def science(account):
+    """The same with the scientific packages."""
+    wanted = ["numpy", "pandas", "scipy", "scikit-learn"]
+    for module in ("numpy", "pandas", "scipy", "sklearn"):
+        pytest.importorskip(module)
+    with ClusterExecutor(**account, progress=False, packages=wanted) as pool:
+        if lacking := set(wanted) - pool._finder._offer.versions.keys():
+            pytest.skip(f"the server does not offer {', '.join(sorted(lacking))}")
+        yield pool

@@ -1,0 +1,245 @@
+"""The `Executor` contract and the requests behind it, against a server whose progress the tests control."""
+
+import gc
+import signal
+import subprocess
+import sys
+import threading
+import weakref
+from concurrent.futures import FIRST_EXCEPTION, CancelledError, TimeoutError, as_completed, wait
+
+import pytest
+from values import Plain
+
+from cluster_client import ClusterError, ClusterExecutor, Refused
+
+
+def square(number):
+    return number * number
+
+
+def until(condition):
+    pause = threading.Event()
+    for _ in range(6000):
+        if condition():
+            return
+        pause.wait(0.01)
+    raise AssertionError("the condition never held")
+
+
+def test_a_call_is_one_request_and_the_program_stays_the_same(state):
+    with ClusterExecutor() as pool:
+        assert pool.submit(square, 2).result() == 4
+        state.asked.clear()
+        assert [pool.submit(lambda n, k=k: n + k, 1).result() for k in range(20)] == list(range(1, 21))
+        assert state.asked == ["POST /api/calls"] * 20
+    assert len({(job.fields["program"], job.fields["session"]) for job in state.jobs}) == 1
+    assert all(job.is_released for job in state.jobs)
+    assert state.connections < 10
+    ClusterExecutor().submit(square, 1).result()
+    assert state.jobs[0].fields["session"] != state.jobs[-1].fields["session"]
+
+
+def test_only_the_first_map_of_a_function_stays_in_the_job_list(state):
+    with ClusterExecutor() as pool:
+        for _ in range(3):
+            assert list(pool.map(square, range(3))) == [0, 1, 4]
+    assert [job.is_released for job in state.jobs] == [False, True, True]
+
+
+def test_calls_that_come_while_a_request_waits_form_one_job(state):
+    with ClusterExecutor() as pool:
+        pool.submit(square, 0).result()
+        state.set(is_holding=True, asked=[])
+        first = pool.submit(square, 1)
+        state.wait_for(lambda: state.asked)
+        others = [pool.submit(square if number % 2 else abs, number) for number in range(500)]
+        state.set(is_holding=False)
+        assert (first.result(), others[-1].result()) == (1, 499**2)
+    assert [len(job.items) for job in state.jobs] == [1, 1, 500]
+
+
+def test_many_different_functions_are_split_into_jobs_that_fit(state):
+    with ClusterExecutor() as pool:
+        futures = [pool.submit(lambda k=k, pad="x" * (k * 100): k + len(pad)) for k in range(150)]
+    assert [future.result() for future in futures] == [k * 101 for k in range(150)]
+
+
+def test_more_jobs_than_streams_are_taken_over(state):
+    state.permits = 0
+    with ClusterExecutor() as pool:
+        futures = []
+        for number in range(30):
+            futures.append(pool.submit(square, number))
+            state.wait_for(lambda: len(state.jobs) == len(futures))
+        until(lambda: futures[-1].is_accepted)
+        assert len(pool._dispatcher._followers) == 4
+        state.set(permits=None)
+    assert [future.result() for future in futures] == [number * number for number in range(30)]
+
+
+def test_a_future_runs_once_a_device_has_it_and_can_be_cancelled_until_then(state):
+    state.permits = 0
+    with ClusterExecutor() as pool:
+        futures = [pool.submit(square, number) for number in range(6)]
+        until(lambda: futures[-1].is_accepted)
+        assert not any(future.running() for future in futures)
+        state.set(permits=2)
+        assert futures[1].result() == 1
+        assert [future.cancel() for future in futures] == [False] * 2 + [True] * 4
+        assert wait(futures, 0).not_done == set()
+    assert sum(job.started for job in state.jobs) == 2
+    assert all(job.status for job in state.jobs)
+
+
+def test_shutdown_cancels_what_has_not_started(state):
+    pool = ClusterExecutor()
+    state.permits = 0
+    futures = [pool.submit(square, number) for number in range(5)]
+    results = pool.map(square, range(5))
+    state.wait_for(lambda: sum(len(job.items) for job in state.jobs) == 10)
+    pool.shutdown(cancel_futures=True)
+    assert all(future.cancelled() for future in futures)
+    with pytest.raises(CancelledError):
+        next(results)
+    assert len(state.cancelled) == len(state.jobs)
+    for late in (lambda: pool.submit(square, 1), lambda: pool.map(square, [1])):
+        with pytest.raises(RuntimeError, match="after shutdown"):
+            late()
+
+
+def test_max_workers_limits_the_calls_in_flight(state):
+    state.permits = 0
+    with ClusterExecutor(max_workers=3) as pool:
+        results = pool.map(square, range(10))
+        state.wait_for(lambda: state.jobs)
+        state.set(permits=1)
+        state.wait_for(lambda: len(state.jobs) == 2)
+        assert [len(job.items) for job in state.jobs] == [3, 1]
+        state.set(permits=None)
+    assert list(results) == [number * number for number in range(10)]
+
+
+def test_map_reads_its_input_at_once_or_up_to_buffersize(state):
+    with ClusterExecutor() as pool:
+        numbers = iter(range(2500))
+        everything = pool.map(square, numbers)
+        assert next(numbers, None) is None
+        numbers = iter(range(10))
+        buffered = pool.map(square, numbers, buffersize=2)
+        assert (next(buffered), next(numbers)) == (0, 3)
+        with pytest.raises(ValueError, match="buffersize must be None or > 0"):
+            pool.map(square, [], buffersize=0)
+    assert sum(everything) == sum(map(square, range(2500)))
+
+
+def test_timeout_spares_results_that_have_arrived(state):
+    with ClusterExecutor() as pool:
+        results = pool.map(square, range(3), timeout=0)
+    assert list(results) == [0, 1, 4]
+    state.permits = 0
+    with ClusterExecutor() as pool, pytest.raises(TimeoutError, match="within `timeout`"):
+        next(pool.map(square, [1], timeout=0.01))
+
+
+def test_wait_and_as_completed(state):
+    state.permits = 2
+    with ClusterExecutor() as pool:
+        futures = [pool.submit(square, it) for it in (2, "a", 3)]
+        assert wait(futures, return_when=FIRST_EXCEPTION).not_done == {futures[2]}
+        state.set(permits=None)
+        assert set(as_completed(futures)) == set(futures)
+
+
+def test_arguments_and_results_are_freed(state):
+    with ClusterExecutor() as pool:
+        argument = Plain()
+        reference = weakref.ref(argument)
+        future = pool.submit(lambda it: it, argument)
+        del argument
+        assert reference() is None
+        future.result()
+        for value in pool.map(lambda _: Plain(), range(5)):
+            reference = weakref.ref(value)
+            del value
+            gc.collect()
+            assert reference() is None
+    assert not pool._dispatcher._open and not pool._dispatcher._jobs
+
+
+def test_a_large_argument_is_uploaded_once_and_again_if_the_server_loses_it(state):
+    np = pytest.importorskip("numpy")
+    state.packages = [{"name": "numpy", "version": np.__version__}]
+    table = np.arange(200_000.0).reshape(1000, 200)[:, 1:]
+    with ClusterExecutor() as pool, pytest.warns(UserWarning, match="32 bits"):
+        assert list(pool.map(lambda it, row: float(it[row, 0]), [table] * 3, range(3))) == [1, 201, 401]
+        assert sum(size > 1_000_000 for size in state.received) == 1
+        state.files.clear()
+        assert pool.submit(len, table).result() == 1000
+
+
+def test_a_job_that_someone_else_cancels_fails_its_calls(state):
+    state.permits = 0
+    with ClusterExecutor() as pool:
+        future = pool.submit(square, 1)
+        state.wait_for(lambda: state.jobs)
+        state.jobs[0].is_cancelled = True
+        state.set()
+        with pytest.raises(CancelledError, match="The job 0 was cancelled"):
+            future.result()
+
+
+def test_an_older_server_is_named(state):
+    state.faults = [("POST /api/calls", (404, {}))]
+    with pytest.raises(Refused, match="upgrade the server"):
+        ClusterExecutor().submit(square, 1).result()
+
+
+@pytest.mark.parametrize(
+    "value", [5, {"$bytes": 7}, {"$bytes": "AAAA"}, {"$file": "0" * 64}, {"$file": "../x", "json": True}]
+)
+def test_a_forged_result_is_an_error_of_its_call(state, value):
+    state.forged = {"value": value}
+    with ClusterExecutor() as pool:
+        assert type(pool.submit(square, 1).exception()) is ClusterError
+        state.forged = None
+        assert pool.submit(square, 2).result() == 4
+
+
+def test_a_result_file_must_match_its_hash(state):
+    state.files["0" * 64] = b"other content"
+    state.forged = {"value": {"$file": "0" * 64}}
+    assert "does not match its hash" in str(ClusterExecutor().submit(square, 1).exception())
+
+
+def script(tmp_path, body):
+    path = tmp_path / "script.py"
+    path.write_text(f"from cluster_client import ClusterExecutor\n{body}\n", "utf-8")
+    return subprocess.Popen([sys.executable, path], stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True)
+
+
+def test_a_program_waits_for_its_calls_at_exit(state, tmp_path):
+    python = script(tmp_path, "ClusterExecutor().submit(print, 'apple')")
+    assert python.communicate(timeout=60) == ("apple\n", "")
+    assert state.jobs[0].is_released
+
+
+@pytest.mark.skipif(sys.platform == "win32", reason="sends SIGINT")
+@pytest.mark.parametrize(
+    "body",
+    [
+        "with ClusterExecutor() as pool:\n    list(pool.map(abs, range(9)))",
+        "with ClusterExecutor() as pool:\n    pool.submit(abs, 1)",
+        "ClusterExecutor().submit(abs, 1).result()",
+    ],
+)
+def test_one_interrupt_ends_the_program_and_its_jobs(state, tmp_path, body):
+    state.permits = 0
+    python = script(tmp_path, f"import signal\nsignal.signal(signal.SIGINT, signal.default_int_handler)\n{body}")
+    try:
+        state.wait_for(lambda: state.jobs)
+        python.send_signal(signal.SIGINT)
+        assert "KeyboardInterrupt" in python.communicate(timeout=60)[1]
+    finally:
+        python.kill()
+    assert state.cancelled == {0}

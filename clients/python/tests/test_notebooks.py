@@ -1,0 +1,39 @@
+"""The notebooks in `examples/`, in a real kernel. Each compares its result with the local one."""
+
+import os
+from pathlib import Path
+
+import pytest
+
+nbclient = pytest.importorskip("nbclient")
+nbformat = pytest.importorskip("nbformat")
+
+EXAMPLES = Path(__file__).parent.parent / "examples"
+
+
+def executed(book, account, folder, monkeypatch):
+    from jupyter_client import AsyncKernelManager
+
+    monkeypatch.setenv("CLUSTER_HOST", account["url"])
+    monkeypatch.setenv("CLIENT_API_KEY", account["key"])
+    kernel = AsyncKernelManager(transport="ipc", ip=str(folder / "kernel"))
+    return nbclient.NotebookClient(book, km=kernel, timeout=600).execute(cleanup_kc=True)
+
+
+@pytest.mark.usefixtures("science")
+@pytest.mark.parametrize("name", ["bootstrap", "grid_search", "optimiser"])
+def test_an_example_gives_the_local_result(name, account, tmp_path, monkeypatch):
+    book = executed(nbformat.read(EXAMPLES / f"{name}.ipynb", 4), account, tmp_path, monkeypatch)
+    assert book.cells[-1].outputs[-1].text == "equal to the local result\n"
+    assert "RanLocally" not in nbformat.writes(book)
+
+
+def test_output_appears_under_the_cell_that_made_the_call(state, tmp_path, monkeypatch):
+    cells = [
+        "from cluster_client import ClusterExecutor\npool = ClusterExecutor()\npool.submit(print, 'first').result()",
+        "pool.submit(print, 'second').result()",
+        "%time list(pool.map(lambda n: print(n), ['third']));",
+    ]
+    book = nbformat.v4.new_notebook(cells=[nbformat.v4.new_code_cell(cell) for cell in cells])
+    executed(book, {"url": state.url, "key": os.environ["CLIENT_API_KEY"]}, tmp_path, monkeypatch)
+    assert [cell.outputs[0].text.split()[0] for cell in book.cells] == ["first", "second", "third"]

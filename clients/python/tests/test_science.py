@@ -1,0 +1,83 @@
+"""numpy, pandas, scikit-learn, joblib and Dask. Uses real devices where there are some."""
+
+import warnings
+
+import pytest
+
+from cluster_client import CannotTravel, ClusterExecutor, DeviceDiffers
+
+np = pytest.importorskip("numpy")
+arrays = pytest.importorskip("arrays", reason="needs pandas and scipy", exc_type=ImportError)
+
+
+def test_arrays_frames_and_matrices_go_there_and_back(science):
+    sent = arrays.examples()
+    for back, value in zip(science.map(lambda it: it, sent, chunksize=len(sent)), sent, strict=True):
+        arrays.assert_same(back, value)
+
+
+def test_arguments_keep_their_dtype_and_are_writable_copies(science):
+    def squared(values):
+        values **= 2
+        return values.sum()
+
+    values = np.full(10_000, 50_000, np.int64)
+    assert list(science.map(squared, [values] * 2, chunksize=2)) == [25 * 10**12] * 2
+    if np.dtype(np.longdouble).itemsize > 8:
+        assert isinstance(science.submit(len, np.zeros(1, np.longdouble)).exception(), CannotTravel)
+
+
+def test_the_32_bit_default_is_reported_once(state):
+    state.packages = [{"name": "numpy", "version": np.__version__}]
+    with ClusterExecutor() as pool, pytest.warns(DeviceDiffers, match="32 bits") as caught:
+        assert [pool.submit(lambda: np.arange(3).sum()).result() for _ in range(2)] == [3, 3]
+    assert [it.filename for it in caught if it.category is DeviceDiffers] == [__file__]
+
+
+def test_a_comparison_shows_an_overflow(science):
+    assert science.compare(lambda: {"sums": np.arange(100_000, dtype=np.int64).cumsum(), "small": np.arange(3)})
+    has_32_bits = science.submit(lambda: np.arange(1).itemsize).result() == 4
+    difference = science.compare(lambda: np.arange(100_000).sum()).difference
+    assert difference == ("result is 4999950000 here and 704982704 on the device" if has_32_bits else None)
+
+
+def test_joblib_runs_tasks_and_cross_validation_on_devices(science):
+    import joblib
+    from sklearn.datasets import load_iris
+    from sklearn.model_selection import cross_val_score, cross_validate
+    from sklearn.tree import DecisionTreeClassifier
+
+    from cluster_client.joblib import RanLocally
+
+    def place(number):
+        return number, __import__("os").getpid()
+
+    features, labels = load_iris(return_X_y=True)
+    tree = DecisionTreeClassifier(random_state=0)
+    local = cross_val_score(tree, features, labels, cv=3)
+    with joblib.parallel_config(backend="cluster", executor=science):
+        with warnings.catch_warnings():
+            warnings.simplefilter("error", RanLocally)
+            numbers, processes = zip(*joblib.Parallel()(joblib.delayed(place)(number) for number in range(200)))
+            assert numbers == tuple(range(200)) and place(0)[1] not in processes
+            assert cross_val_score(tree, features, labels, cv=3).tolist() == local.tolist()
+            with pytest.raises(ZeroDivisionError):
+                joblib.Parallel()(joblib.delayed(divmod)(1, number) for number in range(9))
+        with pytest.warns(RanLocally, match=r"result\[0\]\['estimator'\] has the type sklearn"):
+            fitted = cross_validate(tree, features, labels, cv=3, return_estimator=True)["estimator"]
+    assert [len(it.predict(features)) for it in fitted] == [150] * 3
+
+
+def more(number):
+    return number + 1
+
+
+def test_dask_takes_the_executor_as_its_scheduler(account):
+    pytest.importorskip("dask")
+    import dask.bag
+
+    with ClusterExecutor(**account, progress=False) as pool:
+        if not {"dask", "pyyaml"} & pool._finder._offer.versions.keys():
+            pytest.skip("the server does not offer PyYAML")
+        works = dask.delayed(more)(1), dask.bag.from_sequence(range(8), npartitions=2).map(more).sum()
+        assert dask.compute(*works, scheduler=pool) == (2, 36)
