@@ -179,6 +179,16 @@ def test_functions_of_all_kinds(pool):
     assert len({pool.submit(draw).result() for _ in range(3)}) == 3
 
 
+def test_closures_share_their_variables(pool):
+    count = 0
+
+    def increase():
+        nonlocal count
+        count += 1
+
+    assert pool.submit(lambda: (increase(), count)[1]).result() == 1
+
+
 def test_an_optional_import_may_be_missing(pool):
     def has_it():
         try:

@@ -13,7 +13,7 @@ import sys
 from collections import namedtuple
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from functools import cached_property, partial
-from types import FunctionType, MappingProxyType, ModuleType
+from types import CellType, FunctionType, MappingProxyType, ModuleType
 from typing import Any, NamedTuple
 
 from . import _classes, _libraries, _modules, _names, _remote, _source
@@ -112,6 +112,8 @@ class Pickler(pickle.Pickler):
         """Called by `pickle` for anything but plain values and containers."""
         if isinstance(value, _Part):
             return _remote.home, (value.name,), value.uses, None, None, _remote.assign
+        if isinstance(value, CellType):
+            return _remote.new_cell, ()
         if isinstance(value, property):
             return property, (value.fget, value.fset, value.fdel)
         if isinstance(value, classmethod | staticmethod | cached_property):
@@ -136,7 +138,7 @@ class Pickler(pickle.Pickler):
         if _modules.is_own(module):
             if owner := _owner(function):
                 return getattr, (owner, function.__name__)
-            return self._defined(function, _source.of_function(function), {})
+            return self._defined(function, _source.of_function(function), None)
         if original := _decorated_by_others(function):
             return self._decorated(original)
         self.needs.note(module, function.__qualname__)
@@ -151,14 +153,18 @@ class Pickler(pickle.Pickler):
         uses = self._used(before, [original.__globals__, _free(original)], definition, original.__qualname__)
         return self._defined(original, definition, uses)
 
-    def _defined(self, function: FunctionType, definition: Definition, before: dict[str, Any]) -> Any:
+    def _defined(self, function: FunctionType, definition: Definition, before: dict[str, Any] | None) -> Any:
+        """`before` are the variables of the decorators, if the definition has them."""
         user = f"{function.__qualname__}()"
         if function.__code__.co_flags & _ASYNCHRONOUS:
             raise CannotTravel(f"{user} is asynchronous: use a regular function")
         uses = self._used(_names.globals_of(function.__code__), [function.__globals__], definition, user)
         free = function.__code__.co_freevars
-        arguments = (self._source(definition), definition.name, _module_of(function), free, before)
-        return _remote.define, arguments, _state(function, uses), None, None, _remote.complete
+        common = self._source(definition), definition.name, _module_of(function)
+        make: tuple[Any, ...] = _remote.define, (*common, free, before or {})
+        if before is None and function.__closure__:
+            make = _remote.define_closure, (*common, dict(zip(free, function.__closure__, strict=True)))
+        return *make, _state(function, uses), None, None, _remote.complete
 
     def _class(self, kind: type) -> Any:
         if kind not in self.classes:

@@ -112,6 +112,19 @@ def define(source: Source, name: str, module: str, free: Sequence[str], uses: di
     return _evaluate(source, name, home(module), free)
 
 
+def define_closure(source: Source, name: str, module: str, cells: dict[str, types.CellType]) -> Any:
+    """The same for an inner function, whose variables other functions may share."""
+    made = _evaluate(source, name, home(module), list(cells))
+    own = zip(made.__code__.co_freevars, made.__closure__ or (), strict=True)
+    closure = tuple(cells.get(variable, cell) for variable, cell in own)
+    return types.FunctionType(made.__code__, made.__globals__, closure=closure)
+
+
+def new_cell() -> types.CellType:
+    """A variable of a closure, which `complete` fills."""
+    return types.CellType()
+
+
 def define_in_library(source: Source, name: str, module: str, free: Sequence[str]) -> Any:
     """The same for a lambda or inner function of an installed package."""
     return _evaluate(source, name, importlib.import_module(module), free)
