@@ -9,7 +9,10 @@ import http
 import json
 import logging
 import math
+import os
 import random
+import shutil
+import subprocess
 import sys
 import threading
 import traceback
@@ -17,10 +20,11 @@ import typing
 import warnings
 import xml.dom.minidom
 from concurrent.futures.process import BrokenProcessPool
+from pathlib import Path
 from random import random as draw
 
 import pytest
-from values import Mood, Pair, Plain, Point, generated, same
+from values import Mood, Pair, Plain, Point, check_round_trips, same
 
 from cluster_client import CannotTravel, ClusterExecutor, RemoteError
 
@@ -32,9 +36,35 @@ def echo(value):
 
 
 def test_random_nested_values_come_back_as_they_were_sent(pool):
-    values = [generated(random.Random(seed)) for seed in range(600)]
-    for seed, (sent, back) in enumerate(zip(values, pool.map(echo, values, chunksize=25), strict=True)):
-        assert same(back, sent), (seed, sent, back)
+    check_round_trips(pool)
+
+
+@pytest.mark.parametrize("version", ["3.10", "3.14"])
+def test_the_same_from_the_oldest_and_the_newest_python(account, version):
+    python = shutil.which(f"python{version}")
+    if python is None or subprocess.run([python, "-V"], capture_output=True, check=False).returncode:
+        pytest.skip(f"python{version} is not on the PATH")
+    tests = Path(__file__).parent
+    environment = {
+        **os.environ,
+        "CLUSTER_HOST": account["url"],
+        "CLIENT_API_KEY": account["key"],
+        "PYTHONPATH": os.pathsep.join((str(tests), str(tests.parent / "src"))),
+    }
+    code = "import cluster_client, values; values.check_round_trips(cluster_client.ClusterExecutor())"
+    subprocess.run([python, "-c", code], env=environment, check=True)
+
+
+def test_equal_definitions_stay_loaded_and_others_do_not_see_their_variables(state, monkeypatch):
+    def count():
+        STARTS.append(0)
+        return len(STARTS)
+
+    with ClusterExecutor() as pool:
+        assert [pool.submit(count).result() for _ in range(2)] == [1, 2]
+        assert pool.submit(lambda: STARTS).result() == []
+        monkeypatch.setitem(globals(), "STARTS", [0] * 10)
+        assert pool.submit(count).result() == 11
 
 
 def made(number):

@@ -9,6 +9,7 @@ import enum
 import fractions
 import math
 import pathlib
+import random
 import struct
 import types
 import uuid
@@ -135,6 +136,13 @@ def generated(rng, depth=4):
         lambda: Refusal("no", some()),
     ]
     return rng.choice(makers)() if depth and rng.random() < 0.8 else _key(rng, 2)
+
+
+def check_round_trips(pool):
+    """Sends random values to devices and back."""
+    values = [generated(random.Random(seed)) for seed in range(600)]
+    for seed, (sent, back) in enumerate(zip(values, pool.map(lambda it: it, values, chunksize=25), strict=True)):
+        assert same(back, sent), (seed, sent, back)
 
 
 def same(a, b):

@@ -25,7 +25,9 @@ pub(crate) fn ensure() -> Result<()> {
     }
     let environment = python_client_folder(&tools::target_dir()?);
     let own = ["--editable", ".[test]"];
-    tools::ensure_python_program(&environment, "pytest", &own, &folder("python")).map(drop)
+    // nbclient's program, which environments from before the notebook tests lack.
+    let program = "jupyter-execute";
+    tools::ensure_python_program(&environment, program, &own, &folder("python")).map(drop)
 }
 
 /// Runs their linters and type checkers.
