@@ -1,4 +1,4 @@
-//! Test dependencies and linters of the Python and JavaScript clients.
+//! Test dependencies and linters of the Python and JavaScript clients, and of the worker's scripts.
 
 use std::path::{Path, PathBuf};
 use std::process::Command;
@@ -13,15 +13,16 @@ use crate::tools;
 /// # Errors
 /// Node, npm or Python is missing, or a registry does not answer.
 pub(crate) fn ensure() -> Result<()> {
-    let javascript = folder("js");
     ensure!(
         tools::ensure_npm()?,
         "the JavaScript client needs npm: install it"
     );
-    if !javascript.join("node_modules/.package-lock.json").exists() {
-        let mut npm = Command::new("npm");
-        npm.args(["ci", "--ignore-scripts", "--no-audit", "--no-fund"]);
-        tools::run(npm.current_dir(&javascript))?;
+    for package in [folder("js"), worker_scripts()] {
+        if !package.join("node_modules/.package-lock.json").exists() {
+            let mut npm = Command::new("npm");
+            npm.args(["ci", "--ignore-scripts", "--no-audit", "--no-fund"]);
+            tools::run(npm.current_dir(&package))?;
+        }
     }
     let environment = python_client_folder(&tools::target_dir()?);
     let own = ["--editable", ".[test]"];
@@ -30,13 +31,17 @@ pub(crate) fn ensure() -> Result<()> {
     tools::ensure_python_program(&environment, program, &own, &folder("python")).map(drop)
 }
 
-/// Runs their linters and type checkers.
+/// Runs their linters and type checkers, and the unit tests of the worker's scripts.
 ///
 /// # Errors
 /// They find something.
 pub(crate) fn lint() -> Result<()> {
     let mut npm = Command::new("npm");
     tools::run(npm.args(["run", "lint"]).current_dir(folder("js")))?;
+    for script in ["lint", "types", "test"] {
+        let mut npm = Command::new("npm");
+        tools::run(npm.args(["run", script]).current_dir(worker_scripts()))?;
+    }
     // The scripts of the client page have types in their comments.
     let mut types = Command::new(folder("js").join("node_modules/.bin/tsc"));
     tools::run(
@@ -45,12 +50,18 @@ pub(crate) fn lint() -> Result<()> {
             .current_dir(tools::root()),
     )?;
     let tools_folder = python_client_folder(&tools::target_dir()?).join("bin");
-    for (program, arguments) in [("ruff", &["check"][..]), ("mypy", &[])] {
-        let mut command = Command::new(tools_folder.join(program));
-        let command = command.args(arguments).current_dir(folder("python"));
-        tools::run(command).with_context(|| program.to_owned())?;
+    for project in [folder("python"), worker_scripts().join("languages/python")] {
+        for (program, arguments) in [("ruff", &["check", "--no-cache"][..]), ("mypy", &[])] {
+            let mut command = Command::new(tools_folder.join(program));
+            let command = command.args(arguments).current_dir(&project);
+            tools::run(command).with_context(|| program.to_owned())?;
+        }
     }
     Ok(())
+}
+
+fn worker_scripts() -> PathBuf {
+    tools::root().join("worker-wasm")
 }
 
 fn folder(client: &str) -> PathBuf {
