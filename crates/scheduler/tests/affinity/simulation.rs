@@ -334,7 +334,7 @@ fn outline(index: usize, spec: &JobSpec) -> JobOutline {
         reducer_state: reducer.initial(),
         reducer: Some(reducer),
         policy: Policy {
-            priority: Priority::new(spec.priority.into()).expect("in range"),
+            priority: Priority::new(spec.priority).expect("in range"),
             ..Policy::default()
         },
         redundancy: Default::default(),
