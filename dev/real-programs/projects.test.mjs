@@ -58,6 +58,13 @@ test('CommonJS, function bodies, Node built-ins and large bundles run', async ()
   assert.match(await failureOf('run', 'reads.js'), /fs\/promises\.readFile is part of Node\.js.*\(reads\.js:2:/);
 });
 
+test("a library's Buffer is returned as bytes", async () => {
+  write('buffer.js', `
+    class Buffer extends Uint8Array { toJSON() { return { type: 'Buffer', data: [...this] } } }
+    return [Buffer.of(0, 1, 250).subarray(1), { type: 'Buffer', data: [1] }];`);
+  assert.deepEqual(await run('buffer.js'), [{ $bytes: 'Afo=' }, { type: 'Buffer', data: [1] }]);
+});
+
 test('errors name the file and line of the source', async () => {
   write('lib/check it.ts', 'interface Row { n: number }\n\nexport function check(row: Row) {\n  throw new RangeError("bad " + row.n);\n}');
   write('throws.ts', "import { check } from './lib/check it';\n\nexport default (row) => [check(row ?? { n: 0 })];");

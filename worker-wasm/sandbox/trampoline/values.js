@@ -180,7 +180,10 @@ function written(name, value) {
   const isText = type === 'string';
   if ((isText || value === null) && kindOf(this[name]) === '[object Date]') change('Date', isText ? 'a text' : 'null');
   if (type !== 'object' || value === null) return value;
-  const shape = shapeOf(value, name);
+  // Likewise Node's Buffer, which is a Uint8Array.
+  const isNodeBuffer = job.isProgram && getOwnPropertyDescriptor(value, 'type')?.value === 'Buffer'
+    && kindOf(this[name]) === '[object Uint8Array]';
+  const shape = shapeOf(isNodeBuffer ? this[name] : value, name);
   depth += 1;
   holders[depth] = shape;
   names[depth] = name;
