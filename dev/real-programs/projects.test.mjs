@@ -105,6 +105,17 @@ test('fetch, import() and Worker reach the files of the job', async () => {
   assert.deepEqual(await run('web.js', '--file', 'data'), expected);
 });
 
+test('each job of a session gets its own files', async () => {
+  write('shared.js', "globalThis.jobs = (globalThis.jobs ?? 0) + 1; return [jobs, (await fetch('a.txt')).status];");
+  const seen = [];
+  for (const hasFile of [true, false, true, false, true, false]) {
+    const [jobs, status] = await run('shared.js', '--session', 'web', ...(hasFile ? ['--file', write('a.txt', 'a')] : []));
+    assert.equal(status, hasFile ? 200 : 404);
+    seen.push(jobs);
+  }
+  assert.ok(Math.max(...seen) > 1, 'no executor was shared');
+});
+
 test("the user's own files are never discovered", async () => {
   write('private.txt', 'secret');
   write('asks.js', `export { encode } from '@jsquash/jpeg';

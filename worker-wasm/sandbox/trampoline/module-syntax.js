@@ -34,7 +34,7 @@ function scanSource(code) {
   let closedCall = -1;
   for (let end = 0; end < code.length;) {
     TOKEN.lastIndex = end;
-    let text = TOKEN.exec(code)?.[1] ?? '';
+    let text = match(TOKEN, code)?.[1] ?? '';
     end = TOKEN.lastIndex;
     const at = end - text.length;
     // `import() {` defines a method.
