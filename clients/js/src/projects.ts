@@ -3,6 +3,7 @@
 import { openFile, serverOfPage, variable } from './platform.js';
 import { type Files, bytesOf, isPath } from './programs.js';
 import { encode } from './values.js';
+import { throwIfAborted } from './waiting.js';
 
 const TYPESCRIPT = /\.[cm]?ts$/i;
 const JAVASCRIPT = /\.[cm]?js$/i;
@@ -64,7 +65,7 @@ export async function bundled<Given extends Options>(
     if (bundle === undefined) {
       // Without the command, a self-contained program still runs.
       if (!TYPESCRIPT.test(entry) && !IMPORT_STATEMENT.test(await fs.readFile(entry, 'utf8'))) return [program, given];
-      throw new TypeError(`${entry} needs bundling: install the cluster command, or set CLUSTER_BIN to its path`);
+      throw new TypeError(`${entry} needs bundling: install or upgrade the cluster command, or set CLUSTER_BIN to its path`);
     }
     const files: Record<string, Uint8Array> = {};
     for (const [name, file] of Object.entries(bundle.files)) files[name] = await fs.readFile(file);
@@ -75,19 +76,24 @@ export async function bundled<Given extends Options>(
   }
 }
 
-/** Resolves with `undefined` if the command is not installed. */
+/** Resolves with `undefined` if the command is missing, too old, or another program of that name, such as Graphviz's. */
 async function runCommand(args: string[], server: Record<string, string>, signal?: AbortSignal): Promise<Bundle | undefined> {
   const { execFile } = await builtin<typeof import('node:child_process')>('child_process');
-  const options = { env: { ...process.env, ...server }, maxBuffer: 64 << 20, ...(signal === undefined ? {} : { signal }) };
-  return new Promise((resolve, reject) => {
-    execFile(variable('CLUSTER_BIN') ?? 'cluster', args, options, (error, stdout, stderr) => {
-      if (error === null) {
-        process.stderr.write(stderr);
-        resolve(JSON.parse(stdout) as Bundle);
-      } else if (error.code === 'ENOENT') resolve(undefined);
-      else reject(signal?.aborted === true ? (signal.reason as Error) : new Error(stderr.trim() || error.message));
+  const run = (given: string[], variables: object): Promise<{ error: Error | null; stdout: string; stderr: string }> =>
+    new Promise((resolve) => {
+      const options = { env: { ...process.env, ...variables }, maxBuffer: 64 << 20, ...(signal === undefined ? {} : { signal }) };
+      execFile(variable('CLUSTER_BIN') ?? 'cluster', given, options, (error, stdout, stderr) => {
+        resolve({ error, stdout, stderr });
+      }).stdin?.end();
     });
-  });
+  const help = await run(['bundle', '--help'], {});
+  throwIfAborted(signal);
+  if (!help.stdout.includes('cluster bundle')) return undefined;
+  const { error, stdout, stderr } = await run(args, server);
+  throwIfAborted(signal);
+  if (error !== null) throw new Error(stderr.trim() || error.message);
+  process.stderr.write(stderr);
+  return JSON.parse(stdout) as Bundle;
 }
 
 /** The name is computed, so that bundlers do not look for it when they build for browsers. */
