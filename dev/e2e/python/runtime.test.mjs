@@ -34,11 +34,13 @@ test('a top level that draws random numbers runs again for another seed', async 
   assert.equal(await draw(2), 0.9560342718892494);
 });
 
-test('unseeded top-level generators follow the job only where results are compared', async (t) => {
-  t.mock.method(Math, 'random', () => 0.5);
+test('unseeded top-level generators follow the seed only in repeatable jobs', async (t) => {
+  const random = t.mock.method(Math, 'random', () => 0.5);
   const code = 'import os\nx = os.urandom(8).hex()\ndef run(): return x';
-  assert.equal(await call(job(code, { isChecked: true })), '80'.repeat(8));
+  assert.equal(await call(job(code, { isRepeatable: true })), '80'.repeat(8));
   assert.notEqual(await call(job(`${code}\n`)), '80'.repeat(8));
+  random.mock.mockImplementation(() => 0.25);
+  assert.equal(await call(job(code, { isRepeatable: true, seed: 2 })), '40'.repeat(8));
 });
 
 test('files and sibling modules belong to their job', async () => {
@@ -115,16 +117,17 @@ test('wheels are installed by their scheme, and uploaded ones are never compiled
     ':wheels/own.whl': wheel({
       'own/__init__.py': 'print("own")\nfrom . import (\n  used as alias,  # comment\n)',
       'own/used.py': 'n = 1',
-      'own/unused.py': '',
+      'own/named.py': '',
+      ...Object.fromEntries(Array.from({ length: 30 }, (_, number) => [`own/unused${number}.py`, ''])),
     }),
     [uploaded]: wheel({ 'x-1.data/purelib/pure.py': 'print("pure")', 'x.pth': 'extra', 'extra/more.py': '', 'own/used.py': 'n = 2' }),
   };
-  const loaded = job('def run():\n  import own, pure, more\n  return own.alias.n', { files });
+  const loaded = job('def run():\n  import own, pure, more\n  from own import named  # unused1\n  return own.alias.n', { files });
   const cold = await startExecutor();
   const cache = await cold.runtime.preload(loaded);
   assert.deepEqual(Object.keys(cache), [':wheels/own.whl']);
   const index = JSON.parse(Buffer.from(cache[':wheels/own.whl']).toString('latin1').split('\n')[1]);
-  assert.deepEqual(index.map(([path]) => path), ['own/__init__.py', 'own/used.py']);
+  assert.deepEqual(index.map(([path]) => path), ['own/__init__.py', 'own/named.py', 'own/used.py']);
   assert.deepEqual(cold.lines, []);
   await cold.runtime.load(loaded);
   assert.deepEqual(cold.lines, ['own', 'pure']);

@@ -11,8 +11,11 @@ from .imports import SITE, imported_by, with_parents
 
 # A hash-based file that is not checked against its source (PEP 552).
 _HEADER = importlib.util.MAGIC_NUMBER + (1).to_bytes(4, 'little') + bytes(8)
-# Top-level blocks whose imports do not run with the module.
-_DEFERRED = re.compile(r'\n(?:def |class |if (?:\w+\.)?TYPE_CHECKING|if __name__).*(?:\n(?:[ \t)].*|(?=\n)))*')
+# Blocks whose imports do not run with the module.
+_DEFERRED = re.compile(r'\n( *+)(?:def |if (?:\w+\.)?TYPE_CHECKING|if __name__).*+(?:\n\1[ )].*+|\n(?=\n))*+')
+# SciPy's and scikit-learn's copies of this module load all of NumPy's lazy submodules, without an import statement.
+_CLONES_NUMPY = 'array_api_compat.numpy'
+_LAZY_NUMPY = [f'numpy.{name}' for name in ('char', 'ctypeslib', 'f2py', 'fft', 'random', 'rec', 'strings', 'testing')]
 
 
 def compile_reachable(names: Iterable[str], sources: Iterable[str]) -> str:
@@ -40,4 +43,6 @@ def compile_reachable(names: Iterable[str], sources: Iterable[str]) -> str:
             compiled.append(path)
             package = path.rpartition('/')[0].replace('/', '.')
             pending += imported_by(_DEFERRED.sub('', source.decode(errors='replace')), package)
+            if name.endswith(_CLONES_NUMPY):
+                pending += [*_LAZY_NUMPY, f'{name}.fft']
     return '\n'.join(compiled)

@@ -8,6 +8,7 @@
 import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 import { brotliCompressSync, constants } from 'node:zlib';
+import { FASTER_LINKING } from './linking.mjs';
 
 const [folder, quality] = process.argv.slice(2);
 const read = (name) => readFileSync(join(resolve(folder), 'node_modules/pyodide', name));
@@ -21,9 +22,13 @@ function replaceOnce(text, from, to) {
 // `new Function` takes no module.
 function factory() {
   const text = read('pyodide.asm.mjs').toString().replaceAll('import.meta.url', '""');
-  return replaceOnce(text, 'export default', 'return');
+  return [['export default', 'return'], ...FASTER_LINKING].reduce((all, [from, to]) => replaceOnce(all, from, to), text);
 }
 
+// The server has this copy built in.
+if (!here('pyodide-lock.json').equals(read('pyodide-lock.json'))) {
+  throw new Error(`pyodide-lock.json is out of date: copy it from ${join(folder, 'node_modules/pyodide')}`);
+}
 const { info } = JSON.parse(read('pyodide-lock.json'));
 const modules = readdirSync(new URL('.', import.meta.url)).filter((name) => name.endsWith('.py')).sort();
 const files = {

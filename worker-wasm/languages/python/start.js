@@ -26,8 +26,8 @@ async function startPython(files, options, randomByte = () => Math.random() * 25
     createPyodideModule: evaluate('pyodide.asm.js'),
     indexURL: '/',
     lockFileContents: JSON.parse(textOf('lock.json')),
-    // Else sets of texts have another order in each executor.
-    env: { PYTHONHASHSEED: '0' },
+    // Else sets of texts have another order in each executor, and Matplotlib looks for a web page.
+    env: { PYTHONHASHSEED: '0', MPLBACKEND: 'Agg' },
     ...options,
   });
   if (!options._loadSnapshot) {

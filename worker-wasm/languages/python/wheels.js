@@ -10,6 +10,8 @@
 const WHEEL_PREFIX = ':wheels/';
 const UPLOADED_WHEEL = /^:wheels\/[0-9a-f]{64}\.whl$/;
 const WHEEL_SCHEME = /^[^/]+\.data\/([^/]+)\//;
+/** Wheels with at most this many modules are compiled whole, since extension modules import them unseen. */
+const SMALL_WHEEL = 25;
 const NEWLINE = 10;
 
 class Wheels {
@@ -43,12 +45,14 @@ class Wheels {
       if (name.startsWith(WHEEL_PREFIX) && !UPLOADED_WHEEL.test(name)) this.add(name, files[name]);
     }
     const missing = [...this.owners].filter(([path, wheel]) => !this.bytecode.get(wheel)?.has(path)).map(([path]) => path);
-    // The job's words only select among the wheels' own module names, so Python sees nothing that the job wrote.
-    const words = new Set(text.match(/\w+/g));
-    const names = missing
-      .map((path) => path.replace(/(\/__init__)?\.py$/, '').split('/'))
-      .filter((parts) => parts.length === 1 || parts.every((part) => words.has(part)))
-      .map((parts) => parts.join('.'));
+    // The job's names only select among the wheels' own module names, so Python sees nothing that the job wrote.
+    const mentioned = namesIn(text);
+    const owners = [...this.owners.values()];
+    const small = [...this.bytecode.keys()].filter((wheel) => owners.filter((it) => it === wheel).length <= SMALL_WHEEL);
+    const names = missing.flatMap((path) => {
+      const name = path.replace(/(\/__init__)?\.py$/, '').replaceAll('/', '.');
+      return !name.includes('.') || mentioned.has(name) || small.includes(this.owners.get(path) ?? '') ? [name] : [];
+    });
     if (names.length === 0) return undefined;
     /** @type {string} */
     const compiled = this.python.pyimport('_cluster.bytecode').compile_reachable(names, missing);
@@ -103,6 +107,22 @@ class Wheels {
     this.archiveBytes += archive.length;
     this.needsRefresh = true;
   }
+}
+
+/**
+ * The dotted names in a text with their parents, and `a.b` for `from a import b`.
+ * @param {string} text
+ */
+function namesIn(text) {
+  const MAX_DEPTH = 8;
+  /** @type {string[]} */
+  const names = text.match(/[\w.]+/g) ?? [];
+  for (const [, origin, members] of text.matchAll(/\bfrom +([\w.]+) +import +(\([^()]*\)|[\w, ]+)/g)) {
+    for (const member of members.match(/\w+/g) ?? []) names.push(`${origin}.${member}`);
+  }
+  // NumPy's submodules are used as attributes of its usual alias.
+  const split = names.map((name) => name.replace(/^np\./, 'numpy.').split('.', MAX_DEPTH));
+  return new Set(split.flatMap((parts) => parts.map((_, last) => parts.slice(0, last + 1).join('.'))));
 }
 
 /** @param {string} source */

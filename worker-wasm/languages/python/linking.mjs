@@ -1,0 +1,31 @@
+// @ts-check
+// This file changes Emscripten's dynamic linker in Pyodide, and is under Pyodide's licence: MPL 2.0.
+//
+// scikit-learn loads 144 shared libraries, and the linker's work for each grew with all that were loaded before.
+
+/** Pairs of a text that occurs once in `pyodide.asm.mjs` and its replacement. */
+export const FASTER_LINKING = [
+  // Look for undefined symbols only among the entries that imports have created since the last library.
+  ['var GOT={};', 'var GOT={};var unresolvedGOT=new Map,exportedFunctions=new Map;'],
+  [
+    'mutable:true},-1)}if(!weakImports',
+    'mutable:true},-1);var exported=exportedFunctions.get(symName);'
+      + 'if(exported)rtn.value=addFunction(exported);else unresolvedGOT.set(symName,rtn)}if(!weakImports',
+  ],
+  [
+    'of Object.entries(GOT)){if(entry.value==-1){',
+    'of unresolvedGOT){if(entry.value!=-1){unresolvedGOT.delete(symName)}else{',
+  ],
+  // Give an exported function a table slot only when a library imports its address. Every instance copies the table.
+  [
+    'var value=exports[symName];var existingEntry=',
+    'var value=exports[symName];if(!replace&&!GOT[symName]){if(exportedFunctions.has(symName))continue;'
+      + 'if(typeof value=="function"){exportedFunctions.set(symName,value);continue}}var existingEntry=',
+  ],
+  // Each exported global is probed by provoking an exception, whose stack trace is the expensive part.
+  [
+    'for(var e in exports){relocated[e]=relocateExport(e,exports[e])}',
+    'var limit=Error.stackTraceLimit;Error.stackTraceLimit=0;'
+      + 'for(var e in exports){relocated[e]=relocateExport(e,exports[e])}Error.stackTraceLimit=limit;',
+  ],
+];
