@@ -36,12 +36,12 @@ export function wheels(...names) {
 
 /**
  * @param {string} code
- * @param {{ files?: Contents, args?: unknown, seed?: number, hasItems?: boolean, isChecked?: boolean }} options
+ * @param {{ files?: Contents, args?: unknown, seed?: number, hasItems?: boolean, isRepeatable?: boolean }} options
  */
-export function job(code, { files: contents = {}, args = {}, seed = 1, hasItems = false, isChecked = false } = {}) {
+export function job(code, { files: contents = {}, args = {}, seed = 1, hasItems = false, isRepeatable = false } = {}) {
   const files = filesOf(contents);
   const filesKey = Object.entries(files).map(([name, file]) => name + file.hash).join();
-  return { code, args: JSON.stringify(args), seed, hasItems, isChecked, files, filesKey };
+  return { code, args: JSON.stringify(args), seed, hasItems, isRepeatable, files, filesKey };
 }
 
 /** @param {Record<string, Uint8Array>} cache the device's bytecode */

@@ -15,7 +15,7 @@
  * @property {string} args JSON text
  * @property {number} seed
  * @property {boolean} hasItems
- * @property {boolean} [isChecked] results are compared between devices
+ * @property {boolean} [isRepeatable] all random numbers must follow from the seed
  * @property {JobFiles} files
  * @property {unknown} filesKey
  */
@@ -83,6 +83,7 @@ class Interpreter {
       loaded = { code, hasItems, fileSet, program: this.start(code, hasItems, args, seed) };
     }
     this.programs.unshift(loaded);
+    return loaded.program;
   }
 
   /**
@@ -144,9 +145,14 @@ class Interpreter {
  */
 async function createRuntime(boot, host) {
   // A generator that the top level creates without a seed must differ between executors, or each of them would repeat
-  // the others' samples. So `os.urandom` is not seeded during loading, except where results have to agree.
+  // the others' samples. So `os.urandom` is not seeded during loading, unless the job must be repeatable.
   let isUnseeded = false;
-  const randomByte = () => (isUnseeded ? crypto.getRandomValues(new Uint8Array(1))[0] : Math.random() * 256);
+  let seededBytes = 0;
+  const randomByte = () => {
+    if (isUnseeded) return crypto.getRandomValues(new Uint8Array(1))[0];
+    seededBytes += 1;
+    return Math.random() * 256;
+  };
   /** @type {Interpreter | undefined} Absent after a fatal error, such as an overflow of the native stack. */
   let current = new Interpreter(await boot(randomByte), host);
 
@@ -169,9 +175,11 @@ async function createRuntime(boot, host) {
     async load(job) {
       const interpreter = current ?? new Interpreter(await boot(randomByte), host);
       current = undefined;
-      isUnseeded = !job.isChecked;
+      isUnseeded = !job.isRepeatable;
+      seededBytes = 0;
       try {
-        interpreter.load(job);
+        const program = interpreter.load(job);
+        if (seededBytes > 0) program.depends_on_seed = true;
       } catch (error) {
         return () => {
           throw error;

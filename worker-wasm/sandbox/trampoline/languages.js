@@ -36,7 +36,8 @@ async function startRuntime(shared, mayCache) {
 
 async function loadForeign(hasItems, isFirst) {
   const { code, args, seed } = job;
-  const shared = { code, args, seed, hasItems, files, filesKey: job.fileList ?? '' };
+  const isRepeatable = job.hidesTime || (!hasItems && job.totalShards <= 1);
+  const shared = { code, args, seed, hasItems, isRepeatable, files, filesKey: job.fileList ?? '' };
   const isBroken = foreign === null;
   foreign = null;
   try {
