@@ -7,7 +7,6 @@ pub(crate) mod updates;
 use std::collections::HashSet;
 use std::net::SocketAddr;
 use std::ops::Deref;
-use std::path::PathBuf;
 use std::sync::{Arc, LazyLock, Mutex};
 
 use axum::body::Bytes;
@@ -35,6 +34,7 @@ use crate::limits::{Limits, Streams};
 use crate::net::hsts::Hsts;
 use crate::net::proxy;
 use crate::net::proxy::{Authority, Caller, ProxyTrust};
+use crate::packages::Packages;
 use crate::telemetry::metrics::Metrics;
 
 /// Handles and settings that requests need; cheap to clone.
@@ -100,8 +100,7 @@ pub(crate) struct AppParts {
     pub pages: Arc<Pages>,
     /// Rendered on the first request for it.
     pub api_docs: LazyLock<ApiDocs, Box<dyn FnOnce() -> ApiDocs + Send>>,
-    /// Directory of the operator's Python wheels.
-    pub wheels: PathBuf,
+    pub packages: Packages,
 }
 
 /// The API reference, as an OpenAPI document and as HTML.

@@ -15,6 +15,7 @@ mod gateway;
 mod http;
 mod limits;
 mod net;
+mod packages;
 pub mod secrets;
 mod server;
 mod settings;

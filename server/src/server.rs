@@ -47,6 +47,7 @@ use crate::http::listener;
 use crate::http::pages::Pages;
 use crate::limits::Limits;
 use crate::net::reach;
+use crate::packages::{LockError, Packages};
 use crate::secrets::settings::SecretSettings;
 use crate::secrets::signing_key::{SigningKey, SigningKeyError};
 use crate::settings::Secret;
@@ -72,6 +73,9 @@ pub enum StartError {
         "JOB_SIGNING_PRIVATE_KEY_B64_PREVIOUS and JOB_SIGNING_PUBLIC_KEY_B64_PREVIOUS are not a key pair; set them to the former values of the two settings without _PREVIOUS, or remove both"
     )]
     PreviousKey,
+    /// The lock file of Python packages is unusable.
+    #[error(transparent)]
+    PackageLock(#[from] LockError),
     /// No database.
     #[error(transparent)]
     Store(#[from] OpenError),
@@ -164,6 +168,7 @@ impl Server {
         let previous = previous_key(&config.secrets, &key).map_err(|_| StartError::PreviousKey)?;
         let (previous, announcement) = previous.unzip();
         let previous = previous.map(|key| key.public().clone());
+        let packages = Packages::new(&config.packages, &config.store.data_dir)?;
         let presence = Presence::default();
         let (store, clock) = open_store(&config.store, presence.is_here()).await?;
         let mut starting = JoinSet::new();
@@ -307,7 +312,7 @@ impl Server {
             metrics_path: config.monitor.path,
             metrics_token,
             pages: Arc::new(pages),
-            wheels: config.store.data_dir.join("wheels"),
+            packages,
             api_docs: {
                 let base_path = config.edge.base_path.clone();
                 std::sync::LazyLock::new(Box::new(move || openapi::render(&base_path)))

@@ -324,6 +324,14 @@ impl Client {
         self.get("/api/workers")
     }
 
+    /// The Python packages that the server offers (`PackageList`).
+    ///
+    /// # Errors
+    /// [`CallError`]
+    pub fn packages<T: DeserializeOwned>(&self) -> Result<T, CallError> {
+        self.get("/api/packages")
+    }
+
     /// Tells a worker something (`WorkerOrdered`).
     ///
     /// # Errors

@@ -35,4 +35,4 @@ pub use host::{Host, HostError};
 pub use http::Http;
 pub use proxy::{Proxy, Tunnel};
 pub use results::Line;
-pub use trust::{tls, tls_with_anybody};
+pub use trust::{roots, tls, tls_with_anybody};

@@ -19,8 +19,8 @@ fn of_machine() -> Option<Arc<Verifier>> {
     KNOWN.get_or_init(read).clone()
 }
 
-/// As the library for HTTP takes them.
-pub(crate) fn roots() -> RootCerts {
+/// The trusted certificate authorities, as `ureq` takes them.
+pub fn roots() -> RootCerts {
     match of_machine() {
         Some(_) => RootCerts::PlatformVerifier,
         None => RootCerts::WebPki,

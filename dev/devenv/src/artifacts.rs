@@ -98,6 +98,21 @@ pub fn python_client_folder(target: &Path) -> PathBuf {
     target.join("python-client")
 }
 
+/// The directory in `target` for Pyodide's scientific wheels and their lock file.
+pub fn python_wheels_folder(target: &Path) -> PathBuf {
+    target.join("python-wheels")
+}
+
+/// That directory, as `cargo xtask test` fills it.
+///
+/// # Errors
+/// The wheels have not been fetched.
+pub fn python_wheels() -> Result<PathBuf> {
+    let folder = python_wheels_folder(&target_dir()?);
+    existing(folder.join("pyodide-lock.json"), "cargo xtask test")?;
+    Ok(folder)
+}
+
 /// The Python environment with Dask, which a benchmark compares with.
 pub fn dask_folder(target: &Path) -> PathBuf {
     target.join("dask")

@@ -101,6 +101,7 @@ impl ServerSetup {
             .env("PORT", self.port.to_string())
             .env("DATA_DIR", &self.data_dir)
             .env("CLIENT_API_KEY", &self.key)
+            .env("PYTHON_PACKAGES_URL", "off")
             .envs(self.variables.iter().map(|(name, value)| (name, value)))
             .args(&self.arguments)
             .current_dir(&self.data_dir)

@@ -1,224 +1,143 @@
 //! Python packages: the list of available ones, and the resolution of a job's wheels.
 
-pub(crate) mod wheels;
-
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::fs::File;
-use std::io::{self, Read};
-use std::path::Path;
+use std::io;
+use std::path::PathBuf;
 use std::sync::Arc;
 
 use axum::Json;
 use axum::extract::State;
-use sha2::{Digest, Sha256};
-use shared::api::{PackageList, PackageView};
+use futures_util::future::try_join_all;
+use shared::api::{FileStored, PackageList};
 use shared::ids::Digest32;
-use shared::job::Package;
+use shared::job::{Found, Package};
 use store::blobs::{BlobError, FileDraft};
 
 use crate::api::extract::ApiClient;
-use crate::api::packages::wheels::{Sent, Wheel, normalised};
 use crate::app::App;
 use crate::http::problem::ApiError;
+use crate::packages::catalog::{Catalog, Source, Wheel};
+use crate::packages::requirement::Requirement;
+use crate::packages::wheels::{self, Metadata};
 
-/// Bytes of a wheel that are read at a time.
-const BUFFER_BYTES: usize = 1 << 16;
-/// Maximum packages named in an error.
-const MAX_MISSING: usize = 20;
+/// Well below the length of the database's write queue.
+const WHEELS_AT_ONCE: usize = 32;
 
 /// `GET /api/packages`
 pub(crate) async fn list(
     State(app): State<App>,
     _: ApiClient,
 ) -> Result<Json<PackageList>, ApiError> {
-    let wheels = read(&app).await?;
-    let packages = wheels.into_iter().map(|(name, wheel)| PackageView {
-        name,
-        version: wheel.version,
-    });
-    Ok(Json(PackageList {
-        packages: packages.collect(),
-    }))
+    let packages = scan(&app).await?.views();
+    Ok(Json(PackageList { packages }))
 }
 
-async fn read(app: &App) -> Result<BTreeMap<String, Wheel>, ApiError> {
-    let directory = app.wheels.clone();
-    let wheels = tokio::task::spawn_blocking(move || wheels::read_directory(&directory)).await;
-    wheels.map_err(|_| ApiError::Internal)
+async fn scan(app: &App) -> Result<Arc<Catalog>, ApiError> {
+    let directory = Arc::clone(&app.packages.directory);
+    let catalog = tokio::task::spawn_blocking(move || directory.scan()).await;
+    catalog.map_err(|_| ApiError::Internal)
 }
 
-/// A job's wheels by file name: the uploaded ones, and the server's own with their dependencies.
+/// Adds a job's wheels to `found`: the uploaded ones, and the server's own with their dependencies.
 pub(super) async fn find(
     app: &App,
     client: &ApiClient,
     packages: &[Package],
-) -> Result<BTreeMap<String, Digest32>, ApiError> {
-    let mut found = BTreeMap::new();
-    let (mut names, mut sent) = (Vec::new(), Vec::new());
+    found: &mut Found,
+) -> Result<(), ApiError> {
+    let (mut requirements, mut hashes) = (Vec::new(), BTreeSet::new());
     for package in packages {
         match package {
-            Package::Named(name) => names.push(normalised(name)),
-            Package::Stored(hash) => {
-                if found.insert(format!("{hash}.whl"), *hash).is_none() {
-                    sent.push(sent_wheel(app, client, *hash).await?);
-                }
+            Package::Named(text) => {
+                requirements.extend(Requirement::parse(text).map_err(ApiError::BadRequest)?)
             }
+            Package::Stored(hash) => hashes.extend([*hash]),
         }
     }
-    if names.is_empty() && sent.iter().all(|wheel| wheel.needs.is_empty()) {
-        return Ok(found);
+    let mut uploaded = Vec::new();
+    for hash in hashes {
+        uploaded.push(uploaded_wheel(app, client, hash).await?);
+        found.packages.insert(format!("{hash}.whl"), hash);
     }
-    let wheels = read(app).await?;
-    for (name, wheel) in with_needs(names, &sent, &wheels)? {
-        found.insert(format!("{name}.whl"), keep(app, client, &wheel.path).await?);
+    if requirements.is_empty() && uploaded.iter().all(|wheel| wheel.needs.is_empty()) {
+        return Ok(());
     }
-    Ok(found)
-}
-
-async fn sent_wheel(app: &App, client: &ApiClient, hash: Digest32) -> Result<Sent, ApiError> {
-    let (storage, account) = (Arc::clone(&app.storage), client.account(app).await?);
-    let read = move || Ok(wheels::sent(storage.open_file(hash)?));
-    let wheel = app.storage.in_turn(&account, read).await?;
-    wheel.map_err(|fault| ApiError::BadRequest(format!("packages: the file {hash} {fault}.")))
-}
-
-/// The wheels with these names, and with those that they and the ones that were sent need.
-fn with_needs<'w>(
-    names: Vec<String>,
-    sent: &[Sent],
-    wheels: &'w BTreeMap<String, Wheel>,
-) -> Result<BTreeMap<String, &'w Wheel>, ApiError> {
-    // What is needed under a condition may not be needed here.
-    let needs_of = |name: &str, needs: &[(String, bool)]| -> Vec<(String, Option<String>)> {
-        let needs = needs
-            .iter()
-            .filter(|(need, is_conditional)| !is_conditional || wheels.contains_key(need));
-        let needs = needs.map(|(need, _)| (need.clone(), Some(name.to_owned())));
-        needs.collect()
+    let catalog = match app.packages.directory.recent() {
+        Some(catalog) => catalog,
+        None => scan(app).await?,
     };
-    let mut found = BTreeMap::new();
-    let mut missing = BTreeSet::new();
-    let mut open: Vec<(String, Option<String>)> = names.into_iter().map(|it| (it, None)).collect();
-    open.extend(sent.iter().flat_map(|it| needs_of(&it.name, &it.needs)));
-    let sent: BTreeSet<&str> = sent.iter().map(|it| &*it.name).collect();
-    while missing.len() < MAX_MISSING
-        && let Some((name, needed_by)) = open.pop()
-    {
-        if sent.contains(&*name) {
-            continue;
-        }
-        let Some(wheel) = wheels.get(&name) else {
-            missing.insert(needed_by.map_or_else(
-                || format!("'{name}'"),
-                |by| format!("'{name}', which '{by}' needs"),
-            ));
-            continue;
-        };
-        if found.insert(name.clone(), wheel).is_none() {
-            open.extend(needs_of(&name, &wheel.needs));
+    let wheels = catalog.resolve(&requirements, &uploaded);
+    let wheels = Vec::from_iter(wheels.map_err(ApiError::BadRequest)?.into_values().cloned());
+    // Concurrent lookups share one commit.
+    for wheels in wheels.chunks(WHEELS_AT_ONCE) {
+        let files = try_join_all(wheels.iter().map(|wheel| store_for(app, client, wheel))).await?;
+        for (wheel, FileStored { hash, bytes }) in wheels.iter().zip(files) {
+            found
+                .packages
+                .insert(format!("{}.whl", wheel.metadata.name), hash);
+            found.files.insert(hash, bytes);
         }
     }
-    if missing.is_empty() {
-        return Ok(found);
-    }
-    let missing: Vec<String> = missing.into_iter().collect();
-    let known: Vec<&str> = wheels.keys().map(String::as_str).collect();
-    Err(ApiError::BadRequest(format!(
-        "This server has no package {}; it has {}. Upload a wheel (--package FILE.whl, or POST /api/files and name \
-         its hash), or ask the operator to put it in the 'wheels' directory of DATA_DIR.",
-        missing.join(", "),
-        if known.is_empty() {
-            "none".into()
-        } else {
-            known.join(", ")
-        }
-    )))
+    Ok(())
 }
 
-/// A wheel of this server as a file of the client's, which the job then needs like any other.
-async fn keep(app: &App, client: &ApiClient, wheel: &Path) -> Result<Digest32, ApiError> {
-    let path = wheel.to_owned();
-    let hash = tokio::task::spawn_blocking(move || hash_of(&path)).await;
-    let hash = hash.map_err(|_| ApiError::Internal)?;
-    let hash = hash.map_err(BlobError::from)?;
-    if app.storage.use_file(hash, client.owner()).await?.is_some() {
-        return Ok(hash);
+async fn uploaded_wheel(
+    app: &App,
+    client: &ApiClient,
+    hash: Digest32,
+) -> Result<Arc<Metadata>, ApiError> {
+    if let Some(wheel) = app.packages.uploaded(hash) {
+        return Ok(wheel);
     }
-    let account = client.account(app).await?;
-    let (storage, path) = (Arc::clone(&app.storage), wheel.to_owned());
-    let draft = tokio::task::spawn_blocking(move || {
+    let (storage, account) = (Arc::clone(&app.storage), client.account(app).await?);
+    let read = move || Ok(wheels::usable(storage.open_file(hash)?));
+    let wheel = app.storage.in_turn(&account, read).await?;
+    let wheel = wheel
+        .map_err(|fault| ApiError::BadRequest(format!("packages: the file {hash} {fault}.")))?;
+    let wheel = Arc::new(wheel);
+    app.packages.remember_uploaded(hash, Arc::clone(&wheel));
+    Ok(wheel)
+}
+
+/// Makes a wheel of the server a file of the client, which the job then needs like any other.
+async fn store_for(app: &App, client: &ApiClient, wheel: &Wheel) -> Result<FileStored, ApiError> {
+    if let Some(hash) = wheel.hash()
+        && let Some(bytes) = app.storage.use_file(hash, client.owner()).await?
+    {
+        return Ok(FileStored { hash, bytes });
+    }
+    let path = path_of(app, wheel).await?;
+    let (storage, account) = (Arc::clone(&app.storage), client.account(app).await?);
+    let copy = move || {
         let mut draft = FileDraft::new(&storage, account)?;
         io::copy(&mut File::open(path)?, &mut draft)?;
         Ok::<_, BlobError>(draft)
-    });
-    let draft = draft.await.map_err(|_| ApiError::Internal)??;
-    // An operator may have replaced it in between.
-    let hash = draft.stored().hash;
-    let storage = Arc::clone(&app.storage);
-    storage.add_file(draft, client.owner(), None).await?;
-    Ok(hash)
+    };
+    let draft = tokio::task::spawn_blocking(copy).await;
+    let draft = draft.map_err(|_| ApiError::Internal)??;
+    let (stored, _) = Arc::clone(&app.storage)
+        .add_file(draft, client.owner(), None)
+        .await?;
+    if let Source::Directory { hash, .. } = &wheel.source {
+        hash.get_or_init(|| stored.hash);
+    }
+    Ok(stored)
 }
 
-fn hash_of(path: &Path) -> io::Result<Digest32> {
-    let mut hasher = Sha256::new();
-    let mut file = File::open(path)?;
-    let mut buffer = vec![0; BUFFER_BYTES];
-    loop {
-        match file.read(&mut buffer)? {
-            0 => return Ok(Digest32::from_bytes(hasher.finalize().into())),
-            read => hasher.update(&buffer[..read]),
-        }
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    fn wheels(needs: &[(&str, &[(&str, bool)])]) -> BTreeMap<String, Wheel> {
-        let wheel = |needs: &[(&str, bool)]| Wheel {
-            path: "x.whl".into(),
-            version: "1".into(),
-            needs: needs
-                .iter()
-                .map(|(name, is_conditional)| ((*name).into(), *is_conditional))
-                .collect(),
-        };
-        let wheels = needs.iter();
-        wheels
-            .map(|(name, needs)| ((*name).into(), wheel(needs)))
-            .collect()
-    }
-
-    #[test]
-    fn a_package_comes_with_what_it_needs_and_what_is_missing_is_named() {
-        let wheels = wheels(&[
-            ("pandas", &[("numpy", false), ("tzdata", true)]),
-            ("numpy", &[]),
-            ("broken", &[("gone", false)]),
-        ]);
-        let names = |asked: &str| {
-            with_needs(vec![asked.into()], &[], &wheels)
-                .map(|it| it.into_keys().collect::<Vec<_>>())
-        };
-        assert_eq!(names("pandas").unwrap(), ["numpy", "pandas"]);
-        let Err(ApiError::BadRequest(refusal)) = names("broken") else {
-            panic!("a refusal was expected");
-        };
-        let words = "no package 'gone', which 'broken' needs; it has broken, numpy";
-        assert!(refusal.contains(words), "{refusal}");
-        let sent = |name: &str, needs: &[&str]| Sent {
-            name: name.into(),
-            needs: needs.iter().map(|it| ((*it).into(), false)).collect(),
-        };
-        let of_sent = |sent: &[Sent]| {
-            with_needs(vec![], sent, &wheels).map(|it| it.into_keys().collect::<Vec<_>>())
-        };
-        let [ours, core] = [sent("ours", &["core", "numpy"]), sent("core", &[])];
-        assert_eq!(of_sent(&[ours.clone(), core]).unwrap(), ["numpy"]);
-        let Err(ApiError::BadRequest(refusal)) = of_sent(&[ours]) else {
-            panic!("a refusal was expected");
-        };
-        assert!(refusal.contains("'core', which 'ours' needs"), "{refusal}");
-    }
+async fn path_of(app: &App, wheel: &Wheel) -> Result<PathBuf, ApiError> {
+    let (file_name, hash) = match &wheel.source {
+        Source::Directory { path, .. } => return Ok(path.clone()),
+        Source::Lock { file_name, hash } => (file_name, *hash),
+    };
+    let mirror = app.packages.mirror.as_ref().ok_or(ApiError::Internal)?;
+    // Not a 5xx status, which clients retry without showing the cause.
+    mirror.fetch(file_name, hash).await.map_err(|error| {
+        let name = &wheel.metadata.name;
+        tracing::warn!(package = %name, "cannot download a Python package: {error:#}");
+        ApiError::BadRequest(format!(
+            "The server cannot download the package '{name}' from {error:#}. Try again, or ask the operator to check \
+             PYTHON_PACKAGES_URL or to put the wheel in the 'wheels' directory of DATA_DIR."
+        ))
+    })
 }

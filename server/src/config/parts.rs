@@ -11,6 +11,7 @@ use crate::gateway::settings::WorkerSettings;
 use crate::http::listener::settings::{HOST, ListenerSettings, PORT};
 use crate::http::pages::settings::PageSettings;
 use crate::limits::settings::LimitSettings;
+use crate::packages::settings::PackageSettings;
 use crate::secrets::settings::SecretSettings;
 use crate::settings::{Given, Group, Reader, Setting, SettingErrors};
 use crate::telemetry::logging::settings::LogSettings;
@@ -40,6 +41,7 @@ parts! {
     pages: PageSettings,
     store: StoreSettings,
     storage: StorageSettings,
+    packages: PackageSettings,
     secrets: SecretSettings,
     invites: InviteSettings,
     jobs: JobSettings,

@@ -27,6 +27,7 @@ mod metrics;
 mod migrations;
 mod operator;
 mod overwritten;
+mod packages;
 mod policy;
 mod program;
 mod readiness;

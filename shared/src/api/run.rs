@@ -50,6 +50,9 @@ pub struct PackageView {
     pub name: String,
     /// The version from its wheel.
     pub version: String,
+    /// The top-level modules that it provides.
+    #[serde(default)]
+    pub imports: Vec<String>,
 }
 
 /// A job's requirements of a device.

@@ -435,7 +435,8 @@ fn read_packages(fields: &Fields) -> Result<Vec<Package>, ProgramRequestError> {
     let packages = packages.ok_or(ProgramRequestError::Packages)?.iter();
     let package = |package: &Value| {
         let package = package.as_str().ok_or(ProgramRequestError::Packages)?;
-        let is_name = |it: u8| it.is_ascii_alphanumeric() || b"._-".contains(&it);
+        // The characters of a requirement such as `numpy>=2; os_name == 'posix'`, which the server parses.
+        let is_name = |it: u8| it.is_ascii_alphanumeric() || b"._-<>=!~*+,;()[]'\" ".contains(&it);
         match package.parse() {
             Ok(hash) => Ok(Package::Stored(hash)),
             Err(_) if package.len() <= MAX_FILE_NAME && package.bytes().all(is_name) => {

@@ -9,6 +9,7 @@ mod events;
 mod invites;
 mod keys;
 mod metrics;
+mod packages;
 mod paths;
 mod rate;
 mod results;
@@ -46,6 +47,7 @@ pub(crate) fn stages() -> Vec<Stage> {
         events::stage(),
         events::small_buffer(),
         metrics::stage(),
+        packages::stage(),
         settings::stage(),
         command_line::stage(),
     ];

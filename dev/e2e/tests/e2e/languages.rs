@@ -266,7 +266,7 @@ async fn python_is_loaded_once_and_finds_the_packages_of_its_server() -> Result<
     let packages = net.api().get("/api/packages")?.body;
     assert_eq!(
         packages,
-        json!({"packages": [{"name": "greet", "version": "1.0"}]})
+        json!({"packages": [{"name": "greet", "version": "1.0", "imports": ["greet"]}]})
     );
     let run = |packages: &[&str]| {
         let code = "import greet\ngreet.hello(6 * 7)";

@@ -75,15 +75,11 @@ pub(super) async fn submit(
 
 /// Looks up what a request names.
 async fn find(app: &App, client: &ApiClient, request: &ProgramRequest) -> Result<Found, ApiError> {
-    let mut found = Found::default();
-    found.files = file_sizes(app, client, request.hashes()).await?;
-    found.packages = packages::find(app, client, &request.packages).await?;
-    let unknown = found
-        .packages
-        .values()
-        .filter(|it| !found.files.contains_key(it));
-    let wheels = file_sizes(app, client, unknown.copied().collect()).await?;
-    found.files.extend(wheels);
+    let mut found = Found {
+        files: file_sizes(app, client, request.hashes()).await?,
+        ..Found::default()
+    };
+    packages::find(app, client, &request.packages, &mut found).await?;
     if let Some(dataset) = request.items {
         let view = app.storage.dataset(dataset).await?;
         let view = view.ok_or_else(|| {

@@ -35,6 +35,7 @@ fn command_of(program: &Path, folder: &Path, values: &[(&str, &str)]) -> Command
             ("HOST", "127.0.0.1"),
             ("PORT", "0"),
             ("CLIENT_API_KEY", KEY),
+            ("PYTHON_PACKAGES_URL", "off"),
         ])
         .env("DATA_DIR", folder.join("data"))
         .envs(values.iter().copied())

@@ -40,7 +40,8 @@ impl TestServer {
             ("CLIENT_API_KEY", KEY),
             ("SHUTDOWN_GRACE_SEC", "1"),
         ];
-        for (name, text) in own.iter().chain(values) {
+        let defaults = [("PYTHON_PACKAGES_URL", "off")];
+        for (name, text) in own.iter().chain(values).chain(&defaults) {
             let setting = settings().find(|setting| setting.name == *name);
             given.add(setting.expect("a known setting"), text);
         }

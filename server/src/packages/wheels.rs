@@ -1,17 +1,16 @@
-//! Wheels that the operator has put into `wheels/` of the data directory, and their metadata.
-//!
-//! `api::packages` resolves them for jobs. Versions are not compared: the operator chooses the version by supplying the
-//! wheel.
+//! The metadata of wheel files, and their compatibility with devices.
 
-use std::collections::BTreeMap;
-use std::fs::{self, File};
+use std::collections::BTreeSet;
+use std::fs::File;
 use std::io::{self, Read};
-use std::path::{Path, PathBuf};
 
 use zip::ZipArchive;
 
+use super::markers;
+use super::requirement::{normalised, split_name};
+
 /// The platform of the Python that workers run (`worker-wasm/languages/python/package.json`).
-const PLATFORM: &str = "pyemscripten_2026_0_wasm32";
+pub(super) const PLATFORM: &str = "pyemscripten_2026_0_wasm32";
 /// Its version, after the 3.
 const MINOR_VERSION: u32 = 14;
 /// Maximum size of a wheel's metadata.
@@ -20,78 +19,25 @@ const MAX_METADATA: u64 = 1 << 20;
 const MAX_NAME_BYTES: usize = 128;
 const MAX_NAMES: usize = 256;
 
-/// A wheel in the directory.
-#[derive(Debug, Clone)]
-pub(crate) struct Wheel {
-    pub(crate) path: PathBuf,
-    pub(crate) version: String,
-    /// Normalised names of what it needs, and whether that holds only under some condition.
-    pub(crate) needs: Vec<(String, bool)>,
-}
-
 /// A wheel's metadata.
-#[derive(Debug, Default, PartialEq, Eq)]
-struct Metadata {
-    name: String,
-    version: String,
-    needs: Vec<(String, bool)>,
-    tags: Vec<String>,
-}
-
-/// The wheels in a directory that workers can use, by normalised name.
-pub(crate) fn read_directory(directory: &Path) -> BTreeMap<String, Wheel> {
-    let Ok(entries) = fs::read_dir(directory) else {
-        return BTreeMap::new();
-    };
-    let mut wheels = BTreeMap::new();
-    let paths = entries.filter_map(|entry| entry.ok().map(|entry| entry.path()));
-    let mut paths: Vec<PathBuf> = paths
-        .filter(|path| path.extension().is_some_and(|end| end == "whl"))
-        .collect();
-    paths.sort();
-    for path in paths {
-        match File::open(&path).and_then(read) {
-            Ok(wheel) if wheel.fits() => {
-                let Metadata {
-                    name,
-                    version,
-                    needs,
-                    ..
-                } = wheel;
-                let wheel = Wheel {
-                    path,
-                    version,
-                    needs,
-                };
-                wheels.insert(name, wheel);
-            }
-            Ok(_) => {
-                tracing::debug!(path = %path.display(), "ignoring a wheel for another platform")
-            }
-            Err(error) => tracing::warn!(path = %path.display(), %error, "cannot read a wheel"),
-        }
-    }
-    wheels
-}
-
-/// The name and dependencies of an uploaded wheel.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) struct Sent {
+#[derive(Debug, PartialEq, Eq)]
+pub(crate) struct Metadata {
     /// Normalised.
     pub(crate) name: String,
-    /// As those of [`Wheel`].
+    pub(super) version: String,
+    /// Normalised names of its dependencies, and whether each may be absent.
     pub(crate) needs: Vec<(String, bool)>,
+    /// Its top-level modules.
+    pub(super) imports: Vec<String>,
+    pub(super) tags: Vec<String>,
 }
 
-/// Reads an uploaded wheel, or explains why workers cannot use it.
-pub(crate) fn sent(file: File) -> Result<Sent, String> {
+/// Reads a wheel, or explains why workers cannot use it.
+pub(crate) fn usable(file: File) -> Result<Metadata, String> {
     match read(file) {
         Err(error) if error.kind() == io::ErrorKind::QuotaExceeded => Err(error.to_string()),
         Err(_) => Err("is not a wheel".into()),
-        Ok(wheel) if wheel.fits() => Ok(Sent {
-            name: wheel.name,
-            needs: wheel.needs,
-        }),
+        Ok(wheel) if wheel.fits() => Ok(wheel),
         Ok(wheel) => Err(format!(
             "contains {} for {}; workers need wheels for any platform, or for cp3{MINOR_VERSION}-{PLATFORM}",
             wheel.name,
@@ -100,10 +46,20 @@ pub(crate) fn sent(file: File) -> Result<Sent, String> {
     }
 }
 
-/// As PEP 503 compares names.
-pub(crate) fn normalised(name: &str) -> String {
-    let parts = name.split(['-', '_', '.']).filter(|part| !part.is_empty());
-    parts.collect::<Vec<_>>().join("-").to_lowercase()
+/// The top-level module that a member of a wheel belongs to, if it is code.
+fn module_of(member: &str) -> Option<&str> {
+    let installed = [".data/purelib/", ".data/platlib/"]
+        .iter()
+        .find_map(|it| member.split_once(it));
+    let path = installed.map_or(member, |(_, path)| path);
+    let is_code = path.ends_with(".py") || path.ends_with(".so");
+    let module = match path.split_once('/') {
+        Some((directory, _)) => directory,
+        None => path.split_once('.')?.0,
+    };
+    let is_name = module.len() <= MAX_NAME_BYTES
+        && module.chars().all(|it| it.is_alphanumeric() || it == '_');
+    (is_code && is_name && !module.is_empty()).then_some(module)
 }
 
 fn read(file: File) -> io::Result<Metadata> {
@@ -119,7 +75,12 @@ fn read(file: File) -> io::Result<Metadata> {
         entry.take(MAX_METADATA).read_to_string(&mut text)?;
         io::Result::Ok(text)
     };
-    let wheel = understood(&text(".dist-info/METADATA")?, &text(".dist-info/WHEEL")?);
+    let mut wheel = understood(&text(".dist-info/METADATA")?, &text(".dist-info/WHEEL")?);
+    let members = archive.file_names().filter_map(Result::ok);
+    let imports: BTreeSet<String> = members
+        .filter_map(|it| module_of(&it).map(str::to_owned))
+        .collect();
+    wheel.imports = imports.into_iter().take(MAX_NAMES).collect();
     let is_bounded = wheel.is_bounded();
     is_bounded.then_some(wheel).ok_or_else(|| {
         let text = format!("names more than {MAX_NAMES} packages or tags, or has a name of more than {MAX_NAME_BYTES} bytes");
@@ -146,15 +107,15 @@ fn understood(metadata: &str, wheel: &str) -> Metadata {
     let needs = values(metadata, "Requires-Dist");
     let needs = needs.iter().filter_map(|need| {
         let (need, condition) = need.split_once(';').unwrap_or((need, ""));
-        let is_of_name = |it: char| it.is_ascii_alphanumeric() || "-_.".contains(it);
-        let name = need.trim().split(|it| !is_of_name(it)).next()?;
-        // Extras are for who asks for them.
-        (!condition.contains("extra")).then(|| (normalised(name), !condition.is_empty()))
+        // A dependency with a marker is used where it is available, and never demanded.
+        let applies = markers::holds(condition).unwrap_or_else(|| !condition.contains("extra"));
+        applies.then(|| (split_name(need).0, !condition.is_empty()))
     });
     Metadata {
         name: normalised(&first("Name")),
         version: first("Version"),
         needs: needs.collect(),
+        imports: Vec::new(),
         tags: values(wheel, "Tag"),
     }
 }
@@ -162,7 +123,7 @@ fn understood(metadata: &str, wheel: &str) -> Metadata {
 impl Metadata {
     fn is_bounded(&self) -> bool {
         let needs = self.needs.iter().map(|(name, _)| name);
-        let mut names = needs.chain(&self.tags).chain([&self.name]);
+        let mut names = needs.chain(&self.tags).chain([&self.name, &self.version]);
         self.needs.len().max(self.tags.len()) <= MAX_NAMES
             && names.all(|name| name.len() <= MAX_NAME_BYTES)
     }
@@ -231,7 +192,7 @@ mod tests {
                     .unwrap();
                 zip.write_all(text.as_bytes()).unwrap();
             }
-            sent(zip.finish().unwrap())
+            usable(zip.finish().unwrap())
         };
         assert_eq!(read(128, 256).unwrap().needs.len(), 256);
         for refused in [read(129, 1), read(1, 257)] {
@@ -262,13 +223,14 @@ mod tests {
                 .unwrap();
             zip.write_all(text.as_bytes()).unwrap();
         }
-        assert_eq!(sent(zip.finish().unwrap()).unwrap().name, "outer");
+        assert_eq!(usable(zip.finish().unwrap()).unwrap().name, "outer");
     }
 
     #[test]
     fn what_a_wheel_needs_is_read_without_extras() {
         let metadata = "Metadata-Version: 2.1\nName: Zope.Interface_x\nVersion: 1.2\n\
-                        Requires-Dist: Some_Thing>=2,<3\nRequires-Dist: other [a] ; python_version < '3.8'\n\
+                        Requires-Dist: Some_Thing>=2,<3\nRequires-Dist: other [a] ; python_version > '3.8'\n\
+                        Requires-Dist: old ; python_version < '3.8'\n\
                         Requires-Dist: docs ; extra == 'doc'\n\nRequires-Dist: text of the body\n";
         let read = understood(metadata, "");
         assert_eq!((&*read.name, &*read.version), ("zope-interface-x", "1.2"));

@@ -1,0 +1,168 @@
+//! Tests of Python packages: downloads from a local mirror, and the operator's wheels.
+
+use std::fs;
+use std::io::{Cursor, Write};
+use std::path::Path;
+
+use serde_json::{Map, json};
+use shared::ids::Digest32;
+use tempfile::TempDir;
+use testkit::PackageMirror;
+
+use crate::support::{Answer, TestServer, run_to_end};
+
+fn wheel(name: &str, version: &str) -> Vec<u8> {
+    let mut zip = zip::ZipWriter::new(Cursor::new(Vec::new()));
+    for (path, text) in [
+        (format!("{name}_module/__init__.py"), String::new()),
+        (
+            format!("{name}.dist-info/METADATA"),
+            format!("Name: {name}\nVersion: {version}\n"),
+        ),
+        (
+            format!("{name}.dist-info/WHEEL"),
+            "Tag: py3-none-any\n".into(),
+        ),
+    ] {
+        zip.start_file(path, zip::write::SimpleFileOptions::default())
+            .unwrap();
+        zip.write_all(text.as_bytes()).unwrap();
+    }
+    zip.finish().unwrap().into_inner()
+}
+
+/// A mirror of version 1 of each package, given with its dependencies.
+fn mirror(directory: &Path, packages: &[(&str, &[&str])]) -> PackageMirror {
+    let mut entries = Map::new();
+    for (name, depends) in packages {
+        let (file_name, bytes) = (format!("{name}.whl"), wheel(name, "1"));
+        let entry = json!({"version": "1", "file_name": file_name, "sha256": Digest32::of(&bytes).to_string(),
+            "depends": depends, "imports": [format!("{name}_module")]});
+        entries.insert((*name).into(), entry);
+        fs::write(directory.join(file_name), bytes).unwrap();
+    }
+    let mirror = PackageMirror::of(directory).unwrap();
+    fs::write(mirror.lock(), json!({"packages": entries}).to_string()).unwrap();
+    mirror
+}
+
+async fn server_on(data: TempDir, mirror: &PackageMirror) -> TestServer {
+    let (url, lock) = (mirror.url(), mirror.lock());
+    let settings = [
+        ("PYTHON_PACKAGES_URL", &*url),
+        ("PYTHON_PACKAGES_LOCK", lock.to_str().unwrap()),
+    ];
+    TestServer::on(data, &settings).await
+}
+
+async fn run(server: &TestServer, package: &str) -> Answer {
+    let job = json!({"language": "python", "code": "1", "packages": [package]});
+    server.client.post("/api/jobs/run", &job).await
+}
+
+async fn accepts(server: &TestServer, package: &str) {
+    let answer = run(server, package).await;
+    assert!(answer.json()["jobId"].is_string(), "{}", answer.text);
+}
+
+async fn has_file(server: &TestServer, bytes: &[u8]) -> bool {
+    let path = format!("/api/files/{}", Digest32::of(bytes));
+    server
+        .client
+        .send("HEAD", &path, &[], Vec::new())
+        .await
+        .status
+        == 200
+}
+
+#[tokio::test]
+async fn a_wheel_is_downloaded_once_and_kept() {
+    let files = TempDir::new().unwrap();
+    let mirror = mirror(
+        files.path(),
+        &[("top", &["base"]), ("base", &[]), ("unused", &[])],
+    );
+    let data = TempDir::new().unwrap();
+    let kept = data.path().join("packages");
+    let server = server_on(data, &mirror).await;
+    tokio::join!(
+        accepts(&server, "top"),
+        accepts(&server, "top_module"),
+        accepts(&server, "base>=1")
+    );
+    assert!(has_file(&server, &wheel("base", "1")).await);
+    let refusal = run(&server, "unused==2").await.error(400);
+    assert!(refusal.contains("would get version 1"), "{refusal}");
+
+    // A server whose file store has never had them.
+    let other = TempDir::new().unwrap();
+    fs::rename(kept, other.path().join("packages")).unwrap();
+    accepts(&server_on(other, &mirror).await, "top").await;
+    let mut requests = mirror.requests();
+    requests.sort();
+    assert_eq!(requests, ["base.whl", "top.whl"]);
+}
+
+#[tokio::test]
+async fn a_failed_download_is_explained_and_not_kept() {
+    let files = TempDir::new().unwrap();
+    let mirror = mirror(files.path(), &[("a", &[])]);
+    let elsewhere = PackageMirror::of(files.path()).unwrap();
+    let server = server_on(TempDir::new().unwrap(), &mirror).await;
+    let refuses = async |words: &str| {
+        let refusal = run(&server, "a").await.error(400);
+        assert!(refusal.contains(words), "{refusal}");
+    };
+    let [path, moved, redirect] =
+        ["a.whl", "b.whl", "a.whl.redirect"].map(|it| files.path().join(it));
+    fs::rename(&path, moved).unwrap();
+    refuses("HTTP status 404").await;
+    fs::write(&path, wheel("a", "2")).unwrap();
+    refuses("but the lock file has").await;
+    fs::write(&redirect, format!("{}b.whl", elsewhere.url())).unwrap();
+    refuses("redirects to another host").await;
+    assert!(elsewhere.requests().is_empty());
+    fs::write(&redirect, "/a.whl").unwrap();
+    refuses("redirects more than 5 times").await;
+    fs::write(&redirect, "/b.whl").unwrap();
+    accepts(&server, "a").await;
+}
+
+#[tokio::test]
+async fn the_operators_highest_version_takes_precedence() {
+    let files = TempDir::new().unwrap();
+    let mirror = mirror(files.path(), &[("a", &[])]);
+    let data = TempDir::new().unwrap();
+    let wheels = data.path().join("wheels");
+    let server = server_on(data, &mirror).await;
+    let listed = async || server.client.get("/api/packages").await.json();
+    let only =
+        |version| json!({"packages": [{"name": "a", "version": version, "imports": ["a_module"]}]});
+    assert_eq!(listed().await, only("1"));
+    fs::create_dir(&wheels).unwrap();
+    for version in ["0.9", "0.10"] {
+        fs::write(wheels.join(format!("a-{version}.whl")), wheel("a", version)).unwrap();
+    }
+    accepts(&server, "a_module").await;
+    assert!(has_file(&server, &wheel("a", "0.10")).await);
+    assert_eq!(listed().await, only("0.10"));
+    assert!(mirror.requests().is_empty());
+}
+
+#[test]
+fn a_missing_lock_file_stops_the_start() {
+    let folder = TempDir::new().unwrap();
+    let mirror = PackageMirror::of(folder.path()).unwrap();
+    let url = mirror.url();
+    let settings = [
+        ("PYTHON_PACKAGES_URL", &*url),
+        ("PYTHON_PACKAGES_LOCK", "gone.json"),
+    ];
+    let output = run_to_end(folder.path(), &settings, &[]);
+    let errors = String::from_utf8_lossy(&output.stderr);
+    assert!(!output.status.success());
+    assert!(
+        errors.contains("gone.json as PYTHON_PACKAGES_LOCK"),
+        "{errors}"
+    );
+}
