@@ -300,6 +300,7 @@ impl<'r> Installation<'r> {
             self.options,
             address.ip(),
             &env.data_dir(&self.options.app_dir),
+            env.get("PYTHON_PACKAGES_URL") != Some("off"),
         );
         self.changes
             .write(&service.unit(), unit.as_bytes(), 0o644)?;

@@ -176,7 +176,13 @@ pub(crate) fn check_systemd() -> Result<()> {
 /// each line.
 const RUNNING: &str = include_str!("service/running.conf");
 
-pub(crate) fn unit_text(options: &Options, address: IpAddr, data_dir: &Path) -> String {
+/// `downloads` is true if the server may fetch Python packages, for which it needs outgoing connections.
+pub(crate) fn unit_text(
+    options: &Options,
+    address: IpAddr,
+    data_dir: &Path,
+    downloads: bool,
+) -> String {
     let Options {
         user,
         group,
@@ -192,7 +198,7 @@ pub(crate) fn unit_text(options: &Options, address: IpAddr, data_dir: &Path) -> 
     } else {
         "yes"
     };
-    let reach = if address.is_loopback() {
+    let reach = if address.is_loopback() && !downloads {
         "# Its only callers are programs of this machine: the web server.\nIPAddressDeny=any\nIPAddressAllow=localhost\n"
     } else {
         ""
@@ -256,9 +262,19 @@ mod tests {
         let command = Typed::augment_args(clap::Command::new("deploy"));
         let typed = Typed::from_arg_matches(&command.get_matches_from(words)).unwrap();
         let (options, _) = typed.resolve().unwrap();
-        for host in ["127.0.0.1", "172.17.0.1"] {
+        for (host, downloads, is_confined) in [
+            ("127.0.0.1", false, true),
+            ("127.0.0.1", true, false),
+            ("172.17.0.1", false, false),
+        ] {
             let unit = directory.path().join("cluster-app.service");
-            let text = unit_text(&options, host.parse().unwrap(), &app_dir.join("data"));
+            let text = unit_text(
+                &options,
+                host.parse().unwrap(),
+                &app_dir.join("data"),
+                downloads,
+            );
+            assert_eq!(text.contains("IPAddressDeny=any"), is_confined);
             fs::write(&unit, text).unwrap();
             let unit = unit.to_str().unwrap();
             let analyze =
