@@ -2,6 +2,7 @@
 
 mod args;
 mod job_files;
+mod python;
 mod reducer;
 mod redundancy;
 
@@ -42,7 +43,7 @@ pub(crate) struct ProgramArgs {
     /// Make a file available to the program as files["NAME"], or a directory as files["NAME/…"] (repeatable)
     #[arg(long, value_name = "[NAME=]PATH")]
     file: Vec<String>,
-    /// Load a Python package: one that the server provides, or a .whl file (repeatable)
+    /// Load a Python package: one that the server provides, such as numpy or 'numpy>=2', or a .whl file; imported ones are found without it (repeatable)
     #[arg(long, value_name = "NAME|WHEEL")]
     package: Vec<String>,
     /// Time limit for one run, in milliseconds; 0 for none
@@ -76,6 +77,8 @@ pub(crate) struct ProgramArgs {
 #[derive(Debug)]
 pub(crate) struct Program {
     pub(crate) request: RunRequest,
+    /// Holds the wheels that pip has fetched.
+    downloads: Option<tempfile::TempDir>,
     /// The files whose hashes stand in the request.
     files: BTreeMap<String, (PathBuf, FileDigest)>,
     /// Generated files among them.
@@ -106,6 +109,7 @@ impl Program {
                 name: args.name.clone().or_else(|| name_of(path)),
                 ..RunRequest::default()
             },
+            downloads: None,
             files: BTreeMap::new(),
             temporary: Vec::new(),
             aliased: BTreeMap::new(),

@@ -50,7 +50,12 @@ pub(crate) fn lint() -> Result<()> {
             .current_dir(tools::root()),
     )?;
     let tools_folder = python_client_folder(&tools::target_dir()?).join("bin");
-    for project in [folder("python"), worker_scripts().join("languages/python")] {
+    let others = [
+        "worker-wasm/languages/python",
+        "crates/cli/src/program/python",
+    ];
+    let others = others.map(|path| tools::root().join(path));
+    for project in [folder("python")].into_iter().chain(others) {
         for (program, arguments) in [("ruff", &["check", "--no-cache"][..]), ("mypy", &[])] {
             let mut command = Command::new(tools_folder.join(program));
             let command = command.args(arguments).current_dir(&project);

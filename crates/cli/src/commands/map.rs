@@ -40,6 +40,7 @@ pub(super) fn run(mut args: MapArgs) -> Result<(), Failure> {
     }
     input.check_output(destination.path())?;
     let client = args.server.checked_client()?;
+    program.add_python_needs(&args.program, &client)?;
     interrupt::end_with("No job was submitted yet. The same command resumes the upload".into())?;
     let uploaded = input.upload(&client, destination.path())?;
     let first_item = || trial::first_item(&client, &uploaded.dataset.to_string());

@@ -27,6 +27,7 @@ pub(super) fn run(args: &RunArgs) -> Result<(), Failure> {
     program.request.units = args.units;
     program.request.units_per_shard = args.units_per_shard;
     let client = args.server.checked_client()?;
+    program.add_python_needs(&args.program, &client)?;
     discovery::add_library_files(&args.server, &client, &mut program, || Ok(None))?;
     let bookmark = Bookmark::new(&client, &program.request, "");
     let job = match bookmark.resume(&client)? {

@@ -1,0 +1,78 @@
+"""Downloads wheels for devices into the working directory; run by `pip.rs`.
+
+pip evaluates markers for the machine it runs on and does not know the server's packages, so dependencies are followed
+here. There is no backtracking: a conflict is an error.
+"""
+
+from __future__ import annotations
+
+import email
+import json
+import subprocess
+import sys
+import zipfile
+from email.message import Message
+from pathlib import Path
+
+from pip._vendor.packaging.requirements import Requirement
+from pip._vendor.packaging.utils import canonicalize_name
+
+REQUEST = json.loads(sys.argv[1])
+VERSION = '.'.join(map(str, REQUEST['python']))
+DEVICES = {
+    'implementation_name': 'cpython',
+    'implementation_version': VERSION,
+    'os_name': 'posix',
+    'platform_machine': 'wasm32',
+    'platform_python_implementation': 'CPython',
+    'platform_system': 'Emscripten',
+    'python_full_version': VERSION,
+    'python_version': VERSION.rpartition('.')[0],
+    'sys_platform': 'emscripten',
+}
+
+
+def download(name: str, versions: str) -> Message:
+    """Downloads one wheel, and returns its metadata."""
+    target = ['--only-binary=:all:', f'--python-version={VERSION}', '--platform=pyemscripten_2026_0_wasm32']
+    pip = [sys.executable, '-m', 'pip', '--disable-pip-version-check', '--no-input', 'download', '--no-deps', *target]
+    subprocess.run([*pip, f'--dest={name}', name + versions], stdout=subprocess.DEVNULL, check=True)
+    with zipfile.ZipFile(next(Path(name).glob('*.whl'))) as wheel:
+        path = next(it for it in wheel.namelist() if it.endswith('.dist-info/METADATA') and it.count('/') == 1)
+        return email.message_from_string(wheel.read(path).decode(errors='replace'))
+
+
+def resolve() -> list[str]:
+    """Returns the requirements that are left to the server."""
+    pending = [(Requirement(text), '') for text in REQUEST['requirements']]
+    downloaded: dict[str, Message] = {}
+    followed = set()
+    left = set()
+    for requirement, asked_extra in pending:
+        if requirement.marker and not requirement.marker.evaluate({**DEVICES, 'extra': asked_extra}):
+            continue
+        if requirement.url:
+            sys.exit(f'{requirement} names a URL, which is not supported')
+        name = canonicalize_name(requirement.name)
+        if name in REQUEST['available']:
+            requirement.marker = None
+            left.add(str(requirement))
+            continue
+        if name not in downloaded:
+            try:
+                downloaded[name] = download(name, str(requirement.specifier))
+            except subprocess.CalledProcessError:
+                sys.exit(f'pip found no wheel of {requirement} that runs in browsers')
+        version = downloaded[name]['Version']
+        if not requirement.specifier.contains(version, prereleases=True):
+            sys.exit(f'{requirement} conflicts with {name} {version}; list {name} first, with a version that fits')
+        for extra in sorted({'', *requirement.extras}):
+            if (name, extra) not in followed:
+                followed.add((name, extra))
+                pending += [(Requirement(text), extra) for text in downloaded[name].get_all('Requires-Dist', [])]
+    return sorted(left)
+
+
+if __name__ == '__main__':
+    requirements = resolve()
+    json.dump({'requirements': requirements, 'wheels': sorted(map(str, Path.cwd().glob('*/*.whl')))}, sys.stdout)
