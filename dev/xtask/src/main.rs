@@ -18,6 +18,7 @@ mod fuzz;
 mod fuzz_api;
 mod newer_caddy;
 mod package;
+mod python_wheels;
 mod reproduce;
 mod soak;
 mod source;

@@ -3,7 +3,7 @@
 use std::process::Command;
 
 use anyhow::{Result, ensure};
-use testkit::artifacts;
+use testkit::{PackageMirror, artifacts};
 
 use crate::cluster::{Cluster, KEY};
 
@@ -25,7 +25,8 @@ async fn the_client_in_python_passes_its_tests() -> Result<()> {
 
 /// Runs tests that leave nothing out, which they would tell of with `left_out`.
 async fn pass(mut tests: Command, left_out: &str) -> Result<()> {
-    let net = Cluster::start().await?;
+    let mirror = PackageMirror::scientific()?;
+    let net = Cluster::start_with(|setup| mirror.used_by(setup)).await?;
     net.join_two().await?;
     tests.env("CLUSTER_HOST", net.server.base());
     tests.env("CLIENT_API_KEY", KEY);

@@ -51,6 +51,7 @@ mod plain_pages;
 mod politeness;
 mod programs;
 mod projects;
+mod python_packages;
 mod quiet;
 mod refusals;
 mod restart;

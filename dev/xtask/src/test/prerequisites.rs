@@ -3,7 +3,7 @@
 use anyhow::{Context, Result, ensure};
 use devenv::BrowserKind;
 
-use crate::{axe, clients, deploy_matrix, package, tools};
+use crate::{axe, clients, deploy_matrix, package, python_wheels, tools};
 
 /// For the tests of the server, the store and the parsers.
 pub(super) fn for_server() -> Result<()> {
@@ -47,6 +47,7 @@ pub(super) fn for_everything() -> Result<()> {
     browser(BrowserKind::Firefox)?;
     axe::ensure()?;
     clients::ensure()?;
+    python_wheels::ensure()?;
     package::ensure_judge()?;
     deploy_matrix::prepare_usual()
 }

@@ -1,0 +1,99 @@
+//! Python with the real scientific wheels, from a local mirror.
+
+use std::fs;
+use std::process::Command;
+
+use anyhow::{Context, Result, ensure};
+use testkit::{BrowserKind, PackageMirror, artifacts};
+
+use crate::cluster::Cluster;
+use crate::command_line::cluster;
+
+const PROGRAM: [(&str, &str); 3] = [
+    (
+        "main.py",
+        "# /// script\n# dependencies = ['numpy>=2']\n# ///\nfrom tables import summary\n\
+         def run():\n    import numpy as np\n    return summary(np.arange(4.0))\n",
+    ),
+    ("tables/__init__.py", "from .frames import summary\n"),
+    (
+        "tables/frames.py",
+        "import pandas as pd\ndef summary(values):\n    \
+         sums = pd.DataFrame({'key': list('abab'), 'value': values}).groupby('key').value.sum()\n    \
+         hour = pd.Timestamp('2024-07-01', tz='UTC').tz_convert('Europe/Berlin').hour\n    \
+         return f'{sums.to_dict()} {hour}'\n",
+    ),
+];
+
+#[tokio::test(flavor = "multi_thread")]
+async fn numpy_and_pandas_run_in_chromium() -> Result<()> {
+    numpy_and_pandas(BrowserKind::Chromium).await
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn numpy_and_pandas_run_in_firefox() -> Result<()> {
+    numpy_and_pandas(BrowserKind::Firefox).await
+}
+
+/// The command names neither the packages nor the program's other files.
+async fn numpy_and_pandas(kind: BrowserKind) -> Result<()> {
+    let mirror = PackageMirror::scientific()?;
+    let net = Cluster::start_in(kind, |setup| mirror.used_by(setup)).await?;
+    let _tab = net.join().await?;
+    let folder = tempfile::tempdir()?;
+    fs::create_dir(folder.path().join("tables"))?;
+    for (name, code) in PROGRAM {
+        fs::write(folder.path().join(name), code)?;
+    }
+    let main = folder.path().join("main.py");
+    let run = ["run", main.to_str().context("UTF-8")?];
+    let ran = cluster(&net.server, &run).await?;
+    assert!(
+        ran.stdout.contains("{'a': 2.0, 'b': 4.0} 2"),
+        "{}{}",
+        ran.stdout,
+        ran.stderr
+    );
+
+    fs::write(&main, PROGRAM[0].1.replace(">=2", "<2"))?;
+    let ran = cluster(&net.server, &run).await?;
+    assert!(
+        ran.stderr
+            .contains("requires numpy<2, but devices would get version 2."),
+        "{}",
+        ran.stderr
+    );
+    net.close().await
+}
+
+/// Asks the registry that pip is set up for.
+#[tokio::test(flavor = "multi_thread")]
+async fn a_declared_package_that_the_server_lacks_comes_from_pip() -> Result<()> {
+    let mirror = PackageMirror::scientific()?;
+    let net = Cluster::start_with(|setup| mirror.used_by(setup)).await?;
+    let _tab = net.join().await?;
+    let folder = tempfile::tempdir()?;
+    let main = folder.path().join("main.py");
+    let code = "# /// script\n# dependencies = ['isodate==0.6.1', 'pywin32; os_name == \"nt\"']\n# ///\n\
+                import isodate\nisodate.parse_duration('PT2M').seconds\n";
+    fs::write(&main, code)?;
+    let ran = cluster(&net.server, &["run", main.to_str().context("UTF-8")?]).await?;
+    assert_eq!(ran.stdout.trim(), "120", "{}", ran.stderr);
+    // Its dependency is one of the server's.
+    assert_eq!(mirror.requests(), ["six-1.17.0-py2.py3-none-any.whl"]);
+    net.close().await
+}
+
+#[test]
+fn the_runtime_passes_its_tests_in_node() -> Result<()> {
+    let mut node = Command::new("node");
+    node.args(["--test", "dev/e2e/python/runtime.test.mjs"]);
+    node.env("PYTHON_WHEELS", artifacts::python_wheels()?);
+    let output = node.current_dir(artifacts::root()).output()?;
+    ensure!(
+        output.status.success(),
+        "{}",
+        String::from_utf8_lossy(&output.stdout)
+    );
+    Ok(())
+}
