@@ -58,6 +58,13 @@ test('CommonJS, function bodies, Node built-ins and large bundles run', async ()
   assert.match(await failureOf('run', 'reads.js'), /fs\/promises\.readFile is part of Node\.js.*\(reads\.js:2:/);
 });
 
+test("a library's Buffer is returned as bytes", async () => {
+  write('buffer.js', `
+    class Buffer extends Uint8Array { toJSON() { return { type: 'Buffer', data: [...this] } } }
+    return [Buffer.of(0, 1, 250).subarray(1), { type: 'Buffer', data: [1] }];`);
+  assert.deepEqual(await run('buffer.js'), [{ $bytes: 'Afo=' }, { type: 'Buffer', data: [1] }]);
+});
+
 test('errors name the file and line of the source', async () => {
   write('lib/check it.ts', 'interface Row { n: number }\n\nexport function check(row: Row) {\n  throw new RangeError("bad " + row.n);\n}');
   write('throws.ts', "import { check } from './lib/check it';\n\nexport default (row) => [check(row ?? { n: 0 })];");
@@ -96,6 +103,17 @@ test('fetch, import() and Worker reach the files of the job', async () => {
   };`);
   const expected = [1, true, "import('x')[/]import.meta", 'https://job.invalid/data/a.mjs', 1, 42, 'undefined', 'icon', 404];
   assert.deepEqual(await run('web.js', '--file', 'data'), expected);
+});
+
+test('each job of a session gets its own files', async () => {
+  write('shared.js', "globalThis.jobs = (globalThis.jobs ?? 0) + 1; return [jobs, (await fetch('a.txt')).status];");
+  const seen = [];
+  for (const hasFile of [true, false, true, false, true, false]) {
+    const [jobs, status] = await run('shared.js', '--session', 'web', ...(hasFile ? ['--file', write('a.txt', 'a')] : []));
+    assert.equal(status, hasFile ? 200 : 404);
+    seen.push(jobs);
+  }
+  assert.ok(Math.max(...seen) > 1, 'no executor was shared');
 });
 
 test("the user's own files are never discovered", async () => {
