@@ -73,10 +73,7 @@ impl Rules {
             PauseCause::LowBattery => is_battery_low,
             PauseCause::Hidden => settings.is_visible_only && now.is_hidden,
             PauseCause::Hours => !is_within(settings.from, settings.to, now.minute),
-            PauseCause::DataCap => {
-                let cap = u64::from(settings.data_cap_mb) * MEGABYTE;
-                cap > 0 && now.day_bytes >= cap
-            }
+            PauseCause::DataCap => is_past_data_cap(settings.data_cap_mb, now.day_bytes),
         };
         self.overridden.retain(holds);
         RULES
@@ -111,6 +108,12 @@ const fn is_within(from: u16, to: u16, minute: u16) -> bool {
     } else {
         from <= minute || minute < to
     }
+}
+
+/// Whether work without downloads, which goes on at the volunteer's own limit, has used up its margin too.
+pub(crate) const fn is_past_data_cap(cap_mb: u32, day_bytes: u64) -> bool {
+    const MARGIN_MB: u64 = 10;
+    cap_mb > 0 && day_bytes >= (cap_mb as u64 + MARGIN_MB) * MEGABYTE
 }
 
 #[cfg(test)]
@@ -212,7 +215,7 @@ mod tests {
     #[test]
     fn a_days_data_has_a_cap_where_one_is_set() {
         let used = Conditions {
-            day_bytes: 2 * MEGABYTE,
+            day_bytes: 12 * MEGABYTE,
             ..Conditions::default()
         };
         let mut rules = Rules::default();

@@ -68,9 +68,9 @@ pub enum Input {
         /// Its size; `None` if the fetch failed or the hash did not match.
         bytes: Option<u64>,
     },
-    /// [`Action::FetchFile`] was not carried out, because the daily data limit is reached.
+    /// [`Action::FetchFile`] was not carried out, because of the daily data limit.
     FileOverLimit(Digest32),
-    /// Attempts that were taken but not started, for the same reason.
+    /// Attempts that were taken but not started or not uploaded, for the same reason.
     RunOverLimit(Vec<AttemptId>),
     /// The state of the executors and limits has changed.
     Status(WorkerStatus),

@@ -7,9 +7,10 @@ use sha2::{Digest, Sha256};
 use shared::ids::Digest32;
 use wasm_bindgen::prelude::*;
 use wasm_bindgen_futures::{JsFuture, spawn_local};
-use web_sys::{Blob, DedicatedWorkerGlobalScope, Response};
+use web_sys::{AbortController, Blob, DedicatedWorkerGlobalScope, RequestInit, Response};
 
 use super::event::{Emit, Event, File};
+use super::traffic::Allowance;
 use crate::bearer::request;
 
 /// Bytes that are hashed at a time: the runtime has more to do, and its memory never shrinks.
@@ -50,8 +51,6 @@ pub(super) struct FileOptions {
     pub(super) as_buffer: bool,
     /// Whether to keep it across page loads. The files of items are read once.
     pub(super) is_persistent: bool,
-    /// Whether the data limit allows a download.
-    pub(super) may_download: bool,
 }
 
 impl Download {
@@ -73,11 +72,8 @@ impl Download {
     pub(super) fn text(self, emit: &Emit) {
         let emit = Rc::clone(emit);
         spawn_local(async move {
-            let text = self
-                .body(false)
-                .await
-                .ok()
-                .and_then(|text| text.as_string());
+            let text = async { JsFuture::from(self.respond(None).await?.text()?).await };
+            let text = text.await.ok().and_then(|text| text.as_string());
             emit(Event::Fetched {
                 hash: self.hash,
                 text,
@@ -86,12 +82,12 @@ impl Download {
     }
 
     /// Emits the file, checked against its hash, from the cache if it is there.
-    pub(super) fn file(self, options: FileOptions, emit: &Emit) {
-        let emit = Rc::clone(emit);
-        spawn_local(async move { emit(self.get_file(options).await) });
+    pub(super) fn file(self, options: FileOptions, allowance: &Rc<Allowance>, emit: &Emit) {
+        let (allowance, emit) = (Rc::clone(allowance), Rc::clone(emit));
+        spawn_local(async move { emit(self.get_file(options, &allowance).await) });
     }
 
-    async fn get_file(self, options: FileOptions) -> Event {
+    async fn get_file(self, options: FileOptions, allowance: &Allowance) -> Event {
         let (hash, key) = (self.hash, self.hash.to_string());
         if options.is_persistent
             && let Some(blob) = cached(&key).await
@@ -103,16 +99,35 @@ impl Download {
                 bytes: 0,
             };
         }
-        if !options.may_download {
+        if !allowance.covers(0) {
             return Event::FileOverLimit(hash);
         }
-        let Ok(blob) = self.body(true).await.map(Blob::unchecked_from_js) else {
-            return Event::FetchedFile {
-                hash,
-                file: None,
-                bytes: 0,
-            };
+        let failed = Event::FetchedFile {
+            hash,
+            file: None,
+            bytes: 0,
         };
+        let abort = AbortController::new().expect_throw("workers can abort requests");
+        let Ok(response) = self.respond(Some(&abort)).await else {
+            return failed;
+        };
+        let length = response.headers().get("content-length").ok().flatten();
+        let length = length.and_then(|it| it.parse().ok()).unwrap_or(0);
+        if !allowance.reserve(length) {
+            abort.abort();
+            return Event::FileOverLimit(hash);
+        }
+        let event = self.receive(response, options).await.unwrap_or(failed);
+        allowance.release(length);
+        event
+    }
+
+    async fn receive(&self, response: Response, options: FileOptions) -> Option<Event> {
+        let hash = self.hash;
+        let blob: Blob = JsFuture::from(response.blob().ok()?)
+            .await
+            .ok()?
+            .unchecked_into();
         let bytes = if is_cached(&self.scope, &self.url) {
             0
         } else {
@@ -120,9 +135,9 @@ impl Download {
         };
         let file = self.open(blob.clone(), options).await;
         if options.is_persistent && file.is_some() {
-            cache_put(&key, &blob);
+            cache_put(&hash.to_string(), &blob);
         }
-        Event::FetchedFile { hash, file, bytes }
+        Some(Event::FetchedFile { hash, file, bytes })
     }
 
     /// `None` if the blob has another hash.
@@ -147,21 +162,14 @@ impl Download {
         })
     }
 
-    /// The body of the response, as a blob or a string.
-    async fn body(&self, is_file: bool) -> Result<JsValue, JsValue> {
-        let response = self
-            .scope
-            .fetch_with_request(&request(&self.url, &self.token)?);
+    /// A successful response, whose body has not been read.
+    async fn respond(&self, abort: Option<&AbortController>) -> Result<Response, JsValue> {
+        let init = RequestInit::new();
+        init.set_signal(abort.map(AbortController::signal).as_ref());
+        let request = request(&self.url, &self.token)?;
+        let response = self.scope.fetch_with_request_and_init(&request, &init);
         let response: Response = JsFuture::from(response).await?.unchecked_into();
-        if !response.ok() {
-            return Err(JsValue::NULL);
-        }
-        JsFuture::from(if is_file {
-            response.blob()
-        } else {
-            response.text()
-        }?)
-        .await
+        response.ok().then_some(response).ok_or(JsValue::NULL)
     }
 }
 

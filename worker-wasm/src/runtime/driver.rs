@@ -28,7 +28,7 @@ use super::pool::Pool;
 use super::sandbox::Sandbox;
 use super::self_test::SelfTest;
 use super::socket::Socket;
-use super::traffic::Traffic;
+use super::traffic::{Allowance, Traffic};
 use super::uploads::{Parts, Uploads};
 use crate::messages::{FromRuntime, JoinRequest, RuntimeStatus, SelfTestOutcome, to_js};
 use crate::runtime::contention::Contention;
@@ -87,6 +87,9 @@ struct Runtime {
     uploads: Uploads,
     /// Recent jobs with large results, and recent file lists.
     heavy_jobs: Vec<JobId>,
+    allowance: Rc<Allowance>,
+    /// The day and the limit in MB that last prevented a transfer.
+    binding_limit: Option<(u32, u32)>,
     file_lists: Vec<u128>,
     /// The last status given to the session.
     worker_status: Option<WorkerStatus>,
@@ -127,6 +130,8 @@ impl Runtime {
             to_upload: BTreeMap::new(),
             uploads: Uploads::default(),
             heavy_jobs: Vec::new(),
+            allowance: Rc::default(),
+            binding_limit: None,
             file_lists: Vec::new(),
             worker_status: None,
             minute: 0,
@@ -160,13 +165,14 @@ impl Runtime {
             }
             Event::FetchedFile { hash, file, bytes } => {
                 self.traffic.add_bytes(bytes);
+                self.update_allowance(now);
                 let bytes = file.as_ref().map(|file| file.bytes);
                 if let Some(file) = file {
                     self.sandbox.keep_file(hash, file);
                 }
                 self.input(now, Input::FetchedFile { hash, bytes });
             }
-            Event::FileOverLimit(hash) => self.input(now, Input::FileOverLimit(hash)),
+            Event::FileOverLimit(hash) => self.refuse_transfer(now, Input::FileOverLimit(hash)),
             Event::Uploaded { attempt, json } => {
                 if let Some(result) = self.uploads.finish(attempt, json) {
                     self.finished(now, vec![(attempt, result)]);

@@ -1,5 +1,6 @@
 //! The counter of bytes transferred since local midnight.
 
+use std::cell::Cell;
 use std::net::IpAddr;
 
 /// The daily limit if the volunteer has set none, and the same with Save-Data, in MB.
@@ -36,6 +37,34 @@ pub(crate) fn is_local_host(host: &str) -> bool {
     }
 }
 
+/// The bytes that transfers may still use. Concurrent downloads share it.
+#[derive(Debug, Default)]
+pub(super) struct Allowance {
+    /// `None` without a limit.
+    pub(super) left: Cell<Option<u64>>,
+    reserved: Cell<u64>,
+}
+
+impl Allowance {
+    pub(super) fn covers(&self, bytes: u64) -> bool {
+        let needed = self.reserved.get().saturating_add(bytes.max(1));
+        self.left.get().is_none_or(|left| needed <= left)
+    }
+
+    /// Sets bytes aside for a download, if they are left.
+    pub(super) fn reserve(&self, bytes: u64) -> bool {
+        let is_covered = self.covers(bytes);
+        if is_covered {
+            self.reserved.update(|it| it.saturating_add(bytes));
+        }
+        is_covered
+    }
+
+    pub(super) fn release(&self, bytes: u64) {
+        self.reserved.update(|it| it.saturating_sub(bytes));
+    }
+}
+
 /// See the module.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub(super) struct Traffic {
@@ -50,11 +79,15 @@ impl Traffic {
         self.bytes = self.bytes.saturating_add(bytes as u64);
     }
 
+    pub(super) const fn exactly_left_of(&self, limit_mb: u32) -> u64 {
+        (limit_mb as u64 * MB).saturating_sub(self.bytes)
+    }
+
     /// The bytes left of a limit, rounded up; 0 only once it is reached.
     pub(super) const fn left_of(&self, limit_mb: u32) -> u64 {
         let limit = limit_mb as u64 * MB;
-        let left = limit
-            .saturating_sub(self.bytes)
+        let left = self
+            .exactly_left_of(limit_mb)
             .next_multiple_of(REPORTED_STEP_BYTES);
         if left < limit { left } else { limit }
     }
@@ -103,6 +136,19 @@ mod tests {
             [0, 11_999_999, 12_000_000].map(left),
             [12_000_000, 5_000_000, 0]
         );
+    }
+
+    #[test]
+    fn concurrent_downloads_share_what_is_left() {
+        let allowance = Allowance::default();
+        allowance.left.set(Some(25));
+        assert_eq!(
+            [10, 10, 10].map(|it| allowance.reserve(it)),
+            [true, true, false]
+        );
+        allowance.release(10);
+        assert!(allowance.reserve(15));
+        assert!(!allowance.covers(0));
     }
 
     #[test]

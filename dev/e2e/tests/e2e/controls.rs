@@ -95,8 +95,8 @@ async fn every_rule_pauses_names_itself_and_can_be_passed_over_until_it_ends() -
     let api = cluster.api();
     let tab = join(&cluster).await?;
     let page = tab.page();
-    // Enough data for the smallest cap there is.
-    for _ in 0..2 {
+    // Enough data for the smallest limit and its margin.
+    for _ in 0..16 {
         let job = api.run_js(&single("return 'x'.repeat(700000)"))?;
         api.ended(&job, JOB_LIMIT).await?;
     }

@@ -198,18 +198,36 @@ async fn a_job_says_which_limit_of_the_devices_it_waits_for() -> Result<()> {
     );
     api.cancel(&hungry)?;
 
-    call(&api, json!({"code": "return new Uint8Array(2000000)"})).await?;
-    let limit = "const field = document.querySelector('#data-cap'); field.value = 1; \
-                 field.dispatchEvent(new Event('change', { bubbles: true }))";
-    tab.page().evaluate(limit).await?;
-    tab.wait_for_state(&["paused"], JOB_LIMIT).await?;
-    let blocked = submit(json!({"code": "return 1"}))?;
-    assert_eq!(
-        waiting_reason(&api, &blocked, "data").await?,
-        "a suitable device (1 device: 1 has reached its daily data limit)"
-    );
+    let stored = call(&api, json!({"code": "return new Uint8Array(4000000)"})).await?;
+    let set_limit = async |megabytes: u32| {
+        let script = format!(
+            "{{ const field = document.querySelector('#data-cap'); field.value = {megabytes}; \
+             field.dispatchEvent(new Event('change', {{ bubbles: true }})) }}"
+        );
+        tab.page().evaluate(&script).await
+    };
+    // Neither fits into the 2 MB that are left.
+    set_limit(6).await?;
+    let files = json!({"a": stored["value"]["$file"]});
+    let blocked = [
+        submit(json!({"code": "return files.a.bytes().length", "files": files}))?,
+        submit(json!({"code": "return new Uint8Array(3000000)"}))?,
+    ];
+    for job in &blocked {
+        assert_eq!(
+            waiting_reason(&api, job, "data").await?,
+            "a suitable device (1 device: 1 has reached its daily data limit)"
+        );
+    }
+    set_limit(1).await?;
+    assert_eq!(call(&api, json!({"code": "return 1"})).await?["value"], 1);
+
     tab.page().click("#more-data").await?;
-    assert_eq!(api.result(&blocked, JOB_LIMIT).await?["returnValue"], 1);
+    assert_eq!(
+        api.result(&blocked[0], JOB_LIMIT).await?["returnValue"],
+        4_000_000
+    );
+    assert_eq!(api.ended(&blocked[1], JOB_LIMIT).await?["status"], "done");
     cluster.close().await
 }
 

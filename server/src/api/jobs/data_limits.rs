@@ -24,7 +24,7 @@ pub(super) async fn note(
     let needed = (wheels + files) * devices as u64 + items;
     Ok((needed > left).then(|| {
         format!(
-            "This job downloads about {} MB, but the daily data limits of the connected devices leave {} MB. \
+            "This job downloads about {} MB unless its files are cached, but the daily data limits of the connected devices leave {} MB. \
              Devices stop at their limit until midnight, unless their volunteers raise it.",
             needed.div_ceil(MB),
             left / MB

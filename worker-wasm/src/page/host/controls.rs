@@ -91,10 +91,12 @@ impl Host {
         self.keep_awake();
     }
 
-    /// Makes today's data plus [`MORE_DATA_MB`] the volunteer's own limit.
+    /// Sets the volunteer's own limit [`MORE_DATA_MB`] above today's data and the old limit.
     pub(super) fn allow_more_data(&mut self) {
         let used_mb = u32::try_from(self.state.day_bytes().div_ceil(1_000_000)).unwrap_or(u32::MAX);
-        self.settings.data_cap_mb = used_mb.saturating_add(MORE_DATA_MB);
+        self.settings.data_cap_mb = used_mb
+            .max(self.settings.data_cap_mb)
+            .saturating_add(MORE_DATA_MB);
         self.persisted.save_settings(&self.settings);
         form::show(&self.dom, &self.settings, self.slots);
         self.answer(&ToRuntime::Settings(self.settings));

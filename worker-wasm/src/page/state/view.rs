@@ -130,7 +130,7 @@ impl State {
                     format!("Today's data limit of {limit} MB is reached.")
                 }
                 Some(limit) => format!(
-                    "Today's data limit of {limit} MB is reached. Only work without downloads goes on."
+                    "Today's data limit of {limit} MB holds back work that needs more data. Other work goes on."
                 ),
                 None => String::new(),
             },

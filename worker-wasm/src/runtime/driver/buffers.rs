@@ -1,8 +1,10 @@
 //! Binary data from executors: parts of results, and what a runtime wants cached.
 
-use js_sys::Uint8Array;
+use js_sys::{ArrayBuffer, Uint8Array};
 use shared::ids::{AttemptId, Digest32};
 use shared::job::{WHEELS, read_file_list};
+use shared::session::Input;
+use shared::time::Reading;
 use shared::wire::ShardResult;
 
 use super::Runtime;
@@ -55,9 +57,8 @@ impl Runtime {
             );
             return Some(());
         }
-        let bytes: u64 = buffers.iter().map(|it| u64::from(it.byte_length())).sum();
         let copies = buffers.iter().map(|it| Uint8Array::new(it).to_vec().into());
-        (bytes <= self.max_result_bytes().into()).then(|| {
+        (total_bytes(&buffers) <= self.max_result_bytes().into()).then(|| {
             outcome.result.details.get_or_insert_default().buffers = copies.collect();
         })
     }
@@ -65,6 +66,7 @@ impl Runtime {
     /// Starts the uploads of these results, and returns those that need none.
     pub(super) fn upload(
         &mut self,
+        now: Reading,
         results: Vec<(AttemptId, ShardResult)>,
     ) -> Vec<(AttemptId, ShardResult)> {
         let (Some(order), Some(session), false) =
@@ -77,9 +79,13 @@ impl Runtime {
             token: session.token().unwrap_or_default(),
             max_json_bytes: self.max_result_bytes() / 10 * 9,
         };
-        let mut complete = Vec::new();
+        let (mut complete, mut over_limit) = (Vec::new(), Vec::new());
         for result in results {
+            self.update_allowance(now);
             match self.to_upload.remove(&result.0) {
+                Some(parts) if !self.allowance.covers(total_bytes(&parts.buffers)) => {
+                    over_limit.push(result.0)
+                }
                 Some(parts) => self.traffic.add_bytes(self.uploads.start(
                     result,
                     parts,
@@ -88,6 +94,9 @@ impl Runtime {
                 )),
                 None => complete.push(result),
             }
+        }
+        if !over_limit.is_empty() {
+            self.refuse_transfer(now, Input::RunOverLimit(over_limit));
         }
         complete
     }
@@ -108,4 +117,8 @@ impl Runtime {
         }
         Some(())
     }
+}
+
+fn total_bytes(buffers: &[ArrayBuffer]) -> u64 {
+    buffers.iter().map(|it| u64::from(it.byte_length())).sum()
 }

@@ -118,7 +118,7 @@ impl Runtime {
             Command::RebuildFrame => self.replace_frame(),
             Command::Ping(id) => self.sandbox.ping_executor(id),
             Command::Finished(results) => {
-                let complete = self.upload(results);
+                let complete = self.upload(now, results);
                 self.finished(now, complete);
             }
             Command::Interrupted(attempts) => self.input(now, Input::Interrupted(attempts)),

@@ -8,11 +8,12 @@ use shared::time::Reading;
 use shared::wire::WorkerStatus;
 
 use super::Runtime;
+use crate::rules::is_past_data_cap;
 use crate::runtime::traffic::daily_limit_mb;
 use crate::runtime::work::Work;
 use crate::slots::max_required_memory_mb;
 
-/// Beyond the default limit, a job still runs if its items and results are smaller than this, in bytes each.
+/// Beyond the limit, a job still runs if its items and results are smaller than this, in bytes each.
 pub(super) const LIGHT_BYTES: usize = 4096;
 
 /// File lists and jobs that are remembered.
@@ -24,16 +25,29 @@ impl Runtime {
         let own_mb = self.governor.settings.data_cap_mb;
         let is_unmetered = self.order.as_ref().is_some_and(|it| it.is_unmetered);
         let limit_mb = daily_limit_mb(own_mb, self.device.save_data == Some(true), is_unmetered)?;
-        let is_overridden = own_mb > 0
-            && self.traffic.left_of(own_mb) == 0
-            && self.governor.pause_view(now).is_none();
+        let is_overridden =
+            is_past_data_cap(own_mb, self.traffic.bytes) && self.governor.pause_view(now).is_none();
         (!is_overridden).then_some(limit_mb)
     }
 
-    /// The daily limit in MB, if it is reached.
+    /// The daily limit in MB, if it is reached or has prevented a transfer.
     pub(super) fn reached_limit_mb(&self, now: Reading) -> Option<u32> {
-        self.data_limit_mb(now)
-            .filter(|it| self.traffic.left_of(*it) == 0)
+        self.data_limit_mb(now).filter(|it| {
+            self.traffic.left_of(*it) == 0 || self.binding_limit == Some((self.traffic.day, *it))
+        })
+    }
+
+    pub(super) fn update_allowance(&self, now: Reading) {
+        let left = self
+            .data_limit_mb(now)
+            .map(|it| self.traffic.exactly_left_of(it));
+        self.allowance.left.set(left);
+    }
+
+    /// Tells the session of a transfer that does not fit into the limit, and remembers it for the page.
+    pub(super) fn refuse_transfer(&mut self, now: Reading, refusal: Input) {
+        self.binding_limit = self.data_limit_mb(now).map(|it| (self.traffic.day, it));
+        self.input(now, refusal);
     }
 
     /// Whether the data limit forbids this work.
@@ -41,7 +55,10 @@ impl Runtime {
         let item_bytes = work.items.as_ref().map_or(0, |items| items.len());
         let is_heavy =
             item_bytes > LIGHT_BYTES * work.shards.len() || self.heavy_jobs.contains(&work.job);
-        is_heavy && self.reached_limit_mb(now).is_some()
+        is_heavy
+            && self
+                .data_limit_mb(now)
+                .is_some_and(|it| self.traffic.left_of(it) == 0)
     }
 
     /// Remembers a job with large results.

@@ -119,10 +119,10 @@ impl Runtime {
         let options = FileOptions {
             as_buffer: self.order.as_ref().is_some_and(|it| it.is_webkit),
             is_persistent: self.session.as_ref().is_some_and(|it| it.is_job_file(hash)),
-            may_download: self.reached_limit_mb(now).is_none(),
         };
+        self.update_allowance(now);
         if let Some(download) = self.download(hash) {
-            download.file(options, &self.emit);
+            download.file(options, &self.allowance, &self.emit);
         }
     }
 
