@@ -13,7 +13,6 @@ const UNCHECKED = [
   'worker-wasm/languages/python/start.js',
   'worker-wasm/languages/wasm/memory.js',
   'worker-wasm/languages/wasm/run.js',
-  'worker-wasm/languages/wasm/wasi.js',
   'worker-wasm/pages/detour.js',
   'worker-wasm/pages/floor.js',
   'worker-wasm/pages/unpack.js',

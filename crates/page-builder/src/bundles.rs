@@ -25,7 +25,8 @@ const PYTHON: [&str; 7] = [
     "start.js",
     "values.py",
 ];
-const WASM: [&str; 3] = ["memory.js", "wasi.js", "run.js"];
+/// The script of the WASI runtime that returns it, and therefore comes last.
+const WASM_ENTRY: &str = "run.js";
 
 /// The file name and bytes of a bundle.
 pub(crate) type RuntimeBundle = (&'static str, Vec<u8>);
@@ -47,8 +48,12 @@ pub(crate) fn make(root: &Path, target: &Path, demand: Mode) -> Result<Vec<Runti
 }
 
 fn wasm(sources: &Path) -> Result<Vec<u8>> {
-    let scripts = WASM.map(|name| read(&sources.join(name)));
-    let script = scripts.into_iter().collect::<Result<Vec<_>>>()?.concat();
+    let entries = fs::read_dir(sources).with_context(|| sources.display().to_string())?;
+    let paths = entries.map(|entry| Ok(entry?.path()));
+    let mut paths = paths.collect::<Result<Vec<_>>>()?;
+    paths.retain(|path| path.extension().is_some_and(|it| it == "js"));
+    paths.sort_by_key(|path| (path.ends_with(WASM_ENTRY), path.clone()));
+    let script = paths.iter().map(read).collect::<Result<Vec<_>>>()?.concat();
     let head = format!("{:08}", script.len()).into_bytes();
     brotli(&[head, script].concat())
 }
@@ -112,7 +117,12 @@ mod tests {
     #[test]
     fn a_bundle_begins_with_the_length_of_its_script() {
         let folder = tempfile::tempdir().unwrap();
-        for (name, text) in WASM.into_iter().zip(["one();", "two();", "three();"]) {
+        for (name, text) in [
+            ("run.js", "three();"),
+            ("z.js", "two();"),
+            ("a.js", "one();"),
+            ("a.test.mjs", "test();"),
+        ] {
             fs::write(folder.path().join(name), text).unwrap();
         }
         let bundle = wasm(folder.path()).unwrap();

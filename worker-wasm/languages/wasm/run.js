@@ -1,4 +1,4 @@
-// How an executor runs compiled programs, after `memory.js` and `wasi.js`: the body of an async function of `pack`
+// How an executor runs compiled programs, after the other scripts here: the body of an async function of `pack`
 // and `host`, which returns the runtime. Each shard gets a fresh instance, as what one leaves behind must not change
 // the next one's result.
 
@@ -36,26 +36,9 @@ async function compiled(bytes) {
   if (outside !== null) imports.pop();
   const fault = faultOf(imports, WebAssembly.Module.exports(module));
   if (fault !== null) throw new TypeError(fault);
-  const freshMemory = outside === null ? () => null : createMemory(outside.limits);
-  return { module, freshMemory, names: imports.map(({ name }) => name) };
+  return { module, limits: outside?.limits, names: imports.map(({ name }) => name) };
 }
 
-// Job files are under /data, those that items name under /items.
-let files = {};
-let known = {};
-function fileAt(path) {
-  const [folder, ...rest] = path.replace(/\/$/, '').split('/');
-  const name = rest.join('/');
-  const list = { data: files, items: host.itemFiles() }[folder];
-  if (list === undefined) return folder === '' || folder === '.' ? null : undefined;
-  if (name !== '' && !name.startsWith(':') && list[name] !== undefined) return (known[path] ??= list[name].bytes());
-  return name === '' || Object.keys(list).some((it) => it.startsWith(`${name}/`)) ? null : undefined;
-}
-
-const isSimple = (value) => value !== null && typeof value !== 'object';
-const variables = (values) => Object.keys(values).filter((name) => isSimple(values[name])).map((name) => `${name}=${values[name]}`);
-
-const wasi = createWasi(fileAt);
 const MAX_PROGRAMS = 4;
 // Compiled programs by hash, the most recently used last.
 const programs = new Map();
@@ -64,7 +47,7 @@ async function programOf(file) {
   let program = programs.get(file.hash);
   if (program === undefined) {
     program = await compiled(file.bytes());
-    program.imports = { [WASI]: Object.fromEntries(program.names.map((name) => [name, wasi.call(name)])) };
+    program.imports = { [WASI]: Object.fromEntries(program.names.map((name) => [name, wasiImport(name)])) };
   }
   programs.delete(file.hash);
   programs.set(file.hash, program);
@@ -99,54 +82,54 @@ function explained(name, message, stack, errors) {
   return `!${JSON.stringify([`${panic === null ? name : 'Panic'}: ${said}`, place])}`;
 }
 
-function run(program) {
+function start(program, memory, process) {
   // Before there is an instance, as a module may start by itself.
-  const memory = program.freshMemory();
-  wasi.attach(memory);
+  process.memory = memory;
   const instance = new WebAssembly.Instance(program.module, { ...program.imports, '': { '': memory } });
-  if (memory === null) wasi.attach(instance.exports.memory);
-  try {
-    instance.exports._start();
-  } catch (thrown) {
-    if (thrown.exitCode === undefined) throw thrown;
-    return thrown.exitCode;
-  }
-  return 0;
+  process.memory ??= instance.exports.memory;
+  instance.exports._start();
 }
 
-function runShard({ job, program, ofArgs }, item, index, units, offset) {
-  if (files !== job.files) [files, known] = [job.files, {}];
-  const shard = { index, units, offset, shard: index, seed: job.seed };
-  wasi.begin({
-    args: () => ['job.wasm'],
-    env() {
-      const own = item !== null && !/^[[{n]/.test(item) ? [`item=${JSON.parse(item)}`] : [];
-      return [...ofArgs, ...variables(shard), ...own];
-    },
-    input() {
-      const known = item === null ? '' : `"item":${item},`;
-      return `{${known}${JSON.stringify(shard).slice(1, -1)},"args":${job.args}}`;
-    },
-  });
-  let answer;
+function log(text, write) {
+  if (text !== '') for (const line of text.split('\n')) if (line !== '') write(line);
+}
+
+function runShard(job, program, freshMemory, shard) {
+  const { okExit = [0], collect } = job.command;
+  let process = null;
+  let logsStdout = job.isCommand;
   try {
-    const code = run(program);
-    answer = code === 0 ? `=\n${resultOf(wasi.output())}` : explained('ExitCode', String(code), '', wasi.errors());
+    const invocation = job.isCommand ? commandInvocation(job, shard) : jsonInvocation(job, shard);
+    process = new WasiProcess(invocation);
+    const code = runProcess(process, () => start(program, freshMemory(), process));
+    if (!okExit.includes(code)) {
+      // Many commands report errors on standard output.
+      const words = streamTail(process.stderr) || (job.isCommand ? streamTail(process.stdout) : '');
+      return explained('ExitCode', String(code), '', words);
+    }
+    const files = filesReply(process, invocation.outPaths, collect, host.bytesJson);
+    logsStdout = files !== null;
+    if (files !== null) return files;
+    const { stdout } = process;
+    return `=\n${job.isCommand ? stdoutJson(stdout, host.bytesJson) : resultOf(streamText(stdout))}`;
   } catch (error) {
-    answer = explained(error.name, error.message, error.stack, wasi.errors());
+    const words = error instanceof ShardError || process === null ? '' : streamTail(process.stderr);
+    return explained(error.name ?? 'Exception', error.message ?? 'the program did not catch an exception', error.stack, words);
+  } finally {
+    if (process !== null) {
+      if (logsStdout) log(streamTail(process.stdout), host.console.log);
+      log(streamTail(process.stderr), host.console.warn);
+    }
   }
-  const errors = wasi.errors();
-  if (errors !== '') for (const line of errors.split('\n')) if (line !== '') host.console.warn(line);
-  return answer;
 }
 
 return {
-  async load(job) {
+  async load(given) {
     try {
-      const args = JSON.parse(job.args);
-      const ofArgs = args !== null && typeof args === 'object' ? variables(args) : [];
-      const loaded = { job, ofArgs, program: await programOf(job.files[PROGRAM]) };
-      return (item, index, units, offset) => runShard(loaded, item, index, units, offset);
+      const job = readJob(given, host.itemFiles);
+      const program = await programOf(given.files[PROGRAM]);
+      const freshMemory = program.limits === undefined ? () => null : createMemory(program.limits);
+      return (item, index, units, offset) => runShard(job, program, freshMemory, { item, index, units, offset });
     } catch (error) {
       return () => `!${JSON.stringify([`${error.name}: ${error.message}`, 'job.wasm:'])}`;
     }

@@ -1,0 +1,168 @@
+// @ts-check
+// The arguments, environment, standard input and files that a shard starts with, in JSON mode and in command mode.
+
+/**
+ * The fields of `shared/src/job/command.rs`.
+ * @typedef {{ argv?: string[], stdin?: 'item', env?: Record<string, string>, okExit?: number[], collect?: string[] }} CommandFields
+ *
+ * @typedef {object} WasiJob
+ * @property {CommandFields} command
+ * @property {boolean} isCommand False in JSON mode.
+ * @property {string} args
+ * @property {number} seed
+ * @property {string[]} env The variables of `command`.
+ * @property {string[]} argVariables
+ * @property {[string, InputFile][]} files
+ * @property {() => InputFiles} itemFiles
+ *
+ * @typedef {{ item: string | null, index: number, units: number, offset: number }} WasiShard
+ * @typedef {Invocation & { outPaths: string[] }} ShardInvocation
+ */
+
+const PROGRAM_NAME = 'job.wasm';
+const OUT_PATH = 'tmp/out';
+// `{{name}}`, `{out}` with its extension, or `{name}`.
+const PLACEHOLDER = /\{\{([^{}]*)\}\}|\{out\}((?:\.[A-Za-z0-9]+)*)|\{([^{}]*)\}/g;
+const IDENTIFIER = /^[A-Za-z_]\w*$/;
+
+/**
+ * @param {{ code?: string, args: string, seed: number, files: Record<string, InputFile> }} job
+ * @param {() => InputFiles} itemFiles
+ * @returns {WasiJob}
+ */
+function readJob({ code = '', args, seed, files }, itemFiles) {
+  /** @type {CommandFields} */
+  const command = JSON.parse(code.split('\n')[1] || '{}');
+  const names = Object.keys(files).filter((name) => !name.startsWith(':'));
+  return {
+    command,
+    isCommand: command.argv !== undefined || command.stdin !== undefined,
+    args,
+    seed,
+    env: Object.entries(command.env ?? {}).map(([name, value]) => `${name}=${value}`),
+    argVariables: Object.entries(fieldsOf(args)).flatMap(([name, json]) => variableOf(name, json)),
+    files: names.sort().map((name) => [name, readOnce(files[name])]),
+    itemFiles,
+  };
+}
+
+/**
+ * The variable for a number, string or boolean; none for other values.
+ * @type {(name: string, json: string | null | undefined) => string[]}
+ */
+function variableOf(name, json) {
+  if (!json || /^[[{n]/.test(json)) return [];
+  return [`${name}=${/^-?\d{16,}$/.test(json) ? json : JSON.parse(json)}`];
+}
+
+/**
+ * Adds the job's files, and those that the item names. Where two want the same path, the earlier prefix wins.
+ * @type {(fileSystem: MemoryFileSystem, job: WasiJob, item: string | null, prefixes: string[]) => MemoryFileSystem}
+ */
+function addInputs(fileSystem, job, item, prefixes) {
+  // Not all of `itemFiles`, which has the files of the other items in the batch too.
+  for (const [, hash] of item?.matchAll(FILE_REFERENCE) ?? []) {
+    const file = job.itemFiles()[hash];
+    if (file !== undefined) fileSystem.addInput(`items/${hash}`, readOnce(file));
+  }
+  for (const prefix of prefixes) for (const [name, file] of job.files) fileSystem.addInput(prefix + name, file);
+  fileSystem.ensureDirectory(['tmp']);
+  return fileSystem;
+}
+
+/** @type {(job: WasiJob, shard: WasiShard) => ShardInvocation} */
+function jsonInvocation(job, { item, index, units, offset }) {
+  const numbers = { index, units, offset, shard: index, seed: job.seed };
+  /** @type {string[] | undefined} */
+  let env;
+  return {
+    outPaths: [],
+    args: () => [PROGRAM_NAME],
+    env() {
+      if (env !== undefined) return env;
+      const added = [...job.argVariables, ...Object.entries(numbers).map(([name, value]) => `${name}=${value}`)];
+      return (env = [...job.env, ...added, ...variableOf('item', item)]);
+    },
+    stdin() {
+      const first = item === null ? '' : `"item":${withInlineBytes(item, job.itemFiles)},`;
+      return utf8Encoder.encode(`{${first}${JSON.stringify(numbers).slice(1, -1)},"args":${job.args}}`);
+    },
+    fileSystem() {
+      const fileSystem = new MemoryFileSystem();
+      for (const name of ['data', 'items']) fileSystem.ensureDirectory([name]);
+      return addInputs(fileSystem, job, item, ['data/', '']);
+    },
+  };
+}
+
+/**
+ * Puts the item's file into the working directory under its name, or into `/tmp` if that is taken or is not a plain
+ * relative path. Returns the absolute path.
+ * @type {(fileSystem: MemoryFileSystem, name: string, file: InputFile) => string}
+ */
+function addItemFile(fileSystem, name, file) {
+  const components = name.split('/').filter((part) => !['', '.', '..'].includes(part));
+  const isPlain = name !== '' && components.join('/') === name && !name.startsWith(OUT_PATH);
+  const paths = [...(isPlain ? [name] : []), `tmp/in/${components.at(-1) ?? 'item'}`];
+  const path = paths.find((it) => fileSystem.addInput(it, file));
+  if (path === undefined) throw new ShardError('ArgumentError', `a job file is in the way of /${paths.at(-1)}; rename it`);
+  return `/${path}`;
+}
+
+/** @type {(job: WasiJob, shard: WasiShard) => ShardInvocation} */
+function commandInvocation(job, { item, index }) {
+  const fileSystem = addInputs(new MemoryFileSystem(), job, item, ['', 'data/']);
+  const stored = job.itemFiles();
+  const fields = fieldsOf(item ?? '');
+  /** @type {(json: string) => string} */
+  const textOf = (json) => (json.startsWith('"') ? JSON.parse(json) : json === 'null' ? '' : json);
+  const name = fields.name === undefined ? undefined : textOf(fields.name);
+  const fileJson = [item ?? undefined, fields.file, ...Object.values(fields)].find((json) => fileInValue(json, stored));
+  const file = fileInValue(fileJson, stored);
+  const inPath = file && addItemFile(fileSystem, name ?? '', file);
+  /** @type {Set<string>} */
+  const outPaths = new Set();
+
+  /** @type {(key: string) => string | undefined} */
+  const valueOf = (key) => {
+    if (key === 'index') return String(index);
+    if (key === 'in' && inPath !== undefined) return inPath;
+    if (key === '') return item === null ? undefined : (inPath ?? textOf(item));
+    const cell = fields[key];
+    if (cell === undefined) return key === 'stem' ? name?.replace(/(?<=[^/])\.[^./]*$/, '') : undefined;
+    if (cell === fileJson) return inPath;
+    const other = fileInValue(cell, stored);
+    if (other === undefined) return textOf(cell);
+    const path = `tmp/columns/${Object.keys(fields).indexOf(key)}`;
+    fileSystem.addInput(path, other);
+    return `/${path}`;
+  };
+
+  /** @type {(match: string, escaped?: string, extension?: string, key?: string) => string} */
+  const expand = (match, escaped, extension, key = '') => {
+    if (escaped !== undefined) return escaped === '' || IDENTIFIER.test(escaped) || escaped in fields ? `{${escaped}}` : match;
+    if (extension !== undefined) {
+      outPaths.add(OUT_PATH + extension);
+      return `/${OUT_PATH}${extension}`;
+    }
+    const value = valueOf(key);
+    if (value?.includes('\0')) throw new ShardError('ArgumentError', `${match} contains a NUL character; use --stdin item`);
+    if (value !== undefined) return value;
+    const isFileName = ['in', 'name', 'stem'].includes(key);
+    // Other braces belong to the argument: JSON, or the repeat count of a regular expression.
+    if (!isFileName && !(IDENTIFIER.test(key) && item?.startsWith('{'))) return match;
+    const advice = isFileName ? 'use a directory as --input' : `its columns are ${Object.keys(fields).join(', ')}`;
+    const subject = item === null ? 'the job has no items' : `the item has no ${isFileName ? 'named file' : 'such column'}`;
+    throw new ShardError('ArgumentError', `cannot fill in ${match}: ${subject}; ${advice}. For literal braces, write {${match}}`);
+  };
+
+  const args = [PROGRAM_NAME, ...(job.command.argv ?? []).map((argument) => argument.replace(PLACEHOLDER, expand))];
+  const hasStdin = job.command.stdin === 'item' && item !== null;
+  return {
+    outPaths: [...outPaths],
+    args: () => args,
+    env: () => job.env,
+    stdin: () => (hasStdin ? (file?.bytes() ?? utf8Encoder.encode(textOf(item))) : NO_BYTES),
+    fileSystem: () => fileSystem,
+  };
+}

@@ -1,0 +1,184 @@
+// @ts-check
+// The state of one running program: its memory, descriptors and standard streams.
+
+const MAX_STDOUT_BYTES = 256 * 2 ** 20;
+const MAX_STDERR_BYTES = 512 * 2 ** 20;
+const LOG_TAIL_BYTES = 256 * 1024;
+const MAX_DESCRIPTORS = 65_536;
+const MAX_PATH_BYTES = 4096;
+const ROOT_FD = 3;
+
+const STDOUT_FULL = `the program wrote more than ${MAX_STDOUT_BYTES / 2 ** 20} MiB to standard output; check it for an endless loop`;
+const STDERR_FULL = `the program wrote more than ${MAX_STDERR_BYTES / 2 ** 20} MiB to standard error; check it for an endless loop`;
+// Reused by every shard, because a small program would spend much of its time allocating it.
+const stdoutBuffer = new Uint8Array(64 * 1024);
+const utf8Encoder = new TextEncoder();
+const strictUtf8 = new TextDecoder('utf-8', { fatal: true, ignoreBOM: true });
+
+/** Standard error, of which only the end is kept. */
+class LogFile extends RegularFile {
+  /** @type {RegularFile['write']} */
+  write(_position, memory, from, length) {
+    super.write(this.size, memory, from, length);
+    if (this.size < 4 * LOG_TAIL_BYTES) return;
+    this.buffer.copyWithin(0, this.size - LOG_TAIL_BYTES, this.size);
+    this.size = LOG_TAIL_BYTES;
+  }
+}
+
+class Descriptor {
+  position = 0;
+  flags = 0;
+  isPreopen = false;
+  /** @type {[string, Inode][] | null} The entries when listing began, so that deleting one skips no other. */
+  listing = null;
+
+  /**
+   * @param {Inode} node
+   * @param {boolean} canRead
+   * @param {boolean} canWrite
+   */
+  constructor(node, canRead, canWrite) {
+    this.node = node;
+    this.canRead = canRead;
+    this.canWrite = canWrite;
+    node.descriptors += 1;
+  }
+}
+
+/**
+ * The inputs of a program. Each is computed only if the program asks for it.
+ * @typedef {object} Invocation
+ * @property {() => string[]} args
+ * @property {() => string[]} env
+ * @property {() => Uint8Array} stdin
+ * @property {() => MemoryFileSystem} fileSystem
+ */
+
+class WasiProcess {
+  /** @type {WebAssembly.Memory | null} */
+  memory = null;
+  /** @type {unknown} The exit or error that ended the program, which may catch it as a foreign exception. */
+  ending = undefined;
+  /** @type {(Descriptor | undefined | null)[]} `null` stands for one that is created on first use. */
+  descriptors = [null, null, null, null];
+  stdout = new RegularFile(2, new Quota(MAX_STDOUT_BYTES, 'OutputTooLarge', STDOUT_FULL));
+  stderr = new LogFile(3, new Quota(MAX_STDERR_BYTES, 'OutputTooLarge', STDERR_FULL));
+  /** @type {MemoryFileSystem | undefined} */
+  #fileSystem;
+  /** @type {Uint8Array} */
+  #bytes = NO_BYTES;
+  /** @type {DataView | undefined} */
+  #view;
+  #isShared = false;
+
+  /** @param {Invocation} invocation */
+  constructor(invocation) {
+    this.invocation = invocation;
+    this.stdout.buffer = stdoutBuffer;
+    // They outlive their descriptors.
+    this.stdout.links = this.stderr.links = 1;
+  }
+
+  get fileSystem() {
+    return (this.#fileSystem ??= this.invocation.fileSystem());
+  }
+
+  get bytes() {
+    // Growing a memory detaches its buffer, unless it is shared.
+    if (this.#bytes.length === 0 || this.#isShared) {
+      const { buffer } = /** @type {WebAssembly.Memory} */ (this.memory);
+      this.#bytes = new Uint8Array(buffer);
+      this.#view = new DataView(buffer);
+      this.#isShared = !(buffer instanceof ArrayBuffer);
+    }
+    return this.#bytes;
+  }
+
+  get view() {
+    void this.bytes;
+    return /** @type {DataView} */ (this.#view);
+  }
+
+  /**
+   * A range of the memory. Throws a RangeError, which ends the program like a trap, if it is out of bounds.
+   * @type {(at: number, length: number) => Uint8Array}
+   */
+  slice(at, length) {
+    return new Uint8Array(this.bytes.buffer, at, length);
+  }
+
+  /** @type {(at: number, value: number) => void} */
+  put32(at, value) {
+    this.view.setUint32(at, value, true);
+  }
+
+  /** @type {(at: number, value: number | bigint) => void} */
+  put64(at, value) {
+    this.view.setBigUint64(at, BigInt(value), true);
+  }
+
+  /** @type {(at: number, length: number) => string} */
+  path(at, length) {
+    if (length > MAX_PATH_BYTES) throw Errno.NAMETOOLONG;
+    const bytes = this.slice(at, length).slice();
+    if (bytes.includes(0)) throw Errno.INVAL;
+    try {
+      return strictUtf8.decode(bytes);
+    } catch {
+      throw Errno.ILSEQ;
+    }
+  }
+
+  /** @param {number} fd */
+  descriptor(fd) {
+    const descriptor = this.descriptors[fd];
+    if (descriptor === undefined) throw Errno.BADF;
+    return descriptor ?? (this.descriptors[fd] = this.#inherited(fd));
+  }
+
+  /** @param {number} fd */
+  #inherited(fd) {
+    if (fd === ROOT_FD) return Object.assign(new Descriptor(this.fileSystem.root, false, false), { isPreopen: true });
+    if (fd > 0) return new Descriptor(fd === 1 ? this.stdout : this.stderr, false, true);
+    const input = this.invocation.stdin();
+    const stdin = new RegularFile(1, this.stdout.quota);
+    stdin.source = () => input;
+    stdin.size = input.length;
+    return new Descriptor(stdin, true, false);
+  }
+
+  /**
+   * The descriptor of a regular file.
+   * @param {number} fd
+   * @param {'canRead' | 'canWrite'} [access]
+   */
+  file(fd, access) {
+    const descriptor = this.descriptor(fd);
+    if (descriptor.node.type !== FileType.REGULAR || (access && !descriptor[access])) throw Errno.BADF;
+    return /** @type {Descriptor & { node: RegularFile }} */ (descriptor);
+  }
+
+  /** @param {number} fd */
+  directory(fd) {
+    const { node } = this.descriptor(fd);
+    if (!(node instanceof Directory)) throw Errno.NOTDIR;
+    return node;
+  }
+
+  /** The lowest descriptor number that is not in use. */
+  freeDescriptor() {
+    const free = this.descriptors.indexOf(undefined);
+    if (free >= 0) return free;
+    if (this.descriptors.length === MAX_DESCRIPTORS) throw Errno.MFILE;
+    return this.descriptors.length;
+  }
+
+  /** @param {number} fd */
+  close(fd) {
+    const { node } = this.descriptor(fd);
+    this.descriptors[fd] = undefined;
+    node.descriptors -= 1;
+    node.release();
+  }
+}

@@ -1,0 +1,195 @@
+import assert from 'node:assert/strict';
+import fs from 'node:fs';
+import { test } from 'node:test';
+
+const directory = new URL('.', import.meta.url);
+const scripts = fs.readdirSync(directory).filter((name) => name.endsWith('.js') && name !== 'run.js').sort();
+const names = 'Errno, WasiProcess, wasiImport, runProcess, readJob, jsonInvocation, commandInvocation, filesReply, stdoutJson';
+const source = scripts.map((name) => fs.readFileSync(new URL(name, directory), 'utf8')).join('');
+const wasi = new Function(`"use strict";${source}; return { ${names} };`)();
+const { Errno } = wasi;
+
+const [A, B] = ['a', 'b'].map((letter) => letter.repeat(64));
+const [CREATE, DIRECTORY, TRUNCATE] = [1, 2, 8];
+const stored = (text) => ({ size: Buffer.byteLength(text), bytes: () => new TextEncoder().encode(text) });
+const asText = (bytes) => JSON.stringify(`<${Buffer.from(bytes).toString('latin1')}>`);
+const fileItem = (name) => JSON.stringify({ name, file: { $file: A } });
+
+function jobOf(command, { files = {}, args = '{}' } = {}) {
+  const given = Object.fromEntries(Object.entries(files).map(([name, text]) => [name, stored(text)]));
+  const itemFiles = () => ({ [A]: stored('own'), [B]: stored('other') });
+  return wasi.readJob({ code: `title\n${JSON.stringify(command)}\n`, args, seed: 7, files: given }, itemFiles);
+}
+
+const invocationOf = (job, item = null) =>
+  (job.isCommand ? wasi.commandInvocation : wasi.jsonInvocation)(job, { item, index: 5, units: 1, offset: 0 });
+
+// Runs `program` in place of a module's `_start`, and returns the value of its output files.
+function run(job, item, program) {
+  const invocation = invocationOf(job, item);
+  const process = new wasi.WasiProcess(invocation);
+  process.memory = new WebAssembly.Memory({ initial: 64 });
+  const memory = Buffer.from(process.memory.buffer);
+  const call = (name, ...parameters) => {
+    let free = 1024;
+    const place = (text) => [free, -free + (free += memory.write(text, free))];
+    return wasi.wasiImport(name)(...parameters.flatMap((it) => (typeof it === 'string' ? place(it) : it)));
+  };
+  const must = (...parameters) => assert.equal(call(...parameters), 0, parameters.join(' '));
+  const result = () => memory.readUInt32LE(0);
+  const vector = (length) => (memory.writeUInt32LE(65536, 8), memory.writeUInt32LE(length, 12), [8, 1]);
+  const open = (path, how = 0, base = 3) =>
+    (must('path_open', base, 1, path, how, how & DIRECTORY ? 0n : 66n, 0n, 0, 0), result());
+  const system = {
+    call, must, open, vector, memory,
+    write: (fd, text) => must('fd_write', fd, vector(memory.write(text, 65536, 'latin1')), 0),
+    read: (fd) => (must('fd_read', fd, vector(4096), 0), memory.toString('latin1', 65536, 65536 + result())),
+    inode: (path) => (must('path_filestat_get', 3, 1, path, 64), memory.readBigUInt64LE(72)),
+    list(path) {
+      must('fd_readdir', open(path, DIRECTORY), 65536, 4096, 0n, 0);
+      const listed = [];
+      for (let at = 65536; at < 65536 + result(); at += 24 + listed.at(-1).length) {
+        listed.push(memory.toString('utf8', at + 24, at + 24 + memory.readUInt32LE(at + 16)));
+      }
+      return listed.slice(2);
+    },
+  };
+  wasi.runProcess(process, () => program(system));
+  const reply = wasi.filesReply(process, invocation.outPaths, job.command.collect, asText);
+  return JSON.parse(reply?.split('\n')[1] ?? wasi.stdoutJson(process.stdout, asText));
+}
+
+const argsOf = (argv, item) => invocationOf(jobOf({ argv }), item).args().slice(1);
+
+test('directories are listed, paths are normalised, and files have their own inodes', () => {
+  run(jobOf({}, { files: { 'a.txt': 'a', 'sub/b.txt': 'b', ':program': '' } }), fileItem('x'), ({ list, read, open, inode }) => {
+    assert.deepEqual(list('data'), ['a.txt', 'sub']);
+    assert.deepEqual(list('items'), [A]);
+    for (const path of ['a.txt', 'data//a.txt', 'data/../data/./a.txt', '../data/a.txt']) assert.equal(read(open(path)), 'a');
+    assert.equal(read(open('b.txt', 0, open('data/sub', DIRECTORY))), 'b');
+    assert.equal(inode('data/a.txt'), inode('data/sub/../a.txt'));
+    assert.notEqual(inode('data/a.txt'), inode('data/sub/b.txt'));
+  });
+});
+
+test('a job directory named data keeps its path in command mode, and /data keeps its meaning in JSON mode', () => {
+  const files = { x: 'top', 'data/x': 'nested' };
+  run(jobOf({ argv: [] }, { files }), null, ({ read, open }) => assert.equal(read(open('data/x')), 'nested'));
+  run(jobOf({}, { files }), null, ({ read, open }) => assert.equal(read(open('data/x')), 'top'));
+});
+
+test('a shard sees nothing that an earlier one wrote', () => {
+  const job = jobOf({ argv: [] }, { files: { a: 'input' } });
+  for (let shard = 0; shard < 2; shard += 1) {
+    const stdout = run(job, null, ({ call, must, read, write, open }) => {
+      assert.equal(read(open('a')), 'input');
+      assert.equal(call('path_filestat_get', 3, 0, 'scratch', 64), Errno.NOENT);
+      write(open('a'), 'ou');
+      assert.equal(read(open('a')), 'ouput');
+      open('scratch', CREATE);
+      must('fd_seek', 1, BigInt(2 * shard), 0, 0);
+      write(1, 'xy');
+    });
+    assert.equal(stdout, ['xy', '\0\0xy'][shard]);
+  }
+});
+
+test('long integers keep their digits, and other values their released form', () => {
+  const args = '{"id":12345678901234567891,"x":1.0,"s":"a,\\"}","no":null,"list":[1],"yes":true}';
+  assert.deepEqual(invocationOf(jobOf({ env: { A: 'b' } }, { args }), '9007199254740993').env(), [
+    'A=b', 'id=12345678901234567891', 'x=1', 's=a,"}', 'yes=true',
+    'index=5', 'units=1', 'offset=0', 'shard=5', 'seed=7', 'item=9007199254740993',
+  ]);
+  assert.deepEqual(argsOf(['{}'], '9007199254740993'), ['9007199254740993']);
+  assert.deepEqual(argsOf(['{id}'], '{"id":-9007199254740993}'), ['-9007199254740993']);
+  assert.deepEqual(invocationOf(jobOf({ argv: [], env: { A: 'b' } }, { args }), '1').env(), ['A=b']);
+});
+
+test('placeholders are filled in once, and other braces stay', () => {
+  const row = '{"text":"a b {index}","unit price":1.50,"none":null,"list":[1,{"a":2}]}';
+  assert.deepEqual(argsOf(['{text}', '-p={unit price}', '{none}', '{list}', '{index}'], row), ['a b {index}', '-p=1.50', '', '[1,{"a":2}]', '5']);
+  assert.deepEqual(argsOf(['{"a":{"b":1}}', 'x{2}', '{{print}}', '{{}}', '{{ a }}'], row), ['{"a":{"b":1}}', 'x{2}', '{print}', '{}', '{{ a }}']);
+  assert.deepEqual(argsOf(['{in}', '{}', '{name}', '{stem}', '{out}.png'], fileItem('d.x/a.b.svg')), [
+    '/d.x/a.b.svg', '/d.x/a.b.svg', 'd.x/a.b.svg', 'd.x/a.b', '/tmp/out.png',
+  ]);
+  assert.deepEqual(argsOf(['{}', '{print}'], null), ['{}', '{print}']);
+  assert.throws(() => argsOf(['{txet}'], row), /\{txet\}: the item has no such column; its columns are text, unit price/);
+  assert.throws(() => argsOf(['{in}'], '"a.svg"'), /\{in\}: the item has no named file/);
+  assert.throws(() => argsOf(['{}'], '"a\\u0000"'), /NUL/);
+});
+
+test("an item's file never replaces a job file", () => {
+  const job = jobOf({ argv: ['{in}'] }, { files: { 'a.txt': 'job' } });
+  for (const name of ['a.txt', '../a.txt', '/a.txt']) {
+    assert.equal(invocationOf(job, fileItem(name)).args()[1], '/tmp/in/a.txt');
+    run(job, fileItem(name), ({ read, open }) => assert.deepEqual([read(open('a.txt')), read(open('tmp/in/a.txt'))], ['job', 'own']));
+  }
+});
+
+test('standard input is the file, the bytes or the text of the item', () => {
+  const stdinOf = (command, item) => Buffer.from(invocationOf(jobOf(command), item).stdin()).toString();
+  const storedBytes = `{"$bytes":{"$file":"${A}"}}`;
+  for (const [item, text] of [[fileItem('a'), 'own'], [storedBytes, 'own'], ['{"$bytes":"aGk="}', 'hi'], ['"ä"', 'ä'], ['[1]', '[1]']]) {
+    assert.equal(stdinOf({ stdin: 'item' }, item), text);
+  }
+  assert.equal(stdinOf({ argv: [] }, '"ä"'), '');
+  assert.equal(stdinOf({}, storedBytes), '{"item":{"$bytes":"b3du"},"index":5,"units":1,"offset":0,"shard":5,"seed":7,"args":{}}');
+});
+
+test('the result is {out}, else the collected files, else standard output', () => {
+  const resultOf = (command, paths, printed = '') =>
+    run(jobOf(command, { files: { 'job.png': '' } }), fileItem('in.png'), ({ must, open, write }) => {
+      for (const path of paths) {
+        if (path.endsWith('/')) must('path_create_directory', 3, path);
+        else write(open(path, CREATE | TRUNCATE), path);
+      }
+      write(1, printed);
+    });
+  const collected = (glob) => Object.keys(resultOf({ argv: [], collect: [glob] }, ['b.png', 'a+.png', 'd/', 'd/c.png', 'd/c.txt']).$files);
+  assert.equal(resultOf({ argv: ['{out}'], collect: ['*'] }, ['tmp/out']), '<tmp/out>');
+  assert.deepEqual(resultOf({ argv: ['{out}'] }, ['tmp/out/', 'tmp/out/a']), { $files: { a: '<tmp/out/a>' } });
+  assert.throws(() => resultOf({ argv: ['{out}'] }, ['other']), /did not write \{out\}.*it wrote \/other/);
+  assert.deepEqual(collected('*.png'), ['a+.png', 'b.png']);
+  assert.deepEqual(collected('**/*.png'), ['a+.png', 'b.png', 'd/c.png']);
+  assert.deepEqual(collected('./d'), ['d/c.png', 'd/c.txt']);
+  assert.deepEqual(collected('[!b]+.pn?'), ['a+.png']);
+  assert.deepEqual(collected('*.gif'), []);
+  assert.equal(resultOf({ argv: [] }, [], '\xef\xbb\xbf{"a": 1}\n'), '\ufeff{"a": 1}\n');
+  assert.equal(resultOf({ argv: [] }, [], '\x89PNG'), '<\x89PNG>');
+});
+
+test('limits end a program even if it ignores errors', () => {
+  const job = jobOf({ argv: [] });
+  const endless = (step) => (system) => {
+    for (let i = 0; i < 200_000; i += 1) step(system, i);
+  };
+  const flood = (fd) => endless(({ call, vector }) => call('fd_write', fd, vector(1 << 20), 0));
+  assert.throws(() => run(job, null, flood(1)), /more than 256 MiB to standard output/);
+  assert.throws(() => run(job, null, flood(2)), /more than 512 MiB to standard error/);
+  assert.throws(() => run(job, null, endless(({ call }, i) => call('path_create_directory', 3, `${i}`))), /more than 100000 files/);
+  const catching = ({ call, open }) => assert.throws(() => call('fd_filestat_set_size', open('a', CREATE), 1n << 40n));
+  assert.throws(() => run(job, null, catching), /files exceed 512 MiB/);
+});
+
+test('a deleted file frees its space once it is closed', () => {
+  const fill = (closes) => ({ must, open }) => {
+    for (let i = 0; i < 2; i += 1) {
+      const fd = open('a', CREATE);
+      must('fd_allocate', fd, 0n, 300n << 20n);
+      must('path_unlink_file', 3, 'a');
+      if (closes) must('fd_close', fd);
+    }
+  };
+  assert.equal(run(jobOf({ argv: [] }), null, fill(true)), '');
+  assert.throws(() => run(jobOf({ argv: [] }), null, fill(false)), /files exceed 512 MiB/);
+});
+
+test('links and renames cannot make a cycle', () => {
+  run(jobOf({ argv: [] }), null, ({ call, must }) => {
+    for (const path of ['a', 'a/b']) must('path_create_directory', 3, path);
+    assert.equal(call('path_rename', 3, 'a', 3, 'a/b/c'), Errno.INVAL);
+    assert.equal(call('path_link', 3, 0, 'a', 3, 'a/b/c'), Errno.PERM);
+    must('path_symlink', 'loop', 3, 'loop');
+    assert.equal(call('path_filestat_get', 3, 1, 'loop', 64), Errno.LOOP);
+  });
+});
