@@ -91,6 +91,10 @@ const filesOf = async ({ language = 'javascript', program, files = {} }, key) =>
   return [...runtime, ...await storedFiles({ ...files, ...(program && { ':program': program }) }, key)];
 };
 
+// The command fields are the second line of a compiled program's code (`shared/src/job/command.rs`).
+const codeOfCompiled = (/** @type {any} */ { language, argv, stdin, env, okExit, collect }) =>
+  (language === 'wasm' ? `\n${JSON.stringify({ argv, stdin, env, okExit, collect: collect && [collect].flat() })}` : '');
+
 // ---- What it answers ---------------------------------------------------------------------------
 
 // The run as the API tells of it, as JSON: the value stays as it was printed.
@@ -226,7 +230,7 @@ export const runShard = async (request, { shard = 0, item, key, longestMs = LONG
   const isForeign = (asked.language ?? 'javascript') !== 'javascript';
   try {
     const load = {
-      code: asked.code ?? '',
+      code: asked.code ?? codeOfCompiled(asked),
       args: JSON.stringify(asked.args ?? {}),
       parentJobId: isShard || item !== undefined ? 'trial' : null,
       totalShards,

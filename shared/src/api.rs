@@ -6,6 +6,7 @@
 
 mod checked;
 mod choice;
+mod command;
 mod datasets;
 mod envelope;
 mod files;
@@ -33,6 +34,7 @@ mod workers;
 pub use crate::spec::language::Language;
 pub use checked::{Checked, WrongResults};
 pub use choice::UnknownChoice;
+pub use command::{CommandFields, Stdin};
 pub use datasets::{
     Column, ColumnType, DataFormat, DatasetItems, DatasetList, DatasetView, FilePieces,
     PIECES_CONTENT_TYPE, Understood,

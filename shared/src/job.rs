@@ -4,6 +4,7 @@
 //! in `api::submit`, sharding in `plan`, folding in `reduce`, and execution in the scheduler. A [`JobSpec`]
 //! is valid by construction, so nothing behind the API validates it again.
 
+mod command;
 mod error;
 mod number;
 mod program_request;
@@ -20,6 +21,7 @@ pub use crate::spec::program::{
 };
 pub use crate::spec::redundancy::{CheckRule, KnownResult, Redundancy};
 pub use crate::spec::text::SharedText;
+pub use command::{CommandError, command_in};
 pub use error::JobRequestError;
 pub use number::typed_integer;
 pub use program_request::{Found, Package, ProgramRequest, ProgramRequestError, Source};

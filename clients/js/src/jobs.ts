@@ -34,6 +34,16 @@ export interface JobOptions {
   readonly tolerance?: number;
   /** True: clocks begin at the same instant for each shard, and go on by a millisecond at each look. */
   readonly deterministic?: boolean;
+  /** Arguments of a WASI command, with placeholders such as `{in}` and `{out}`. */
+  readonly argv?: readonly string[];
+  /** Gives a WASI command the item's file or text as standard input. */
+  readonly stdin?: 'item';
+  /** Environment variables of a WASI program. */
+  readonly env?: Readonly<Record<string, string>>;
+  /** Exit codes of a WASI program that count as success. */
+  readonly okExit?: readonly number[];
+  /** Glob patterns for the output files of a WASI program. */
+  readonly collect?: string | readonly string[];
 }
 
 /** What came of comparing the results of devices. */

@@ -69,6 +69,14 @@ fn attach_values(args: &[OsString]) -> Vec<OsString> {
     let mut args = args.iter().cloned().peekable();
     let mut attached = Vec::new();
     while let Some(mut arg) = args.next() {
+        if arg == "--" {
+            // See `CommandArgs::separated`.
+            let mut known = command.into_iter().flat_map(clap::Command::get_arguments);
+            attached.extend(known.any(clap::Arg::is_last_set).then(|| arg.clone()));
+            attached.push(arg);
+            attached.extend(args);
+            break;
+        }
         if takes_value(&arg)
             && let Some(value) = args.next_if(|next| {
                 next.as_encoded_bytes().starts_with(b"-") && next != "-" && !is_long(next)
@@ -127,6 +135,29 @@ mod tests {
             ],
         );
         assert_fields(&["invite", "--qr", "false"], &["qr: Some(false)"]);
+    }
+
+    #[test]
+    fn arguments_of_a_command_are_not_rewritten() {
+        assert_fields(
+            &[
+                "run",
+                "a.wasm",
+                "--ok-exit",
+                "10,20",
+                "--",
+                "--name",
+                "-1",
+                "--",
+            ],
+            &[
+                r#"separated: ["--", "--name", "-1", "--"]"#,
+                "ok_exit: [10, 20]",
+                "name: None",
+            ],
+        );
+        assert_fields(&["run", "a.wasm", "--"], &[r#"separated: ["--"]"#]);
+        assert_fields(&["run", "a.wasm"], &["separated: []"]);
     }
 
     #[test]

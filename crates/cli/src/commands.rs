@@ -139,7 +139,7 @@ impl Command {
     pub(crate) fn run(self, cli: fn() -> clap::Command) -> Result<(), Failure> {
         match self {
             Self::Map(args) => map::run(*args),
-            Self::Run(args) => run::run(&args),
+            Self::Run(args) => run::run(args),
             Self::Results(args) => results::run(&args),
             Self::Retry(args) => retry::run(&args),
             Self::Login(args) => login::run(&args),

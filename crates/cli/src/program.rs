@@ -1,6 +1,7 @@
 //! The program of `run` and `map`: its flags, its files, and its submission.
 
 mod args;
+mod command;
 mod reducer;
 mod redundancy;
 
@@ -69,6 +70,8 @@ pub(crate) struct ProgramArgs {
     pub(crate) json: bool,
     #[command(flatten)]
     options: JobOptions,
+    #[command(flatten)]
+    pub(crate) command: command::CommandArgs,
 }
 
 /// A program that can be submitted.
@@ -112,6 +115,7 @@ impl Program {
         )?;
         args.options.apply(&mut program.request)?;
         program.read_code(path)?;
+        args.command.apply(&mut program.request)?;
         for file in &args.file {
             program.read_file(file)?;
         }

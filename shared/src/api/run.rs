@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use serde::{Deserialize, Serialize};
 
 use super::ReducerView;
+use super::command::CommandFields;
 use super::submit::Args;
 use crate::plan::RandomMode;
 use crate::spec::language::Language;
@@ -75,6 +76,9 @@ pub struct RunRequest {
     /// Packages for Python: names of those that the server has, or hashes of stored wheels.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub packages: Vec<String>,
+    /// For WASI programs.
+    #[serde(flatten)]
+    pub command: CommandFields,
     /// The input dataset, with one shard per item.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub items: Option<String>,

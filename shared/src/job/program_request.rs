@@ -7,10 +7,11 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde_json::Value;
 
+use super::command::{self, CommandError};
 use super::error::JobRequestError;
 use super::request::{self, Fields, JobLimits, given};
-use crate::api::RedundancyName;
 use crate::api::submit::RunJsRequest;
+use crate::api::{CommandFields, RedundancyName};
 use crate::ids::{DatasetId, Digest32};
 use crate::limits::MAX_SAFE_INTEGER;
 use crate::plan::{Plan, RandomMode, Sharding};
@@ -21,18 +22,22 @@ use crate::spec::program::{Data, JobFile, PROGRAM_FILE, Program, WHEELS};
 use crate::spec::redundancy::{CheckRule, KnownResult, Redundancy};
 
 /// Every field that a request may have.
-const FIELDS: [&str; 26] = [
+const FIELDS: [&str; 31] = [
     "allowDowngrade",
     "args",
+    "argv",
     "checkRate",
     "code",
+    "collect",
     "deterministic",
+    "env",
     "executionModel",
     "files",
     "items",
     "knownResults",
     "language",
     "name",
+    "okExit",
     "onShardError",
     "packages",
     "priority",
@@ -44,6 +49,7 @@ const FIELDS: [&str; 26] = [
     "seed",
     "shardConfig",
     "speculation",
+    "stdin",
     "timeoutMs",
     "tolerance",
     "units",
@@ -70,6 +76,9 @@ pub enum ProgramRequestError {
     /// A rule that holds for every job.
     #[error(transparent)]
     Job(#[from] JobRequestError),
+    /// A rule for WASI commands.
+    #[error(transparent)]
+    Command(#[from] CommandError),
     /// An unknown field.
     #[error("There is no field '{name}'{}", nearest.map_or_else(|| ".".to_owned(), |it| format!("; did you mean '{it}'?")))]
     UnknownField {
@@ -192,6 +201,7 @@ pub struct ProgramRequest {
     pub items: Option<DatasetId>,
     /// The program's language.
     pub language: Language,
+    command: CommandFields,
     name: String,
     redundancy: Redundancy,
     known: Vec<KnownResult>,
@@ -269,6 +279,7 @@ impl ProgramRequest {
             packages,
             items,
             language,
+            command: command::read(fields, language, limits)?,
             name: read_name(fields)?,
             known: read_known(fields, redundancy)?,
             redundancy,
@@ -306,8 +317,7 @@ impl ProgramRequest {
             Source::Code(code) => code,
             Source::File(hash) if self.language == Language::Wasm => {
                 files.insert(PROGRAM_FILE.into(), hash);
-                // Where people look for the source.
-                format!("A compiled program with the SHA-256 {hash}\n")
+                command::code_of(hash, &self.command)
             }
             Source::File(_) => found.code.unwrap_or_default(),
         };

@@ -28,6 +28,16 @@ class JobOptions(TypedDict, total=False):
     tolerance: float
     #: True: clocks begin at the same instant for each shard, and go on by a millisecond at each look.
     deterministic: bool
+    #: Arguments of a WASI command, with placeholders such as `{in}` and `{out}`.
+    argv: list[str]
+    #: Gives a WASI command the item's file or text as standard input.
+    stdin: Literal["item"]
+    #: Environment variables of a WASI program.
+    env: dict[str, str]
+    #: Exit codes of a WASI program that count as success.
+    ok_exit: list[int]
+    #: Glob patterns for the output files of a WASI program.
+    collect: str | list[str]
 
 
 class CallOptions(JobOptions, total=False):

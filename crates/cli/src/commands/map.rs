@@ -22,6 +22,19 @@ pub(crate) struct MapArgs {
 }
 
 pub(super) fn run(mut args: MapArgs) -> Result<(), Failure> {
+    let ends_with_wasm = args
+        .input
+        .input
+        .iter()
+        .skip(1)
+        .next_back()
+        .is_some_and(|last| {
+            let extension = std::path::Path::new(last).extension();
+            extension.is_some_and(|it| it.eq_ignore_ascii_case("wasm"))
+        });
+    if args.program.program.is_none() && !ends_with_wasm {
+        args.program.program = args.program.command.take_program();
+    }
     // In `map --input data.csv score.js`, --input has taken the program too.
     if args.program.program.is_none() && args.input.input.len() > 1 {
         args.program.program = args.input.input.pop();

@@ -22,7 +22,10 @@ pub(crate) struct RunArgs {
     server: ServerArgs,
 }
 
-pub(super) fn run(args: &RunArgs) -> Result<(), Failure> {
+pub(super) fn run(mut args: RunArgs) -> Result<(), Failure> {
+    if args.program.program.is_none() {
+        args.program.program = args.program.command.take_program();
+    }
     let mut program = Program::read(&args.program, 0)?;
     program.request.units = args.units;
     program.request.units_per_shard = args.units_per_shard;

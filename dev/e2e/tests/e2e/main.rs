@@ -61,4 +61,5 @@ mod translated;
 mod trusted_types;
 mod tutorial;
 mod views;
+mod wasi_commands;
 mod webcrypto;

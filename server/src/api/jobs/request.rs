@@ -55,6 +55,7 @@ fn of_program(program: &Program) -> RunRequest {
         let hash = file.hash.to_string();
         if name == PROGRAM_FILE {
             request.code = None;
+            request.command = shared::job::command_in(program.run.code.as_str());
             request.program = Some(hash);
         } else if name.starts_with(WHEELS) {
             request.packages.push(hash);

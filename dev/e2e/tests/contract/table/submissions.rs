@@ -22,6 +22,7 @@ pub(crate) fn stage() -> Stage {
     rows.extend(reducers());
     rows.extend(notes());
     rows.extend(refusals());
+    rows.extend(commands());
     Stage {
         name: "submissions",
         settings: Vec::new(),
@@ -329,6 +330,23 @@ fn notes() -> Vec<Row> {
             Expect::json(200, kept),
         ),
     ]
+}
+
+fn commands() -> Vec<Row> {
+    let refused = |(field, value): (&str, Value)| {
+        let body = json!({"language": "wasm", "program": "0".repeat(64), field: value});
+        let error = Expect::error(400, &format!("<like {field} must be .*>"));
+        row("5", field, post("/api/jobs/run", &body), error)
+    };
+    [
+        ("argv", json!("-i 12")),
+        ("stdin", json!("text")),
+        ("env", json!(["A=b"])),
+        ("okExit", json!([256])),
+        ("collect", json!("../*")),
+    ]
+    .map(refused)
+    .into()
 }
 
 fn refusals() -> Vec<Row> {
