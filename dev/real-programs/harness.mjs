@@ -22,6 +22,9 @@ const JOIN = `(async () => {
     await new Promise((next) => setTimeout(next, 100));
   }
 })()`;
+/** @param {number} slots */
+const setSlots = (slots) =>
+  `Object.assign(document.getElementById('threads'), { value: ${slots} }).dispatchEvent(new Event('change', { bubbles: true }))`;
 
 /** @typedef {{ stdout: string, stderr: string }} Output */
 
@@ -38,8 +41,11 @@ export class Harness {
     return (this.#browser ??= new Browser(this.path('.browser')));
   }
 
-  /** Starts a server and one worker, unless CLUSTER_HOST names a cluster. */
-  async connect() {
+  /**
+   * Starts a server and one worker, unless CLUSTER_HOST names a cluster.
+   * @param {number} [slots] By default, the page chooses.
+   */
+  async connect(slots) {
     if (this.env.CLUSTER_HOST) return;
     const key = randomBytes(16).toString('hex');
     const env = { ...this.env, HOST: '127.0.0.1', PORT: '0', DATA_DIR: this.path('.server'), CLIENT_API_KEY: key };
@@ -54,7 +60,7 @@ export class Harness {
     });
     Object.assign(this.env, { CLUSTER_HOST: host, CLIENT_API_KEY: key });
     const [, invite] = /Invite URL: +(\S+)/.exec((await this.cluster('invite')).stdout) ?? [];
-    await this.browser.open(invite, JOIN);
+    await this.browser.open(invite, slots === undefined ? JOIN : `${JOIN}.then(() => ${setSlots(slots)})`);
   }
 
   /** @param {string} name */
