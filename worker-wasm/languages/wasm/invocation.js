@@ -116,10 +116,11 @@ function commandInvocation(job, { item, index }) {
   const fields = fieldsOf(item ?? '');
   /** @type {(json: string) => string} */
   const textOf = (json) => (json.startsWith('"') ? JSON.parse(json) : json === 'null' ? '' : json);
-  const name = fields.name === undefined ? undefined : textOf(fields.name);
+  // As in --output-name, an item without a name goes by its index.
+  const name = fields.name === undefined ? String(index) : textOf(fields.name);
   const fileJson = [item ?? undefined, fields.file, ...Object.values(fields)].find((json) => fileInValue(json, stored));
   const file = fileInValue(fileJson, stored);
-  const inPath = file && addItemFile(fileSystem, name ?? '', file);
+  const inPath = file && addItemFile(fileSystem, name, file);
   /** @type {Set<string>} */
   const outPaths = new Set();
 
@@ -128,8 +129,10 @@ function commandInvocation(job, { item, index }) {
     if (key === 'index') return String(index);
     if (key === 'in' && inPath !== undefined) return inPath;
     if (key === '') return item === null ? undefined : (inPath ?? textOf(item));
+    if (key === 'name') return name;
+    if (key === 'stem') return name.replace(/([^/])\.[^./]*$/, '$1');
     const cell = fields[key];
-    if (cell === undefined) return key === 'stem' ? name?.replace(/(?<=[^/])\.[^./]*$/, '') : undefined;
+    if (cell === undefined) return undefined;
     if (cell === fileJson) return inPath;
     const other = fileInValue(cell, stored);
     if (other === undefined) return textOf(cell);
@@ -148,12 +151,11 @@ function commandInvocation(job, { item, index }) {
     const value = valueOf(key);
     if (value?.includes('\0')) throw new ShardError('ArgumentError', `${match} contains a NUL character; use --stdin item`);
     if (value !== undefined) return value;
-    const isFileName = ['in', 'name', 'stem'].includes(key);
+    if (key === 'in') throw new ShardError('ArgumentError', 'cannot fill in {in}: there is no input file; use a directory as --input');
     // Other braces belong to the argument: JSON, or the repeat count of a regular expression.
-    if (!isFileName && !(IDENTIFIER.test(key) && item?.startsWith('{'))) return match;
-    const advice = isFileName ? 'use a directory as --input' : `its columns are ${Object.keys(fields).join(', ')}`;
-    const subject = item === null ? 'the job has no items' : `the item has no ${isFileName ? 'named file' : 'such column'}`;
-    throw new ShardError('ArgumentError', `cannot fill in ${match}: ${subject}; ${advice}. For literal braces, write {${match}}`);
+    if (!IDENTIFIER.test(key) || !item?.startsWith('{')) return match;
+    const advice = `its columns are ${Object.keys(fields).join(', ')}. For literal braces, write {${match}}`;
+    throw new ShardError('ArgumentError', `cannot fill in ${match}: the item has no such column; ${advice}`);
   };
 
   const args = [PROGRAM_NAME, ...(job.command.argv ?? []).map((argument) => argument.replace(PLACEHOLDER, expand))];

@@ -112,9 +112,9 @@ test('placeholders are filled in once, and other braces stay', () => {
   assert.deepEqual(argsOf(['{in}', '{}', '{name}', '{stem}', '{out}.png'], fileItem('d.x/a.b.svg')), [
     '/d.x/a.b.svg', '/d.x/a.b.svg', 'd.x/a.b.svg', 'd.x/a.b', '/tmp/out.png',
   ]);
-  assert.deepEqual(argsOf(['{}', '{print}'], null), ['{}', '{print}']);
+  assert.deepEqual(argsOf(['{}', '{print}', '{stem}'], null), ['{}', '{print}', '5']);
   assert.throws(() => argsOf(['{txet}'], row), /\{txet\}: the item has no such column; its columns are text, unit price/);
-  assert.throws(() => argsOf(['{in}'], '"a.svg"'), /\{in\}: the item has no named file/);
+  assert.throws(() => argsOf(['{in}'], '"a.svg"'), /\{in\}: there is no input file/);
   assert.throws(() => argsOf(['{}'], '"a\\u0000"'), /NUL/);
 });
 
