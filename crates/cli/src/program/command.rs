@@ -4,7 +4,7 @@ use shared::api::{CommandFields, Language, RunRequest, Stdin};
 
 use crate::failure::Failure;
 
-#[derive(Debug, clap::Args)]
+#[derive(Debug, Default, clap::Args)]
 pub(crate) struct CommandArgs {
     /// Give a .wasm command the item's file or text as standard input [default: empty]
     #[arg(long, value_name = "item", value_parser = ["item"], hide_possible_values = true)]
