@@ -11,7 +11,7 @@ use std::time::Duration;
 use indicatif::DecimalBytes;
 use sdk::{Client, FileDigest};
 use serde::Deserialize;
-use shared::api::RunRequest;
+use shared::api::{Requires, RunRequest};
 use shared::ids::Digest32;
 
 use crate::failure::Failure;
@@ -63,7 +63,9 @@ pub(crate) fn add_library_files(
     if model_bytes > 0 {
         let memory_mb =
             BASE_MEMORY_MB + (model_bytes * MEMORY_PERCENT_OF_MODEL / 100).div_ceil(1_000_000);
-        let _ = memory_mb; // REQUIRES
+        program.request.requires.get_or_insert(Requires {
+            memory_mb: Some(u32::try_from(memory_mb).unwrap_or(u32::MAX)),
+        });
     }
     program.request = program.with_files(&found)?;
     Ok(())
@@ -159,6 +161,16 @@ fn hashed(path: Option<PathBuf>) -> Result<Option<(PathBuf, FileDigest)>, Failur
     Ok(Some((path, digest)))
 }
 
+/// Names files by address, since the path of a cached model says nothing.
+fn with_addresses(failure: Failure, found: &Found) -> Failure {
+    let Failure::Message(text) = failure else {
+        return failure;
+    };
+    Failure::Message(found.iter().fold(text, |text, (address, (path, _))| {
+        text.replace(&*path.to_string_lossy(), &output::one_line(address))
+    }))
+}
+
 struct Discovery<'a> {
     project: &'a Project,
     library: &'a LibraryFiles,
@@ -177,7 +189,9 @@ impl Discovery<'_> {
         let mut absent = BTreeSet::new();
         for _ in 0..MAX_RUNS {
             let request = program.with_files(found)?;
-            program.send_files(client)?;
+            program
+                .send_files(client)
+                .map_err(|error| with_addresses(error, found))?;
             let Some(report) = self.try_item(client, request, &absent)? else {
                 return Ok(true);
             };
