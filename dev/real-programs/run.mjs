@@ -4,7 +4,7 @@
 // Each list is a module that exports an array of `RealProgram` as its default. See README.md.
 import { Harness } from './harness.mjs';
 
-const LISTS = ['npm'];
+const LISTS = ['wasi', 'npm'];
 
 /**
  * @typedef {object} RealProgram

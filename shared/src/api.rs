@@ -7,6 +7,7 @@
 mod calls;
 mod checked;
 mod choice;
+mod command;
 mod datasets;
 mod envelope;
 mod files;
@@ -35,6 +36,7 @@ pub use crate::spec::language::Language;
 pub use calls::{CALLS_CONTENT_TYPE, CallsProgress, CallsRequest};
 pub use checked::{Checked, WrongResults};
 pub use choice::UnknownChoice;
+pub use command::{CommandFields, Stdin};
 pub use datasets::{
     Column, ColumnType, DataFormat, DatasetItems, DatasetList, DatasetView, FilePieces,
     PIECES_CONTENT_TYPE, Understood,

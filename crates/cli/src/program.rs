@@ -1,6 +1,7 @@
 //! The program of `run` and `map`: its flags, its files, and its submission.
 
 mod args;
+mod command;
 mod job_files;
 mod python;
 mod reducer;
@@ -71,6 +72,8 @@ pub(crate) struct ProgramArgs {
     pub(crate) json: bool,
     #[command(flatten)]
     options: JobOptions,
+    #[command(flatten)]
+    pub(crate) command: command::CommandArgs,
 }
 
 /// A program that can be submitted.
@@ -122,6 +125,7 @@ impl Program {
         )?;
         args.options.apply(&mut program.request)?;
         program.read_code(path)?;
+        args.command.apply(&mut program.request)?;
         for file in &args.file {
             program.read_file(file)?;
         }
