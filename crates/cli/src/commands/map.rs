@@ -1,6 +1,6 @@
 //! `cluster map`: runs a program on each item of a dataset.
 
-use crate::delivery::{Destination, OutputArgs};
+use crate::delivery::{self, Destination, OutputArgs};
 use crate::failure::{Failure, Reason};
 use crate::input::{self, Input, InputArgs};
 use crate::outcome::{self, OutputOptions};
@@ -28,8 +28,7 @@ pub(super) fn run(mut args: MapArgs) -> Result<(), Failure> {
     }
     let mut program = Program::read(&args.program, args.input.stdin_count())?;
     let input = Input::read(&args.input)?;
-    let destination = Destination::read(args.output.output.as_deref(), None, input.is_directory())?;
-    destination.check_csv(args.output.csv)?;
+    let destination = Destination::read(&args.output, None, input.is_directory())?;
     if program
         .request
         .reducer
@@ -42,6 +41,9 @@ pub(super) fn run(mut args: MapArgs) -> Result<(), Failure> {
     let client = args.server.checked_client()?;
     interrupt::end_with("No job was submitted yet. The same command resumes the upload".into())?;
     let uploaded = input.upload(&client, destination.path())?;
+    let dataset = uploaded.dataset.to_string();
+    (destination.check_name(|| delivery::first_item(&client, Some(dataset))))
+        .inspect_err(|_| input::discard(&client, uploaded.dataset))?;
     let bookmark = Bookmark::new(&client, &program.request, &uploaded.fingerprint);
     let job = match bookmark.resume(&client)? {
         Some(job) => {

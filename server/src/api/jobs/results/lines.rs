@@ -5,6 +5,7 @@ use std::io::Write;
 
 use shared::api::{ItemError, ResultLine, ResultsEnd};
 use shared::ids::ShardIndex;
+use shared::outputs::rows;
 use shared::wire::ShardResult;
 
 /// Writes a result without a line break. What job code returned is passed on as the text it came as, in which
@@ -17,9 +18,10 @@ pub(super) fn write(index: ShardIndex, seq: Option<u64>, result: &ShardResult, t
                 None => Cow::Borrowed(value),
                 Some(_) => Cow::Owned(value.replace(['\n', '\r'], " ")),
             };
+            let (field, json) = rows(&value).map_or(("value", &*value), |rows| ("rows", rows));
             let written = match seq {
-                None => write!(text, r#"{{"index":{index},"value":{value}"#),
-                Some(seq) => write!(text, r#"{{"index":{index},"seq":{seq},"value":{value}"#),
+                None => write!(text, r#"{{"index":{index},"{field}":{json}"#),
+                Some(seq) => write!(text, r#"{{"index":{index},"seq":{seq},"{field}":{json}"#),
             };
             written.expect("memory can be written");
             let notes = result.details.as_ref().map(|details| &details.notes);
