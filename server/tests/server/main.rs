@@ -25,6 +25,7 @@ mod limits;
 mod metrics;
 mod migrations;
 mod operator;
+mod outputs;
 mod overwritten;
 mod policy;
 mod program;

@@ -227,4 +227,22 @@ mod tests {
         );
         assert_eq!(fs::read_dir(parent.path()).unwrap().count(), 1);
     }
+
+    #[test]
+    fn a_device_cannot_write_through_a_symbolic_link() {
+        let parent = tempfile::tempdir().unwrap();
+        let root = parent.path().join("out");
+        fs::create_dir_all(root.join("a")).unwrap();
+        std::os::unix::fs::symlink(parent.path(), root.join("a/link")).unwrap();
+        let client = sdk::Client::new("http://127.0.0.1:1".parse().unwrap(), "key");
+        let (item, value) = (
+            serde_json::json!({"name": "a"}),
+            r#"{"$files":{"link/x":"t"}}"#,
+        );
+        let mut directory = Directory::new(&root, None);
+        let written = directory.write(7, &item, value, &mut Downloads::new(&client));
+        written.unwrap();
+        assert_eq!(fs::read(root.join("7/link/x")).unwrap(), b"t");
+        assert!(!parent.path().join("x").exists());
+    }
 }

@@ -149,10 +149,14 @@ async fn python_runs_over_a_file_and_is_changed_to_run_over_it_again() -> Result
 
 /// The text that a browser saves at `path`, which gets its name when it is whole.
 pub(crate) async fn saved(path: &std::path::Path) -> Result<String> {
+    Ok(String::from_utf8(saved_bytes(path).await?)?)
+}
+
+pub(crate) async fn saved_bytes(path: &std::path::Path) -> Result<Vec<u8>> {
     let deadline = std::time::Instant::now() + JOB_LIMIT;
     loop {
-        match std::fs::read_to_string(path) {
-            Ok(text) if !text.is_empty() => return Ok(text),
+        match std::fs::read(path) {
+            Ok(bytes) if !bytes.is_empty() => return Ok(bytes),
             _ => anyhow::ensure!(
                 std::time::Instant::now() < deadline,
                 "no {}",
