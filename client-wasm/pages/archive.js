@@ -26,7 +26,7 @@ const download = async (host, template) => {
  * @returns {HTMLElement}
  */
 export const archiveForm = (host) => {
-  const name = make('input.mono', { id: 'output-name', placeholder: '{name}', spellcheck: false, autocomplete: 'off' });
+  const name = make('input.mono', { id: 'output-name', placeholder: 'as the input', spellcheck: false, autocomplete: 'off' });
   const button = make('button', { id: 'download-zip' }, 'Download all as ZIP');
   const state = make('p.hint', { id: 'archive-state', role: 'status' });
   const onsubmit = async (/** @type {Event} */ event) => {

@@ -130,7 +130,7 @@ export default (root, host) => {
     put(summary, `${counted(shards.completed, 'result')}${isOver ? '' : ' so far'}, in the order of the file${failed}.`);
     if (items) table.id = isOver ? 'result' : 'results-so-far';
     summary.hidden = !items;
-    archive.hidden = !isOver;
+    archive.hidden = !isOver || shards.failed === shards.total;
     section.hidden = lines.length === 0 && from === 0;
     paging.hidden = shards.total <= ROWS;
     earlier.disabled = from === 0;

@@ -161,7 +161,6 @@ fn chosen(store: Store, fields: Fields, table: &Table, is_busy: RwSignal<bool>) 
     let is_compiled = flag(move || fields.typed.draft().item_language() == Language::Wasm);
     let is_source = flag(move || is_compiled.with(Option::is_none));
     let is_command = flag(move || fields.typed.draft().is_command());
-    let cannot_try = flag(move || !can_try || is_command.with(Option::is_some));
     view! {
         {notes}
         {preview(table)}
@@ -176,7 +175,7 @@ fn chosen(store: Store, fields: Fields, table: &Table, is_busy: RwSignal<bool>) 
         {kept(fields)}
         <div class="actions">
             {busy_button("run-items", "Run on all items", is_busy)}
-            <button type="button" id="try-item" hidden=cannot_try on:click=attempt>
+            <button type="button" id="try-item" hidden=!can_try on:click=attempt>
                 "Try it here on the first"
             </button>
         </div>

@@ -295,6 +295,13 @@ mod tests {
                 is_over_items,
                 "its file has to go into the form of its program: {card}"
             );
+            let command = card["command"].as_str().unwrap_or_default();
+            for path in command
+                .split_whitespace()
+                .filter(|it| it.starts_with("examples/"))
+            {
+                assert!(root().join(path).exists(), "{path}");
+            }
             for name in [&card["picture"], &card["file"]["url"]] {
                 assert!(
                     name.as_str().is_none_or(|name| name.starts_with("./")),

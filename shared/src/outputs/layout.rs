@@ -7,7 +7,7 @@ use super::template::{NameTemplate, default_name};
 use super::value::{self, Piece, RowCursor, json_pieces};
 
 /// Stored bytes that are read for one result, at most. A result can refer to the same file any number of times.
-pub const MAX_RESULT_BYTES: u64 = 4 << 30;
+pub const MAX_RESULT_BYTES: u64 = 2 << 30;
 const MAX_RESULT_FILES: usize = 100_000;
 
 /// A file to write.

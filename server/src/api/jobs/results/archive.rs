@@ -26,8 +26,6 @@ const MAX_INDEX_BYTES: usize = 128 << 20;
 const INDEX_ENTRY_BYTES: usize = 400;
 /// Input for one chunk of the response. A multiple of 3, so that base64 needs no padding between chunks.
 const CHUNK_BYTES: u64 = 3 << 17;
-/// Entries with more input than this are marked as ZIP64; base64 adds a third.
-const LARGE_BYTES: u64 = 2 << 30;
 
 /// Checks a request for the items in `range` before the response starts, and parses its `name` template.
 pub(super) async fn check(
@@ -58,7 +56,7 @@ pub(super) async fn check(
 }
 
 enum Step {
-    Start { path: String, is_large: bool },
+    Start(String),
     Open { hash: Digest32, is_base64: bool },
     Copy(Box<dyn Read + Send>, bool),
 }
@@ -140,19 +138,15 @@ impl Archive {
         .await?;
         let checked = match placed {
             Ok(placed) => {
-                let size = stored_bytes(&this.source.export, &placed).await?;
-                size.map(|size| (placed, size))
+                let checked = check_files(&this.source.export, &placed).await?;
+                checked.map(|()| placed)
             }
             Err(message) => Err(message),
         };
-        let (placed, size) =
-            checked.unwrap_or_else(|message| (this.layout.place_error(index, &name, &message), 0));
+        let placed = checked.unwrap_or_else(|error| this.layout.place_error(index, &name, &error));
         for file in placed.files {
             this.index_bytes += INDEX_ENTRY_BYTES + 2 * file.path.len();
-            this.steps.push_back(Step::Start {
-                path: file.path,
-                is_large: size > LARGE_BYTES,
-            });
+            this.steps.push_back(Step::Start(file.path));
             this.steps.extend(file.pieces.into_iter().map(step_of));
         }
         if this.index_bytes > MAX_INDEX_BYTES {
@@ -172,12 +166,11 @@ impl Archive {
             && let (Some(zip), Some(step)) = (&mut self.zip, self.steps.pop_front())
         {
             match step {
-                Step::Start { path, is_large } => {
+                Step::Start(path) => {
                     // Some tools cannot unpack streamed entries that are not compressed.
                     let options = SimpleFileOptions::default()
                         .compression_method(CompressionMethod::Deflated)
-                        .compression_level(Some(1))
-                        .large_file(is_large);
+                        .compression_level(Some(1));
                     zip.start_file(path, options)?;
                 }
                 Step::Open { hash, is_base64 } => {
@@ -216,11 +209,11 @@ fn step_of(piece: Piece) -> Step {
     }
 }
 
-/// Checks that the key may read every stored file of a result, and returns their total size.
-async fn stored_bytes(
+/// Checks that the key may read every stored file of a result, and bounds their size, so that no entry needs ZIP64.
+async fn check_files(
     export: &source::Export,
     placed: &Placement,
-) -> Result<Result<u64, String>, StoreError> {
+) -> Result<Result<(), String>, StoreError> {
     let mut total = 0;
     for file in &placed.files {
         for piece in &file.pieces {
@@ -236,5 +229,5 @@ async fn stored_bytes(
             }
         }
     }
-    Ok(Ok(total))
+    Ok(Ok(()))
 }
