@@ -14,12 +14,15 @@ mod invariants;
 mod leases;
 mod membership;
 mod queues;
+mod reports;
 mod results;
 mod runs;
 mod shares;
 mod speculation;
 mod suspects;
+mod switching;
 mod tickets;
+mod warm_workers;
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -31,7 +34,8 @@ use shared::time::Millis;
 use crate::assignment_batch::AssignmentBatch;
 use crate::config::SchedulerConfig;
 use crate::event::{
-    Command, Effect, Event, HeldShard, JobOutline, JobProgress, JobView, QuotaExceeded, WorkerView,
+    Command, Effect, Environment, Event, HeldShard, JobOutline, JobProgress, JobView,
+    QuotaExceeded, WorkerView,
 };
 use crate::job::Job;
 use crate::ledger::Uncommitted;
@@ -59,6 +63,8 @@ pub struct Scheduler {
     config: SchedulerConfig,
     nonces: Nonces,
     now: Millis,
+    /// Serial number of the first batch that this step assigns.
+    first_serial: u64,
     /// No worker is declared lost or late before this time.
     timeouts_deferred_until: Millis,
     jobs: Watched<JobId, Job>,
@@ -74,6 +80,8 @@ pub struct Scheduler {
     suspected_round: Round<JobId>,
     clearing_round: Round<(u64, SessionId)>,
     loaded_round: Round<(u64, SessionId)>,
+    /// Scan cursor for workers whose attempts wait for an executor to start.
+    starting_round: Round<(Environment, SessionId)>,
     /// The last work-stealing scan found nothing; the next one waits for the timer.
     is_balanced: bool,
     /// Scan cursor for jobs that can claim more shards.
@@ -95,6 +103,7 @@ impl Scheduler {
             config,
             nonces: Nonces::new(seed),
             now: Millis::default(),
+            first_serial: 0,
             timeouts_deferred_until: Millis::default(),
             jobs: Watched::default(),
             sessions: Watched::default(),
@@ -106,6 +115,7 @@ impl Scheduler {
             suspected_round: Round::default(),
             clearing_round: Round::default(),
             loaded_round: Round::default(),
+            starting_round: Round::default(),
             is_balanced: false,
             claiming_round: Round::default(),
             speculating: BTreeSet::new(),
@@ -131,6 +141,8 @@ impl Scheduler {
     /// Events for unknown sessions and jobs are ignored: they may have raced with the effect that ended them.
     pub fn step(&mut self, now: Millis, event: Event) -> Vec<Effect> {
         self.now = self.now.max(now);
+        self.queues.usage.set_time(self.now);
+        self.first_serial = self.nonces.peek().1;
         self.note_stall();
         self.handle(event);
         while let Some(timer) = self.timers.pop_due(self.now) {
@@ -154,7 +166,8 @@ impl Scheduler {
 
     /// The client-visible state of a running job.
     pub fn job(&self, job: JobId) -> Option<JobView> {
-        self.jobs.get(&job).map(|job| job.view(&self.queues.active))
+        let job = self.jobs.get(&job)?;
+        Some(job.view(&self.queues.active, self.loading(job)))
     }
 
     /// Sequence number of a running job's last delta, committed or not; 0 for none.
@@ -182,6 +195,17 @@ impl Scheduler {
     pub fn was_given(&self, session: SessionId, job: JobId) -> bool {
         let job = self.jobs.get(&job);
         job.is_some_and(|job| job.members.contains(&session))
+    }
+
+    /// Whether a session holds an attempt of the job.
+    pub fn holds(&self, session: SessionId, job: JobId) -> bool {
+        self.sessions.get(&session).is_some_and(|it| it.holds(job))
+    }
+
+    /// The number of available workers, including those stopped by their data limit, and the bytes that they
+    /// have left today. `None` if there are none, or one has no limit.
+    pub fn data_left(&self) -> Option<(usize, u64)> {
+        self.queues.active.data_left()
     }
 
     /// All workers that are connected or in grace.
@@ -218,14 +242,14 @@ impl Scheduler {
     /// Progress of every running job, in ID order. Cheap, as it omits reducer states.
     pub fn progress(&self) -> impl Iterator<Item = (JobId, JobProgress)> + '_ {
         let jobs = self.jobs.iter();
-        jobs.map(|(id, job)| (*id, job.progress(&self.queues.active)))
+        jobs.map(|(id, job)| (*id, job.progress(&self.queues.active, self.loading(job))))
     }
 
     /// A worker that holds an attempt of the job; the only one there is, for a job of one shard.
     pub fn holder(&self, job: JobId) -> Option<&WorkerId> {
         let members = self.jobs.get(&job)?.members.iter();
         let mut sessions = members.filter_map(|id| self.sessions.get(id));
-        let holder = sessions.find(|it| it.shares.get(&job).is_some_and(|share| share.held > 0));
+        let holder = sessions.find(|it| it.holds(job));
         holder.map(|session| &session.worker)
     }
 
@@ -298,6 +322,7 @@ impl Scheduler {
                     session.voter.class = class;
                 }
             }
+            Event::WorkerStatus { session, status } => self.on_status(session, status),
             Event::WorkerLeft { session } => self.end_session(session, SessionEnd::Orderly),
             Event::WorkerDraining { session } => self.on_draining(session),
             Event::TicketProved {
@@ -398,6 +423,7 @@ impl Scheduler {
             let at = self.now.plus(self.config.reclaim_ms);
             self.timers.set(Timer::Reclaim(id), at);
         }
+        self.queues.usage.add_job(job.home());
         self.jobs.insert(id, job);
     }
 }

@@ -7,7 +7,7 @@ use crate::outcome::{self, OutputOptions};
 use crate::program::{Program, ProgramArgs};
 use crate::resume::Bookmark;
 use crate::settings::ServerArgs;
-use crate::{interrupt, output, trial};
+use crate::{discovery, interrupt, output, trial};
 
 #[derive(Debug, clap::Args)]
 pub(crate) struct MapArgs {
@@ -43,6 +43,9 @@ pub(super) fn run(mut args: MapArgs) -> Result<(), Failure> {
     let uploaded = input.upload(&client, destination.path())?;
     let dataset = uploaded.dataset.to_string();
     (destination.check_name(|| delivery::first_item(&client, Some(dataset))))
+        .inspect_err(|_| input::discard(&client, uploaded.dataset))?;
+    let first_item = || trial::first_item(&client, &uploaded.dataset.to_string());
+    discovery::add_library_files(&args.server, &client, &mut program, first_item)
         .inspect_err(|_| input::discard(&client, uploaded.dataset))?;
     let bookmark = Bookmark::new(&client, &program.request, &uploaded.fingerprint);
     let job = match bookmark.resume(&client)? {

@@ -6,7 +6,7 @@ use crate::outcome::{self, OutputOptions};
 use crate::program::{Program, ProgramArgs};
 use crate::resume::Bookmark;
 use crate::settings::ServerArgs;
-use crate::{flags, trial};
+use crate::{discovery, flags, trial};
 
 #[derive(Debug, clap::Args)]
 pub(crate) struct RunArgs {
@@ -42,6 +42,7 @@ pub(super) fn run(args: &RunArgs) -> Result<(), Failure> {
         destination.check_single_result()?;
     }
     let client = args.server.checked_client()?;
+    discovery::add_library_files(&args.server, &client, &mut program, || Ok(None))?;
     let bookmark = Bookmark::new(&client, &program.request, "");
     let job = match bookmark.resume(&client)? {
         Some(job) => job,

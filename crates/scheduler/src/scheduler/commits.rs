@@ -146,7 +146,7 @@ impl Scheduler {
             self.withdraw_job(*session, id);
         }
         self.queues.remove_job(&job);
-        let progress = job.progress(&self.queues.active);
+        let progress = job.progress(&self.queues.active, 0);
         self.outbox.job_ended(id, progress, ending);
     }
 
@@ -172,7 +172,7 @@ impl Scheduler {
             }
             session.put_leaf(nonce, leaf);
         }
-        session.shares.remove(&job);
+        session.remove_share(job);
         for attempt in held {
             self.revoke(Holder {
                 session: id,

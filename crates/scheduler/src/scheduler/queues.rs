@@ -4,10 +4,12 @@ use std::collections::BTreeSet;
 
 use shared::ids::{JobId, SessionId};
 
+use crate::affinity::Affinity;
 use crate::candidates::Active;
 use crate::fair_queue::{FairQueue, move_place};
 use crate::job::Job;
 use crate::session::{QueuePositions, Session};
+use crate::usage::Usage;
 
 /// The scheduler's queues. Each entry is a sequence stamp and an ID.
 #[derive(Debug, Default)]
@@ -38,6 +40,8 @@ pub(crate) struct Queues {
     pub(super) slots: u64,
     /// These workers.
     pub(super) active: Active,
+    pub(super) affinity: Affinity,
+    pub(super) usage: Usage,
 }
 
 impl Queues {
@@ -45,10 +49,17 @@ impl Queues {
         !self.jobs.is_empty()
     }
 
+    /// Whether a multi-node job must be left to other nodes, because of the limits of this node's workers.
+    pub(super) fn cannot_run(&self, job: &Job) -> bool {
+        let candidates = job.candidates(&self.active);
+        job.is_shared() && !candidates.has_other(&[]) && candidates.unfit().is_some()
+    }
+
     pub(super) fn remove_job(&mut self, job: &Job) {
         self.suspected.remove(&job.id);
         self.claimable.remove(&job.id);
         self.jobs.remove(job);
+        self.usage.remove_job(job.home());
     }
 
     pub(super) fn remove_session(&mut self, id: SessionId, session: &Session) {
@@ -62,9 +73,14 @@ impl Queues {
         self.jobs.replace_loads(&places.loads, &[]);
         self.reserved -= usize::from(places.is_reserved);
         self.slots -= u64::from(places.counted_slots);
-        if places.counted_slots > 0 {
+        if places.limits.is_some() {
             self.active.remove(&session.worker);
         }
+        self.active.out_of_data -= usize::from(places.is_out_of_data);
+        self.affinity
+            .remove_report(id, &session.status, places.idle);
+        self.affinity.move_starting(id, &places.starting, &[]);
+        self.usage.replace(places.home, None);
     }
 
     /// Repositions a job, moving it back if it `was_served`.
@@ -100,9 +116,21 @@ impl Queues {
             } else {
                 0
             },
+            limits: session.is_active().then(|| session.status.limits()),
+            is_out_of_data: session.is_out_of_data(),
+            home: session
+                .home
+                .filter(|_| session.is_connected && session.held() > 0)
+                .map(|home| (home, session.busy_slots())),
+            starting: session.starting().map(|(it, _)| it).collect(),
             loads: session.loads().collect(),
         };
         self.jobs.replace_loads(&old.loads, &new.loads);
+        self.usage.replace(old.home, new.home);
+        self.affinity
+            .move_starting(id, &old.starting, &new.starting);
+        self.affinity
+            .move_idle(id, &session.status, old.idle, new.idle);
         move_place(&mut self.idle, id, old.idle, new.idle);
         move_place(&mut self.wanting, id, old.wanting, new.wanting);
         move_place(&mut self.backlog, id, old.backlog, new.backlog);
@@ -112,11 +140,15 @@ impl Queues {
         self.reserved += usize::from(new.is_reserved);
         self.reserved -= usize::from(old.is_reserved);
         self.slots = self.slots + u64::from(new.counted_slots) - u64::from(old.counted_slots);
-        match (old.counted_slots > 0, new.counted_slots > 0) {
-            (false, true) => self.active.insert(session.worker.clone(), session.voter),
-            (true, false) => self.active.remove(&session.worker),
-            (true, true) | (false, false) => {}
+        match new.limits {
+            _ if new.limits == old.limits => {}
+            Some(limits) => self
+                .active
+                .insert(session.worker.clone(), session.voter, limits),
+            None => self.active.remove(&session.worker),
         }
+        self.active.out_of_data += usize::from(new.is_out_of_data);
+        self.active.out_of_data -= usize::from(old.is_out_of_data);
         session.places = new;
     }
 

@@ -4,7 +4,7 @@
 //! `results/lines`, tables in `results/table`, and ZIP in `results/archive`.
 
 mod archive;
-mod lines;
+pub(super) mod lines;
 mod source;
 mod table;
 
@@ -37,7 +37,7 @@ use source::{Export, Source};
 use table::csv::{self, CsvOptions};
 use table::{Table, parquet, xlsx};
 
-/// Time between two looks at the store for somebody who follows.
+/// Longest pause between two database reads for a follower.
 const PACE: Duration = Duration::from_millis(100);
 /// An empty line comes so often, by which proxies and clients see that a silent connection is alive.
 const KEEP_ALIVE: Duration = Duration::from_secs(15);
@@ -178,6 +178,7 @@ pub(crate) async fn results(
         end,
         watch,
         stage: Stage::First,
+        began: Instant::now(),
         silent_since: Instant::now(),
     };
     let content_type = match params.format {
@@ -305,6 +306,7 @@ struct Reader {
     /// Of a job that has not ended; only for those who follow.
     watch: Option<Watch>,
     stage: Stage,
+    began: Instant,
     silent_since: Instant,
 }
 
@@ -350,7 +352,8 @@ impl Reader {
     }
 
     async fn wait(&mut self) {
-        tokio::time::sleep(PACE).await;
+        // A short job is answered at once; a long one is read in larger chunks.
+        tokio::time::sleep(PACE.min(self.began.elapsed() / 10)).await;
         let left = KEEP_ALIVE.saturating_sub(self.silent_since.elapsed());
         if let Some(watch) = &mut self.watch
             && let Ok(Err(_)) = timeout(left, watch.changed()).await
@@ -399,7 +402,7 @@ impl Reader {
                 text.extend_from_slice(if is_first { b"[\n" } else { b",\n" });
             }
             let seq = (self.params.order == Order::Done).then_some(row.place);
-            lines::write(row.shard, seq, &row.result, text);
+            lines::write_with_rows(row.shard, seq, &row.result, text);
             if self.params.format == Format::Ndjson {
                 text.push(b'\n');
             }

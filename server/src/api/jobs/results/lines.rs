@@ -5,12 +5,37 @@ use std::io::Write;
 
 use shared::api::{ItemError, ResultLine, ResultsEnd};
 use shared::ids::ShardIndex;
-use shared::outputs::rows;
+use shared::outputs;
 use shared::wire::ShardResult;
 
-/// Writes a result without a line break. What job code returned is passed on as the text it came as, in which
-/// line breaks can only stand between tokens.
-pub(super) fn write(index: ShardIndex, seq: Option<u64>, result: &ShardResult, text: &mut Vec<u8>) {
+/// Writes a result without a line break, a generator's as `value`. What job code returned is passed on as the text it
+/// came as, in which line breaks can only stand between tokens.
+pub(in crate::api::jobs) fn write(
+    index: ShardIndex,
+    seq: Option<u64>,
+    result: &ShardResult,
+    text: &mut Vec<u8>,
+) {
+    write_as(|_| None, index, seq, result, text);
+}
+
+/// As [`write()`], with a generator's result as `rows`.
+pub(super) fn write_with_rows(
+    index: ShardIndex,
+    seq: Option<u64>,
+    result: &ShardResult,
+    text: &mut Vec<u8>,
+) {
+    write_as(outputs::rows, index, seq, result, text);
+}
+
+fn write_as(
+    rows: fn(&str) -> Option<&str>,
+    index: ShardIndex,
+    seq: Option<u64>,
+    result: &ShardResult,
+    text: &mut Vec<u8>,
+) {
     let line = match ItemError::of(result) {
         None => {
             let value = result.value.as_deref().unwrap_or("null");

@@ -52,8 +52,10 @@ impl Export {
         hash: Digest32,
     ) -> Result<Result<(File, u64), String>, StoreError> {
         let storage = &self.app.storage;
-        let size = storage.use_file(hash, self.key.clone()).await?;
-        let file = size.and_then(|size| Some((storage.open_file(hash).ok()?, size)));
+        let is_readable = storage.use_result_file(hash).await?
+            || storage.use_file(hash, self.key.clone()).await?.is_some();
+        let file = is_readable.then(|| storage.open_file(hash).ok()).flatten();
+        let file = file.and_then(|file| file.metadata().ok().map(|it| (file, it.len())));
         Ok(file.ok_or_else(|| unavailable(&format!("the file {hash} is not on the server"))))
     }
 
