@@ -29,7 +29,7 @@ use directory::Directory;
 use downloads::{Downloads, WriteError};
 use format::Format;
 use items::Items;
-pub(crate) use items::{dataset_of, first_item};
+pub(crate) use items::dataset_of;
 use lines::Lines;
 use partial_file::PartialFile;
 use summary::Summary;

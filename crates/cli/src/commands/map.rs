@@ -1,6 +1,6 @@
 //! `cluster map`: runs a program on each item of a dataset.
 
-use crate::delivery::{self, Destination, OutputArgs};
+use crate::delivery::{Destination, OutputArgs};
 use crate::failure::{Failure, Reason};
 use crate::input::{self, Input, InputArgs};
 use crate::outcome::{self, OutputOptions};
@@ -41,11 +41,11 @@ pub(super) fn run(mut args: MapArgs) -> Result<(), Failure> {
     let client = args.server.checked_client()?;
     interrupt::end_with("No job was submitted yet. The same command resumes the upload".into())?;
     let uploaded = input.upload(&client, destination.path())?;
-    let dataset = uploaded.dataset.to_string();
-    (destination.check_name(|| delivery::first_item(&client, Some(dataset))))
-        .inspect_err(|_| input::discard(&client, uploaded.dataset))?;
     let first_item = || trial::first_item(&client, &uploaded.dataset.to_string());
-    discovery::add_library_files(&args.server, &client, &mut program, first_item)
+    (destination.check_name(first_item))
+        .and_then(|()| {
+            discovery::add_library_files(&args.server, &client, &mut program, first_item)
+        })
         .inspect_err(|_| input::discard(&client, uploaded.dataset))?;
     let bookmark = Bookmark::new(&client, &program.request, &uploaded.fingerprint);
     let job = match bookmark.resume(&client)? {

@@ -7,6 +7,7 @@ use crate::failure::Failure;
 use crate::outcome::{self, OutputOptions};
 use crate::resume::Bookmark;
 use crate::settings::JobArgs;
+use crate::trial;
 
 #[derive(Debug, clap::Args)]
 pub(crate) struct ResultsArgs {
@@ -25,9 +26,9 @@ pub(super) fn run(args: &ResultsArgs) -> Result<(), Failure> {
     let job = args.target.id()?;
     let destination = Destination::read(&args.output, args.format.as_deref(), false)?;
     let client = args.target.server.client()?;
-    destination.check_name(|| {
-        let dataset = delivery::dataset_of(&client, job)?;
-        delivery::first_item(&client, dataset)
+    destination.check_name(|| match delivery::dataset_of(&client, job)? {
+        Some(dataset) => trial::first_item(&client, &dataset),
+        None => Ok(None),
     })?;
     let options = OutputOptions {
         destination,

@@ -32,7 +32,7 @@ pub(super) fn run(args: &RunArgs) -> Result<(), Failure> {
         Some(_) => Destination::read(&args.output, None, false)?,
         None => Destination::read_single(&args.output)?,
     };
-    destination.check_name(|| Ok(serde_json::Value::Null))?;
+    destination.check_name(|| Ok(None))?;
     let reducer = program.request.reducer.as_ref();
     let has_results = match args.units {
         Some(_) => reducer.is_some_and(|reducer| reducer.name == "collect"),

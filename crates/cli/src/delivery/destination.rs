@@ -103,15 +103,17 @@ impl Destination {
         }
     }
 
-    /// Fails if `--output-name` has a column that the `first` item lacks.
+    /// Fails if `--output-name` has a column that the `first` item, a JSON text, lacks.
     pub(crate) fn check_name(
         &self,
-        first: impl FnOnce() -> Result<Value, Failure>,
+        first: impl FnOnce() -> Result<Option<String>, Failure>,
     ) -> Result<(), Failure> {
-        match self.template() {
-            Some(template) => template.name(0, &first()?).map(drop).map_err(invalid_name),
-            None => Ok(()),
-        }
+        let Some(template) = self.template() else {
+            return Ok(());
+        };
+        let item = first()?.and_then(|item| serde_json::from_str(&item).ok());
+        let name = template.name(0, &item.unwrap_or(Value::Null));
+        name.map(drop).map_err(invalid_name)
     }
 
     fn template(&self) -> Option<&NameTemplate> {

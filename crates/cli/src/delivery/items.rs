@@ -31,7 +31,9 @@ impl<'c> Items<'c> {
         if self.in_page(index).is_none()
             && let Some(dataset) = &self.dataset
         {
-            self.page = page(self.client, dataset, index, PAGE)?;
+            let page: DatasetItems = self.client.dataset_items(dataset, index, PAGE)?;
+            let items = page.items.iter().map(|it| serde_json::from_str(it.get()));
+            self.page = items.map(Result::unwrap_or_default).collect();
             self.first = index;
         }
         Ok(self.in_page(index).unwrap_or(&Value::Null))
@@ -49,18 +51,4 @@ pub(crate) fn dataset_of(client: &Client, job: &str) -> Result<Option<String>, F
         TaskView::RunJs(task) => task.items,
         TaskView::Add { .. } => None,
     })
-}
-
-/// The first item of a dataset; `Null` without one.
-pub(crate) fn first_item(client: &Client, dataset: Option<String>) -> Result<Value, Failure> {
-    let items = dataset.map(|it| page(client, &it, 0, 1)).transpose()?;
-    Ok(items.into_iter().flatten().next().unwrap_or_default())
-}
-
-fn page(client: &Client, dataset: &str, from: u64, limit: u64) -> Result<Vec<Value>, Failure> {
-    let page: DatasetItems = client.dataset_items(dataset, from, limit)?;
-    let items = page.items.iter();
-    Ok(items
-        .map(|item| serde_json::from_str(item.get()).unwrap_or_default())
-        .collect())
 }
