@@ -106,6 +106,14 @@ def test_reducers_may_be_written_short(cluster: Cluster, tmp_path: Path) -> None
         reduced("histogram:low")
 
 
+def test_large_results_and_rows(cluster: Cluster, tmp_path: Path) -> None:
+    once = program(tmp_path, "return [new Uint8Array(2e6).fill(7), Array.from({length: 3e5}, (_, n) => n)]")
+    assert cluster.run(once).result(60) == [b"\x07" * 2_000_000, list(range(300_000))]
+    rows = program(tmp_path, "export default function* (count) { for (let n = 0; n < count; n++) yield n }")
+    results = cluster.run(rows, items=[0, 2, 300_000]).results()
+    assert [(it.rows, it.value) for it in results] == [(list(range(n)),) * 2 for n in (0, 2, 300_000)]
+
+
 def test_what_the_server_refuses_is_told_in_its_words(cluster: Cluster, tmp_path: Path) -> None:
     with pytest.raises(Refused, match="unitsPerShard") as caught:
         cluster.run(program(tmp_path, "return 1"), units=10, units_per_shrd=1)  # type: ignore[call-arg]

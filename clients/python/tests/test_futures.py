@@ -178,6 +178,15 @@ def test_a_large_argument_is_uploaded_once_and_again_if_the_server_loses_it(stat
         assert pool.submit(len, table).result() == 1000
 
 
+def test_calls_that_share_a_huge_argument_share_a_job(state):
+    state.permits = 0
+    with ClusterExecutor() as pool:
+        pool.map(len, [bytes(40 << 20)] * 4)
+        state.wait_for(lambda: state.jobs)
+        pool.shutdown(cancel_futures=True)
+    assert [len(job.items) for job in state.jobs] == [4]
+
+
 def test_a_job_that_someone_else_cancels_fails_its_calls(state):
     state.permits = 0
     with ClusterExecutor() as pool:
@@ -222,6 +231,11 @@ def test_a_program_waits_for_its_calls_at_exit(state, tmp_path):
     python = script(tmp_path, "ClusterExecutor().submit(print, 'apple')")
     assert python.communicate(timeout=60) == ("apple\n", "")
     assert state.jobs[0].is_released
+
+
+def test_a_call_after_the_end_of_the_program_is_refused(state, tmp_path):
+    python = script(tmp_path, "import atexit\natexit.register(ClusterExecutor().submit, abs, 1)")
+    assert "RuntimeError: cannot schedule new futures after interpreter" in python.communicate(timeout=60)[1]
 
 
 @pytest.mark.skipif(sys.platform == "win32", reason="sends SIGINT")

@@ -95,6 +95,8 @@ class Dispatcher:
 
     def submit(self, tasks: Iterable[Task]) -> None:
         """Queues tasks."""
+        if _is_exiting.is_set() and threading.current_thread() is threading.main_thread():
+            raise RuntimeError("cannot schedule new futures after interpreter shutdown")
         with self._lock:
             for task in tasks:
                 # In this order, Ctrl-C between two lines leaves nothing that `abandon` cannot end.
@@ -418,10 +420,12 @@ def _fail(task: Task, error: BaseException) -> None:
 
 
 _dispatchers: weakref.WeakSet[Dispatcher] = weakref.WeakSet()
+_is_exiting = threading.Event()
 
 
 def _wait_at_exit() -> None:
     """Like a process pool, the program waits for its calls, unless Ctrl-C ended it."""
+    _is_exiting.set()
     try:
         if not isinstance(getattr(sys, "last_value", None), KeyboardInterrupt):
             for dispatcher in list(_dispatchers):

@@ -11,6 +11,7 @@ import ssl
 import threading
 import time
 import urllib.request
+import weakref
 from collections.abc import Callable, Iterator, Mapping
 from contextlib import closing
 from typing import NamedTuple
@@ -42,6 +43,11 @@ def _shown(name: str | None, password: str | None, key: str) -> dict[str, str]:
     return {"authorization": f"Basic {base64.b64encode(login.encode()).decode()}", "x-client-token": key}
 
 
+def _close_all(connections: list[http.client.HTTPConnection]) -> None:
+    while connections:
+        connections.pop().close()
+
+
 class Http:
     """A server. Threads may share it; each request has a connection to itself."""
 
@@ -58,6 +64,7 @@ class Http:
         self._proxy = _proxy_for(parts.scheme.lower(), self._host)
         self._idle: list[http.client.HTTPConnection] = []
         self._lock = threading.Lock()
+        weakref.finalize(self, _close_all, self._idle).atexit = False
 
     def ask(
         self, method: str, path: str, body: bytes = b"", headers: Mapping[str, str] | None = None, seconds: float = 60
@@ -123,9 +130,7 @@ class Http:
     def close(self) -> None:
         """Ends connections that wait."""
         with self._lock:
-            idle, self._idle = self._idle, []
-        for connection in idle:
-            connection.close()
+            _close_all(self._idle)
 
     def _connection(self, seconds: float) -> tuple[http.client.HTTPConnection, bool]:
         with self._lock:

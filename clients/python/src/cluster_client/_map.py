@@ -135,7 +135,8 @@ class Mapped:
                 calls.append((arguments, part))
                 room -= len(part.text)
                 for blob in part.blobs:
-                    room -= 0 if blob.hash in counted else blob.size
+                    # The first call is free, because all may share its large arguments.
+                    room -= blob.size if len(calls) > 1 and blob.hash not in counted else 0
                     counted.add(blob.hash)
             self._packed += 1
         return calls

@@ -53,6 +53,17 @@ def is_own(name: str) -> bool:
     return file.endswith(".py") and not _is_installed(file)
 
 
+@lru_cache(maxsize=4096)
+def is_submodule(package: str, name: str) -> bool:
+    """Whether an attribute of an imported package is a module, even one that it only imports on first use."""
+    if not hasattr(sys.modules.get(package), "__path__"):
+        return False
+    try:
+        return importlib.util.find_spec(f"{package}.{name}") is not None
+    except (ImportError, ValueError):
+        return False
+
+
 @lru_cache(maxsize=1)
 def _package_folders() -> tuple[Path, ...]:
     paths = sysconfig.get_paths()

@@ -247,7 +247,8 @@ class Pickler(pickle.Pickler):
             self.needs.note(value.__name__, user)
             # After `import xml.dom`, the function only names `xml`.
             for path in _names.paths_of(node, name):
-                if (inner := ".".join((value.__name__, *path))) in sys.modules:
+                inner = ".".join((value.__name__, *path))
+                if inner in sys.modules or (len(path) == 1 and _modules.is_submodule(value.__name__, path[0])):
                     self.needs.note(inner, user)
             return value
         part = _part(value, _names.attributes_of(node, name))

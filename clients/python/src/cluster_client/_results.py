@@ -83,21 +83,10 @@ class Restorer:
         self._calls, self._buffers = calls, buffers
         self._room = _MAX_FILE_BYTES
 
-    def value(self, value: Any) -> Any:
-        """The restored value, which may be in a file as a whole."""
-        if isinstance(value, dict) and value.keys() == {"$file", "json"} and value["json"] is True:
-            text = self._download(value["$file"])
-            if text is None:
-                raise ClusterError("The server does not have the file of a large result: run it again")
-            try:
-                value = json.loads(text)
-            except ValueError:
-                raise ClusterError("A device returned a malformed result: try again with redundancy") from None
-        return self._member(value)
-
-    def _member(self, value: Any) -> Any:
+    def value(self, value: Any, *, is_from_file: bool = False) -> Any:
+        """The restored value."""
         if isinstance(value, list):
-            return [self._member(it) if isinstance(it, list | dict) else it for it in value]
+            return [self.value(it, is_from_file=is_from_file) if isinstance(it, list | dict) else it for it in value]
         if not isinstance(value, dict):
             return value
         if len(value) == 1:
@@ -109,7 +98,18 @@ class Restorer:
                     return base64.b64decode(reference, validate=True)
             if "$file" in value and (content := self._download(value["$file"])) is not None:
                 return content
-        return {name: self._member(it) for name, it in value.items()}
+        elif not is_from_file and value.keys() == {"$file", "json"} and value["json"] is True:
+            return self.value(self._parsed(value["$file"]), is_from_file=True)
+        return {name: self.value(it, is_from_file=is_from_file) for name, it in value.items()}
+
+    def _parsed(self, digest: object) -> Any:
+        text = self._download(digest)
+        if text is None:
+            raise ClusterError("The server does not have the file of a large result: run it again")
+        try:
+            return json.loads(text)
+        except (ValueError, RecursionError):
+            raise ClusterError("A device returned a malformed result: try again with redundancy") from None
 
     def _download(self, digest: object) -> bytes | None:
         if not (isinstance(digest, str) and _HASH.fullmatch(digest)):

@@ -26,8 +26,8 @@ Files = Mapping[str, bytes | str | Path]
 _MAX_BYTES = 7 << 20
 _MAX_ITEMS = 100_000
 #: The first devices start while the files of later calls are still uploading.
-_MAX_UPLOAD_BYTES, _MAX_UPLOADS = 32 << 20, 256
-_MAX_DEFINITION_FILES = 16
+_MAX_UPLOAD_BYTES, _MAX_UPLOADS = 4 << 20, 64
+_MAX_ITEM_FILES, _MAX_DEFINITION_FILES = 1024, 16
 #: The room that the other members of `args` and each entry's key take.
 _ARGS_RESERVE, _ENTRY_BYTES = 256, 80
 
@@ -107,7 +107,7 @@ class Batch:
         #: The files that items name.
         self.item_blobs: dict[str, Blob] = {}
         self._items: list[str] = []
-        self._bytes = self._upload_bytes = 0
+        self._bytes = self._upload_bytes = self._uploads = 0
         self._numbers: dict[str, int] = {}
         self._entries: list[tuple[str, str | None]] = []
         self._in_files: list[Packed] = []
@@ -125,12 +125,14 @@ class Batch:
         text = ",".join([part.text for part in task.parts])
         size = len(text) if text.isascii() else len(text.encode())
         is_new = definitions.key not in self._numbers
+        blobs = {it.hash: it for part in task.parts for it in part.blobs if it.hash not in self.item_blobs}
+        unsent = [it for it in blobs.values() if not self.sending.uploads.is_sent(it)]
         if self.tasks and (
             task.sending is not self.sending
             or len(self.tasks) == _MAX_ITEMS
             or self._bytes + size > _MAX_BYTES
-            or self._upload_bytes >= _MAX_UPLOAD_BYTES
-            or len(self.item_blobs) >= _MAX_UPLOADS
+            or (unsent and (self._upload_bytes >= _MAX_UPLOAD_BYTES or self._uploads >= _MAX_UPLOADS))
+            or (blobs and len(self.item_blobs) >= _MAX_ITEM_FILES)
             or (is_new and self._room < self._inline_bytes * 4 // 3 + _ENTRY_BYTES)
             or (is_new and len(self._in_files) >= _MAX_DEFINITION_FILES)
         ):
@@ -141,11 +143,9 @@ class Batch:
         elif definitions is not self._latest:
             self._needs.update(definitions.needs)
         self._latest = definitions
-        for part in task.parts:
-            for blob in part.blobs:
-                if blob.hash not in self.item_blobs:
-                    self.item_blobs[blob.hash] = blob
-                    self._upload_bytes += blob.size
+        self.item_blobs |= blobs
+        self._uploads += len(unsent)
+        self._upload_bytes += sum(it.size for it in unsent)
         self._items.append(f"[{self._numbers[definitions.key]},{text}]")
         self._bytes += size + 8
         self.tasks.append(task)

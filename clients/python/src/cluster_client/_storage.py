@@ -64,12 +64,23 @@ class Uploads:
         self._sent: set[str] = set()
         #: Calls that wait with the same large argument share one copy of it.
         self._blobs: weakref.WeakValueDictionary[str, Blob] = weakref.WeakValueDictionary()
+        self._latest: weakref.WeakValueDictionary[int, Blob] = weakref.WeakValueDictionary()
         self._paths: dict[Path, tuple[object, Blob]] = {}
 
     def of_bytes(self, content: bytes | memoryview) -> Blob:
         """A blob with the current content of a buffer."""
+        # Comparing is several times faster than hashing, and many calls repeat one argument.
+        latest = self._latest.get(len(content))
+        if latest and isinstance(latest.content, bytes) and latest.content.startswith(content):
+            return latest
         digest = hashlib.sha256(content).hexdigest()
-        return self._blobs.get(digest) or self._blobs.setdefault(digest, Blob(digest, bytes(content)))
+        blob = self._blobs.get(digest) or self._blobs.setdefault(digest, Blob(digest, bytes(content)))
+        self._latest[blob.size] = blob
+        return blob
+
+    def is_sent(self, blob: Blob) -> bool:
+        """Whether this client has uploaded it."""
+        return blob.hash in self._sent
 
     def blob(self, content: bytes | str | Path) -> Blob:
         """A blob with some bytes, or with the file of this name."""
