@@ -26,10 +26,9 @@ for (const language of ['javascript', 'python'] as const) {
     const { key } = await api<{ key: string }>('POST', 'keys', { name, role: 'submit' });
     t.after(() => api('DELETE', `keys/${name}`));
     assert.deepEqual(await marks(new Cluster({ key, session }), 'other key'), ['other key']);
-    if (language === 'python') return;
     assert.deepEqual(await marks(new Cluster(), 'other session'), ['other session']);
     for (const mark of ['none', 'none again']) {
-      const { jobId }: { jobId: string } = await api('POST', 'jobs/run', { code: MARKING[language], args: { mark } });
+      const { jobId }: { jobId: string } = await api('POST', 'jobs/run', { code: MARKING[language], language, args: { mark } });
       assert.deepEqual(await own.job(jobId).result(), [mark]);
     }
     assert.deepEqual(new Set(await marks(own, 'own')), new Set(['own']));
@@ -59,6 +58,10 @@ void test('buffers of every size arrive and return unchanged', real, async () =>
   const mixed = { buffers, text: 'ä'.repeat(1 << 20) };
   assert.deepEqual(await cluster.submit((value: object) => value, mixed), mixed);
   assert.deepEqual(await cluster.run('return new Uint8Array(5 << 20).fill(7)').result(), new Uint8Array(5 << 20).fill(7));
+});
+
+void test('a result beyond the limit fails with the name of the setting', real, async () => {
+  await assert.rejects(new Cluster().submit(() => new Uint8Array(2 ** 28 + 1)), /ResultTooLarge: .*RESULT_MAX_BYTES/);
 });
 
 void test('results that are not read in time wait on the server', real, async () => {
