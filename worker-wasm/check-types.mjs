@@ -11,6 +11,8 @@ const root = dirname(worker);
 
 // Top-level `return` and `await`: a runtime's script is the body of an async function.
 const FUNCTION_BODY_ERRORS = [1108, 1375, 1431];
+// The use of an untyped variable, as unchecked scripts have them. Declaring one in a checked file is another error.
+const UNTYPED_VARIABLE_USE = 7005;
 
 /**
  * @param {string[]} files
@@ -35,7 +37,7 @@ function errorsIn(files, lib, types) {
   return checked
     .map((file) => program.getSourceFile(file))
     .flatMap((source) => [...program.getSyntacticDiagnostics(source), ...program.getSemanticDiagnostics(source)])
-    .filter(({ code }) => !FUNCTION_BODY_ERRORS.includes(code));
+    .filter(({ code }) => code !== UNTYPED_VARIABLE_USE && !FUNCTION_BODY_ERRORS.includes(code));
 }
 
 const sources = ts.sys.readDirectory(root, ['.js', '.mjs', '.d.ts'], ['**/node_modules'], ['worker-wasm', 'dev', 'crates/cli']);

@@ -5,7 +5,7 @@
 const MIN_BINARY_BYTES = 4096;
 const MAX_BUFFERS = 1000;
 
-const viewBuffer = getter(TypedArray.prototype, 'buffer');
+const viewBuffer = getter(/** @type {Function} */ (TypedArray).prototype, 'buffer');
 
 // The buffers posted for the running shard, and their size.
 let bufferCount = 0;
