@@ -15,6 +15,7 @@ pub mod job;
 pub mod limits;
 pub mod merkle;
 pub mod mnemonic;
+pub mod outputs;
 pub mod plan;
 #[cfg(feature = "qr")]
 pub mod qr;

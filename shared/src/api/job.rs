@@ -14,6 +14,7 @@ use crate::plan::{Plan, RandomMode, Sharding};
 use crate::spec::kinds::RunJs;
 use crate::spec::language::Language;
 use crate::spec::policy::{OnShardError, Policy};
+use crate::spec::program::WHEELS;
 use crate::task::JobSpec;
 
 /// Status of a job.
@@ -319,6 +320,9 @@ pub struct RunJsTask {
     /// The input dataset.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub items: Option<String>,
+    /// The Python packages that devices load, with their dependencies. An uploaded wheel is listed by its hash.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub packages: Vec<String>,
 }
 
 /// The division of a job into shards.
@@ -374,6 +378,10 @@ impl TaskView {
                 language: Some(program.language),
                 name: Some(program.name.clone()),
                 items: program.data.map(|data| data.dataset.to_string()),
+                packages: (program.files.keys())
+                    .filter_map(|file| file.strip_prefix(WHEELS)?.strip_suffix(".whl"))
+                    .map(str::to_owned)
+                    .collect(),
                 ..RunJsTask::new(&program.run, control_state, completed, failed)
             })),
         }
@@ -412,6 +420,7 @@ impl RunJsTask {
             language: None,
             name: None,
             items: None,
+            packages: Vec::new(),
         }
     }
 }

@@ -6,7 +6,7 @@ use serde_json::value::RawValue;
 use crate::wire::{ResultStatus, ShardResult};
 
 /// The supported result formats.
-pub const RESULT_FORMATS: &str = "ndjson, json, csv, xlsx, parquet";
+pub const RESULT_FORMATS: &str = "ndjson, json, csv, xlsx, parquet, zip";
 
 /// A line of results: an item's value, its error, or the end marker of a followed stream.
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
@@ -21,6 +21,9 @@ pub struct ResultLine {
     /// The return value, verbatim; `null` if there was none.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub value: Option<Box<RawValue>>,
+    /// The array of a generator's rows, verbatim, in place of `value`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub rows: Option<Box<RawValue>>,
     /// Notes on changes made to the value, such as replacing NaN, which JSON lacks.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub notes: Vec<String>,

@@ -96,7 +96,7 @@ macro_rules! reducers {
             ) -> Result<(), ReduceError> {
                 match self {
                     $(Self::$name(reducer) => {
-                        change(reducer, state, |state| reducer.fold(state, result))
+                        change(reducer, state, |state| fold(reducer, state, result))
                     })*
                 }
             }

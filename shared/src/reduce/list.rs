@@ -17,6 +17,7 @@ use super::request::{Asked, Parameter, ReducerRequestError};
 use super::rule::Reduce;
 use super::sum::{Sum, Sums};
 use crate::limits::MAX_REDUCER_STATE_BYTES;
+use crate::outputs::RowCursor;
 use crate::wire::ShardResult;
 
 reducers! {
@@ -110,6 +111,28 @@ fn change<R: Reduce<State: Kept>>(
         .filter(|state| reducer.fits(state))
         .ok_or(ReduceError::ForeignState(R::NAME))
         .and_then(change)
+}
+
+/// Folds a result. Each row of a generator counts as a result of its own.
+fn fold<R: Reduce>(
+    reducer: &R,
+    state: &mut R::State,
+    result: &ShardResult,
+) -> Result<(), ReduceError> {
+    let value = result.value.as_deref().filter(|_| !R::KEEPS_ROWS);
+    let Some((value, mut cursor)) = value.zip(value.and_then(RowCursor::of)) else {
+        return reducer.fold(state, result);
+    };
+    let mut of_rows = reducer.neutral();
+    while let Some(row) = cursor.next_row(value) {
+        let row = ShardResult {
+            value: Some(row.to_owned()),
+            details: None,
+            ..*result
+        };
+        reducer.fold(&mut of_rows, &row)?;
+    }
+    reducer.merge(state, &of_rows)
 }
 
 fn merge<R: Reduce<State: Kept>>(

@@ -101,6 +101,25 @@ fn sum_adds_its_fields() {
 }
 
 #[test]
+fn each_row_of_a_generator_is_folded_like_a_result() {
+    let rows = [r#"{"x":1}"#, r#"{"x":2.5}"#, r#"{"x":9}"#];
+    let generated = [
+        r#"{"$rows":[{"x":1},{"x":2.5}]}"#,
+        r#"{"$rows":[]}"#,
+        r#"{"$rows":[{"x":9}]}"#,
+    ];
+    let mean = asked(json!({"type": "mean", "fields": ["x"]}));
+    let count = asked(json!({"type": "count"}));
+    for reducer in [sum(&["x"]), min("x"), max("x"), mean, count] {
+        assert_eq!(shown(&reducer, &generated), shown(&reducer, &rows));
+    }
+    let (reducer, bad) = (sum(&["x"]), returned(r#"{"$rows":[{"x":1},{"y":1}]}"#));
+    let mut state = folded(&reducer, &rows);
+    assert!(reducer.fold(&mut state, &bad).is_err());
+    assert_eq!(state, folded(&reducer, &rows));
+}
+
+#[test]
 fn aggregate_of_nothing_is_zero_for_sums_and_no_value_for_extremes() {
     assert_eq!(shown(&sum(&["hits"]), &[]), named(&[("hits", 0.0)]));
     assert_eq!(shown(&sum_all(&[]), &[]), named(&[]));
