@@ -153,16 +153,21 @@ fn jobs_and_results() -> Vec<Route> {
                     one_of("raw"),
                     "does not escape formula-like CSV cells",
                 )
+                .query(
+                    "name",
+                    text(),
+                    "with format=zip: the name of each item's file, such as {stem}.png",
+                )
                 .gives_bytes(200, "application/x-ndjson")
                 .refuses(
                     400,
                     "a parameter is invalid, or the job does not store per-item results",
                 )
                 .refuses(404, UNKNOWN_JOB)
-                .refuses(409, "a table format was requested before the job ended")
+                .refuses(409, "a table or archive was requested before the job ended")
                 .refuses(
                     410,
-                    "a table format was requested, but the dataset was deleted",
+                    "a table or archive was requested, but the dataset was deleted",
                 ),
         ),
         at("/api/jobs/{job}/request").get(

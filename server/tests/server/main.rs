@@ -26,6 +26,7 @@ mod limits;
 mod metrics;
 mod migrations;
 mod operator;
+mod outputs;
 mod overwritten;
 mod packages;
 mod policy;

@@ -1,9 +1,11 @@
 //! Route for the results of a job's items or shards, one per line, at any size.
 //!
 //! This module parses the query and pages through the database as the job progresses. Line formats are in
-//! `results/lines`, and tables in `results/table`.
+//! `results/lines`, tables in `results/table`, and ZIP in `results/archive`.
 
+mod archive;
 pub(super) mod lines;
+mod source;
 mod table;
 
 use std::collections::HashMap;
@@ -30,6 +32,8 @@ use crate::api::stream_permit::StreamPermit;
 use crate::app::App;
 use crate::dispatch::Watch;
 use crate::http::problem::ApiError;
+use archive::Archive;
+use source::{Export, Source};
 use table::csv::{self, CsvOptions};
 use table::{Table, parquet, xlsx};
 
@@ -46,6 +50,7 @@ enum Format {
     Csv,
     Xlsx,
     Parquet,
+    Zip,
 }
 
 /// In which order lines come.
@@ -77,6 +82,7 @@ impl Params {
             Some("csv") => Format::Csv,
             Some("xlsx") => Format::Xlsx,
             Some("parquet") => Format::Parquet,
+            Some("zip") => Format::Zip,
             Some(_) => {
                 return Err(refused(&format!(
                     "format must be one of: {RESULT_FORMATS}."
@@ -153,8 +159,9 @@ pub(crate) async fn results(
         ));
     }
     let permit = client.stream(&app)?;
-    if matches!(params.format, Format::Csv | Format::Xlsx | Format::Parquet) {
-        return table(app, &stored, params, (permit, client.owner())).await;
+    if !matches!(params.format, Format::Ndjson | Format::Json) {
+        let export = Export::new(app, client.owner());
+        return download(export, &stored, params, query.get("name"), permit).await;
     }
     let watch = match params.follow {
         true => app.dispatch.watch(job).await?,
@@ -176,7 +183,9 @@ pub(crate) async fn results(
     };
     let content_type = match params.format {
         Format::Ndjson => "application/x-ndjson",
-        Format::Json | Format::Csv | Format::Xlsx | Format::Parquet => "application/json",
+        Format::Json | Format::Csv | Format::Xlsx | Format::Parquet | Format::Zip => {
+            "application/json"
+        }
     };
     let headers = [
         (header::CONTENT_TYPE.as_str(), content_type),
@@ -194,17 +203,22 @@ const CSV: &str = "text/csv; charset=utf-8";
 const XLSX: &str = "application/vnd.openxmlformats-officedocument.spreadsheetml.sheet";
 const PARQUET: &str = "application/vnd.apache.parquet";
 
-/// The results as a table, once all are there.
-async fn table(
-    app: App,
+/// The results as a table or an archive, once all are there. `name` is the template for an archive's file names.
+async fn download(
+    export: Export,
     stored: &StoredJob,
     params: Params,
-    (permit, key): (StreamPermit, String),
+    name: Option<&String>,
+    permit: StreamPermit,
 ) -> Result<Response, ApiError> {
+    let app = export.app.clone();
     if stored.outcome.is_none() {
-        return Err(ApiError::Conflict(
-            "Tables are available once the job has ended; until then use format=ndjson.",
-        ));
+        return Err(ApiError::Conflict(match params.format == Format::Zip {
+            true => {
+                "The archive is available once the job has ended; until then use format=ndjson."
+            }
+            false => "Tables are available once the job has ended; until then use format=ndjson.",
+        }));
     }
     let data = stored.spec.program().and_then(|program| program.data);
     app.storage.bring_items(&stored.spec).await;
@@ -212,18 +226,27 @@ async fn table(
     let items = items.map_err(|_| {
         ApiError::Gone("The job's dataset was deleted, so its columns are gone; use format=ndjson.")
     })?;
-    let range = (params.from, params.from.saturating_add(params.limit));
-    // XLSX and Parquet need scratch space or memory until the response ends, so only a few run at once.
-    let export = match params.format {
-        Format::Xlsx | Format::Parquet => Some(app.storage.workbooks.acquire(key).await),
-        Format::Ndjson | Format::Json | Format::Csv => None,
-    };
-    let table = Table::open(app.clone(), stored.job, items, range).await?;
+    let range = params.from..params.from.saturating_add(params.limit);
+    let mut source = Source::new(export.clone(), stored.job, items.clone(), range.clone());
+    // These formats need scratch space or memory until the response ends.
+    if params.format != Format::Csv {
+        export.reserve().await;
+    }
     let hold_export = move || {
         let _held = &export;
     };
     let (content_type, name, body) = match params.format {
+        Format::Zip => {
+            let total = stored.spec.plan().total_shards();
+            let template = archive::check(name, items, range.start..range.end.min(total)).await?;
+            if let Some(Outcome::Single(result)) = &stored.outcome {
+                source.add_single(result.clone());
+            }
+            let chunks = stream::try_unfold(Archive::new(source, template), Archive::chunk);
+            ("application/zip", "zip", permit.body(chunks))
+        }
         Format::Xlsx => {
+            let table = Table::open(source).await?;
             let file = xlsx::write(table, app.storage.scratch_dir()?).await?;
             let chunks = ReaderStream::new(tokio::fs::File::from_std(file));
             (
@@ -233,6 +256,7 @@ async fn table(
             )
         }
         Format::Parquet => {
+            let table = Table::open(source).await?;
             let chunks =
                 stream::try_unfold(parquet::Writer::new(table).await?, parquet::Writer::chunk);
             let chunks = chunks.map_err(|_| StoreError::Failed);
@@ -243,7 +267,7 @@ async fn table(
             )
         }
         Format::Ndjson | Format::Json | Format::Csv => {
-            let reader = csv::Reader::new(table, params.csv_options);
+            let reader = csv::Reader::new(Table::open(source).await?, params.csv_options);
             (
                 CSV,
                 "csv",
@@ -378,7 +402,7 @@ impl Reader {
                 text.extend_from_slice(if is_first { b"[\n" } else { b",\n" });
             }
             let seq = (self.params.order == Order::Done).then_some(row.place);
-            lines::write(row.shard, seq, &row.result, text);
+            lines::write_with_rows(row.shard, seq, &row.result, text);
             if self.params.format == Format::Ndjson {
                 text.push(b'\n');
             }
@@ -400,7 +424,7 @@ impl Reader {
                     lines::write_end(end, text);
                 }
             }
-            Format::Ndjson | Format::Csv | Format::Xlsx | Format::Parquet => {}
+            Format::Ndjson | Format::Csv | Format::Xlsx | Format::Parquet | Format::Zip => {}
         }
         self.stage = Stage::Over;
         Ok(())

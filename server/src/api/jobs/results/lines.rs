@@ -5,11 +5,32 @@ use std::io::Write;
 
 use shared::api::{ItemError, ResultLine, ResultsEnd};
 use shared::ids::ShardIndex;
+use shared::outputs;
 use shared::wire::ShardResult;
 
-/// Writes a result without a line break. What job code returned is passed on as the text it came as, in which
-/// line breaks can only stand between tokens.
+/// Writes a result without a line break, a generator's as `value`. What job code returned is passed on as the text it
+/// came as, in which line breaks can only stand between tokens.
 pub(in crate::api::jobs) fn write(
+    index: ShardIndex,
+    seq: Option<u64>,
+    result: &ShardResult,
+    text: &mut Vec<u8>,
+) {
+    write_as(|_| None, index, seq, result, text);
+}
+
+/// As [`write()`], with a generator's result as `rows`.
+pub(super) fn write_with_rows(
+    index: ShardIndex,
+    seq: Option<u64>,
+    result: &ShardResult,
+    text: &mut Vec<u8>,
+) {
+    write_as(outputs::rows, index, seq, result, text);
+}
+
+fn write_as(
+    rows: fn(&str) -> Option<&str>,
     index: ShardIndex,
     seq: Option<u64>,
     result: &ShardResult,
@@ -22,9 +43,10 @@ pub(in crate::api::jobs) fn write(
                 None => Cow::Borrowed(value),
                 Some(_) => Cow::Owned(value.replace(['\n', '\r'], " ")),
             };
+            let (field, json) = rows(&value).map_or(("value", &*value), |rows| ("rows", rows));
             let written = match seq {
-                None => write!(text, r#"{{"index":{index},"value":{value}"#),
-                Some(seq) => write!(text, r#"{{"index":{index},"seq":{seq},"value":{value}"#),
+                None => write!(text, r#"{{"index":{index},"{field}":{json}"#),
+                Some(seq) => write!(text, r#"{{"index":{index},"seq":{seq},"{field}":{json}"#),
             };
             written.expect("memory can be written");
             let notes = result.details.as_ref().map(|details| &details.notes);

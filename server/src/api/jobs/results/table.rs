@@ -1,5 +1,7 @@
 //! Results as a table: the input's columns, then the returned fields, then errors.
 //!
+//! Each row of a generator is a row of the table, beside a copy of its item.
+//!
 //! Results are read twice, because the columns are known only after the last row. Memory use grows with the number of
 //! columns, not of rows.
 
@@ -9,20 +11,16 @@ pub(super) mod xlsx;
 
 use std::borrow::Cow;
 use std::collections::HashMap;
+use std::fmt;
 use std::sync::Arc;
-use std::{fmt, io};
 
 use serde::de::{MapAccess, Visitor};
 use serde::{Deserialize, Deserializer};
 use serde_json::value::RawValue;
-use shared::api::ItemError;
-use shared::ids::{JobId, ShardIndex};
-use shared::wire::ShardResult;
+use shared::outputs::RowCursor;
 use store::StoreError;
-use store::blobs::items::Items;
-use store::blobs::slices::Slice;
 
-use crate::app::App;
+use super::source::{Entry, Source};
 use crate::http::problem::ApiError;
 
 /// Columns of a table at most; spreadsheets show no more.
@@ -32,6 +30,9 @@ const MAX_NAME_BYTES: usize = 32_767;
 const MAX_NAMES_BYTES: usize = 4 << 20;
 /// Cells of a page, empty ones included.
 const PAGE_CELLS: usize = 4 << 20;
+/// A page ends at so many rows, or once its text has so many bytes.
+const PAGE_ROWS: usize = 4096;
+const PAGE_BYTES: usize = 4 << 20;
 /// The column of items and of results that are no objects, and of what went wrong.
 const ITEM: &str = "item";
 const RESULT: &str = "result";
@@ -51,99 +52,83 @@ pub(super) enum Cell<'t> {
     Error(String),
 }
 
-/// The results of a job beside its items, a page at a time.
+/// The rows of the table, a page at a time.
 struct Rows {
-    app: App,
-    job: JobId,
-    items: Option<Arc<Items>>,
-    from: u64,
-    next: u64,
-    end: u64,
+    source: Source,
+    /// The generator's result whose rows are being read, after its item.
+    generated: Option<(Option<Arc<str>>, String, RowCursor)>,
 }
 
-/// Results in order of their shards, and their items, a line each.
-pub(super) struct Page {
-    results: Vec<(ShardIndex, ShardResult)>,
-    items: Option<String>,
+pub(super) struct Page(Vec<Row>);
+
+struct Row {
+    item: Option<Arc<str>>,
+    /// The value or the error. `None` precedes a generator's rows, so that an item without any still has columns.
+    outcome: Option<Result<String, String>>,
 }
 
 impl Rows {
     /// The next page, of so many rows at most; `None` after the last.
     async fn next(&mut self, most: usize) -> Result<Option<Page>, StoreError> {
-        if self.next >= self.end {
-            return Ok(None);
-        }
-        let mut results = self.app.store.rows(self.job, ShardIndex(self.next)).await?;
-        results.retain(|(index, _)| index.0 < self.end);
-        results.truncate(most);
-        let page = match self.items.clone() {
-            None => Page {
-                results,
-                items: None,
-            },
-            Some(items) => {
-                let read = tokio::task::spawn_blocking(move || Page::beside(results, items)).await;
-                read.map_err(|_| StoreError::Failed)?.map_err(|error| {
-                    tracing::error!(%error, "the items of a table cannot be read");
-                    StoreError::Failed
-                })?
+        let (mut rows, mut bytes) = (Vec::new(), 0);
+        while rows.len() < most.min(PAGE_ROWS)
+            && bytes < PAGE_BYTES
+            && let Some(row) = self.next_row().await?
+        {
+            bytes += row.item.as_deref().map_or(0, str::len);
+            if let Some(Ok(text) | Err(text)) = &row.outcome {
+                bytes += text.len();
             }
-        };
-        let Some((last, _)) = page.results.last() else {
+            rows.push(row);
+        }
+        // The rows of one large result come without any other await.
+        tokio::task::yield_now().await;
+        Ok((!rows.is_empty()).then_some(Page(rows)))
+    }
+
+    async fn next_row(&mut self) -> Result<Option<Row>, StoreError> {
+        if let Some((item, value, cursor)) = &mut self.generated
+            && let Some(row) = cursor.next_row(value)
+        {
+            return Ok(Some(Row {
+                item: item.clone(),
+                outcome: Some(Ok(row.to_owned())),
+            }));
+        }
+        self.generated = None;
+        let Some(Entry { item, outcome, .. }) = self.source.next().await? else {
             return Ok(None);
         };
-        self.next = last.0 + 1;
-        Ok(Some(page))
-    }
-}
-
-impl Page {
-    /// The first of the results, as many as have items that are read at once.
-    fn beside(mut results: Vec<(ShardIndex, ShardResult)>, items: Arc<Items>) -> io::Result<Self> {
-        if let (Some((first, _)), Some((last, _))) = (results.first(), results.last()) {
-            let end = items.page_end(first.0..last.0 + 1)?;
-            results.retain(|(index, _)| index.0 < end);
-        }
-        let shards = results.iter().map(|(index, _)| *index).collect();
-        let items = Some(Slice::new(items, shards).read()?);
-        Ok(Self { results, items })
-    }
-
-    /// Each result with its item.
-    fn rows(&self) -> impl Iterator<Item = (&ShardResult, Option<&str>)> {
-        let mut items = self.items.iter().flat_map(|items| items.split('\n'));
-        let results = self.results.iter();
-        results.map(move |(_, result)| (result, items.next()))
+        let outcome = match (outcome.as_deref().ok().and_then(RowCursor::of), outcome) {
+            (Some(cursor), Ok(value)) => {
+                self.generated = Some((item.clone(), value, cursor));
+                None
+            }
+            (_, outcome) => Some(outcome),
+        };
+        Ok(Some(Row { item, outcome }))
     }
 }
 
 impl Table {
     /// Finds out which columns there are.
-    pub(super) async fn open(
-        app: App,
-        job: JobId,
-        items: Option<Arc<Items>>,
-        (from, end): (u64, u64),
-    ) -> Result<Self, ApiError> {
+    pub(super) async fn open(source: Source) -> Result<Self, ApiError> {
         let mut rows = Rows {
-            app,
-            job,
-            items,
-            from,
-            next: from,
-            end,
+            source,
+            generated: None,
         };
         let (mut of_items, mut of_results) = (Columns::default(), Columns::default());
         let (mut has_failed, mut has_empty) = (false, false);
         while let Some(page) = rows.next(usize::MAX).await? {
-            for (result, item) in page.rows() {
+            for Row { item, outcome } in &page.0 {
                 if let Some(item) = item {
                     of_items.note(item, ITEM);
                 }
-                match result.value.as_deref() {
-                    _ if !result.has_returned() => has_failed = true,
-                    None | Some("null") => has_empty = true,
-                    Some(value) => of_results.note(value, RESULT),
+                match outcome.as_ref().map(Result::as_deref) {
+                    None => {}
+                    Some(Err(_)) => has_failed = true,
+                    Some(Ok("null")) => has_empty = true,
+                    Some(Ok(value)) => of_results.note(value, RESULT),
                 }
             }
             if of_items.names.len() + of_results.names.len() > MAX_COLUMNS {
@@ -160,7 +145,7 @@ impl Table {
         if has_empty && of_results.names.is_empty() {
             of_results.add(RESULT);
         }
-        rows.next = rows.from;
+        rows.source.rewind();
         let mut columns = of_items;
         for name in of_results.names {
             columns.add(&name);
@@ -182,25 +167,23 @@ impl Table {
 
     /// Starts again at the first row.
     fn rewind(&mut self) {
-        self.rows.next = self.rows.from;
+        self.rows.source.rewind();
     }
 
     /// The cells of a page, row by row.
     pub(super) fn cells<'p>(&self, page: &'p Page) -> impl Iterator<Item = Vec<Cell<'p>>> {
-        page.rows().map(|(result, item)| {
+        page.0.iter().filter_map(|Row { item, outcome }| {
+            let outcome = outcome.as_ref()?;
             let mut cells = vec![Cell::Empty; self.columns.len()];
             if let Some(item) = item {
                 self.fill(item, ITEM, &mut cells);
             }
-            if let Some(error) = ItemError::of(result) {
-                if let Some(place) = self.positions.get(ERROR) {
-                    cells[*place] = Cell::Error(format!("{}: {}", error.kind, error.message));
-                }
-            } else {
-                let value = result.value.as_deref().unwrap_or("null");
-                self.fill(value, RESULT, &mut cells);
+            match (outcome, self.positions.get(ERROR)) {
+                (Ok(value), _) => self.fill(value, RESULT, &mut cells),
+                (Err(error), Some(column)) => cells[*column] = Cell::Error(error.clone()),
+                (Err(_), None) => {}
             }
-            cells
+            Some(cells)
         })
     }
 

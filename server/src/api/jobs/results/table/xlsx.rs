@@ -23,12 +23,8 @@ pub(in super::super) async fn write(table: Table, directory: TempDir) -> Result<
     let mut sheet = blocking(move || Sheet::begin(table, directory)).await?;
     while let Some(page) = sheet.table.next().await? {
         sheet = blocking(move || sheet.add(&page)).await?;
-        sheet
-            .table
-            .rows
-            .app
-            .storage
-            .check_disk(sheet.packed_bytes)?;
+        let storage = &sheet.table.rows.source.export.app.storage;
+        storage.check_disk(sheet.packed_bytes)?;
     }
     blocking(move || sheet.finish()).await
 }

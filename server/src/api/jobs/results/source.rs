@@ -1,0 +1,199 @@
+//! A finished job's results beside their items, for the formats that are built from both.
+
+use std::collections::VecDeque;
+use std::fs::File;
+use std::io::{self, Read};
+use std::ops::Range;
+use std::sync::Arc;
+
+use quota::Permit;
+use shared::api::ItemError;
+use shared::ids::{Digest32, JobId, ShardIndex};
+use shared::outputs::{json_file, json_text};
+use shared::wire::ShardResult;
+use store::StoreError;
+use store::blobs::items::Items;
+use store::blobs::slices::Slice;
+use tokio::sync::OnceCell;
+
+use crate::app::App;
+
+/// Size limit of a JSON value that is read from a stored file into memory.
+const MAX_JSON_BYTES: u64 = 256 << 20;
+
+/// The API key that requested an export.
+#[derive(Clone)]
+pub(super) struct Export {
+    pub(super) app: App,
+    key: String,
+    /// Held until the last clone is dropped.
+    permit: Arc<OnceCell<Permit<String>>>,
+}
+
+impl Export {
+    pub(super) fn new(app: App, key: String) -> Self {
+        Self {
+            app,
+            key,
+            permit: Arc::default(),
+        }
+    }
+
+    /// Waits for a permit to use much memory or scratch space. Each key has only a few.
+    pub(super) async fn reserve(&self) {
+        let acquire = || self.app.storage.workbooks.acquire(self.key.clone());
+        self.permit.get_or_init(acquire).await;
+    }
+
+    /// Opens a file that a result names, and returns it with its size. A device can name any hash, so the key must be
+    /// allowed to download it. The inner error is the message for that item.
+    pub(super) async fn open(
+        &self,
+        hash: Digest32,
+    ) -> Result<Result<(File, u64), String>, StoreError> {
+        let storage = &self.app.storage;
+        let is_readable = storage.use_result_file(hash).await?
+            || storage.use_file(hash, self.key.clone()).await?.is_some();
+        let file = is_readable.then(|| storage.open_file(hash).ok()).flatten();
+        let file = file.and_then(|file| file.metadata().ok().map(|it| (file, it.len())));
+        Ok(file.ok_or_else(|| unavailable(&format!("the file {hash} is not on the server"))))
+    }
+
+    async fn read_json(&self, hash: Digest32) -> Result<Result<String, String>, StoreError> {
+        let file = match self.open(hash).await? {
+            Ok((file, size)) if size <= MAX_JSON_BYTES => file,
+            Ok((_, size)) => {
+                return Ok(Err(unavailable(&format!(
+                    "the value has {size} bytes, and this format takes {MAX_JSON_BYTES}; use format=ndjson"
+                ))));
+            }
+            Err(message) => return Ok(Err(message)),
+        };
+        self.reserve().await;
+        let text = read(move || {
+            let mut bytes = Vec::new();
+            file.take(MAX_JSON_BYTES).read_to_end(&mut bytes)?;
+            Ok(json_text(bytes))
+        });
+        let not_json = || unavailable(&format!("the file {hash} is not JSON"));
+        Ok(text.await?.ok_or_else(not_json))
+    }
+}
+
+/// The error of an item whose result cannot be read.
+pub(super) fn unavailable(reason: &str) -> String {
+    format!("ResultUnavailable: {reason}")
+}
+
+/// An item with its result.
+pub(super) struct Entry {
+    pub(super) index: u64,
+    pub(super) item: Option<Arc<str>>,
+    /// The JSON text of the value, or the error.
+    pub(super) outcome: Result<String, String>,
+}
+
+impl Entry {
+    fn new(index: ShardIndex, item: Option<&str>, result: ShardResult) -> Self {
+        Self {
+            index: index.0,
+            item: item.map(Arc::from),
+            outcome: match ItemError::of(&result) {
+                Some(error) => Err(format!("{}: {}", error.kind, error.message)),
+                None => Ok(result.value.unwrap_or_else(|| "null".to_owned())),
+            },
+        }
+    }
+}
+
+/// The entries of a range of items, read from the database page by page.
+pub(super) struct Source {
+    pub(super) export: Export,
+    job: JobId,
+    items: Option<Arc<Items>>,
+    range: Range<u64>,
+    next: u64,
+    page: VecDeque<Entry>,
+}
+
+impl Source {
+    pub(super) const fn new(
+        export: Export,
+        job: JobId,
+        items: Option<Arc<Items>>,
+        range: Range<u64>,
+    ) -> Self {
+        Self {
+            export,
+            job,
+            items,
+            next: range.start,
+            range,
+            page: VecDeque::new(),
+        }
+    }
+
+    /// Adds the result of a job without shards, which is stored with the job.
+    pub(super) fn add_single(&mut self, result: ShardResult) {
+        if self.range.contains(&0) {
+            self.page.push_back(Entry::new(ShardIndex(0), None, result));
+        }
+    }
+
+    /// Starts again at the first item.
+    pub(super) fn rewind(&mut self) {
+        self.next = self.range.start;
+        self.page.clear();
+    }
+
+    /// The next entry, with a value that is stored as a JSON file read from it.
+    pub(super) async fn next(&mut self) -> Result<Option<Entry>, StoreError> {
+        if self.page.is_empty() && self.next < self.range.end {
+            let store = &self.export.app.store;
+            let mut results = store.rows(self.job, ShardIndex(self.next)).await?;
+            results.retain(|(index, _)| index.0 < self.range.end);
+            let items = self.items.clone();
+            self.page = read(move || beside_items(results, items)).await?;
+        }
+        let Some(mut entry) = self.page.pop_front() else {
+            return Ok(None);
+        };
+        self.next = entry.index + 1;
+        if let Some(hash) = entry.outcome.as_deref().ok().and_then(json_file) {
+            entry.outcome = self.export.read_json(hash).await?;
+        }
+        Ok(Some(entry))
+    }
+}
+
+/// Pairs the first results with their items, as many as are read at once.
+fn beside_items(
+    mut results: Vec<(ShardIndex, ShardResult)>,
+    items: Option<Arc<Items>>,
+) -> io::Result<VecDeque<Entry>> {
+    let mut text = None;
+    if let (Some(items), Some((first, _)), Some((last, _))) =
+        (items, results.first(), results.last())
+    {
+        let end = items.page_end(first.0..last.0 + 1)?;
+        results.retain(|(index, _)| index.0 < end);
+        let shards = results.iter().map(|(index, _)| *index).collect();
+        text = Some(Slice::new(items, shards).read()?);
+    }
+    let mut items = text.iter().flat_map(|text| text.split('\n'));
+    let entries = results.into_iter();
+    Ok(entries
+        .map(|(index, result)| Entry::new(index, items.next(), result))
+        .collect())
+}
+
+/// Runs file operations on a thread that may block.
+pub(super) async fn read<T: Send + 'static>(
+    work: impl FnOnce() -> io::Result<T> + Send + 'static,
+) -> Result<T, StoreError> {
+    let done = tokio::task::spawn_blocking(work).await;
+    done.map_err(|_| StoreError::Failed)?.map_err(|error| {
+        tracing::error!(%error, "cannot export results");
+        StoreError::Failed
+    })
+}
