@@ -1,150 +1,38 @@
 //! Result output: downloads a job's per-item results to standard output, a file or a directory.
 
 mod csv;
+mod destination;
 mod directory;
+mod downloads;
 mod format;
-mod names;
+mod items;
+mod lines;
 mod partial_file;
 mod summary;
 
 use std::io::{self, BufWriter, Write};
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::sync::Arc;
 
 use sdk::{Client, Line};
-use shared::api::{JobStatus, RESULT_FORMATS, ResultLine, ResultsEnd, TaskView};
+use serde_json::value::RawValue;
+use shared::api::{JobStatus, ResultLine, ResultsEnd, TaskView};
+use shared::outputs::{self, NameTemplate};
 
-pub(crate) use crate::delivery::csv::CsvOptions;
-use crate::delivery::partial_file::PartialFile;
-use crate::delivery::summary::Summary;
-use crate::failure::Failure;
+use crate::failure::{Failure, Reason};
 use crate::outage::{Outage, POLL_FOREVER};
 use crate::progress::Progress;
 use crate::{job_status, output, settings};
+pub(crate) use csv::CsvOptions;
+pub(crate) use destination::{Destination, OutputArgs};
 use directory::Directory;
-pub(crate) use format::Format;
-use names::Names;
-
-const MAX_RENAME_NOTES: u64 = 10;
-
-/// Where results go.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) enum Destination {
-    /// To standard output.
-    Stdout(Format),
-    /// Into a file.
-    File(PathBuf, Format),
-    /// Into a file each.
-    Directory(PathBuf),
-}
-
-impl Destination {
-    /// What `--output` and `--format` mean; `from_directory` if the input was one.
-    pub(crate) fn read(
-        output: Option<&str>,
-        format: Option<&str>,
-        from_directory: bool,
-    ) -> Result<Self, Failure> {
-        let format = format.map(|format| {
-            let known = format.parse();
-            known.map_err(|()| Failure::usage(format!("--format must be one of: {RESULT_FORMATS}")))
-        });
-        let format: Option<Format> = format.transpose()?;
-        let Some(output) = output.filter(|output| *output != "-") else {
-            return Ok(Self::Stdout(format.unwrap_or(Format::Ndjson)));
-        };
-        let path = Path::new(output);
-        let format = format.or_else(|| Format::of(path));
-        if path.is_dir() || output.ends_with('/') || (from_directory && format.is_none()) {
-            return Ok(Self::Directory(path.to_owned()));
-        }
-        // The results would have no place to go to in the end.
-        if path
-            .parent()
-            .is_some_and(|directory| directory != Path::new("") && !directory.is_dir())
-        {
-            return Err(Failure::usage(format!(
-                "--output {output}: there is no such directory"
-            )));
-        }
-        match format {
-            Some(format) => Ok(Self::File(path.to_owned(), format)),
-            None => Err(Failure::usage(format!(
-                "--output {output}: end the name in one of {}, to choose the format, or in / for a directory",
-                Format::endings()
-            ))),
-        }
-    }
-
-    /// To standard output, a line for each result.
-    pub(crate) fn stdout() -> Self {
-        Self::Stdout(Format::Ndjson)
-    }
-
-    /// The path that is written. On Unix, that of standard output resolves to the file it is redirected to.
-    pub(crate) fn path(&self) -> &Path {
-        match self {
-            Self::Stdout(_) => Path::new("/dev/stdout"),
-            Self::File(path, _) | Self::Directory(path) => path,
-        }
-    }
-
-    /// Fails if CSV options were given for another format.
-    pub(crate) fn check_csv(&self, csv: CsvOptions) -> Result<(), Failure> {
-        let is_csv = matches!(
-            self,
-            Self::Stdout(Format::Whole("csv")) | Self::File(_, Format::Whole("csv"))
-        );
-        match is_csv || csv.query().is_empty() {
-            true => Ok(()),
-            false => Err(Failure::usage(
-                "--bom and --raw-formulas only apply to CSV output, such as --output results.csv",
-            )),
-        }
-    }
-
-    /// Fails unless a job's single result, which is text or JSON, can be written here.
-    pub(crate) fn check_single_result(&self) -> Result<(), Failure> {
-        match self {
-            Self::Stdout(Format::Ndjson | Format::Whole("json"))
-            | Self::File(_, Format::Ndjson | Format::Whole("json")) => Ok(()),
-            Self::Stdout(_) | Self::File(..) | Self::Directory(_) => Err(Failure::usage(
-                "The job has one result, not one per item, so it cannot be written as a table or a directory. \
-                 Use --output result.json, or omit --output",
-            )),
-        }
-    }
-
-    pub(crate) fn is_stdout(&self) -> bool {
-        matches!(self, Self::Stdout(_))
-    }
-
-    /// As it was typed.
-    pub(crate) fn option(&self) -> String {
-        match self {
-            Self::Stdout(_) => String::new(),
-            Self::File(path, _) | Self::Directory(path) => format!(
-                " --output {}",
-                output::shell_quoted(&path.to_string_lossy())
-            ),
-        }
-    }
-}
-
-#[derive(Debug, clap::Args)]
-pub(crate) struct OutputArgs {
-    #[arg(long, value_name = "PATH", help = output_help())]
-    pub(crate) output: Option<String>,
-    #[command(flatten)]
-    pub(crate) csv: CsvOptions,
-}
-
-fn output_help() -> String {
-    format!(
-        "Where to write the results: a file ending in {} (use .xlsx for spreadsheets), a directory, or - for standard output [default: -]",
-        Format::endings()
-    )
-}
+use downloads::{Downloads, WriteError};
+use format::Format;
+use items::Items;
+pub(crate) use items::dataset_of;
+use lines::Lines;
+use partial_file::PartialFile;
+use summary::Summary;
 
 /// Brings the results of a job there, those of a running one as they come.
 pub(crate) fn deliver(
@@ -155,12 +43,9 @@ pub(crate) fn deliver(
 ) -> Result<(), Failure> {
     let mut summary = Summary::default();
     let end = match destination {
-        Destination::Stdout(Format::Ndjson) => {
-            let mut stdout = BufWriter::new(output::results());
-            let written = follow(client, job, 0, &mut summary, |line| {
-                write_line(&mut stdout, line).map_err(stdout_error)
-            });
-            written.and_then(|end| stdout.flush().map_err(stdout_error).map(|()| end))?
+        Destination::Stdout(format @ (Format::Ndjson | Format::Whole("json"))) => {
+            let lines = Lines::new(client, BufWriter::new(output::results()), *format);
+            write_lines(client, job, 0, &mut summary, lines, stdout_error)?
         }
         Destination::Stdout(format) => {
             let end = end_of(client, job)?;
@@ -173,62 +58,23 @@ pub(crate) fn deliver(
                 .map_err(stdout_error)?;
             end
         }
+        Destination::File(path, format @ (Format::Ndjson | Format::Whole("json"))) => {
+            follow_into(client, job, path, *format, &mut summary)?
+        }
         Destination::File(path, Format::Whole(format)) => {
-            // Whether it can be written is good to know before the job has run.
-            let part = PartialFile::open(path, job).and_then(PartialFile::discard);
-            part.map_err(|error| unwritable(path, &error))?;
-            let end = end_of(client, job)?;
-            if end.status == "done" {
-                download(client, job, &format!("{format}{}", csv.query()), path)?;
-                let warnings = (*format == "csv").then(|| csv.warnings(path));
-                for warning in warnings.into_iter().flatten() {
-                    output::err(&format!("Note: {}", output::one_line(&warning)));
-                }
+            let end = download(client, job, &format!("{format}{}", csv.query()), path)?;
+            let warnings = (*format == "csv" && end.status == "done").then(|| csv.warnings(path));
+            for warning in warnings.into_iter().flatten() {
+                output::err(&format!("Note: {}", output::one_line(&warning)));
             }
             end
         }
-        Destination::File(path, Format::Ndjson) => {
-            let unwritable = |error| unwritable(path, &error);
-            let mut part = PartialFile::open(path, job).map_err(unwritable)?;
-            let end = follow_into(client, job, &mut part, &mut summary)?;
-            if end.status == "done" {
-                part.finish().map_err(unwritable)?;
-                output::err(&format!("Wrote {}", path.display()));
-            } else {
-                part.flush().map_err(unwritable)?;
-                let partial_path = part.path().display();
-                output::err(&format!("Note: the results so far are in {partial_path}"));
-            }
-            end
+        Destination::Archive(path, template) => {
+            let name = sdk::quoted(&template.to_string());
+            download(client, job, &format!("zip&name={name}"), path)?
         }
-        Destination::Directory(path) => {
-            let mut names = Names::of(client, job)?;
-            let (mut directory, mut renamed) = (Directory::new(path), 0);
-            let end = follow(client, job, 0, &mut summary, |line| {
-                let (Some(index), Some(value)) = (line.result.index, &line.result.value) else {
-                    return Ok(());
-                };
-                let name = names.get(index)?;
-                let note = directory
-                    .write(index, &name, value)
-                    .map_err(|error| unwritable(path, &error))?;
-                if let Some(note) = note {
-                    renamed += 1;
-                    if renamed <= MAX_RENAME_NOTES {
-                        output::err(&format!("Note: {}", output::one_line(&note)));
-                    }
-                }
-                Ok(())
-            })?;
-            if renamed > MAX_RENAME_NOTES {
-                output::err(&format!(
-                    "Note: {renamed} results in total were written under another name"
-                ));
-            }
-            if end.failed < end.items {
-                output::err(&format!("Wrote {}", path.display()));
-            }
-            end
+        Destination::Directory(path, template) => {
+            fill_directory(client, job, path, template.as_ref(), &mut summary)?
         }
     };
     if end.status != "done" {
@@ -239,10 +85,15 @@ pub(crate) fn deliver(
         output::err(&format!("Note: {warning}"));
     }
     let name = summary.first_failed().and_then(|index| {
-        let names = Names::of(client, job);
-        names.and_then(|mut names| names.name(index)).ok().flatten()
+        let mut items = Items::of(client, job).ok()?;
+        Some(items.get(index).ok()?.get("name")?.as_str()?.to_owned())
     });
     let server = settings::same_server(client.host());
+    if summary.names_files() && destination.is_table() {
+        output::err(&format!(
+            "Note: a table has only the hash of large binary results; `cluster results {job} --output results/{server}` downloads them"
+        ));
+    }
     summary.check_status(job, name.as_deref(), &server, &end)
 }
 
@@ -253,32 +104,71 @@ fn sample_results(client: &Client, job: &str, summary: &mut Summary, end: &Resul
         return;
     }
     let mut seen = 0;
-    let _ = follow(client, job, 0, summary, |line| {
+    let _ = follow(client, job, 0, summary, stdout_error, |line| {
         seen += 1;
         match line.result.error.is_some() || (end.failed == 0 && seen == SOME) {
-            true => Err(Failure::Reported),
+            true => Err(Failure::Reported.into()),
             false => Ok(()),
         }
     });
 }
 
-/// Brings what a job came to as a whole there.
+/// Writes the aggregate or the single result of a job.
 pub(crate) fn deliver_text(
     text: &str,
     job: &str,
     destination: &Destination,
 ) -> Result<(), Failure> {
-    let Destination::File(path, _) = destination else {
-        // The job has ended, so a closed pipe needs no message.
-        let _ = writeln!(output::results(), "{text}");
-        return Ok(());
+    write_single(job, destination, |to| Ok(writeln!(to, "{text}")?))
+}
+
+/// Writes the return value of a single run. `printed` formats one that needs no further downloads.
+pub(crate) fn deliver_value(
+    client: &Client,
+    job: &str,
+    value: &RawValue,
+    printed: impl FnOnce(&RawValue) -> String,
+    destination: &Destination,
+) -> Result<(), Failure> {
+    let mut downloads = Downloads::new(client);
+    write_single(job, destination, |to| {
+        let value = downloads.start(value.get())?;
+        let json = outputs::rows(&value).unwrap_or(&value);
+        match serde_json::from_str(json) {
+            Ok(json) if !outputs::names_files(&value) => write!(to, "{}", printed(json))?,
+            _ => downloads.inline(&output::escaped(json), to)?,
+        }
+        Ok(writeln!(to)?)
+    })
+}
+
+fn write_single(
+    job: &str,
+    destination: &Destination,
+    write: impl FnOnce(&mut dyn Write) -> Result<(), WriteError>,
+) -> Result<(), Failure> {
+    let written = match destination {
+        Destination::File(path, _) => (|| {
+            let mut part = PartialFile::open(path, job)?;
+            part.keep(|_| false)?;
+            write(&mut part)?;
+            Ok(part.finish()?)
+        })(),
+        Destination::Stdout(_) | Destination::Directory(..) | Destination::Archive(..) => {
+            write(&mut output::results())
+        }
     };
-    let written = PartialFile::open(path, job).and_then(|mut part| {
-        part.keep(|_| false)?;
-        writeln!(part, "{text}")?;
-        part.finish()
-    });
-    written.map_err(|error| unwritable(path, &error))
+    match written {
+        Ok(()) => Ok(()),
+        // The job has ended, so a closed pipe needs no message.
+        Err(WriteError::Io(error)) if error.kind() == io::ErrorKind::BrokenPipe => Ok(()),
+        Err(WriteError::Io(error)) => Err(unwritable(destination.path(), &error)),
+        Err(WriteError::Fatal(failure)) => Err(failure),
+        Err(WriteError::Unavailable(reason)) => Err(Failure::WithReason(
+            Reason::JobFailed,
+            format!("Cannot download the result: {reason}"),
+        )),
+    }
 }
 
 /// Takes each result as it comes, until the job has ended.
@@ -287,56 +177,119 @@ fn follow(
     job: &str,
     from: u64,
     summary: &mut Summary,
-    mut take: impl FnMut(&Line<'_>) -> Result<(), Failure>,
+    unwritable: impl Fn(io::Error) -> Failure,
+    mut take: impl FnMut(&Line<'_>) -> Result<(), WriteError>,
 ) -> Result<ResultsEnd, Failure> {
     let progress = Arc::new(Progress::of("items"));
     job_status::show_progress(client, job, &progress);
     let mut outage = Outage::default();
-    let end = client.follow_results(job, from, POLL_FOREVER, |line| match line {
-        Ok(line) => {
-            summary.count(&line.result);
-            take(&line)
+    let end = client.follow_results(job, from, POLL_FOREVER, |line| {
+        let Ok(line) = line.map_err(|error| outage.report(client, error, &progress)) else {
+            return Ok(());
+        };
+        summary.count(&line.result);
+        match take(&line) {
+            Ok(()) => {}
+            Err(WriteError::Unavailable(reason)) => {
+                summary.count_unavailable(line.result.index.unwrap_or_default(), reason);
+            }
+            Err(WriteError::Io(error)) => return Err(unwritable(error)),
+            Err(WriteError::Fatal(failure)) => return Err(failure),
         }
-        Err(error) => {
-            outage.report(client, error, &progress);
-            Ok(())
-        }
+        Ok(())
     });
     progress.clear();
     end
 }
 
-/// Goes on after the last result that is in the file. A failed one may have been tried again since.
+fn write_lines(
+    client: &Client,
+    job: &str,
+    from: u64,
+    summary: &mut Summary,
+    mut lines: Lines<'_, impl Write>,
+    unwritable: impl Fn(io::Error) -> Failure,
+) -> Result<ResultsEnd, Failure> {
+    let write = |line: &Line<'_>| lines.write(line);
+    let end = follow(client, job, from, summary, &unwritable, write)?;
+    lines.finish().map_err(unwritable)?;
+    Ok(end)
+}
+
+/// Writes NDJSON or JSON into a file. NDJSON resumes before the first failed item, which may have been retried since.
 fn follow_into(
     client: &Client,
     job: &str,
-    part: &mut PartialFile,
+    path: &Path,
+    format: Format,
     summary: &mut Summary,
 ) -> Result<ResultsEnd, Failure> {
-    let path = part.path().to_owned();
-    let unwritable = |error| unwritable(&path, &error);
+    let unwritable = |error| unwritable(path, &error);
+    let mut part = PartialFile::open(path, job).map_err(unwritable)?;
     let mut next = 0;
     let kept = part.keep(|line| match serde_json::from_slice(line) {
         Ok(ResultLine {
             index: Some(index),
             error: None,
             ..
-        }) => {
+        }) if format == Format::Ndjson => {
             next = index + 1;
             true
         }
         Ok(_) | Err(_) => false,
     });
     kept.map_err(unwritable)?;
-    let end = follow(client, job, next, summary, |line| {
-        write_line(part, line).map_err(unwritable)
-    })?;
+    let lines = Lines::new(client, &mut part, format);
+    let end = write_lines(client, job, next, summary, lines, unwritable)?;
+    if end.status == "done" {
+        part.finish().map_err(unwritable)?;
+        output::err(&format!("Wrote {}", path.display()));
+    } else {
+        let partial_path = part.path().display();
+        output::err(&format!("Note: the results so far are in {partial_path}"));
+    }
     Ok(end)
 }
 
-/// A table or an array is there as a whole, once the job has ended.
-fn download(client: &Client, job: &str, format: &str, path: &Path) -> Result<(), Failure> {
+fn fill_directory(
+    client: &Client,
+    job: &str,
+    path: &Path,
+    template: Option<&NameTemplate>,
+    summary: &mut Summary,
+) -> Result<ResultsEnd, Failure> {
+    let mut items = Items::of(client, job)?;
+    let mut downloads = Downloads::new(client);
+    let mut directory = Directory::new(path, template.cloned());
     let unwritable = |error| unwritable(path, &error);
+    let end = follow(client, job, 0, summary, unwritable, |line| {
+        let value = match &line.result {
+            ResultLine {
+                rows: Some(rows), ..
+            } => format!(r#"{{"$rows":{rows}}}"#),
+            ResultLine {
+                value: Some(value), ..
+            } => value.get().to_owned(),
+            // A `null` value is read as none, and gets no file.
+            ResultLine { .. } => return Ok(()),
+        };
+        let index = line.result.index.unwrap_or_default();
+        directory.write(index, items.get(index)?, &value, &mut downloads)
+    })?;
+    directory.report();
+    Ok(end)
+}
+
+/// Downloads a table or an archive, once the job is done.
+fn download(client: &Client, job: &str, format: &str, path: &Path) -> Result<ResultsEnd, Failure> {
+    let unwritable = |error| unwritable(path, &error);
+    // An unwritable path is reported before the job has run.
+    let part = PartialFile::open(path, job).and_then(PartialFile::discard);
+    part.map_err(unwritable)?;
+    let end = end_of(client, job)?;
+    if end.status != "done" {
+        return Ok(end);
+    }
     let mut part = PartialFile::open(path, job).map_err(unwritable)?;
     let progress = Progress::new();
     let mut outage = Outage::default();
@@ -357,7 +310,7 @@ fn download(client: &Client, job: &str, format: &str, path: &Path) -> Result<(),
     written.map_err(unwritable)?;
     part.finish().map_err(unwritable)?;
     output::err(&format!("Wrote {}", path.display()));
-    Ok(())
+    Ok(end)
 }
 
 /// Replaces the server's advice to request another format with the command that does so.
@@ -391,15 +344,6 @@ fn end_of(client: &Client, job: &str) -> Result<ResultsEnd, Failure> {
         items: shards.map_or(1, |shards| shards.total),
         failed: shards.map_or(0, |shards| shards.failed),
     })
-}
-
-/// A slow job's result is there for others as soon as it has come.
-fn write_line(to: &mut impl Write, line: &Line<'_>) -> io::Result<()> {
-    to.write_all(line.text)?;
-    match line.has_next {
-        true => Ok(()),
-        false => to.flush(),
-    }
 }
 
 fn stdout_error(error: io::Error) -> Failure {

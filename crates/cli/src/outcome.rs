@@ -79,15 +79,27 @@ fn fetch_results(
         }
         return delivered;
     }
-    destination.check_single_result()?;
+    let writes_files = !state.is_sharded() && destination.has_files();
+    if !writes_files {
+        destination.check_single_result()?;
+    }
     let state = job_status::until_ended(client, job, &Progress::of("shards"))?;
     verification::report(&state);
-    let value = value_of(&state);
+    let run = state.envelope();
+    let returned = job_status::check_status(&state);
+    let returned = returned.and_then(|()| run.as_ref().map(self::returned).transpose());
+    let aggregate = matches!(returned, Ok(None)).then(|| aggregate_of(&state));
     if options.with_state {
         output::json(&client.job(job)?);
-        return value.map(drop);
+        if destination.is_stdout() {
+            return returned.map(drop);
+        }
     }
-    delivery::deliver_text(&value?, job, destination)
+    match returned? {
+        _ if writes_files => delivery::deliver(client, job, destination, options.csv),
+        Some(value) => delivery::deliver_value(client, job, value, printed, destination),
+        None => delivery::deliver_text(&aggregate.unwrap_or_default(), job, destination),
+    }
 }
 
 fn keeps_results(state: &JobState) -> bool {
@@ -100,12 +112,8 @@ fn keeps_results(state: &JobState) -> bool {
     }
 }
 
-/// What a job that has ended came to, as it is printed.
-fn value_of(state: &JobState) -> Result<String, Failure> {
-    job_status::check_status(state)?;
-    if let Some(run) = state.envelope() {
-        return returned(&run).map(printed);
-    }
+/// The printed result of a finished job that is not a single run.
+fn aggregate_of(state: &JobState) -> String {
     if let Some(reduced) = state.reduced() {
         if let (Some(count), Some(first)) = (reduced.skipped_count, reduced.skipped_shards.first())
         {
@@ -120,11 +128,11 @@ fn value_of(state: &JobState) -> Result<String, Failure> {
                 )));
             }
         }
-        return Ok(output::plain(
+        return output::plain(
             &serde_json::to_value(&reduced.aggregate).expect("an aggregate is JSON"),
-        ));
+        );
     }
-    Ok(printed(state.result.as_deref().unwrap_or(RawValue::NULL)))
+    printed(state.result.as_deref().unwrap_or(RawValue::NULL))
 }
 
 /// What a single run came to. What the program logged goes to stderr.

@@ -768,3 +768,113 @@ fn the_same_command_resumes_its_job_after_ctrl_c_or_a_closed_pipe() {
         assert!(submits(&map), "the job was fetched to its end");
     }
 }
+
+fn hash(content: &str) -> String {
+    shared::ids::Digest32::of(content.as_bytes()).to_string()
+}
+
+const STORED: &str = "0123456789";
+
+/// Four large results: one whose download breaks off, rows in a JSON file, a missing file and a damaged one.
+fn storing(request: &Request) -> Reply {
+    let file = |content| json!({"$file": hash(content)});
+    let rows = json!({"$rows": [{"image": file(STORED)}, 2]}).to_string();
+    let line = request.line.as_str();
+    if line.contains("/results?follow=1") {
+        let large = json!({"$file": hash(&rows), "json": true});
+        let values = [file(STORED), large, file("missing"), file("damaged")];
+        let lines = (0..).zip(values);
+        let lines =
+            lines.map(|(index, value)| format!("{}\n", json!({"index": index, "value": value})));
+        let end = "{\"end\":{\"status\":\"done\",\"items\":4,\"failed\":0}}\n";
+        return Reply::Json(200, lines.collect::<String>() + end);
+    }
+    if line.contains("/items?") {
+        let items = ["a.in", "b.in", "c.in", "d.in"].map(|name| json!({"name": name}));
+        return Reply::Json(200, json!({"items": items, "next": null}).to_string());
+    }
+    match (line.strip_prefix("get /api/files/"), request.range_start) {
+        (Some(it), None) if it == hash(STORED) => Reply::Broken(STORED[..4].into()),
+        (Some(it), Some(start)) if it == hash(STORED) => Reply::Json(206, STORED[start..].into()),
+        (Some(it), _) if it == hash(&rows) => Reply::Json(200, rows),
+        (Some(it), _) if it == hash("damaged") => Reply::Json(200, "other".into()),
+        _ => mapping(request),
+    }
+}
+
+#[test]
+fn large_results_are_resumed_and_verified_and_a_bad_one_fails_alone() {
+    let directory = tempfile::tempdir().unwrap();
+    let (server, root) = (Routes::new(storing), directory.path());
+    let read = |name| fs::read_to_string(root.join(name)).unwrap();
+    let starts = || {
+        let requests = server.asked(&format!("get /api/files/{}", hash(STORED)));
+        Vec::from_iter(requests.iter().map(|request| request.range_start))
+    };
+    // An interrupted command left a part, and it is damaged.
+    fs::create_dir(root.join("out")).unwrap();
+    fs::write(root.join(format!("out/.{}.part", hash(STORED))), "01x").unwrap();
+    let args = [
+        "results",
+        JOB,
+        "--output",
+        "out",
+        "--output-name",
+        "{stem}.bin",
+    ];
+    let output = cluster(&server, root, &args);
+    assert_eq!(output.status.code(), Some(4), "{output:?}");
+    let missing = format!("the file {} is not on the server", hash("missing"));
+    let summary = format!("2 of 4 results could not be saved; the first is item 2: {missing}");
+    assert!(stderr(&output).contains(&summary), "{output:?}");
+    let image = json!({"image": {"$bytes": "MDEyMzQ1Njc4OQ=="}});
+    assert_eq!(read("out/a.bin"), STORED);
+    assert_eq!(read("out/b.bin"), format!("{image}\n2\n"));
+    assert_eq!(fs::read_dir(root.join("out")).unwrap().count(), 2);
+    assert_eq!(starts(), [Some(3), None, Some(4), None, Some(4)]);
+    cluster(&server, root, &args);
+    assert_eq!(starts().len(), 7, "a.bin is not downloaded again");
+
+    let output = cluster(&server, root, &["results", JOB, "--output", "out.json"]);
+    assert_eq!(output.status.code(), Some(4), "{output:?}");
+    let error = |message| json!({"type": "ResultUnavailable", "message": message});
+    let damaged = format!("the file {} arrived with another SHA-256", hash("damaged"));
+    assert_eq!(
+        serde_json::from_str::<Value>(&read("out.json")).unwrap(),
+        json!([
+            {"index": 0, "value": image["image"]},
+            {"index": 1, "rows": [image, 2]},
+            {"index": 2, "error": error(missing)},
+            {"index": 3, "error": error(damaged)},
+        ])
+    );
+}
+
+#[test]
+fn a_bad_output_name_is_refused_before_the_job_is_submitted() {
+    let directory = tempfile::tempdir().unwrap();
+    fs::write(directory.path().join("f.js"), "return 1").unwrap();
+    let server = Routes::new(storing);
+    for (output, name, problem) in [
+        ("out", "../{stem}", "without '..'"),
+        ("out", "/tmp/{stem}", "relative path"),
+        ("out", "{stem", "without a }"),
+        ("out", "{city}.txt", "no such column"),
+        ("out.csv", "{stem}", "a directory or a .zip file"),
+    ] {
+        let args = [
+            "map",
+            "f.js",
+            "--input",
+            "f.js",
+            "--output",
+            output,
+            "--output-name",
+            name,
+        ];
+        let output = cluster(&server, directory.path(), &args);
+        assert_eq!(output.status.code(), Some(2), "{output:?}");
+        assert!(stderr(&output).contains(problem), "{output:?}");
+    }
+    assert!(server.asked("post /api/jobs").is_empty());
+}

@@ -2,8 +2,8 @@
 
 use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
 
-/// A text as a part of a path.
-pub(crate) fn quoted(text: &str) -> String {
+/// Percent-encodes a path segment or query value.
+pub fn quoted(text: &str) -> String {
     utf8_percent_encode(text, NON_ALPHANUMERIC).to_string()
 }
 

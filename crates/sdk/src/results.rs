@@ -159,13 +159,23 @@ impl Client {
     }
 
     fn open_results(&self, path: &str, silence: Duration) -> Result<impl Read + use<>, CallError> {
-        let headers = [self.authorization()];
+        Ok(self.open_body(path, &[], silence)?.1)
+    }
+
+    /// The status and streamed body of a successful GET request.
+    pub(crate) fn open_body(
+        &self,
+        path: &str,
+        headers: &[(&str, &str)],
+        silence: Duration,
+    ) -> Result<(StatusCode, impl Read + use<>), CallError> {
+        let headers = [&[self.authorization()], headers].concat();
         let arrived = self
             .http
             .open_redirected(path, &headers, READ_LIMIT, silence)?;
         let (head, mut body) = arrived.response.into_parts();
         if head.status.is_success() {
-            return Ok(body.into_reader());
+            return Ok((head.status, body.into_reader()));
         }
         let told = body.read_to_vec().unwrap_or_default();
         let again = reply::again(&head.headers);

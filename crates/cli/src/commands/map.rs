@@ -28,8 +28,7 @@ pub(super) fn run(mut args: MapArgs) -> Result<(), Failure> {
     }
     let mut program = Program::read(&args.program, args.input.stdin_count())?;
     let input = Input::read(&args.input)?;
-    let destination = Destination::read(args.output.output.as_deref(), None, input.is_directory())?;
-    destination.check_csv(args.output.csv)?;
+    let destination = Destination::read(&args.output, None, input.is_directory())?;
     if program
         .request
         .reducer
@@ -44,7 +43,10 @@ pub(super) fn run(mut args: MapArgs) -> Result<(), Failure> {
     interrupt::end_with("No job was submitted yet. The same command resumes the upload".into())?;
     let uploaded = input.upload(&client, destination.path())?;
     let first_item = || trial::first_item(&client, &uploaded.dataset.to_string());
-    discovery::add_library_files(&args.server, &client, &mut program, first_item)
+    (destination.check_name(first_item))
+        .and_then(|()| {
+            discovery::add_library_files(&args.server, &client, &mut program, first_item)
+        })
         .inspect_err(|_| input::discard(&client, uploaded.dataset))?;
     let bookmark = Bookmark::new(&client, &program.request, &uploaded.fingerprint);
     let job = match bookmark.resume(&client)? {

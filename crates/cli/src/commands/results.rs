@@ -2,11 +2,12 @@
 
 use shared::api::RESULT_FORMATS;
 
-use crate::delivery::{Destination, OutputArgs};
+use crate::delivery::{self, Destination, OutputArgs};
 use crate::failure::Failure;
 use crate::outcome::{self, OutputOptions};
 use crate::resume::Bookmark;
 use crate::settings::JobArgs;
+use crate::trial;
 
 #[derive(Debug, clap::Args)]
 pub(crate) struct ResultsArgs {
@@ -23,18 +24,16 @@ pub(crate) struct ResultsArgs {
 
 pub(super) fn run(args: &ResultsArgs) -> Result<(), Failure> {
     let job = args.target.id()?;
-    let destination =
-        Destination::read(args.output.output.as_deref(), args.format.as_deref(), false)?;
-    destination.check_csv(args.output.csv)?;
+    let destination = Destination::read(&args.output, args.format.as_deref(), false)?;
+    let client = args.target.server.client()?;
+    destination.check_name(|| match delivery::dataset_of(&client, job)? {
+        Some(dataset) => trial::first_item(&client, &dataset),
+        None => Ok(None),
+    })?;
     let options = OutputOptions {
         destination,
         csv: args.output.csv,
         with_state: args.json,
     };
-    outcome::fetch(
-        &args.target.server.client()?,
-        job,
-        &options,
-        &Bookmark::default(),
-    )
+    outcome::fetch(&client, job, &options, &Bookmark::default())
 }

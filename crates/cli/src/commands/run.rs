@@ -1,6 +1,6 @@
 //! `cluster run`: runs a program, once or in shards.
 
-use crate::delivery::Destination;
+use crate::delivery::{Destination, OutputArgs};
 use crate::failure::Failure;
 use crate::outcome::{self, OutputOptions};
 use crate::program::{Program, ProgramArgs};
@@ -19,6 +19,8 @@ pub(crate) struct RunArgs {
     #[arg(long, value_name = "K", value_parser = flags::count)]
     units_per_shard: Option<u64>,
     #[command(flatten)]
+    output: OutputArgs,
+    #[command(flatten)]
     server: ServerArgs,
 }
 
@@ -26,6 +28,19 @@ pub(super) fn run(args: &RunArgs) -> Result<(), Failure> {
     let mut program = Program::read(&args.program, 0)?;
     program.request.units = args.units;
     program.request.units_per_shard = args.units_per_shard;
+    let destination = match args.units {
+        Some(_) => Destination::read(&args.output, None, false)?,
+        None => Destination::read_single(&args.output)?,
+    };
+    destination.check_name(|| Ok(None))?;
+    let reducer = program.request.reducer.as_ref();
+    let has_results = match args.units {
+        Some(_) => reducer.is_some_and(|reducer| reducer.name == "collect"),
+        None => destination.has_files(),
+    };
+    if !has_results {
+        destination.check_single_result()?;
+    }
     let client = args.server.checked_client()?;
     program.add_python_needs(&args.program, &client)?;
     discovery::add_library_files(&args.server, &client, &mut program, || Ok(None))?;
@@ -40,8 +55,8 @@ pub(super) fn run(args: &RunArgs) -> Result<(), Failure> {
         }
     };
     let options = OutputOptions {
-        destination: Destination::stdout(),
-        csv: Default::default(),
+        destination,
+        csv: args.output.csv,
         with_state: args.program.json,
     };
     outcome::fetch(&client, &job, &options, &bookmark)

@@ -1,104 +1,148 @@
-//! Directory output: one file per result, named after its input item.
+//! Directory output: a file for each result, or a directory for one with several files.
 
-use std::collections::HashSet;
-use std::fs;
+use std::fs::{self, File};
 use std::io::{self, ErrorKind};
-use std::path::{Component, Path, PathBuf};
+use std::path::{Path, PathBuf};
 
-use base64::Engine;
-use base64::engine::general_purpose::STANDARD as BASE64;
-use serde::Deserialize;
-use serde_json::value::RawValue;
+use sdk::FileDigest;
+use serde_json::Value;
+use shared::ids::Digest32;
+use shared::outputs::{Layout, NameTemplate, OutputFile, Piece, Placement};
 
-/// A binary result.
-#[derive(Deserialize)]
-#[serde(deny_unknown_fields)]
-struct Bytes {
-    #[serde(rename = "$bytes")]
-    base64: String,
-}
+use super::downloads::{Downloads, WriteError};
+use crate::output;
+
+const MAX_NOTES: usize = 10;
 
 pub(super) struct Directory {
     root: PathBuf,
     /// Each file is written here first, and then renamed.
     temporary: PathBuf,
-    /// The names written so far, in lower case where file systems ignore case.
-    taken: HashSet<String>,
+    layout: Layout,
+    /// The first notes about changed names, and the number of all.
+    notes: Vec<String>,
+    renamed: usize,
+    /// The number of files written, and the last one.
+    written: Option<(u64, String)>,
 }
 
 impl Directory {
-    pub(super) fn new(root: &Path) -> Self {
+    pub(super) fn new(root: &Path, template: Option<NameTemplate>) -> Self {
         Self {
             root: root.to_owned(),
             temporary: root.join(format!(".{}.part", std::process::id())),
-            taken: HashSet::new(),
+            layout: Layout::new(template, cfg!(any(target_os = "macos", windows))),
+            notes: Vec::new(),
+            renamed: 0,
+            written: None,
         }
     }
 
-    /// Writes a binary result as `name`, and any other as `name.json`. If that name is taken or is not a valid path
-    /// inside the directory, uses another one with the item's `index`, and returns a note that says so.
+    /// Writes the result of an item. If the file system rejects its name, the item's index is used instead.
     pub(super) fn write(
         &mut self,
         index: u64,
-        name: &str,
-        value: &RawValue,
-    ) -> io::Result<Option<String>> {
-        let bytes = serde_json::from_str(value.get()).ok();
-        let (content, suffix) = match bytes.and_then(|Bytes { base64 }| BASE64.decode(base64).ok())
-        {
-            Some(bytes) => (bytes, ""),
-            None => (format!("{}\n", value.get()).into_bytes(), ".json"),
-        };
+        item: &Value,
+        value: &str,
+        downloads: &mut Downloads<'_>,
+    ) -> Result<(), WriteError> {
+        let value = downloads.start(value)?;
         fs::create_dir_all(&self.root)?;
-        fs::write(&self.temporary, content)?;
-        let (file, problem) = match self.claim(index, name, suffix) {
-            Ok(file) if file == format!("{name}{suffix}") => return Ok(None),
-            Ok(file) => (file, "is already taken"),
-            Err(error) if is_bad_name(&error) => (
-                self.claim(index, &index.to_string(), suffix)?,
-                "cannot be used as a file name",
-            ),
-            Err(error) => return Err(error),
-        };
-        Ok(Some(format!(
-            "the name '{name:.100}' of item {index} {problem}, so its result is in {file}"
-        )))
+        let name = self.layout.name(index, item);
+        let mut placed = self.place(index, &name, &value)?;
+        let mut saved = self.save(&placed, downloads);
+        if is_bad_name(&saved) {
+            placed = self.place(index, &index.to_string(), &value)?;
+            saved = self.save(&placed, downloads);
+            let file = placed.files.first().map_or("", |file| &file.path);
+            placed.notes = vec![format!(
+                "the name '{name:.100}' of item {index} cannot be used as a file name, so its result is in {file}"
+            )];
+        }
+        if let (true, Err(WriteError::Io(error))) = (is_bad_name(&saved), &saved) {
+            let reason = format!("its files cannot be created: {error}");
+            return Err(WriteError::Unavailable(reason));
+        }
+        saved?;
+        self.renamed += placed.notes.len();
+        let wanted = MAX_NOTES - self.notes.len();
+        self.notes.extend(placed.notes.into_iter().take(wanted));
+        for file in placed.files {
+            let count = self.written.as_ref().map_or(0, |(count, _)| *count);
+            self.written = Some((count + 1, file.path));
+        }
+        Ok(())
     }
 
-    /// Moves the temporary file to the first free variant of `name`, and returns that.
-    fn claim(&mut self, index: u64, name: &str, suffix: &str) -> io::Result<String> {
-        let parts = Path::new(name).components().map(|part| match part {
-            Component::Normal(part) => part.to_str(),
-            Component::Prefix(_)
-            | Component::RootDir
-            | Component::CurDir
-            | Component::ParentDir => None,
-        });
-        // Anything but the normal form, such as `a//b`, could be another spelling of a taken name.
-        if name.is_empty()
-            || parts
-                .collect::<Option<Vec<_>>>()
-                .is_none_or(|parts| parts.join("/") != name)
-        {
-            return Err(ErrorKind::InvalidFilename.into());
+    /// Prints the changed names, and where the results are.
+    pub(super) fn report(&self) {
+        for note in &self.notes {
+            output::err(&format!("Note: {}", output::one_line(note)));
         }
-        let extension = Path::new(name).extension().map_or(0, |it| it.len() + 1);
-        let (stem, extension) = name.split_at(name.len() - extension);
-        let mut stem = stem.to_owned();
-        loop {
-            let file = format!("{stem}{extension}{suffix}");
-            let ignores_case = cfg!(any(target_os = "macos", windows));
-            if self.taken.insert(if ignores_case {
-                file.to_lowercase()
-            } else {
-                file.clone()
-            }) {
-                let path = self.root.join(&file);
-                fs::create_dir_all(path.parent().unwrap_or(&self.root))?;
-                return fs::rename(&self.temporary, path).map(|()| file);
+        if self.renamed > MAX_NOTES {
+            output::err(&format!(
+                "Note: {} results in total were written under another name",
+                self.renamed
+            ));
+        }
+        match &self.written {
+            Some((1, file)) if self.root == Path::new(".") => {
+                output::err(&format!("Wrote {}", output::one_line(file)));
             }
-            stem = format!("{stem}-{index}");
+            Some(_) => output::err(&format!("Wrote {}", self.root.display())),
+            None => {}
         }
+    }
+
+    fn place(&mut self, index: u64, name: &str, value: &str) -> Result<Placement, WriteError> {
+        let placed = self.layout.place(index, name, value);
+        placed.map_err(WriteError::Unavailable)
+    }
+
+    fn save(&self, placed: &Placement, downloads: &mut Downloads<'_>) -> Result<(), WriteError> {
+        for OutputFile { path, pieces } in &placed.files {
+            // A link that was already there would let the device choose a file outside the root.
+            let mut parents = path.match_indices('/').map(|(at, _)| &path[..at]);
+            if placed.is_directory && parents.any(|parent| self.root.join(parent).is_symlink()) {
+                let error =
+                    io::Error::new(ErrorKind::InvalidFilename, "a symbolic link is in the way");
+                return Err(error.into());
+            }
+            let path = self.root.join(path);
+            fs::create_dir_all(path.parent().unwrap_or(&self.root))?;
+            if let [Piece::File(hash)] = pieces[..] {
+                self.download(hash, &path, downloads)?;
+            } else {
+                downloads.write(pieces, &mut File::create(&self.temporary)?)?;
+                fs::rename(&self.temporary, path)?;
+            }
+        }
+        Ok(())
+    }
+
+    /// Downloads a stored file, unless an earlier command has. What an interrupted one left is resumed.
+    fn download(
+        &self,
+        hash: Digest32,
+        path: &Path,
+        downloads: &mut Downloads<'_>,
+    ) -> Result<(), WriteError> {
+        let digest = || File::open(path).and_then(FileDigest::of);
+        if path.is_file() && digest().is_ok_and(|found| found.hash == hash) {
+            return Ok(());
+        }
+        let partial = self.root.join(format!(".{hash}.part"));
+        let mut options = File::options();
+        let options = options.read(true).write(true).create(true).truncate(false);
+        let mut file = options.open(&partial)?;
+        file.try_lock()
+            .map_err(|_| io::Error::other("another command is writing it"))?;
+        let saved = downloads.complete(hash, &mut file);
+        let saved = saved.and_then(|()| Ok(fs::rename(&partial, path)?));
+        if saved.is_err() {
+            let _ = fs::remove_file(partial);
+        }
+        saved
     }
 }
 
@@ -108,27 +152,26 @@ impl Drop for Directory {
     }
 }
 
-fn is_bad_name(error: &io::Error) -> bool {
+fn is_bad_name(saved: &Result<(), WriteError>) -> bool {
     use ErrorKind::{AlreadyExists, InvalidFilename, InvalidInput, IsADirectory, NotADirectory};
-    matches!(
+    matches!(saved, Err(WriteError::Io(error)) if matches!(
         error.kind(),
         InvalidFilename | InvalidInput | IsADirectory | NotADirectory | AlreadyExists
-    )
+    ))
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
 
-    fn value(json: &str) -> Box<RawValue> {
-        RawValue::from_string(json.to_owned()).unwrap()
-    }
-
     #[test]
     fn every_result_gets_its_own_file_inside_the_directory() {
         let parent = tempfile::tempdir().unwrap();
         let root = parent.path().join("out");
-        let mut directory = Directory::new(&root);
+        let mut directory = Directory::new(&root, None);
+        // No value here names a stored file, so nothing connects.
+        let client = sdk::Client::new("http://127.0.0.1:1".parse().unwrap(), "key");
+        let mut downloads = Downloads::new(&client);
         let long = "x".repeat(300);
         let results = [
             (
@@ -166,9 +209,10 @@ mod tests {
             ),
         ];
         for (index, (name, json, file, _)) in (0..).zip(results) {
-            let note = directory.write(index, name, &value(json)).unwrap();
+            let item = serde_json::json!({"name": name});
+            directory.write(index, &item, json, &mut downloads).unwrap();
             assert_eq!(
-                note.map(|note| note.ends_with(file)),
+                directory.notes.pop().map(|note| note.ends_with(file)),
                 (index >= 2).then_some(true),
                 "{name}"
             );
@@ -182,5 +226,23 @@ mod tests {
             "no temporary file is left"
         );
         assert_eq!(fs::read_dir(parent.path()).unwrap().count(), 1);
+    }
+
+    #[test]
+    fn a_device_cannot_write_through_a_symbolic_link() {
+        let parent = tempfile::tempdir().unwrap();
+        let root = parent.path().join("out");
+        fs::create_dir_all(root.join("a")).unwrap();
+        std::os::unix::fs::symlink(parent.path(), root.join("a/link")).unwrap();
+        let client = sdk::Client::new("http://127.0.0.1:1".parse().unwrap(), "key");
+        let (item, value) = (
+            serde_json::json!({"name": "a"}),
+            r#"{"$files":{"link/x":"t"}}"#,
+        );
+        let mut directory = Directory::new(&root, None);
+        let written = directory.write(7, &item, value, &mut Downloads::new(&client));
+        written.unwrap();
+        assert_eq!(fs::read(root.join("7/link/x")).unwrap(), b"t");
+        assert!(!parent.path().join("x").exists());
     }
 }

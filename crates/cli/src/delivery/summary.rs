@@ -1,6 +1,7 @@
 //! The summary printed after the results: failed items and likely mistakes.
 
 use shared::api::{ItemError, ResultLine, ResultsEnd, is_preview};
+use shared::outputs::names_files;
 
 use crate::failure::{Failure, Reason};
 use crate::{job_status, output};
@@ -15,6 +16,9 @@ pub(super) struct Summary {
     change: Option<String>,
     /// The first of which there is only a preview.
     cut: Option<u64>,
+    /// The number of results that could not be downloaded, and the first of them with the reason.
+    unavailable: Option<(u64, u64, String)>,
+    names_files: bool,
 }
 
 impl Summary {
@@ -32,6 +36,8 @@ impl Summary {
             self.first = Some((index, error.clone()));
         }
         let value = result.value.as_ref();
+        let mut values = value.into_iter().chain(&result.rows);
+        self.names_files |= values.any(|it| names_files(it.get()));
         if self.cut.is_none() && value.is_some_and(|it| is_preview(it.get(), &result.notes)) {
             self.cut = Some(index);
         }
@@ -40,6 +46,15 @@ impl Summary {
         {
             self.change = Some(format!("item {index}: {note}"));
         }
+    }
+
+    pub(super) fn count_unavailable(&mut self, index: u64, reason: String) {
+        self.unavailable.get_or_insert((0, index, reason)).0 += 1;
+    }
+
+    /// Whether a result refers to stored bytes.
+    pub(super) fn names_files(&self) -> bool {
+        self.names_files
     }
 
     pub(super) fn first_failed(&self) -> Option<u64> {
@@ -73,6 +88,16 @@ impl Summary {
         server: &str,
         end: &ResultsEnd,
     ) -> Result<(), Failure> {
+        if let Some((count, index, reason)) = &self.unavailable {
+            let text = output::one_line(&format!(
+                "{count} of {} results could not be saved; the first is item {index}: {reason}",
+                end.items
+            ));
+            if end.failed == 0 {
+                return Err(Failure::WithReason(Reason::ItemsFailed, text));
+            }
+            output::err(&text);
+        }
         if end.failed == 0 {
             return self.cut.map_or(Ok(()), |index| {
                 let text = format!("Only a preview of result {index} is available");

@@ -13,6 +13,8 @@ pub(crate) struct Request {
     /// These two headers, in lower case like the line.
     pub(crate) authorization: String,
     pub(crate) client_token: String,
+    /// The start of a `Range` header.
+    pub(crate) range_start: Option<usize>,
     pub(crate) body: Vec<u8>,
 }
 
@@ -66,6 +68,7 @@ impl Routes {
 fn read(stream: &mut impl BufRead) -> Request {
     let (mut line, mut length) = (String::new(), 0);
     let (mut authorization, mut client_token) = (String::new(), String::new());
+    let mut range_start = None;
     loop {
         let mut header = String::new();
         stream.read_line(&mut header).unwrap();
@@ -77,6 +80,8 @@ fn read(stream: &mut impl BufRead) -> Request {
             line = header.trim_end_matches(" http/1.1").to_owned();
         } else if let Some(text) = header.strip_prefix("content-length: ") {
             length = text.parse().unwrap();
+        } else if let Some(text) = header.strip_prefix("range: bytes=") {
+            range_start = text.trim_end_matches('-').parse().ok();
         } else if let Some(text) = header.strip_prefix("authorization: ") {
             text.clone_into(&mut authorization);
         } else if let Some(text) = header.strip_prefix("x-client-token: ") {
@@ -89,6 +94,7 @@ fn read(stream: &mut impl BufRead) -> Request {
         line,
         authorization,
         client_token,
+        range_start,
         body,
     }
 }
