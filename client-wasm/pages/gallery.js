@@ -1,6 +1,7 @@
 // The gallery: jobs that run as they are, each a click away. What is in it comes from `examples/`, by way of the builder
 // of the pages.
 
+import { chooseDirectory, chooseFile } from '{{sibling:directory-input.js}}';
 import { make } from '{{sibling:dom.js}}';
 
 /**
@@ -10,6 +11,8 @@ import { make } from '{{sibling:dom.js}}';
  * @property {string | null} sign
  * @property {string} [picture]
  * @property {{ field: string, name: string, url: string }} [file] what goes into a field for files
+ * @property {{ name: string, files: { name: string, url: string }[] }} [directory] its input
+ * @property {string} [command] how to run an example that is too large for the page
  * @property {{ code?: string, language?: string }} request a body of `POST /api/jobs/run`
  */
 
@@ -34,38 +37,51 @@ const front = ({ picture, sign }) =>
     ? make('img.sign', { src: here(picture), alt: '', width: 108, height: 75, loading: 'lazy' })
     : make('span.sign', { 'aria-hidden': 'true' }, sign);
 
-/**
- * Puts the file of an example into its field, as if somebody had chosen it there.
- * @param {NonNullable<Example['file']>} file
- */
-const give = async ({ field: id, name, url }) => {
-  const chosen = new DataTransfer();
-  chosen.items.add(new File([await (await fetch(here(url))).blob()], name));
-  const field = /** @type {HTMLInputElement} */ (document.getElementById(id));
-  field.files = chosen.files;
-  field.dispatchEvent(new Event('change', { bubbles: true }));
+/** @param {{ name: string, url: string }} asset */
+const fileOf = async ({ name, url }) => new File([await (await fetch(here(url))).blob()], name);
+
+/** @param {Example} example */
+const showCommand = ({ title, says, command }) => {
+  const dialog = make('dialog', { id: 'command-example', 'aria-labelledby': 'command-title', onclose: () => dialog.remove() },
+    make('form', { method: 'dialog' },
+      make('h2', { id: 'command-title' }, title),
+      make('p', {}, `${says} It needs files that are too large for this page. Run it in a checkout of the repository:`),
+      make('pre', { tabIndex: 0, role: 'group', 'aria-label': 'Commands' }, command),
+      make('div.actions', {}, make('button', { autofocus: true }, 'Close'))));
+  document.body.append(dialog);
+  dialog.showModal();
+};
+
+/** @param {Example} example */
+const tagOf = (example) => {
+  if (example.command) return 'In a terminal';
+  if (example.directory) return 'A directory';
+  return example.file?.field === 'file' ? 'A file with data' : LANGUAGES[languageOf(example)];
 };
 
 /**
  * A card for each example. `take` gets the request of the one that is chosen, as JSON.
+ * @param {import('{{sibling:parts.js}}').Host} host
  * @param {(request: string) => void} take
  * @returns {Promise<HTMLElement[]>}
  */
-export const cards = async (take) => {
+export const cards = async (host, take) => {
   /** @type {HTMLElement | null} */
   let chosen = null;
   return (await examples).map((example) => {
-    const { title, says, file, request } = example;
-    const tag = file?.field === 'file' ? 'A file with data' : LANGUAGES[languageOf(example)];
+    const { title, says, file, directory, command, request } = example;
     const choose = async () => {
       take(JSON.stringify(request));
       chosen?.removeAttribute('aria-pressed');
       chosen = button;
       button.ariaPressed = 'true';
-      if (file) await give(file);
+      if (file) chooseFile(file.field, await fileOf(file));
+      if (!directory) return;
+      const entries = directory.files.map(async (it) => ({ name: it.name, file: await fileOf(it) }));
+      await chooseDirectory(host, directory.name, await Promise.all(entries));
     };
-    const button = make('button.example', { type: 'button', onclick: choose }, front(example),
-      make('span.words', {}, make('strong', {}, title), make('span.hint', {}, says)), make('small.tag', {}, tag));
+    const button = make('button.example', { type: 'button', onclick: command ? () => showCommand(example) : choose }, front(example),
+      make('span.words', {}, make('strong', {}, title), make('span.hint', {}, says)), make('small.tag', {}, tagOf(example)));
     return make('li', {}, button);
   });
 };
@@ -80,6 +96,6 @@ export const starter = async (language, code) => {
   const all = await examples;
   const known = all.find(({ request }) => request.code === code);
   if (code.trim() !== '' && (!known || languageOf(known) === language)) return undefined;
-  const first = all.find((example) => languageOf(example) === language && !example.picture && !example.file);
+  const first = all.find((example) => languageOf(example) === language && !example.picture && !example.file && !example.directory && !example.command);
   return first && JSON.stringify(first.request);
 };

@@ -6,9 +6,11 @@ import { ask, call, explain } from '{{sibling:calls.js}}';
 import { current_request, check_args, load_request, show_code_error } from '{{sibling:client.js}}';
 import { commandsOf } from '{{sibling:commands.js}}';
 import { copy } from '{{sibling:copying.js}}';
+import { directoryField } from '{{sibling:directory-input.js}}';
 import { make, put } from '{{sibling:dom.js}}';
 import { cards, starter } from '{{sibling:gallery.js}}';
 import { adviceOf } from '{{sibling:advice.js}}';
+import { withPackages } from '{{sibling:packages.js}}';
 import { runShard } from '{{sibling:trial.js}}';
 import { count, duration } from '{{sibling:words.js}}';
 
@@ -134,8 +136,9 @@ const copied = (name) => {
 const commands = (host) => {
   const texts = [copied('With the cluster command'), copied('With curl')];
   const none = make('p.hint', {}, 'Something in the form is still missing.');
-  const show = () => {
-    const asked = fold.open ? current_request(true) : undefined;
+  const show = async () => {
+    const typed = fold.open ? current_request(true) : undefined;
+    const asked = typed && await withPackages(typed, host.key).catch(() => typed);
     none.hidden = asked !== undefined;
     for (const { element: it } of texts) it.hidden = asked === undefined;
     if (asked !== undefined) commandsOf(asked, element('args').value.trim()).forEach((text, at) => put(texts[at].text, text));
@@ -169,6 +172,7 @@ const meanings = () =>
 /** @type {import('{{sibling:parts.js}}').Part} */
 export default async (root, host) => {
   program(host);
+  directoryField(host);
   trial(host);
   commands(host);
   meanings();
@@ -178,6 +182,6 @@ export default async (root, host) => {
     if (request !== undefined) load_request(request);
   });
   const list = make('ul', { id: 'gallery', 'aria-labelledby': 'examples-title' });
-  root.append(make('h3', { id: 'examples-title' }, 'Ready-to-run examples'), list);
-  list.append(...(await cards(load_request)));
+  root.append(make('h3', { id: 'examples-title' }, 'Examples'), list);
+  list.append(...(await cards(host, load_request)));
 };

@@ -4,6 +4,7 @@
 const MODULES = [
   [() => import('{{later:editor.js}}'), 'edit'],
   [() => import('{{later:trial.js}}'), 'checkCode', 'runShard', 'withKnown'],
+  [() => import('{{later:packages.js}}'), 'withPackages'],
   [() => import('{{later:copy-result.js}}'), 'copyResult'],
 ];
 

@@ -3,6 +3,8 @@
 // Lives here: a frame with one executor for one run, which end together. What crosses their ports is agreed on in
 // `worker-wasm/sandbox/`. Not here: what a run looks like (`components/envelope.rs`).
 
+import { packagesOf } from '{{sibling:packages.js}}';
+
 const LONGEST_MS = 10000;
 const LONGEST_CHECK_MS = 2000;
 // Python is 9 MB, on the first time.
@@ -225,6 +227,8 @@ export const runShard = async (request, { shard = 0, item, key, longestMs = LONG
   const seed = isRandom ? null : asked.seed ?? drawn;
   const isForeign = (asked.language ?? 'javascript') !== 'javascript';
   try {
+    const packages = (await packagesOf(asked, key ?? '')).map(({ name }) => name);
+    if (packages.length > 0) return failed(`A trial cannot load packages (${packages.join(', ')}). Run the job: its devices load them.`);
     const load = {
       code: asked.code ?? '',
       args: JSON.stringify(asked.args ?? {}),

@@ -45,8 +45,10 @@ export const left = (ms) => {
 };
 
 /** A job's status in one word.
- * @param {{ status: string, controlState: string, waiting?: string }} job */
-export const standing = ({ status, controlState, waiting }) => {
+ * @param {{ status: string, controlState: string, waiting?: string, task?: any, totalShards?: number, failedShards?: number }} job */
+export const standing = ({ status, controlState, waiting, task, totalShards, failedShards }) => {
+  const { total, failed } = task?.shards ?? { total: totalShards, failed: failedShards };
+  if (status === 'done' && failed > 0 && failed === total) return 'failed';
   if (status === 'failed' && controlState === 'cancelled') return 'stopped';
   if (status === 'running' || status === 'queued') return controlState === 'paused' ? 'paused' : waiting ? 'waiting' : status;
   return status;

@@ -14,7 +14,7 @@ use web_sys::Blob;
 
 pub(crate) use bytes::Bytes;
 pub(crate) use call::{CallError, Caller};
-pub(crate) use data::{dataset, results, upload_file};
+pub(crate) use data::{dataset, results, upload_chunk, upload_file};
 
 use call::{Body, fetch_text, parse_response, send};
 

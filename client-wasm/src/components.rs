@@ -3,6 +3,7 @@
 pub(crate) mod add_form;
 pub(crate) mod busy;
 pub(crate) mod code_field;
+pub(crate) mod command_form;
 pub(crate) mod envelope;
 pub(crate) mod field;
 pub(crate) mod file_form;

@@ -1,5 +1,6 @@
 //! Form contents and the requests that they produce.
 
+mod command;
 mod draft;
 mod field;
 mod job;

@@ -31,6 +31,13 @@ pub(crate) async fn with_known(body: String) -> String {
     known.and_then(|it| it.as_string()).unwrap_or(body)
 }
 
+/// The body of a Python job, with the server's packages that its program imports.
+pub(crate) async fn with_packages(body: String, key: &Key) -> String {
+    let given = [body.as_str().into(), (&*key.0).into()];
+    let completed = call_lazy("withPackages", &given).await;
+    completed.and_then(|it| it.as_string()).unwrap_or(body)
+}
+
 async fn run(name: &str, given: &[JsValue]) -> Option<RunEnvelope> {
     serde_json::from_str(&call_lazy(name, given).await?.as_string()?).ok()
 }

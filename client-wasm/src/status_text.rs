@@ -1,7 +1,7 @@
 //! Messages for the status and errors of a job.
 
 use shared::api::{Checked, ControlState, JobState, JobStatus, RunEnvelope, ShardCounts};
-use shared::ids::WorkerId;
+use shared::ids::{Digest32, WorkerId};
 
 use crate::format;
 use crate::state::{Awaited, FollowedJob, Link, Outcome, State};
@@ -37,6 +37,10 @@ pub fn status(job: &FollowedJob) -> String {
             "Stopped by a client.".to_owned()
         }
         JobStatus::Failed => "Failed.".to_owned(),
+        JobStatus::Done if job.has_only_failures() => {
+            let unit = if job.keeps_items() { "item" } else { "shard" };
+            format!("Failed: no {unit} succeeded.")
+        }
         JobStatus::Done => match job.outcome.as_deref() {
             None => "Done. The result is on its way.".to_owned(),
             Some(Outcome::Run(run)) if !run.ok => "The script failed.".to_owned(),
@@ -67,6 +71,16 @@ fn going(state: &JobState, shards: Option<ShardCounts>) -> String {
         }
         Some(_) | None => "Running.".to_owned(),
     }
+}
+
+/// The Python packages of a job; `None` without any.
+pub fn packages(names: &[String]) -> Option<String> {
+    let shown = names.iter().map(|name| match name.parse::<Digest32>() {
+        Ok(_) => format!("uploaded wheel {name:.8}"),
+        Err(_) => name.clone(),
+    });
+    let shown: Vec<String> = shown.collect();
+    (!shown.is_empty()).then(|| format!("Python packages: {}.", shown.join(", ")))
 }
 
 /// Why a job cannot go on; `why` as the server says it.

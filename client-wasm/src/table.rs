@@ -35,7 +35,10 @@ pub struct Table {
 impl Table {
     /// That of `view`, which the file called `name` has become.
     pub fn of(view: DatasetView, name: &str) -> Self {
-        let names: Vec<&str> = view.columns.iter().map(|it| it.name.as_str()).collect();
+        let names: Vec<&str> = match name.ends_with('/') {
+            true => vec!["name"],
+            false => view.columns.iter().map(|it| it.name.as_str()).collect(),
+        };
         let sample = view.sample.iter().take(MAX_ROWS);
         let columns = view.columns.iter().map(|column| {
             let kind = match column.kind {
@@ -50,7 +53,9 @@ impl Table {
             id: view.dataset.to_string(),
             summary: summary(&view, name),
             rows: sample.map(|item| cells(item, &names)).collect(),
-            columns: if names.is_empty() {
+            columns: if name.ends_with('/') {
+                vec![("name".to_owned(), "")]
+            } else if names.is_empty() {
                 vec![("item".to_owned(), "")]
             } else {
                 columns.collect()
@@ -60,9 +65,17 @@ impl Table {
             notes: view.notes,
         }
     }
+
+    /// Whether the items are the files of a directory, whose name ends in a slash.
+    pub fn is_directory(&self) -> bool {
+        self.name.ends_with('/')
+    }
 }
 
 fn summary(view: &DatasetView, name: &str) -> String {
+    if name.ends_with('/') {
+        return format!("{} in {name}", format::counted(view.items, "file"));
+    }
     let items = format::counted(view.items, "item");
     let kind = match view.format {
         DataFormat::Csv => "a table",

@@ -46,7 +46,7 @@ pub(crate) async fn upload_file(
 }
 
 /// Its hash, once the server has it.
-async fn upload_chunk(key: &Key, piece: &Blob) -> Result<String, CallError> {
+pub(crate) async fn upload_chunk(key: &Key, piece: &Blob) -> Result<String, CallError> {
     let mut backoff = Backoff::default();
     let mut tries = 1;
     loop {
@@ -77,6 +77,10 @@ pub(crate) async fn dataset(key: &Key, id: &str) -> Result<DatasetView, CallErro
 
 /// The format that a file's name stands for.
 fn format_of(name: &str) -> &'static str {
+    // The list of a directory's files.
+    if name.ends_with('/') {
+        return "ndjson";
+    }
     match name.rsplit('.').next().unwrap_or_default() {
         "csv" | "tsv" => "csv",
         "ndjson" | "jsonl" => "ndjson",

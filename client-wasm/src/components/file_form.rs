@@ -5,15 +5,16 @@ use std::sync::Arc;
 use leptos::ev::{DragEvent, SubmitEvent};
 use leptos::prelude::*;
 use leptos::task::spawn_local;
-use shared::api::RunEnvelope;
+use shared::api::{Language, RunEnvelope};
 use web_sys::File;
 
 use crate::api::{self, Submission};
 use crate::browser;
 use crate::components::busy::busy_button;
 use crate::components::code_field::code_field;
+use crate::components::command_form::command_fields;
 use crate::components::envelope::{Position, run_view};
-use crate::components::field::{Fields, FormErrors, text};
+use crate::components::field::{Fields, FormErrors, flag, text};
 use crate::components::kept::kept;
 use crate::components::submission::{over_items, submit};
 use crate::form::{Field, item_example};
@@ -77,6 +78,7 @@ pub(crate) fn FileForm() -> impl IntoView {
                 on:click=move |_| browser::forget_file(FILE)
                 on:change=move |_| take()
             />
+            <div prop:id="directory-field"></div>
             <p class="hint" id="file-state" role="status" prop:textContent=state></p>
             {chosen}
             {fields.answer()}
@@ -152,14 +154,24 @@ fn chosen(store: Store, fields: Fields, table: &Table, is_busy: RwSignal<bool>) 
             code.set(example.to_owned());
         }
     });
+    let label = match table.is_directory() {
+        true => "Script: gets item, with the name and the file, and index, its number from 0",
+        false => "Script: gets item, a row of the file, and index, its number from 0",
+    };
+    let is_compiled = flag(move || fields.typed.draft().item_language() == Language::Wasm);
+    let is_source = flag(move || is_compiled.with(Option::is_none));
+    let is_command = flag(move || fields.typed.draft().is_command());
     view! {
         {notes}
         {preview(table)}
         <div class="row">
-            {fields.choice(Field::ItemLanguage, "Language", &[("javascript", "JavaScript"), ("python", "Python")])}
-            {fields.area(Field::ItemArgs, "Args (JSON), the same for all items", "1")}
+            {fields.choice(Field::ItemLanguage, "Language", &[("javascript", "JavaScript"), ("python", "Python"), ("wasm", "Compiled (WebAssembly)")])}
+            <div hidden=is_command>{fields.area(Field::ItemArgs, "Args (JSON), the same for all items", "1")}</div>
         </div>
-        {code_field(fields, Field::ItemCode, "Script: gets item, a row of the file, and index, its number from 0", "8", language)}
+        <div hidden=is_compiled>
+            {code_field(fields, Field::ItemCode, label, "8", language)}
+        </div>
+        <div hidden=is_source>{command_fields(store, fields)}</div>
         {kept(fields)}
         <div class="actions">
             {busy_button("run-items", "Run on all items", is_busy)}

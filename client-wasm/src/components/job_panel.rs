@@ -76,15 +76,24 @@ fn ActiveJob() -> impl IntoView {
         Some(job.id.to_string())
     });
     let listed = store.select(|state| {
-        let job = state.job.as_ref().filter(|job| job.keeps_items())?;
+        let job = state
+            .job
+            .as_ref()
+            .filter(|job| job.keeps_items() || job.has_single_output())?;
         Some(job.id.to_string())
     });
+    let packages = store.select(|state| status_text::packages(state.job.as_ref()?.packages()));
+    let tone = store.select(|state| {
+        let has_failed = state.job.as_ref()?.has_only_failures();
+        has_failed.then(|| "error".to_owned())
+    });
     view! {
-        <p id="job-status" role="status" prop:textContent=status></p>
+        <p id="job-status" class=tone role="status" prop:textContent=status></p>
         <p class="error" id="job-error" role="alert" prop:textContent=error></p>
         <Progress/>
         <JobActions/>
         <p class="hint" id="job-note" prop:textContent=note></p>
+        <p class="hint" id="job-packages" prop:textContent=packages></p>
         <p class="hint" id="job-checks" prop:textContent=checks></p>
         <p class="hint" id="job-link" prop:textContent=link></p>
         {move || has_partial.get().map(|_| view! {

@@ -9,7 +9,7 @@ use crate::browser;
 use crate::components::field::Fields;
 use crate::form::{Field, FieldError, PROGRAMS};
 use crate::inputs::Inputs;
-use crate::local_run::{compile_error, with_known};
+use crate::local_run::{compile_error, with_known, with_packages};
 use crate::session;
 use crate::store::Store;
 
@@ -28,6 +28,11 @@ pub(crate) fn submit(what: Submission, store: Store, fields: Fields, is_busy: Rw
         return;
     };
     let typed = fields.typed.peek();
+    let language = match what {
+        Submission::Script => Some(typed.language()),
+        Submission::Items => Some(typed.item_language()),
+        Submission::Add => None,
+    };
     // This device can tell what is wrong with JavaScript without running it.
     let code = match what {
         Submission::Script if typed.language() == Language::Javascript => Some(Field::Code),
@@ -46,6 +51,10 @@ pub(crate) fn submit(what: Submission, store: Store, fields: Fields, is_busy: Rw
         let body = match what {
             Submission::Script => with_known(body).await,
             Submission::Items | Submission::Add => body,
+        };
+        let body = match language {
+            Some(Language::Python) => with_packages(body, &key).await,
+            Some(Language::Javascript | Language::Wasm) | None => body,
         };
         match api::submit(&key, path, &body).await {
             Ok((job, note)) => session::job_submitted(store, job, note),
@@ -71,7 +80,5 @@ fn request(what: Submission, typed: Inputs) -> Result<(&'static str, String), Fi
 pub(crate) fn over_items(typed: Inputs) -> Result<String, FieldError> {
     let table = typed.table.get_untracked();
     let table = table.expect("the form is there once there is a table");
-    let draft = typed.peek();
-    let request = draft.over_items(&table.id, &table.name)?;
-    Ok(draft.written(&request))
+    typed.peek().over_items(&table.id, &table.name)
 }

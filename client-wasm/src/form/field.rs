@@ -51,12 +51,24 @@ pub enum Field {
     Name,
     /// Empty for none, or the name of a rule by which devices confirm results.
     Redundancy,
-    /// What that for items is written in: `javascript` or `python`.
+    /// What that for items is written in, as [`Self::Language`].
     ItemLanguage,
     /// JSON that it gets beside each item; empty for none.
     ItemArgs,
     /// Members of the request of an earlier job that no other field shows, as they stood in it.
     Kept,
+    /// As [`Self::Program`], for items.
+    ItemProgram,
+    /// The arguments of a WASI command, quoted as in a shell.
+    Argv,
+    /// Empty for no input, `item`, or `json` for a program that is not a command.
+    Stdin,
+    /// `NAME=VALUE` words.
+    Env,
+    /// Exit codes that count as success.
+    OkExit,
+    /// Patterns of the files that make up the result.
+    Collect,
 }
 
 /// The script that the form starts with.
@@ -91,7 +103,7 @@ pub fn item_example(language: &str, code: &str) -> Option<&'static str> {
 
 impl Field {
     /// All, in the order in which a draft keeps them: others are added at the end.
-    pub const ALL: [Self; 27] = [
+    pub const ALL: [Self; 33] = [
         Self::Code,
         Self::Args,
         Self::TimeoutMs,
@@ -119,6 +131,12 @@ impl Field {
         Self::ItemLanguage,
         Self::ItemArgs,
         Self::Kept,
+        Self::ItemProgram,
+        Self::Argv,
+        Self::Stdin,
+        Self::Env,
+        Self::OkExit,
+        Self::Collect,
     ];
 
     /// Those that few jobs need; empty at first.
@@ -161,6 +179,12 @@ impl Field {
             Self::ItemLanguage => "item-language",
             Self::ItemArgs => "item-args",
             Self::Kept => "kept",
+            Self::ItemProgram => "item-program",
+            Self::Argv => "argv",
+            Self::Stdin => "stdin",
+            Self::Env => "env",
+            Self::OkExit => "ok-exit",
+            Self::Collect => "collect",
         }
     }
 
@@ -186,6 +210,12 @@ impl Field {
             | Self::Redundancy
             | Self::ItemArgs
             | Self::Kept
+            | Self::ItemProgram
+            | Self::Argv
+            | Self::Stdin
+            | Self::Env
+            | Self::OkExit
+            | Self::Collect
             | Self::Args
             | Self::Priority
             | Self::Random
@@ -218,6 +248,12 @@ impl Field {
             | Self::ItemLanguage
             | Self::ItemArgs
             | Self::Kept
+            | Self::ItemProgram
+            | Self::Argv
+            | Self::Stdin
+            | Self::Env
+            | Self::OkExit
+            | Self::Collect
             | Self::Code
             | Self::Args
             | Self::Reducer

@@ -29,11 +29,36 @@ impl Draft {
 
     /// What the program is written in.
     pub fn language(&self) -> Language {
-        match self.typed(Field::Language) {
+        self.language_in(Field::Language)
+    }
+
+    fn language_in(&self, field: Field) -> Language {
+        match self.typed(field) {
             "python" => Language::Python,
             "wasm" => Language::Wasm,
             _ => Language::Javascript,
         }
+    }
+
+    /// A request with the program of the fields for its language, source code and compiled file.
+    fn source(&self, [language, code, program]: [Field; 3]) -> Result<RunRequest, FieldError> {
+        let language = self.language_in(language);
+        let is_compiled = language == Language::Wasm;
+        let (source, missing) = match is_compiled {
+            true => (program, "Choose a compiled program first: a .wasm file."),
+            false => (code, "Write a script first."),
+        };
+        if self.typed(source).is_empty() {
+            return Err(FieldError::new(source, missing));
+        }
+        // The name of its file may stand before it.
+        let stored = self.typed(program).split(' ').next_back();
+        Ok(RunRequest {
+            language: Some(language).filter(|it| *it != Language::Javascript),
+            code: (!is_compiled).then(|| self[code].clone()),
+            program: stored.filter(|_| is_compiled).map(str::to_owned),
+            ..RunRequest::default()
+        })
     }
 
     /// Whether the job may run as a whole where there are too few devices for shards, which only plain scripts can.
@@ -49,29 +74,13 @@ impl Draft {
     /// # Errors
     /// The first field that is wrong.
     pub fn program(&self) -> Result<RunRequest, FieldError> {
-        let is_compiled = self.language() == Language::Wasm;
-        let (source, missing) = if is_compiled {
-            (
-                Field::Program,
-                "Choose a compiled program first: a .wasm file.",
-            )
-        } else {
-            (Field::Code, "Write a script first.")
-        };
-        if self.typed(source).is_empty() {
-            return Err(FieldError::new(source, missing));
-        }
-        // The name of its file may stand before it.
-        let stored = self.typed(Field::Program).split(' ').next_back();
+        let source = self.source([Field::Language, Field::Code, Field::Program])?;
         let name: String = self
             .typed(Field::Name)
             .chars()
             .take(MAX_NAME_CHARS)
             .collect();
         let mut request = RunRequest {
-            language: Some(self.language()).filter(|it| *it != Language::Javascript),
-            code: (!is_compiled).then(|| self[Field::Code].clone()),
-            program: stored.filter(|_| is_compiled).map(str::to_owned),
             args: Some(self.args(Field::Args)?),
             timeout_ms: self.timeout_ms()?.filter(|&limit| limit > 0),
             redundancy: match self.typed(Field::Redundancy) {
@@ -80,7 +89,7 @@ impl Draft {
                 _ => None,
             },
             name: Some(name).filter(|name| !name.is_empty()),
-            ..RunRequest::default()
+            ..source
         };
         if self.is_sharded() {
             let sharding = self.sharding()?;
@@ -130,39 +139,32 @@ impl Draft {
 
     /// What is written for each item is written in.
     pub fn item_language(&self) -> Language {
-        match self.typed(Field::ItemLanguage) {
-            "python" => Language::Python,
-            _ => Language::Javascript,
-        }
+        self.language_in(Field::ItemLanguage)
     }
 
-    /// The program that runs for each item of `dataset`, made of the file `name`.
+    /// The program that runs for each item of `dataset`, made of the file `name`, as the JSON of a request.
     ///
     /// # Errors
     /// The first field that is wrong.
-    pub fn over_items(&self, dataset: &str, name: &str) -> Result<RunRequest, FieldError> {
-        if self.typed(Field::ItemCode).is_empty() {
-            return Err(FieldError::new(Field::ItemCode, "Write a script first."));
-        }
-        let has_args = !self.typed(Field::ItemArgs).is_empty();
-        Ok(RunRequest {
-            language: Some(self.item_language()).filter(|it| *it != Language::Javascript),
-            code: Some(self[Field::ItemCode].clone()),
+    pub fn over_items(&self, dataset: &str, name: &str) -> Result<String, FieldError> {
+        let source = self.source([Field::ItemLanguage, Field::ItemCode, Field::ItemProgram])?;
+        let command = match self.item_language() {
+            Language::Wasm => self.command()?,
+            Language::Javascript | Language::Python => String::new(),
+        };
+        let has_args = !self.is_command() && !self.typed(Field::ItemArgs).is_empty();
+        let request = RunRequest {
             args: has_args.then(|| self.args(Field::ItemArgs)).transpose()?,
             items: Some(dataset.to_owned()),
             name: Some(name.chars().take(MAX_NAME_CHARS).collect()),
-            ..RunRequest::default()
-        })
+            ..source
+        };
+        Ok(with_fields(self.written(&request), &command))
     }
 
     /// A request of this form as JSON, with what an earlier job had beside it.
     pub fn written(&self, request: &RunRequest) -> String {
-        let mut body = written(request);
-        if !self[Field::Kept].is_empty() {
-            body.pop();
-            body.push_str(&format!(",{}}}", self[Field::Kept]));
-        }
-        body
+        with_fields(written(request), &self[Field::Kept])
     }
 
     /// The numbers to add.
@@ -298,6 +300,15 @@ impl Draft {
 
 fn written(request: &RunRequest) -> String {
     serde_json::to_string(request).expect("a request has no unserialisable part")
+}
+
+/// Appends `fields`, JSON without braces, to an object.
+fn with_fields(mut object: String, fields: &str) -> String {
+    if !fields.is_empty() {
+        object.pop();
+        object.push_str(&format!(",{fields}}}"));
+    }
+    object
 }
 
 fn whole(text: &str) -> Option<u64> {
@@ -489,7 +500,7 @@ mod tests {
         let long = "\u{e9}".repeat(200);
         let request = form(&[(Field::ItemCode, "return item")]).over_items("ab", &long);
         assert_eq!(
-            serde_json::to_value(request.unwrap()).unwrap(),
+            serde_json::from_str::<Value>(&request.unwrap()).unwrap(),
             json!({"code": "return item", "items": "ab", "name": "\u{e9}".repeat(120)})
         );
         let wrong = |field, text| {

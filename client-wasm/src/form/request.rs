@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 
 use serde_json::value::RawValue;
 
+use super::command::COMMAND_FIELDS;
 use super::draft::Draft;
 use super::field::Field;
 use crate::format;
@@ -48,14 +49,13 @@ pub struct Source {
 }
 
 /// Members that the form for items shows.
-const SHOWN_OF_ITEMS: [&str; 5] = ["args", "code", "items", "language", "name"];
+const SHOWN_OF_ITEMS: [&str; 6] = ["args", "code", "items", "language", "name", "program"];
 /// Members that that for scripts shows beside these.
-const SHOWN: [&str; 14] = [
+const SHOWN: [&str; 13] = [
     "allowDowngrade",
     "executionModel",
     "onShardError",
     "priority",
-    "program",
     "random",
     "reducer",
     "redundancy",
@@ -73,12 +73,17 @@ impl Draft {
         let asked = RawFields::of(request)?;
         let is_over_items = asked.0.contains_key("items");
         let mut draft = if is_over_items {
-            Self::of_items(&asked)
+            Self::of_items(&asked, request)
         } else {
             Self::of_script(&asked)?
         };
         let is_shown = |name: &str| {
-            SHOWN_OF_ITEMS.contains(&name) || (!is_over_items && SHOWN.contains(&name))
+            let others: &[&str] = if is_over_items {
+                &COMMAND_FIELDS
+            } else {
+                &SHOWN
+            };
+            SHOWN_OF_ITEMS.contains(&name) || others.contains(&name)
         };
         let kept = asked.0.iter().filter(|(name, _)| !is_shown(name));
         let kept = kept.map(|(name, value)| format!("\"{name}\":{value}"));
@@ -92,12 +97,17 @@ impl Draft {
         })
     }
 
-    fn of_items(asked: &RawFields) -> Self {
+    fn of_items(asked: &RawFields, request: &str) -> Self {
         let mut draft = Self::default();
         draft[Field::ItemCode] = asked.typed("code");
         draft[Field::ItemArgs] = asked.typed("args");
-        if asked.typed("language") == "python" {
-            draft[Field::ItemLanguage] = "python".to_owned();
+        let language = asked.typed("language");
+        if language == "wasm" {
+            draft[Field::ItemProgram] = asked.typed("program");
+            draft.load_command(&serde_json::from_str(request).unwrap_or_default());
+        }
+        if !language.is_empty() {
+            draft[Field::ItemLanguage] = language;
         }
         draft
     }
@@ -238,9 +248,36 @@ mod tests {
         );
         assert_eq!(asked.draft.kept(), "the files a.bin, b.bin");
         let again = asked.draft.over_items(&dataset, &file).unwrap();
-        let again: Value = serde_json::from_str(&asked.draft.written(&again)).unwrap();
+        let again: Value = serde_json::from_str(&again).unwrap();
         assert_eq!(again, request);
         assert!(Draft::of_request("[1]").is_none());
+    }
+
+    #[test]
+    fn a_command_is_asked_for_again_as_it_was() {
+        for mut request in [
+            json!({"argv": ["-w", "a b", "it's", "", "#x", "{in}"], "stdin": "item", "env": {"A": "1=2 3"},
+                "okExit": [10, 20], "collect": ["*.png"]}),
+            json!({"argv": []}),
+            json!({"args": {"n": 1}, "env": {"A": ""}}),
+        ] {
+            for (name, value) in [
+                ("language", "wasm"),
+                ("program", "ab"),
+                ("items", "cd"),
+                ("name", "in/"),
+            ] {
+                request[name] = value.into();
+            }
+            let draft = Draft::of_request(&request.to_string()).unwrap().draft;
+            let again = draft.over_items("cd", "in/").unwrap();
+            assert_eq!(serde_json::from_str::<Value>(&again).unwrap(), request);
+        }
+        for (field, typed) in [(Field::Argv, "'a"), (Field::Env, "A"), (Field::OkExit, "x")] {
+            let mut draft = Draft::default();
+            draft[field] = typed.into();
+            assert_eq!(draft.command().unwrap_err().field, field);
+        }
     }
 
     #[test]

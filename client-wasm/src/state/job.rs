@@ -177,6 +177,32 @@ impl FollowedJob {
         self.task()?.shards
     }
 
+    /// Whether it is done although none of its items or shards succeeded.
+    pub fn has_only_failures(&self) -> bool {
+        let is_done = self
+            .state
+            .as_ref()
+            .is_some_and(|it| it.status == JobStatus::Done);
+        is_done
+            && self
+                .shards()
+                .is_some_and(|it| it.failed > 0 && it.failed == it.total)
+    }
+
+    /// The Python packages that devices load for it.
+    pub fn packages(&self) -> &[String] {
+        self.task().map_or(&[], |task| &task.packages)
+    }
+
+    /// Whether it is a single run that returned bytes, files or rows.
+    pub fn has_single_output(&self) -> bool {
+        let Some(Outcome::Run(run)) = self.outcome.as_deref() else {
+            return false;
+        };
+        let value = run.return_value.as_ref();
+        value.is_some_and(|value| value.get().starts_with("{\"$"))
+    }
+
     /// Whether it runs the script that the form starts with, which looks for pi.
     pub fn is_about_pi(&self) -> bool {
         self.task().is_some_and(|task| is_example(task.code_bytes))

@@ -1,7 +1,8 @@
 //! The dashboard's gallery of runnable programs from `examples/`.
 //!
 //! `gallery.json` lists the programs and their pictures. The description and the job options come from the comment at
-//! the top of each program, so the page runs the command that the file documents.
+//! the top of each program, so the page runs the command that the file documents. An example whose libraries are too
+//! large to embed has a `command` and its description in the list instead, and the page only shows those.
 
 use std::collections::BTreeSet;
 use std::fs;
@@ -22,18 +23,30 @@ pub(crate) fn files(root: &Path) -> Result<Vec<PathBuf>> {
     let folder = root.join(FOLDER);
     let mut files = vec![folder.join(LIST)];
     for entry in list(&folder)? {
+        if entry["command"].is_array() {
+            continue;
+        }
         let program = folder.join(text(&entry, "program")?);
         files.push(source_of(&program));
         files.push(program);
         let picture = entry["picture"].as_str();
         files.extend(picture.map(|name| folder.join(PICTURES).join(name)));
-        files.extend(
-            header_of(&folder, &entry)?
-                .input
-                .map(|input| root.join(input)),
-        );
+        if let Some(input) = header_of(&folder, &entry)?.input {
+            files.extend(input_files(&root.join(input))?);
+        }
     }
     files.dedup();
+    Ok(files)
+}
+
+/// The input file, or the files of the input directory.
+fn input_files(input: &Path) -> Result<Vec<PathBuf>> {
+    if !input.is_dir() {
+        return Ok(vec![input.to_owned()]);
+    }
+    let entries = fs::read_dir(input)?.map(|entry| Ok(entry?.path()));
+    let mut files = entries.collect::<Result<Vec<_>>>()?;
+    files.sort();
     Ok(files)
 }
 
@@ -52,6 +65,14 @@ pub(crate) fn add(root: &Path, assets: &mut Assets) -> Result<()> {
     };
     let mut shown = Vec::new();
     for entry in list(&folder)? {
+        if let Some(lines) = entry["command"].as_array() {
+            let lines: Vec<&str> = lines.iter().filter_map(Value::as_str).collect();
+            shown.push(json!({
+                "title": text(&entry, "title")?, "says": text(&entry, "says")?, "sign": entry["sign"],
+                "command": lines.join("\n"), "request": {},
+            }));
+            continue;
+        }
         let (title, program) = (text(&entry, "title")?, text(&entry, "program")?);
         let ExampleHeader {
             says,
@@ -77,7 +98,16 @@ pub(crate) fn add(root: &Path, assets: &mut Assets) -> Result<()> {
             card["picture"] = reference(&add(&folder.join(PICTURES).join(name))?);
         }
         if let Some(input) = input {
-            card["file"] = file("file", &add(&root.join(input))?);
+            let input = root.join(input);
+            if input.is_dir() {
+                let files = input_files(&input)?;
+                let files = files.iter().map(|path| Ok(file("directory", &add(path)?)));
+                let name = input.file_name().unwrap_or_default().to_string_lossy();
+                card["directory"] =
+                    json!({"name": name, "files": files.collect::<Result<Vec<_>>>()?});
+            } else {
+                card["file"] = file("file", &add(&input)?);
+            }
             // Once the page has sent the file, the request names what has become of it.
             request.insert("items".into(), Value::Null);
         }
@@ -198,7 +228,7 @@ fn parse_options(words: &[String]) -> Result<(Map<String, Value>, Option<String>
             }
             "--input" => input = Some(value.to_owned()),
             // Where the command puts the results; the page shows them.
-            "--output" => {}
+            "--output" | "--output-name" => {}
             other => bail!("the gallery knows no {other}"),
         }
     }
@@ -259,12 +289,19 @@ mod tests {
         for card in shown {
             let has_front = card["sign"].is_string() || card["picture"].is_string();
             assert!(has_front, "{card}");
-            let is_over_items = card["file"]["field"] == "file";
+            let is_over_items = card["file"]["field"] == "file" || card["directory"].is_object();
             assert_eq!(
                 card["request"].get("items").is_some(),
                 is_over_items,
                 "its file has to go into the form of its program: {card}"
             );
+            let command = card["command"].as_str().unwrap_or_default();
+            for path in command
+                .split_whitespace()
+                .filter(|it| it.starts_with("examples/"))
+            {
+                assert!(root().join(path).exists(), "{path}");
+            }
             for name in [&card["picture"], &card["file"]["url"]] {
                 assert!(
                     name.as_str().is_none_or(|name| name.starts_with("./")),

@@ -8,6 +8,7 @@ use testkit::Page;
 use crate::accessibility::check;
 use crate::client_page::{choose, open_signed_in, shown_job, texts};
 use crate::cluster::{Cluster, JOB_LIMIT};
+use crate::languages::write_wheel;
 
 const PRICES: &str = "zip;price\n01234;9,5\n00007;3,25\n99999;-1\n";
 
@@ -136,12 +137,20 @@ async fn python_runs_over_a_file_and_is_changed_to_run_over_it_again() -> Result
     assert_eq!(kept[1].replace(' ', ""), r#"{"times":3}"#);
     assert!(kept[2].contains("item['price'] * times"), "{kept:?}");
     page.fill("#item-args", r#"{"times": 4}"#).await?;
+    // The page finds the packages that the program imports.
+    let wheels = cluster.data().join("wheels");
+    std::fs::create_dir_all(&wheels)?;
+    write_wheel(&wheels.join("greet-1.0-py3-none-any.whl"))?;
+    let imports = "'import numpy'  # import numpy\nimport os.path as path, greet";
+    page.fill("#item-code", &format!("{imports}\n{code}"))
+        .await?;
     page.click("#run-items").await?;
     let is_other = format!(
         "document.querySelector('#job-id')?.innerText !== '{first}' && {is_done}\
          ?.querySelector('.mono').innerText === '38'"
     );
     page.wait_until_within(JOB_LIMIT, &is_other).await?;
+    assert_eq!(page.text("#job-packages").await?, "Python packages: greet.");
     page.check_console(&[])?;
     tab.check_console(&[])?;
     cluster.close().await
@@ -149,10 +158,14 @@ async fn python_runs_over_a_file_and_is_changed_to_run_over_it_again() -> Result
 
 /// The text that a browser saves at `path`, which gets its name when it is whole.
 pub(crate) async fn saved(path: &std::path::Path) -> Result<String> {
+    Ok(String::from_utf8(saved_bytes(path).await?)?)
+}
+
+pub(crate) async fn saved_bytes(path: &std::path::Path) -> Result<Vec<u8>> {
     let deadline = std::time::Instant::now() + JOB_LIMIT;
     loop {
-        match std::fs::read_to_string(path) {
-            Ok(text) if !text.is_empty() => return Ok(text),
+        match std::fs::read(path) {
+            Ok(bytes) if !bytes.is_empty() => return Ok(bytes),
             _ => anyhow::ensure!(
                 std::time::Instant::now() < deadline,
                 "no {}",

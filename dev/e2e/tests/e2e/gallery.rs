@@ -17,11 +17,17 @@ enum Shown {
     Picture(u32, u32),
     /// A result with this text.
     Text(&'static str),
+    /// No job, but a command with this text.
+    Command(&'static str),
 }
-use Shown::{Picture, Text};
+use Shown::{Command, Picture, Text};
 
 /// Every example by its title.
-const EXAMPLES: [(&str, Shown); 14] = [
+const EXAMPLES: [(&str, Shown); 18] = [
+    ("Embed texts", Command("cluster map embed.ts")),
+    ("Extract text from PDFs", Command("cluster map extract.js")),
+    ("Resize photos", Text("120 × 80")),
+    ("Run a solver", Command("--ok-exit 10,20")),
     ("Ray tracer", Picture(640, 400)),
     ("Mandelbrot set", Picture(960, 640)),
     ("Order and chaos", Picture(800, 640)),
@@ -48,7 +54,7 @@ async fn choose(page: &Page, title: &str) -> Result<()> {
     page.wait_until(&found).await?;
     page.evaluate(&format!("{found}.id = 'chosen', 0")).await?;
     page.click("#chosen").await?;
-    page.wait_until("document.querySelector('#chosen').ariaPressed === 'true'")
+    page.wait_until("document.querySelector('#chosen[aria-pressed=true], #command-example')")
         .await?;
     page.evaluate("document.querySelector('#chosen').removeAttribute('id')")
         .await?;
@@ -91,6 +97,13 @@ async fn check(page: &Page, shown: &Shown) -> Result<()> {
             let blank = page.evaluate(blank).await?;
             ensure!(blank == json!(0), "{blank} pixels are blank");
         }
+        Command(text) => {
+            let command = page.text("#command-example pre").await?;
+            ensure!(command.contains(text), "{command}");
+            page.click("#command-example button").await?;
+            page.wait_until("!document.querySelector('#command-example')")
+                .await?;
+        }
         Text(text) => {
             let is_there = format!(
                 "document.querySelector('#result')?.innerText.includes({})",
@@ -114,7 +127,9 @@ async fn every_example_runs_as_it_is() -> Result<()> {
     assert_eq!(titles, EXAMPLES.each_ref().map(|(title, _)| *title));
     for (title, shown) in &EXAMPLES {
         choose(&page, title).await?;
-        run(&page).await.with_context(|| (*title).to_owned())?;
+        if !matches!(shown, Command(_)) {
+            run(&page).await.with_context(|| (*title).to_owned())?;
+        }
         check(&page, shown)
             .await
             .with_context(|| (*title).to_owned())?;

@@ -5,7 +5,7 @@ use serde_json::json;
 use testkit::Page;
 
 /// Presses of the tab key that lead past everything on a page.
-const MOST_STOPS: usize = 60;
+const MOST_STOPS: usize = 70;
 /// What `Input.dispatchKeyEvent` calls the control key.
 const CONTROL: u8 = 2;
 

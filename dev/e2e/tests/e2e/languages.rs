@@ -296,7 +296,7 @@ async fn python_is_loaded_once_and_finds_the_packages_of_its_server() -> Result<
     net.close().await
 }
 
-fn write_wheel(path: &Path) -> Result<()> {
+pub(crate) fn write_wheel(path: &Path) -> Result<()> {
     let mut wheel = ZipWriter::new(fs::File::create(path)?);
     for (name, text) in [
         (

@@ -45,6 +45,7 @@ mod map;
 mod nodes;
 mod odd_devices;
 mod optimised;
+mod outputs;
 mod pi;
 mod pictures;
 mod plain_pages;

@@ -140,9 +140,9 @@ async fn somebody_with_a_keyboard_alone_runs_an_example_and_finds_its_job_again(
     page.wait_until("document.querySelector('#recent-title')")
         .await?;
     press_button(&page, "#to-new").await?;
-    page.wait_until("document.querySelectorAll('#gallery button').length > 4")
+    page.wait_until("document.querySelectorAll('#gallery button').length > 8")
         .await?;
-    press_button(&page, "#gallery li:nth-child(5) button").await?;
+    press_button(&page, "#gallery li:nth-child(9) button").await?;
     page.wait_until("document.querySelector('#name').value === 'Pi'")
         .await?;
     reach(&page, "#units-per-shard").await?;

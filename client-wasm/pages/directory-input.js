@@ -1,0 +1,154 @@
+// @ts-check
+// A directory as a job's input. Its files are uploaded, and the list of them goes into the form's file field.
+
+import { Refusal, ask, explain } from '{{sibling:calls.js}}';
+import { make, put } from '{{sibling:dom.js}}';
+import { count, counted } from '{{sibling:words.js}}';
+
+/** @typedef {import('{{sibling:parts.js}}').Host} Host */
+/** @typedef {{ name: string, file: File }} Entry `name` is the path inside the directory */
+
+const PARALLEL_UPLOADS = 4;
+/** The server's limit for the files of one dataset. */
+const MAX_FILES = 100000;
+const RATE_LIMIT_PAUSE_MS = 2000;
+
+/** @param {string} name */
+const isHidden = (name) => name.split('/').some((part) => /^(\.|thumbs\.db$|desktop\.ini$)/i.test(part));
+
+/**
+ * Orders by path components, like `cluster map`.
+ * @param {Entry} a
+ * @param {Entry} b
+ */
+const byPath = (a, b) => (a.name.replaceAll('/', '\0') < b.name.replaceAll('/', '\0') ? -1 : 1);
+
+/**
+ * Puts a file into a file field, as if the user had chosen it.
+ * @param {string} id
+ * @param {File} file
+ */
+export const chooseFile = (id, file) => {
+  const chosen = new DataTransfer();
+  chosen.items.add(file);
+  const field = /** @type {HTMLInputElement} */ (document.getElementById(id));
+  field.files = chosen.files;
+  field.dispatchEvent(new Event('change', { bubbles: true }));
+};
+
+/**
+ * @param {Host} host
+ * @param {File} file
+ * @returns {Promise<string>} its hash
+ */
+const upload = async (host, file) => {
+  for (;;) {
+    try {
+      return (await (await ask(host, 'files', { method: 'POST', body: file })).json()).hash;
+    } catch (thrown) {
+      if (!(thrown instanceof Refusal && thrown.status === 429)) throw thrown;
+      await new Promise((resolve) => { setTimeout(resolve, RATE_LIMIT_PAUSE_MS); });
+    }
+  }
+};
+
+/** Aborts the upload of the directory that was chosen before. */
+let current = new AbortController();
+
+const cancel = () => {
+  current.abort();
+  put(/** @type {HTMLElement} */ (document.getElementById('directory-state')), '');
+};
+
+/**
+ * Uploads the files of a directory, and makes each the item `{name, file}`.
+ * @param {Host} host
+ * @param {string} directory
+ * @param {Entry[]} all
+ */
+export const chooseDirectory = async (host, directory, all) => {
+  cancel();
+  current = new AbortController();
+  const own = current;
+  host.signal.addEventListener('abort', () => own.abort(), { signal: own.signal });
+  const state = /** @type {HTMLElement} */ (document.getElementById('directory-state'));
+  const entries = all.filter(({ name }) => !isHidden(name)).sort(byPath);
+  if (entries.length === 0) return put(state, `${directory}/ has no files to process.`);
+  if (entries.length > MAX_FILES) {
+    return put(state, `${directory}/ has ${count(entries.length)} files, and the limit is ${count(MAX_FILES)}. Choose a smaller directory.`);
+  }
+  /** @type {string[]} */
+  const items = [];
+  const queue = entries.entries();
+  let done = 0;
+  const uploadSome = async () => {
+    for (const [index, { name, file }] of queue) {
+      try {
+        items[index] = `${JSON.stringify({ name, file: { $file: await upload({ ...host, signal: own.signal }, file) } })}\n`;
+      } catch (thrown) {
+        if (!own.signal.aborted) put(state, `Cannot upload ${name}: ${explain(thrown)}`);
+        own.abort();
+      }
+      if (own.signal.aborted) return;
+      done += 1;
+      put(state, `Uploading ${directory}/ … ${count(done)} of ${counted(entries.length, 'file')}`);
+    }
+  };
+  await Promise.all(Array.from({ length: PARALLEL_UPLOADS }, uploadSome));
+  if (own.signal.aborted) return undefined;
+  // The form knows a directory by the slash at the end of its name.
+  chooseFile('file', new File(items, `${directory}/`));
+  const hidden = all.length - entries.length;
+  return put(state, hidden > 0 ? `Left out: ${counted(hidden, 'hidden file')}.` : '');
+};
+
+/**
+ * All files below a dropped directory.
+ * @param {FileSystemDirectoryEntry} directory
+ * @returns {Promise<Entry[]>}
+ */
+const filesIn = async (directory, prefix = '') => {
+  const reader = directory.createReader();
+  /** @type {Entry[][]} */
+  const found = [];
+  for (;;) {
+    /** @type {any[]} */
+    const batch = await new Promise((resolve, reject) => { reader.readEntries(resolve, reject); });
+    if (batch.length === 0) return found.flat();
+    for (const entry of batch) {
+      const name = prefix + entry.name;
+      if (entry.isDirectory) found.push(await filesIn(entry, `${name}/`));
+      else found.push([{ name, file: await new Promise((resolve, reject) => { entry.file(resolve, reject); }) }]);
+    }
+  }
+};
+
+/**
+ * Adds the directory field to the form for files, and lets a directory be dropped on that form.
+ * @param {Host} host
+ */
+export const directoryField = (host) => {
+  const state = make('p.hint', { id: 'directory-state', role: 'status' });
+  const onchange = () => {
+    const files = /** @type {File[]} */ ([...field.files]);
+    const [directory] = files[0]?.webkitRelativePath.split('/') ?? [];
+    if (directory) chooseDirectory(host, directory, files.map((file) => ({ name: file.webkitRelativePath.slice(directory.length + 1), file })));
+  };
+  const onclick = () => { field.value = ''; };
+  const field = make('input', { id: 'directory', type: 'file', webkitdirectory: true, 'aria-describedby': 'directory-state', onchange, onclick });
+  const place = /** @type {HTMLElement} */ (document.getElementById('directory-field'));
+  place.append(make('label', { htmlFor: 'directory' }, 'Or a directory: each of its files is an item'), field, state);
+  const { signal } = host;
+  document.getElementById('file')?.addEventListener('change', cancel, { signal });
+  // The capture phase comes before the form's own handler, which takes files.
+  place.closest('[role=tabpanel]')?.addEventListener('drop', (event) => {
+    const entry = /** @type {DragEvent} */ (event).dataTransfer?.items[0]?.webkitGetAsEntry();
+    if (!entry?.isDirectory) return cancel();
+    event.preventDefault();
+    event.stopPropagation();
+    return filesIn(/** @type {FileSystemDirectoryEntry} */ (entry)).then(
+      (entries) => chooseDirectory(host, entry.name, entries),
+      () => put(state, `Cannot read ${entry.name}/. Check its permissions.`),
+    );
+  }, { capture: true, signal });
+};
