@@ -6,8 +6,7 @@ use serde_json::{Value, json};
 use shared::envelope::Task;
 use shared::ids::Digest32;
 
-use crate::support::worker::{Assigned, returned};
-use crate::support::{Answer, Client, TestServer};
+use crate::support::{Answer, Assigned, Client, TestServer, returned};
 
 const PATH: &str = "/api/calls";
 

@@ -70,9 +70,9 @@ pub(super) fn read(
     let are_globs = |globs: &Vec<String>| globs.iter().all(is_glob);
     let has_codes = |codes: &Vec<u8>| !codes.is_empty();
     let has_items = given(fields, "items").is_some();
-    let globs = given(fields, "collect").map(|globs| match globs {
-        Value::String(_) => Value::Array(vec![globs.clone()]),
-        _ => globs.clone(),
+    let globs = given(fields, "collect").map(|globs| match globs.is_string() {
+        true => Value::Array(vec![globs.clone()]),
+        false => globs.clone(),
     });
     let command = CommandFields {
         argv: typed(given(fields, "argv"), are_arguments, CommandError::Argv)?,

@@ -34,7 +34,7 @@ pub(super) async fn check_owner(app: &App, client: &Submitter, job: JobId) -> Re
 /// A job, from the scheduler or the database.
 pub(super) enum Found {
     /// It has not ended.
-    Live(LiveJob),
+    Live(Box<LiveJob>),
     /// The store alone knows it.
     Stored(Box<StoredJob>),
 }
@@ -42,7 +42,7 @@ pub(super) enum Found {
 /// Asks the scheduler first: a job that it no longer has is finished in the database.
 pub(super) async fn find(app: &App, job: JobId) -> Result<Found, ApiError> {
     if let Some(live) = app.dispatch.job(job).await? {
-        return Ok(Found::Live(live));
+        return Ok(Found::Live(Box::new(live)));
     }
     let stored = app.store.job(job).await?.ok_or(ApiError::UnknownJob)?;
     Ok(Found::Stored(Box::new(stored)))
