@@ -277,7 +277,12 @@ fn bodies_of(route: &Route) -> Vec<Case> {
         status,
     } in bodies::for_everybody()
     {
-        let status = if route.reads_body { status } else { route.good };
+        let status = match (route.reads_body, route.name, status) {
+            (false, _, _) => route.good,
+            // Its limit is higher.
+            (true, "/api/calls", 413) => 400,
+            (true, _, _) => status,
+        };
         cases.push(case(route, what, ask(JSON, &bytes), &[status]));
     }
     for Body {

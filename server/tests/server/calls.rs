@@ -5,8 +5,10 @@ use std::time::Duration;
 use serde_json::{Value, json};
 use shared::envelope::Task;
 use shared::ids::Digest32;
+use tokio::io::{AsyncReadExt, AsyncWriteExt};
+use tokio::net::TcpStream;
 
-use crate::support::{Answer, Assigned, Client, TestServer, returned};
+use crate::support::{Answer, Assigned, Client, KEY, TestServer, returned};
 
 const PATH: &str = "/api/calls";
 
@@ -137,18 +139,20 @@ async fn only_unchecked_jobs_of_one_session_are_signed_for_the_same_executors() 
 #[tokio::test]
 async fn calls_are_cancelled_once_their_client_has_gone() {
     let server = TestServer::with(&[("CALLS_ABANDONED_SEC", "1")]).await;
-    let (client, body) = (&server.client, job(json!([1])));
+    let (client, body) = (&server.client, job(json!([1])).to_string());
     let status = async || client.get("/api/jobs").await.json()["jobs"][0]["controlState"].clone();
-    tokio::select! {
-        _ = client.post(PATH, &body) => panic!("there is no worker"),
-        () = async {
-            while status().await.is_null() {
-                tokio::time::sleep(Duration::from_millis(50)).await;
-            }
-            tokio::time::sleep(Duration::from_secs(2)).await;
-            assert_eq!(status().await, "running", "it is followed");
-        } => {}
-    }
+    let request = format!(
+        "POST {PATH} HTTP/1.1\r\nhost: a\r\nauthorization: Bearer {KEY}\r\ncontent-length: {}\r\n\r\n{body}",
+        body.len()
+    );
+    let address = server.url.trim_start_matches("http://");
+    let mut connection = TcpStream::connect(address).await.unwrap();
+    connection.write_all(request.as_bytes()).await.unwrap();
+    assert_eq!(connection.read_u8().await.unwrap(), b'H');
+    tokio::time::sleep(Duration::from_secs(2)).await;
+    assert_eq!(status().await, "running", "it is followed");
+
+    drop(connection);
     let cancelled = async {
         while status().await != "cancelled" {
             tokio::time::sleep(Duration::from_millis(100)).await;

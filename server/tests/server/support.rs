@@ -10,5 +10,5 @@ mod worker;
 pub(crate) use fake_clock::FakeClock;
 pub(crate) use http::{Answer, Client};
 pub(crate) use process::{Process, run_to_end, shown_on_terminal};
-pub(crate) use server::TestServer;
+pub(crate) use server::{KEY, TestServer};
 pub(crate) use worker::{Assigned, Offer, Worker, held, open, returned, value};

@@ -5,6 +5,7 @@ use shared::ids::{Digest32, JobId};
 use super::backend::Tx;
 use super::idempotency;
 use crate::blob_index::{NewFile, Page, Removability, Removal, StoredFile};
+use crate::outcomes::REMOVED;
 use crate::sql::{Row, Sql, SqlResult};
 
 pub(super) fn add(tx: &mut Tx<'_>, file: &NewFile) -> SqlResult<bool> {
@@ -41,10 +42,10 @@ pub(super) fn add_to_result(
 }
 
 pub(super) fn is_in_result(db: &mut dyn Sql, file: Digest32) -> SqlResult<bool> {
-    db.has(
-        "SELECT 1 FROM result_files WHERE file = $1 LIMIT 1",
-        &[file.as_bytes()],
-    )
+    // A deleted job keeps its rows until the sweeper comes.
+    let sql = "SELECT 1 FROM result_files r JOIN job_states s ON s.job = r.job \
+               WHERE r.file = $1 AND CAST(coalesce(s.outcome, 0) AS BIGINT) <> $2 LIMIT 1";
+    db.has(sql, &[file.as_bytes(), &i64::from(REMOVED)])
 }
 
 pub(super) fn is_owned(db: &mut dyn Sql, file: Digest32, owner: &str) -> SqlResult<bool> {

@@ -63,6 +63,7 @@ pub(super) fn of(route: &str) -> Vec<Body> {
         "/api/jobs" => add(),
         "/api/jobs/run-js" => run_js(),
         "/api/invites/worker" => invite(),
+        "/api/calls" => vec![body("too much", b" ".repeat((8 << 20) + 1), 413)],
         _ => Vec::new(),
     }
 }

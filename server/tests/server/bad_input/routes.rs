@@ -156,6 +156,10 @@ pub(super) fn all(base: &str, known: &Known) -> Vec<Route> {
         with(&["GET"], submit("/api/jobs", "{\"a\":1,\"b\":2}", 400)),
         submit("/api/jobs/run-js", "{\"code\":\"return 1\"}", 400),
         submit("/api/jobs/run", "{\"code\":\"return 1\"}", 400),
+        Route {
+            good: 200,
+            ..submit("/api/calls", "{\"release\":[]}", 200)
+        },
         with(&["DELETE"], get("/api/jobs/{job}", 200)),
         order("/api/jobs/{job}/retry", 409),
         get("/api/jobs/{job}/results", 200),
@@ -188,6 +192,7 @@ pub(super) fn all(base: &str, known: &Known) -> Vec<Route> {
         page("/api/worker/entry"),
         // The client key is no session token.
         get("/api/content/{hash}", 401),
+        order("/api/content/results/{job}", 401),
         // Not a handshake.
         route("/ws/worker", "GET", Auth::Nobody, 400),
         route("/frames", "POST", Auth::Nobody, 400),

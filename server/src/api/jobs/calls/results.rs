@@ -10,7 +10,7 @@ use serde_json::json;
 use shared::api::CallsProgress;
 use shared::ids::JobId;
 use shared::wire::buffers;
-use store::{Arrival, Outcome};
+use store::{Arrival, Outcome, StoreError};
 use tokio::time::{Instant, sleep, timeout, timeout_at};
 
 use crate::api::jobs::results::lines;
@@ -105,11 +105,16 @@ impl Follower {
 
     async fn results(&mut self) -> Result<Vec<u8>, ApiError> {
         let mut chunk = Vec::new();
+        let arrivals = match self.app.store.arrivals(self.job, self.after).await {
+            // Its `end` line says so.
+            Err(StoreError::UnknownJob) => Vec::new(),
+            arrivals => arrivals?,
+        };
         for Arrival {
             place,
             shard,
             mut result,
-        } in self.app.store.arrivals(self.job, self.after).await?
+        } in arrivals
         {
             let extracted = result.value.as_deref().and_then(buffers::extract);
             let buffers = extracted.map(|(json, buffers)| {
