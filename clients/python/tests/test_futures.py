@@ -14,6 +14,13 @@ from values import Plain
 from cluster_client import ClusterError, ClusterExecutor, Refused
 
 
+@pytest.fixture(autouse=True)
+def without_clocks(monkeypatch):
+    """On a slow machine, jobs would count as long and idle threads would release them."""
+    monkeypatch.setattr("cluster_client._dispatcher._KEPT_SECONDS", 600)
+    monkeypatch.setattr("cluster_client._dispatcher._IDLE_SECONDS", 600)
+
+
 def square(number):
     return number * number
 
@@ -31,11 +38,13 @@ def test_a_call_is_one_request_and_the_program_stays_the_same(state):
     with ClusterExecutor() as pool:
         assert pool.submit(square, 2).result() == 4
         state.asked.clear()
-        assert [pool.submit(lambda n, k=k: n + k, 1).result() for k in range(20)] == list(range(1, 21))
+        for k in range(20):
+            until(lambda: not pool._dispatcher._followers)
+            assert pool.submit(lambda n, k=k: n + k, 1).result() == k + 1
         assert state.asked == ["POST /api/calls"] * 20
+        assert state.connections == 1
     assert len({(job.fields["program"], job.fields["session"]) for job in state.jobs}) == 1
     assert all(job.is_released for job in state.jobs)
-    assert state.connections < 10
     ClusterExecutor().submit(square, 1).result()
     assert state.jobs[0].fields["session"] != state.jobs[-1].fields["session"]
 
@@ -230,7 +239,7 @@ def script(tmp_path, body):
 def test_a_program_waits_for_its_calls_at_exit(state, tmp_path):
     python = script(tmp_path, "ClusterExecutor().submit(print, 'apple')")
     assert python.communicate(timeout=60) == ("apple\n", "")
-    assert state.jobs[0].is_released
+    assert state.jobs[0].status == "done"
 
 
 def test_a_call_after_the_end_of_the_program_is_refused(state, tmp_path):

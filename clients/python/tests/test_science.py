@@ -1,6 +1,8 @@
 """numpy, pandas, scikit-learn, joblib and Dask. Uses real devices where there are some."""
 
 import warnings
+import zipfile
+from pathlib import Path
 
 import pytest
 
@@ -72,12 +74,23 @@ def more(number):
     return number + 1
 
 
-def test_dask_takes_the_executor_as_its_scheduler(account):
+def repacked_yaml(folder):
+    """Dask needs PyYAML, which test servers lack. It also works without its compiled part."""
+    import yaml
+
+    path = folder / f"pyyaml-{yaml.__version__}-py3-none-any.whl"
+    with zipfile.ZipFile(path, "w") as wheel:
+        for file in Path(yaml.__file__).parent.glob("*.py"):
+            wheel.write(file, f"yaml/{file.name}")
+        wheel.writestr(f"pyyaml-{yaml.__version__}.dist-info/METADATA", f"Name: PyYAML\nVersion: {yaml.__version__}\n")
+        wheel.writestr(f"pyyaml-{yaml.__version__}.dist-info/WHEEL", "Wheel-Version: 1.0\nTag: py3-none-any\n")
+    return path
+
+
+def test_dask_takes_the_executor_as_its_scheduler(account, tmp_path):
     pytest.importorskip("dask")
     import dask.bag
 
-    with ClusterExecutor(**account, progress=False) as pool:
-        if not {"dask", "pyyaml"} & pool._finder._offer.versions.keys():
-            pytest.skip("the server does not offer PyYAML")
+    with ClusterExecutor(**account, progress=False, packages=[repacked_yaml(tmp_path)]) as pool:
         works = dask.delayed(more)(1), dask.bag.from_sequence(range(8), npartitions=2).map(more).sum()
         assert dask.compute(*works, scheduler=pool) == (2, 36)
