@@ -4,6 +4,7 @@ import collections
 import concurrent.futures
 import dataclasses
 import enum
+import errno
 import functools
 import http
 import json
@@ -259,6 +260,15 @@ def test_exceptions_have_their_class_arguments_and_traceback(pool, number):
     assert vars(remote) == vars(local.value)
     shown = "".join(traceback.format_exception(remote))
     assert f'{__file__}", line' in shown and "_runner" not in shown
+
+
+def test_a_local_file_that_a_device_lacks_is_explained(pool):
+    def read(path):
+        raise FileNotFoundError(44, "No such file or directory", path)
+
+    error = pool.submit(read, __file__).exception()
+    assert error.errno == errno.ENOENT
+    assert "Devices cannot read your files" in error.__notes__[0]
 
 
 def test_exceptions_that_do_not_exist_here(pool):

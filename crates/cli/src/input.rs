@@ -167,7 +167,7 @@ impl Input {
         progress.clear();
         let dataset: DatasetView = dataset?;
         output::err(&match self.is_directory {
-            true => format!("Read {} files", dataset.items),
+            true => format!("Read {}", output::counted(dataset.items, "file")),
             false => format!("Read {} in total", output::counted(dataset.items, "item")),
         });
         Ok(Uploaded {

@@ -141,6 +141,12 @@ impl Program {
         Ok(program)
     }
 
+    /// Call it once the server has the files: Ctrl-C exits without running destructors.
+    pub(crate) fn remove_temporary_files(&mut self) {
+        self.temporary.clear();
+        self.downloads = None;
+    }
+
     fn read_code(&mut self, path: &str) -> Result<(), Failure> {
         self.request.language = language_of(path)?;
         if self.request.language == Some(Language::Wasm) {

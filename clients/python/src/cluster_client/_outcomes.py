@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import errno
+import os
 import sys
 import warnings
 from collections.abc import Mapping, Sequence
@@ -18,6 +20,8 @@ from ._values import warn_once
 Outcome = tuple[Any, Exception | None]
 
 _MAX_KINDS_OF_CHANGE = 100
+#: Pyodide numbers errors as WASI does.
+_DEVICE_ENOENT = 44
 
 
 def _malformed() -> ClusterError:
@@ -74,6 +78,8 @@ def exact_outcomes(
 def _failure(failure: object, places: Mapping[str, str], name: str) -> Exception:
     match failure:
         case ("call", Exception() as error, str(traceback)):
+            if isinstance(error, FileNotFoundError):
+                _explain_missing_file(error)
             return with_traceback(error, traceback, places)
         case ("initializer", Exception() as error, str(traceback)):
             broken = BrokenProcessPool(f"The initializer failed on a device: {type(error).__name__}: {error}")
@@ -85,6 +91,14 @@ def _failure(failure: object, places: Mapping[str, str], name: str) -> Exception
                 "Return plain data, arrays, frames or instances of your own classes"
             )
     return _malformed()
+
+
+def _explain_missing_file(error: FileNotFoundError) -> None:
+    if error.errno == _DEVICE_ENOENT:
+        error.errno = errno.ENOENT
+    if isinstance(error.filename, str) and os.path.exists(error.filename):  # noqa: PTH110 (never raises)
+        note = "Devices cannot read your files. Pass the content, or use files={NAME: PATH} and open /data/NAME."
+        vars(error).setdefault("__notes__", []).append(note)
 
 
 def _print(piece: object) -> None:

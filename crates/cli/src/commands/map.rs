@@ -75,6 +75,7 @@ pub(super) fn run(mut args: MapArgs) -> Result<(), Failure> {
             program.submit(&client)?
         }
     };
+    program.remove_temporary_files();
     let options = OutputOptions {
         destination,
         csv: args.output.csv,

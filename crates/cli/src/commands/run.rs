@@ -57,6 +57,7 @@ pub(super) fn run(mut args: RunArgs) -> Result<(), Failure> {
             program.submit(&client)?
         }
     };
+    program.remove_temporary_files();
     let options = OutputOptions {
         destination,
         csv: args.output.csv,

@@ -33,7 +33,7 @@ const ADVICE: [(&str, &str); 4] = [
     ),
     (
         "Could not resolve",
-        "install the package with `npm install`",
+        "install the package with `npm install NAME`",
     ),
     (
         "Top-level return",
