@@ -54,9 +54,10 @@ function answerPing() {
   idleWakeups = 0;
 }
 
-/** Tells the pool how large a runtime has grown, so that it can replace one that leaks. */
+/** Tells the pool how large a runtime has grown, so that it can replace one that leaks. Precedes the replies. */
 function reportMemory() {
   try {
+    if (foreign === null || runtime.memoryBytes === undefined) return;
     const bytes = +runtime.memoryBytes();
     if (!(bytes >= reportedMemory + MEMORY_STEP_BYTES && bytes < 2 ** 40)) return;
     reportedMemory = bytes;

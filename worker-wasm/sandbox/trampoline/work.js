@@ -49,10 +49,13 @@ async function work() {
       if (mayStray) await awaitable(straysTold());
       const hasBuffers = bufferCount > 0;
       reply(table[row], result, ended - started);
-      if (hasBuffers || ended - lastFlush >= FLUSH_MS || replies.length > FLUSH_CHARS) flush();
+      if (hasBuffers || ended - lastFlush >= FLUSH_MS || replies.length > FLUSH_CHARS) {
+        reportMemory();
+        flush();
+      }
     }
     if (timer !== 0) clearNativeTimeout(timer);
-    if (foreign !== null && runtime.memoryBytes !== undefined) reportMemory();
+    reportMemory();
     flush();
   }
   isRunning = false;

@@ -37,6 +37,8 @@ pub(crate) async fn command_at(server: &str, arguments: &[&str]) -> Result<Ran> 
 
 /// `cluster` for the server at this address, not yet started.
 pub(crate) fn prepared(server: &str, arguments: &[&str]) -> Result<Command> {
+    let separator = arguments.iter().position(|it| *it == "--");
+    let (own, passed_on) = arguments.split_at(separator.unwrap_or(arguments.len()));
     let mut command = Command::new(artifacts::program("cluster")?);
     command
         .env_clear()
@@ -44,8 +46,9 @@ pub(crate) fn prepared(server: &str, arguments: &[&str]) -> Result<Command> {
         .env("HOME", "/nonexistent")
         .envs(std::env::var_os("PATH").map(|path| ("PATH", path)))
         .current_dir(artifacts::root())
-        .args(arguments)
+        .args(own)
         .args(["--host", server])
+        .args(passed_on)
         .stdin(Stdio::null());
     Ok(command)
 }

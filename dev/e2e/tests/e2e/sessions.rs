@@ -44,6 +44,12 @@ async fn call(api: &ApiClient, mut job: Value) -> Result<Value> {
     Ok(lines[1].clone())
 }
 
+/// Uploads a file of so many bytes, and returns its hash.
+fn upload(api: &ApiClient, bytes: usize) -> Result<Value> {
+    let response = api.post("/api/files", &json!("x".repeat(bytes - 2)))?;
+    Ok(response.body["hash"].clone())
+}
+
 async fn join(cluster: &Cluster) -> Result<WorkerTab> {
     let tab = cluster.join().await?;
     cluster.api().joined(1, JOB_LIMIT).await?;
@@ -178,7 +184,7 @@ async fn results_of_every_size_arrive_whole() -> Result<()> {
         json!({"code": "export default async function* () { yield 1; yield [2]; }"}),
     )
     .await?;
-    assert_eq!(rows["rows"], json!([1, [2]]), "{rows}");
+    assert_eq!(rows["value"], json!({"$rows": [1, [2]]}), "{rows}");
     cluster.close().await
 }
 
@@ -198,7 +204,7 @@ async fn a_job_says_which_limit_of_the_devices_it_waits_for() -> Result<()> {
     );
     api.cancel(&hungry)?;
 
-    let stored = call(&api, json!({"code": "return new Uint8Array(4000000)"})).await?;
+    call(&api, json!({"code": "return new Uint8Array(4000000)"})).await?;
     let set_limit = async |megabytes: u32| {
         let script = format!(
             "{{ const field = document.querySelector('#data-cap'); field.value = {megabytes}; \
@@ -208,7 +214,7 @@ async fn a_job_says_which_limit_of_the_devices_it_waits_for() -> Result<()> {
     };
     // Neither fits into the 2 MB that are left.
     set_limit(6).await?;
-    let files = json!({"a": stored["value"]["$file"]});
+    let files = json!({"a": upload(&api, 4_000_000)?});
     let blocked = [
         submit(json!({"code": "return files.a.bytes().length", "files": files}))?,
         submit(json!({"code": "return new Uint8Array(3000000)"}))?,
@@ -285,9 +291,8 @@ async fn a_file_is_not_downloaded_again_after_a_reload() -> Result<()> {
     let cluster = start().await?;
     let tab = join(&cluster).await?;
     let api = cluster.api();
-    let stored = call(&api, json!({"code": "return new Uint8Array(2000000)"})).await?;
     let job =
-        json!({"code": "return files.a.bytes().length", "files": {"a": stored["value"]["$file"]}});
+        json!({"code": "return files.a.bytes().length", "files": {"a": upload(&api, 2_000_000)?}});
     assert_eq!(call(&api, job.clone()).await?["value"], 2_000_000);
     let downloads = || cluster.server.log().matches("/api/content/{hash}").count();
     assert_eq!(downloads(), 1);
