@@ -31,19 +31,19 @@ let reportedMemory = 0;
 
 /** Must run before any job code, and while the classes of `WAKERS` are still globals. */
 function countWakeups() {
+  // A proxy keeps a function's name and length, and reads as native code. Job code must not add traps by inheritance.
+  /** @type {ProxyHandler<Function>} */
+  const counting = Object.create(null);
+  counting.apply = (native, receiver, list) => {
+    if (!isRunning) idleWakeups += 1;
+    return apply(native, receiver, list);
+  };
   for (const [path, names] of Object.entries(WAKERS)) {
     const owner = path.split('.').reduce((/** @type {any} */ object, name) => (name === '' ? object : object?.[name]), G);
     for (const name of names) {
       const descriptor = owner && getOwnPropertyDescriptor(owner, name);
       if (!descriptor) continue;
-      const native = descriptor.value;
-      const { [name]: counted } = {
-        [name]() {
-          if (!isRunning) idleWakeups += 1;
-          return apply(native, this, arguments);
-        },
-      };
-      defineProperty(owner, name, { ...descriptor, value: counted });
+      defineProperty(owner, name, { ...descriptor, value: new Proxy(descriptor.value, counting) });
     }
   }
 }
