@@ -169,6 +169,8 @@ const run = ({ load, row, item, files = [], longestMs, startMs = longestMs }) =>
       const table = Float64Array.from(row ?? []);
       return executor.port1.postMessage({ load, count: isCheck ? 0 : 1, table, items: item ?? null, files });
     }
+    // Only a worker's pool needs the runtime's size.
+    if (data.startsWith('memory')) return undefined;
     if (data.startsWith('ready')) {
       // What runs its language has started, or has not.
       const [, fault] = data.split('\t-');
