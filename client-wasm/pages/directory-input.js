@@ -2,6 +2,7 @@
 // A directory as a job's input. Its files are uploaded, and the list of them goes into the form's file field.
 
 import { Refusal, ask, explain } from '{{sibling:calls.js}}';
+import { clear_input } from '{{sibling:client.js}}';
 import { make, put } from '{{sibling:dom.js}}';
 import { count, counted } from '{{sibling:words.js}}';
 
@@ -68,6 +69,8 @@ const cancel = () => {
  */
 export const chooseDirectory = async (host, directory, all) => {
   cancel();
+  // Otherwise the form would run over the earlier input, and be replaced while somebody fills it in.
+  clear_input();
   current = new AbortController();
   const own = current;
   host.signal.addEventListener('abort', () => own.abort(), { signal: own.signal });
@@ -146,6 +149,8 @@ export const directoryField = (host) => {
     if (!entry?.isDirectory) return cancel();
     event.preventDefault();
     event.stopPropagation();
+    cancel();
+    clear_input();
     return filesIn(/** @type {FileSystemDirectoryEntry} */ (entry)).then(
       (entries) => chooseDirectory(host, entry.name, entries),
       () => put(state, `Cannot read ${entry.name}/. Check its permissions.`),

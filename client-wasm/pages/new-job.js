@@ -58,6 +58,7 @@ const program = (host) => {
     put(said, `Sending ${file.name} …`);
     try {
       const { hash } = await (await ask(host, 'files', { method: 'POST', body: file })).json();
+      if (field.files[0] !== file) return;
       type('program', `${file.name} ${hash}`);
       put(said, `${file.name} is ready to run.`);
     } catch (thrown) {
@@ -178,8 +179,10 @@ export default async (root, host) => {
   meanings();
   whenResting('args', host, check_args);
   element('language').addEventListener('change', async () => {
-    const request = await starter(element('language').value, element('code').value);
-    if (request !== undefined) load_request(request);
+    const [language, code] = [element('language').value, element('code').value];
+    const request = await starter(language, code);
+    if (request === undefined || host.signal.aborted) return;
+    if (element('language').value === language && element('code').value === code) load_request(request);
   });
   const list = make('ul', { id: 'gallery', 'aria-labelledby': 'examples-title' });
   root.append(make('h3', { id: 'examples-title' }, 'Examples'), list);

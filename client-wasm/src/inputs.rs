@@ -17,6 +17,10 @@ pub(crate) struct Inputs {
     pub(crate) table: RwSignal<Option<Arc<Table>>>,
     /// What became of it until then.
     pub(crate) told: RwSignal<String>,
+    /// Whether the forms have received the job that the address names for cloning.
+    pub(crate) is_cloned: RwSignal<bool>,
+    /// Counts the choices of an input, so that the upload of an earlier one is ignored.
+    choices: RwSignal<u32>,
     fields: [RwSignal<String>; Field::ALL.len()],
 }
 
@@ -28,6 +32,8 @@ impl Default for Inputs {
             kind: RwSignal::default(),
             table: RwSignal::new(None),
             told: RwSignal::default(),
+            is_cloned: RwSignal::new(false),
+            choices: RwSignal::new(0),
             fields: Field::ALL.map(|field| RwSignal::new(draft[field].clone())),
         }
     }
@@ -54,7 +60,7 @@ impl Inputs {
         let LoadedRequest { draft, source } = Draft::of_request(request)?;
         self.kind.set(if source.is_some() {
             // What was chosen for another script is not what this one is for.
-            self.table.set(None);
+            self.clear_input();
             Submission::Items
         } else {
             Submission::Script
@@ -67,9 +73,21 @@ impl Inputs {
     /// Forgets it.
     pub(crate) fn forget(self) {
         self.kind.set(Submission::default());
+        self.is_cloned.set(false);
+        self.clear_input();
+        self.take(&Draft::default());
+    }
+
+    /// Drops the chosen file or directory, also one that is still being uploaded.
+    pub(crate) fn clear_input(self) {
+        self.choices.update(|count| *count += 1);
         self.table.set(None);
         self.told.set(String::new());
-        self.take(&Draft::default());
+    }
+
+    /// Identifies the current input.
+    pub(crate) fn choice(self) -> u32 {
+        self.choices.get_untracked()
     }
 
     fn take(self, draft: &Draft) {

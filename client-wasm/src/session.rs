@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use leptos::prelude::Set;
+use leptos::prelude::{GetUntracked, Set};
 use leptos::task::spawn_local;
 use shared::ids::JobId;
 
@@ -58,6 +58,7 @@ async fn complete_sign_in(store: Store, typed: Inputs, key: Key) {
 pub(crate) fn moved(store: Store, typed: Inputs) {
     let route = Route::of(&browser::fragment());
     if store.peek(|state| state.route != route) {
+        typed.is_cloned.set(false);
         store.apply(Event::Moved(route));
         if store.key().is_some() {
             browser::scroll_up();
@@ -72,7 +73,14 @@ async fn arrive(store: Store, typed: Inputs) {
     if let Route::Job(id) = route {
         show(store, id);
     } else if let Route::Like(id) = route {
-        fill(store, typed, id).await;
+        let is_wanted =
+            || store.peek(|state| state.route == route) && !typed.is_cloned.get_untracked();
+        fill(store, typed, id, is_wanted).await;
+        // After a rejected key, the next sign-in fills them.
+        if !is_wanted() || store.key().is_none() {
+            return;
+        }
+        typed.is_cloned.set(true);
     }
     // Once it is there.
     browser::sleep(Duration::ZERO).await;
@@ -95,10 +103,15 @@ fn show(store: Store, id: JobId) {
     }
 }
 
-/// Puts what was submitted as job `id` into the forms, with the file that it ran over.
-async fn fill(store: Store, typed: Inputs, id: JobId) {
+/// Puts what was submitted as job `id` into the forms, with the file that it ran over. A response that arrives
+/// after the user has moved on is dropped.
+async fn fill(store: Store, typed: Inputs, id: JobId, is_wanted: impl Fn() -> bool) {
     let Some(key) = store.key() else { return };
-    let request = match api::job_request(&key, id).await {
+    let request = api::job_request(&key, id).await;
+    if !is_wanted() {
+        return;
+    }
+    let request = match request {
         Ok(request) => request,
         Err(error) => {
             if let Some(why) = store.failed(error) {
@@ -110,7 +123,11 @@ async fn fill(store: Store, typed: Inputs, id: JobId) {
     let Some(Source { dataset, file }) = typed.load_request(&request) else {
         return;
     };
-    match api::dataset(&key, &dataset).await {
+    let dataset = api::dataset(&key, &dataset).await;
+    if !is_wanted() {
+        return;
+    }
+    match dataset {
         Ok(view) => {
             typed.table.set(Some(Arc::new(Table::of(view, &file))));
         }

@@ -20,7 +20,11 @@ pub(crate) fn command_fields(store: Store, fields: Fields) -> AnyView {
         program.set(String::new());
         fields.wrong.nothing();
         spawn_local(async move {
-            match api::upload_chunk(&key, &file).await {
+            let uploaded = api::upload_chunk(&key, &file).await;
+            if browser::chosen_file(FILE).is_some_and(|latest| latest != file) {
+                return;
+            }
+            match uploaded {
                 Ok(hash) => program.set(format!("{} {hash}", file.name())),
                 Err(error) => fields.wrong.refused(store.failed(error)),
             }

@@ -92,11 +92,9 @@ async fn send(store: Store, fields: Fields, file: File) {
     let Some(key) = store.key() else { return };
     let name = file.name();
     let sending = format!("Sending {name} …");
-    let is_current = {
-        let sending = sending.clone();
-        move || told.try_with_untracked(|told| told.starts_with(&sending)) == Some(true)
-    };
-    fields.typed.table.set(None);
+    fields.typed.clear_input();
+    let choice = fields.typed.choice();
+    let is_current = || fields.typed.choice() == choice;
     fields.wrong.nothing();
     told.set(sending.clone());
     let sent = api::upload_file(&key, &file, |percent| {

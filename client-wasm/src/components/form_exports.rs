@@ -27,6 +27,14 @@ pub fn load_request(request: &str) {
     }
 }
 
+/// Drops the input of the form for items, because another one is being uploaded.
+#[wasm_bindgen]
+pub fn clear_input() {
+    if let Some(fields) = SHOWN.get() {
+        fields.typed.clear_input();
+    }
+}
+
 /// What the form asks for, as such a body. Nothing where a field is wrong, which is then told beside it, unless
 /// `is_quiet`.
 #[wasm_bindgen]

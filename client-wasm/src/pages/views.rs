@@ -6,6 +6,7 @@ use crate::components::field::flag;
 use crate::components::job_panel::JobPanel;
 use crate::components::new_job::NewJob;
 use crate::components::part::part;
+use crate::inputs::Inputs;
 use crate::route::Route;
 use crate::store::Store;
 
@@ -14,7 +15,18 @@ pub(crate) fn shown(route: Route) -> AnyView {
     let store = expect_context::<Store>();
     match route {
         Route::Home => alone("home"),
-        Route::New | Route::Like(_) => view! { <main><NewJob/></main> }.into_any(),
+        Route::New => view! { <main><NewJob/></main> }.into_any(),
+        Route::Like(_) => {
+            // The job replaces all fields, so they appear only once it has arrived.
+            let is_cloned = expect_context::<Inputs>().is_cloned;
+            let is_cloned = flag(move || is_cloned.get());
+            let content = move || match is_cloned.get() {
+                Some(_) => view! { <NewJob/> }.into_any(),
+                None => view! { <p class="hint center" prop:textContent="Loading the job …"></p> }
+                    .into_any(),
+            };
+            view! { <main>{content}</main> }.into_any()
+        }
         Route::Jobs => alone("jobs"),
         Route::Job(id) => {
             let shards = store.select(|state| Some(state.job.as_ref()?.shards()?.total));

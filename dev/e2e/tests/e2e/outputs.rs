@@ -9,7 +9,7 @@ use serde_json::{Value, json};
 use testkit::{Page, artifacts};
 
 use crate::accessibility::check;
-use crate::client_file::saved_bytes;
+use crate::client_file::{choose_file, saved_bytes};
 use crate::client_page::{choose, go, open_signed_in, shown_job, texts};
 use crate::cluster::{Cluster, JOB_LIMIT};
 use crate::command_line::prepared;
@@ -105,6 +105,22 @@ async fn run_items(page: &Page) -> Result<()> {
     page.wait_until_within(JOB_LIMIT, is_done).await
 }
 
+/// Holds back the page's requests whose URL ends with `ending`, until [`release`].
+async fn hold(page: &Page, ending: &str) -> Result<()> {
+    let script = format!(
+        "{{ const real = fetch, gate = new Promise(open => {{              window.release = () => {{ window.fetch = real; open() }} }});            window.isHeld = false;            window.fetch = async (request, ...more) => {{              if (request.url?.endsWith({})) {{ isHeld = true; await gate }}              return real(request, ...more) }}; 0 }}",
+        json!(ending)
+    );
+    page.evaluate(&script).await.map(drop)
+}
+
+/// Checks that the held request leaves no form to type into, which its response would replace. Then sends it.
+async fn release(page: &Page) -> Result<()> {
+    page.wait_until("isHeld").await?;
+    assert_eq!(texts(page, "#run-items").await?, [""; 0]);
+    page.evaluate("release()").await.map(drop)
+}
+
 /// Copies standard input to standard output, and exits with 3.
 const COPY: &str = r#"(module
   (import "wasi_snapshot_preview1" "fd_read" (func $read (param i32 i32 i32 i32) (result i32)))
@@ -138,7 +154,11 @@ async fn the_dashboard_runs_a_command_over_a_directory_and_saves_its_outputs() -
     fs::write(&program, wat::parse_str(COPY)?)?;
 
     page.click("#tab-items").await?;
+    choose_file(&page, "earlier.txt", "x").await?;
+    page.wait_until("document.querySelector('#sample')").await?;
+    hold(&page, "/api/files").await?;
     choose_path(&page, "#directory", &input).await?;
+    release(&page).await?;
     page.wait_until("document.querySelector('#sample')").await?;
     assert_eq!(page.text("#file-state").await?, "2 files in in/");
     assert_eq!(texts(&page, "#sample td").await?, ["a/b.png", "a.svg"]);
@@ -158,7 +178,9 @@ async fn the_dashboard_runs_a_command_over_a_directory_and_saves_its_outputs() -
         .await?;
 
     page.click("#jobs tbody a").await?;
+    hold(&page, "/request").await?;
     page.click("#clone").await?;
+    release(&page).await?;
     page.wait_until("document.querySelector('#stdin')?.value === 'item'")
         .await?;
     page.fill("#ok-exit", "0, 3").await?;
