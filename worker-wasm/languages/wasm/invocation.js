@@ -77,6 +77,7 @@ function jsonInvocation(job, { item, index, units, offset }) {
   let env;
   return {
     outPaths: [],
+    resultIsFiles: Boolean(job.command.collect?.length),
     args: () => [PROGRAM_NAME],
     env() {
       if (env !== undefined) return env;
@@ -102,7 +103,7 @@ function jsonInvocation(job, { item, index, units, offset }) {
  */
 function addItemFile(fileSystem, name, file) {
   const components = name.split('/').filter((part) => !['', '.', '..'].includes(part));
-  const isPlain = name !== '' && components.join('/') === name && !name.startsWith(OUT_PATH);
+  const isPlain = name !== '' && components.join('/') === name && !name.startsWith(OUT_PATH) && name !== CHECKPOINT_NAME;
   const paths = [...(isPlain ? [name] : []), `tmp/in/${components.at(-1) ?? 'item'}`];
   const path = paths.find((it) => fileSystem.addInput(it, file));
   if (path === undefined) throw new ShardError('ArgumentError', `a job file is in the way of /${paths.at(-1)}; rename it`);
@@ -162,6 +163,7 @@ function commandInvocation(job, { item, index }) {
   const hasStdin = job.command.stdin === 'item' && item !== null;
   return {
     outPaths: [...outPaths],
+    resultIsFiles: outPaths.size > 0 || Boolean(job.command.collect?.length),
     args: () => args,
     env: () => job.env,
     stdin: () => (hasStdin ? (file?.bytes() ?? utf8Encoder.encode(textOf(item))) : NO_BYTES),

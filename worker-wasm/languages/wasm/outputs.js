@@ -3,7 +3,8 @@
 
 /** @typedef {(bytes: Uint8Array) => string} BytesJson */
 
-const lenientUtf8 = new TextDecoder();
+// A result's log keeps its last 160 lines, and standard output must leave some of them to standard error.
+const LATE_STDOUT_LINES = 100;
 
 /** @param {RegularFile} stream */
 const streamText = (stream) => (stream.size === 0 ? '' : lenientUtf8.decode(stream.content()));
@@ -13,6 +14,17 @@ const streamText = (stream) => (stream.size === 0 ? '' : lenientUtf8.decode(stre
  * @param {RegularFile} stream
  */
 const streamTail = (stream) => (stream.size === 0 ? '' : lenientUtf8.decode(stream.content().subarray(-LOG_TAIL_BYTES)));
+
+/**
+ * Prints what is left to log when the program has ended.
+ * @param {WasiProcess} process
+ * @param {((line: string) => void) | null} printStdout For standard output that was to be the result of a failed command.
+ */
+function finishLogs({ stdout, stderr }, printStdout) {
+  if (stdout instanceof LogFile) stdout.finish();
+  else if (printStdout) for (const line of linesOf(streamTail(stdout)).slice(stderr.size > 0 ? -LATE_STDOUT_LINES : 0)) printStdout(line);
+  stderr.finish();
+}
 
 /**
  * Matches the paths that a glob names, and the files below them.
@@ -70,7 +82,12 @@ function filesReply(process, outPaths, globs, bytesJson) {
   if (outPaths.length > 0) return `=\n${outJson(process, outPaths, bytesJson)}`;
   if (!globs?.length) return null;
   const patterns = globs.map(globPattern);
-  const files = [...process.fileSystem.outputs()].filter(([path]) => patterns.some((it) => it.test(`/${path}`)));
+  const outputs = process.fileSystem.outputs();
+  const { checkpoint } = process;
+  const isNamed = globs.some((glob) => glob.replace(/^\.?\//, '') === CHECKPOINT_NAME);
+  if (!isNamed && outputs.get(CHECKPOINT_NAME) === checkpoint.file) outputs.delete(CHECKPOINT_NAME);
+  const files = [...outputs].filter(([path]) => patterns.some((it) => it.test(`/${path}`)));
+  for (const [, file] of files) checkpoint.load(file);
   const note = files.length === 0 ? 'the program wrote no file that matches --collect' : '';
   return `=${note}\n${filesJson(files, bytesJson)}`;
 }

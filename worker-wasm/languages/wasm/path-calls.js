@@ -42,7 +42,7 @@ const PATH_CALLS = {
       if (path.hasSlash) throw Errno.ISDIR;
       path.node ??= process.fileSystem.createFile(path.parent, path.name);
     }
-    const node = existingNode(path);
+    const node = process.checkpoint.load(existingNode(path));
     const canWrite = (rights & WRITE_RIGHT) !== 0n;
     if (node instanceof Symlink) throw Errno.LOOP;
     if (node instanceof RegularFile) {
@@ -58,7 +58,7 @@ const PATH_CALLS = {
   },
 
   path_filestat_get(process, fd, lookup, at, length, statAt) {
-    putFileStat(process, existingNode(resolvePath(process, fd, at, length, lookup)), statAt);
+    putFileStat(process, process.checkpoint.load(existingNode(resolvePath(process, fd, at, length, lookup))), statAt);
   },
   path_filestat_set_times(process, fd, lookup, at, length, accessTime, modifyTime, flags) {
     setFileTimes(existingNode(resolvePath(process, fd, at, length, lookup)), accessTime, modifyTime, flags);
@@ -103,6 +103,10 @@ const PATH_CALLS = {
     if (to.node !== undefined) fileSystem.unlink(to.parent, to.name, to.node);
     fileSystem.link(to.parent, to.name, node);
     fileSystem.unlink(from.parent, from.name, node);
+    if (to.parent === fileSystem.root && to.name === CHECKPOINT_NAME && node instanceof RegularFile) {
+      process.flushLogs();
+      process.checkpoint.save(node);
+    }
   },
 
   path_link(process, fromFd, lookup, fromAt, fromLength, toFd, toAt, toLength) {

@@ -69,7 +69,7 @@ const PROCESS_CALLS = {
     const ready = all.filter((at) => typeOf(at) !== CLOCK_EVENT);
     if (ready.length === 0) {
       const [first] = all.map((at) => ({ at, deadline: deadlineOf(view, at) })).sort((a, b) => a.deadline - b.deadline);
-      while (performance.now() < first.deadline);
+      while (performance.now() < first.deadline) process.flushLogs();
       ready.push(first.at);
     }
     ready.forEach((at, i) => {

@@ -3,7 +3,6 @@
 
 const MAX_STDOUT_BYTES = 256 * 2 ** 20;
 const MAX_STDERR_BYTES = 512 * 2 ** 20;
-const LOG_TAIL_BYTES = 256 * 1024;
 const MAX_DESCRIPTORS = 65_536;
 const MAX_PATH_BYTES = 4096;
 const ROOT_FD = 3;
@@ -14,17 +13,6 @@ const STDERR_FULL = `the program wrote more than ${MAX_STDERR_BYTES / 2 ** 20} M
 const stdoutBuffer = new Uint8Array(64 * 1024);
 const utf8Encoder = new TextEncoder();
 const strictUtf8 = new TextDecoder('utf-8', { fatal: true, ignoreBOM: true });
-
-/** Standard error, of which only the end is kept. */
-class LogFile extends RegularFile {
-  /** @type {RegularFile['write']} */
-  write(_position, memory, from, length) {
-    super.write(this.size, memory, from, length);
-    if (this.size < 4 * LOG_TAIL_BYTES) return;
-    this.buffer.copyWithin(0, this.size - LOG_TAIL_BYTES, this.size);
-    this.size = LOG_TAIL_BYTES;
-  }
-}
 
 class Descriptor {
   position = 0;
@@ -53,6 +41,9 @@ class Descriptor {
  * @property {() => string[]} env
  * @property {() => Uint8Array} stdin
  * @property {() => MemoryFileSystem} fileSystem
+ * @property {boolean} resultIsFiles Whether standard output is only a log.
+ *
+ * @typedef {CheckpointHost & { console: Record<'log' | 'warn', (line: string) => void> }} ProcessHost
  */
 
 class WasiProcess {
@@ -62,8 +53,6 @@ class WasiProcess {
   ending = undefined;
   /** @type {(Descriptor | undefined | null)[]} `null` stands for one that is created on first use. */
   descriptors = [null, null, null, null];
-  stdout = new RegularFile(2, new Quota(MAX_STDOUT_BYTES, 'OutputTooLarge', STDOUT_FULL));
-  stderr = new LogFile(3, new Quota(MAX_STDERR_BYTES, 'OutputTooLarge', STDERR_FULL));
   /** @type {MemoryFileSystem | undefined} */
   #fileSystem;
   /** @type {Uint8Array} */
@@ -72,16 +61,29 @@ class WasiProcess {
   #view;
   #isShared = false;
 
-  /** @param {Invocation} invocation */
-  constructor(invocation) {
+  /**
+   * @param {Invocation} invocation
+   * @param {ProcessHost} host
+   */
+  constructor(invocation, host) {
     this.invocation = invocation;
+    this.checkpoint = new CheckpointFile(host);
+    const stdoutQuota = new Quota(MAX_STDOUT_BYTES, 'OutputTooLarge', STDOUT_FULL);
+    this.stdout = invocation.resultIsFiles ? new LogFile(2, stdoutQuota, host.console.log) : new RegularFile(2, stdoutQuota);
+    this.stderr = new LogFile(3, new Quota(MAX_STDERR_BYTES, 'OutputTooLarge', STDERR_FULL), host.console.warn);
     this.stdout.buffer = stdoutBuffer;
     // They outlive their descriptors.
     this.stdout.links = this.stderr.links = 1;
   }
 
   get fileSystem() {
-    return (this.#fileSystem ??= this.invocation.fileSystem());
+    return (this.#fileSystem ??= this.checkpoint.mount(this.invocation.fileSystem()));
+  }
+
+  /** Prints lines that a burst has left waiting. */
+  flushLogs() {
+    if (this.stdout instanceof LogFile) this.stdout.flush();
+    this.stderr.flush();
   }
 
   get bytes() {

@@ -90,17 +90,13 @@ function start(program, memory, process) {
   instance.exports._start();
 }
 
-function log(text, write) {
-  if (text !== '') for (const line of text.split('\n')) if (line !== '') write(line);
-}
-
 function runShard(job, program, freshMemory, shard) {
   const { okExit = [0], collect } = job.command;
   let process = null;
   let logsStdout = job.isCommand;
   try {
     const invocation = job.isCommand ? commandInvocation(job, shard) : jsonInvocation(job, shard);
-    process = new WasiProcess(invocation);
+    process = new WasiProcess(invocation, host);
     const code = runProcess(process, () => start(program, freshMemory(), process));
     if (!okExit.includes(code)) {
       // Many commands report errors on standard output.
@@ -108,7 +104,7 @@ function runShard(job, program, freshMemory, shard) {
       return explained('ExitCode', String(code), '', words);
     }
     const files = filesReply(process, invocation.outPaths, collect, host.bytesJson);
-    logsStdout = files !== null;
+    logsStdout = false;
     if (files !== null) return files;
     const { stdout } = process;
     return `=\n${job.isCommand ? stdoutJson(stdout, host.bytesJson) : resultOf(streamText(stdout))}`;
@@ -116,10 +112,7 @@ function runShard(job, program, freshMemory, shard) {
     const words = error instanceof ShardError || process === null ? '' : streamTail(process.stderr);
     return explained(error.name ?? 'Exception', error.message ?? 'the program did not catch an exception', error.stack, words);
   } finally {
-    if (process !== null) {
-      if (logsStdout) log(streamTail(process.stdout), host.console.log);
-      log(streamTail(process.stderr), host.console.warn);
-    }
+    if (process !== null) finishLogs(process, logsStdout ? host.console.log : null);
   }
 }
 

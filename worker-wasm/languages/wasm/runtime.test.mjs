@@ -4,7 +4,7 @@ import { test } from 'node:test';
 
 const directory = new URL('.', import.meta.url);
 const scripts = fs.readdirSync(directory).filter((name) => name.endsWith('.js') && name !== 'run.js').sort();
-const names = 'Errno, WasiProcess, wasiImport, runProcess, readJob, jsonInvocation, commandInvocation, filesReply, stdoutJson';
+const names = 'Errno, WasiProcess, wasiImport, runProcess, readJob, jsonInvocation, commandInvocation, filesReply, stdoutJson, finishLogs';
 const source = scripts.map((name) => fs.readFileSync(new URL(name, directory), 'utf8')).join('');
 const wasi = new Function(`"use strict";${source}; return { ${names} };`)();
 const { Errno } = wasi;
@@ -24,10 +24,22 @@ function jobOf(command, { files = {}, args = '{}' } = {}) {
 const invocationOf = (job, item = null) =>
   (job.isCommand ? wasi.commandInvocation : wasi.jsonInvocation)(job, { item, index: 5, units: 1, offset: 0 });
 
+// Records what the runtime hands to the executor.
+function hostOf(checkpoint) {
+  const host = {
+    lines: [], saved: [], reads: 0,
+    console: { log: (line) => host.lines.push(`log ${line}`), warn: (line) => host.lines.push(`warn ${line}`) },
+    checkpoint: (encode) => host.saved.push(encode()),
+    hasCheckpoint: () => checkpoint !== undefined,
+    restored: () => ((host.reads += 1), new TextEncoder().encode(checkpoint)),
+  };
+  return host;
+}
+
 // Runs `program` in place of a module's `_start`, and returns the value of its output files.
-function run(job, item, program) {
+function run(job, item, program, host = hostOf()) {
   const invocation = invocationOf(job, item);
-  const process = new wasi.WasiProcess(invocation);
+  const process = new wasi.WasiProcess(invocation, host);
   process.memory = new WebAssembly.Memory({ initial: 64 });
   const memory = Buffer.from(process.memory.buffer);
   const call = (name, ...parameters) => {
@@ -45,6 +57,10 @@ function run(job, item, program) {
     write: (fd, text) => must('fd_write', fd, vector(memory.write(text, 65536, 'latin1')), 0),
     read: (fd) => (must('fd_read', fd, vector(4096), 0), memory.toString('latin1', 65536, 65536 + result())),
     inode: (path) => (must('path_filestat_get', 3, 1, path, 64), memory.readBigUInt64LE(72)),
+    save(text, path = 'checkpoint') {
+      system.write(open('state', CREATE), text);
+      must('path_rename', 3, 'state', 3, path);
+    },
     list(path) {
       must('fd_readdir', open(path, DIRECTORY), 65536, 4096, 0n, 0);
       const listed = [];
@@ -54,7 +70,8 @@ function run(job, item, program) {
       return listed.slice(2);
     },
   };
-  wasi.runProcess(process, () => program(system));
+  const code = wasi.runProcess(process, () => program(system));
+  wasi.finishLogs(process, code === 0 ? null : host.console.log);
   const reply = wasi.filesReply(process, invocation.outPaths, job.command.collect, asText);
   return JSON.parse(reply?.split('\n')[1] ?? wasi.stdoutJson(process.stdout, asText));
 }
@@ -192,4 +209,96 @@ test('links and renames cannot make a cycle', () => {
     must('path_symlink', 'loop', 3, 'loop');
     assert.equal(call('path_filestat_get', 3, 1, 'loop', 64), Errno.LOOP);
   });
+});
+
+test('a rename of a file to /checkpoint saves it, and nothing else does', () => {
+  const host = hostOf();
+  run(jobOf({ argv: [] }), null, ({ call, must, open, write, save }) => {
+    assert.equal(call('path_filestat_get', 3, 1, 'checkpoint', 64), Errno.NOENT);
+    must('path_create_directory', 3, 'directory');
+    must('path_rename', 3, 'directory', 3, 'checkpoint');
+    must('path_remove_directory', 3, 'checkpoint');
+    save('elsewhere', 'tmp/checkpoint');
+    save('one');
+    write(open('checkpoint'), 'ten');
+    save('two', 'tmp/../checkpoint');
+  }, host);
+  assert.deepEqual(host.saved.map((bytes) => Buffer.from(bytes).toString()), ['one', 'two']);
+  assert.deepEqual(argsOf(['{in}'], fileItem('checkpoint')), ['/tmp/in/checkpoint']);
+});
+
+test('a resumed shard finds its checkpoint, which is restored when it is first opened or examined', () => {
+  const size = ({ must, memory }) => (must('path_filestat_get', 3, 1, 'checkpoint', 64), memory.readBigUInt64LE(96));
+  for (const look of [(system) => assert.equal(size(system), 5n), ({ open }) => open('checkpoint')]) {
+    for (const job of [jobOf({}), jobOf({ argv: [] }, { files: { checkpoint: 'initial' } })]) {
+      const host = hostOf('saved');
+      run(job, null, (system) => {
+        const { list, read, open, save } = system;
+        assert.ok(list('.').includes('checkpoint'));
+        assert.equal(host.reads, 0);
+        look(system);
+        assert.equal(host.reads, 1);
+        assert.equal(read(open('checkpoint')), 'saved');
+        save('later');
+        assert.equal(read(open('checkpoint')), 'later');
+      }, host);
+      assert.equal(host.reads, 1);
+    }
+  }
+});
+
+test('a checkpoint is collected only by its name', () => {
+  const collected = (glob, program, host) => run(jobOf({ argv: [], collect: [glob] }), null, program, host).$files;
+  assert.deepEqual(collected('*', ({ save }) => save('a')), {});
+  assert.deepEqual(collected('**', () => {}, hostOf('a')), {});
+  assert.deepEqual(collected('checkpoint', ({ save }) => save('a')), { checkpoint: '<a>' });
+  assert.deepEqual(collected('/checkpoint', () => {}, hostOf('a')), { checkpoint: '<a>' });
+  assert.deepEqual(collected('*', ({ open, write }) => write(open('checkpoint', CREATE), 'a')), { checkpoint: '<a>' });
+});
+
+test('a checkpoint above 16 MiB fails the shard', () => {
+  const saving = (size) => ({ must, open }) => {
+    must('fd_filestat_set_size', open('state', CREATE), size);
+    must('path_rename', 3, 'state', 3, 'checkpoint');
+  };
+  assert.equal(run(jobOf({ argv: [] }), null, saving(16n << 20n)), '');
+  assert.throws(() => run(jobOf({ argv: [] }), null, saving((16n << 20n) + 1n)), /16777217 bytes, and the limit is 16 MiB/);
+});
+
+test('lines are logged as they are completed, from standard output only if that is not the result', () => {
+  for (const [command, stdout] of [[{}, []], [{ argv: [] }, []], [{ argv: ['{out}'] }, ['log b']], [{ collect: ['*'] }, ['log b']]]) {
+    const host = hostOf();
+    run(jobOf(command), null, ({ open, write }) => {
+      open('tmp/out', CREATE);
+      write(2, 'a\xc3');
+      assert.deepEqual(host.lines, []);
+      write(2, '\xa4\n\nrest');
+      write(1, 'b\n');
+      assert.deepEqual(host.lines, ['warn aä', ...stdout]);
+    }, host);
+    assert.deepEqual(host.lines, ['warn aä', ...stdout, 'warn rest']);
+  }
+});
+
+test('a burst loses no line, and a flood keeps its end', () => {
+  const logOf = (count) => {
+    const host = hostOf();
+    run(jobOf({}), null, ({ write }) => {
+      for (let i = 0; i < count; i += 1) write(2, `${i}`.padEnd(99) + '\n');
+    }, host);
+    return host.lines.map((line) => Number(line.slice(5)));
+  };
+  const range = (from, to) => Array.from({ length: to - from }, (_, i) => from + i);
+  assert.deepEqual(logOf(2000), range(0, 2000));
+  assert.deepEqual(logOf(30_000).slice(-160), range(29_840, 30_000));
+});
+
+test('the standard output of a failed command leaves space in the log for standard error', () => {
+  const host = hostOf();
+  run(jobOf({ argv: [] }), null, ({ call, write }) => {
+    write(2, 'cause\n');
+    write(1, 'output\n'.repeat(500));
+    call('proc_exit', 1);
+  }, host);
+  assert.deepEqual(host.lines, ['warn cause', ...Array(100).fill('log output')]);
 });
