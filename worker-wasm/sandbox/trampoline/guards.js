@@ -233,8 +233,7 @@ function harden() {
   guardKeys();
   deleteProperty(URL, 'createObjectURL');
   deleteProperty(URL, 'revokeObjectURL');
-  // The same on every device: a job has one thread here.
-  define(G, 'navigator', freeze({ __proto__: null, hardwareConcurrency: 1 }), false);
+  defineProperty(G, 'navigator', { __proto__: null, get: () => jobNavigator, enumerable: true });
   define(G, 'console', freshConsole(), true);
   return left;
 }
