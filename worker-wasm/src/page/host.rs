@@ -53,6 +53,8 @@ enum HostEvent {
     SourceClosed,
     SettingsMoved,
     SettingsChanged,
+    /// Whether this tab offers the GPU.
+    GpuOffered(bool),
     /// The volunteer has typed an invite.
     InviteTyped,
     /// Whether the server would let us in, as JSON; `None` where it did not answer.
@@ -61,6 +63,13 @@ enum HostEvent {
     Closing,
     /// The browser puts the page to sleep, or has woken it up.
     Frozen(bool),
+}
+
+#[wasm_bindgen]
+extern "C" {
+    /// Informs the GPU switch (`pages/worker-gpu.js`), which responds later with an event.
+    #[wasm_bindgen(js_name = setGpuState)]
+    fn set_gpu_state(is_working: bool, has_overrun: bool);
 }
 
 /// Where the server notes in the page why the link that was followed leads nowhere.
@@ -102,6 +111,8 @@ struct Host {
     awake: ScreenLock,
     wakeful: WebLock,
     is_working: bool,
+    /// The last arguments of `set_gpu_state`.
+    gpu_state: (bool, bool),
     /// What was kept last of what the runtime carried: the day, and bytes.
     traffic_today: (u32, u64),
     /// Milliseconds that were left of the wait for the next connection, as last told; 0 for none.
@@ -122,6 +133,7 @@ impl Host {
             awake: ScreenLock::default(),
             wakeful: WebLock::default(),
             is_working: false,
+            gpu_state: (false, false),
             traffic_today: (0, 0),
             wait_ms: 0,
             runtime: None,
@@ -200,6 +212,7 @@ impl Host {
             }
             HostEvent::SettingsMoved => form::tell(&self.dom),
             HostEvent::SettingsChanged => self.settings_changed(),
+            HostEvent::GpuOffered(is_offered) => self.notify(&ToRuntime::Gpu(is_offered)),
             HostEvent::InviteTyped => self.follow_typed(),
             HostEvent::Entry(answer) => self.on_entry_response(answer.as_deref()),
             HostEvent::Closing => self.notify(&ToRuntime::Leave),
@@ -212,7 +225,12 @@ impl Host {
     }
 
     fn show(&mut self) {
-        self.dom.show(self.state.view());
+        let view = self.state.view();
+        let gpu_state = (self.is_working, view.has_gpu_overrun);
+        if std::mem::replace(&mut self.gpu_state, gpu_state) != gpu_state {
+            set_gpu_state(gpu_state.0, gpu_state.1);
+        }
+        self.dom.show(view);
     }
 
     fn facts(&self) -> shared::wire::DeviceFacts {

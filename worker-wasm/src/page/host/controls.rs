@@ -19,7 +19,7 @@ type Control = (&'static str, &'static str, fn() -> HostEvent);
 
 impl Host {
     pub(super) fn listen_to_buttons(&self) {
-        let plain: [Control; 15] = [
+        let plain: [Control; 17] = [
             ("start", "click", || HostEvent::StartPressed),
             ("leave", "click", || HostEvent::LeavePressed),
             ("pause-10", "click", || HostEvent::PausePressed(10)),
@@ -34,6 +34,8 @@ impl Host {
             ("settings", "input", || HostEvent::SettingsMoved),
             ("settings", "change", || HostEvent::SettingsChanged),
             ("settings", "submit", || HostEvent::SettingsChanged),
+            ("gpu", "offer", || HostEvent::GpuOffered(true)),
+            ("gpu", "withdraw", || HostEvent::GpuOffered(false)),
             ("invite", "submit", || HostEvent::InviteTyped),
         ];
         for (id, event, host_event) in plain {

@@ -46,6 +46,7 @@ fn status(link: LinkView) -> RuntimeStatus {
         is_loading: false,
         reached_limit_mb: None,
         has_runaway_code: false,
+        has_gpu_overrun: false,
         day: 0,
         day_bytes: 0,
         jobs: Vec::new(),
@@ -340,6 +341,7 @@ fn a_job_that_nothing_runs_of_is_listed_only_while_more_may_start() {
         status.jobs = vec![JobView {
             job: JobId::from_bytes([1; 16]),
             shards: Vec::new(),
+            progress: None,
         }];
         change(&mut status);
         working(status).view().jobs.len()
@@ -423,6 +425,7 @@ fn a_rest_between_pieces_or_a_moment_between_jobs_is_no_lack_of_work() {
     between.jobs = vec![JobView {
         job: JobId::from_bytes([1; 16]),
         shards: Vec::new(),
+        progress: None,
     }];
     assert_eq!(working(between).view().state, "running");
 }
@@ -448,6 +451,7 @@ fn jobs_are_named_with_the_pieces_that_run() {
             job: JobId::from_bytes([0xab; 16]),
             // In the order of their slots, which is any.
             shards: shards.rev().collect(),
+            progress: None,
         })
         .text
     };
@@ -455,6 +459,16 @@ fn jobs_are_named_with_the_pieces_that_run() {
     assert_eq!(shards(7..8), "Job abababab, piece 7");
     assert_eq!(shards(7..9), "Job abababab, pieces 7, 8");
     assert!(shards(0..9).ends_with(", 7, \u{2026}"));
+}
+
+#[test]
+fn a_job_shows_the_progress_of_its_pieces() {
+    let line = line_of(&JobView {
+        job: JobId::from_bytes([0xab; 16]),
+        shards: vec![7],
+        progress: Some(42),
+    });
+    assert_eq!(line.text, "Job abababab, piece 7: 42\u{a0}% done");
 }
 
 #[test]

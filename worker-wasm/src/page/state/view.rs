@@ -39,6 +39,7 @@ pub(in crate::page) struct View {
     pub(in crate::page) are_settings_shown: bool,
     pub(in crate::page) is_slowed: bool,
     pub(in crate::page) has_runaway_code: bool,
+    pub(in crate::page) has_gpu_overrun: bool,
     /// The notice that the daily data limit is reached; empty for none.
     pub(in crate::page) data_limit: String,
     /// What was done here is worth showing.
@@ -122,6 +123,7 @@ impl State {
             are_settings_shown: can_leave || matches!(mode, Mode::Preparing | Mode::Ready),
             is_slowed: can_leave && status.is_some_and(|it| it.is_slowed),
             has_runaway_code: status.is_some_and(|it| it.has_runaway_code),
+            has_gpu_overrun: status.is_some_and(|it| it.has_gpu_overrun),
             data_limit: match status
                 .and_then(|it| it.reached_limit_mb)
                 .filter(|_| can_leave)
@@ -377,8 +379,11 @@ impl State {
 pub(super) fn line_of(job: &JobView) -> JobLine {
     let id = job.job.to_string();
     let mut text = format!("Job {}", id.get(..8).unwrap_or_default());
-    let mut shards = job.shards.clone();
-    shards.sort_unstable();
+    // An insertion sort: the standard library's would add almost 2 KB to the page.
+    let mut shards = Vec::new();
+    for &shard in &job.shards {
+        shards.insert(shards.partition_point(|&it| it < shard), shard);
+    }
     for (place, shard) in shards.iter().enumerate() {
         text += match place {
             0 if shards.len() == 1 => ", piece ",
@@ -390,6 +395,9 @@ pub(super) fn line_of(job: &JobView) -> JobLine {
             break;
         }
         text += &shard.to_string();
+    }
+    if let Some(percent) = job.progress {
+        text += &format!(": {percent}\u{a0}% done");
     }
     JobLine { job: job.job, text }
 }

@@ -1,0 +1,124 @@
+// @ts-check
+// The volunteer's GPU switch. It loads when the settings are opened, or when the switch is on.
+//
+// The page's program receives the events `offer` and `withdraw` from the switch.
+
+import { watchGpu } from '{{sibling:worker-gpu-watchdog.js}}';
+
+const SWITCH_KEY = 'cluster_worker_gpu';
+// Tests set this entry by hand. Nothing in the product writes it.
+const SOFTWARE_KEY = 'cluster_test_software_gpu';
+const SOFTWARE_ADAPTER = /swiftshader|llvmpipe|lavapipe|\bwarp\b|basic render/i;
+
+const box = /** @type {HTMLInputElement} */ (document.getElementById('gpu'));
+const note = /** @type {HTMLElement} */ (document.getElementById('gpu-note'));
+const overrunNotice = /** @type {HTMLElement} */ (document.getElementById('gpu-overrun'));
+
+let isWorking = false;
+let hasOverrun = false;
+/** @type {string | null} Why the GPU cannot be offered: empty if it can, `null` until that is known. */
+let problem = null;
+/** @type {AbortController | null} The request for the device's lock. */
+let claim = null;
+let isOffered = false;
+
+/** @param {string} key */
+function isSet(key) {
+  try {
+    return localStorage.getItem(key) === '1';
+  } catch {
+    return false;
+  }
+}
+
+function remember() {
+  try {
+    if (box.checked) localStorage.setItem(SWITCH_KEY, '1');
+    else localStorage.removeItem(SWITCH_KEY);
+  } catch {
+    // Storage is blocked, so the choice lasts as long as the page.
+  }
+}
+
+async function findProblem() {
+  if (!isSecureContext) return 'Not available: browsers allow it only on https pages.';
+  const { gpu, locks } = /** @type {any} */ (navigator);
+  if (!gpu || !locks) return 'Not available: this browser has no WebGPU.';
+  const adapter = await gpu.requestAdapter().catch(() => null);
+  if (!adapter) return 'Not available: this browser finds no graphics card that it can use.';
+  const { isFallbackAdapter = adapter.isFallbackAdapter, architecture, description } = adapter.info ?? {};
+  const isSoftware = isFallbackAdapter || SOFTWARE_ADAPTER.test(`${architecture} ${description}`);
+  return isSoftware && !isSet(SOFTWARE_KEY) ? 'Not available: this browser only emulates a graphics card in software.' : '';
+}
+
+/** @param {boolean} offers */
+function setOffered(offers) {
+  isOffered = offers;
+  box.dispatchEvent(new Event(offers ? 'offer' : 'withdraw'));
+  refresh();
+}
+
+/** Offers the GPU from when no other tab of this device does until `signal` aborts. @param {AbortSignal} signal */
+function offerUntil(signal) {
+  const hold = async () => {
+    if (signal.aborted) return;
+    const aborted = new Promise((resolve) => signal.addEventListener('abort', resolve));
+    setOffered(true);
+    watchGpu(signal, stopAfterOverrun);
+    await aborted;
+    setOffered(false);
+  };
+  // It rejects if it is aborted while it waits.
+  navigator.locks.request(SWITCH_KEY, { signal }, hold).catch(() => {});
+}
+
+function statusText() {
+  if (hasOverrun) return 'Switched off after a program held the graphics card too long. Reload the page to switch it on again.';
+  if (claim === null) return problem ?? '';
+  return isOffered ? 'Offered to jobs that ask for it.' : 'Another tab of this browser offers it.';
+}
+
+function refresh() {
+  box.disabled = problem !== '' || hasOverrun;
+  if (problem || hasOverrun) box.checked = false;
+  const isWanted = box.checked && !box.disabled && isWorking;
+  if (isWanted && claim === null) {
+    claim = new AbortController();
+    offerUntil(claim.signal);
+  } else if (!isWanted) {
+    claim?.abort();
+    claim = null;
+  }
+  note.textContent = statusText();
+}
+
+function stopAfterOverrun() {
+  hasOverrun = true;
+  overrunNotice.hidden = false;
+  // Other tabs follow, so that none of them takes over.
+  box.checked = false;
+  remember();
+  refresh();
+}
+
+/** @param {{ isWorking: boolean, hasOverrun: boolean }} page */
+export function update(page) {
+  ({ isWorking } = page);
+  if (page.hasOverrun && !hasOverrun) stopAfterOverrun();
+  refresh();
+}
+
+box.checked = isSet(SWITCH_KEY);
+box.addEventListener('change', () => {
+  remember();
+  refresh();
+});
+addEventListener('storage', ({ key }) => {
+  if (key !== SWITCH_KEY) return;
+  box.checked = isSet(SWITCH_KEY);
+  refresh();
+});
+findProblem().then((found) => {
+  problem = found;
+  refresh();
+});
