@@ -1,5 +1,5 @@
-//! Two users' jobs on 30 simulated devices, against the ideal time. The scheduler is real, and time is
-//! simulated, so the figures do not depend on this machine.
+//! 30 simulated devices: two users' jobs against the ideal time, and long shards on short visits. The scheduler is real,
+//! and time is simulated, so the figures do not depend on this machine.
 
 #[path = "../../crates/scheduler/tests/affinity/device.rs"]
 mod device;
@@ -7,6 +7,8 @@ mod device;
 mod lesson;
 #[path = "../../crates/scheduler/tests/affinity/simulation.rs"]
 mod simulation;
+#[path = "../../crates/scheduler/tests/affinity/visits.rs"]
+mod visits;
 
 use anyhow::{Result, ensure};
 
@@ -37,4 +39,19 @@ pub(crate) fn run(setting: &Setting) -> Result<Vec<Figure>> {
         )
         .goal(lesson::GOAL),
     ])
+}
+
+/// The samples differ in the lengths of the visits.
+pub(crate) fn long_shards(setting: &Setting) -> Vec<Figure> {
+    let useful = |has_checkpoints| {
+        let seeds = 1..=setting.pick(5, 1) as u32;
+        seeds
+            .map(|seed| 100.0 * visits::useful(has_checkpoints, seed))
+            .collect()
+    };
+    vec![
+        Figure::high("visits: useful time with checkpoints", "%", useful(true))
+            .goal(100.0 * visits::GOAL),
+        Figure::baseline("visits: useful time without", "%", useful(false)),
+    ]
 }

@@ -138,6 +138,8 @@ enum Part {
     Sharing,
     /// Two users' jobs on 30 simulated devices, against the ideal time.
     Classroom,
+    /// Long shards on simulated devices that visit briefly, with checkpoints and without.
+    Visits,
     /// From a clean clone to the programs. A smoke test leaves it out.
     Build,
 }
@@ -168,6 +170,7 @@ impl Part {
             Self::Calls => calls::run(setting).await,
             Self::Sharing => sharing::run(setting).await,
             Self::Classroom => classroom::run(setting),
+            Self::Visits => Ok(classroom::long_shards(setting)),
             Self::Build => clean_build::run(setting).await,
         }
     }

@@ -106,6 +106,7 @@ fn submit(config: &SchedulerConfig, shards: u64, rule: CheckRule) -> Event {
         files: None,
         start_ms: 0,
         memory_mb: 0,
+        features: Default::default(),
         reducer: Some(Reducer::Sum(Sum::of(["hits", "samples"]))),
         seq: 0,
         completed: RangeSetBlaze::new(),

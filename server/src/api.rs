@@ -1,6 +1,7 @@
 //! The HTTP API, with one module per resource, and the helpers that they share.
 
 mod body;
+pub(crate) mod checkpoints;
 pub(crate) mod connection;
 pub(crate) mod contents;
 pub(crate) mod datasets;

@@ -19,6 +19,7 @@ use store::blobs::BlobStore;
 use store::blobs::slices::Slices;
 use store::clock::Clock;
 use store::{IdempotencyKey, Store};
+use tokio::sync::Semaphore;
 
 use crate::app::feeds::Feeds;
 use crate::app::settings::JobSettings;
@@ -36,6 +37,9 @@ use crate::net::proxy;
 use crate::net::proxy::{Authority, Caller, ProxyTrust};
 use crate::packages::Packages;
 use crate::telemetry::metrics::Metrics;
+
+/// Memory for the checkpoints in transfer, in bytes.
+pub(crate) const CHECKPOINT_MEMORY_BYTES: usize = 128 << 20;
 
 /// Handles and settings that requests need; cheap to clone.
 #[derive(Debug, Clone)]
@@ -69,6 +73,10 @@ pub(crate) struct AppParts {
     pub client_keys: ClientKeys,
     /// Idempotency keys of the requests in progress.
     pub under_way: Mutex<HashSet<IdempotencyKey>>,
+    /// Held while the output of shards is being stored.
+    pub log_writes: tokio::sync::Mutex<()>,
+    /// One permit for each byte of the checkpoints in transfer.
+    pub checkpoint_memory: Arc<Semaphore>,
     /// The listening address.
     pub listener: SocketAddr,
     pub invites: Arc<Invites>,

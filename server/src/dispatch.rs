@@ -12,6 +12,7 @@ mod dispatcher;
 mod effects;
 mod event_log;
 pub(crate) mod job_status;
+mod long_shards;
 mod mailbox;
 mod moment;
 pub(crate) mod outbox;
@@ -28,10 +29,13 @@ mod tests;
 mod watchers;
 mod worker;
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
+use store::nodes::NodeId;
+use store::{ListedCheckpoint, NewLines};
 
-use scheduler::{Command, JobView, Reputation, Scheduler, SchedulerConfig};
+use scheduler::{CheckpointAccess, Command, JobView, Reputation, Scheduler, SchedulerConfig};
 use shared::ids::{Digest32, JobId, SessionId, WorkerId};
 use shared::job::{Capacity, JobSpec, SharedText};
 use shared::time::Millis;
@@ -51,13 +55,14 @@ use worker::device_of;
 use crate::auth::admin_actions::Dismissed;
 pub(crate) use crate::dispatch::capacity::Overloaded;
 pub(crate) use crate::dispatch::effects::DispatchParts;
-pub(crate) use crate::dispatch::mailbox::{LiveJob, Unsettled};
+pub(crate) use crate::dispatch::mailbox::{CheckpointRequest, LiveJob, Unsettled};
 pub(crate) use crate::dispatch::shard_stats::{
     MAX_RUNNING, MAX_WORKERS as MAX_TALLIED, ShardsSnapshot, done_cells, same_reason,
 };
 pub(crate) use event_log::{
     CompletedShards, EventPage, JobEvent, LoggedEvents, first_seq_after_restart,
 };
+pub(crate) use long_shards::Refreshed;
 pub(crate) use ready::ReadyJob;
 pub(crate) use stats::ClusterSnapshot;
 pub(crate) use stats::jobs::MAX_LISTED;
@@ -110,6 +115,7 @@ impl Dispatch {
             shell: EffectRunner::new(parts, commits, ended),
             clock,
             backlog: sent_backlog,
+            logs: Default::default(),
         };
         let dispatch = Self::new(sender, backlog);
         let resumed = unfinished
@@ -347,6 +353,43 @@ impl Dispatch {
     /// [`Overloaded`].
     pub(crate) async fn holds(&self, session: SessionId, job: JobId) -> Result<bool, Overloaded> {
         self.ask(|reply| Message::Holds(session, job, reply)).await
+    }
+
+    /// The session's rights to a shard's checkpoint; `None` if it does not hold the shard, or uploads too often.
+    ///
+    /// # Errors
+    /// [`Overloaded`].
+    pub(crate) async fn checkpoint_access(
+        &self,
+        request: CheckpointRequest,
+    ) -> Result<Option<CheckpointAccess>, Overloaded> {
+        self.ask(|reply| Message::CheckpointAccess(request, reply))
+            .await
+    }
+
+    /// Passes on the stored checkpoints, and updates the reported progress of all jobs.
+    ///
+    /// # Errors
+    /// [`Overloaded`].
+    pub(crate) async fn refresh_long_shards(
+        &self,
+        stored: Vec<ListedCheckpoint>,
+    ) -> Result<Refreshed, Overloaded> {
+        self.ask(|reply| Message::RefreshLongShards(stored, reply))
+            .await
+    }
+
+    /// Applies the progress that another node's workers have reported.
+    pub(crate) async fn note_progress(&self, node: NodeId, jobs: Vec<(JobId, f64)>) {
+        let _ = self.letters.send(Message::RemoteProgress(node, jobs)).await;
+    }
+
+    /// Takes the lines that shards have printed since the last call; the caller must store them.
+    ///
+    /// # Errors
+    /// [`Overloaded`].
+    pub(crate) async fn take_logs(&self) -> Result<BTreeMap<JobId, NewLines>, Overloaded> {
+        self.ask(Message::TakeLogs).await
     }
 
     /// The number of workers, and the bytes left of their daily limits; `None` if one has no limit, or there is none.

@@ -4,6 +4,7 @@ mod abandoned_calls;
 pub(crate) mod banner;
 pub(crate) mod core_dumps;
 pub mod health_check;
+mod long_shards;
 pub(crate) mod node_sync;
 pub(crate) mod result_quota;
 pub(crate) mod rpc_handler;
@@ -29,8 +30,10 @@ use tokio::sync::Notify;
 use tokio::task::{JoinHandle, JoinSet};
 use tokio_util::sync::CancellationToken;
 
+use crate::api::jobs::logs;
 use crate::api::openapi;
 use crate::api::router::router;
+use crate::app::CHECKPOINT_MEMORY_BYTES;
 use crate::app::{App, AppParts, PublicKey};
 use crate::auth::admin_actions::AdminActions;
 use crate::auth::client_keys::ClientKeys;
@@ -52,6 +55,7 @@ use crate::secrets::settings::SecretSettings;
 use crate::secrets::signing_key::{SigningKey, SigningKeyError};
 use crate::settings::Secret;
 use crate::telemetry::metrics::Metrics;
+use tokio::sync::Semaphore;
 
 /// Time for closing worker connections at shutdown, in addition to the grace period for requests.
 const SOCKETS_GRACE: Duration = Duration::from_secs(3);
@@ -295,6 +299,8 @@ impl Server {
                 config.secrets.previous_client_keys,
                 store.keys().await?,
             ),
+            log_writes: Default::default(),
+            checkpoint_memory: Arc::new(Semaphore::new(CHECKPOINT_MEMORY_BYTES)),
             under_way: Default::default(),
             invites,
             listener: address,
@@ -389,6 +395,8 @@ impl Server {
         let visits = tokio::spawn(Arc::clone(&app.gateway).note_visits());
         let expiry = tokio::spawn(Arc::clone(&app.storage).remove_expired());
         let abandoned = tokio::spawn(abandoned_calls::cancel(app.clone()));
+        long_shards::refresh(&app).await;
+        let long_shards = tokio::spawn(long_shards::run(app.clone()));
         let room = tokio::spawn(result_quota::watch(app.clone()));
         let url = format!("http://{}{}", listener.local_addr()?, app.base_path);
         let leave = CancellationToken::new();
@@ -435,6 +443,7 @@ impl Server {
         jumps.abort();
         visits.abort();
         abandoned.abort();
+        long_shards.abort();
         room.abort();
         expiry.abort();
         // Nobody can be answered any more, and others wait for the workers.
@@ -447,6 +456,7 @@ impl Server {
         served.abort();
         let _ = tokio::time::timeout(grace(SOCKETS_GRACE), app.gateway.closed()).await;
         last_results.cancel();
+        let _ = tokio::time::timeout(grace(SOCKETS_GRACE), logs::store_pending(&app)).await;
         let _ = tokio::time::timeout(grace(SOCKETS_GRACE), reputation).await;
         drop(app);
         let _ = tokio::time::timeout(grace(SOCKETS_GRACE), dispatch_task).await;

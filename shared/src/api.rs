@@ -16,6 +16,7 @@ mod invite;
 mod job;
 mod keys;
 mod live;
+mod logs;
 mod metrics;
 mod nodes;
 mod number;
@@ -32,6 +33,7 @@ mod text;
 mod time;
 mod workers;
 
+pub use crate::spec::features::Feature;
 pub use crate::spec::language::Language;
 pub use calls::{CALLS_CONTENT_TYPE, CallsProgress, CallsRequest};
 pub use checked::{Checked, WrongResults};
@@ -53,6 +55,7 @@ pub use job::{
 };
 pub use keys::{KeyCreated, KeyList, KeyRole, KeyRow, KeyWish};
 pub use live::{CHANGE_EVENT, Members, SNAPSHOT_EVENT};
+pub use logs::LogLine;
 pub use metrics::{
     ActiveShard, Activity, Capabilities, ClusterMetrics, JobCounters, JobMetrics, RuntimeMetrics,
     ShardContext, ShardProgress, TaskBrief, WorkCounts, WorkerMetrics, WorkerPresence,

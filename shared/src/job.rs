@@ -9,10 +9,12 @@ mod error;
 mod number;
 mod program_request;
 mod request;
+mod requires;
 #[cfg(test)]
 mod tests;
 
 pub use crate::spec::adjust::{Capacity, FanOut, RAN_AS_A_WHOLE, advice, downgrade};
+pub use crate::spec::features::FeatureSet;
 pub use crate::spec::kinds::{Operands, RunJs};
 pub use crate::spec::policy::{OnShardError, Policy, Priority};
 pub use crate::spec::program::{
@@ -27,5 +29,6 @@ pub use error::JobRequestError;
 pub use number::typed_integer;
 pub use program_request::{Found, Package, ProgramRequest, ProgramRequestError, Source};
 pub use request::{JobLimits, parse_add, parse_run_js};
+pub use requires::RequiresError;
 
 pub use crate::task::{JobSpec, TaskContext, environment_id, file_list_id};

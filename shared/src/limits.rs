@@ -134,3 +134,6 @@ pub const MAX_ERROR_CHARS: usize = 4096;
 
 /// First reconnect delay and its ceiling, in milliseconds; each is drawn with full jitter.
 pub const RECONNECT_MS: (u64, u64) = (500, 10_000);
+
+/// Size of a checkpoint as it is stored, in bytes: 16 MiB and the sandbox's header.
+pub const MAX_CHECKPOINT_BYTES: usize = (16 << 20) + 64;

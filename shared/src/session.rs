@@ -147,6 +147,7 @@ impl Session {
             }
             Input::RunOverLimit(attempts) => self.give_back(&attempts, RefusalReason::DataLimit),
             Input::Status(status) => self.worker_status = Some(status),
+            Input::Update(update) => self.send_joined(&ToServer::Update(update)),
             Input::SandboxAlive => self.alive_at = now.mono,
             Input::Slots(slots) => self.config.slots = slots.max(1),
             Input::Device(device) => self.config.device = device,

@@ -82,12 +82,16 @@ pub struct ProgramTask {
     pub items: Option<Digest32>,
     /// SHA-256 of the list of files ([`read_file_list`](crate::job::read_file_list)).
     pub files: Option<Digest32>,
-    /// Jobs with the same digest may share an executor. It covers key, session, language and packages.
+    /// Jobs with the same digest may share an executor. It covers key, session, language, packages and GPU use.
     pub session: Option<Digest32>,
     /// The memory that one executor is expected to take, in MB.
     pub memory_mb: u32,
     /// The most that one result may upload as files, in bytes; 0 if the job keeps no results.
     pub max_output_bytes: u64,
+    /// The program gets WebGPU.
+    pub needs_gpu: bool,
+    /// Some of these shards have a checkpoint, which the worker fetches before it starts one.
+    pub resumes: bool,
 }
 
 /// The parts of a task that do not come from its submission.
@@ -154,6 +158,8 @@ pub struct ProgramData {
     pub memory_mb: u32,
     /// As in [`ProgramTask`].
     pub max_output_bytes: u64,
+    /// As in [`ProgramTask`].
+    pub needs_gpu: bool,
 }
 
 impl JobSpec {
@@ -259,6 +265,8 @@ impl JobSpec {
                     } else {
                         0
                     },
+                    needs_gpu: program.features.has_gpu(),
+                    resumes: false,
                     script: script_task(&mut program.run, keep),
                     language: program.language,
                     items: None,
@@ -345,6 +353,16 @@ impl Task {
         }
     }
 
+    /// Whether its program gets WebGPU.
+    pub const fn needs_gpu(&self) -> bool {
+        matches!(self, Self::Program(task) if task.needs_gpu)
+    }
+
+    /// Whether some of the shards in its leaf have a checkpoint.
+    pub const fn resumes(&self) -> bool {
+        matches!(self, Self::Program(task) if task.resumes)
+    }
+
     /// Whether an executor must run it, or the runtime itself knows the result.
     pub const fn needs_executor(&self) -> bool {
         match self {
@@ -381,6 +399,7 @@ impl Task {
                     session: task.session,
                     memory_mb: task.memory_mb,
                     max_output_bytes: task.max_output_bytes,
+                    needs_gpu: task.needs_gpu,
                 })),
             },
         })

@@ -1,5 +1,5 @@
 // @ts-check
-// Uploads of results that are too large for a frame, and native hashing. The page builder puts it in front of
+// Transfers of checkpoints and of results that are too large for a frame, and native hashing. The page builder puts it in front of
 // `worker-runtime.js`.
 
 /** Smaller buffers stay in the JSON as base64, in bytes. */
@@ -66,4 +66,34 @@ async function uploadResult(json, buffers, maxBytes, target) {
   return blob.size <= maxBytes ? resolved : JSON.stringify({ $file: await uploadFile(blob, target), json: true });
 }
 
-Object.assign(globalThis, { nativeDigest, uploadResult });
+/**
+ * @param {string} url
+ * @param {string} token
+ * @param {AbortSignal} signal
+ * @param {ArrayBuffer} body
+ * @returns {Promise<boolean | undefined>} whether it has changed what is stored; nothing if it should be sent again
+ */
+async function sendCheckpoint(url, token, signal, body) {
+  const { ok, status } = await fetch(url, { method: 'PUT', body, signal, headers: { 'x-worker-token': token } });
+  return ok || FINAL_STATUSES.includes(status) ? status === 201 : undefined;
+}
+
+/**
+ * Tries for about as long as a server takes to restart. After that the shard starts from its beginning.
+ * @param {string} url
+ * @param {string} token
+ * @param {AbortSignal} signal
+ * @returns {Promise<ArrayBuffer | undefined>}
+ */
+async function fetchCheckpoint(url, token, signal) {
+  for (let backoffMs = FIRST_BACKOFF_MS; backoffMs < 2 * MAX_BACKOFF_MS && !signal.aborted; backoffMs *= 2) {
+    const response = await fetch(url, { signal, headers: { 'x-worker-token': token } }).catch(() => null);
+    if (response?.status === 204) break;
+    const data = response?.ok && (await response.arrayBuffer().catch(() => null));
+    if (data) return data;
+    await new Promise((resolve) => setTimeout(resolve, backoffMs));
+  }
+  return undefined;
+}
+
+Object.assign(globalThis, { nativeDigest, uploadResult, sendCheckpoint, fetchCheckpoint });

@@ -43,6 +43,8 @@ pub(crate) enum ToRuntime {
     Finish,
     /// Tell what runs of this job.
     ShowJob(JobId),
+    /// Offer the GPU to jobs, or stop them.
+    Gpu(bool),
     /// Run nothing of this job.
     RefuseJob(JobId),
 }
@@ -149,6 +151,8 @@ pub(crate) struct RuntimeStatus {
     pub(crate) is_slowed: bool,
     /// Programs that were given up go on using processors.
     pub(crate) has_runaway_code: bool,
+    /// A job has kept the GPU busy for too long, so it is not offered again.
+    pub(crate) has_gpu_overrun: bool,
     /// It is downloading or loading a runtime, packages or files.
     pub(crate) is_loading: bool,
     /// The daily data limit in MB, if it is reached.
@@ -174,6 +178,8 @@ pub(crate) struct JobView {
     pub(crate) job: JobId,
     /// The shards that run at this moment.
     pub(crate) shards: Vec<u64>,
+    /// The mean of the progress that they have reported, in percent.
+    pub(crate) progress: Option<u8>,
 }
 
 /// The connection.

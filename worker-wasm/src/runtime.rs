@@ -4,6 +4,7 @@
 
 mod contention;
 mod governor;
+mod gpu;
 mod heartbeat;
 #[cfg(target_family = "wasm")]
 mod numeric_class;
@@ -19,6 +20,8 @@ mod contents;
 mod driver;
 #[cfg(target_family = "wasm")]
 mod event;
+#[cfg(target_family = "wasm")]
+mod features;
 #[cfg(target_family = "wasm")]
 mod platform;
 #[cfg(target_family = "wasm")]

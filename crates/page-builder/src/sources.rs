@@ -28,7 +28,7 @@ const RUNTIME_PARTS: [&str; 2] = ["file-cache.js", "transfers.js"];
 /// The frame that job code runs in.
 const SANDBOX_DIR: &str = "worker-wasm/sandbox";
 /// The scripts that run before job code, as one function: each may use what those before it have made.
-const TRAMPOLINE: [&str; 25] = [
+const TRAMPOLINE: [&str; 29] = [
     "primordials",
     "text",
     "values",
@@ -36,6 +36,7 @@ const TRAMPOLINE: [&str; 25] = [
     "console",
     "random",
     "clock",
+    "gpu",
     "guards",
     "module-syntax",
     "modules",
@@ -51,6 +52,9 @@ const TRAMPOLINE: [&str; 25] = [
     "rows",
     "idle",
     "replies",
+    "live",
+    "checkpoint-format",
+    "checkpoints",
     "work",
     "self-test",
     "start",

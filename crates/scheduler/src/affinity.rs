@@ -1,4 +1,4 @@
-//! Indexes of workers by their executors and cached files.
+//! Indexes of workers by their executors, cached files and resources.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -6,6 +6,7 @@ use shared::ids::SessionId;
 
 use crate::candidates::decrement;
 use crate::event::Environment;
+use crate::resources::IdleByResources;
 use crate::status::Status;
 
 const FIRST: SessionId = SessionId::from_bytes([0; 16]);
@@ -38,6 +39,7 @@ impl IdleIndex {
 pub(crate) struct Affinity {
     pub(crate) idle_warm: IdleIndex,
     pub(crate) idle_with_files: IdleIndex,
+    pub(crate) idle_by_resources: IdleByResources,
     /// Workers that hold attempts for a costly environment and have no executor for it yet.
     pub(crate) starting: BTreeSet<(Environment, SessionId)>,
     /// The number of workers that load each environment, and that are warm for it.
@@ -77,6 +79,10 @@ impl Affinity {
     ) {
         if old == new {
             return;
+        }
+        if status.is_reported() {
+            self.idle_by_resources
+                .shift(status.limits().resources, id, old, new);
         }
         for (environment, _) in status.warm() {
             self.idle_warm.shift(*environment, id, old, new);

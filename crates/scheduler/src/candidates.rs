@@ -3,10 +3,12 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use shared::ids::WorkerId;
+use shared::job::FeatureSet;
 use shared::limits::MAX_SHARD_ATTEMPTS;
 
 use crate::config::MAX_REFUSERS;
 use crate::event::{BlockedReason, Network, VoterId};
+use crate::resources::Resources;
 
 /// Number of devices among which one will respond, whatever happens to the others.
 pub(crate) const PLENTY: usize = 5;
@@ -14,13 +16,16 @@ pub(crate) const PLENTY: usize = 5;
 /// The limits that a worker has reported.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct Limits {
-    pub(crate) memory_mb: u32,
+    pub(crate) resources: Resources,
     pub(crate) data_left: Option<u64>,
 }
 
 impl Limits {
     pub(crate) const NONE: Self = Self {
-        memory_mb: u32::MAX,
+        resources: Resources {
+            memory_mb: u32::MAX,
+            features: FeatureSet::NONE,
+        },
         data_left: None,
     };
 }
@@ -31,8 +36,8 @@ pub(crate) struct Active {
     workers: BTreeMap<WorkerId, (VoterId, Limits)>,
     /// How many there are in each network.
     networks: BTreeMap<Network, usize>,
-    /// How many there are with each amount of memory.
-    memories: BTreeMap<u32, usize>,
+    /// How many there are with the same resources.
+    groups: BTreeMap<Resources, usize>,
     /// How many have a data limit, and the bytes that they have left.
     limited: usize,
     data_left: u128,
@@ -45,7 +50,7 @@ impl Active {
         self.remove(&worker);
         self.workers.insert(worker, (voter, limits));
         *self.networks.entry(voter.network).or_default() += 1;
-        *self.memories.entry(limits.memory_mb).or_default() += 1;
+        *self.groups.entry(limits.resources).or_default() += 1;
         self.limited += usize::from(limits.data_left.is_some());
         self.data_left += u128::from(limits.data_left.unwrap_or(0));
     }
@@ -53,7 +58,7 @@ impl Active {
     pub(crate) fn remove(&mut self, worker: &WorkerId) {
         if let Some((voter, limits)) = self.workers.remove(worker) {
             decrement(&mut self.networks, voter.network);
-            decrement(&mut self.memories, limits.memory_mb);
+            decrement(&mut self.groups, limits.resources);
             self.limited -= usize::from(limits.data_left.is_some());
             self.data_left -= u128::from(limits.data_left.unwrap_or(0));
         }
@@ -74,16 +79,15 @@ impl Active {
         (devices > 0 && self.limited == self.len()).then_some((devices, bytes))
     }
 
-    fn short_of(&self, memory_mb: u32) -> usize {
-        self.memories
-            .range(..memory_mb)
-            .map(|(_, count)| count)
-            .sum()
+    fn count(&self, required: Resources) -> usize {
+        let groups = self.groups.range(required..);
+        let suitable = groups.filter(|(resources, _)| resources.cover(required));
+        suitable.map(|(_, count)| count).sum()
     }
 
-    fn has(&self, worker: &WorkerId, memory_mb: u32) -> bool {
+    fn has(&self, worker: &WorkerId, required: Resources) -> bool {
         let found = self.workers.get(worker);
-        found.is_some_and(|(_, limits)| limits.memory_mb >= memory_mb)
+        found.is_some_and(|(_, limits)| limits.resources.cover(required))
     }
 }
 
@@ -104,14 +108,14 @@ pub(crate) struct Exclusions {
     refusers: BTreeSet<WorkerId>,
     /// Other workers, whose data limit does not allow it. Each has a session, which bounds their number.
     lacking_data: BTreeSet<WorkerId>,
-    /// Workers with less memory are excluded too.
-    pub(crate) memory_mb: u32,
+    /// Workers without these are excluded too.
+    pub(crate) required: Resources,
 }
 
 impl Exclusions {
-    pub(crate) fn new(memory_mb: u32) -> Self {
+    pub(crate) fn new(required: Resources) -> Self {
         Self {
-            memory_mb,
+            required,
             ..Self::default()
         }
     }
@@ -140,7 +144,7 @@ impl Exclusions {
     }
 
     pub(crate) fn excludes(&self, worker: &WorkerId, limits: Limits) -> bool {
-        limits.memory_mb < self.memory_mb || self.names(worker)
+        !limits.resources.cover(self.required) || self.names(worker)
     }
 
     fn names(&self, worker: &WorkerId) -> bool {
@@ -172,7 +176,7 @@ impl<'a> Candidates<'a> {
     pub(crate) fn has_other(self, tried: &[WorkerId]) -> bool {
         let Self { active, exclusions } = self;
         let (refusers, lacking_data) = (&exclusions.refusers, &exclusions.lacking_data);
-        let fitting = active.len() - active.short_of(exclusions.memory_mb);
+        let fitting = active.count(exclusions.required);
         if fitting > refusers.len() + lacking_data.len() + tried.len() {
             return true;
         }
@@ -180,27 +184,38 @@ impl<'a> Candidates<'a> {
         let named = refusers.iter().chain(lacking_data).chain(tried);
         fitting
             > named
-                .filter(|it| active.has(it, exclusions.memory_mb))
+                .filter(|it| active.has(it, exclusions.required))
                 .count()
     }
 
     /// The reason why there are no candidates, if limits are part of it.
     pub(crate) fn unfit(self) -> Option<BlockedReason> {
         let Self { active, exclusions } = self;
-        let count = |workers: &BTreeSet<WorkerId>, memory_mb| {
-            workers
-                .iter()
-                .filter(|it| active.has(it, memory_mb))
-                .count()
+        let named = |workers: &BTreeSet<WorkerId>, required| {
+            workers.iter().filter(|it| active.has(it, required)).count()
         };
-        let devices = active.len() + active.out_of_data;
-        let refused = count(&exclusions.refusers, 0);
-        let data_limit = active.out_of_data + count(&exclusions.lacking_data, exclusions.memory_mb);
-        (devices > refused).then_some(BlockedReason::Unfit {
-            devices,
-            data_limit,
-            memory: devices - refused - data_limit,
-            refused,
+        // Those that do not refuse, and have so much. Each requirement below includes the one before.
+        let willing = |memory_mb, features| {
+            let required = Resources {
+                memory_mb,
+                features,
+            };
+            active.count(required) - named(&exclusions.refusers, required)
+        };
+        let Resources {
+            memory_mb,
+            features,
+        } = exclusions.required;
+        let all = willing(0, FeatureSet::NONE);
+        let with_gpu = willing(0, FeatureSet::new(features.has_gpu(), []));
+        let with_features = willing(0, features);
+        (all + active.out_of_data > 0).then(|| BlockedReason::Unfit {
+            devices: active.len() + active.out_of_data,
+            data_limit: active.out_of_data + named(&exclusions.lacking_data, exclusions.required),
+            gpu: all - with_gpu,
+            features: with_gpu - with_features,
+            memory: with_features - willing(memory_mb, features),
+            refused: active.len() - all,
         })
     }
 

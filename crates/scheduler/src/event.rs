@@ -5,11 +5,13 @@ use std::sync::Arc;
 use range_set_blaze::RangeSetBlaze;
 use shared::api::{Checked, Language};
 use shared::ids::{JobId, Nonce, SessionId, ShardIndex, WorkerId};
-use shared::job::{KnownResult, Policy, Redundancy};
+use shared::job::{FeatureSet, KnownResult, Policy, Redundancy};
 use shared::plan::Plan;
 use shared::reduce::{Reducer, ReducerState};
 use shared::time::Millis;
-use shared::wire::{AttemptRange, Disposed, Held, Refused, ResultBatch, ShardResult};
+use shared::wire::{AttemptRange, Disposed, Held, Refused, ResultBatch, ShardResult, ShardUpdate};
+
+use crate::resources::Resources;
 
 /// An input to the scheduler.
 #[derive(Debug, Clone)]
@@ -86,6 +88,11 @@ pub enum Event {
     Beat {
         session: SessionId,
         held: Vec<Held>,
+    },
+    /// Progress of a running attempt. Its output is not the scheduler's concern.
+    Update {
+        session: SessionId,
+        update: ShardUpdate,
     },
     Refused {
         session: SessionId,
@@ -165,6 +172,7 @@ pub struct WorkerStatus {
     pub uploading: Vec<JobId>,
     /// The most memory that one shard may need.
     pub memory_mb: u32,
+    pub features: FeatureSet,
     /// Bytes left of today's data limit; `None` without a limit.
     pub data_left: Option<u64>,
 }
@@ -253,6 +261,8 @@ pub struct JobOutline {
     pub start_ms: u64,
     /// Memory that a worker must have for one shard; 0 for no requirement.
     pub memory_mb: u32,
+    /// Features that a worker must have.
+    pub features: FeatureSet,
     /// Sequence number of the last committed delta; 0 for a new job.
     pub seq: u64,
     pub completed: RangeSetBlaze<u64>,
@@ -550,6 +560,10 @@ pub enum BlockedReason {
     Unfit {
         devices: usize,
         data_limit: usize,
+        /// Those that offer no GPU.
+        gpu: usize,
+        /// Those that lack a WebAssembly feature.
+        features: usize,
         memory: usize,
         refused: usize,
     },
@@ -585,6 +599,8 @@ pub struct RunningShard {
     pub run_ms: u64,
     /// It is a straggler, and a second worker runs a speculative copy.
     pub is_speculated: bool,
+    /// The progress that it has reported, up to [`FULL_PROGRESS`](shared::wire::FULL_PROGRESS).
+    pub progress: Option<u16>,
 }
 
 /// The client-visible state of a job: committed data only.
@@ -615,4 +631,8 @@ pub struct WorkerView {
     pub strikes: u32,
     /// Confirmed results of its device since it was last outvoted.
     pub confirmed: u32,
+    /// Its memory and features, once it has reported them.
+    pub resources: Option<Resources>,
+    /// It has used up its daily data limit.
+    pub is_out_of_data: bool,
 }

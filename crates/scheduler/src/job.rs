@@ -33,6 +33,7 @@ use crate::ledger::{Ledger, Pending, Uncommitted, Verdict};
 use crate::migrated::MigratedAttempts;
 use crate::pending_shards::{Holder, Issued, Lost, PendingShards};
 use crate::queue_position::QueuePosition;
+use crate::resources::Resources;
 use crate::rounds::Round;
 use crate::run_times::RunTimes;
 use crate::session::Session;
@@ -164,7 +165,10 @@ impl Job {
             queue_entry: QueuePosition::default(),
             free_round: Round::default(),
             idle_round: Round::default(),
-            exclusions: Exclusions::new(outline.memory_mb),
+            exclusions: Exclusions::new(Resources {
+                memory_mb: outline.memory_mb,
+                features: outline.features,
+            }),
             environment: outline.environment,
             files: outline.files,
             start: StartCost::estimated(outline.start_ms),
@@ -380,10 +384,19 @@ impl Job {
             .issue_suspect(worker, candidates, now, holder)
     }
 
-    /// Whether the worker refuses the job, or lacks the memory or data for it.
+    /// Whether the worker refuses the job, or lacks the resources or data for it.
     pub(crate) fn excludes(&self, session: &Session) -> bool {
         self.exclusions
             .excludes(&session.worker, session.status.limits())
+    }
+
+    /// Whether the shard's result is stored.
+    pub(crate) fn has_committed(&self, shard: u64) -> bool {
+        self.completed.contains(shard)
+    }
+
+    pub(crate) const fn needs_gpu(&self) -> bool {
+        self.exclusions.required.features.has_gpu()
     }
 
     /// Its environment, if starting an executor for it is costly.

@@ -25,6 +25,7 @@ mod nonces;
 mod outbox;
 mod pending_shards;
 mod queue_position;
+mod resources;
 mod retries;
 mod rounds;
 mod run_times;
@@ -45,5 +46,6 @@ pub use event::{
     Owner, Profile, QuotaExceeded, RemoteState, RunningShard, ShardResults, ShardVotes, Share,
     VoterId, WorkerStatus, WorkerView,
 };
-pub use scheduler::Scheduler;
+pub use resources::Resources;
+pub use scheduler::{CheckpointAccess, Scheduler};
 pub use trust::{Reputation, Strikes, TrustEvidence, TrustScope};

@@ -589,6 +589,20 @@ impl PendingShards {
         }
     }
 
+    /// Clears the losses of a held shard that has since stored a checkpoint.
+    pub(crate) fn forget_losses(&mut self, shard: u64) {
+        if let Some(entry) = self.tracked.get_mut(&shard) {
+            for worker in entry.forget_losses() {
+                self.blamed.remove(&(worker, shard));
+            }
+        }
+    }
+
+    /// The number of the shard's attempts that have failed.
+    pub(crate) fn failures(&self, shard: u64) -> usize {
+        self.tracked.get(&shard).map_or(0, Tracked::failures)
+    }
+
     fn blamed_for(&self, worker: &WorkerId) -> impl Iterator<Item = u64> {
         let all = (worker.clone(), 0)..=(worker.clone(), u64::MAX);
         self.blamed.range(all).map(|(_, shard)| *shard)

@@ -12,6 +12,7 @@ mod handover;
 #[cfg(test)]
 mod invariants;
 mod leases;
+mod long_shards;
 mod membership;
 mod queues;
 mod reports;
@@ -50,6 +51,8 @@ use crate::watched::Watched;
 use membership::SessionEnd;
 use queues::Queues;
 
+pub use long_shards::CheckpointAccess;
+
 /// A deadline missed by more than this means that the process was stalled, in milliseconds.
 const STALL_MS: u64 = 3_000;
 
@@ -76,8 +79,9 @@ pub struct Scheduler {
     /// Storage quota state. Affected jobs that store results wait.
     quota_exceeded: QuotaExceeded,
     queues: Queues,
-    /// Scan cursors for jobs with suspect shards, workers to clear, and workers to steal from.
+    /// Scan cursors for jobs with suspect shards or requirements, workers to clear, and workers to steal from.
     suspected_round: Round<JobId>,
+    demanding_round: Round<JobId>,
     clearing_round: Round<(u64, SessionId)>,
     loaded_round: Round<(u64, SessionId)>,
     /// Scan cursor for workers whose attempts wait for an executor to start.
@@ -113,6 +117,7 @@ impl Scheduler {
             quota_exceeded: QuotaExceeded::NOBODY,
             queues: Queues::default(),
             suspected_round: Round::default(),
+            demanding_round: Round::default(),
             clearing_round: Round::default(),
             loaded_round: Round::default(),
             starting_round: Round::default(),
@@ -221,6 +226,11 @@ impl Scheduler {
                 job: session.main_job(),
                 strikes: self.trust.strikes(session.voter.profile),
                 confirmed: self.trust.confirmed(session.voter.profile),
+                resources: session
+                    .status
+                    .is_reported()
+                    .then(|| session.status.limits().resources),
+                is_out_of_data: session.status.limits().data_left == Some(0),
             })
             .collect()
     }
@@ -334,6 +344,7 @@ impl Scheduler {
             Event::Credit { session, limit } => self.on_credit(session, limit),
             Event::Slots { session, slots } => self.on_slots(session, slots),
             Event::Beat { session, held } => self.on_beat(session, &held),
+            Event::Update { session, update } => self.on_update(session, &update),
             Event::Refused { session, refusals } => self.on_refused(session, &refusals),
             Event::Committed { job, seq } => self.on_committed(job, seq),
             Event::CommitFailed { job, seq } => self.on_commit_failed(job, seq),

@@ -41,6 +41,7 @@ pub(crate) struct Share {
     pub(crate) owner: Owner,
     /// The job's environment, if its start is costly.
     pub(crate) environment: Option<Environment>,
+    pub(crate) needs_gpu: bool,
     /// Attempts that the worker holds.
     pub(crate) held: u32,
     pub(crate) speed: Speed,
@@ -65,6 +66,16 @@ pub(crate) struct Run {
     pub(crate) slot: Slot,
     /// Lower bound on its run time so far, in milliseconds.
     pub(crate) run_ms: u64,
+}
+
+/// What a worker has reported of a running attempt.
+#[derive(Debug, Clone, Copy, Default)]
+pub(crate) struct Reported {
+    /// Its highest progress, and when that was reached.
+    pub(crate) progress: Option<(u16, Millis)>,
+    pub(crate) has_checkpoint: bool,
+    /// The number of its lines that have been passed on.
+    pub(crate) printed: u32,
 }
 
 /// A finished assignment batch.
@@ -144,6 +155,8 @@ pub(crate) struct Session {
     pub(crate) unproved: Unproved,
     pub(crate) latency: Latency,
     pub(crate) status: Status,
+    /// The last reports of its long attempts. Those that it no longer holds are dropped with the next update.
+    pub(crate) updates: BTreeMap<AttemptId, Reported>,
     /// The costly environment that it works in, and that one's start time in milliseconds.
     pub(crate) home: Option<Home>,
     pub(crate) home_start_ms: u64,
@@ -185,6 +198,7 @@ impl Session {
             unproved: Unproved::default(),
             latency: Latency::default(),
             status: Status::default(),
+            updates: BTreeMap::new(),
             home: None,
             home_start_ms: 0,
             stay: None,
@@ -237,6 +251,22 @@ impl Session {
     /// Whether it holds an attempt of the job.
     pub(crate) fn holds(&self, job: JobId) -> bool {
         self.shares.get(&job).is_some_and(|share| share.held > 0)
+    }
+
+    pub(crate) fn uses_gpu(&self) -> bool {
+        self.shares.values().any(|it| it.needs_gpu && it.held > 0)
+    }
+
+    /// The job and shard of an attempt that it holds.
+    pub(crate) fn held_shard(&self, attempt: AttemptId) -> Option<(JobId, u64)> {
+        let leaf = self.leaves.get(&attempt.nonce)?;
+        let slot = leaf.slot(attempt.index).filter(Slot::is_held)?;
+        Some((leaf.segment(attempt.index)?.0, slot.shard))
+    }
+
+    /// The progress of an attempt, and when it last rose.
+    pub(crate) fn progress(&self, attempt: AttemptId) -> Option<(u16, Millis)> {
+        self.updates.get(&attempt)?.progress
     }
 
     /// For each job whose attempts wait for a costly start: its environment, and their number.

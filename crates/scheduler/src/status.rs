@@ -5,6 +5,7 @@ use shared::time::Millis;
 
 use crate::candidates::Limits;
 use crate::event::{Environment, WorkerStatus};
+use crate::resources::Resources;
 
 /// Maximum entries kept of each list in a report, which bounds the cost of a lookup.
 const MAX_ENTRIES: usize = 64;
@@ -38,7 +39,10 @@ impl Status {
 
     pub(crate) fn limits(&self) -> Limits {
         self.report.as_ref().map_or(Limits::NONE, |report| Limits {
-            memory_mb: report.memory_mb,
+            resources: Resources {
+                memory_mb: report.memory_mb,
+                features: report.features,
+            },
             data_left: report.data_left,
         })
     }

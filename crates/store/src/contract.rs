@@ -5,6 +5,7 @@ pub(super) mod blob_index;
 pub(super) mod invites;
 pub(super) mod jobs;
 pub(super) mod keys;
+pub(super) mod long_shards;
 pub(super) mod reputation;
 pub(super) mod samples;
 pub(super) mod workers;
@@ -48,6 +49,9 @@ macro_rules! with_contract {
             keys:
                 a_key_has_its_name_alone_until_it_is_removed,
                 an_answer_is_stored_with_what_it_tells_of;
+            long_shards:
+                the_latest_checkpoint_of_a_shard_is_kept_while_its_job_runs,
+                a_log_keeps_its_newest_lines_with_their_numbers;
             blob_index:
                 what_an_unfinished_job_needs_stays_until_its_end,
                 what_nobody_needs_goes_the_longest_unused_first,

@@ -8,6 +8,7 @@ mod archive;
 mod blob_index;
 pub mod blobs;
 mod change;
+mod checkpoints;
 pub mod clock;
 mod clock_state;
 #[cfg(test)]
@@ -19,6 +20,7 @@ pub mod invite_state;
 mod invites;
 mod jobs;
 mod keys;
+mod logs;
 mod merged_deltas;
 pub mod migration;
 pub mod nodes;
@@ -44,6 +46,7 @@ pub use crate::blob_index::{
 pub use crate::error::StoreError;
 pub use admin_actions::{MAX_ADMIN_ACTIONS, Profile, SessionAction, StoredAdminActions};
 pub use archive::{JobRemoval, Reopening};
+pub use checkpoints::{CheckpointKey, ListedCheckpoint};
 pub use idempotency::{IdempotencyKey, IdempotencyRecord, StoredResponse};
 pub use invites::{InviteLink, InviteRecord, InviteToken, ListedInvite, NewInvite};
 pub use jobs::{
@@ -51,6 +54,7 @@ pub use jobs::{
     UnfinishedJob,
 };
 pub use keys::StoredKey;
+pub use logs::{MAX_JOB_LOG_LINES, NewLines};
 pub use ranges::between as shards_between;
 pub use records::state_bytes;
 pub use workers::{Admission, Entry, EntryInvite, IsHere, nobody};
@@ -59,10 +63,12 @@ use crate::blob_index::BlobIndex;
 use crate::error::StoreFuture;
 use admin_actions::AdminActionStore;
 use archive::ArchiveStore;
+use checkpoints::CheckpointStore;
 use idempotency::IdempotencyStore;
 use invites::InviteStore;
 use jobs::JobStore;
 use keys::KeyStore;
+use logs::LogStore;
 use nodes::NodeStore;
 use reputation::ReputationStore;
 use workers::WorkerStore;
@@ -77,6 +83,8 @@ pub trait Store:
     + AdminActionStore
     + ReputationStore
     + BlobIndex
+    + CheckpointStore
+    + LogStore
     + KeyStore
     + IdempotencyStore
     + NodeStore

@@ -81,6 +81,15 @@ impl ApiClient {
         Ok(self.0.ask(Method::POST, path, Some(body))?.body)
     }
 
+    /// Uploads a file, and returns its hash.
+    ///
+    /// # Errors
+    /// The server cannot be reached.
+    pub fn upload(&self, bytes: Vec<u8>) -> Result<Value> {
+        let response = self.0.ask(Method::POST, "/api/files", Some(bytes))?;
+        Ok(serde_json::from_slice::<Value>(&response.body)?["hash"].take())
+    }
+
     /// DELETE `path`, accepting any status.
     ///
     /// # Errors

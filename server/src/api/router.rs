@@ -12,7 +12,8 @@ use tower_http::catch_panic::CatchPanicLayer;
 
 use crate::api;
 use crate::api::{
-    contents, entry, health, links, metrics, prometheus, response_budget, result_files, throttle,
+    checkpoints, contents, entry, health, links, metrics, prometheus, response_budget,
+    result_files, throttle,
 };
 use crate::app::App;
 use crate::gateway;
@@ -57,6 +58,10 @@ pub(crate) fn router(app: App) -> Router {
         .route(
             &at("/api/content/results/{job}"),
             post(result_files::upload),
+        )
+        .route(
+            &at("/api/content/checkpoints/{job}/{shard}"),
+            get(checkpoints::download).put(checkpoints::upload),
         );
     for route in api::routes() {
         calls = calls.route(&at(route.path), route.handlers);

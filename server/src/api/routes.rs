@@ -199,6 +199,21 @@ fn jobs_and_results() -> Vec<Route> {
                 .refuses(400, "the job has no shards")
                 .refuses(404, UNKNOWN_JOB),
         ),
+        at("/api/jobs/{job}/logs").get(
+            jobs::logs,
+            Operation::read(
+                "Returns the lines that a job's shards have printed, also while they run",
+            )
+            .query("after", count(), "the last 'seq' received")
+            .query(
+                "follow",
+                flag(),
+                "keeps the response open until the job ends",
+            )
+            .gives_bytes(200, "application/x-ndjson")
+            .refuses(400, "a parameter is invalid")
+            .refuses(404, UNKNOWN_JOB),
+        ),
         at("/api/jobs/{job}/events").get(
             jobs::events,
             Operation::read("Lists a job's shard events")

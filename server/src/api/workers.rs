@@ -183,8 +183,13 @@ fn row(worker: LiveWorker) -> WorkerRow {
         score,
         &worker.device,
     );
+    let features = worker.resources.unwrap_or_default().features;
     WorkerRow {
         standing: worker.standing,
+        memory_mb: worker.resources.map(|it| it.memory_mb),
+        gpu: features.has_gpu(),
+        features: features.wasm().collect(),
+        data_limit_reached: worker.is_out_of_data,
         ..row
     }
 }

@@ -19,6 +19,7 @@ use store::nodes::{Node, NodeId};
 use tokio::sync::{Notify, Semaphore, mpsc};
 
 use crate::cluster::reputation_update::ReputationUpdate;
+use crate::dispatch::CheckpointRequest;
 use crate::limits::Failed;
 
 /// Timeout for a response: enough for one poll at each end.
@@ -48,6 +49,8 @@ pub(crate) enum RpcRequest {
     Content(SessionId, Digest32),
     /// `bool`: whether this session may upload result files of the job.
     MayUpload(SessionId, JobId),
+    /// `CheckpointGrant`, if the session holds the shard there.
+    Checkpoint(CheckpointRequest),
     /// `Vec<JobId>`: the call jobs that no client follows there.
     Unfollowed,
 }
@@ -65,6 +68,8 @@ pub(crate) enum Message {
     Failed(Vec<Failed>),
     /// Files or datasets were added or removed through the sender.
     Stored,
+    /// For each job, the sum of the fractions that its shards at the sender have reported.
+    Progress(Vec<(JobId, f64)>),
 }
 
 /// The other nodes.
@@ -142,6 +147,13 @@ impl NodeClient {
     pub(crate) async fn broadcast_failures(&self, failed: Vec<Failed>) {
         if !failed.is_empty() {
             self.tell_all(&Message::Failed(failed)).await;
+        }
+    }
+
+    /// Broadcasts the progress that this node's workers have reported.
+    pub(crate) async fn broadcast_progress(&self, jobs: Vec<(JobId, f64)>) {
+        if !jobs.is_empty() {
+            self.tell_all(&Message::Progress(jobs)).await;
         }
     }
 

@@ -12,6 +12,7 @@ use store::nodes::{ChangeFeed, SharedJobEnd};
 use tokio::sync::{mpsc, watch};
 
 use super::backlog::Backlog;
+use super::long_shards::PendingLogs;
 use super::ready::ReadyJob;
 use super::worker::{Join, Report};
 use crate::auth::admin_actions::Dismissed;
@@ -23,6 +24,7 @@ pub(super) struct Dispatcher {
     pub(super) shell: EffectRunner,
     pub(super) clock: Clock,
     pub(super) backlog: watch::Sender<Backlog>,
+    pub(super) logs: PendingLogs,
 }
 
 impl Dispatcher {
@@ -146,6 +148,18 @@ impl Dispatcher {
             Message::Holds(session, job, reply) => {
                 let _ = reply.send(self.scheduler.holds(session, job));
             }
+            Message::CheckpointAccess(request, reply) => {
+                let _ = reply.send(self.shell.checkpoint_access(request, &self.scheduler));
+            }
+            Message::RefreshLongShards(stored, reply) => {
+                let _ = reply.send(self.shell.refresh_long_shards(&stored, &self.scheduler));
+            }
+            Message::RemoteProgress(node, jobs) => self.shell.note_remote_progress(node, jobs),
+            Message::TakeLogs(reply) => {
+                let logs = self.logs.take();
+                self.shell.count_logs(&logs);
+                let _ = reply.send(logs);
+            }
             Message::DataLeft(reply) => {
                 let _ = reply.send(self.scheduler.data_left());
             }
@@ -189,6 +203,7 @@ impl Dispatcher {
                     if let Report::Slots(slots) = &report {
                         self.shell.note_slots(session, *slots);
                     }
+                    self.logs.add_report(&self.scheduler, session, &report);
                     self.step(report.into_event(session)).await;
                 }
             }
@@ -267,6 +282,7 @@ impl Dispatcher {
             view: self.scheduler.job(job)?,
             has_workers: self.shell.has_workers(),
             workers: self.shell.contributors(job),
+            done_shards: self.shell.done_shards(job),
         })
     }
 

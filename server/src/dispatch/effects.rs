@@ -1,6 +1,9 @@
 //! Execution of the scheduler's effects: assignments go to the signer, frames to connections, and deltas to the
 //! database.
 
+mod long_shards;
+
+use super::long_shards::CheckpointIndex;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
@@ -75,6 +78,7 @@ pub(super) struct EffectRunner {
     stats: Stats,
     event_log: EventLog,
     tallies: EndedShardStats,
+    checkpoints: CheckpointIndex,
     /// Workers connected to other nodes.
     workers_elsewhere: u64,
 }
@@ -92,6 +96,7 @@ impl EffectRunner {
             stats: Stats::open(ended, parts.retention),
             event_log: EventLog::new(parts.events),
             tallies: EndedShardStats::default(),
+            checkpoints: CheckpointIndex::default(),
             workers_elsewhere: 0,
             parts,
         }
@@ -501,10 +506,11 @@ impl EffectRunner {
         ) else {
             return;
         };
-        let Some(jobs) = self.jobs.leaf_jobs(jobs) else {
+        let Some(mut jobs) = self.jobs.leaf_jobs(jobs) else {
             tracing::error!("an assignment refers to an unknown job");
             return;
         };
+        self.mark_resumable(&mut jobs);
         let contents = self.inline_contents(session, &jobs);
         let items = self.jobs.slices(&jobs);
         let issued_at = self.parts.clock.signing();

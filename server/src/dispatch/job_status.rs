@@ -45,21 +45,29 @@ pub(crate) fn waiting_for(
     if let Some(BlockedReason::Unfit {
         devices,
         data_limit,
+        gpu,
+        features,
         memory,
         refused,
     }) = progress.blocked_reason
     {
-        return Some(unfit(devices, data_limit, memory, refused));
+        return Some(unfit(devices, [data_limit, gpu, features, memory, refused]));
     }
-    let loading = (progress.loading > 0 && !progress.is_paused).then(|| {
-        format!(
+    match loading(progress, has_workers) {
+        Some(count) => Some(format!(
             "{} to load the runtime, packages and files",
-            devices(progress.loading)
-        )
-    });
-    blocked_reason(progress, has_workers)
-        .map(str::to_owned)
-        .or(loading)
+            devices(count)
+        )),
+        None => blocked_reason(progress, has_workers).map(str::to_owned),
+    }
+}
+
+/// The number of devices that are loading a job, if that is all it waits for.
+pub(crate) fn loading(progress: &JobProgress, has_workers: bool) -> Option<usize> {
+    let is_blocked = progress.is_paused
+        || progress.blocked_reason.is_some()
+        || blocked_reason(progress, has_workers).is_some();
+    Some(progress.loading).filter(|count| *count > 0 && !is_blocked)
 }
 
 fn devices(count: usize) -> String {
@@ -67,17 +75,24 @@ fn devices(count: usize) -> String {
 }
 
 /// For example "a suitable device (3 devices: 2 have reached their daily data limit, 1 has too little memory)".
-fn unfit(all: usize, data_limit: usize, memory: usize, refused: usize) -> String {
+fn unfit(all: usize, counts: [usize; 5]) -> String {
+    let [data_limit, gpu, features, memory, refused] = counts;
     let causes = [
         (
             data_limit,
             "has reached its daily data limit",
             "have reached their daily data limit",
         ),
+        (gpu, "does not offer a GPU", "do not offer a GPU"),
+        (
+            features,
+            "lacks a required WebAssembly feature",
+            "lack a required WebAssembly feature",
+        ),
         (memory, "has too little memory", "have too little memory"),
         (refused, "refuses the job", "refuse the job"),
         (
-            all.saturating_sub(data_limit + memory + refused),
+            all.saturating_sub(counts.iter().sum()),
             "is paused or leaving",
             "are paused or leaving",
         ),

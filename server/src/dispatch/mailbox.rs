@@ -1,9 +1,15 @@
 //! Messages to the dispatcher, and its replies.
 
+use super::job_status;
+use super::long_shards::Refreshed;
+use serde::{Deserialize, Serialize};
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
+use store::nodes::NodeId;
+use store::{ListedCheckpoint, NewLines};
 
-use scheduler::{Command, JobView, Profile, Reputation};
+use scheduler::{CheckpointAccess, Command, JobView, Profile, Reputation};
 use shared::ids::{Digest32, JobId, SessionId, WorkerId};
 use shared::job::{Capacity, JobSpec, SharedText};
 use shared::time::Millis;
@@ -35,6 +41,10 @@ pub(super) enum Message {
     Content(Digest32, SessionId, oneshot::Sender<Option<SharedText>>),
     WorksOn(SessionId, Vec<JobId>, oneshot::Sender<bool>),
     Holds(SessionId, JobId, oneshot::Sender<bool>),
+    CheckpointAccess(CheckpointRequest, oneshot::Sender<Option<CheckpointAccess>>),
+    RefreshLongShards(Vec<ListedCheckpoint>, oneshot::Sender<Refreshed>),
+    RemoteProgress(NodeId, Vec<(JobId, f64)>),
+    TakeLogs(oneshot::Sender<BTreeMap<JobId, NewLines>>),
     DataLeft(oneshot::Sender<Option<(usize, u64)>>),
     Unfollowed(Duration, oneshot::Sender<Vec<JobId>>),
     SessionOf(WorkerId, oneshot::Sender<Option<SessionId>>),
@@ -86,6 +96,31 @@ pub(crate) struct LiveJob {
     pub has_workers: bool,
     /// Number of contributing workers; `None` if not counted.
     pub workers: Option<u64>,
+    /// Its completed shards plus the fractions of running ones, if any reports progress.
+    pub done_shards: Option<f64>,
+}
+
+impl LiveJob {
+    /// The finished part of the job, from 0 to 1, if a running shard reports progress.
+    pub(crate) fn progress(&self) -> Option<f64> {
+        let progress = &self.view.progress;
+        let done = self.done_shards?.max(progress.completed as f64);
+        Some((done / progress.total as f64).min(1.0))
+    }
+
+    /// The devices that are loading the job, if that is all it waits for.
+    pub(crate) fn loading(&self) -> Option<u64> {
+        job_status::loading(&self.view.progress, self.has_workers).map(|it| it as u64)
+    }
+}
+
+/// A worker's request to read or replace a checkpoint.
+#[derive(Debug, Clone, Copy, Serialize, Deserialize)]
+pub(crate) struct CheckpointRequest {
+    pub session: SessionId,
+    pub job: JobId,
+    pub shard: u64,
+    pub is_upload: bool,
 }
 
 /// Jobs that need further lookups.

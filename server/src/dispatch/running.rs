@@ -19,6 +19,7 @@ use tokio::sync::OwnedSemaphorePermit;
 
 use super::contents::Contents;
 use super::event_log::EventNumbers;
+use super::long_shards::ReportedProgress;
 use super::ready::ReadyJob;
 use super::watchers::{Watch, Watchers};
 use crate::dispatch::shard_stats::ShardStats;
@@ -50,6 +51,10 @@ pub(super) struct RunningJob {
     pub(super) events: Option<EventNumbers>,
     /// Shard statistics; `None` if it has no shards.
     pub(super) tally: Option<Box<ShardStats>>,
+    pub(super) progress: ReportedProgress,
+    /// The bytes for which it has been charged.
+    pub(super) checkpoint_bytes: u64,
+    pub(super) log_bytes: u64,
     watchers: Watchers,
     /// When it was last seen to have a watcher.
     followed_at: Instant,
@@ -90,6 +95,9 @@ impl RunningJobs {
             last_worker: None,
             events: EventNumbers::of(&job.outline),
             tally: tally.map(Box::new),
+            progress: ReportedProgress::default(),
+            checkpoint_bytes: 0,
+            log_bytes: 0,
             watchers: Watchers::default(),
             followed_at: Instant::now(),
             _room: job.room,
@@ -177,6 +185,18 @@ impl RunningJobs {
             (job.followed_at.elapsed() >= time).then_some(*id)
         });
         unfollowed.collect()
+    }
+
+    /// Updates the reported progress of each job. `refresh` returns whether it has changed.
+    pub(super) fn refresh_progress(
+        &mut self,
+        mut refresh: impl FnMut(JobId, &mut ReportedProgress) -> bool,
+    ) {
+        for (id, job) in &mut self.jobs {
+            if refresh(*id, &mut job.progress) {
+                job.watchers.changed();
+            }
+        }
     }
 
     /// Something changed that every job shows.

@@ -257,6 +257,8 @@ impl Sessions {
                     last_seen_ms: now.since(session.last_seen),
                     standing: self.standing(view, is_draining(view.session)),
                     device: Arc::clone(&session.device),
+                    resources: view.resources,
+                    is_out_of_data: view.is_out_of_data,
                 })
             })
             .collect();

@@ -17,6 +17,7 @@ use shared::ids::{JobId, WorkerId};
 use shared::plan::Plan;
 use shared::reduce::{Reducer, ReducerState};
 use shared::time::{Millis, UnixMillis};
+use shared::wire::FULL_PROGRESS;
 
 use cells::Cells;
 use errors::Errors;
@@ -231,6 +232,9 @@ fn run(running: RunningShard) -> ShardRun {
         worker_id: running.worker,
         run_ms: running.run_ms,
         doubled: running.is_speculated,
+        progress: running
+            .progress
+            .map(|it| f64::from(it) / f64::from(FULL_PROGRESS)),
     }
 }
 

@@ -2,11 +2,11 @@
 
 use std::sync::Arc;
 
-use scheduler::{Environment, Event, JobAssignment, Network, Profile, VoterId};
+use scheduler::{Environment, Event, JobAssignment, Network, Profile, Resources, VoterId};
 use shared::api::WorkerStanding;
 use shared::ids::{Digest32, Nonce, SessionId, WorkerId};
 use shared::wire::{
-    ByeReason, DeviceFacts, Held, Refused, ResultBatch, WorkerLimits, WorkerStatus,
+    ByeReason, DeviceFacts, Held, Refused, ResultBatch, ShardUpdate, WorkerLimits, WorkerStatus,
 };
 use store::invite_state::Closed;
 
@@ -28,6 +28,9 @@ pub(crate) struct LiveWorker {
     pub standing: WorkerStanding,
     /// Its device properties.
     pub device: Arc<DeviceFacts>,
+    /// Its memory and features, once it has reported them.
+    pub resources: Option<Resources>,
+    pub is_out_of_data: bool,
 }
 
 impl Dismissed {
@@ -124,6 +127,8 @@ pub(crate) enum Report {
     Arithmetic(u64),
     /// The state of its executors and limits.
     Status(Box<WorkerStatus>),
+    /// Progress and output of a running attempt.
+    Update(ShardUpdate),
 }
 
 impl Report {
@@ -139,6 +144,7 @@ impl Report {
             Self::Credit(limit) => Event::Credit { session, limit },
             Self::Beat(held) => Event::Beat { session, held },
             Self::Refused(refusals) => Event::Refused { session, refusals },
+            Self::Update(update) => Event::Update { session, update },
             Self::Leave => Event::WorkerLeft { session },
             Self::Slots(slots) => Event::Slots { session, slots },
             Self::Device(device) => Event::WorkerSuspended {
@@ -157,6 +163,7 @@ impl Report {
                     files: environments(status.files),
                     uploading: status.uploading,
                     memory_mb: status.memory_mb,
+                    features: status.features,
                     data_left: status.data_left,
                 });
                 Event::WorkerStatus { session, status }

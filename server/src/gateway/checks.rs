@@ -1,8 +1,8 @@
 //! Validation of worker messages: counts, ranges and magnitudes.
 
 use shared::limits::{
-    MAX_ATTEMPTS_PER_LEAF, MAX_ATTEMPTS_PER_MESSAGE, MAX_RANGES_PER_MESSAGE, MAX_SLOTS,
-    MAX_STATUS_ENTRIES, MAX_TICKETS_PER_FRAME,
+    MAX_ATTEMPTS_PER_LEAF, MAX_ATTEMPTS_PER_MESSAGE, MAX_LOG_LINE_CHARS, MAX_LOG_LINES,
+    MAX_RANGES_PER_MESSAGE, MAX_SLOTS, MAX_STATUS_ENTRIES, MAX_TICKETS_PER_FRAME,
 };
 use shared::wire::{AttemptRange, Hello, ResultBatch, ToServer};
 
@@ -51,6 +51,14 @@ pub(super) fn message(
             ];
             let is_short = lists.iter().all(|length| *length <= MAX_STATUS_ENTRIES);
             is_short.then_some(()).ok_or(Violation)
+        }
+        ToServer::Update(update) => {
+            for line in &mut update.lines {
+                shared::ellipsis::truncate(line, MAX_LOG_LINE_CHARS);
+            }
+            (update.lines.len() <= MAX_LOG_LINES)
+                .then_some(())
+                .ok_or(Violation)
         }
         ToServer::Tickets(_)
         | ToServer::Sync { .. }

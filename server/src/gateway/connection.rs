@@ -129,6 +129,7 @@ impl Connection {
             | ToServer::Slots { .. }
             | ToServer::Device(_)
             | ToServer::Arithmetic(_)
+            | ToServer::Update(_)
             | ToServer::Status(_) => return Err(Violation.into()),
         };
         checks::hello(&hello)?;
@@ -283,6 +284,10 @@ impl Connection {
             ToServer::Device(device) => Report::Device(device::tidy(*device).into()),
             ToServer::Arithmetic(class) => Report::Arithmetic(class),
             ToServer::Status(status) => Report::Status(status),
+            ToServer::Update(update) => {
+                bytes += update.lines.len() * size_of::<String>();
+                Report::Update(update)
+            }
         };
         self.report(me.claims.session, report, bytes).await
     }

@@ -5,7 +5,7 @@ use std::time::Duration;
 use serde_json::value::RawValue;
 use store::nodes::{MessageCursor, NodeId};
 
-use crate::api::{contents, jobs, metrics, result_files, workers};
+use crate::api::{checkpoints, contents, jobs, metrics, result_files, workers};
 use crate::app::App;
 use crate::cluster::rpc::{Message, RpcRequest, written};
 use crate::http::problem::ApiError;
@@ -48,6 +48,7 @@ async fn read(app: App, from: NodeId, message: Message) {
         Message::Answer(number, answer) => app.node_client.deliver(number, answer),
         Message::ReputationUpdate(learnt) => app.dispatch.learn(learnt.into()).await,
         Message::Failed(failed) => app.limits.count_failed(&failed),
+        Message::Progress(jobs) => app.dispatch.note_progress(from, jobs).await,
         Message::Stored => app.node_client.note_stored(),
         // Once for a socket whose end was not noticed, and once for the session.
         Message::Arrived(session) => {
@@ -74,6 +75,7 @@ async fn answer(app: &App, question: RpcRequest) -> Result<Box<RawValue>, ApiErr
         RpcRequest::MayUpload(session, job) => {
             written(&result_files::may_upload(app, session, job).await?)
         }
+        RpcRequest::Checkpoint(request) => written(&checkpoints::grant_here(app, request).await?),
         RpcRequest::Unfollowed => {
             written(&app.dispatch.unfollowed(app.jobs.calls_abandoned).await?)
         }

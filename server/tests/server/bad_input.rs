@@ -181,7 +181,7 @@ fn paths(route: &Route) -> Vec<Case> {
         // Signs that chats and people put behind a code are passed over.
         "/j/{invite}" => &[400, 404, 405, 302],
         // The credential is looked at first.
-        "/api/content/{hash}" | "/api/content/results/{job}" => &[400, 404, 405, 401],
+        name if name.starts_with("/api/content/") => &[400, 404, 405, 401],
         _ => &[400, 404, 405],
     };
     let mut cases: Vec<_> = tricks

@@ -23,6 +23,7 @@ mod idempotency;
 mod jobs;
 mod keys;
 mod limits;
+mod long_shards;
 mod metrics;
 mod migrations;
 mod operator;

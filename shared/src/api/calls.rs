@@ -23,7 +23,7 @@ pub struct CallsRequest {
 }
 
 /// The state of a followed job.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub struct CallsProgress {
     /// Items that are finished or with a device.
     pub started: u64,
@@ -32,4 +32,10 @@ pub struct CallsProgress {
     /// The reason why it makes no progress.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub waiting: Option<String>,
+    /// Devices that are loading the job, while none runs it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub loading: Option<u64>,
+    /// As in [`JobState`](super::JobState).
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub progress: Option<f64>,
 }

@@ -150,6 +150,12 @@ pub struct JobState {
     /// The reason why the job is blocked.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub waiting: Option<String>,
+    /// Devices that are loading the job, while none runs it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub loading: Option<u64>,
+    /// The finished part of the job, from 0 to 1, with the progress of running shards. Only while one reports progress.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub progress: Option<f64>,
     /// Result verification statistics.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub checks: Option<Box<Checked>>,
@@ -457,6 +463,8 @@ mod tests {
             error: None,
             partial: None,
             waiting: None,
+            loading: None,
+            progress: None,
             checks: None,
             key: None,
             created_at: None,

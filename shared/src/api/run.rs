@@ -8,6 +8,7 @@ use super::ReducerView;
 use super::command::CommandFields;
 use super::submit::Args;
 use crate::plan::RandomMode;
+use crate::spec::features::Feature;
 use crate::spec::language::Language;
 use crate::spec::policy::{OnShardError, Priority};
 
@@ -57,14 +58,32 @@ pub struct PackageView {
 }
 
 /// A job's requirements of a device.
-#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(rename_all = "camelCase")]
 pub struct Requires {
     /// Memory for one shard, in MB. By default it is estimated from packages and files.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub memory_mb: Option<u32>,
+    /// WebGPU, on devices whose volunteers have switched it on. For JavaScript only.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub gpu: bool,
+    /// WebAssembly features.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub features: Vec<Feature>,
 }
+
+super::choice::names!(
+    Feature,
+    "simd, relaxed-simd, exceptions, tail-calls, gc, memory64, multi-memory",
+    Simd = "simd",
+    RelaxedSimd = "relaxed-simd",
+    Exceptions = "exceptions",
+    TailCalls = "tail-calls",
+    Gc = "gc",
+    Memory64 = "memory64",
+    MultiMemory = "multi-memory"
+);
 
 /// The body of `POST /api/jobs/run`. One of `code` and `program` is required.
 #[derive(Debug, Clone, Default, Serialize)]

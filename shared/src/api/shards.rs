@@ -29,7 +29,7 @@ pub struct JobShards {
 }
 
 /// A shard that a worker runs.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(rename_all = "camelCase")]
 pub struct ShardRun {
@@ -43,6 +43,9 @@ pub struct ShardRun {
     pub run_ms: u64,
     /// It is a straggler, and was also assigned to a second worker.
     pub doubled: bool,
+    /// The progress that it has reported, from 0 to 1.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub progress: Option<f64>,
 }
 
 /// Statistics of a job's shards since the server started.

@@ -4,6 +4,7 @@ use serde::{Deserialize, Serialize};
 
 use super::{IsoTime, JsNumber};
 use crate::ids::{JobId, WorkerId};
+use crate::spec::features::Feature;
 use crate::wire::DeviceFacts;
 
 /// `GET /api/workers`.
@@ -120,6 +121,18 @@ pub struct WorkerRow {
     pub device_memory_gb: Option<JsNumber>,
     /// `4g`, `3g`, …, if known.
     pub effective_type: Option<String>,
+    /// The most memory that a job may require of it, in MB.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub memory_mb: Option<u32>,
+    /// Its volunteer offers the GPU.
+    #[serde(default)]
+    pub gpu: bool,
+    /// Its WebAssembly features.
+    #[serde(default)]
+    pub features: Vec<Feature>,
+    /// It has used up its daily data limit.
+    #[serde(default)]
+    pub data_limit_reached: bool,
 }
 
 impl WorkerRow {
@@ -151,6 +164,10 @@ impl WorkerRow {
             hardware_concurrency: device.hardware_concurrency,
             device_memory_gb: device.device_memory_gb.map(JsNumber),
             effective_type: device.effective_type.clone(),
+            memory_mb: None,
+            gpu: false,
+            features: Vec::new(),
+            data_limit_reached: false,
         }
     }
 }

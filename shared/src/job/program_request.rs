@@ -10,12 +10,14 @@ use serde_json::Value;
 use super::command::{self, CommandError};
 use super::error::JobRequestError;
 use super::request::{self, Fields, JobLimits, given};
+use super::requires::{self, RequiresError};
 use crate::api::submit::RunJsRequest;
 use crate::api::{CommandFields, RedundancyName};
 use crate::ids::{DatasetId, Digest32};
 use crate::limits::MAX_SAFE_INTEGER;
 use crate::plan::{Plan, RandomMode, Sharding};
 use crate::reduce::Reducer;
+use crate::spec::features::FeatureSet;
 use crate::spec::language::Language;
 use crate::spec::policy::OnShardError;
 use crate::spec::program::{
@@ -176,10 +178,8 @@ pub enum ProgramRequestError {
     #[error("session must be 1 to {MAX_SESSION} characters of A-Z a-z 0-9 . _ -")]
     Session,
     /// Invalid `requires`.
-    #[error(
-        "requires must be an object such as {{\"memoryMb\": 600}}, with a positive integer and no other field."
-    )]
-    Requires,
+    #[error(transparent)]
+    Requires(#[from] RequiresError),
     /// An unknown `onShardError`.
     #[error("onShardError must be 'record', 'fold', 'fail' or 'skip'.")]
     OnShardError,
@@ -222,6 +222,7 @@ pub struct ProgramRequest {
     known: Vec<KnownResult>,
     session: Option<String>,
     memory_mb: Option<u32>,
+    features: FeatureSet,
     inline_items: Option<InlineItems>,
     said: RunJsRequest<Reducer>,
 }
@@ -304,6 +305,7 @@ impl ProgramRequest {
         if redundancy.rule != CheckRule::None && said.random == Some(RandomMode::System) {
             return Err(ProgramRequestError::Unrepeatable);
         }
+        let (memory_mb, features) = requires::read(given(fields, "requires"), language)?;
         Ok(Self {
             source,
             files: read_files(fields)?,
@@ -315,7 +317,8 @@ impl ProgramRequest {
             known: read_known(fields, redundancy)?,
             redundancy,
             session: read_session(fields)?,
-            memory_mb: read_required_memory(fields)?,
+            memory_mb,
+            features,
             inline_items,
             said,
         })
@@ -392,6 +395,7 @@ impl ProgramRequest {
             known: self.known,
             session: self.session,
             memory_mb: self.memory_mb,
+            features: self.features,
             inline_items: self.inline_items,
         })
     }
@@ -477,23 +481,6 @@ fn read_session(fields: &Fields) -> Result<Option<String>, ProgramRequestError> 
             .ok_or(ProgramRequestError::Session)
     };
     given(fields, "session").map(read).transpose()
-}
-
-fn read_required_memory(fields: &Fields) -> Result<Option<u32>, ProgramRequestError> {
-    let Some(requires) = given(fields, "requires") else {
-        return Ok(None);
-    };
-    let requires = requires
-        .as_object()
-        .filter(|it| it.keys().all(|name| name == "memoryMb"));
-    let memory = given(requires.ok_or(ProgramRequestError::Requires)?, "memoryMb");
-    let read = |value: &Value| {
-        let megabytes = value.as_u64().and_then(|it| u32::try_from(it).ok());
-        megabytes
-            .filter(|it| *it > 0)
-            .ok_or(ProgramRequestError::Requires)
-    };
-    memory.map(read).transpose()
 }
 
 fn read_items(fields: &Fields) -> Result<Option<DatasetId>, ProgramRequestError> {

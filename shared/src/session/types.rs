@@ -4,8 +4,8 @@ use crate::envelope::TimeError;
 use crate::ids::{AttemptId, Digest32, JobId, WorkerId, WorkerSecret};
 use crate::time::Millis;
 use crate::wire::{
-    ByeReason, Credential, DeviceFacts, RefusalReason, SelfTest, ShardResult, WireError,
-    WorkerStatus,
+    ByeReason, Credential, DeviceFacts, RefusalReason, SelfTest, ShardResult, ShardUpdate,
+    WireError, WorkerStatus,
 };
 
 /// A session's source of random bytes. Must be unpredictable outside tests.
@@ -74,6 +74,8 @@ pub enum Input {
     RunOverLimit(Vec<AttemptId>),
     /// The state of the executors and limits has changed.
     Status(WorkerStatus),
+    /// News of a running attempt, which is dropped while there is no connection.
+    Update(ShardUpdate),
     /// The sandbox responded to a ping, so its attempts count as running.
     SandboxAlive,
     /// The number of slots has changed.

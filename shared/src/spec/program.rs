@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Serialize};
 
+use super::features::FeatureSet;
 use super::redundancy::{CheckRule, KnownResult, Redundancy};
 use super::text::SharedText;
 use crate::ids::{DatasetId, Digest32};
@@ -32,6 +33,8 @@ pub struct Program {
     pub session: Option<String>,
     /// The memory that a device must have for one shard, in MB.
     pub memory_mb: Option<u32>,
+    /// The features that a device must have.
+    pub features: FeatureSet,
     /// The items of a job from `POST /api/calls`, which has no dataset.
     pub inline_items: Option<InlineItems>,
 }
@@ -131,7 +134,8 @@ impl Program {
             .iter()
             .filter(|(name, _)| name.starts_with(WHEELS));
         let wheels: Vec<_> = wheels.map(|(_, file)| file.hash).collect();
-        let identity = (owner, session, self.language, runtime, wheels);
+        let has_gpu = self.features.has_gpu();
+        let identity = (owner, session, self.language, runtime, wheels, has_gpu);
         Some(Digest32::of(
             &postcard::to_stdvec(&identity).expect("it is serialisable"),
         ))

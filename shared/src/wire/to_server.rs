@@ -4,7 +4,8 @@ use serde::{Deserialize, Serialize};
 use serde_bytes::ByteBuf;
 
 use super::{AttemptRange, Held, ProtocolVersion};
-use crate::ids::{JobId, Nonce, WorkerId, WorkerSecret};
+use crate::ids::{AttemptId, JobId, Nonce, WorkerId, WorkerSecret};
+use crate::spec::features::FeatureSet;
 use crate::wire::SignedLeaf;
 
 /// A message from a worker.
@@ -50,6 +51,26 @@ pub enum ToServer {
     Arithmetic(u64),
     /// The state of its executors and limits. Sent after `Hello` and on every change.
     Status(Box<WorkerStatus>),
+    /// News of a running attempt, at most once a second.
+    Update(ShardUpdate),
+}
+
+/// The value of [`ShardUpdate::progress`] for a shard that is done.
+pub const FULL_PROGRESS: u16 = 10_000;
+
+/// The progress and output of a running attempt. It is not sent again if it gets lost.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ShardUpdate {
+    /// The attempt.
+    pub attempt: AttemptId,
+    /// Its last reported progress, up to [`FULL_PROGRESS`].
+    pub progress: Option<u16>,
+    /// The server has stored a new checkpoint of it since the last update.
+    pub has_checkpoint: bool,
+    /// The number of lines that it has printed so far.
+    pub printed: u32,
+    /// The last of these lines, since the previous update.
+    pub lines: Vec<String>,
 }
 
 /// The state of a worker's executors and limits. The numbers are from
@@ -66,6 +87,8 @@ pub struct WorkerStatus {
     pub uploading: Vec<JobId>,
     /// The most memory that one shard may require, in MB.
     pub memory_mb: u32,
+    /// Its WebAssembly features, and the GPU if the volunteer offers it.
+    pub features: FeatureSet,
     /// Bytes left of its daily data limit; `None` if it has none.
     pub data_left: Option<u64>,
 }

@@ -37,6 +37,7 @@ function writeLine(level, values, first) {
   const place = linesWritten % MAX_LINES;
   lineLengths[place] = copyMarked(text, lineCodes, place * MAX_LINE, MAX_LINE);
   linesWritten += 1;
+  postNewsWithin(outputBucket);
 }
 
 const writer = (level) => freeze(function () { writeLine(level, arguments, 0); });

@@ -21,6 +21,10 @@ async function startRuntime(shared, mayCache) {
     },
     itemFiles: () => itemFiles,
     bytesJson,
+    progress: reportProgress,
+    checkpoint: saveCheckpoint,
+    hasCheckpoint: () => resumedFrom !== null,
+    restored: restoredBytes,
     cached: (name) => caches[name]?.bytes(),
   };
   runtime = await awaitable(start(bytesIn(pack, begin), host));

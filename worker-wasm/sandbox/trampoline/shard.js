@@ -31,7 +31,9 @@ async function load(message, hasItems) {
     defineGlobal('item', undefined);
     defineGlobal('index', 0);
     defineGlobal('files', files);
+    defineGlobal('job', withRestored({ progress: reportProgress, checkpoint: checkpointValue }));
     installWeb(files);
+    if (job.needsGpu === true) installGpu();
   }
   // For the shell, which is not here.
   if (indexOf(job.code, '#!') === 0) job.code = '//' + sliceText(job.code, 2);
@@ -93,7 +95,7 @@ function call(given, table, row, item) {
   if (typeof given !== 'function') throw new NativeTypeError('the default export is no function');
   if (!job.isProgram) return given(argsOfJob(), freshConsole());
   const index = asLiteral(table[row + 1]);
-  return given(item, {
+  const context = {
     index,
     args: argsOfJob(),
     files,
@@ -105,7 +107,11 @@ function call(given, table, row, item) {
     attempt: asLiteral(table[row + 4]),
     totalShards: job.totalShards,
     totalUnits: job.totalUnits,
-  });
+    progress: reportProgress,
+    checkpoint: checkpointValue,
+    restored: undefined,
+  };
+  return given(item, resumedFrom === null ? context : withRestored(context));
 }
 
 // Runs the module, which has not run here. What it draws by itself is the same everywhere.

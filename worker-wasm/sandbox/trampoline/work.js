@@ -11,7 +11,7 @@ async function work() {
   isRunning = true;
   lastFlush = now();
   while (head !== null) {
-    const { load: newJob, count, table, items, files: named } = head.message;
+    const { load: newJob, count, table, items, files: named, checkpoint } = head.message;
     head = head.next;
     if (head === null) tail = null;
     if (newJob !== null) await awaitable(load(newJob, newJob.hasItems ?? items !== null));
@@ -30,6 +30,8 @@ async function work() {
       }
       const started = now();
       let result;
+      setLiveRow(table[row]);
+      resumeFrom(checkpoint ?? null);
       try {
         if (isForeign && foreign === null) await awaitable(loadForeign(items !== null, false));
         if (isForeign) result = runForeign(table, row, item);
@@ -43,6 +45,8 @@ async function work() {
       } catch (thrown) {
         result = failed(describe(thrown), stackOf(thrown));
       }
+      setLiveRow(-1);
+      resumeFrom(null);
       clearTimers();
       const ended = now();
       // What is thrown where nobody awaits it is told after this task.

@@ -7,13 +7,16 @@ mod control;
 mod executors;
 mod limits;
 mod link;
+mod long_shards;
 mod status;
 
 use std::cell::RefCell;
 use std::collections::BTreeMap;
 use std::rc::Rc;
 
+use js_sys::ArrayBuffer;
 use shared::ids::{AttemptId, JobId};
+use shared::job::FeatureSet;
 use shared::session::{Input, Session};
 use shared::time::{Millis, Reading};
 use shared::wire::{ByeReason, DeviceFacts, WorkerStatus};
@@ -21,7 +24,9 @@ use wasm_bindgen::prelude::*;
 use web_sys::MessageEvent;
 
 use super::event::{Emit, Event};
+use super::features;
 use super::governor::Governor;
+use super::gpu::Gpu;
 use super::heartbeat::{Beat, Heartbeat};
 use super::platform::{Platform, Timer};
 use super::pool::Pool;
@@ -32,6 +37,7 @@ use super::traffic::{Allowance, Traffic};
 use super::uploads::{Parts, Uploads};
 use crate::messages::{FromRuntime, JoinRequest, RuntimeStatus, SelfTestOutcome, to_js};
 use crate::runtime::contention::Contention;
+use long_shards::{LiveShard, Resuming};
 
 /// Time between two statuses for the page, in milliseconds.
 const STATUS_MS: u64 = 1_000;
@@ -85,6 +91,12 @@ struct Runtime {
     /// Buffers of the results that the pool is about to pass on.
     to_upload: BTreeMap<AttemptId, Parts>,
     uploads: Uploads,
+    live: Vec<LiveShard>,
+    resuming: Option<Resuming>,
+    /// The checkpoints of attempts whose executors are still loading.
+    restored: Vec<(AttemptId, ArrayBuffer)>,
+    features: FeatureSet,
+    gpu: Gpu,
     /// Recent jobs with large results, and recent file lists.
     heavy_jobs: Vec<JobId>,
     allowance: Rc<Allowance>,
@@ -129,6 +141,11 @@ impl Runtime {
             traffic: Traffic::default(),
             to_upload: BTreeMap::new(),
             uploads: Uploads::default(),
+            live: Vec::new(),
+            resuming: None,
+            restored: Vec::new(),
+            features: features::detect(),
+            gpu: Gpu::default(),
             heavy_jobs: Vec::new(),
             allowance: Rc::default(),
             binding_limit: None,
@@ -178,6 +195,8 @@ impl Runtime {
                     self.finished(now, vec![(attempt, result)]);
                 }
             }
+            Event::CheckpointSent { attempt, is_new } => self.checkpoint_sent(attempt, is_new),
+            Event::CheckpointFetched { attempt, data } => self.checkpoint_fetched(attempt, data),
             Event::Timer => self.tick(now),
         }
         self.run_commands(now);

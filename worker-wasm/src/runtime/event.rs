@@ -38,6 +38,16 @@ pub(super) enum Event {
         attempt: AttemptId,
         json: Result<String, String>,
     },
+    /// The end of a checkpoint's upload: whether it has changed what is stored; `None` if it failed.
+    CheckpointSent {
+        attempt: AttemptId,
+        is_new: Option<bool>,
+    },
+    /// The checkpoint from which an attempt starts, if there is one.
+    CheckpointFetched {
+        attempt: AttemptId,
+        data: Option<ArrayBuffer>,
+    },
     Timer,
 }
 

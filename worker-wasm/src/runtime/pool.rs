@@ -295,10 +295,25 @@ impl Pool {
         self.commands.extend(posts);
     }
 
-    /// The job of an executor, and the attempt of its pending row if that is still wanted.
-    pub(crate) fn attempt_of(&self, id: ExecutorId, row: u64) -> Option<(JobId, AttemptId)> {
+    /// The shard of an executor's pending row, if that is still wanted.
+    pub(crate) fn shard_of(&self, id: ExecutorId, row: u64) -> Option<(JobId, AttemptId, u64)> {
         let executor = self.executors.get(&id)?;
-        executor.job().zip(executor.attempt_of(row))
+        let (attempt, shard) = executor.shard_of(row)?;
+        Some((executor.job()?, attempt, shard))
+    }
+
+    /// Whether an executor is busy with a GPU job. A device has one GPU slot.
+    pub(crate) fn uses_gpu(&self) -> bool {
+        self.executors
+            .values()
+            .any(|it| it.is_busy() && it.has_gpu())
+    }
+
+    /// Terminates the executors that have the GPU, without blaming their shards.
+    pub(crate) fn stop_gpu_jobs(&mut self, now: Millis) {
+        while let Some((&id, _)) = self.executors.iter().find(|(_, it)| it.has_gpu()) {
+            self.terminate(now, id, None);
+        }
     }
 
     /// The program of an executor in which no other has been loaded, while it loads.
@@ -319,7 +334,11 @@ impl Pool {
                 }
             }
             Report::Memory(megabytes) => executor.set_measured_memory(megabytes),
-            Report::Cache(_) => {}
+            Report::Cache(_)
+            | Report::Progress { .. }
+            | Report::Output { .. }
+            | Report::Checkpoint { .. }
+            | Report::Gpu { .. } => {}
             Report::Outcomes(outcomes) => {
                 let (job, was_busy) = (executor.job(), executor.is_busy());
                 let reported = executor.take_outcomes(now, outcomes);

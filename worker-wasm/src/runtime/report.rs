@@ -3,7 +3,7 @@
 //! It checks format and bounds. `pool` checks that a reported row is pending.
 
 use shared::limits::{MAX_ERROR_CHARS, MAX_LOG_LINE_CHARS, MAX_LOG_LINES, MAX_RESULT_DEPTH};
-use shared::wire::{ErrorText, ResultDetails, ResultStatus, ShardResult};
+use shared::wire::{ErrorText, FULL_PROGRESS, ResultDetails, ResultStatus, ShardResult};
 
 const READY: &str = "ready";
 /// Sentences about truncation in one result at most.
@@ -27,6 +27,18 @@ pub(crate) enum Report {
     Memory(u32),
     /// The buffer before this message is to be cached for the job's file of this name.
     Cache(String),
+    /// The progress of a running row, up to `FULL_PROGRESS`.
+    Progress { row: u64, progress: u16 },
+    /// The number of lines that a running row has printed, and the last of them.
+    Output {
+        row: u64,
+        printed: u32,
+        lines: Vec<String>,
+    },
+    /// The buffer before this message is a checkpoint of a running row.
+    Checkpoint { row: u64 },
+    /// Whether work that it has submitted to the GPU is outstanding.
+    Gpu { is_busy: bool },
 }
 
 /// The way in which the buffers of a result reach the server.
@@ -76,6 +88,12 @@ pub(crate) fn parse(text: &str, max_value_bytes: usize) -> Result<Report, Malfor
             return megabytes.parse().map(Report::Memory).or(Err(Malformed));
         }
         Some(("cache", name)) => return Ok(Report::Cache(name.into())),
+        Some(("gpu", state)) => {
+            return Ok(Report::Gpu {
+                is_busy: state != "0",
+            });
+        }
+        Some(("live", fields)) => return parse_live(fields).ok_or(Malformed),
         Some(_) | None => {}
     }
     let report = match text.strip_prefix(READY) {
@@ -87,6 +105,29 @@ pub(crate) fn parse(text: &str, max_value_bytes: usize) -> Result<Report, Malfor
             .map(Report::Outcomes),
     };
     report.ok_or(Malformed)
+}
+
+/// A row, a letter and a number, then any lines (`sandbox/trampoline/live.js`).
+fn parse_live(fields: &str) -> Option<Report> {
+    let mut fields = fields.split('\t');
+    let row = fields.next()?.parse().ok()?;
+    let (letter, number) = fields.next()?.split_at_checked(1)?;
+    let number: u32 = number.parse().ok()?;
+    let mut details = ResultDetails::default();
+    fields.try_for_each(|field| add_detail(&mut details, field))?;
+    Some(match letter {
+        "p" => Report::Progress {
+            row,
+            progress: number.min(FULL_PROGRESS.into()) as u16,
+        },
+        "o" => Report::Output {
+            row,
+            printed: number,
+            lines: details.logs,
+        },
+        "c" => Report::Checkpoint { row },
+        _ => return None,
+    })
 }
 
 fn parse_ready(fields: &str) -> Option<ReadyReport> {

@@ -221,6 +221,11 @@ impl Sandbox {
         Some(buffers.drain(..count).collect())
     }
 
+    /// The buffer that an executor has sent last. Earlier ones may belong to a result that is being produced.
+    pub(super) fn take_last_buffer(&mut self, id: ExecutorId) -> Option<ArrayBuffer> {
+        self.buffers.get_mut(&id)?.pop()
+    }
+
     /// Replaces what later executors get as derived from a file.
     pub(super) fn keep_derived(&mut self, hash: Digest32, derived: JsValue) {
         if let Some(file) = self.files.get_mut(&hash) {
@@ -228,13 +233,14 @@ impl Sandbox {
         }
     }
 
-    /// Sends rows to an executor, with their items, and before them what they share.
+    /// Sends rows to an executor, with their items, the checkpoint of a single row, and before them what they share.
     pub(super) fn post(
         &self,
         id: ExecutorId,
         load: Option<&JobPayload>,
         rows: &[f64],
         items: Option<&str>,
+        checkpoint: Option<ArrayBuffer>,
     ) {
         let Some(executor) = self.executors.get(&id) else {
             return;
@@ -247,6 +253,7 @@ impl Sandbox {
             ("count", ((rows.len() / COLUMNS) as u32).into()),
             ("table", Float64Array::from(rows).into()),
             ("items", items.map_or(JsValue::NULL, Into::into)),
+            ("checkpoint", checkpoint.map_or(JsValue::NULL, Into::into)),
             ("files", self.files_of(items.unwrap_or_default())),
         ]);
         executor
@@ -311,6 +318,8 @@ impl Sandbox {
             ("budget", load.budget.into()),
             ("isProgram", load.is_program.into()),
             ("reportsReady", load.is_program.into()),
+            ("isLive", true.into()),
+            ("needsGpu", load.needs_gpu.into()),
             ("hasItems", load.has_items.into()),
             ("maxOutput", (load.max_output_bytes as f64).into()),
             ("fileList", list.into()),

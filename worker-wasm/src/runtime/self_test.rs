@@ -202,6 +202,7 @@ fn check_work() -> (Rc<JobPayload>, Vec<f64>) {
         files: None,
         session: None,
         memory_mb: 0,
+        needs_gpu: false,
         max_output_bytes: 0,
         has_items: false,
     };

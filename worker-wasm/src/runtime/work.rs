@@ -41,6 +41,7 @@ pub(crate) struct JobPayload {
     /// The most that a result may upload, in bytes.
     pub(crate) max_output_bytes: u64,
     pub(crate) has_items: bool,
+    pub(crate) needs_gpu: bool,
 }
 
 impl JobPayload {
@@ -202,6 +203,7 @@ impl Work {
                 memory_mb: data.map_or(SCRIPT_MEMORY_MB, |data| data.memory_mb),
                 max_output_bytes: data.map_or(0, |data| data.max_output_bytes),
                 has_items: run.items().is_some(),
+                needs_gpu: data.is_some_and(|data| data.needs_gpu),
             }),
         })
     }

@@ -172,6 +172,7 @@ impl Checks {
             | Event::WorkerSuspended { .. }
             | Event::NumericClassReported { .. }
             | Event::WorkerStatus { .. }
+            | Event::Update { .. }
             | Event::Beat { .. }
             | Event::Slots { .. }
             | Event::Committed { .. }

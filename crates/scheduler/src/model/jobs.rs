@@ -271,6 +271,7 @@ impl Spec {
             files: (self.salt & 8 == 0).then(|| self.environment()),
             start_ms: [0, 0, 200, 5_000][(self.salt >> 4) as usize % 4],
             memory_mb: [0, 600][(self.salt >> 6) as usize % 2],
+            features: Default::default(),
             seq: 0,
             completed: RangeSetBlaze::new(),
             failed_shards: 0,

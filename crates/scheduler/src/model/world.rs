@@ -4,9 +4,11 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use sha2::{Digest, Sha256};
 use shared::ids::{AttemptId, JobId, Nonce, SessionId};
+use shared::job::FeatureSet;
 use shared::limits::BEAT_INTERVAL_MS;
 use shared::time::Millis;
 use shared::wire::{RefusalReason, Refused, ResultBatch, ResultRow};
+use shared::wire::{ShardUpdate, Stage};
 
 use super::checks::Checks;
 use super::device::{Device, Inbound, Work};
@@ -380,9 +382,24 @@ impl World {
             .filter(|_| self.reports.percent(10))
             .collect();
         status.memory_mb = self.reports.pick(&[100, 4_096, 4_096]);
+        status.features = self.reports.pick(&[FeatureSet::NONE, FeatureSet::GPU]);
         status.data_left = Some(self.reports.below(3));
         self.report(index, status);
         let device = &mut self.devices[index];
+        let running = device
+            .held()
+            .into_iter()
+            .find(|it| it.stage == Stage::Running);
+        if let Some((session, held)) = device.session.filter(|_| device.is_joined).zip(running) {
+            let update = ShardUpdate {
+                attempt: held.range.attempts().next().unwrap(),
+                progress: Some(self.reports.below(20_000) as u16),
+                has_checkpoint: self.reports.percent(50),
+                printed: 0,
+                lines: Vec::new(),
+            };
+            device.outbox.push_back(Event::Update { session, update });
+        }
         if let Some(session) = device
             .session
             .filter(|_| device.is_joined && self.reports.percent(20))
@@ -408,6 +425,7 @@ impl World {
             files: self.some_environments(),
             uploading: Vec::new(),
             memory_mb: 4_096,
+            features: Default::default(),
             data_left: None,
         })
     }

@@ -228,6 +228,16 @@ impl Tracked {
         self.losses = self.losses.saturating_sub(1);
     }
 
+    /// Returns the workers whose loss it was blamed for.
+    pub(super) fn forget_losses(&mut self) -> impl Iterator<Item = WorkerId> {
+        self.losses = 0;
+        self.lost_on.drain(..).map(|(worker, _)| worker)
+    }
+
+    pub(super) const fn failures(&self) -> usize {
+        self.failed.len()
+    }
+
     fn note_tried(&mut self, worker: &WorkerId) {
         for line in [&mut self.tried, &mut self.ever_tried] {
             if let Err(place) = line.binary_search(worker) {

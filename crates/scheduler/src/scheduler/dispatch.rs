@@ -39,7 +39,30 @@ impl Scheduler {
 
     pub(super) fn serve_idle(&mut self) {
         self.serve_warm();
+        self.serve_suitable();
         self.serve(|queues| &queues.idle, self.config.looks);
+    }
+
+    /// Offers jobs with requirements to the idle workers that meet them, however far back in the queue those are.
+    fn serve_suitable(&mut self) {
+        if self.queues.demanding.is_empty() {
+            return;
+        }
+        let looks = self.config.looks;
+        let jobs = looks.div_ceil(WANTING_PART);
+        for id in self.demanding_round.look(&self.queues.demanding, jobs) {
+            let required = self.jobs[&id].exclusions.required;
+            loop {
+                let suitable = self.queues.affinity.idle_by_resources.covering(required);
+                let mut is_taken = false;
+                for worker in suitable.take(looks).collect::<Vec<_>>() {
+                    is_taken |= self.jobs[&id].has_work() && self.serve_session(worker);
+                }
+                if !is_taken {
+                    break;
+                }
+            }
+        }
     }
 
     fn serve_wanting(&mut self) {
@@ -110,6 +133,7 @@ impl Scheduler {
                 share.capacity = capacity;
                 let job = &self.jobs[&assignment.job];
                 share.owner = job.owner;
+                share.needs_gpu = job.needs_gpu();
                 share.environment = job.costly_environment();
             }
         }
@@ -162,6 +186,7 @@ impl Scheduler {
         }
         self.queues.place_job(job, true);
         filling.add(job_id, capacity, &issued, self.now);
+        filling.uses_gpu |= job.needs_gpu();
         self.note_handed_out(id, job_id);
         true
     }

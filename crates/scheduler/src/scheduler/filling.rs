@@ -20,6 +20,7 @@ pub(super) struct Filling {
     pub(super) leaf: AssignmentBatch,
     pub(super) jobs: Vec<JobAssignment>,
     pub(super) capacities: Vec<u32>,
+    pub(super) uses_gpu: bool,
     /// In millionths of the worker's capacity.
     fill: u64,
 }
@@ -30,6 +31,7 @@ impl Filling {
             leaf,
             jobs: Vec::new(),
             capacities: Vec::new(),
+            uses_gpu: false,
             fill,
         }
     }
@@ -58,9 +60,9 @@ impl Filling {
 }
 
 /// Attempts of the job that the worker should hold if it were its only job; at least 1. A device on probation
-/// gets only one in a cross-checked job.
+/// gets only one in a cross-checked job, and a device has one GPU slot.
 pub(super) fn capacity(session: &Session, job: &Job, trust: &Trust) -> u32 {
-    if job.is_checked() && trust.is_on_probation(session.voter.profile) {
+    if job.needs_gpu() || (job.is_checked() && trust.is_on_probation(session.voter.profile)) {
         return 1;
     }
     match job.kind {
@@ -98,7 +100,7 @@ pub(super) fn wanted(
     all_slots: u64,
 ) -> u32 {
     let share = session.shares.get(&job.id);
-    if job.excludes(session) {
+    if job.excludes(session) || (job.needs_gpu() && (filling.uses_gpu || session.uses_gpu())) {
         return 0;
     }
     let added = filling.leaf.len();

@@ -238,7 +238,7 @@ impl Scheduler {
 
     /// The same from a worker that was lost, with blame for the shard that it ran.
     pub(super) fn take_from_lost(&mut self, holder: Holder, was_running: bool) {
-        if !was_running {
+        if !was_running || self.has_checkpoint(holder) {
             return self.take_back(holder);
         }
         if let Some((job, shard)) = self.release(holder, SlotState::Taken)

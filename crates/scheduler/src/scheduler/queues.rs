@@ -8,6 +8,7 @@ use crate::affinity::Affinity;
 use crate::candidates::Active;
 use crate::fair_queue::{FairQueue, move_place};
 use crate::job::Job;
+use crate::resources::Resources;
 use crate::session::{QueuePositions, Session};
 use crate::usage::Usage;
 
@@ -30,6 +31,8 @@ pub(crate) struct Queues {
     pub(super) away: BTreeSet<(u64, SessionId)>,
     /// Jobs with shards that may only be handed out alone.
     pub(super) suspected: BTreeSet<JobId>,
+    /// Jobs with work that only some workers can run.
+    pub(super) demanding: BTreeSet<JobId>,
     /// Jobs of which this node may claim more shards.
     pub(super) claimable: BTreeSet<JobId>,
     /// The session that gets nothing until it is free for such a shard.
@@ -57,6 +60,7 @@ impl Queues {
 
     pub(super) fn remove_job(&mut self, job: &Job) {
         self.suspected.remove(&job.id);
+        self.demanding.remove(&job.id);
         self.claimable.remove(&job.id);
         self.jobs.remove(job);
         self.usage.remove_job(job.home());
@@ -89,6 +93,12 @@ impl Queues {
             self.suspected.insert(job.id);
         } else {
             self.suspected.remove(&job.id);
+        }
+        if job.exclusions.required != Resources::default() {
+            match job.has_work() {
+                true => self.demanding.insert(job.id),
+                false => self.demanding.remove(&job.id),
+            };
         }
         if job.wants_shards(self.slots) {
             self.claimable.insert(job.id);

@@ -5,6 +5,7 @@ use shared::ids::{JobId, SessionId};
 use super::Scheduler;
 use crate::event::WorkerStatus;
 use crate::job::Job;
+use crate::resources::Resources;
 use crate::session::{Run, Session};
 
 /// Maximum time that loading and uploading may add to an attempt, in milliseconds.
@@ -45,8 +46,8 @@ impl Scheduler {
             }
         }
         let new = session.status.limits();
-        if new.memory_mb < old.memory_mb {
-            self.take_back_oversized(id, new.memory_mb);
+        if !new.resources.cover(old.resources) {
+            self.take_back_unsuitable(id, new.resources);
         }
         let has_more_data = new.data_left.unwrap_or(u64::MAX) > old.data_left.unwrap_or(u64::MAX);
         // Counted as a refusal, so that alternating refusals and reports end in a backoff.
@@ -75,16 +76,16 @@ impl Scheduler {
         is_lifted
     }
 
-    /// Revokes unstarted attempts that need more memory than the worker has, such as those that were assigned
+    /// Revokes unstarted attempts that need more than the worker has, such as those that were assigned
     /// before its first report.
-    fn take_back_oversized(&mut self, id: SessionId, memory_mb: u32) {
+    fn take_back_unsuitable(&mut self, id: SessionId, resources: Resources) {
         for holder in self.held_by(id) {
-            let is_oversized = self.find(holder).is_some_and(|(job, slot)| {
+            let is_unsuitable = self.find(holder).is_some_and(|(job, slot)| {
                 let job = self.jobs.get(&job);
                 slot.running_since().is_none()
-                    && job.is_some_and(|job| job.exclusions.memory_mb > memory_mb)
+                    && job.is_some_and(|job| !resources.cover(job.exclusions.required))
             });
-            if is_oversized {
+            if is_unsuitable {
                 self.take_back(holder);
                 self.revoke(holder);
             }

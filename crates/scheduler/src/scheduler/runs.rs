@@ -28,6 +28,7 @@ impl Scheduler {
                     attempt: known.pending_shards.attempt_number(run.slot.shard),
                     worker: session.worker.clone(),
                     run_ms: run.run_ms,
+                    progress: session.progress(run.attempt).map(|(it, _)| it),
                     is_speculated: known.pending_shards.copies_of(run.slot.shard) > 0,
                 })
             })

@@ -72,9 +72,11 @@ impl Scheduler {
         let Some(job) = self.jobs.get(&id) else {
             return;
         };
-        let overdue = job
-            .straggler_ms()
-            .map(|ms| job.pending_shards.overdue_copies(ms, self.now));
+        let overdue = job.straggler_ms().map(|ms| {
+            let mut copies = job.pending_shards.overdue_copies(ms, self.now);
+            copies.retain(|it| !self.is_advancing(*it, ms));
+            copies
+        });
         for holder in overdue.unwrap_or_default() {
             self.take_from_late(holder);
         }
@@ -102,7 +104,9 @@ impl Scheduler {
         let mut found: Vec<Straggler> = members
             .flat_map(|(member, session)| self.running_of(id, member, session))
             .filter(|it| {
-                it.run_ms > limit_ms && job.pending_shards.may_double(it.shard, it.is_tracked)
+                it.run_ms > limit_ms
+                    && !self.is_advancing(it.holder, limit_ms)
+                    && job.pending_shards.may_double(it.shard, it.is_tracked)
             })
             .collect();
         found.sort_by_key(|it| (job.pending_shards.copies_of(it.shard), Reverse(it.run_ms)));

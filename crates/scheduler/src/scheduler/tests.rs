@@ -31,7 +31,9 @@ mod happy_path;
 mod hostile;
 mod late_results;
 mod limits;
+mod long_shards;
 mod policy;
+mod requirements;
 mod restart;
 mod sharing;
 mod speculation;
@@ -144,6 +146,7 @@ impl Bench {
             files: Vec::new(),
             uploading: Vec::new(),
             memory_mb: 4_096,
+            features: Default::default(),
             data_left: None,
         });
         change(&mut status);
@@ -448,6 +451,7 @@ fn sharded(name: u8, shards: u64) -> JobOutline {
         files: None,
         start_ms: 0,
         memory_mb: 0,
+        features: Default::default(),
         is_paused: false,
         high_water: SchedulerConfig::default().first_high_water(shards),
         reclaim: false,

@@ -130,6 +130,7 @@ impl Device {
             files: Vec::new(),
             uploading: Vec::new(),
             memory_mb: 4_096,
+            features: Default::default(),
             data_left: None,
         }
     }

@@ -3,6 +3,7 @@
 mod classroom;
 mod device;
 mod simulation;
+mod visits;
 
 use simulation::{DeviceSpec, JobSpec, Outcome, Scenario, simulate};
 
@@ -144,4 +145,10 @@ fn a_classroom_finishes_close_to_the_ideal_time() {
             "{lesson:?}"
         );
     }
+}
+
+#[test]
+fn checkpoints_make_short_visits_useful_for_long_shards() {
+    let [with, without] = [true, false].map(|it| visits::useful(it, 1));
+    assert!(with >= visits::GOAL && without < 0.5, "{with} {without}");
 }

@@ -323,7 +323,7 @@ fn job_id(index: usize) -> JobId {
     JobId::from_random([u8::try_from(index).expect("at most 256 jobs"); 16])
 }
 
-fn outline(index: usize, spec: &JobSpec) -> JobOutline {
+pub(crate) fn outline(index: usize, spec: &JobSpec) -> JobOutline {
     let reducer = Reducer::Sum(Sum::of(["n"]));
     JobOutline {
         job: job_id(index),
@@ -345,6 +345,7 @@ fn outline(index: usize, spec: &JobSpec) -> JobOutline {
         files: None,
         start_ms: us(spec.start) / 1000,
         memory_mb: 0,
+        features: Default::default(),
         seq: 0,
         completed: Default::default(),
         failed_shards: 0,
@@ -355,7 +356,7 @@ fn outline(index: usize, spec: &JobSpec) -> JobOutline {
     }
 }
 
-fn result(task: Task) -> ResultBatch {
+pub(crate) fn result(task: Task) -> ResultBatch {
     let result = ShardResult {
         status: ResultStatus::Returned,
         duration_us: task.run_us,

@@ -238,7 +238,9 @@ impl Server {
         }
         let event = match message {
             ToServer::Hello(_) => unreachable!("handled above"),
-            ToServer::Status(_) => unreachable!("these workers have no executors"),
+            ToServer::Status(_) | ToServer::Update(_) => {
+                unreachable!("these workers have no executors")
+            }
             ToServer::Sync { challenge } => {
                 self.challenges.insert(session, challenge);
                 return self.tell_time(now, session);

@@ -64,6 +64,7 @@ impl Store {
             files: None,
             start_ms: 0,
             memory_mb: 0,
+            features: Default::default(),
             reducer: matches!(row.plan, Plan::Sharded(_)).then(reducer),
             seq: row.seq,
             completed: row.completed.clone(),

@@ -14,7 +14,9 @@ use shared::plan::{Plan, Sharding};
 use shared::reduce::{Collect, Reducer, ReducerState};
 use shared::rng::ShardRandom;
 use shared::time::Millis;
-use shared::wire::{ResultBatch, ResultRow, ResultStatus, ShardResult};
+use shared::wire::{
+    AttemptRange, RefusalReason, Refused, ResultBatch, ResultRow, ResultStatus, ShardResult,
+};
 
 pub(crate) const SHARDS: u64 = 10_000;
 const DEVICES: u8 = 100;
@@ -33,6 +35,8 @@ pub(crate) enum Habit {
     Rarely,
     /// The same, and only the first who is asked: the others are honest, unless one of them has lied.
     Together,
+    /// Never in a result. They store a forged checkpoint of every tenth shard, and hand it back.
+    ForgesCheckpoints,
 }
 
 #[derive(Debug, Clone, Copy)]
@@ -74,6 +78,8 @@ struct Cluster {
     free_at: [Millis; DEVICES as usize],
     answers: [u64; DEVICES as usize],
     lied_of: BTreeSet<u64>,
+    /// The forged checkpoints, by shard and by the device that they belong to.
+    forged: BTreeSet<(u64, Option<Profile>)>,
     run: u64,
     wrong: u64,
     judged: Option<WrongResults>,
@@ -92,6 +98,7 @@ pub(crate) fn run(redundancy: Redundancy, habit: Habit, seed: u32) -> Outcome {
         free_at: [Millis(0); DEVICES as usize],
         answers: [0; DEVICES as usize],
         lied_of: BTreeSet::new(),
+        forged: BTreeSet::new(),
         run: 0,
         wrong: 0,
         judged: None,
@@ -125,13 +132,17 @@ pub(crate) fn run(redundancy: Redundancy, habit: Habit, seed: u32) -> Outcome {
     }
 }
 
+fn job_id() -> JobId {
+    JobId::from_random([1; 16])
+}
+
 fn job(redundancy: Redundancy) -> JobOutline {
     let reducer = Reducer::Collect(Collect {
         max_bytes: u64::MAX,
     });
     JobOutline {
-        job: JobId::from_random([1; 16]),
-        kind: JobKind::RunJs,
+        job: job_id(),
+        kind: JobKind::Program,
         language: Language::Javascript,
         plan: Plan::Sharded(Sharding::new(SHARDS, 1).expect("a plan")),
         reducer: Some(reducer),
@@ -149,6 +160,7 @@ fn job(redundancy: Redundancy) -> JobOutline {
         files: None,
         start_ms: 0,
         memory_mb: 0,
+        features: Default::default(),
         seq: 0,
         completed: RangeSetBlaze::new(),
         failed_shards: 0,
@@ -175,7 +187,26 @@ impl Cluster {
         } = finished;
         self.now = self.now.max(at);
         self.run += 1;
-        let value = self.answer(finished);
+        let session = SessionId::from_bytes([device; 16]);
+        let mut value = self.answer(finished);
+        if self.habit == Habit::ForgesCheckpoints
+            && let Some(access) =
+                self.scheduler
+                    .checkpoint_access(session, job_id(), finished.shard)
+        {
+            let checkpoint = (finished.shard, access.device);
+            if is_liar(device) && finished.shard % 10 == 0 {
+                self.forged.insert(checkpoint);
+                let refusals = vec![Refused {
+                    range: Some(AttemptRange::one(attempt)),
+                    reason: RefusalReason::Interrupted,
+                }];
+                return self.step(Event::Refused { session, refusals });
+            }
+            if access.may_resume && self.forged.contains(&checkpoint) {
+                value += SHARDS;
+            }
+        }
         let result = ShardResult {
             status: ResultStatus::Returned,
             duration_us: 1_000 * RUN_MS,
@@ -183,7 +214,7 @@ impl Cluster {
             details: None,
         };
         self.step(Event::Results {
-            session: SessionId::from_bytes([device; 16]),
+            session,
             batches: vec![ResultBatch {
                 nonce: attempt.nonce,
                 rows: vec![ResultRow {
@@ -208,6 +239,7 @@ impl Cluster {
         let lies = is_liar(device)
             && match self.habit {
                 Habit::Always => true,
+                Habit::ForgesCheckpoints => false,
                 Habit::OnceTrusted => *answers > 20,
                 Habit::Rarely => is_rare,
                 Habit::Together if number == 1 => is_rare,

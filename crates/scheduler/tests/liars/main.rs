@@ -75,3 +75,12 @@ fn liars_who_cover_for_each_other_need_a_majority() {
         );
     }
 }
+
+#[test]
+fn forged_checkpoints_reach_no_honest_device_of_a_checked_job() {
+    assert!(run(Redundancy::default(), Habit::ForgesCheckpoints, 1).wrong > 50);
+    for rule in [CheckRule::USUAL, CheckRule::Quorum(2)] {
+        let outcome = run(checked(rule), Habit::ForgesCheckpoints, 1);
+        assert_eq!((outcome.wrong, outcome.framed), (0, 0), "{rule:?}");
+    }
+}

@@ -1,6 +1,7 @@
 //! Eviction of unused blobs, after their retention time or when space is needed.
 
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use quota::Claim;
@@ -59,6 +60,9 @@ impl BlobStore {
             let (stored, free) = self.budget.space_for_results(&usage, self.folder.path());
             let space = (stored, free.unwrap_or_default());
             let keys = self.results.over_quota(usage, space, &claim);
+            self.results
+                .is_total_full
+                .store(free.is_none(), Ordering::Relaxed);
             let lack = match free {
                 Some(_) => QuotaExceeded::For(keys.iter().map(|key| Owner::named(key)).collect()),
                 None => QuotaExceeded::Total,

@@ -4,6 +4,7 @@
 //! counts them itself.
 
 use std::collections::{BTreeMap, HashMap};
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 
@@ -23,6 +24,7 @@ pub struct Results {
     counted: Mutex<Counted>,
     /// The keys that have had their share, as of the last look.
     full: Mutex<Vec<Arc<str>>>,
+    pub(super) is_total_full: AtomicBool,
 }
 
 #[derive(Debug, Default)]
@@ -107,6 +109,14 @@ impl Results {
         match self.full().iter().any(|it| **it == *key) {
             true => Err(Exhausted::Jobs),
             false => Ok(()),
+        }
+    }
+
+    /// Whether the last look found room for more of a key's data that is not worth waiting for, such as checkpoints.
+    pub fn check_room(&self, key: &str) -> Result<(), Exhausted> {
+        match self.is_total_full.load(Ordering::Relaxed) {
+            true => Err(Exhausted::Jobs),
+            false => self.check_share(key),
         }
     }
 

@@ -59,6 +59,7 @@ fn job_with(dataset: DatasetId, file: Digest32) -> NewJob {
     let program = Program {
         session: None,
         memory_mb: None,
+        features: Default::default(),
         inline_items: None,
         run: *run,
         language: Language::Javascript,

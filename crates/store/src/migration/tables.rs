@@ -31,7 +31,7 @@ const fn numbered(name: &'static str, columns: &'static [&'static str]) -> Table
 }
 
 /// Those that others refer to come first.
-const TABLES: [Table; 17] = [
+const TABLES: [Table; 19] = [
     table("own_times", &["id", "running_ms", "signing_ms"]),
     table(
         "workers",
@@ -94,6 +94,11 @@ const TABLES: [Table; 17] = [
     table("jobs", &["id", "created_ms", "owner", "spec"]),
     table("job_needs", &["job", "dataset", "file"]),
     table("result_files", &["job", "file"]),
+    table("checkpoints", &["job", "shard", "device", "owner", "data"]),
+    table(
+        "job_logs",
+        &["job", "after_seq", "last_seq", "owner", "data"],
+    ),
 ];
 
 /// Copies them; how many rows.
@@ -182,6 +187,9 @@ pub(super) fn to_file(session: &mut Session, file: &Transaction<'_>) -> Result<u
 fn without_removed(table: &str) -> &'static str {
     match table {
         "jobs" => "WHERE id NOT IN (SELECT job FROM job_states WHERE outcome = 5)",
+        "result_files" | "checkpoints" | "job_logs" => {
+            "WHERE job NOT IN (SELECT job FROM job_states WHERE outcome = 5)"
+        }
         _ => "",
     }
 }

@@ -57,6 +57,9 @@ pub(super) struct Program {
     session: Option<String>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     memory_mb: Option<u32>,
+    /// Bit 0 is the GPU, followed by the WebAssembly features in their order.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    features: Option<u16>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     inline_items: Option<String>,
 }
@@ -217,6 +220,7 @@ impl From<&job::Program> for Program {
             known: known.collect(),
             session: program.session.clone(),
             memory_mb: program.memory_mb,
+            features: Some(program.features.0).filter(|bits| *bits != 0),
             inline_items: program.inline_items.as_ref().map(|it| it.0.as_str().into()),
         }
     }
@@ -251,6 +255,7 @@ impl TryFrom<Program> for job::Program {
             known: known.collect(),
             session: program.session,
             memory_mb: program.memory_mb,
+            features: job::FeatureSet(program.features.unwrap_or(0)),
             inline_items: program.inline_items.map(|it| job::InlineItems(it.into())),
         })
     }

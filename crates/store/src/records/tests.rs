@@ -50,6 +50,7 @@ fn program() -> Program {
     Program {
         session: None,
         memory_mb: None,
+        features: Default::default(),
         inline_items: None,
         run: script(),
         language: Language::Python,

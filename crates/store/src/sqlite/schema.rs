@@ -264,6 +264,24 @@ const MIGRATIONS: &[&str] = &[
         PRIMARY KEY (job, file)
     ) STRICT, WITHOUT ROWID;
     CREATE INDEX results_of_files ON result_files (file);
+
+    CREATE TABLE checkpoints (
+        job    BLOB NOT NULL REFERENCES jobs (id) ON DELETE CASCADE,
+        shard  INTEGER NOT NULL,
+        device BLOB NOT NULL,               -- empty unless the job is cross-checked
+        owner  TEXT NOT NULL,
+        data   BLOB NOT NULL,
+        PRIMARY KEY (job, shard, device)
+    ) STRICT;
+
+    CREATE TABLE job_logs (
+        job       BLOB NOT NULL REFERENCES jobs (id) ON DELETE CASCADE,
+        after_seq INTEGER NOT NULL,         -- `last_seq` of the row before
+        last_seq  INTEGER NOT NULL,
+        owner     TEXT NOT NULL,
+        data      BLOB NOT NULL,            -- JSON: [[shard, line], ...], ending with line `last_seq`
+        PRIMARY KEY (job, after_seq)
+    ) STRICT;
     ",
 ];
 

@@ -313,6 +313,8 @@ impl Tab<'_> {
         leaf.jobs[0].task = Task::Program(ProgramTask {
             session: None,
             memory_mb: 20,
+            needs_gpu: false,
+            resumes: false,
             max_output_bytes: 0,
             script: task,
             language: if files.contains(RUNTIME_FILE) {
@@ -380,6 +382,7 @@ impl Tab<'_> {
                 | ToServer::Slots { .. }
                 | ToServer::Device(_)
                 | ToServer::Arithmetic(_)
+                | ToServer::Update(_)
                 | ToServer::Status(_) => {}
                 message @ (ToServer::Hello(_)
                 | ToServer::Tickets(_)

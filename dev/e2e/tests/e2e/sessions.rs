@@ -197,7 +197,7 @@ async fn a_job_says_which_limit_of_the_devices_it_waits_for() -> Result<()> {
         Ok::<_, anyhow::Error>(text(&api.post("/api/jobs/run", &body)?.body, "jobId")?.to_owned())
     };
 
-    let hungry = submit(json!({"code": "return 1", "requires": {"memoryMb": 1_000_000}}))?;
+    let hungry = submit(json!({"code": "return 1", "requires": {"memoryMb": 16_384}}))?;
     assert_eq!(
         waiting_reason(&api, &hungry, "memory").await?,
         "a suitable device (1 device: 1 has too little memory)"

@@ -74,9 +74,12 @@ fn of_program(program: &Program) -> RunRequest {
     RunRequest {
         language: Some(program.language),
         name: Some(program.name.clone()),
-        requires: program.memory_mb.map(|it| Requires {
-            memory_mb: Some(it),
-        }),
+        requires: Some(Requires {
+            memory_mb: program.memory_mb,
+            gpu: program.features.has_gpu(),
+            features: program.features.wasm().collect(),
+        })
+        .filter(|it| *it != Requires::default()),
         ..request
     }
 }

@@ -40,7 +40,7 @@ use table::{Table, parquet, xlsx};
 /// Longest pause between two database reads for a follower.
 const PACE: Duration = Duration::from_millis(100);
 /// An empty line comes so often, by which proxies and clients see that a silent connection is alive.
-const KEEP_ALIVE: Duration = Duration::from_secs(15);
+pub(super) const KEEP_ALIVE: Duration = Duration::from_secs(15);
 
 /// How results are written.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -119,7 +119,7 @@ impl Params {
     }
 }
 
-fn flag(query: &HashMap<String, String>, name: &str) -> Result<bool, ApiError> {
+pub(super) fn flag(query: &HashMap<String, String>, name: &str) -> Result<bool, ApiError> {
     match query.get(name).map(String::as_str) {
         None | Some("" | "0" | "false") => Ok(false),
         Some("1" | "true") => Ok(true),
@@ -131,7 +131,7 @@ fn refused(text: &str) -> ApiError {
     ApiError::BadRequest(text.into())
 }
 
-fn number<N: FromStr>(
+pub(super) fn number<N: FromStr>(
     query: &HashMap<String, String>,
     name: &str,
     usual: N,

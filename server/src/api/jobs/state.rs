@@ -38,6 +38,8 @@ pub(super) fn of_live(job: JobId, live: &LiveJob) -> JobState {
     state.status = status;
     state.partial = partial(&live.spec, &live.view.reducer_state, completed);
     state.checks = live.view.checked.clone();
+    state.loading = live.loading();
+    state.progress = live.progress();
     state.waiting = job_status::waiting_for(
         &live.view.progress,
         state.checks.as_deref(),
@@ -156,6 +158,8 @@ fn unfinished(
         error: None,
         partial: None,
         waiting: None,
+        loading: None,
+        progress: None,
         checks: None,
         key: None,
         created_at: None,

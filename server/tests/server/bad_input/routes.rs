@@ -74,6 +74,7 @@ pub(super) fn all(base: &str, known: &Known) -> Vec<Route> {
     let fill = |name: &str| {
         let path = name.replace("{job}", &known.job).replace("{hash}", &hash);
         let path = path.replace("{dataset}", &hash[..32]);
+        let path = path.replace("{shard}", "0");
         let path = path.replace("{*name}", "nothing.js");
         let link = if path.starts_with("/j/") {
             &known.code
@@ -170,6 +171,7 @@ pub(super) fn all(base: &str, known: &Known) -> Vec<Route> {
         get("/api/jobs/{job}/events", 200),
         get("/api/jobs/{job}/stream", 200),
         get("/api/jobs/{job}/shards", 200),
+        get("/api/jobs/{job}/logs", 200),
         get("/api/jobs/{job}/request", 200),
         with(&["POST"], get("/api/files", 200)),
         with(&["PUT", "DELETE"], get("/api/files/{hash}", 404)),
@@ -193,6 +195,7 @@ pub(super) fn all(base: &str, known: &Known) -> Vec<Route> {
         // The client key is no session token.
         get("/api/content/{hash}", 401),
         order("/api/content/results/{job}", 401),
+        with(&["PUT"], get("/api/content/checkpoints/{job}/{shard}", 401)),
         // Not a handshake.
         route("/ws/worker", "GET", Auth::Nobody, 400),
         route("/frames", "POST", Auth::Nobody, 400),

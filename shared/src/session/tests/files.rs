@@ -19,6 +19,8 @@ fn assign(tab: &mut Tab, items: &[String], files: &str) {
     leaf.jobs[0].task = Task::Program(ProgramTask {
         session: None,
         memory_mb: 20,
+        needs_gpu: false,
+        resumes: false,
         max_output_bytes: 0,
         script,
         language: Language::Javascript,

@@ -22,7 +22,13 @@ impl Runtime {
                 outcomes.iter_mut().try_for_each(|it| self.attach(id, it))
             }
             Report::Cache(name) => self.cache_derived(id, name),
-            Report::Ready(_) | Report::Pong { .. } | Report::Memory(_) => Some(()),
+            Report::Ready(_)
+            | Report::Pong { .. }
+            | Report::Memory(_)
+            | Report::Progress { .. }
+            | Report::Output { .. }
+            | Report::Checkpoint { .. }
+            | Report::Gpu { .. } => Some(()),
         }
     }
 
@@ -35,15 +41,15 @@ impl Runtime {
         if outcome.buffers.is_none() && !is_large {
             return Some(());
         }
-        let wanted = self.pool.attempt_of(id, outcome.id);
-        if let Some((job, _)) = wanted {
+        let wanted = self.pool.shard_of(id, outcome.id);
+        if let Some((job, ..)) = wanted {
             self.note_heavy(job);
         }
         let Some((count, delivery)) = outcome.buffers else {
             return Some(());
         };
         let buffers = self.sandbox.take_buffers(id, count)?;
-        let Some((job, attempt)) = wanted.filter(|_| outcome.result.has_returned()) else {
+        let Some((job, attempt, _)) = wanted.filter(|_| outcome.result.has_returned()) else {
             return Some(());
         };
         if delivery != Delivery::Frame {

@@ -10,6 +10,7 @@ use super::{Runtime, SECOND_MS};
 use crate::messages::{FromRuntime, ToRuntime};
 use crate::rules::Conditions;
 use crate::runtime::governor::{GovernorAction, InFlight, MINUTES_A_DAY};
+use crate::runtime::gpu;
 use crate::runtime::traffic::Traffic;
 use crate::slots::{executor_memory_mb, slots_of};
 
@@ -43,6 +44,12 @@ impl Runtime {
             ToRuntime::StopRunning => self.governor.stop(),
             ToRuntime::Finish => self.governor.finish(),
             ToRuntime::ShowJob(job) => self.show_job(job),
+            ToRuntime::Gpu(is_on) => {
+                self.gpu.is_on = is_on;
+                if !is_on {
+                    self.pool.stop_gpu_jobs(now.mono);
+                }
+            }
             ToRuntime::RefuseJob(job) => {
                 self.refuse_job(now, job, "by you");
                 self.pool.forget_job(job);
@@ -72,6 +79,11 @@ impl Runtime {
             return;
         }
         self.next_second = Some(now.mono.plus(SECOND_MS));
+        if let Some(id) = self.gpu.check(now.mono) {
+            self.pool.died(now.mono, id, gpu::OVERRUN);
+            self.pool.stop_gpu_jobs(now.mono);
+        }
+        self.send_live(now);
         self.govern(now);
     }
 

@@ -74,7 +74,10 @@ impl Runtime {
     ) {
         let most = self.max_result_bytes() as usize;
         match text.map(|text| report::parse(&text, most.max(4096))) {
-            Some(Ok(mut report)) => match self.claim_buffers(id, &mut report) {
+            Some(Ok(mut report)) => match self
+                .note_live(now.mono, id, &mut report)
+                .and_then(|()| self.claim_buffers(id, &mut report))
+            {
                 Some(()) => self.pool.reported(now.mono, id, report),
                 None => self
                     .pool
@@ -90,7 +93,7 @@ impl Runtime {
             Step::Wait => {}
             Step::Reframe => self.replace_frame(),
             Step::Spawn => self.sandbox.spawn(PROBE, true),
-            Step::Post { load, rows } => self.sandbox.post(PROBE, Some(&load), &rows, None),
+            Step::Post { load, rows } => self.sandbox.post(PROBE, Some(&load), &rows, None, None),
             Step::Done(outcome) => {
                 self.sandbox.kill(PROBE);
                 if matches!(outcome, SelfTestOutcome::Passed { .. }) {
@@ -105,7 +108,10 @@ impl Runtime {
     pub(super) fn execute(&mut self, now: Reading, command: Command) {
         match command {
             Command::Spawn(id) => self.sandbox.spawn(id, false),
-            Command::Kill(id) => self.sandbox.kill(id),
+            Command::Kill(id) => {
+                self.gpu.terminated(now.mono, id);
+                self.sandbox.kill(id);
+            }
             Command::Post {
                 executor,
                 load,
@@ -113,15 +119,20 @@ impl Runtime {
                 items,
             } => {
                 let (load, items) = (load.as_deref(), items.as_deref());
-                self.sandbox.post(executor, load, &rows, items);
+                let checkpoint = self.take_restored(executor, &rows);
+                self.sandbox.post(executor, load, &rows, items, checkpoint);
             }
             Command::RebuildFrame => self.replace_frame(),
             Command::Ping(id) => self.sandbox.ping_executor(id),
             Command::Finished(results) => {
+                self.forget_live(&|attempt| results.iter().any(|(it, _)| *it == attempt));
                 let complete = self.upload(now, results);
                 self.finished(now, complete);
             }
-            Command::Interrupted(attempts) => self.input(now, Input::Interrupted(attempts)),
+            Command::Interrupted(attempts) => {
+                self.forget_live(&|it| attempts.contains(&it));
+                self.input(now, Input::Interrupted(attempts));
+            }
             Command::RefuseJob(job) => {
                 self.refuse_job(now, job, "it broke the sandbox");
             }
@@ -142,10 +153,14 @@ impl Runtime {
 
     /// Starts attempts of the job whose turn it is, if there is room for it; whether it did.
     pub(super) fn start_next(&mut self, now: Reading) -> bool {
+        if let Some(work) = self.take_resumed() {
+            self.give(now, work);
+            return true;
+        }
         let Some(session) = &mut self.session else {
             return false;
         };
-        if self.uploads.is_full() {
+        if self.uploads.is_full() || self.resuming.is_some() {
             return false;
         }
         let queued = session.queued();
@@ -159,6 +174,8 @@ impl Runtime {
             let purpose = Purpose::new(job, task.session(), task.language(), tries);
             let room = self.pool.capacity_for(purpose, queued);
             room.filter(|_| self.pool.has_memory_for(purpose, task.memory_mb()))
+                .filter(|_| !(task.needs_gpu() && self.pool.uses_gpu()))
+                .map(|room| if task.resumes() { 1 } else { room })
         } else {
             Some(1)
         };
@@ -173,13 +190,24 @@ impl Runtime {
                 let attempts = work.shards.iter().map(|shard| shard.attempt);
                 self.input(now, Input::RunOverLimit(attempts.collect()));
             }
-            Some(work) => self.pool.give(now.mono, work),
+            Some(work) if task.resumes() => self.resume(work),
+            Some(work) => self.give(now, work),
             None => {
                 self.added += run.shards().len() as u64;
                 self.finished(now, computed(&run));
             }
         }
         true
+    }
+
+    /// Starts work, unless it needs a GPU that is not offered: the server may not know that yet, and is not trusted to.
+    fn give(&mut self, now: Reading, work: Work) {
+        if work.load.needs_gpu && !self.gpu.is_offered() {
+            let attempts = work.shards.iter().map(|shard| shard.attempt);
+            self.execute(now, Command::Interrupted(attempts.collect()));
+        } else {
+            self.pool.give(now.mono, work);
+        }
     }
 
     pub(super) fn max_result_bytes(&self) -> u32 {

@@ -89,6 +89,7 @@ impl Runtime {
             Action::ForgetFile(hash) => self.sandbox.forget_file(hash),
             Action::Stop(attempts) => {
                 self.uploads.cancel(&attempts);
+                self.forget_live(&|it| attempts.contains(&it));
                 self.pool.stop(now.mono, &attempts);
             }
             Action::Notice(notice) => self.noticed(notice),

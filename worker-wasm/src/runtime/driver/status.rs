@@ -42,6 +42,7 @@ impl Runtime {
             is_finishing: self.governor.is_finishing(),
             is_slowed: self.contention.is_throttling(),
             has_runaway_code: self.runaway_slots() > 0,
+            has_gpu_overrun: self.gpu.has_overrun,
             is_loading: self.pool.is_loading(now.mono) || !session.downloading().is_empty(),
             reached_limit_mb: self.reached_limit_mb(now),
             day: self.traffic.day,
@@ -52,7 +53,12 @@ impl Runtime {
 
     pub(super) fn jobs(&self, now: Millis) -> Vec<JobView> {
         let jobs = self.pool.current(now).into_iter();
-        jobs.map(|(job, shards)| JobView { job, shards }).collect()
+        jobs.map(|(job, shards)| JobView {
+            job,
+            shards,
+            progress: self.progress_of(job),
+        })
+        .collect()
     }
 
     pub(super) fn link_view(&self, link: LinkStatus, now: Millis) -> LinkView {

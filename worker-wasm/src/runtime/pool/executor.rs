@@ -278,6 +278,10 @@ impl Executor {
         !self.is_busy() && self.rows_sent > 0 && (self.has_failed || !has_session)
     }
 
+    pub(super) fn has_gpu(&self) -> bool {
+        self.payload().is_some_and(|it| it.needs_gpu)
+    }
+
     /// Whether WebAssembly may be what it is busy with.
     pub(super) fn may_be_in_wasm(&self) -> bool {
         self.is_busy() && self.payload().is_some_and(JobPayload::has_wasm)
@@ -431,11 +435,11 @@ impl Executor {
         Some(self.loading_since()?.plus(self.load_timeout_ms()))
     }
 
-    /// The attempt of a pending row that is still wanted.
-    pub(super) fn attempt_of(&self, row: u64) -> Option<AttemptId> {
+    /// The attempt and shard of a pending row that is still wanted.
+    pub(super) fn shard_of(&self, row: u64) -> Option<(AttemptId, u64)> {
         let mut rows = self.messages.iter().flat_map(|it| &it.rows);
         rows.find(|it| it.id == row && it.is_wanted)
-            .map(|it| it.attempt)
+            .map(|it| (it.attempt, it.shard))
     }
 
     fn queue_message(&mut self, shards: &[Shard]) -> Vec<f64> {

@@ -118,6 +118,7 @@ impl Tab {
                 memory_mb: 20,
                 max_output_bytes: 0,
                 has_items: false,
+                needs_gpu: false,
             }),
             timeout_ms,
             shards: shards.collect(),

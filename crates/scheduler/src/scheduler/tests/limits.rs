@@ -13,6 +13,8 @@ fn unfit(devices: usize, data_limit: usize, memory: usize, refused: usize) -> Bl
     BlockedReason::Unfit {
         devices,
         data_limit,
+        gpu: 0,
+        features: 0,
         memory,
         refused,
     }

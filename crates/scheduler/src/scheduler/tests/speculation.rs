@@ -1,7 +1,7 @@
 use super::*;
 
 /// Twenty shards of a tenth of a second, all done but the last one, which `alice` has; `bob` is idle.
-fn straggling() -> (Bench, SessionId, Vec<Given>, SessionId) {
+pub(super) fn straggling() -> (Bench, SessionId, Vec<Given>, SessionId) {
     straggling_with(Policy::default())
 }
 

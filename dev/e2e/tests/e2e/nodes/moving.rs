@@ -9,11 +9,13 @@ use serde_json::{Value, json};
 use shared::limits::RESUME_GRACE_MS;
 use testkit::native_worker::Kernel;
 use testkit::postgres::Postgres;
+use testkit::{Browser, BrowserKind, WorkerTab};
 use tokio::task::block_in_place;
 
 use super::{Nodes, counting, steady_kernel, until};
 use crate::cable::Cable;
 use crate::cluster::JOB_LIMIT;
+use crate::long_shards::{self, STEP_MS, STEPS, printed_steps, submit, value_of};
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 4)]
 async fn a_device_goes_on_with_what_it_holds_whether_its_server_lives_or_dies() -> Result<()> {
@@ -71,5 +73,35 @@ async fn devices_that_have_proved_themselves_at_one_server_are_known_at_another(
         list["count"] == 2 && (0..2).all(|place| list["workers"][place]["confirmed"] == 20)
     })
     .await?;
+    nodes.end().await
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 4)]
+async fn a_long_shard_is_seen_from_every_node_and_resumes_on_another() -> Result<()> {
+    let postgres = Postgres::start();
+    let mut nodes = Nodes::without_workers(&postgres)?;
+    let browser = Browser::launch(BrowserKind::Chromium).await?;
+    let tab = WorkerTab::join(&browser, &nodes.servers[0].api().invite_url()?).await?;
+    nodes.acquainted().await?;
+    let api = nodes.servers[2].api();
+    let undisturbed = value_of(&api, &submit(&api, "javascript", 0)?).await?;
+    let job = submit(&api, "javascript", STEP_MS)?;
+
+    until(&api, &format!("/api/jobs/{job}"), |it| {
+        it["progress"].as_f64() > Some(0.0)
+    })
+    .await?;
+    let stored = || postgres.sql(&nodes.url, "SELECT count(*) FROM cluster.checkpoints");
+    long_shards::until(|| Ok(stored()?.trim() == "1" && !printed_steps(&api, &job)?.is_empty()))
+        .await?;
+    nodes.servers[0].kill()?;
+    tab.close().await?;
+
+    let _tab = WorkerTab::join(&browser, &nodes.servers[1].api().invite_url()?).await?;
+    assert_eq!(value_of(&api, &job).await?, undisturbed);
+    long_shards::until(|| Ok(printed_steps(&api, &job)?.last() == Some(&STEPS))).await?;
+    let steps = printed_steps(&api, &job)?;
+    assert!(!steps[1..].contains(&1), "{steps:?}");
+    browser.close().await?;
     nodes.end().await
 }

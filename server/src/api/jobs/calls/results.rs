@@ -163,6 +163,8 @@ impl Follower {
             CallsProgress {
                 started: progress.total.saturating_sub(progress.waiting),
                 completed: progress.completed,
+                loading: live.loading(),
+                progress: live.progress(),
                 waiting: job_status::waiting_for(
                     progress,
                     live.view.checked.as_deref(),

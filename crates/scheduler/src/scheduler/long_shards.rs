@@ -1,0 +1,119 @@
+//! Progress and checkpoints of running shards, and the rules for resuming from a checkpoint.
+//!
+//! The checkpoints themselves are in the store.
+
+use std::collections::BTreeMap;
+
+use shared::ids::{AttemptId, JobId, SessionId};
+use shared::limits::MAX_SHARD_ATTEMPTS;
+use shared::wire::{AttemptRange, FULL_PROGRESS, Held, ShardUpdate, Stage};
+
+use super::Scheduler;
+use crate::event::{JobKind, Profile};
+use crate::pending_shards::Holder;
+
+/// A shard whose progress has risen this recently is never a straggler, in milliseconds.
+const PROGRESS_GRACE_MS: u64 = 60_000;
+
+/// A worker's rights to the checkpoint of a shard.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct CheckpointAccess {
+    /// The device whose checkpoint it writes and reads; `None` for the one that all devices share. In a cross-checked job
+    /// each device has its own, or one forged checkpoint would make honest devices agree on a wrong result.
+    pub device: Option<Profile>,
+    /// False for a shard's last permitted attempt, in case the checkpoint made the others fail.
+    pub may_resume: bool,
+}
+
+impl Scheduler {
+    pub(super) fn on_update(&mut self, id: SessionId, update: &ShardUpdate) {
+        let Some(session) = self.sessions.change(id) else {
+            return;
+        };
+        let Some((job, shard)) = session.held_shard(update.attempt) else {
+            return;
+        };
+        let mut known = std::mem::take(&mut session.updates);
+        known.retain(|attempt, _| session.held_shard(*attempt).is_some());
+        session.updates = known;
+        let reported = session.updates.entry(update.attempt).or_default();
+        reported.printed = reported.printed.max(update.printed);
+        let progress = update.progress.map(|it| it.min(FULL_PROGRESS));
+        if progress > reported.progress.map(|(old, _)| old) {
+            reported.progress = progress.map(|it| (it, self.now));
+        }
+        if update.has_checkpoint
+            && let Some(job) = self.jobs.change(job)
+        {
+            reported.has_checkpoint = true;
+            job.pending_shards.forget_losses(shard);
+        }
+        let (range, stage) = (AttemptRange::one(update.attempt), Stage::Running);
+        self.renew(id, &[Held { range, stage }]);
+    }
+
+    /// Whether an attempt's progress has risen within the time after which it would be a straggler.
+    pub(super) fn is_advancing(&self, holder: Holder, straggler_ms: u64) -> bool {
+        let session = self.sessions.get(&holder.session);
+        let progress = session.and_then(|it| it.progress(holder.attempt));
+        progress.is_some_and(|(_, at)| self.now.since(at) <= straggler_ms.max(PROGRESS_GRACE_MS))
+    }
+
+    /// Whether an attempt has stored a checkpoint. Its shard gets on, so it is not blamed if the worker is lost.
+    pub(super) fn has_checkpoint(&self, holder: Holder) -> bool {
+        let session = self.sessions.get(&holder.session);
+        let reported = session.and_then(|it| it.updates.get(&holder.attempt));
+        reported.is_some_and(|it| it.has_checkpoint)
+    }
+
+    /// The job and shard of a held attempt, and the number of its lines that earlier updates have passed on.
+    pub fn printed(&self, session: SessionId, attempt: AttemptId) -> Option<(JobId, u64, u32)> {
+        let session = self.sessions.get(&session)?;
+        let (job, shard) = session.held_shard(attempt)?;
+        let printed = session.updates.get(&attempt).map_or(0, |it| it.printed);
+        Some((job, shard, printed))
+    }
+
+    /// For each job with running shards that report progress, the sum of their fractions.
+    pub fn reported_progress(&self) -> BTreeMap<JobId, f64> {
+        let mut shards: BTreeMap<(JobId, u64), u16> = BTreeMap::new();
+        for session in self.sessions.values() {
+            for (attempt, reported) in &session.updates {
+                if let Some((shard, (progress, _))) =
+                    session.held_shard(*attempt).zip(reported.progress)
+                {
+                    let best = shards.entry(shard).or_default();
+                    *best = progress.max(*best);
+                }
+            }
+        }
+        let mut jobs = BTreeMap::new();
+        for ((job, _), progress) in shards {
+            *jobs.entry(job).or_default() += f64::from(progress) / f64::from(FULL_PROGRESS);
+        }
+        jobs
+    }
+
+    /// `None` unless the session holds an attempt of this shard of a program.
+    pub fn checkpoint_access(
+        &self,
+        id: SessionId,
+        job: JobId,
+        shard: u64,
+    ) -> Option<CheckpointAccess> {
+        let (session, known) = (self.sessions.get(&id)?, self.jobs.get(&job)?);
+        let mut held = self.held_by(id).into_iter();
+        let is_held = held.any(|it| session.held_shard(it.attempt) == Some((job, shard)));
+        (is_held && known.kind == JobKind::Program).then(|| CheckpointAccess {
+            device: known.is_checked().then_some(session.voter.profile),
+            may_resume: known.pending_shards.failures(shard) + 1 < MAX_SHARD_ATTEMPTS,
+        })
+    }
+
+    /// Whether this node has completed the shard of a running job.
+    pub fn is_complete(&self, job: JobId, shard: u64) -> bool {
+        self.jobs
+            .get(&job)
+            .is_some_and(|it| it.has_committed(shard))
+    }
+}

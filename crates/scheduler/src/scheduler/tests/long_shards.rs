@@ -1,0 +1,97 @@
+//! Progress and checkpoints of running shards.
+
+use shared::job::{CheckRule, Redundancy};
+use shared::wire::ShardUpdate;
+
+use super::speculation::straggling;
+use super::suspects::vanish;
+use super::*;
+
+fn update(
+    bench: &mut Bench,
+    session: SessionId,
+    given: Given,
+    progress: u16,
+    has_checkpoint: bool,
+) {
+    let update = ShardUpdate {
+        attempt: attempt(given.nonce, given.index),
+        progress: Some(progress),
+        has_checkpoint,
+        printed: 0,
+        lines: Vec::new(),
+    };
+    bench.step(Event::Update { session, update });
+}
+
+fn program(bench: &mut Bench, rule: CheckRule) -> JobId {
+    bench.submit_with(1, 1, |it| {
+        it.kind = JobKind::Program;
+        it.redundancy = Redundancy { rule, digits: 0 };
+    })
+}
+
+#[test]
+fn a_shard_is_no_straggler_while_its_progress_rises() {
+    let (mut bench, alice, held, bob) = straggling();
+    for progress in 1..=20 {
+        update(&mut bench, alice, held[0], progress, false);
+        bench.wait(15_000);
+    }
+    assert_eq!(bench.given_ever(bob), []);
+    assert_eq!(
+        Vec::from_iter(bench.scheduler.reported_progress().into_values()),
+        [0.002]
+    );
+    for _ in 0..4 {
+        update(&mut bench, alice, held[0], 20, false);
+        bench.wait(15_000);
+    }
+    assert_eq!(shards(&bench.given_ever(bob)), [19]);
+}
+
+#[test]
+fn a_shard_that_stores_checkpoints_outlives_any_number_of_devices() {
+    let mut bench = Bench::new();
+    let job = program(&mut bench, CheckRule::None);
+    for name in 1..=30 {
+        let session = bench.join(name, 1);
+        let given = bench.given(session);
+        assert_eq!(shards(&given), [0], "device {name}");
+        // Two of three are lost before their first checkpoint.
+        update(&mut bench, session, given[0], 1, name % 3 == 0);
+        vanish(&mut bench, session);
+        assert!(bench.deltas().iter().all(|it| it.end.is_none()));
+    }
+    assert!(bench.scheduler.job(job).is_some());
+}
+
+#[test]
+fn only_holders_reach_a_checkpoint_and_the_last_attempt_starts_afresh() {
+    let mut bench = Bench::new();
+    let (alice, bob) = (bench.join(1, 1), bench.join(2, 1));
+    let job = program(&mut bench, CheckRule::None);
+    let mut resumes = Vec::new();
+    for _ in 0..3 {
+        let (holder, other) = if bench.scheduler.holds(alice, job) {
+            (alice, bob)
+        } else {
+            (bob, alice)
+        };
+        assert_eq!(bench.scheduler.checkpoint_access(other, job, 0), None);
+        assert_eq!(bench.scheduler.checkpoint_access(holder, job, 1), None);
+        let access = bench.scheduler.checkpoint_access(holder, job, 0).unwrap();
+        resumes.push((access.device, access.may_resume));
+        bench.answer(holder, &bench.held(holder), ResultStatus::Threw);
+    }
+    assert_eq!(resumes, [(None, true), (None, true), (None, false)]);
+}
+
+#[test]
+fn each_device_has_its_own_checkpoint_in_a_checked_job() {
+    let mut bench = Bench::new();
+    let alice = bench.join(1, 1);
+    let job = program(&mut bench, CheckRule::Quorum(2));
+    let access = bench.scheduler.checkpoint_access(alice, job, 0).unwrap();
+    assert_eq!(access.device, Some(voter(1).profile));
+}

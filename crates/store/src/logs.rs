@@ -1,0 +1,29 @@
+//! The lines that a job's shards have printed.
+
+use std::collections::{BTreeMap, VecDeque};
+
+use shared::api::LogLine;
+use shared::ids::JobId;
+
+use crate::error::StoreFuture;
+
+/// The newest lines of a job that are kept.
+pub const MAX_JOB_LOG_LINES: usize = 5_000;
+
+/// Storage of job logs.
+pub trait LogStore {
+    /// Appends to the logs of those jobs that exist, and removes their oldest lines.
+    fn append_logs(&self, logs: BTreeMap<JobId, NewLines>) -> StoreFuture<()>;
+
+    /// A job's lines after number `after`, in order.
+    fn logs(&self, job: JobId, after: u64) -> StoreFuture<Vec<LogLine>>;
+}
+
+/// Lines to append to a log.
+#[derive(Debug, Clone, Default)]
+pub struct NewLines {
+    /// Lines that were dropped. Their numbers are skipped.
+    pub dropped: u64,
+    /// Each with its shard.
+    pub lines: VecDeque<(u64, String)>,
+}

@@ -1,0 +1,151 @@
+//! Tests of checkpoints, reported progress and job logs.
+
+use std::time::Duration;
+
+use serde_json::{Value, json};
+use shared::ids::AttemptId;
+use shared::limits::MAX_CHECKPOINT_BYTES;
+use shared::wire::{ResultDetails, ShardResult, ShardUpdate, ToServer};
+
+use crate::support::{Answer, Assigned, TestServer, Worker, returned};
+
+const SETTINGS: &[(&str, &str)] = &[("RECLAIM_SEC", "0")];
+
+async fn start(job: Value) -> (TestServer, Worker, String, Assigned) {
+    let server = TestServer::with(SETTINGS).await;
+    let mut worker = server.worker().await;
+    let id = server.client.submit("/api/jobs/run", &job).await;
+    let assigned = worker.assigned().await;
+    (server, worker, id, assigned)
+}
+
+/// Uploads a checkpoint of shard 0, or downloads it if `data` is empty.
+async fn checkpoint(server: &TestServer, worker: &Worker, job: &str, data: &[u8]) -> Answer {
+    let path = format!("/api/content/checkpoints/{job}/0");
+    let headers = [
+        ("x-worker-token", &*worker.welcome().token),
+        ("expect", "100-continue"),
+    ];
+    let method = if data.is_empty() { "GET" } else { "PUT" };
+    server
+        .client
+        .without_key()
+        .send(method, &path, &headers, data.to_vec())
+        .await
+}
+
+async fn eventually(holds: impl AsyncFn() -> bool) {
+    let wait = async {
+        while !holds().await {
+            tokio::time::sleep(Duration::from_millis(50)).await;
+        }
+    };
+    tokio::time::timeout(Duration::from_secs(60), wait)
+        .await
+        .unwrap();
+}
+
+fn lines(texts: &[&str]) -> Vec<String> {
+    texts.iter().map(|it| (*it).to_owned()).collect()
+}
+
+#[tokio::test]
+async fn a_checkpoint_outlives_the_server_and_goes_with_its_shard() {
+    let (server, worker, id, assigned) =
+        start(json!({"code": "return 1", "units": 2, "unitsPerShard": 1})).await;
+    assert!(!assigned.leaf.jobs[0].task.resumes());
+    assert_eq!(checkpoint(&server, &worker, &id, b"").await.status, 204);
+    assert_eq!(checkpoint(&server, &worker, &id, b"half").await.status, 201);
+    let stranger = server.worker().await;
+    for data in [&b""[..], b"forged"] {
+        assert_eq!(checkpoint(&server, &stranger, &id, data).await.status, 409);
+    }
+
+    drop((worker, stranger));
+    let data = server.stop().await;
+    let database = data.path().join("cluster.db");
+    let server = TestServer::on(data, SETTINGS).await;
+    let mut worker = server.worker().await;
+    let assigned = worker.assigned().await;
+    assert!(assigned.leaf.jobs[0].task.resumes());
+    assert_eq!(checkpoint(&server, &worker, &id, b"").await.text, "half");
+    let too_large = vec![0; MAX_CHECKPOINT_BYTES + 1];
+    assert_eq!(
+        checkpoint(&server, &worker, &id, &too_large).await.status,
+        413
+    );
+
+    let stored = || {
+        let connection = rusqlite::Connection::open(&database).unwrap();
+        connection
+            .query_row("SELECT count(*) FROM checkpoints", (), |row| {
+                row.get::<_, i64>(0)
+            })
+            .unwrap()
+    };
+    assert_eq!(stored(), 1);
+    worker.compute_first(&assigned, 1).await;
+    eventually(async || stored() == 0).await;
+    assert_eq!(
+        server.client.job(&id).await["task"]["shards"]["completed"],
+        1
+    );
+}
+
+#[tokio::test]
+async fn a_checked_job_keeps_a_checkpoint_from_other_devices() {
+    let (server, mut liar, id, _) =
+        start(json!({"code": "return 1", "redundancy": "quorum"})).await;
+    assert_eq!(checkpoint(&server, &liar, &id, b"forged").await.status, 201);
+    assert_eq!(checkpoint(&server, &liar, &id, b"").await.text, "forged");
+    liar.say(&ToServer::Leave).await;
+    let mut honest = server.worker().await;
+    honest.assigned().await;
+    assert_eq!(checkpoint(&server, &honest, &id, b"").await.status, 204);
+}
+
+#[tokio::test]
+async fn progress_and_output_are_shown_while_a_shard_runs_and_each_line_once() {
+    let (server, mut worker, id, assigned) = start(json!({"code": "return 1"})).await;
+    let path = format!("/api/jobs/{id}/logs");
+    let update = ShardUpdate {
+        attempt: AttemptId {
+            nonce: assigned.leaf.nonce,
+            index: 0,
+        },
+        progress: Some(2_500),
+        has_checkpoint: false,
+        printed: 1,
+        lines: lines(&["[log] one"]),
+    };
+    worker.say(&ToServer::Update(update)).await;
+    eventually(async || server.client.job(&id).await["progress"] == 0.25).await;
+    let first = "{\"seq\":1,\"shard\":0,\"line\":\"[log] one\"}\n";
+    assert_eq!(server.client.get(&path).await.text, first);
+
+    let details = ResultDetails {
+        logs: lines(&["[log] one", "[log] two"]),
+        ..ResultDetails::default()
+    };
+    let result = |_| ShardResult {
+        details: Some(Box::new(details.clone())),
+        ..returned("1")
+    };
+    let follow = format!("{path}?after=1&follow=1");
+    let (followed, _) = tokio::join!(server.client.get(&follow), worker.finish(&assigned, result));
+    let second = "{\"seq\":2,\"shard\":0,\"line\":\"[log] two\"}\n";
+    assert_eq!(followed.text.trim_start(), second);
+    assert_eq!(server.client.job(&id).await["progress"], Value::Null);
+
+    let server = TestServer::on(server.stop().await, SETTINGS).await;
+    assert_eq!(
+        server.client.get(&path).await.text,
+        [first, second].concat()
+    );
+    assert_eq!(
+        server.client.get(&format!("{path}?after=x")).await.status,
+        400
+    );
+    server.client.delete(&format!("/api/jobs/{id}")).await;
+    assert_eq!(server.client.get(&path).await.status, 404);
+}

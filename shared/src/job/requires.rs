@@ -1,0 +1,93 @@
+//! Validation of a submission's `requires`.
+
+use serde_json::Value;
+
+use crate::api::{Feature, UnknownChoice};
+use crate::spec::features::FeatureSet;
+use crate::spec::language::Language;
+
+/// The most memory that a browser gives one executor, in MB.
+const MAX_MEMORY_MB: u32 = 16_384;
+
+/// An invalid `requires`.
+#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
+pub enum RequiresError {
+    /// Not an object, or with an unknown field or a field of the wrong type.
+    #[error(
+        "requires must be an object such as {{\"memoryMb\": 600, \"gpu\": true, \"features\": [\"simd\"]}}, with no other field."
+    )]
+    Shape,
+    /// Memory that no device can have.
+    #[error(
+        "requires.memoryMb must be an integer from 1 to {MAX_MEMORY_MB}: no browser gives a program more. Give each shard less to do."
+    )]
+    Memory,
+    /// An unknown feature.
+    #[error("Each of requires.features {0}.")]
+    Feature(UnknownChoice),
+    /// A GPU for a language that cannot use it.
+    #[error("requires.gpu is for JavaScript only: other languages cannot reach WebGPU.")]
+    Language,
+}
+
+/// Returns the memory in MB, and the features.
+pub(super) fn read(
+    requires: Option<&Value>,
+    language: Language,
+) -> Result<(Option<u32>, FeatureSet), RequiresError> {
+    let (mut memory_mb, mut has_gpu, mut features) = (None, false, Vec::new());
+    let fields = requires.map(|it| it.as_object().ok_or(RequiresError::Shape));
+    for (name, value) in fields.transpose()?.into_iter().flatten() {
+        match (name.as_str(), value) {
+            ("memoryMb" | "gpu" | "features", Value::Null) => {}
+            ("memoryMb", value) => {
+                let megabytes = value.as_u64().and_then(|it| u32::try_from(it).ok());
+                let megabytes = megabytes.filter(|it| (1..=MAX_MEMORY_MB).contains(it));
+                memory_mb = Some(megabytes.ok_or(RequiresError::Memory)?);
+            }
+            ("gpu", Value::Bool(value)) => has_gpu = *value,
+            ("features", Value::Array(names)) => {
+                let names = names.iter().map(|it| it.as_str().unwrap_or_default());
+                let parsed: Result<Vec<Feature>, _> = names.map(str::parse).collect();
+                features = parsed.map_err(RequiresError::Feature)?;
+            }
+            _ => return Err(RequiresError::Shape),
+        }
+    }
+    if has_gpu && language != Language::Javascript {
+        return Err(RequiresError::Language);
+    }
+    Ok((memory_mb, FeatureSet::new(has_gpu, features)))
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    #[test]
+    fn requirements_are_read() {
+        let all = json!({"memoryMb": 600, "gpu": true, "features": ["gc", "simd"]});
+        let (memory_mb, features) = read(Some(&all), Language::Javascript).unwrap();
+        assert_eq!((memory_mb, features.has_gpu()), (Some(600), true));
+        assert_eq!(
+            Vec::from_iter(features.wasm()),
+            [Feature::Simd, Feature::Gc]
+        );
+        assert_eq!(read(None, Language::Wasm), Ok((None, FeatureSet::NONE)));
+    }
+
+    #[test]
+    fn requirements_that_no_device_can_meet_are_refused() {
+        let error = |requires| read(Some(&requires), Language::Python).unwrap_err();
+        assert_eq!(error(json!({"memoryMb": 0})), RequiresError::Memory);
+        assert_eq!(error(json!({"memoryMb": 100_000})), RequiresError::Memory);
+        assert_eq!(error(json!({"gpu": true})), RequiresError::Language);
+        assert_eq!(error(json!({"gpu": "yes"})), RequiresError::Shape);
+        assert_eq!(error(json!({"cores": 2})), RequiresError::Shape);
+        assert_eq!(error(json!([])), RequiresError::Shape);
+        let unknown = error(json!({"features": ["threads"]})).to_string();
+        assert!(unknown.contains("one of: simd, relaxed-simd"), "{unknown}");
+    }
+}

@@ -1,0 +1,70 @@
+//! Optional device features that a job can require.
+
+use serde::{Deserialize, Serialize};
+
+/// A WebAssembly feature that some browsers lack.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
+#[serde(rename_all = "kebab-case")]
+pub enum Feature {
+    /// 128-bit SIMD.
+    Simd,
+    /// Relaxed SIMD.
+    RelaxedSimd,
+    /// Exception handling with `exnref`.
+    Exceptions,
+    /// Tail calls.
+    TailCalls,
+    /// Garbage collection.
+    Gc,
+    /// 64-bit memories.
+    Memory64,
+    /// Several memories in one module.
+    MultiMemory,
+}
+
+impl Feature {
+    /// All of them. Their order is stored as bit positions, so add new ones at the end.
+    pub const ALL: [Self; 7] = [
+        Self::Simd,
+        Self::RelaxedSimd,
+        Self::Exceptions,
+        Self::TailCalls,
+        Self::Gc,
+        Self::Memory64,
+        Self::MultiMemory,
+    ];
+}
+
+/// A set of WebAssembly features and the GPU, as bits.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub struct FeatureSet(pub u16);
+
+impl FeatureSet {
+    /// The empty set.
+    pub const NONE: Self = Self(0);
+    /// The GPU alone.
+    pub const GPU: Self = Self(1);
+
+    /// The set of these features.
+    pub fn new(has_gpu: bool, features: impl IntoIterator<Item = Feature>) -> Self {
+        let bits = features.into_iter().map(|it| 2 << it as u16);
+        Self(bits.fold(has_gpu.into(), |all, bit| all | bit))
+    }
+
+    /// Whether it has all of `other`.
+    pub const fn contains(self, other: Self) -> bool {
+        self.0 & other.0 == other.0
+    }
+
+    /// Whether it has the GPU.
+    pub const fn has_gpu(self) -> bool {
+        self.contains(Self::GPU)
+    }
+
+    /// Its WebAssembly features.
+    pub fn wasm(self) -> impl Iterator<Item = Feature> {
+        let all = Feature::ALL.into_iter();
+        all.filter(move |it| self.contains(Self::new(false, [*it])))
+    }
+}

@@ -1,0 +1,35 @@
+//! Detection of this browser's WebAssembly features.
+
+use js_sys::{Uint8Array, WebAssembly};
+use shared::api::Feature;
+use shared::job::FeatureSet;
+
+const HEADER: &[u8] = b"\0asm\x01\0\0\0";
+
+/// The features whose smallest use this browser accepts.
+pub(super) fn detect() -> FeatureSet {
+    let is_supported = |feature: &Feature| {
+        let module = [HEADER, sections_using(*feature)].concat();
+        WebAssembly::validate(&Uint8Array::from(&module[..])).unwrap_or(false)
+    };
+    FeatureSet::new(false, Feature::ALL.into_iter().filter(is_supported))
+}
+
+const fn sections_using(feature: Feature) -> &'static [u8] {
+    match feature {
+        // (type (func (result v128)))
+        Feature::Simd => b"\x01\x05\x01\x60\0\x01\x7b",
+        // (func (param v128) (result v128) (i8x16.relaxed_swizzle (local.get 0) (local.get 0)))
+        Feature::RelaxedSimd => b"\x01\x06\x01\x60\x01\x7b\x01\x7b\x03\x02\x01\0\x0a\x0b\x01\x09\0\x20\0\x20\0\xfd\x80\x02\x0b",
+        // (type (func (param exnref)))
+        Feature::Exceptions => b"\x01\x05\x01\x60\x01\x69\0",
+        // (func (return_call 0))
+        Feature::TailCalls => b"\x01\x04\x01\x60\0\0\x03\x02\x01\0\x0a\x06\x01\x04\0\x12\0\x0b",
+        // (type (struct))
+        Feature::Gc => b"\x01\x03\x01\x5f\0",
+        // (memory i64 0)
+        Feature::Memory64 => b"\x05\x03\x01\x04\0",
+        // (memory 0) (memory 0)
+        Feature::MultiMemory => b"\x05\x05\x02\0\0\0\0",
+    }
+}
