@@ -9,6 +9,7 @@ mod duty_cycle;
 mod executor;
 mod failure;
 mod idle_watch;
+mod placement;
 mod recent;
 mod warm;
 
@@ -17,7 +18,6 @@ use std::rc::Rc;
 use std::sync::Arc;
 
 use indexmap::IndexMap;
-use shared::api::Language;
 use shared::ids::{AttemptId, JobId};
 use shared::time::Millis;
 use shared::wire::ShardResult;
@@ -29,6 +29,7 @@ use current::CurrentJobs;
 use duty_cycle::DutyCycle;
 use executor::{Executor, KEEP_IDLE_MS, Overdue, Unreported};
 use failure::Failure;
+use placement::Placement;
 
 /// A terminated busy loop spins on for this long in Chromium, in milliseconds.
 const SPIN_AFTER_KILL_MS: u64 = 2_000;
@@ -38,11 +39,7 @@ const START_TIMEOUT_MS: u64 = 15_000;
 const MAX_DEATHS: u32 = 3;
 /// Executors in a row that fail to start before the frame is blamed.
 const MAX_FAILED_STARTS: u32 = 3;
-/// Time between two interpreters that are started only because a fresh one is wanted, in milliseconds: a program that
-/// fails on every item, or whose every answer is checked, would otherwise spend its time on starts. At least, and in
-/// times of what a start takes, which is many seconds on a slow phone.
-const RENEW_EVERY_MS: u64 = 30_000;
-const RENEW_EVERY_STARTS: u64 = 25;
+
 /// Names an executor towards the frame. Never used twice.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct ExecutorId(pub(crate) u32);
@@ -104,13 +101,6 @@ pub(crate) struct Pool {
     batch_sizers: IndexMap<JobId, BatchSizer>,
     deaths: IndexMap<JobId, u32>,
     commands: VecDeque<Command>,
-}
-
-/// Where work may go.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum Placement {
-    Existing(ExecutorId),
-    New,
 }
 
 impl Pool {
@@ -504,69 +494,6 @@ impl Pool {
     /// next death leaves no doubt.
     fn is_suspect(&self, job: JobId) -> bool {
         self.deaths.get(&job).is_some_and(|deaths| *deaths > 0)
-    }
-
-    fn placement_for(&self, purpose: Purpose) -> Option<Placement> {
-        let job = purpose.job;
-        if self.frame != Frame::Open {
-            return None;
-        }
-        let mut busy = self.executors.values().filter(|it| it.is_busy());
-        if busy.any(|it| it.job().is_some_and(|job| self.is_suspect(job))) {
-            return None;
-        }
-        if self.is_suspect(job) && self.busy() > 0 {
-            return None;
-        }
-        if self.busy() + self.spinning.len() + self.duty_cycle.count() < self.slots {
-            return Some(self.idle_for(purpose));
-        }
-        self.top_up_for(purpose).map(Placement::Existing)
-    }
-
-    fn idle_for(&self, purpose: Purpose) -> Placement {
-        let find = |wanted: &dyn Fn(&Executor) -> bool| {
-            let found = self
-                .executors
-                .iter()
-                .find(|(_, it)| !it.is_busy() && wanted(it));
-            found.map(|(id, _)| Placement::Existing(*id))
-        };
-        find(&|it| it.purpose() == Some(purpose))
-            .or_else(|| find(&|it| it.purpose().is_some_and(|own| own.shares_with(purpose))))
-            .or_else(|| find(&|it| it.job().is_none()))
-            .unwrap_or(Placement::New)
-    }
-
-    /// An executor that would soon wait for its next message; none where slots rest in between.
-    fn top_up_for(&self, purpose: Purpose) -> Option<ExecutorId> {
-        if self.duty_cycle.are_due() {
-            return None;
-        }
-        let ahead = self.batch_sizer(purpose.job).rows_ahead();
-        self.executors
-            .iter()
-            .filter(|(_, it)| {
-                it.is_busy()
-                    && !it.is_cold()
-                    && it.purpose() == Some(purpose)
-                    && it.outstanding() <= ahead
-            })
-            .min_by_key(|(_, it)| it.outstanding())
-            .map(|(id, _)| *id)
-    }
-
-    /// Whether work that wants a fresh executor is worth one, which it then gets.
-    fn may_renew(&mut self, now: Millis, language: Language) -> bool {
-        if !language.needs_interpreter() {
-            return true;
-        }
-        let pause_ms = RENEW_EVERY_MS.max(RENEW_EVERY_STARTS * self.start_ms);
-        let is_due = self.renewed.is_none_or(|last| now.since(last) >= pause_ms);
-        if is_due {
-            self.renewed = Some(now);
-        }
-        is_due
     }
 
     fn busy_jobs(&self) -> Vec<JobId> {

@@ -7,6 +7,7 @@ use super::executor::{LOAD_TIMEOUT_MS, MAX_ROWS};
 use super::*;
 use crate::runtime::report::Outcome;
 use crate::runtime::work::Shard;
+use shared::api::Language;
 use shared::envelope::Tries;
 use shared::ids::Nonce;
 

@@ -1,0 +1,86 @@
+//! The choice of an executor for new work.
+
+use shared::api::Language;
+use shared::time::Millis;
+
+use super::executor::Executor;
+use super::{ExecutorId, Frame, Pool};
+use crate::runtime::work::Purpose;
+
+/// Time between two interpreters that are started only because a fresh one is wanted, in milliseconds: a program that
+/// fails on every item, or whose every answer is checked, would otherwise spend its time on starts. At least, and in
+/// times of what a start takes, which is many seconds on a slow phone.
+const RENEW_EVERY_MS: u64 = 30_000;
+const RENEW_EVERY_STARTS: u64 = 25;
+
+/// Where work may go.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Placement {
+    Existing(ExecutorId),
+    New,
+}
+
+impl Pool {
+    pub(super) fn placement_for(&self, purpose: Purpose) -> Option<Placement> {
+        let job = purpose.job;
+        if self.frame != Frame::Open {
+            return None;
+        }
+        let mut busy = self.executors.values().filter(|it| it.is_busy());
+        if busy.any(|it| it.job().is_some_and(|job| self.is_suspect(job))) {
+            return None;
+        }
+        if self.is_suspect(job) && self.busy() > 0 {
+            return None;
+        }
+        if self.busy() + self.spinning.len() + self.duty_cycle.count() < self.slots {
+            return Some(self.idle_for(purpose));
+        }
+        self.top_up_for(purpose).map(Placement::Existing)
+    }
+
+    fn idle_for(&self, purpose: Purpose) -> Placement {
+        let find = |wanted: &dyn Fn(&Executor) -> bool| {
+            let found = self
+                .executors
+                .iter()
+                .find(|(_, it)| !it.is_busy() && wanted(it));
+            found.map(|(id, _)| Placement::Existing(*id))
+        };
+        find(&|it| it.purpose() == Some(purpose))
+            .or_else(|| find(&|it| it.purpose().is_some_and(|own| own.shares_with(purpose))))
+            .or_else(|| find(&|it| it.job().is_none()))
+            .unwrap_or(Placement::New)
+    }
+
+    /// An executor that would soon wait for its next message; none where slots rest in between.
+    pub(super) fn top_up_for(&self, purpose: Purpose) -> Option<ExecutorId> {
+        if self.duty_cycle.are_due() {
+            return None;
+        }
+        let ahead = self.batch_sizer(purpose.job).rows_ahead();
+        self.executors
+            .iter()
+            .filter(|(_, it)| {
+                it.is_busy()
+                    && !it.is_cold()
+                    && it.purpose() == Some(purpose)
+                    && it.outstanding() <= ahead
+            })
+            .min_by_key(|(_, it)| it.outstanding())
+            .map(|(id, _)| *id)
+    }
+
+    /// Whether work that wants a fresh executor is worth one, which it then gets.
+    pub(super) fn may_renew(&mut self, now: Millis, language: Language) -> bool {
+        if !language.needs_interpreter() {
+            return true;
+        }
+        let pause_ms = RENEW_EVERY_MS.max(RENEW_EVERY_STARTS * self.start_ms);
+        let is_due = self.renewed.is_none_or(|last| now.since(last) >= pause_ms);
+        if is_due {
+            self.renewed = Some(now);
+        }
+        is_due
+    }
+}
