@@ -13,12 +13,13 @@ const FINAL_STATUSES = [413, 507];
 const BUFFER_REFERENCE = /\{"\$bytes":(\d+)\}/g;
 
 /**
- * @param {Blob} blob
+ * @param {Blob | ArrayBuffer} data
  * @returns {Promise<Uint8Array | undefined>} its SHA-256; nothing on plain http, or if it is too large
  */
-async function nativeDigest(blob) {
-  if (!crypto.subtle || blob.size > MAX_NATIVE_HASH_BYTES) return undefined;
-  return new Uint8Array(await crypto.subtle.digest('SHA-256', await blob.arrayBuffer()));
+async function nativeDigest(data) {
+  const isBlob = data instanceof Blob;
+  if (!crypto.subtle || (isBlob && data.size > MAX_NATIVE_HASH_BYTES)) return undefined;
+  return new Uint8Array(await crypto.subtle.digest('SHA-256', isBlob ? await data.arrayBuffer() : data));
 }
 
 /** @typedef {{ url: string, token: string, signal: AbortSignal }} UploadTarget */

@@ -12,6 +12,8 @@ use crate::wire::RefusalReason;
 pub(super) const KEEP_BYTES: usize = 4 * 1024 * 1024;
 /// Cache size for files that are not currently needed, in bytes: every shard may read the same model.
 pub(super) const KEEP_FILE_BYTES: u64 = 256 * 1024 * 1024;
+/// Files among which the smallest is evicted.
+const EVICTION_CHOICES: usize = 8;
 /// Maximum fetch attempts per content.
 const MAX_TRIES: u32 = 4;
 /// Initial retry backoff, doubled each time, in milliseconds.
@@ -96,7 +98,12 @@ impl ContentCache {
         if self.has_room() {
             return None;
         }
-        let surplus = *self.files.keys().find(|hash| !is_needed(**hash))?;
+        // A runtime or a model is read again by the next job, and an item's small file is not.
+        let unneeded = self.files.iter().filter(|(hash, _)| !is_needed(**hash));
+        let surplus = *unneeded
+            .take(EVICTION_CHOICES)
+            .min_by_key(|(_, bytes)| **bytes)?
+            .0;
         self.files.remove(&surplus);
         Some(surplus)
     }

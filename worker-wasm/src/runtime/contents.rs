@@ -7,7 +7,9 @@ use sha2::{Digest, Sha256};
 use shared::ids::Digest32;
 use wasm_bindgen::prelude::*;
 use wasm_bindgen_futures::{JsFuture, spawn_local};
-use web_sys::{AbortController, Blob, DedicatedWorkerGlobalScope, RequestInit, Response};
+use web_sys::{
+    AbortController, Blob, DedicatedWorkerGlobalScope, RequestCache, RequestInit, Response,
+};
 
 use super::event::{Emit, Event, File};
 use super::traffic::Allowance;
@@ -15,6 +17,11 @@ use crate::bearer::request;
 
 /// Bytes that are hashed at a time: the runtime has more to do, and its memory never shrinks.
 const PIECE_BYTES: f64 = 1_048_576.0;
+
+/// An item's file up to this size is kept as a buffer. Each access to a blob is a round trip to another process.
+const MAX_BUFFERED_BYTES: u64 = 1 << 20;
+/// The browser cannot move a buffer to disk, so it counts this many times towards the cache's size.
+const BUFFER_WEIGHT: u64 = 8;
 
 /// What the server calls the runtimes of other languages, and nothing else.
 const BUNDLE_TYPE: &str = "application/x-pack";
@@ -32,7 +39,7 @@ extern "C" {
 
     /// In `pages/transfers.js`.
     #[wasm_bindgen(js_name = nativeDigest)]
-    fn native_digest(blob: &Blob) -> Promise;
+    fn native_digest(blob_or_buffer: &JsValue) -> Promise;
 }
 
 /// The request for one content.
@@ -72,7 +79,8 @@ impl Download {
     pub(super) fn text(self, emit: &Emit) {
         let emit = Rc::clone(emit);
         spawn_local(async move {
-            let text = async { JsFuture::from(self.respond(None).await?.text()?).await };
+            let text =
+                async { JsFuture::from(self.respond(&RequestInit::new()).await?.text()?).await };
             let text = text.await.ok().and_then(|text| text.as_string());
             emit(Event::Fetched {
                 hash: self.hash,
@@ -108,7 +116,12 @@ impl Download {
             bytes: 0,
         };
         let abort = AbortController::new().expect_throw("workers can abort requests");
-        let Ok(response) = self.respond(Some(&abort)).await else {
+        let init = RequestInit::new();
+        init.set_signal(Some(&abort.signal()));
+        if !options.is_persistent {
+            init.set_cache(RequestCache::NoStore);
+        }
+        let Ok(response) = self.respond(&init).await else {
             return failed;
         };
         let length = response.headers().get("content-length").ok().flatten();
@@ -117,9 +130,32 @@ impl Download {
             abort.abort();
             return Event::FileOverLimit(hash);
         }
-        let event = self.receive(response, options).await.unwrap_or(failed);
+        let event = if !options.is_persistent && (1..=MAX_BUFFERED_BYTES).contains(&length) {
+            self.receive_buffer(response).await
+        } else {
+            self.receive(response, options).await
+        };
         allowance.release(length);
-        event
+        event.unwrap_or(failed)
+    }
+
+    async fn receive_buffer(&self, response: Response) -> Option<Event> {
+        let content = JsFuture::from(response.array_buffer().ok()?).await.ok()?;
+        let bytes = Uint8Array::new(&content);
+        let hash = match native(&content).await.ok()? {
+            Some(hash) => hash,
+            None => Digest32::of(&bytes.to_vec()),
+        };
+        let file = File {
+            content,
+            bytes: u64::from(bytes.length()) * BUFFER_WEIGHT,
+            derived: None,
+        };
+        Some(Event::FetchedFile {
+            hash: self.hash,
+            file: (hash == self.hash).then_some(file),
+            bytes: bytes.length() as usize,
+        })
     }
 
     async fn receive(&self, response: Response, options: FileOptions) -> Option<Event> {
@@ -163,11 +199,9 @@ impl Download {
     }
 
     /// A successful response, whose body has not been read.
-    async fn respond(&self, abort: Option<&AbortController>) -> Result<Response, JsValue> {
-        let init = RequestInit::new();
-        init.set_signal(abort.map(AbortController::signal).as_ref());
+    async fn respond(&self, init: &RequestInit) -> Result<Response, JsValue> {
         let request = request(&self.url, &self.token)?;
-        let response = self.scope.fetch_with_request_and_init(&request, &init);
+        let response = self.scope.fetch_with_request_and_init(&request, init);
         let response: Response = JsFuture::from(response).await?.unchecked_into();
         response.ok().then_some(response).ok_or(JsValue::NULL)
     }
@@ -209,14 +243,19 @@ fn is_cached(scope: &DedicatedWorkerGlobalScope, url: &str) -> bool {
     size.and_then(|size| size.as_f64()) == Some(0.0)
 }
 
-async fn digest(file: &Blob) -> Result<Digest32, JsValue> {
-    if let Ok(native) = JsFuture::from(native_digest(file))
-        .await?
-        .dyn_into::<Uint8Array>()
-    {
+/// The SHA-256 of a blob or buffer, if the browser can compute it.
+async fn native(content: &JsValue) -> Result<Option<Digest32>, JsValue> {
+    let digest = JsFuture::from(native_digest(content)).await?;
+    Ok(digest.dyn_into::<Uint8Array>().ok().map(|digest| {
         let mut bytes = [0; 32];
-        native.copy_to(&mut bytes);
-        return Ok(Digest32::from_bytes(bytes));
+        digest.copy_to(&mut bytes);
+        Digest32::from_bytes(bytes)
+    }))
+}
+
+async fn digest(file: &Blob) -> Result<Digest32, JsValue> {
+    if let Some(digest) = native(file).await? {
+        return Ok(digest);
     }
     let mut hasher = Sha256::new();
     let mut at = 0.0;

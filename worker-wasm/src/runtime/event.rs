@@ -84,6 +84,7 @@ pub(super) enum SandboxEvent {
 pub(super) struct File {
     /// A `Blob` or an `ArrayBuffer`.
     pub(super) content: JsValue,
+    /// Its share of the cache, in bytes.
     pub(super) bytes: u64,
     /// What a runtime has derived from it on this device, such as bytecode, in the same form.
     pub(super) derived: Option<JsValue>,
