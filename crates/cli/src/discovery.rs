@@ -11,7 +11,7 @@ use std::time::Duration;
 use indicatif::DecimalBytes;
 use sdk::{Client, FileDigest};
 use serde::Deserialize;
-use shared::api::{Requires, RunRequest};
+use shared::api::RunRequest;
 use shared::ids::Digest32;
 
 use crate::failure::Failure;
@@ -61,14 +61,19 @@ pub(crate) fn add_library_files(
     let models = found.iter().filter(|(address, _)| is_model(address));
     let model_bytes: u64 = models.map(|(_, (_, digest))| digest.bytes).sum();
     if model_bytes > 0 {
-        let memory_mb =
-            BASE_MEMORY_MB + (model_bytes * MEMORY_PERCENT_OF_MODEL / 100).div_ceil(1_000_000);
-        program.request.requires.get_or_insert(Requires {
-            memory_mb: Some(u32::try_from(memory_mb).unwrap_or(u32::MAX)),
-        });
+        estimate_memory(&mut program.request, model_bytes);
     }
     program.request = program.with_files(&found)?;
     Ok(())
+}
+
+/// Keeps the other requirements, and memory that the user has stated.
+fn estimate_memory(request: &mut RunRequest, model_bytes: u64) {
+    let memory_mb =
+        BASE_MEMORY_MB + (model_bytes * MEMORY_PERCENT_OF_MODEL / 100).div_ceil(1_000_000);
+    let memory_mb = u32::try_from(memory_mb).unwrap_or(u32::MAX);
+    let requires = request.requires.get_or_insert_default();
+    requires.memory_mb.get_or_insert(memory_mb);
 }
 
 /// The files from the lock file if that is current, and otherwise from local runs.
@@ -89,7 +94,12 @@ fn find(
         &request.args,
         request.files.keys().collect::<Vec<_>>(),
     ));
-    let fingerprint = Digest32::of(&inputs.expect("a request is JSON")).to_string();
+    let mut inputs = inputs.expect("a request is JSON");
+    // A library may choose other files when it finds a GPU.
+    if request.requires.as_ref().is_some_and(|it| it.gpu) {
+        inputs.extend(b"gpu");
+    }
+    let fingerprint = Digest32::of(&inputs).to_string();
     let is_current = lock.program.as_ref() == Some(&fingerprint);
     let mut found = locked_files(project, library, &lock, is_current)?;
     if !is_current {
@@ -264,5 +274,28 @@ impl Discovery<'_> {
                 "Cannot look for files that libraries load: {error}"
             )))
         })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    #[test]
+    fn the_memory_estimate_joins_other_requirements() {
+        for (given, expected) in [
+            (json!(null), json!({"memoryMb": 440})),
+            (json!({"gpu": true}), json!({"memoryMb": 440, "gpu": true})),
+            (json!({"memoryMb": 9}), json!({"memoryMb": 9})),
+        ] {
+            let mut request = RunRequest {
+                requires: serde_json::from_value(given).unwrap(),
+                ..RunRequest::default()
+            };
+            estimate_memory(&mut request, 100_000_000);
+            assert_eq!(json!(request.requires), expected);
+        }
     }
 }
