@@ -117,6 +117,28 @@ def test_shutdown_cancels_what_has_not_started(state):
             late()
 
 
+def test_shutdown_waits_for_the_thread_that_is_stopping_a_job(state, monkeypatch):
+    state.permits = 0
+    pool = ClusterExecutor()
+    future = pool.submit(square, 1)
+    until(lambda: future.is_accepted)
+    dispatcher, may_ask = pool._dispatcher, threading.Event()
+    ask, release = pool._calls.http.ask, dispatcher._release
+
+    def overtaken():
+        monkeypatch.setattr(dispatcher, "_release", release)
+        future.cancel()
+        until(lambda: dispatcher._cleaning)
+        release()
+        threading.Timer(0.1, may_ask.set).start()
+
+    monkeypatch.setattr("cluster_client._dispatcher._CLEANUP_SECONDS", 60)
+    monkeypatch.setattr(pool._calls.http, "ask", lambda *arguments: may_ask.wait(60) and ask(*arguments))
+    monkeypatch.setattr(dispatcher, "_release", overtaken)
+    dispatcher.clean_up()
+    assert state.cancelled == {0}
+
+
 def test_max_workers_limits_the_calls_in_flight(state):
     state.permits = 0
     with ClusterExecutor(max_workers=3) as pool:
@@ -155,6 +177,7 @@ def test_wait_and_as_completed(state):
     state.permits = 2
     with ClusterExecutor() as pool:
         futures = [pool.submit(square, it) for it in (2, "a", 3)]
+        assert futures[0].result() == 4  # It may be in another job, which another thread reads.
         assert wait(futures, return_when=FIRST_EXCEPTION).not_done == {futures[2]}
         state.set(permits=None)
         assert set(as_completed(futures)) == set(futures)

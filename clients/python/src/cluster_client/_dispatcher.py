@@ -138,10 +138,10 @@ class Dispatcher:
         """Stops the unwanted jobs and deletes the finished ones, if the server responds soon."""
         with self._changed:
             # The id of a job that is being submitted is needed to stop it.
-            self._changed.wait_for(
-                lambda: not self._cleaning and (self._open or not self._is_sending), _CLEANUP_SECONDS
-            )
+            self._changed.wait_for(lambda: self._open or not self._is_sending, _CLEANUP_SECONDS)
         self._release()
+        with self._changed:  # Another thread may have taken the jobs first, and would die with the program.
+            self._changed.wait_for(lambda: not self._cleaning, _CLEANUP_SECONDS)
 
     def show_note(self, note: object) -> None:
         """Logs the server's remark about a submission, once."""
