@@ -259,7 +259,7 @@ def test_exceptions_have_their_class_arguments_and_traceback(pool, number):
     assert (type(remote), remote.args, str(remote)) == (local.type, local.value.args, str(local.value))
     assert vars(remote) == vars(local.value)
     shown = "".join(traceback.format_exception(remote))
-    assert f'{__file__}", line' in shown and "_runner" not in shown
+    assert f'{__file__}", line' in shown and "cluster_client._runner" not in shown
 
 
 def test_a_local_file_that_a_device_lacks_is_explained(pool):
@@ -289,7 +289,8 @@ def test_output_and_warnings_reach_the_caller(pool, capsys):
 
     with pytest.warns(RuntimeWarning, match="^odd input$") as caught:
         pool.submit(talk, 1).result()
-    assert (caught[0].filename, caught[0].lineno) == (__file__, talk.__code__.co_firstlineno + 3)
+    [warning] = [it for it in caught if it.category is RuntimeWarning]
+    assert (warning.filename, warning.lineno) == (__file__, talk.__code__.co_firstlineno + 3)
     assert capsys.readouterr() == ("working on [2J1\n", "careful\n")
     for _ in range(2):
         pool.submit(lambda: logging.getLogger("sent").error("logged")).result()

@@ -20,11 +20,16 @@ def executed(book, account, folder, monkeypatch):
     return nbclient.NotebookClient(book, km=kernel, timeout=600).execute(cleanup_kc=True)
 
 
+def printed(cell):
+    """A kernel splits output where its timer fires, and a slow map also draws a progress bar."""
+    return "".join(it.text for it in cell.outputs if it.get("name") == "stdout")
+
+
 @pytest.mark.usefixtures("science")
 @pytest.mark.parametrize("name", ["bootstrap", "grid_search", "optimiser"])
 def test_an_example_gives_the_local_result(name, account, tmp_path, monkeypatch):
     book = executed(nbformat.read(EXAMPLES / f"{name}.ipynb", 4), account, tmp_path, monkeypatch)
-    assert book.cells[-1].outputs[-1].text == "equal to the local result\n"
+    assert printed(book.cells[-1]) == "equal to the local result\n"
     assert "RanLocally" not in nbformat.writes(book)
 
 
@@ -36,4 +41,4 @@ def test_output_appears_under_the_cell_that_made_the_call(state, tmp_path, monke
     ]
     book = nbformat.v4.new_notebook(cells=[nbformat.v4.new_code_cell(cell) for cell in cells])
     executed(book, {"url": state.url, "key": os.environ["CLIENT_API_KEY"]}, tmp_path, monkeypatch)
-    assert [cell.outputs[0].text.split()[0] for cell in book.cells] == ["first", "second", "third"]
+    assert [printed(cell).split()[0] for cell in book.cells] == ["first", "second", "third"]

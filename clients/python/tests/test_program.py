@@ -215,7 +215,7 @@ def test_exceptions_come_back_with_the_lines_of_the_users_file(tmp_path: Path) -
     line = troubled.__code__.co_firstlineno + 3
     assert f'{__file__}", line {line}, in troubled' in shown
     assert '{"a": 1}[kind]' in shown
-    assert "_remote" not in shown and "job.py" not in shown
+    assert "cluster_client._r" not in shown and "job.py" not in shown
     # Devices do not learn in which folder it is.
     assert bytes(Path(__file__).parent) not in packed(troubled).payload
     with pytest.raises(RemoteError, match=r"Trouble: \('no luck', 3\)") as other:

@@ -10,9 +10,11 @@ import email.parser
 import importlib
 import importlib.metadata
 import re
+import shutil
 import subprocess
 import sys
 import tempfile
+import weakref
 import zipfile
 from collections.abc import Iterable, Mapping, Sequence
 from pathlib import Path
@@ -121,7 +123,6 @@ class Resolver:
 
     def __init__(self, offered: Mapping[str, str]) -> None:
         self._offered = offered
-        self._directory: tempfile.TemporaryDirectory[str] | None = None
         self._downloaded: list[Wheel] = []
 
     def resolve(
@@ -203,8 +204,8 @@ class Resolver:
 
     def _download(self, missing: Mapping[str, _Demand]) -> set[str]:
         """Returns the packages that have no wheel and are not required."""
-        self._directory = self._directory or tempfile.TemporaryDirectory(prefix="cluster-client-")
-        directory = Path(tempfile.mkdtemp(dir=self._directory.name))
+        directory = Path(tempfile.mkdtemp(prefix="cluster-client-"))
+        weakref.finalize(self, shutil.rmtree, directory, ignore_errors=True)
         loose = {name: f"{name}{demand.text()}" for name, demand in missing.items()}
         local = {name: version for name in missing if (version := installed_version(name))}
         wanted = loose | {name: f"{name}=={it}" for name, it in local.items() if missing[name].allows(it)}
