@@ -4,6 +4,7 @@ Part of the memory snapshot that every executor starts from. What is imported he
 """
 
 import ast
+import builtins
 import inspect
 import json
 import os
@@ -30,15 +31,19 @@ class Script:
     """A whole file that runs anew for each shard; its last expression is the result."""
 
     def __init__(self, tree):
+        self.wants_job = reads_job(tree)
         self.last = None
         if tree.body and isinstance(tree.body[-1], ast.Expr):
             self.last = compile(ast.Expression(tree.body.pop().value), FILE, 'eval')
         self.code = compile(tree, FILE, 'exec')
 
-    def __call__(self, known, item, has_item):
+    def __call__(self, known, item, has_item, job):
         if has_item:
             known['item'] = item
         names = module_of('__main__', **{name: value for name, value in known.items() if name.isidentifier()})
+        if job is not None:
+            # Not a global, so that `'job' in globals()` still tells whether there is such an argument.
+            builtins.job = job
         try:
             exec(self.code, names)
             return None if self.last is None else eval(self.last, names)
@@ -46,6 +51,19 @@ class Script:
             if end.code:
                 raise
             return None
+        finally:
+            if job is not None:
+                vars(builtins).pop('job', None)
+
+
+def reads_job(tree):
+    """Whether a script uses the name `job`, and does not assign it at its top level."""
+
+    def uses(nodes):
+        return {type(it.ctx) for node in nodes for it in ast.walk(node) if isinstance(it, ast.Name) and it.id == 'job'}
+
+    top = (it for it in tree.body if not isinstance(it, ast.FunctionDef | ast.AsyncFunctionDef | ast.ClassDef))
+    return ast.Load in uses([tree]) and ast.Store not in uses(top)
 
 
 class Function:
@@ -64,6 +82,7 @@ class Function:
         self.takes_all = any(it.kind is it.VAR_KEYWORD for it in parameters)
         self.parameters = [it for it in parameters if it.kind not in (it.VAR_KEYWORD, it.VAR_POSITIONAL)]
         self.item = self.parameter_of_item() if has_items else None
+        self.wants_job = self.item != 'job' and any(it.name == 'job' and it.default is it.empty for it in self.parameters)
 
     def parameter_of_item(self):
         names = [it.name for it in self.parameters if it.kind is not it.KEYWORD_ONLY]
@@ -73,7 +92,7 @@ class Function:
             raise TypeError(f'`{self.name}` has no parameter that could take the item: write `def {self.name}(item):`')
         return names[0]
 
-    def __call__(self, known, item, has_item):
+    def __call__(self, known, item, has_item, job):
         given = []
         named = {}
         for parameter in self.parameters:
@@ -84,9 +103,11 @@ class Function:
                 value = known[name]
             elif parameter.default is not parameter.empty:
                 value = parameter.default
+            elif name == 'job':
+                value = job
             else:
                 raise TypeError(
-                    f'`{self.name}` wants `{name}`, which is neither in the args nor one of {", ".join(SHARD)}'
+                    f'`{self.name}` wants `{name}`, which is neither in the args nor one of {", ".join(SHARD)}, job'
                 )
             if parameter.kind is parameter.KEYWORD_ONLY:
                 named[name] = value

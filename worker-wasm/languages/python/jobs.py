@@ -10,9 +10,10 @@ from types import GeneratorType, ModuleType
 from typing import Any, Protocol
 
 from . import adapter, imports, seeding, streams, values
+from .job import Job, ShardHost, load_format
 
 
-class Host(Protocol):
+class Host(ShardHost, Protocol):
     """The functions that `runtime.js` provides."""
 
     def log(self, line: str) -> None: ...
@@ -31,7 +32,8 @@ class Program:
         self.seed = seed
         self.streams: tuple[Any, Any] = (output[0].text(), output[1].text())
         self.modules: dict[str, ModuleType] = {}
-        self.call: Callable[[dict[str, Any], Any, bool], Any] = lambda *_: None
+        self.call: Callable[[dict[str, Any], Any, bool, Job | None], Any] = lambda *_: None
+        self.wants_job = False
         self.yields_rows = False
         self.depends_on_seed = False
         #: The answer to every shard, if the top level has failed.
@@ -58,6 +60,7 @@ class Interpreter:
     program: Program
 
     def __init__(self, host: Host) -> None:
+        self.host = host
         self.restart_clock = host.restart_clock
         self.item_path = host.item_path
         self.item_bytes = host.item_bytes
@@ -87,7 +90,8 @@ class Interpreter:
         seeding.reseed(seed)
         self.restart_clock()
         try:
-            program.call = adapter.read_program(source, has_items)
+            program.call = call = adapter.read_program(source, has_items)
+            program.wants_job = call.wants_job
             program.depends_on_seed = seeding.has_drawn()
             if isinstance(program.call, adapter.Function):
                 function = program.call.function
@@ -96,6 +100,8 @@ class Interpreter:
                 # A script has not run yet, and may configure a package through the environment before importing it.
                 source = source.partition('environ')[0]
             imports.import_packages(source)
+            if program.wants_job:
+                load_format()  # Within a shard, its imports would advance the deterministic clock on cold devices only.
         except BaseException as error:
             program.failure = adapter.explain(error, not _fails_everywhere(error))
         finally:
@@ -115,9 +121,11 @@ class Interpreter:
             for name, value in zip(adapter.SHARD, (index, units, offset, index, self.seed, known), strict=True):
                 known.setdefault(name, value)
             has_item = item is not None
-            result = program.call(known, values.load(item, self.file, self.content) if has_item else None, has_item)
+            job = Job(self.host) if program.wants_job and 'job' not in known else None
+            value = values.load(item, self.file, self.content) if has_item else None
+            result = program.call(known, value, has_item, job)
             has_rows = program.yields_rows and isinstance(result, GeneratorType)
-            text, note = values.dump_rows(result) if has_rows else values.dump(result)
+            text, note = (job or values).dump_rows(result) if has_rows else values.dump(result)
             return f'={note}\n{text}'
         except BaseException as error:
             answer: str = adapter.explain(error, not adapter.lacks_module(error))

@@ -104,8 +104,8 @@ const stretches = stretchesOf(memory);
 const kept = Buffer.concat(stretches.map(([from, to]) => memory.subarray(from, to)));
 const given = { ...programs, 'lock.json': lock, snapshot: kept, 'python_stdlib.zip': library };
 globalThis.process = node;
-// They are in the snapshot.
-for (const name of modules) delete given[name];
+// They are in the snapshot, except for the checkpoint format, which is imported on demand.
+for (const name of modules) if (!/^(_[a-z]|checkpoints\.)/.test(name)) delete given[name];
 
 const parts = Object.entries(given).map(([name, bytes]) => [name, bytes.length]);
 const definitions = Object.entries({

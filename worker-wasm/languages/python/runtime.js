@@ -8,6 +8,9 @@
  * @property {() => JobFiles} itemFiles
  * @property {(bytes: Uint8Array) => string} bytesJson
  * @property {(fileName: string) => Uint8Array | undefined} cached
+ * @property {(fraction: number) => void} progress
+ * @property {(encode: () => Uint8Array) => void} checkpoint
+ * @property {() => Uint8Array | undefined} restored
  */
 /**
  * @typedef {object} Job
@@ -26,6 +29,29 @@
 const KEPT_PROGRAMS = 8;
 const KEPT_FILE_BYTES = 128 << 20;
 const PARKED = '/.parked';
+
+/**
+ * @param {Host} host
+ * @param {() => any} encode a Python function that returns `bytes`, or `None` if it has failed
+ * @returns {string | undefined} the reason why the host rejects the checkpoint
+ */
+function saveCheckpoint(host, encode) {
+  try {
+    host.checkpoint(() => {
+      const bytes = encode();
+      if (bytes === undefined) throw new TypeError('the checkpoint cannot be encoded');
+      try {
+        return bytes.toJs();
+      } finally {
+        bytes.destroy();
+      }
+    });
+    return undefined;
+  } catch (error) {
+    if (error instanceof TypeError) return error.message;
+    throw error;
+  }
+}
 
 class Interpreter {
   /** @type {LoadedProgram[]} Most recently used first. */
@@ -54,6 +80,9 @@ class Interpreter {
           buffer.release();
         }
       },
+      progress: (/** @type {number} */ fraction) => host.progress(fraction),
+      checkpoint: (/** @type {() => any} */ encode) => saveCheckpoint(host, encode),
+      restored: () => host.restored(),
       item_bytes: (/** @type {string} */ hash) => host.itemFiles()[hash].bytes(),
       item_path: (/** @type {string} */ hash) => {
         const file = host.itemFiles()[hash];

@@ -2,15 +2,18 @@
 
 import random
 import sys
+from typing import Any
 
 NUMPY = 'numpy.random'
 
 _seed = 0
+#: From a checkpoint, for a NumPy that may not be imported yet.
+_numpy_state: dict[str, Any] | None = None
 
 
 def reseed(seed: int) -> None:
-    global _seed
-    _seed = seed
+    global _seed, _numpy_state
+    _seed, _numpy_state = seed, None
     random.seed(seed)
     seed_numpy()
 
@@ -19,6 +22,27 @@ def seed_numpy() -> None:
     """Also called when NumPy's generator is imported, so that cold and warm interpreters draw the same numbers."""
     if numpy := sys.modules.get(NUMPY):
         numpy.seed(_seed % 2**32)
+        if _numpy_state is not None:
+            numpy.set_state(_numpy_state)
+
+
+def state() -> tuple[Any, Any]:
+    """The arguments for `restore`. They have no arrays, so that reading them does not import NumPy."""
+    numpy = sys.modules.get(NUMPY)
+    return random.getstate(), _plain(numpy.get_state(legacy=False)) if numpy else _numpy_state
+
+
+def _plain(value: Any) -> Any:
+    if isinstance(value, dict):
+        return {name: _plain(member) for name, member in value.items()}
+    return value.tolist() if hasattr(value, 'tolist') else value
+
+
+def restore(python: Any, numpy: dict[str, Any] | None) -> None:
+    global _numpy_state
+    random.setstate(python)
+    _numpy_state = numpy
+    seed_numpy()
 
 
 def has_drawn() -> bool:

@@ -30,13 +30,11 @@ async function startPython(files, options, randomByte = () => Math.random() * 25
     env: { PYTHONHASHSEED: '0', MPLBACKEND: 'Agg' },
     ...options,
   });
-  if (!options._loadSnapshot) {
-    const folder = pyodide.runPython('import site; site.getsitepackages()[0]');
-    pyodide.FS.mkdir(`${folder}/_cluster`);
-    for (const name of Object.keys(files)) {
-      if (name.endsWith('.py')) pyodide.FS.writeFile(`${folder}/_cluster/${name}`, files[name]);
-    }
-    pyodide.runPython('import _cluster.bytecode, _cluster.jobs');
+  const folder = pyodide.runPython('import site; site.getsitepackages()[0]');
+  pyodide.FS.mkdir(`${folder}/_cluster`);
+  for (const name of Object.keys(files)) {
+    if (name.endsWith('.py')) pyodide.FS.writeFile(`${folder}/_cluster/${name}`, files[name]);
   }
+  if (!options._loadSnapshot) pyodide.runPython('import _cluster.bytecode, _cluster.jobs');
   return pyodide;
 }

@@ -28,20 +28,25 @@ _MAX_COLLISIONS = 1024
 def loads(message: bytes | bytearray, classes: Sequence[type] = ()) -> Any:
     """The value in a message. Raises `ClusterError` if it is malformed, or needs a package that is not installed."""
     try:
-        start = 4 + int.from_bytes(message[:4], "little")
-        if start > len(message):
-            raise ValueError("the head is cut off")
-        head = json.loads(message[4:start].decode("utf-8", "surrogatepass"), parse_constant=_refuse)
-        decoder = Decoder(memoryview(message)[start:], classes)
+        head, body = parse(message)
+        decoder = Decoder(body, classes)
         value = decoder.value(head)
-        if len(decoder.rest):
-            raise ValueError("bytes follow the last buffer")
+        decoder.finish()
     except ImportError as error:
         raise ClusterError(f"The result needs the module {error.name} on this machine: install it") from None
     except Exception as error:
         problem = _exceptions.printable(str(error)[:200])
         raise ClusterError(f"A device returned a malformed result ({problem}): try again with redundancy") from None
     return value
+
+
+def parse(message: bytes | bytearray) -> tuple[Any, memoryview]:
+    """The head and the body of a message."""
+    start = 4 + int.from_bytes(message[:4], "little")
+    if start > len(message):
+        raise ValueError("the head is cut off")
+    head = json.loads(message[4:start].decode("utf-8", "surrogatepass"), parse_constant=_refuse)
+    return head, memoryview(message)[start:]
 
 
 def _refuse(constant: str) -> NoReturn:
@@ -89,6 +94,11 @@ class Decoder:
             raise ValueError("a buffer is cut off")
         content, self.rest = self.rest[:length], self.rest[length:]
         return content
+
+    def finish(self) -> None:
+        """Checks that the whole body was read."""
+        if len(self.rest):
+            raise ValueError("bytes follow the last buffer")
 
     def sent(self, number: Any) -> Any:
         """One of the classes that the caller sent."""

@@ -1,0 +1,1 @@
+../../../clients/python/src/cluster_client/_arrays.py
