@@ -6,12 +6,13 @@ import pickle
 import subprocess
 import sys
 from contextlib import closing
+from pathlib import Path
 
 from cluster_client._errors import raised
 from cluster_client._program import packed, program
 
 _LOOP = """
-import base64, json, pickle, sys
+import base64, json, pickle, runpy, sys
 requests, responses, programs = sys.stdin.buffer, sys.stdout.buffer, {}
 sys.stdout = sys.stderr
 def plain(value):
@@ -23,6 +24,8 @@ while True:
     if text not in programs:
         programs[text] = {"__name__": "job"}
         exec(compile(text, "job.py", "exec"), programs[text])
+    if "job" in programs[text]["run"].__code__.co_varnames:
+        args["job"] = runpy.run_path(sys.argv[1])["Host"](".").job()
     try:
         line = json.dumps({"value": programs[text]["run"](item, **args)}, default=plain)
     except Exception as error:
@@ -37,7 +40,7 @@ class Device:
 
     def __init__(self, folder):
         self._folder = folder
-        command = [sys.executable, "-I", "-c", _LOOP]
+        command = [sys.executable, "-I", "-c", _LOOP, Path(__file__).with_name("runtime.py")]
         self._process = subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, cwd=folder)
 
     def run(self, text, args, item):

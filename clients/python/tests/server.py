@@ -21,6 +21,7 @@ class Job:
         self.items = fields["items"]
         self.started = 0
         self.results = []
+        self.logs = []
         self.is_cancelled = self.is_released = False
 
     @property
@@ -43,6 +44,10 @@ class State:
         self.cut_after = None
         #: The number of items that may still start, or None for all.
         self.permits = None
+        #: While false, a started item has no result yet.
+        self.is_finishing = True
+        #: Further members of progress lines.
+        self.progress = {}
         #: While true, submissions wait before they are accepted.
         self.is_holding = False
         #: Replaces the device's line for an item.
@@ -87,6 +92,7 @@ class State:
                 self.changed.notify_all()
             line = self.forged or self._run(job.fields, job.items[index])
             with self.changed:
+                self.changed.wait_for(lambda: self.is_finishing or self.is_stopped)
                 job.results.append({"index": index, "seq": index + 1, **line})
                 self.changed.notify_all()
 
@@ -186,6 +192,11 @@ class Handler(BaseHTTPRequestHandler):
             return 201, {"dataset": str(len(state.datasets) - 1), "items": len(state.datasets[-1]), "bytes": len(body)}
         if path == "/api/calls":
             return self._calls(body)
+        if found := re.fullmatch(r"/api/jobs/(\d+)", path):
+            return 200, {"status": state.jobs[int(found[1])].status or "running"}
+        if found := re.match(r"/api/jobs/(\d+)/logs\?after=(\d+)", self.path):  # Even with `follow`, it ends at once.
+            lines = state.jobs[int(found[1])].logs[int(found[2]) :]
+            return 200, "".join(f"{json.dumps(it)}\n" for it in lines).encode()
         if found := re.fullmatch(r"/api/jobs/(\d+)/cancel", path):
             state.jobs[int(found[1])].is_cancelled = True
             return 200, {}
@@ -225,7 +236,7 @@ class Handler(BaseHTTPRequestHandler):
         self.wfile.write(b"0\r\n\r\n")
 
     def _lines(self, accepted, followed):
-        state, started = self.state, {}
+        state, sent = self.state, {}
         if accepted is not None:
             yield {"jobId": accepted, "accepted": True}
             followed[accepted] = 0
@@ -234,9 +245,10 @@ class Handler(BaseHTTPRequestHandler):
             lines = []
             for name, seq in list(followed.items()):
                 job = state.jobs[int(name)]
-                if started.get(name, 0) != job.started:
-                    started[name] = job.started
-                    lines.append({"jobId": name, "progress": {"started": job.started, "completed": len(job.results)}})
+                progress = {"started": job.started, **state.progress}
+                if sent.get(name, {"started": 0}) != progress:
+                    sent[name] = progress
+                    lines.append({"jobId": name, "progress": {**progress, "completed": len(job.results)}})
                 lines += [{"jobId": name, **line} for line in job.results[seq:]]
                 followed[name] = len(job.results)
                 if job.status:

@@ -16,8 +16,9 @@ from pathlib import Path
 from typing import Any
 
 import pytest
+from test_futures import until
 
-from cluster_client import Cluster, Job, KeyRefused, Refused, RemoteError
+from cluster_client import Cluster, ClusterExecutor, Job, KeyRefused, LogLine, Refused, RemoteError, current_job
 from cluster_client._http import Http
 
 pytestmark = pytest.mark.skipif(
@@ -221,3 +222,46 @@ def test_a_map_that_nobody_reads_any_more_is_cancelled(cluster: Cluster) -> None
     with pytest.raises(TimeoutError):
         list(cluster.map(slow, range(1000), timeout=2))
     assert threading.active_count() < 50
+
+
+# Long shards
+
+
+def test_a_program_gets_job_unless_it_has_another_use_for_the_name(cluster: Cluster, tmp_path: Path) -> None:
+    saves = "job.progress(0.5), job.checkpoint({1: 2**70}), job.restored"
+    for code, args, expected in [
+        (f"def run(item, job): return job.restored, {saves}", {}, [None] * 4),
+        (f"job.restored, {saves}", {}, [None] * 4),
+        ("def run(item, *, job):\n  yield 1\n  job.checkpoint(1)\n  yield b'2'", {}, [1, b"2"]),
+        ("def run(job): return job", {}, 7),
+        ("def run(item, job): return job", {"job": "baker"}, "baker"),
+        ("def run(item, job='none'): return job", {}, "none"),
+        ("def run(item, args, **named): return [named, 'job' in args]", {"a": 1}, [{"a": 1}, False]),
+        ("job", {"job": "baker"}, "baker"),
+        ("job if 'job' in globals() else 'none'", {}, "none"),
+        ("try: job\nexcept NameError: job = 'none'\njob", {}, "none"),
+    ]:
+        assert cluster.run(program(tmp_path, code, "p.py"), items=[7], args=args).result(60) == [expected], code
+    for value, words in (
+        ("[print]", r"value\[0\] has the type builtin_function"),
+        ("bytes(17 << 20)", "16777216 are allowed"),
+    ):
+        with pytest.raises(TypeError, match=words):
+            cluster.run(program(tmp_path, f"def run(job): job.checkpoint({value})", "p.py")).result(60)
+
+
+def test_a_call_that_never_ends_shows_its_output_and_progress(capsys: pytest.CaptureFixture[str]) -> None:
+    def endless() -> None:
+        print("started")
+        while True:
+            current_job().progress(0.25)
+
+    with ClusterExecutor(timeout_ms=120_000) as pool:
+        pool.submit(endless)
+        try:
+            until(lambda: capsys.readouterr().out == "started\n")
+            until(lambda: pool._dispatcher.activity(pool._submitting)[0] == pytest.approx(0.25, abs=0.01))
+            job = Cluster().job(*pool._dispatcher._jobs)
+            assert next(job.logs(follow=True)) == next(job.logs()) == LogLine(1, 0, "[log] started")
+        finally:
+            pool._dispatcher.abandon()

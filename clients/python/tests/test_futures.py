@@ -19,6 +19,7 @@ def without_clocks(monkeypatch):
     """On a slow machine, jobs would count as long and idle threads would release them."""
     monkeypatch.setattr("cluster_client._dispatcher._KEPT_SECONDS", 600)
     monkeypatch.setattr("cluster_client._dispatcher._IDLE_SECONDS", 600)
+    monkeypatch.setattr("cluster_client._dispatcher._LONG_CALL_SECONDS", 600)
 
 
 def square(number):

@@ -5,6 +5,7 @@
 
 from ._cluster import Cluster
 from ._comparison import Comparison
+from ._current import CurrentJob, current_job
 from ._errors import (
     CannotTravel,
     ClusterError,
@@ -17,7 +18,7 @@ from ._errors import (
     Unreachable,
 )
 from ._executor import ClusterExecutor
-from ._job import Job, Result
+from ._job import Job, LogLine, Result
 from ._options import CallOptions, Checks, JobOptions, WrongResults
 from ._storage import DataSet
 from ._values import ValueChanged
@@ -30,12 +31,14 @@ __all__ = [
     "ClusterError",
     "ClusterExecutor",
     "Comparison",
+    "CurrentJob",
     "DataSet",
     "DeviceDiffers",
     "Job",
     "JobFailed",
     "JobOptions",
     "KeyRefused",
+    "LogLine",
     "Refused",
     "RemoteError",
     "RemoteTraceback",
@@ -43,4 +46,5 @@ __all__ = [
     "Unreachable",
     "ValueChanged",
     "WrongResults",
+    "current_job",
 ]

@@ -24,8 +24,9 @@ from ._errors import ClusterError, Refused, Unreachable
 from ._exceptions import printable
 from ._http import Stream
 from ._job import ended_early
+from ._output import LiveOutput
 from ._results import Line, Restorer, call_lines
-from ._sending import Batch, Task
+from ._sending import Batch, Sending, Task
 from ._storage import Uploads
 
 _log = logging.getLogger("cluster_client")
@@ -37,8 +38,12 @@ _MAX_JOBS = 256
 _IDLE_SECONDS = 2.0
 #: A job that takes this long stays in the job list.
 _KEPT_SECONDS = 5.0
-#: A job may lack devices for a moment, as while a server starts.
-_WORTH_TELLING_SECONDS = 5.0
+#: A job may lack devices for a moment, as while a server starts, and devices usually load it faster than this.
+_WORTH_TELLING_SECONDS = 3.0
+#: The interval at which jobs are checked for notes and output.
+_WATCH_SECONDS = 0.5
+#: The log is only read for a call that has run this long, and only for a few jobs in each interval.
+_LONG_CALL_SECONDS, _MAX_POLLS = 1.0, 4
 #: The time that cleaning up may take.
 _CLEANUP_SECONDS = 5.0
 
@@ -55,8 +60,24 @@ class _Job:
         self.open = set(batch.tasks)
         self.is_kept, batch.sending.is_kept = batch.sending.is_kept, False
         self.begin = time.monotonic()
+        self.size = len(batch.tasks)
         self.seq = self.started = 0
+        #: When devices got the tasks that have no result yet, oldest first.
+        self.running: dict[int, float] = {}
+        #: The done part of the job, if running calls report their progress.
+        self.progress: float | None = None
         self.waiting: str | None = None
+        self.waiting_since = self.polled = self.begin
+        self.output = LiveOutput(job)
+
+    def lasting_wait(self) -> str | None:
+        """The reason why nothing runs, once it has lasted."""
+        return self.waiting if time.monotonic() >= self.waiting_since + _WORTH_TELLING_SECONDS else None
+
+    def has_long_call(self) -> bool:
+        """Whether a call has been running for a while."""
+        now = time.monotonic()
+        return now >= next(iter(self.running.values()), now) + _LONG_CALL_SECONDS and not self.waiting
 
 
 class _Follower:
@@ -72,8 +93,9 @@ class _Follower:
 class Dispatcher:
     """Gives each task exactly one outcome, through lost connections and server restarts."""
 
-    def __init__(self, calls: Calls, uploads: Uploads, max_in_flight: int | None) -> None:
+    def __init__(self, calls: Calls, uploads: Uploads, max_in_flight: int | None, *, shows_output: bool) -> None:
         self._calls, self._uploads, self._max_in_flight = calls, uploads, max_in_flight
+        self._shows_output = shows_output
         self._lock = threading.RLock()
         self._has_work = threading.Condition(self._lock)
         self._changed = threading.Condition(self._lock)
@@ -82,7 +104,7 @@ class Dispatcher:
         self._open: dict[Task, _Job | None] = {}
         self._awaited: set[Task] = set()
         self._in_flight = self._idle = self._cleaning = 0
-        self._is_sending = False
+        self._is_sending = self._is_watching = False
         self._jobs: dict[str, _Job] = {}
         self._followers: list[_Follower] = []
         #: Jobs to delete with the next request, and unwanted jobs to stop at once, each with whether it is kept.
@@ -142,6 +164,13 @@ class Dispatcher:
         self._release()
         with self._changed:  # Another thread may have taken the jobs first, and would die with the program.
             self._changed.wait_for(lambda: not self._cleaning, _CLEANUP_SECONDS)
+
+    def activity(self, sending: Sending) -> tuple[float, str | None]:
+        """The sum of the fractions that running tasks have reported, and the reason why none runs."""
+        with self._lock:
+            jobs = [job for job in self._jobs.values() if job.sending is sending]
+            reported = (len(it.tasks) - (1 - it.progress) * it.size for it in jobs if it.progress is not None)
+            return sum(max(it, 0.0) for it in reported), jobs[0].lasting_wait() if jobs else None
 
     def show_note(self, note: object) -> None:
         """Logs the server's remark about a submission, once."""
@@ -204,6 +233,24 @@ class Dispatcher:
                 return
             with self._lock:
                 self._idle += 1
+
+    def _watch(self) -> None:
+        """Tells why jobs wait, and shows the output of long calls."""
+        while True:
+            time.sleep(_WATCH_SECONDS)
+            with self._lock:
+                jobs = list(self._jobs.values())
+                self._is_watching = bool(jobs)
+                long = [it for it in jobs if it.has_long_call() and it.sending.options.is_captured]
+            if not jobs:
+                return
+            for job in jobs:
+                if (waiting := job.lasting_wait()) and not job.sending.has_bar and not job.sending.is_waiting_told:
+                    job.sending.is_waiting_told = True
+                    _log.warning("%s is %s (%s)", job.name, waiting, self._calls.http.url)
+            for job in sorted(long, key=lambda it: it.polled)[:_MAX_POLLS] if self._shows_output else ():
+                job.polled = time.monotonic()
+                job.output.poll(self._calls, job.tasks)
 
     def _release(self) -> None:
         with self._lock:
@@ -355,6 +402,10 @@ class Dispatcher:
             if not job.open:
                 self._retire(job)
             self._sent()
+            if not self._is_watching:
+                with contextlib.suppress(RuntimeError):  # The interpreter is exiting.
+                    threading.Thread(target=self._watch, name="cluster-watch", daemon=True).start()
+                    self._is_watching = True
         self.show_note(line.get("note"))
 
     def _receive(self, job: _Job, line: Line) -> None:
@@ -362,11 +413,13 @@ class Dispatcher:
             with self._lock:
                 # During a takeover, two streams may deliver the same line.
                 task = job.tasks.pop(line["index"], None)
+                job.running.pop(line["index"], None)
                 job.seq = max(job.seq, line["seq"])
                 if task is None:
                     return
                 self._in_flight -= 1
                 self._wake()
+            line["shown"] = job.output.take(line["index"])
             if task.start():
                 task.context.run(self._fulfil, task, line)
         elif "progress" in line:
@@ -391,26 +444,30 @@ class Dispatcher:
                 task.set_result(value)
 
     def _progress(self, job: _Job, progress: dict[str, Any]) -> None:
+        now = time.monotonic()
         with self._lock:
-            started = [job.tasks.get(index) for index in range(job.started, progress["started"])]
+            started = {it: job.tasks[it] for it in range(job.started, progress["started"]) if it in job.tasks}
+            job.running |= dict.fromkeys(started, now)
             job.started = max(job.started, progress["started"])
-        for task in filter(None, started):
+            job.progress = progress.get("progress")
+            if job.waiting is None:
+                job.waiting_since = now
+            job.waiting = _waiting(progress)
+        for task in started.values():
             task.start()
-        had_reason = job.waiting is not None
-        job.waiting = job.sending.waiting = printable(progress["waiting"]) if progress.get("waiting") else None
-        if job.waiting and not had_reason:
-            timer = threading.Timer(_WORTH_TELLING_SECONDS, self._tell_waiting, (job,))
-            timer.daemon = True
-            with contextlib.suppress(RuntimeError):
-                timer.start()
-
-    def _tell_waiting(self, job: _Job) -> None:
-        if job.waiting and job.open and not job.sending.has_bar and not job.sending.is_waiting_told:
-            job.sending.is_waiting_told = True
-            _log.warning("%s waits: %s (%s)", job.name, job.waiting, self._calls.http.url)
 
 
 _JSON = {"content-type": "application/json"}
+
+
+def _waiting(progress: dict[str, Any]) -> str | None:
+    """Completes the sentence "f() is …"."""
+    if devices := progress.get("loading"):
+        return f"loading on {devices} device{'' if devices == 1 else 's'}"
+    reason = progress.get("waiting")
+    if reason == "no worker":
+        return "waiting for a device to connect"
+    return f"waiting for {printable(reason)}" if reason else None
 
 
 def _fail(task: Task, error: BaseException) -> None:

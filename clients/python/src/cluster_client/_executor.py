@@ -33,6 +33,8 @@ class ClusterExecutor(Session):
     are fields of every submission, such as `redundancy="quorum"`.
     """
 
+    _shows_output = True
+
     def __init__(
         self,
         max_workers: int | None = None,

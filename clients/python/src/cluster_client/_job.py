@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import json
 import time
 from collections.abc import Iterator
 from concurrent.futures import CancelledError
@@ -11,6 +12,7 @@ from typing import Any
 
 from ._calls import Calls
 from ._errors import JobFailed, OutOfTime, Unreachable, out_of_time, reported
+from ._exceptions import printable
 from ._options import Checks
 from ._results import Restorer, follow
 
@@ -27,6 +29,17 @@ class Result:
     error: Exception | None
     #: The rows that a generator function yielded, else None. They are also the `value`.
     rows: list[Any] | None = None
+
+
+@dataclass(frozen=True)
+class LogLine:
+    """A line that a shard has printed."""
+
+    #: Counts the job's lines. A gap means that lines were dropped.
+    seq: int
+    shard: int
+    #: Such as `[log] step 1`, without control characters.
+    line: str
 
 
 class Job:
@@ -103,6 +116,21 @@ class Job:
                 if "index" in line:
                     yield self._result(line, is_python=is_python)
 
+    def logs(self, follow: bool = False) -> Iterator[LogLine]:
+        """The lines that running and finished shards have printed. With `follow`, continues until the job has ended."""
+        seq, pauses = 0, self._calls.pauses()
+        while follow and self.details["status"] not in _ENDED:
+            if stream := self._calls.stream(f"/api/jobs/{self.id}/logs?after={seq}&follow=1", pauses):
+                with closing(stream):
+                    for block in stream.blocks():
+                        pauses = self._calls.pauses()
+                        for line in _log_lines(block):
+                            seq = line.seq
+                            yield line
+                pauses.rest(Unreachable(f"{self._calls.http.url} stopped sending the log of job {self.id}"))
+        # A stream may have been cut off just as the job ended.
+        yield from _log_lines(self._calls.insist("GET", f"/api/jobs/{self.id}/logs?after={seq}").body)
+
     def _result(self, line: dict[str, Any], *, is_python: bool) -> Result:
         if error := line.get("error"):
             return Result(line["index"], None, reported(error, is_python=is_python))
@@ -122,6 +150,11 @@ class Job:
         if result.get("reducer", {}).get("type") == "collect" and isinstance(result["aggregate"], list):
             return [_returned(run, is_python=is_python) for run in result["aggregate"]]
         return result["aggregate"]
+
+
+def _log_lines(block: bytes) -> list[LogLine]:
+    entries = map(json.loads, filter(None, block.split(b"\n")))
+    return [LogLine(it["seq"], it["shard"], printable(it["line"])) for it in entries]
 
 
 def _status(told: dict[str, Any]) -> str:
@@ -166,6 +199,8 @@ def ended_early(job: str, end: dict[str, Any]) -> Exception:
     """The error for calls whose job ended without their results. `end` is the job's last line."""
     if end.get("status") == "cancelled":
         return CancelledError(f"The job {job} was cancelled")
+    if end.get("status") == "done":
+        return JobFailed(f"The job {job} is done, but the server did not send all its results: submit the calls again")
     if end.get("status") == "unknown":
         return JobFailed(f"The server no longer has the job {job}: submit the calls again")
     return _failure(end.get("error"), is_python=True)

@@ -15,7 +15,7 @@ from ._errors import CannotTravel, ClusterError, JobFailed, OutOfTime, Refused, 
 from ._http import TOO_LATE
 from ._packing import LONGEST_ITEM, Packer, Part
 from ._program import Packed
-from ._progress import Progress
+from ._progress import Progress, State
 from ._sending import Sending, Task
 
 #: Batches of an input of unknown length grow, so that the first results come soon.
@@ -157,6 +157,8 @@ class Mapped:
     def _chunked(self, packer: Packer, calls: Sequence[Part | CannotTravel], length: int) -> list[_Chunk]:
         definitions = packer.definitions()
         self._plan.check(definitions)
+        if definitions.needs.uses_job:  # Progress and checkpoints belong to a shard.
+            length = 1
         groups: list[list[Part] | CannotTravel] = []
         group: list[Part] = []
         size = 0
@@ -222,9 +224,9 @@ class Mapped:
     def _time_left(self) -> float | None:
         return None if self._plan.until is None else max(self._plan.until - time.monotonic(), 0)
 
-    def _state(self) -> tuple[int, str | None]:
+    def _state(self) -> State:
         ahead = sum(it.calls for it in self._chunks.copy() if isinstance(it.task, Task) and it.task.done())
-        return self._finished + ahead, self._plan.sending.waiting
+        return State(self._finished + ahead, *self._dispatcher.activity(self._plan.sending))
 
 
 def _abandon(dispatcher: Dispatcher, chunks: deque[_Chunk]) -> None:

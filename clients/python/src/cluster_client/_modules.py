@@ -22,6 +22,7 @@ _ABSENT = frozenset(
     )
 )
 # fmt: on
+_CURRENT = f"{__package__}._current"
 
 
 def is_of_python(name: str) -> bool:
@@ -102,8 +103,15 @@ class Needs:
         #: Top-level modules that the code can do without.
         self.optional: set[str] = set()
 
+    @property
+    def uses_job(self) -> bool:
+        """Whether the code may call `current_job()`."""
+        return _CURRENT in self.imports
+
     def note(self, module: str, user: str) -> None:
         """Records that `user` needs a module."""
+        if module in (__package__, _CURRENT):
+            self.imports.add(_CURRENT)
         top = module.partition(".")[0]
         if module in self.imports or top in ("builtins", __package__) or is_own(module):
             return

@@ -4,13 +4,12 @@ from __future__ import annotations
 
 import errno
 import os
-import sys
 import warnings
 from collections.abc import Mapping, Sequence
 from concurrent.futures.process import BrokenProcessPool
 from typing import Any
 
-from . import _decoder
+from . import _decoder, _output
 from ._errors import CannotTravel, ClusterError, raised, reported, with_traceback
 from ._exceptions import printable
 from ._results import Line
@@ -68,8 +67,7 @@ def exact_outcomes(
         if type(position) is not int or not 0 <= position < count:
             raise _malformed()
         outcomes[position] = None, _failure(failure, places, name)
-    for piece in output:
-        _print(piece)
+    _output.show(filter(_is_piece, output), line.get("shown"))
     for warning in warned:
         _warn(warning, places, shown)
     return outcomes
@@ -101,12 +99,11 @@ def _explain_missing_file(error: FileNotFoundError) -> None:
         vars(error).setdefault("__notes__", []).append(note)
 
 
-def _print(piece: object) -> None:
+def _is_piece(piece: object) -> bool:
     match piece:
-        case (1 | 2 as number, str(text)) if stream := sys.stdout if number == 1 else sys.stderr:
-            encoding = getattr(stream, "encoding", None) or "utf-8"
-            stream.write(printable(text).encode(encoding, "backslashreplace").decode(encoding))
-            stream.flush()
+        case (int(1 | 2), str()):
+            return True
+    return False
 
 
 def _warn(warning: object, places: Mapping[str, str], shown: dict[Any, Any]) -> None:

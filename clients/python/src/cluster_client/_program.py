@@ -18,7 +18,9 @@ from ._modules import Needs
 from ._pickler import FAILURES, Pickler
 
 #: The modules of this package that also run on devices.
-_DEVICE_MODULES = ("_arrays", "_decoder", "_encoder", "_errors", "_exceptions", "_format", "_remote", "_runner")
+_DEVICE_MODULES = (
+    "_arrays", "_current", "_decoder", "_encoder", "_errors", "_exceptions", "_format", "_remote", "_runner"
+)  # fmt: skip
 
 _PROGRAM = '''\
 """Runs calls of Python functions for cluster_client. The functions are in the job's arguments and files."""
@@ -27,7 +29,7 @@ import importlib.machinery
 import sys
 
 SOURCES = {{
-    "cluster_client": "",
+    "cluster_client": "from ._current import CurrentJob, current_job",
 {sources}}}
 
 
@@ -56,8 +58,8 @@ for name in {imports!r}:
         pass
 
 
-def run(item, calls):
-    return _runner.run(item, calls)
+def run({parameters}):
+    return _runner.run({parameters})
 '''
 
 
@@ -99,11 +101,15 @@ def check_callable(function: object) -> None:
         raise CannotTravel(f"{function!r} is not a function")
 
 
-def program(imports: frozenset[str]) -> str:
-    """The text of the program for functions that import these modules."""
+def program(imports: frozenset[str], *, uses_job: bool = False) -> str:
+    """The text of the program for functions that import these modules. Asking for `job` makes it slower to load."""
     files = resources.files(__package__)
     sources = ((f"cluster_client.{name}", files.joinpath(f"{name}.py").read_text("utf-8")) for name in _DEVICE_MODULES)
-    return _PROGRAM.format(sources="".join(f"    {it!r}: {text!r},\n" for it, text in sources), imports=sorted(imports))
+    return _PROGRAM.format(
+        sources="".join(f"    {it!r}: {text!r},\n" for it, text in sources),
+        imports=sorted(imports),
+        parameters="item, calls, job" if uses_job else "item, calls",
+    )
 
 
 def name_of(function: object) -> str:

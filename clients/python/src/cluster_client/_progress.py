@@ -8,7 +8,7 @@ import sys
 import threading
 import time
 from collections.abc import Callable
-from typing import Any
+from typing import Any, NamedTuple
 
 #: What is over sooner needs no bar.
 _FIRST_LOOK_SECONDS = 0.7
@@ -16,12 +16,20 @@ _LOOK_SECONDS = 1.0
 _WIDTH = 24
 
 
-class Progress:
-    """Draws until it is closed. `state` gives the number of finished calls, and what the others wait for."""
+class State(NamedTuple):
+    """How far the calls of a map are."""
 
-    def __init__(
-        self, name: str, total: int | None, state: Callable[[], tuple[int, str | None]], *, is_shown: bool | None
-    ) -> None:
+    done: int
+    #: The sum of the fractions that running calls have reported.
+    reported: float = 0.0
+    #: What the others are doing instead of running, such as "waiting for a device to connect".
+    waiting: str | None = None
+
+
+class Progress:
+    """Draws until it is closed."""
+
+    def __init__(self, name: str, total: int | None, state: Callable[[], State], *, is_shown: bool | None) -> None:
         self._name, self._total, self._state = name, total, state
         self._bar: Any = _bar() if is_shown is not False else None
         self._begin = time.monotonic()
@@ -37,28 +45,34 @@ class Progress:
         """Draws for a last time, if ever."""
         self._closed.set()
         if self._bar and self._is_drawn:
-            done, _ = self._state()
-            self._bar.draw(self._text(done, None), 1.0 if done == self._total else None)
+            done = self._state().done
+            self._bar.draw(self._text(State(done)), 1.0 if done == self._total else None)
             self._bar.end()
 
     def _look(self) -> None:
         pause = _FIRST_LOOK_SECONDS
         while not self._closed.wait(pause):
             pause = _LOOK_SECONDS
-            done, waiting = self._state()
+            state = self._state()
             self._is_drawn = True
-            self._bar.draw(self._text(done, waiting), done / self._total if self._total else None)
+            self._bar.draw(self._text(state), (state.done + state.reported) / self._total if self._total else None)
 
-    def _text(self, done: int, waiting: str | None) -> str:
+    def _text(self, state: State) -> str:
+        done, reported, waiting = state
         seconds = time.monotonic() - self._begin
         text = f"{self._name} {done:,}" + (f" of {self._total:,}" if self._total else "")
         if waiting:
-            return f"{text} · waits: {waiting}"
-        rate = done / seconds
-        text += f" · {rate:,.0f}/s" if rate >= 10 else f" · {rate:.2g}/s"
-        if self._total and 0 < done < self._total:
-            text += f" · {_clock((self._total - done) / rate)} left"
-        return f"{text} · {_clock(seconds)}" if self._closed.is_set() else text
+            return f"{text} · {waiting}"
+        rate = (done + reported) / seconds
+        if done:
+            text += f" · {rate:,.0f}/s" if rate >= 10 else f" · {rate:.2g}/s"
+        if self._closed.is_set():
+            return f"{text} · {_clock(seconds)}"
+        if not self._total or done == self._total:
+            return text
+        if not rate:
+            return f"{text} · time left unknown"
+        return f"{text} · {_clock(max((self._total - done - reported) / rate, 1))} left"
 
 
 def _clock(seconds: float) -> str:

@@ -7,6 +7,7 @@ each set of definitions has modules of its own, and only those of the active set
 from __future__ import annotations
 import __future__
 
+import contextlib
 import functools
 import importlib
 import io
@@ -16,6 +17,8 @@ import sys
 import types
 from collections.abc import Callable, Iterator, Sequence
 from typing import Any
+
+from . import _current
 
 #: File, first line and text of a definition.
 Source = tuple[str, int, str]
@@ -210,8 +213,9 @@ def dispatch(function: Any, cases: dict[type, Callable[..., Any]]) -> None:
 
 
 def call_each(calls: Sequence[tuple[Callable[..., Any], Sequence[Any], dict[str, Any]]]) -> list[Any]:
-    """Runs a batch of joblib's tasks."""
-    return [function(*arguments, **named) for function, arguments, named in calls]
+    """Runs a batch of joblib's tasks. Several would read each other's checkpoints, so they get none."""
+    with _current.running(None) if len(calls) > 1 else contextlib.nullcontext():
+        return [function(*arguments, **named) for function, arguments, named in calls]
 
 
 def _show(file: str, line: int, text: str) -> None:

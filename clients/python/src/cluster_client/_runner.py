@@ -19,6 +19,7 @@ import warnings
 from collections.abc import Iterator, Sequence
 from typing import Any
 
+from . import _current
 from ._encoder import Encoder
 from ._format import Unsupported
 from ._remote import Scope
@@ -34,13 +35,24 @@ _scopes: dict[str, tuple[Scope, int]] = {}
 _initialized: dict[str, Scope] = {}
 
 
-def run(item: list[Any], job: dict[str, Any]) -> Any:
-    """The result of an item."""
+def run(item: list[Any], args: dict[str, Any], job: Any = None) -> Any:
+    """The result of an item. `job` is the runtime's object for progress and checkpoints."""
     number, callee, *calls = item
+    if len(calls) > 1:  # They would read each other's checkpoints.
+        job = None
     if callee is None:
-        return _run_json(_scope(job["definitions"][number], None).definitions[0], calls)
-    with _capture.active(job["isCaptured"]):
-        return _run_exact(job["definitions"][number], job.get("initializer"), callee, calls)
+        scope = _scope(args["definitions"][number], None)
+        with _running(job, scope.classes):
+            return _run_json(scope.definitions[0], calls)
+    with _capture.active(args["isCaptured"]):
+        return _run_exact(args["definitions"][number], args.get("initializer"), callee, calls, job)
+
+
+def _running(job: Any, classes: Sequence[type]) -> contextlib.AbstractContextManager[None]:
+    if job is None:
+        return contextlib.nullcontext()
+    job.classes += classes
+    return _current.running(job)
 
 
 def _payload(entry: Sequence[Any]) -> bytes:
@@ -79,7 +91,9 @@ def _traceback(error: BaseException) -> str:
 # ClusterExecutor
 
 
-def _run_exact(entry: Sequence[Any], initializer: Sequence[Any] | None, callee: Any, calls: Sequence[Any]) -> bytes:
+def _run_exact(
+    entry: Sequence[Any], initializer: Sequence[Any] | None, callee: Any, calls: Sequence[Any], job: Any
+) -> bytes:
     """The message holds `(values, {position: (stage, error, traceback)}, output, warnings)`."""
     values: list[Any] = [None] * len(calls)
     encoder = Encoder()
@@ -87,7 +101,8 @@ def _run_exact(entry: Sequence[Any], initializer: Sequence[Any] | None, callee: 
     try:
         initialized = _initialize(initializer) if initializer else None
         stage = "call"
-        encoder = Encoder(_scope(entry, initialized).classes + (initialized.classes if initialized else []))
+        classes = _scope(entry, initialized).classes + (initialized.classes if initialized else [])
+        encoder = Encoder(classes)
     except MemoryError:
         raise
     except BaseException as error:
@@ -98,7 +113,8 @@ def _run_exact(entry: Sequence[Any], initializer: Sequence[Any] | None, callee: 
             try:
                 stage = "call"
                 arguments, named = _unpickled(call)
-                value = _unpickled(callee)(*arguments, **named)
+                with _running(job, classes):
+                    value = _unpickled(callee)(*arguments, **named)
                 stage = "result"
                 values[position] = encoder.attempt(value)
             except MemoryError:

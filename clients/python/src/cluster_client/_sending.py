@@ -42,6 +42,11 @@ class Options:
     fields: Mapping[str, Any] = field(default_factory=dict)
     initializer: Packed | None = None
 
+    @property
+    def is_captured(self) -> bool:
+        """Whether output comes back. If it differed from run to run, devices that check each other would disagree."""
+        return bool(self.fields.get("redundancy", "none") == "none")
+
 
 class Sending:
     """The origin of tasks that may share a job: one `map`, or all `submit` calls of a client."""
@@ -52,8 +57,7 @@ class Sending:
         self.is_kept = False
         #: Whether `shutdown` and the end of the program wait for the tasks.
         self.is_awaited = True
-        #: The server's reason why the tasks wait, and whether a progress bar shows it.
-        self.waiting: str | None = None
+        #: Whether a progress bar shows why the tasks wait, and whether a note has.
         self.has_bar = self.is_waiting_told = False
         self._fixed = {name: uploads.blob(it) for name, it in options.files.items() if not isinstance(it, str | Path)}
 
@@ -167,17 +171,14 @@ class Batch:
         found = sending.finder.find(options.packages, self._needs)
         wheels = [sending.uploads.blob(path) for path in found.wheels]
         files = sending.files() | {f"cluster-client/{it.key}": Blob(it.key, it.payload) for it in self._in_files}
-        code = _program_blob(frozenset(self._needs.imports))
+        code = _program_blob(frozenset(self._needs.imports), self._needs.uses_job)
         names = list(dict.fromkeys(task.name for task in self.tasks))
-        # Output that differs from run to run would keep devices from agreeing.
-        is_captured = options.fields.get("redundancy", "none") == "none"
+        calls = {"definitions": self._entries, "initializer": self._initializer, "isCaptured": options.is_captured}
         job = {
             "language": "python",
             "name": names[0][:100] + (f" and {len(names) - 1} more" if len(names) > 1 else ""),
             "program": code.hash,
-            "args": {
-                "calls": {"definitions": self._entries, "initializer": self._initializer, "isCaptured": is_captured}
-            },
+            "args": {"calls": calls},
             **({"files": {name: blob.hash for name, blob in files.items()}} if files else {}),
             **({"packages": [*found.names, *(it.hash for it in wheels)]} if found.names or wheels else {}),
             **options.fields,
@@ -187,6 +188,6 @@ class Batch:
 
 
 @lru_cache(maxsize=32)
-def _program_blob(imports: frozenset[str]) -> Blob:
-    content = program(imports).encode()
+def _program_blob(imports: frozenset[str], uses_job: bool) -> Blob:
+    content = program(imports, uses_job=uses_job).encode()
     return Blob(hashlib.sha256(content).hexdigest(), content)

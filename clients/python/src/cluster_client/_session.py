@@ -46,6 +46,9 @@ _32_BITS = (
 class Session(Executor, ABC):
     """An executor whose jobs share warm interpreters on devices."""
 
+    #: Whether the output of calls is shown here.
+    _shows_output = False
+
     def __init__(
         self,
         url: str | None,
@@ -61,7 +64,7 @@ class Session(Executor, ABC):
         self._calls = Calls(Http(found.url, found.key))
         self._finder = Finder(self._calls)
         self._uploads = Uploads(self._calls)
-        self._dispatcher = Dispatcher(self._calls, self._uploads, max_in_flight)
+        self._dispatcher = Dispatcher(self._calls, self._uploads, max_in_flight, shows_output=self._shows_output)
         self._options = Options(packages, files, {"session": uuid.uuid4().hex, **_camel(fields)}, initializer)
         self._progress, self._max_in_flight = progress, max_in_flight
         #: The kinds of warning that were given, and the functions that were mapped.
