@@ -16,7 +16,7 @@ const ADVICE: [(&str, &str); 6] = [
     ),
     (
         "in the job's `packages`",
-        "name it with --package NAME if the server has it; otherwise list it as a dependency in a `# /// script` block (PEP 723), or send a wheel with --package FILE.whl",
+        "name it with --package NAME, list it as a dependency in a `# /// script` block (PEP 723), or send a wheel with --package FILE.whl",
     ),
     (
         "index-sized integer",

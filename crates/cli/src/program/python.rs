@@ -10,6 +10,7 @@ use std::path::{Path, PathBuf};
 
 use sdk::Client;
 use shared::api::{Language, PackageList};
+use shared::ids::Digest32;
 
 use super::{Program, ProgramArgs};
 use crate::failure::Failure;
@@ -30,13 +31,22 @@ impl Program {
             None => self.request.code.clone().unwrap_or_default(),
         };
         let declared = script_metadata::dependencies(&code);
-        let declared = declared.map_err(|fault| Failure::usage(format!("{path}: {fault}")))?;
+        let mut declared = declared.map_err(|fault| Failure::usage(format!("{path}: {fault}")))?;
         let directory = Path::new(path).parent().unwrap_or(Path::new(""));
         let modules = self.add_siblings(code, directory)?;
-        if declared.is_empty() && modules.is_empty() {
+        let is_name = |package: &String| package.parse::<Digest32>().is_err();
+        if declared.is_empty() && modules.is_empty() && !self.request.packages.iter().any(is_name) {
             return Ok(());
         }
         let PackageList { packages: offered } = client.packages()?;
+
+        // A `--package NAME` that the server lacks is fetched like a declared dependency.
+        let names = offered
+            .iter()
+            .flat_map(|it| it.imports.iter().chain([&it.name]));
+        let names: BTreeSet<String> = names.map(|name| pip::name_in(name)).collect();
+        let is_lacking = |it: &mut String| is_name(it) && !names.contains(&pip::name_in(it));
+        declared.extend(self.request.packages.extract_if(.., is_lacking));
 
         let own = args.package.iter().map(Path::new);
         let own = own.filter(|it| it.extension().is_some_and(|end| end == "whl"));
