@@ -6,13 +6,11 @@ use crate::progress::Progress;
 /// What the server says where nobody is connected.
 const NO_WORKER: &str = "no worker";
 
-/// The end of its reason while devices load. Each device that joins the job brings it back.
-const LOADING: &str = "to load the runtime, packages and files";
-
 /// Tells of each thing that a job waits for, once.
 #[derive(Debug, Default)]
 pub(crate) struct BlockedNotice {
     reported: Option<String>,
+    /// Each device that joins the job loads it again.
     has_reported_loading: bool,
 }
 
@@ -22,8 +20,8 @@ impl BlockedNotice {
         self.reported.is_some()
     }
 
-    /// `waiting` is what the job's state says.
-    pub(crate) fn report(&mut self, waiting: Option<&str>, progress: &Progress) {
+    /// `waiting` and `is_loading` are from the job's state.
+    pub(crate) fn report(&mut self, waiting: Option<&str>, is_loading: bool, progress: &Progress) {
         if self.reported.as_deref() == waiting {
             return;
         }
@@ -33,7 +31,7 @@ impl BlockedNotice {
             Some(NO_WORKER) => {
                 "Note: the job is waiting because no device is connected; add some with `cluster invite --qr`".into()
             }
-            Some(reason) if reason.ends_with(LOADING) => {
+            Some(_) if is_loading => {
                 if std::mem::replace(&mut self.has_reported_loading, true) {
                     return;
                 }

@@ -10,6 +10,7 @@ mod join;
 mod key;
 mod keys;
 mod login;
+mod logs;
 mod manual;
 mod map;
 mod results;
@@ -38,13 +39,16 @@ pub(crate) enum Command {
     #[command(
         after_help = "Example: cluster run examples/pi-sharded.js --units 1000000000 --reducer sum:hits,samples"
     )]
-    Run(run::RunArgs),
+    Run(Box<run::RunArgs>),
     /// Download a job's results, following the job if it is still running
     #[command(
         alias = "result",
         after_help = "Example: cluster results 0b1e7c52-6f0a-4d3b-9a41-2c5d8e7f9013 --output scored.csv"
     )]
     Results(results::ResultsArgs),
+    /// Print the console output of a job's shards, also while they run
+    #[command(after_help = "Example: cluster logs 0b1e7c52-6f0a-4d3b-9a41-2c5d8e7f9013 --follow")]
+    Logs(logs::LogsArgs),
     /// Retry the failed items or shards of a job
     #[command(after_help = "Example: cluster retry 0b1e7c52-6f0a-4d3b-9a41-2c5d8e7f9013")]
     Retry(JobArgs),
@@ -143,8 +147,9 @@ impl Command {
     pub(crate) fn run(self, cli: fn() -> clap::Command) -> Result<(), Failure> {
         match self {
             Self::Map(args) => map::run(*args),
-            Self::Run(args) => run::run(args),
+            Self::Run(args) => run::run(*args),
             Self::Results(args) => results::run(&args),
+            Self::Logs(args) => logs::run(&args),
             Self::Retry(args) => retry::run(&args),
             Self::Bundle(args) => bundle::run(args),
             Self::Login(args) => login::run(&args),

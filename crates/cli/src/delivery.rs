@@ -181,7 +181,7 @@ fn follow(
     mut take: impl FnMut(&Line<'_>) -> Result<(), WriteError>,
 ) -> Result<ResultsEnd, Failure> {
     let progress = Arc::new(Progress::of("items"));
-    job_status::show_progress(client, job, &progress);
+    let live = job_status::show_progress(client, job, &progress);
     let mut outage = Outage::default();
     let end = client.follow_results(job, from, POLL_FOREVER, |line| {
         let Ok(line) = line.map_err(|error| outage.report(client, error, &progress)) else {
@@ -199,6 +199,9 @@ fn follow(
         Ok(())
     });
     progress.clear();
+    if end.is_ok() {
+        live.finish();
+    }
     end
 }
 
@@ -333,7 +336,7 @@ fn table_failure(client: &Client, job: &str, failure: Failure, path: Option<&Pat
 }
 
 fn end_of(client: &Client, job: &str) -> Result<ResultsEnd, Failure> {
-    let state = job_status::until_ended(client, job, &Progress::of("items"))?;
+    let (state, _) = job_status::until_ended(client, job, "items")?;
     let shards = match &state.task {
         TaskView::RunJs(task) => task.shards,
         TaskView::Add { .. } => None,
@@ -346,7 +349,7 @@ fn end_of(client: &Client, job: &str) -> Result<ResultsEnd, Failure> {
     })
 }
 
-fn stdout_error(error: io::Error) -> Failure {
+pub(crate) fn stdout_error(error: io::Error) -> Failure {
     if error.kind() == io::ErrorKind::BrokenPipe {
         Failure::PipeClosed
     } else {

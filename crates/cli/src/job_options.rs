@@ -1,7 +1,7 @@
-//! Scheduling flags shared by `run`, `map` and `run-js`: seed, priority, error policy, memory and session.
+//! Scheduling flags shared by `run`, `map` and `run-js`: seed, priority, error policy, requirements and session.
 
 use serde::de::DeserializeOwned;
-use shared::api::{Requires, RunRequest};
+use shared::api::{Feature, Requires, RunRequest};
 use shared::job::{JobRequestError, Priority};
 
 use crate::failure::Failure;
@@ -27,6 +27,12 @@ pub(crate) struct JobOptions {
     /// Memory that one shard needs; only devices with enough run the job [default: estimated]
     #[arg(long, value_name = "MB", value_parser = clap::value_parser!(u32).range(1..))]
     memory_mb: Option<u32>,
+    /// Use WebGPU; only devices whose volunteers offer their GPU run the job (JavaScript only)
+    #[arg(long)]
+    pub(crate) gpu: bool,
+    /// WebAssembly feature that devices must have: simd, relaxed-simd, exceptions, tail-calls, gc, memory64 or multi-memory (repeatable)
+    #[arg(long, value_name = "NAME")]
+    feature: Vec<Feature>,
     /// Reuse the loaded runtime, packages and models of earlier jobs with this session name
     #[arg(long, value_name = "NAME")]
     session: Option<String>,
@@ -41,11 +47,12 @@ impl JobOptions {
         request.on_shard_error = word("on-shard-error", self.on_shard_error.as_deref(), &policies)?;
         request.speculation = self.no_speculation.then_some(false);
         request.session.clone_from(&self.session);
-        if self.memory_mb.is_some() {
-            request.requires = Some(Requires {
-                memory_mb: self.memory_mb,
-            });
-        }
+        let requires = Requires {
+            memory_mb: self.memory_mb,
+            gpu: self.gpu,
+            features: self.feature.clone(),
+        };
+        request.requires = (requires != Requires::default()).then_some(requires);
         Ok(())
     }
 }

@@ -8,22 +8,27 @@ use shared::api::{ControlState, ItemError, JobState, JobStatus, TaskView};
 
 use crate::blocked::BlockedNotice;
 use crate::failure::{Failure, Reason};
+use crate::live_output::LiveOutput;
 use crate::outage::{Outage, POLL_FOREVER};
 use crate::output;
 use crate::progress::Progress;
 
-/// The state of a job that has ended, well or not.
+/// The state of a job that has ended, well or not, and the output that was shown meanwhile. `unit` names its shards.
 pub(crate) fn until_ended(
     client: &Client,
     job: &str,
-    progress: &Progress,
-) -> Result<JobState, Failure> {
+    unit: &'static str,
+) -> Result<(JobState, LiveOutput), Failure> {
+    let progress = Arc::new(Progress::of(unit));
+    let live = LiveOutput::new(client, job, &progress);
     let mut outage = Outage::default();
-    let ended = watch(client, job, progress, |error| {
-        outage.report(client, error, progress)
+    let ended = watch(client, job, &progress, &live, |error| {
+        outage.report(client, error, &progress)
     });
     progress.clear();
-    ended?.ok_or_else(|| Failure::message("The job does not end"))
+    let state = ended?.ok_or_else(|| Failure::message("The job does not end"))?;
+    live.finish();
+    Ok((state, live))
 }
 
 /// Fails for a job that has ended without a result.
@@ -59,16 +64,20 @@ pub(crate) fn reason(error: &ItemError) -> String {
 }
 
 /// Shows how a job goes on while its results are read.
-pub(crate) fn show_progress(client: &Client, job: &str, progress: &Arc<Progress>) {
+pub(crate) fn show_progress(client: &Client, job: &str, progress: &Arc<Progress>) -> LiveOutput {
+    let live = LiveOutput::new(client, job, progress);
+    let shown = live.clone();
     let (client, job, progress) = (client.clone(), job.to_owned(), Arc::clone(progress));
     // Whoever reads the results is told of trouble by them.
-    thread::spawn(move || watch(&client, &job, &progress, |_| ()));
+    thread::spawn(move || watch(&client, &job, &progress, &shown, |_| ()));
+    live
 }
 
 fn watch(
     client: &Client,
     job: &str,
     progress: &Progress,
+    live: &LiveOutput,
     mut missed: impl FnMut(&CallError),
 ) -> Result<Option<JobState>, Failure> {
     let mut blocked = BlockedNotice::default();
@@ -76,18 +85,21 @@ fn watch(
     client.watch(job, POLL_FOREVER, |state: Result<&JobState, &CallError>| {
         match state {
             Ok(state) => {
-                blocked.report(state.waiting.as_deref(), progress);
-                if let TaskView::RunJs(task) = &state.task
-                    && let Some(shards) = task.shards
-                {
-                    if shards.failed > 0 && !is_explained && !state.status.is_final() {
+                blocked.report(state.waiting.as_deref(), state.loading.is_some(), progress);
+                live.start(state);
+                if state.waiting.is_some() || state.control_state == ControlState::Paused {
+                    progress.reset_estimate();
+                }
+                if let TaskView::RunJs(task) = &state.task {
+                    let has_failures = task.shards.is_some_and(|shards| shards.failed > 0);
+                    if has_failures && !is_explained && !state.status.is_final() {
                         is_explained = true;
                         let first = client.first_failure(job).ok().flatten();
                         if let Some(error) = first.and_then(|line| line.error) {
                             progress.explain(reason(&error));
                         }
                     }
-                    progress.count(shards.completed, shards.total, shards.failed);
+                    progress.advance(task.shards, state.progress);
                 }
                 return Ok(state.status.is_final());
             }

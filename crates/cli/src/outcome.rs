@@ -7,7 +7,6 @@ use shared::api::{JobState, RunEnvelope, TaskView, is_preview, long_integer};
 
 use crate::delivery::{self, CsvOptions, Destination};
 use crate::failure::{Failure, Reason};
-use crate::progress::Progress;
 use crate::resume::Bookmark;
 use crate::{advice, interrupt, job_status, output, settings, verification};
 
@@ -83,9 +82,12 @@ fn fetch_results(
     if !writes_files {
         destination.check_single_result()?;
     }
-    let state = job_status::until_ended(client, job, &Progress::of("shards"))?;
+    let (state, live) = job_status::until_ended(client, job, "shards")?;
     verification::report(&state);
-    let run = state.envelope();
+    let mut run = state.envelope();
+    if let Some(run) = &mut run {
+        run.output.text = live.rest_of(&run.output.text);
+    }
     let returned = job_status::check_status(&state);
     let returned = returned.and_then(|()| run.as_ref().map(self::returned).transpose());
     let aggregate = matches!(returned, Ok(None)).then(|| aggregate_of(&state));

@@ -105,7 +105,7 @@ fn is_terminal_control(it: char) -> bool {
 }
 
 /// Lines without control characters but tabs.
-fn sanitized(lines: &str) -> String {
+pub(crate) fn sanitized(lines: &str) -> String {
     let plain = |it: char| match it {
         '\n' | '\t' => it,
         it if is_terminal_control(it) => char::REPLACEMENT_CHARACTER,

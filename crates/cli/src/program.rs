@@ -44,7 +44,7 @@ pub(crate) struct ProgramArgs {
     /// Make a file available to the program as files["NAME"], or a directory as files["NAME/…"] (repeatable)
     #[arg(long, value_name = "[NAME=]PATH")]
     file: Vec<String>,
-    /// Load a Python package: one that the server provides, such as numpy or 'numpy>=2', or a .whl file; imported ones are found without it (repeatable)
+    /// Load a Python package: a name such as numpy or 'numpy>=2', fetched with pip if the server lacks it, or a .whl file; imported ones that the server has are found without it (repeatable)
     #[arg(long, value_name = "NAME|WHEEL")]
     package: Vec<String>,
     /// Time limit for one run, in milliseconds; 0 for none
@@ -71,7 +71,7 @@ pub(crate) struct ProgramArgs {
     #[arg(long)]
     pub(crate) json: bool,
     #[command(flatten)]
-    options: JobOptions,
+    pub(crate) options: JobOptions,
     #[command(flatten)]
     pub(crate) command: command::CommandArgs,
 }
@@ -149,6 +149,12 @@ impl Program {
 
     fn read_code(&mut self, path: &str) -> Result<(), Failure> {
         self.request.language = language_of(path)?;
+        let needs_gpu = self.request.requires.as_ref().is_some_and(|it| it.gpu);
+        if needs_gpu && self.request.language.is_some() {
+            return Err(Failure::usage(format!(
+                "{path}: only JavaScript programs can use the GPU; omit --gpu"
+            )));
+        }
         if self.request.language == Some(Language::Wasm) {
             self.request.program = Some(self.named_file(Path::new(path))?);
             return Ok(());

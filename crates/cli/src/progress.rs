@@ -1,20 +1,31 @@
 //! Progress on stderr: a bar on a terminal, otherwise an occasional log line.
 
-use std::fmt::Write;
 use std::io::IsTerminal;
-use std::sync::{Mutex, OnceLock};
+use std::sync::{Mutex, OnceLock, PoisonError};
 use std::time::{Duration, Instant};
 
 use indicatif::{
-    HumanBytes, HumanCount, HumanDuration, ProgressBar, ProgressDrawTarget, ProgressState,
-    ProgressStyle,
+    HumanBytes, HumanCount, HumanDuration, ProgressBar, ProgressDrawTarget, ProgressStyle,
 };
+use serde::Deserialize;
 use serde_json::Value;
+use shared::api::ShardCounts;
 
+use crate::estimate::Rate;
 use crate::output;
 
 /// Time between two lines.
 const INTERVAL: Duration = Duration::from_secs(10);
+
+/// The length of a bar that shows a fraction.
+const BAR_STEPS: u64 = 1000;
+
+#[derive(Debug, Default)]
+struct Rates {
+    completed: Rate,
+    /// Of the fraction that a job's program reports.
+    reported: Rate,
+}
 
 /// Progress of one thing after the other.
 #[derive(Debug)]
@@ -26,6 +37,7 @@ pub(crate) struct Progress {
     last_line: Option<Mutex<Instant>>,
     /// Why the first one failed.
     reason: OnceLock<String>,
+    rates: Mutex<Rates>,
 }
 
 impl Progress {
@@ -42,6 +54,7 @@ impl Progress {
             unit: "shards",
             last_line: None,
             reason: OnceLock::new(),
+            rates: Mutex::default(),
         }
     }
 
@@ -58,17 +71,16 @@ impl Progress {
 
     /// Shows the shards of a polled job state.
     pub(crate) fn show(&self, state: &Value) {
-        let shards = &state["task"]["shards"];
-        match (shards["completed"].as_u64(), shards["total"].as_u64()) {
-            (Some(completed), Some(total)) => {
-                let failed = shards["failed"].as_u64().unwrap_or_default();
-                self.count(completed, total, failed);
-            }
-            (_, _) => {
-                self.bar.set_message(output::one_line(status_text(state)));
-                self.bar.tick();
-            }
+        let counts = ShardCounts::deserialize(&state["task"]["shards"]).ok();
+        let fraction = state["progress"].as_f64();
+        if !state["waiting"].is_null() {
+            self.reset_estimate();
         }
+        if counts.is_none() && fraction.is_none() {
+            self.bar.set_message(output::one_line(status_text(state)));
+            self.bar.tick();
+        }
+        self.advance(counts, fraction);
     }
 
     /// Tells with the failed ones why the first of them is.
@@ -78,33 +90,63 @@ impl Progress {
     }
 
     pub(crate) fn count(&self, completed: u64, total: u64, failed: u64) {
-        let unit = self.unit;
-        let failed = match failed {
-            0 => String::new(),
-            failed => {
-                let reason = self.reason.get();
-                let reason = reason.map_or_else(String::new, |reason| format!(": {reason}"));
-                format!(", {} failed{reason}", HumanCount(failed))
-            }
+        let counts = ShardCounts {
+            total,
+            completed,
+            failed,
         };
-        let is_begun = self.bar.length() == Some(total);
-        if !is_begun {
-            self.bar.set_style(style(&format!(
-                "{{elapsed}} {{wide_bar}} {{human_pos}}/{{human_len}} {unit}, {{rate}}/s, {{eta}} left{{msg}}"
-            )));
-            self.bar.set_length(total);
-        }
-        self.bar.set_position(completed);
-        if !is_begun {
-            // What was there before says nothing of the pace.
-            self.bar.reset_eta();
-        }
-        self.bar.set_message(failed.clone());
-        self.line(|bar| {
-            let (rate, left) = (bar.per_sec(), HumanDuration(bar.eta()));
+        self.advance(Some(counts), None);
+    }
+
+    /// Shows a job's shards, if it has any, and the `fraction` of it that is done, if its program reports progress.
+    pub(crate) fn advance(&self, counts: Option<ShardCounts>, fraction: Option<f64>) {
+        let counted = counts.map(|it| it.completed as f64 / it.total.max(1) as f64);
+        let Some(done) = fraction.or(counted) else {
+            return;
+        };
+        let text = self.summary(Instant::now(), counts, fraction);
+        self.bar.set_style(style("{elapsed} {wide_bar} {msg}"));
+        self.bar.set_length(BAR_STEPS);
+        self.bar.set_position((done * BAR_STEPS as f64) as u64);
+        self.bar.set_message(text.clone());
+        self.line(|| text);
+    }
+
+    /// Records a sample, and describes it with the estimate.
+    fn summary(&self, now: Instant, counts: Option<ShardCounts>, fraction: Option<f64>) -> String {
+        let mut rates = self.rates.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut parts = Vec::new();
+        let mut left = None;
+        if let Some(ShardCounts {
+            completed, total, ..
+        }) = counts
+        {
+            rates.completed.record(now, completed as f64);
+            left = rates.completed.time_left(now, total as f64);
+            let rate = rates.completed.per_second(now).unwrap_or_default();
             let (completed, total) = (HumanCount(completed), HumanCount(total));
-            format!("{completed}/{total} {unit}, {rate:.1}/s, {left} left{failed}")
+            parts.push(format!("{completed}/{total} {}, {rate:.1}/s", self.unit));
+        }
+        if let Some(fraction) = fraction {
+            rates.reported.record(now, fraction);
+            left = rates.reported.time_left(now, 1.0).or(left);
+            parts.push(format!("{:.0} % done", (100.0 * fraction).floor()));
+        }
+        parts.push(match left {
+            Some(left) => format!("{} left", HumanDuration(left)),
+            None => "time left unknown".to_owned(),
         });
+        if let Some(failed) = counts.map(|it| it.failed).filter(|failed| *failed > 0) {
+            let reason = self.reason.get();
+            let reason = reason.map_or_else(String::new, |reason| format!(": {reason}"));
+            parts.push(format!("{} failed{reason}", HumanCount(failed)));
+        }
+        parts.join(", ")
+    }
+
+    /// Forgets the speed, so that time spent waiting does not count as slowness.
+    pub(crate) fn reset_estimate(&self) {
+        *self.rates.lock().unwrap_or_else(PoisonError::into_inner) = Rates::default();
     }
 
     /// Shows how much was sent; `total` may not be known.
@@ -119,19 +161,19 @@ impl Progress {
             self.bar.set_length(total.max(bytes));
         }
         self.bar.set_position(bytes);
-        self.line(|_| match total {
+        self.line(|| match total {
             Some(total) => format!("{}/{} sent", HumanBytes(bytes), HumanBytes(total)),
             None => format!("{} sent", HumanBytes(bytes)),
         });
     }
 
     /// Writes a line, if it is time for one.
-    fn line(&self, text: impl FnOnce(&ProgressBar) -> String) {
+    fn line(&self, text: impl FnOnce() -> String) {
         let Some(last) = &self.last_line else { return };
         let mut last = last.lock().unwrap_or_else(|poisoned| poisoned.into_inner());
         if last.elapsed() >= INTERVAL {
             *last = Instant::now();
-            output::err(&text(&self.bar));
+            output::err(&text());
         }
     }
 
@@ -141,6 +183,10 @@ impl Progress {
             self.bar.set_message(output::one_line(what));
             self.bar.enable_steady_tick(Duration::from_millis(200));
         }
+    }
+
+    pub(crate) fn unit(&self) -> &'static str {
+        self.unit
     }
 
     /// Runs `print` without the bar in the way.
@@ -166,8 +212,35 @@ fn status_text(state: &Value) -> &str {
 }
 
 fn style(template: &str) -> ProgressStyle {
-    let style = ProgressStyle::with_template(template).expect("a valid template");
-    style.with_key("rate", |state: &ProgressState, text: &mut dyn Write| {
-        let _ = write!(text, "{:.1}", state.per_sec());
-    })
+    ProgressStyle::with_template(template).expect("a valid template")
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_estimate_follows_reported_progress_and_is_otherwise_unknown() {
+        let (progress, start) = (Progress::of("items"), Instant::now());
+        let at = |second, completed, fraction| {
+            let counts = ShardCounts {
+                total: 4,
+                completed,
+                failed: 0,
+            };
+            progress.summary(start + Duration::from_secs(second), Some(counts), fraction)
+        };
+        assert_eq!(at(0, 1, None), "1/4 items, 0.0/s, time left unknown");
+        assert_eq!(at(9, 1, None), "1/4 items, 0.0/s, time left unknown");
+        // The shard was resumed from a checkpoint.
+        assert_eq!(
+            at(10, 1, Some(0.375)),
+            "1/4 items, 0.0/s, 37 % done, time left unknown"
+        );
+        assert_eq!(
+            at(15, 1, Some(0.5)),
+            "1/4 items, 0.0/s, 50 % done, 20 seconds left"
+        );
+        assert_eq!(at(20, 3, None), "3/4 items, 0.1/s, 10 seconds left");
+    }
 }

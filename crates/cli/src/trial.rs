@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use sdk::Client;
 use serde::Deserialize;
-use serde_json::json;
+use serde_json::{Value, json};
 use shared::api::{DatasetItems, KnownRow, RunEnvelope, RunRequest};
 
 use crate::engine::{Engine, InspectorError};
@@ -59,6 +59,11 @@ pub(crate) fn run_first(
             "--try does not support packages; omit it, or try the program on a few items first",
         ));
     }
+    if program.request.requires.as_ref().is_some_and(|it| it.gpu) {
+        return Err(Failure::usage(
+            "--try does not support --gpu; omit it, or try the program on a few items first",
+        ));
+    }
     let item = match &program.request.items {
         None => None,
         Some(dataset) => match first_item(client, dataset)? {
@@ -80,12 +85,33 @@ pub(crate) fn run_first(
     output::err(&format!(
         "The first {what}, run on this machine in {} ms, returned {}",
         run.duration_ms,
-        output::one_line(value.get())
+        described(value.get())
     ));
     let known: Known = serde_json::from_str(&request).map_err(|error| unread(client, &error))?;
     program.request.seed = known.seed.or(program.request.seed.take());
     program.request.known_results = known.known_results;
     Ok(())
+}
+
+/// A result's JSON in one line, with the size in place of bytes.
+fn described(json: &str) -> String {
+    fn sizes(value: &mut Value) {
+        if let Some(base64) = value["$bytes"].as_str() {
+            let bytes = base64.trim_end_matches('=').len() * 3 / 4;
+            *value = output::counted(bytes as u64, "byte").into();
+        } else if let Value::Array(all) = value {
+            all.iter_mut().for_each(sizes);
+        } else if let Value::Object(all) = value {
+            all.values_mut().for_each(sizes);
+        }
+    }
+    let mut value = match serde_json::from_str(json) {
+        Ok(value) if json.contains("{\"$bytes\"") => value,
+        Ok(_) | Err(_) => return output::one_line(json),
+    };
+    sizes(&mut value);
+    let text = value.as_str().map(str::to_owned);
+    output::one_line(&text.unwrap_or_else(|| value.to_string()))
 }
 
 /// The JSON text of a dataset's first item.
@@ -123,6 +149,7 @@ impl TrialPage {
             "more": {
                 "item": item,
                 "key": self.key,
+                "withoutGpu": true,
                 "longestMs": u64::try_from(longest.as_millis()).unwrap_or(u64::MAX),
             },
         });
@@ -150,4 +177,22 @@ fn trial_failure(client: &Client, why: &InspectorError) -> Failure {
             "Cannot try it here with the page of {host}: {why}. Omit --try to submit the job directly"
         )),
     )
+}
+
+#[cfg(test)]
+mod tests {
+    use super::described;
+
+    #[test]
+    fn bytes_are_described_by_their_size() {
+        assert_eq!(described(r#"{"$bytes":"AQIDBA=="}"#), "4 bytes");
+        assert_eq!(
+            described(r#"{"a":[{"$bytes":"AQ=="}],"n":1}"#),
+            r#"{"a":["1 byte"],"n":1}"#
+        );
+        assert_eq!(
+            described("12345678901234567890123"),
+            "12345678901234567890123"
+        );
+    }
 }

@@ -117,7 +117,8 @@ pub(crate) fn follow(client: &Client, job: &str, mut wait: Wait) -> Result<(), F
             if !has_ended(state) {
                 // Scripts know what is printed without it.
                 if is_watched {
-                    blocked.report(state["waiting"].as_str(), &progress);
+                    let is_loading = !state["loading"].is_null();
+                    blocked.report(state["waiting"].as_str(), is_loading, &progress);
                 }
                 progress.show(state);
             }

@@ -769,7 +769,8 @@ fn workers_are_listed_and_told_by_their_names() {
             200,
             r#"{"count":2,"totalSlots":6,"workers":[{"workerId":"worker-ab12cd","state":"busy",
                "maxSlots":4,"inFlightCount":9},{"workerId":"worker-e","state":"busy","draining":true,
-               "maxSlots":2,"inFlightCount":1}]}"#,
+               "maxSlots":2,"inFlightCount":1},{"workerId":"worker-f","state":"idle","maxSlots":1,
+               "inFlightCount":0,"memoryMb":2000,"gpu":true,"dataLimitReached":true}]}"#,
         ),
         (
             200,
@@ -781,7 +782,8 @@ fn workers_are_listed_and_told_by_their_names() {
         &with_server(&server, &["workers"]),
         0,
         "worker-ab12cd  busy      4 slots  9 held\n\
-         worker-e       draining  2 slots  1 held\n",
+         worker-e       draining  2 slots  1 held\n\
+         worker-f       limited   1 slots  0 held  2000 MB  GPU  daily data limit reached\n",
         "",
     );
     assert_output(

@@ -878,3 +878,70 @@ fn a_bad_output_name_is_refused_before_the_job_is_submitted() {
     }
     assert!(server.asked("post /api/jobs").is_empty());
 }
+
+fn log_line(seq: u64, text: &str) -> String {
+    format!("{}\n", json!({"seq": seq, "shard": 0, "line": text}))
+}
+
+#[test]
+fn logs_are_followed_across_a_broken_connection() {
+    let folder = tempfile::tempdir().unwrap();
+    let server = Routes::new(|request| match request.line.rsplit('/').next().unwrap() {
+        "logs?after=0&follow=1" => Reply::Broken(log_line(1, "[log] a") + "\n{\"seq\":2,"),
+        "logs?after=0" => Reply::Json(200, log_line(1, "[log] a\u{9b}")),
+        "logs?after=1" => Reply::Json(200, log_line(4, "[log] b\u{1b}\nc")),
+        JOB => job("done", Value::Null, &Value::Null, Value::Null),
+        _ => usual(request),
+    });
+    let followed = cluster(&server, folder.path(), &["logs", JOB, "--follow"]);
+    assert!(followed.status.success(), "{followed:?}");
+    assert!(stderr(&followed).ends_with("dropped here: 2\n"));
+    assert_eq!(
+        String::from_utf8(followed.stdout).unwrap(),
+        "shard 0: [log] a\nshard 0: [log] b\u{fffd}\nshard 0: c\n"
+    );
+    let stored = cluster(&server, folder.path(), &["logs", JOB, "--json"]);
+    assert_eq!(
+        stored.stdout,
+        b"{\"seq\":1,\"shard\":0,\"line\":\"[log] a\\u009b\"}\n"
+    );
+}
+
+#[test]
+fn a_run_prints_each_line_once_and_sends_its_requirements() {
+    let folder = tempfile::tempdir().unwrap();
+    fs::write(folder.path().join("a.js"), "return 1").unwrap();
+    // The job ends once the command has read its first line and asks for more.
+    let is_read = AtomicBool::new(false);
+    let server = Routes::new(
+        move |request| match request.line.rsplit('/').next().unwrap() {
+            "logs?after=0&follow=1" => Reply::Json(200, log_line(1, "[log] early")),
+            "logs?after=1&follow=1" => {
+                is_read.store(true, Ordering::SeqCst);
+                Reply::Json(200, String::new())
+            }
+            JOB if is_read.load(Ordering::SeqCst) => {
+                let run = json!({
+                    "ok": true, "exitCode": 0, "durationMs": 1, "returnType": "number", "argsType": "object",
+                    "returnValue": 1, "logs": [], "error": null, "notes": [],
+                    "output": {"text": "[log] early\n[log] late", "truncated": false, "bytes": 22},
+                });
+                job("done", Value::Null, &Value::Null, run)
+            }
+            JOB => job("running", Value::Null, &Value::Null, Value::Null),
+            _ => usual(request),
+        },
+    );
+    let args =
+        Vec::from_iter("run a.js --gpu --feature simd --feature gc --memory-mb 9".split(' '));
+    let output = cluster(&server, folder.path(), &args);
+    assert_eq!(
+        stderr(&output),
+        format!("Job {JOB}\n[log] early\n[log] late\n")
+    );
+    let sent: Value = serde_json::from_slice(&server.asked("post /api/jobs/run")[0].body).unwrap();
+    assert_eq!(
+        sent["requires"],
+        json!({"memoryMb": 9, "gpu": true, "features": ["simd", "gc"]})
+    );
+}

@@ -18,6 +18,7 @@ mod files;
 mod forwarding;
 mod host;
 mod http;
+mod logs;
 mod poll;
 mod proxy;
 mod query;

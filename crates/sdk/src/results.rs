@@ -132,13 +132,13 @@ impl Client {
         }
     }
 
-    fn has_ended(&self, job: &str) -> Result<bool, CallError> {
+    pub(crate) fn has_ended(&self, job: &str) -> Result<bool, CallError> {
         let state: serde_json::Value = self.job(job)?;
         Ok(matches!(state["status"].as_str(), Some("done" | "failed")))
     }
 
     /// What was told is none of a server's lines.
-    fn foreign(&self) -> CallError {
+    pub(crate) fn foreign(&self) -> CallError {
         self.refusal(StatusCode::OK, b"", None, None)
     }
 

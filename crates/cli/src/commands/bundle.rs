@@ -26,13 +26,18 @@ pub(crate) struct BundleArgs {
     /// Include a file or directory, as with `cluster run` (repeatable)
     #[arg(long, value_name = "[NAME=]PATH")]
     file: Vec<String>,
+    /// Bundle for a job that uses WebGPU
+    #[arg(long)]
+    gpu: bool,
     #[command(flatten)]
     server: ServerArgs,
 }
 
 /// Prints `code`, `requires`, and `files` with the path of each job file.
 pub(super) fn run(args: BundleArgs) -> Result<(), Failure> {
-    let mut program = Program::read(&ProgramArgs::of(args.program, args.args_json, args.file), 0)?;
+    let mut given = ProgramArgs::of(args.program, args.args_json, args.file);
+    given.options.gpu = args.gpu;
+    let mut program = Program::read(&given, 0)?;
     let client = args.server.checked_client()?;
     discovery::add_library_files(&args.server, &client, &mut program, || {
         let dataset = args.items.as_deref();

@@ -30,18 +30,24 @@ pub(super) fn list(args: &ListArgs) -> Result<(), Failure> {
 }
 
 fn columns(row: &Value) -> Vec<String> {
-    let is_draining = row["draining"] == true;
-    let state = if is_draining {
-        "draining"
-    } else {
-        text(&row["state"])
+    let is_limited = row["dataLimitReached"] == true;
+    let state = match text(&row["state"]) {
+        _ if row["draining"] == true => "draining",
+        "idle" if is_limited => "limited",
+        state => state,
     };
+    let notes = [
+        Some(refuted(row)).filter(|it| !it.is_empty()),
+        row["memoryMb"].as_u64().map(|mb| format!("{mb} MB")),
+        (row["gpu"] == true).then(|| "GPU".to_owned()),
+        is_limited.then(|| "daily data limit reached".to_owned()),
+    ];
     vec![
         text(&row["workerId"]).into(),
         state.into(),
         format!("{} slots", row["maxSlots"]),
         format!("{} held", row["inFlightCount"]),
-        refuted(row),
+        notes.into_iter().flatten().collect::<Vec<_>>().join("  "),
     ]
 }
 

@@ -1,0 +1,58 @@
+//! `cluster logs`: prints what a job's shards have printed.
+
+use std::io::Write;
+
+use indicatif::HumanCount;
+use shared::api::LogLine;
+
+use crate::failure::Failure;
+use crate::outage::{Outage, POLL_FOREVER};
+use crate::progress::Progress;
+use crate::settings::JobArgs;
+use crate::{delivery, live_output, output};
+
+#[derive(Debug, clap::Args)]
+pub(crate) struct LogsArgs {
+    #[command(flatten)]
+    target: JobArgs,
+    /// Keep printing new lines until the job has ended
+    #[arg(long)]
+    follow: bool,
+    /// Print each line as a JSON object with seq, shard and line
+    #[arg(long)]
+    json: bool,
+}
+
+pub(super) fn run(args: &LogsArgs) -> Result<(), Failure> {
+    let job = args.target.id()?;
+    let mut stdout = output::results();
+    let mut last = 0;
+    let mut print = |line: LogLine| {
+        let dropped = line.seq.saturating_sub(last + 1);
+        if dropped > 0 {
+            let dropped = HumanCount(dropped);
+            output::err(&format!(
+                "Note: the server keeps only the newest lines; dropped here: {dropped}"
+            ));
+        }
+        last = line.seq;
+        let text = match args.json {
+            true => output::escaped(&serde_json::to_string(&line).expect("a line is JSON")),
+            false => live_output::labelled("shard", &line),
+        };
+        writeln!(stdout, "{text}").map_err(delivery::stdout_error)
+    };
+    if !args.follow {
+        return args.target.server.client()?.logs(job, 0, print);
+    }
+    // Only a server that has responded is waited for.
+    let client = args.target.server.checked_client()?;
+    let (mut outage, progress) = (Outage::default(), Progress::new());
+    client.follow_logs(job, POLL_FOREVER, |line| match line {
+        Ok(line) => print(line),
+        Err(error) => {
+            outage.report(&client, error, &progress);
+            Ok(())
+        }
+    })
+}
