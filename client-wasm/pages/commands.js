@@ -38,6 +38,9 @@ const optionsOf = (asked) => [
   ['priority', asked.priority],
   ['on-shard-error', asked.onShardError],
   ['no-speculation', asked.speculation === false || undefined],
+  ['memory-mb', asked.requires?.memoryMb],
+  ['gpu', asked.requires?.gpu],
+  ...(asked.requires?.features ?? []).map((/** @type {string} */ name) => ['feature', name]),
   ['name', asked.name],
   // As they are called in the folder where it is run.
   ...Object.keys(asked.files ?? {}).map((name) => ['file', name]),

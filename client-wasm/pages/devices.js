@@ -1,6 +1,7 @@
 // Who computes, what they have done, and what can be ordered of them.
 
 import { call, explain, follow } from '{{sibling:calls.js}}';
+import { deviceOffers } from '{{sibling:device-offers.js}}';
 import { confirmed, keyed, make, put, to } from '{{sibling:dom.js}}';
 import { servers } from '{{sibling:servers.js}}';
 import { ago, brief, count, counted, duration, nameOf } from '{{sibling:words.js}}';
@@ -92,7 +93,7 @@ export default (root, host) => {
     return {
       element: make('tr', {}, make('td', {}, make('span.mono', {}, workerId), device), ...cells, make('td', {}, menu)),
       update: (/** @type {any} */ it) => {
-        put(device, facts(it));
+        put(device, [facts(it), offerOf(workerId)].filter(Boolean).join(' · '));
         put(state, it.draining ? 'draining' : it.state);
         dot.classList.toggle('on', it.state === 'busy');
         dot.classList.toggle('off', !it.connected);
@@ -121,6 +122,7 @@ export default (root, host) => {
 
   /** @type {() => void} */
   let show = () => {};
+  const offerOf = deviceOffers(host, () => show());
   follow(host, root, `metrics/cluster?limit=${MAX_ROWS}`, ({ now, workers, runtime }) => {
     show = () => list(now, workers, runtime.jobs);
     show();

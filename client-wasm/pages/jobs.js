@@ -126,9 +126,9 @@ export default (root, host) => {
         put(state, standing(job));
         state.dataset.is = standing(job);
         const counts = job.task.shards;
-        progress.hidden = !counts || isOver(job);
+        progress.hidden = (!counts && job.progress === undefined) || isOver(job);
         progress.max = counts?.total ?? 1;
-        progress.value = counts?.completed ?? 0;
+        progress.value = job.progress === undefined ? counts?.completed ?? 0 : job.progress * progress.max;
         const failed = counts?.failed > 0 ? `, ${count(counts.failed)} failed` : '';
         put(shards, counts ? `${count(counts.completed)} of ${count(counts.total)}${failed}` : '–');
         put(workers, job.workers === undefined ? '–' : count(job.workers));

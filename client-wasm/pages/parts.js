@@ -25,6 +25,7 @@ const PARTS = {
   room: () => import('{{later:room.js}}'),
   new: () => import('{{later:new-job.js}}'),
   picture: () => import('{{later:live-picture.js}}'),
+  output: () => import('{{later:live-output.js}}'),
   results: () => import('{{later:item-results.js}}'),
 };
 

@@ -122,11 +122,11 @@ export default (root, host) => {
     const mark = make('span.state', { hidden: true });
     return {
       element: make('li', {}, make('span', {}, `Shard ${count(first.shard)}`), mark, make('span.mono', {}, first.workerId), said),
-      update: ({ runMs, attempt, doubled, isLate }) => {
+      update: ({ runMs, attempt, doubled, isLate, progress }) => {
         mark.hidden = !isLate && !doubled;
         put(mark, doubled ? 'given to a second device' : 'late');
         mark.dataset.is = 'late';
-        put(said, duration(runMs) + (attempt > 1 ? `, attempt ${attempt}` : ''));
+        put(said, (progress === undefined ? '' : `${Math.floor(100 * progress)} % after `) + duration(runMs) + (attempt > 1 ? `, attempt ${attempt}` : ''));
       },
     };
   });
@@ -216,7 +216,7 @@ export default (root, host) => {
     }
     const late = 2 * quantile(tally?.runTimes ?? [], 0.95);
     const long = seen.running.filter((/** @type {any} */ it) => it.runMs > LONG_MS).slice(0, MAX_ROWS / 2);
-    fillRunning(long.map((/** @type {any} */ it) => ({ ...it, isLate: it.runMs > late })));
+    fillRunning(long.map((/** @type {any} */ it) => ({ ...it, isLate: it.runMs > late && it.progress === undefined })));
     cards.running.hidden = long.length === 0;
   });
 };

@@ -126,6 +126,9 @@ const told = ({ status = '1', us = '0', value = '', fields = [] }) => {
 
 const failed = (/** @type {string} */ message) => told({ fields: [`m${JSON.stringify(message)}`] });
 
+// The program is not at fault (`NOT_RUN` in `src/local_run.rs`).
+const notRun = (/** @type {string} */ message) => told({ status: '69', fields: [`m${JSON.stringify(message)}`] });
+
 const UNSAFE = 'This browser failed the sandbox self-test, so no code runs here. Use another browser.';
 
 // ---- One run -----------------------------------------------------------------------------------
@@ -169,8 +172,7 @@ const run = ({ load, row, item, files = [], longestMs, startMs = longestMs }) =>
       const table = Float64Array.from(row ?? []);
       return executor.port1.postMessage({ load, count: isCheck ? 0 : 1, table, items: item ?? null, files });
     }
-    // Only a worker's pool needs the runtime's size.
-    if (data.startsWith('memory')) return undefined;
+    if (typeof data !== 'string') return undefined;
     if (data.startsWith('ready')) {
       // What runs its language has started, or has not.
       const [, fault] = data.split('\t-');
@@ -179,6 +181,8 @@ const run = ({ load, row, item, files = [], longestMs, startMs = longestMs }) =>
       watch = setTimeout(late, longestMs);
       return undefined;
     }
+    // A reply begins with its row's id. All other messages are for a worker's pool.
+    if (!/^\d+\t/.test(data)) return undefined;
     const [, status, us, value, ...fields] = data.trimEnd().split('\t');
     return end(told({ status, us, value, fields }), status !== '0');
   };
@@ -221,11 +225,11 @@ export const withKnown = (body) => {
  * Runs a shard of `request`, a body of `POST /api/jobs/run` as a text or an object, and resolves with its run as the API
  * tells of it, as JSON.
  * @param {any} request
- * @param {{ shard?: number, item?: string, key?: string, longestMs?: number }} more which shard; the JSON text of its item;
- *   the client key, for what is named by its hash; when to stop it
+ * @param {{ shard?: number, item?: string, key?: string, longestMs?: number, withoutGpu?: boolean }} more which shard; the JSON text of its item;
+ *   the client key, for what is named by its hash; when to stop it; whether a GPU job runs all the same
  * @returns {Promise<string>}
  */
-export const runShard = async (request, { shard = 0, item, key, longestMs = LONGEST_MS } = {}) => {
+export const runShard = async (request, { shard = 0, item, key, longestMs = LONGEST_MS, withoutGpu = false } = {}) => {
   const asked = typeof request === 'string' ? JSON.parse(request) : request;
   const { isShard, units, offset, totalUnits, totalShards } = partOf(asked, shard);
   const isRandom = asked.random === 'system';
@@ -234,7 +238,8 @@ export const runShard = async (request, { shard = 0, item, key, longestMs = LONG
   const isForeign = (asked.language ?? 'javascript') !== 'javascript';
   try {
     const packages = (await packagesOf(asked, key ?? '')).map(({ name }) => name);
-    if (packages.length > 0) return failed(`A trial cannot load packages (${packages.join(', ')}). Run the job: its devices load them.`);
+    if (packages.length > 0) return notRun(`A trial cannot load packages (${packages.join(', ')}). Run the job: its devices load them.`);
+    if (asked.requires?.gpu && !withoutGpu) return notRun('A trial cannot use the GPU. Run the job on devices that offer one.');
     const load = {
       code: asked.code ?? codeOfCompiled(asked),
       args: JSON.stringify(asked.args ?? {}),
@@ -256,7 +261,7 @@ export const runShard = async (request, { shard = 0, item, key, longestMs = LONG
     if (typeof request === 'string' && !isRandom && crypto.subtle) remember(request, shard, outcome, drawn);
     return outcome;
   } catch (thrown) {
-    return failed(thrown instanceof Error ? thrown.message : String(thrown));
+    return notRun(thrown instanceof Error ? thrown.message : String(thrown));
   }
 };
 

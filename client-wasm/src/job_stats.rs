@@ -12,10 +12,12 @@ const TOOK: &str = "Took";
 const LEFT: &str = "Time left";
 
 /// What is shown of a job besides its results.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq)]
 pub struct JobStats {
     /// How far its shards are; `None` for a job without shards.
     pub shards: Option<ShardCounts>,
+    /// The finished part, from 0 to 1; `None` for a single run that reports no progress.
+    pub done: Option<f64>,
     /// Shards in a unit of time.
     pub rate: String,
     /// What `time` is.
@@ -30,8 +32,9 @@ impl JobStats {
         let shards = job.shards();
         let elapsed = job.elapsed_ms(now);
         let (rate, time_label, time) = match (shards, job.is_over()) {
-            (Some(shards), false) => (rate_so_far(job, now), LEFT, left(job, shards, now)),
+            (Some(_), false) => (rate_so_far(job, now), LEFT, left(job, now)),
             (Some(shards), true) => (average(shards, elapsed), TOOK, took(elapsed)),
+            (None, false) if job.progress().is_some() => (String::new(), LEFT, left(job, now)),
             (None, false) => (
                 String::new(),
                 going_for(job),
@@ -39,8 +42,10 @@ impl JobStats {
             ),
             (None, true) => (String::new(), TOOK, took(elapsed)),
         };
+        let counted = shards.map(|it| it.completed as f64 / it.total.max(1) as f64);
         Self {
             shards,
+            done: job.progress().or(counted),
             rate,
             time_label,
             time,
@@ -72,10 +77,10 @@ fn rate_so_far(job: &FollowedJob, now: UnixMillis) -> String {
     estimate.map_or_else(unknown, |estimate| format::rate(estimate.per_second))
 }
 
-fn left(job: &FollowedJob, shards: ShardCounts, now: UnixMillis) -> String {
+fn left(job: &FollowedJob, now: UnixMillis) -> String {
     match job.estimate(now) {
-        None => unknown(),
-        Some(_) if shards.completed == shards.total => format::about(0),
+        None => "unknown".to_owned(),
+        Some(_) if job.shards().is_some_and(|it| it.completed == it.total) => format::about(0),
         Some(estimate) => match estimate.left_ms {
             Some(ms) => format::about(ms) + &format::margin(ms, estimate.uncertainty),
             None => "stalled".to_owned(),
@@ -156,7 +161,12 @@ mod tests {
     #[test]
     fn a_running_job_shows_its_speed_and_what_is_left() {
         let seen = [(0, sharded(0, "running")), (10_000, sharded(50, "running"))];
-        check(at(500, submitted(), &seen[..1]), "–", "Time left", "–");
+        check(
+            at(500, submitted(), &seen[..1]),
+            "–",
+            "Time left",
+            "unknown",
+        );
         check(
             at(10_000, submitted(), &seen),
             "5.0/s",

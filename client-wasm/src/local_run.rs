@@ -7,16 +7,27 @@ use wasm_bindgen::JsValue;
 use crate::lazy::call_lazy;
 use crate::state::Key;
 
+/// The exit code of a trial that could not start.
+const NOT_RUN: u8 = 69;
+
+const NO_SANDBOX: &str = "The trial cannot run in this browser. You can still submit the job.";
+
 /// Runs what `request` asks for, a body of `POST /api/jobs/run`, for one item of its data, a JSON text, in a sandbox of
-/// this tab. `None` where there can be none.
-pub(crate) async fn run_item(request: &str, item: &str, key: &Key) -> Option<RunEnvelope> {
+/// this tab. The error says why it could not start.
+pub(crate) async fn run_item(request: &str, item: &str, key: &Key) -> Result<RunEnvelope, String> {
     #[derive(Serialize)]
     struct Options<'a> {
         item: &'a str,
         key: &'a str,
     }
-    let given = serde_wasm_bindgen::to_value(&Options { item, key: &key.0 }).ok()?;
-    run("runShard", &[request.into(), given]).await
+    let given =
+        serde_wasm_bindgen::to_value(&Options { item, key: &key.0 }).map_err(|_| NO_SANDBOX)?;
+    let run = run("runShard", &[request.into(), given]).await;
+    let run = run.ok_or(NO_SANDBOX)?;
+    match &run.error {
+        Some(error) if run.exit_code == NOT_RUN => Err(error.message.clone()),
+        Some(_) | None => Ok(run),
+    }
 }
 
 /// Why no device could even compile `code`, as far as this one can tell.

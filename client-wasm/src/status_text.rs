@@ -10,8 +10,11 @@ use crate::state::{Awaited, FollowedJob, Link, Outcome, State};
 pub fn title(state: &State) -> String {
     let shards = state.job.as_ref().and_then(FollowedJob::shards);
     let is_going = state.job.as_ref().and_then(FollowedJob::awaited) == Some(Awaited::Changes);
-    match shards.filter(|shards| is_going && shards.total > 0) {
-        Some(shards) => format!("{} % · Cluster", percent(shards)),
+    let reported = state.job.as_ref().and_then(FollowedJob::progress);
+    let reported = reported.map(|progress| (100.0 * progress) as u64);
+    let done = reported.or(shards.filter(|shards| shards.total > 0).map(percent));
+    match done.filter(|_| is_going) {
+        Some(done) => format!("{done} % · Cluster"),
         None if state.key().is_none() => "Cluster".to_owned(),
         None => format!("{} · Cluster", state.route.name()),
     }

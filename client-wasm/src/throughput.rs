@@ -37,6 +37,10 @@ pub struct Estimate {
 impl Throughput {
     /// Takes in how many shards were completed at a moment. Moments do not go back.
     pub fn record(&mut self, at: UnixMillis, completed: u64) {
+        // Reported progress falls when a shard starts over.
+        if self.seen.front().is_some_and(|it| completed < it.completed) {
+            self.seen.clear();
+        }
         if self
             .seen
             .back()

@@ -143,6 +143,11 @@ impl Fields {
         self.labelled(field, label, "", input.into_any())
     }
 
+    /// Whether a JavaScript program uses WebGPU.
+    pub(crate) fn gpu(self, field: Field) -> AnyView {
+        self.choice(field, "Needs a GPU", &[("", "no"), ("yes", "yes")])
+    }
+
     fn labelled(
         self,
         field: Field,

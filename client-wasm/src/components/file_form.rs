@@ -26,8 +26,6 @@ use crate::table::Table;
 /// Id of the field for the file.
 const FILE: &str = "file";
 
-const NO_SANDBOX: &str = "The trial cannot run in this browser. You can still submit the job.";
-
 /// Asks for a file and a script, and submits them.
 #[component]
 pub(crate) fn FileForm() -> impl IntoView {
@@ -136,10 +134,8 @@ fn chosen(store: Store, fields: Fields, table: &Table, is_busy: RwSignal<bool>) 
         fields.wrong.nothing();
         spawn_local(async move {
             let tried = run_item(&request, &item, &key).await;
-            fields
-                .wrong
-                .refused(tried.is_none().then(|| NO_SANDBOX.to_owned()));
-            run.try_set(tried.map(Arc::new));
+            fields.wrong.refused(tried.as_ref().err().cloned());
+            run.try_set(tried.ok().map(Arc::new));
             is_trying.try_set(false);
         });
     };
@@ -159,6 +155,8 @@ fn chosen(store: Store, fields: Fields, table: &Table, is_busy: RwSignal<bool>) 
     let is_compiled = flag(move || fields.typed.draft().item_language() == Language::Wasm);
     let is_source = flag(move || is_compiled.with(Option::is_none));
     let is_command = flag(move || fields.typed.draft().is_command());
+    let has_no_gpu = flag(move || fields.typed.draft().item_language() != Language::Javascript);
+    let needs_gpu = !fields.typed.peek()[Field::ItemGpu].is_empty();
     view! {
         {notes}
         {preview(table)}
@@ -184,6 +182,10 @@ fn chosen(store: Store, fields: Fields, table: &Table, is_busy: RwSignal<bool>) 
                 run.get().map(|run| run_view(&run, Position::Row))
             }}
         </div>
+        <details class="fold" id="item-more" open=needs_gpu hidden=has_no_gpu>
+            <summary prop:textContent="More settings"></summary>
+            <div class="row">{fields.gpu(Field::ItemGpu)}</div>
+        </details>
     }
     .into_any()
 }

@@ -10,7 +10,7 @@ use crate::components::outcome::{OutcomeView, totals_view};
 use crate::components::part::part;
 use crate::format;
 use crate::job_stats::JobStats;
-use crate::state::{FollowedJob, State};
+use crate::state::{FollowedJob, Outcome, State};
 use crate::status_text;
 use crate::store::Store;
 use crate::totals::Totals;
@@ -82,6 +82,12 @@ fn ActiveJob() -> impl IntoView {
             .filter(|job| job.keeps_items() || job.has_single_output())?;
         Some(job.id.to_string())
     });
+    // The result of a single run has its console output.
+    let printing = store.select(|state| {
+        let job = state.job.as_ref().filter(|job| job.is_script())?;
+        let has_console = matches!(job.outcome.as_deref(), Some(Outcome::Run(_)));
+        (!has_console).then(|| job.id.to_string())
+    });
     let packages = store.select(|state| status_text::packages(state.job.as_ref()?.packages()));
     let tone = store.select(|state| {
         let has_failed = state.job.as_ref()?.has_only_failures();
@@ -105,6 +111,7 @@ fn ActiveJob() -> impl IntoView {
         {move || pictured.get().map(|id| part("picture", id))}
         {move || listed.get().map(|id| part("results", id))}
         <OutcomeView/>
+        {move || printing.get().map(|id| part("output", id))}
     }
 }
 
@@ -132,15 +139,13 @@ fn Progress() -> impl IntoView {
     let figure = move |part: fn(&JobStats) -> String| {
         text(move || figures.with(|figures| figures.as_ref().map(part)))
     };
-    let count =
-        move |part: fn(ShardCounts) -> u64| text(move || Some(part(counts(figures)?).to_string()));
+    let done = text(move || figures.with(|it| Some(it.as_ref()?.done?.to_string())));
     view! {
         <progress
             id="job-progress"
-            aria-label="Shards done"
-            hidden=is_whole
-            max=count(|shards| shards.total.max(1))
-            value=count(|shards| shards.completed)
+            aria-label="Progress"
+            hidden=flag(move || done.with(Option::is_none))
+            value=done
         ></progress>
         <dl class="figures">
             <div hidden=is_whole>

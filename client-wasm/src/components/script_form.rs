@@ -140,8 +140,11 @@ fn more(fields: Fields) -> AnyView {
     let is_single = flag(move || !typed.draft().is_sharded());
     let cannot_be_whole = flag(move || {
         let draft = typed.draft();
-        draft.language() != Language::Javascript || !draft[Field::Redundancy].is_empty()
+        draft.language() != Language::Javascript
+            || !draft[Field::Redundancy].is_empty()
+            || !draft[Field::Gpu].is_empty()
     });
+    let has_no_gpu = flag(move || typed.draft().language() != Language::Javascript);
     let has_seed = flag(move || typed.field(Field::Random).with(String::is_empty));
     let open = typed.peek().is_special();
     view! {
@@ -154,6 +157,7 @@ fn more(fields: Fields) -> AnyView {
                     ("system", "are the browser's own"),
                 ])}
                 {move || has_seed.get().map(|_| fields.line(Field::Seed, "Seed (empty = a new one)", "The same seed, the same numbers."))}
+                <div hidden=has_no_gpu>{fields.gpu(Field::Gpu)}</div>
             </div>
             <div class="row" hidden=is_single>
                 {fields.choice(Field::Redundancy, "Results from untrusted devices", &[

@@ -12,7 +12,7 @@ pub struct Draft([String; Field::ALL.len()]);
 const SEPARATOR: char = '\u{1f}';
 
 /// How many fields a draft had that an earlier page has kept, or has now.
-const FIELDS_KEPT: [usize; 6] = [8, 16, 20, 24, 27, Field::ALL.len()];
+const FIELDS_KEPT: [usize; 7] = [8, 16, 20, 24, 27, 33, Field::ALL.len()];
 
 /// Whether a script of so many bytes is the one that the form starts with.
 pub const fn is_example(code_bytes: usize) -> bool {

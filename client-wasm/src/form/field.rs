@@ -69,6 +69,10 @@ pub enum Field {
     OkExit,
     /// Patterns of the files that make up the result.
     Collect,
+    /// Empty, or `yes` for a program that uses WebGPU.
+    Gpu,
+    /// The same for items.
+    ItemGpu,
 }
 
 /// The script that the form starts with.
@@ -103,7 +107,7 @@ pub fn item_example(language: &str, code: &str) -> Option<&'static str> {
 
 impl Field {
     /// All, in the order in which a draft keeps them: others are added at the end.
-    pub const ALL: [Self; 33] = [
+    pub const ALL: [Self; 35] = [
         Self::Code,
         Self::Args,
         Self::TimeoutMs,
@@ -137,10 +141,13 @@ impl Field {
         Self::Env,
         Self::OkExit,
         Self::Collect,
+        Self::Gpu,
+        Self::ItemGpu,
     ];
 
     /// Those that few jobs need; empty at first.
-    pub(super) const RARE: [Self; 6] = [
+    pub(super) const RARE: [Self; 7] = [
+        Self::Gpu,
         Self::Priority,
         Self::Random,
         Self::Seed,
@@ -185,6 +192,8 @@ impl Field {
             Self::Env => "env",
             Self::OkExit => "ok-exit",
             Self::Collect => "collect",
+            Self::Gpu => "gpu",
+            Self::ItemGpu => "item-gpu",
         }
     }
 
@@ -216,6 +225,8 @@ impl Field {
             | Self::Env
             | Self::OkExit
             | Self::Collect
+            | Self::Gpu
+            | Self::ItemGpu
             | Self::Args
             | Self::Priority
             | Self::Random
@@ -254,6 +265,8 @@ impl Field {
             | Self::Env
             | Self::OkExit
             | Self::Collect
+            | Self::Gpu
+            | Self::ItemGpu
             | Self::Code
             | Self::Args
             | Self::Reducer

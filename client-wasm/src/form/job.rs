@@ -66,6 +66,7 @@ impl Draft {
         self.typed(Field::AllowDowngrade) == "yes"
             && self.language() == Language::Javascript
             && self.typed(Field::Redundancy).is_empty()
+            && self.typed(Field::Gpu).is_empty()
             && self.kept().is_empty()
     }
 
@@ -164,7 +165,7 @@ impl Draft {
 
     /// A request of this form as JSON, with what an earlier job had beside it.
     pub fn written(&self, request: &RunRequest) -> String {
-        with_fields(written(request), &self[Field::Kept])
+        with_fields(written(request), &self.other_fields(request))
     }
 
     /// The numbers to add.

@@ -2,7 +2,8 @@
 
 use std::collections::BTreeMap;
 
-use serde_json::value::RawValue;
+use serde_json::value::{RawValue, to_raw_value};
+use shared::api::{Requires, RunRequest};
 
 use super::command::COMMAND_FIELDS;
 use super::draft::Draft;
@@ -23,6 +24,26 @@ impl RawFields {
             "null" => String::new(),
             value => serde_json::from_str(value).unwrap_or_else(|_| value.to_owned()),
         }
+    }
+
+    /// Sets `requires.gpu`, and keeps the other requirements. Returns its earlier value.
+    fn replace_gpu(&mut self, gpu: bool) -> bool {
+        let earlier = self.0.remove("requires");
+        let earlier = earlier.and_then(|it| serde_json::from_str(it.get()).ok());
+        let mut requires: Requires = earlier.unwrap_or_default();
+        let had_gpu = std::mem::replace(&mut requires.gpu, gpu);
+        if requires != Requires::default() {
+            let json = to_raw_value(&requires).expect("requirements are JSON");
+            self.0.insert("requires".to_owned(), json);
+        }
+        had_gpu
+    }
+
+    /// As JSON without braces.
+    fn written(&self) -> String {
+        let fields = self.0.iter();
+        let fields = fields.map(|(name, value)| format!("\"{name}\":{value}"));
+        fields.collect::<Vec<_>>().join(",")
     }
 
     fn object(&self, name: &str) -> Self {
@@ -67,10 +88,17 @@ const SHOWN: [&str; 13] = [
     "unitsPerShard",
 ];
 
+fn gpu_field(is_over_items: bool) -> Field {
+    match is_over_items {
+        true => Field::ItemGpu,
+        false => Field::Gpu,
+    }
+}
+
 impl Draft {
     /// The form that asks for `request`, a body of `POST /api/jobs/run`. `None` for something else.
     pub fn of_request(request: &str) -> Option<LoadedRequest> {
-        let asked = RawFields::of(request)?;
+        let mut asked = RawFields::of(request)?;
         let is_over_items = asked.0.contains_key("items");
         let mut draft = if is_over_items {
             Self::of_items(&asked, request)
@@ -85,16 +113,30 @@ impl Draft {
             };
             SHOWN_OF_ITEMS.contains(&name) || others.contains(&name)
         };
-        let kept = asked.0.iter().filter(|(name, _)| !is_shown(name));
-        let kept = kept.map(|(name, value)| format!("\"{name}\":{value}"));
-        draft[Field::Kept] = kept.collect::<Vec<_>>().join(",");
-        Some(LoadedRequest {
-            draft,
-            source: is_over_items.then(|| Source {
-                dataset: asked.typed("items"),
-                file: asked.typed("name"),
-            }),
-        })
+        let source = is_over_items.then(|| Source {
+            dataset: asked.typed("items"),
+            file: asked.typed("name"),
+        });
+        if asked.replace_gpu(false) {
+            draft[gpu_field(is_over_items)] = "yes".to_owned();
+        }
+        asked.0.retain(|name, _| !is_shown(name));
+        draft[Field::Kept] = asked.written();
+        Some(LoadedRequest { draft, source })
+    }
+
+    /// The fields that were copied from an earlier job, and the GPU if `request` needs it, as JSON without braces.
+    pub(super) fn other_fields(&self, request: &RunRequest) -> String {
+        let Some(mut kept) = self.kept_fields() else {
+            return String::new();
+        };
+        let is_chosen = !self[gpu_field(request.items.is_some())].is_empty();
+        kept.replace_gpu(is_chosen && request.language.is_none());
+        kept.written()
+    }
+
+    fn kept_fields(&self) -> Option<RawFields> {
+        RawFields::of(&format!("{{{}}}", self[Field::Kept]))
     }
 
     fn of_items(asked: &RawFields, request: &str) -> Self {
@@ -175,7 +217,7 @@ impl Draft {
 
     /// What an earlier job had beside what the fields show, in words; empty for nothing that people would miss.
     pub fn kept(&self) -> String {
-        let Some(kept) = RawFields::of(&format!("{{{}}}", self[Field::Kept])) else {
+        let Some(kept) = self.kept_fields() else {
             return String::new();
         };
         let files: Vec<String> = kept.object("files").0.into_keys().collect();
@@ -222,6 +264,29 @@ mod tests {
         ] {
             assert_eq!(again(&request), request);
         }
+    }
+
+    #[test]
+    fn the_gpu_is_a_choice_beside_the_other_requirements() {
+        let requires = json!({"memoryMb": 600, "gpu": true, "features": ["simd"]});
+        let request = json!({"code": "x", "args": {}, "requires": requires});
+        assert_eq!(again(&request), request);
+        let requires_with = |field: Field, typed: &str| {
+            let mut draft = Draft::of_request(&request.to_string()).unwrap().draft;
+            draft[field] = typed.into();
+            let (_, body) = draft.submission().unwrap();
+            serde_json::from_str::<Value>(&body).unwrap()["requires"].take()
+        };
+        let without = json!({"memoryMb": 600, "features": ["simd"]});
+        assert_eq!(requires_with(Field::Gpu, ""), without);
+        assert_eq!(requires_with(Field::Language, "python"), without);
+        assert_eq!(requires_with(Field::Kept, ""), json!({"gpu": true}));
+
+        let request = json!({"code": "x", "items": "ab", "name": "a", "requires": {"gpu": true}});
+        let draft = Draft::of_request(&request.to_string()).unwrap().draft;
+        assert_eq!([&*draft[Field::ItemGpu], &*draft[Field::Gpu]], ["yes", ""]);
+        let again = draft.over_items("ab", "a").unwrap();
+        assert_eq!(serde_json::from_str::<Value>(&again).unwrap(), request);
     }
 
     #[test]

@@ -10,6 +10,9 @@ use super::Outcome;
 use crate::form::is_example;
 use crate::throughput::{Estimate, Throughput};
 
+/// Reported progress is sampled in this many parts of the whole job.
+const PARTS: u64 = 1_000_000_000;
+
 /// What is known of the job.
 #[derive(Debug, Clone)]
 pub struct FollowedJob {
@@ -26,6 +29,8 @@ pub struct FollowedJob {
     pub lost: Option<String>,
     members: Members,
     throughput: Throughput,
+    /// Of the progress that shards report, in [`PARTS`].
+    reported: Throughput,
     submitted_at: Option<UnixMillis>,
     /// It was seen before its end, so that the end is when the page hears of it.
     is_end_seen: bool,
@@ -104,6 +109,7 @@ impl FollowedJob {
             lost: None,
             members: Members::default(),
             throughput: Throughput::default(),
+            reported: Throughput::default(),
             submitted_at: None,
             is_end_seen: false,
             ended_at: None,
@@ -125,7 +131,7 @@ impl FollowedJob {
             JobEvent::Linked(link) => {
                 if link == Link::Broken {
                     // What comes meanwhile comes all at once later.
-                    self.throughput = Throughput::default();
+                    self.reset_estimate();
                 }
                 self.link = link;
             }
@@ -146,11 +152,24 @@ impl FollowedJob {
         }
         let before = self.state.replace(state);
         if before.iter().chain(&self.state).any(is_held) {
-            self.throughput = Throughput::default();
+            self.reset_estimate();
         }
         if let Some(shards) = self.shards() {
             self.throughput.record(at, shards.completed);
         }
+        if let Some(progress) = self.progress() {
+            self.reported.record(at, (progress * PARTS as f64) as u64);
+        }
+    }
+
+    fn reset_estimate(&mut self) {
+        self.throughput = Throughput::default();
+        self.reported = Throughput::default();
+    }
+
+    /// The finished part of the job, from 0 to 1, while a running shard reports progress.
+    pub fn progress(&self) -> Option<f64> {
+        self.state.as_ref()?.progress
     }
 
     /// Whether it will not change any more.
@@ -210,9 +229,17 @@ impl FollowedJob {
 
     /// How fast it goes as of `now`; only while it runs.
     pub fn estimate(&self, now: UnixMillis) -> Option<Estimate> {
-        let total = self.shards()?.total;
-        let is_heard_of = !self.is_over() && self.link != Link::Broken;
-        is_heard_of.then(|| self.throughput.estimate(now, total))?
+        if self.is_over() || self.link == Link::Broken {
+            return None;
+        }
+        let total = self.shards().map_or(1, |shards| shards.total);
+        match self.progress().and(self.reported.estimate(now, PARTS)) {
+            Some(estimate) => Some(Estimate {
+                per_second: estimate.per_second * total as f64 / PARTS as f64,
+                ..estimate
+            }),
+            None => self.throughput.estimate(now, total),
+        }
     }
 
     /// Milliseconds from submission to the end, or to `now` where it has not ended. `None` for a
@@ -358,6 +385,23 @@ mod tests {
         assert_eq!(job.shards().unwrap().completed, 4);
         let estimate = job.estimate(UnixMillis(2_000)).unwrap();
         assert_eq!((estimate.per_second, estimate.left_ms), (2.0, Some(3_000)));
+    }
+
+    #[test]
+    fn reported_progress_gives_an_estimate_from_where_a_shard_resumed() {
+        let mut job = followed([
+            (0, snapshot(json!({}))),
+            (1_000, changed(json!({"progress": 0.5}))),
+        ]);
+        assert_eq!(job.estimate(UnixMillis(3_000)), None);
+        job.apply(UnixMillis(11_000), changed(json!({"progress": 0.625})));
+        let estimate = job.estimate(UnixMillis(11_000)).unwrap();
+        assert_eq!(
+            (estimate.per_second, estimate.left_ms),
+            (0.125, Some(30_000))
+        );
+        job.apply(UnixMillis(12_000), changed(json!({"progress": 0.0})));
+        assert_eq!(job.estimate(UnixMillis(14_000)), None, "it started over");
     }
 
     #[test]

@@ -714,3 +714,38 @@ async fn nothing_is_wider_than_a_small_phone() -> Result<()> {
     page.check_console(&[])?;
     cluster.close().await
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_long_shard_shows_its_progress_and_output() -> Result<()> {
+    let cluster = Cluster::start().await?;
+    let tab = cluster.join().await?;
+    let page = open_signed_in(&cluster).await?;
+    let code = "export default (_, job) => { console.log('<b>a\\x1b\\nb'); job.progress(0.5); \
+                return new Promise(() => {}) }";
+    Script::sharded(code, 1, 1, "count").submit(&page).await?;
+    let is_shown = "document.querySelector('#live-output')?.innerText \
+                    && document.querySelector('#job-progress').value.toFixed(2) === '0.50' \
+                    && document.querySelector('#stragglers')?.innerText.includes('50 % after')";
+    page.wait_until_within(JOB_LIMIT, is_shown).await?;
+    assert_eq!(
+        page.text("#live-output").await?,
+        "shard 0: [log] <b>a\u{fffd}\nshard 0: b"
+    );
+    assert_eq!(page.text("#job-time").await?, "unknown");
+
+    page.click("#clone").await?;
+    page.click("#more summary").await?;
+    choose(&page, "#gpu", "yes").await?;
+    page.click("#submit").await?;
+    page.wait_until("document.querySelector('#job-status')?.innerText.includes('GPU')")
+        .await?;
+    page.click("#clone").await?;
+    page.wait_until("document.querySelector('#more[open] #gpu')?.value === 'yes'")
+        .await?;
+    go(&page, "devices").await?;
+    page.wait_until("document.querySelector('#workers')?.innerText.includes('MB for a job')")
+        .await?;
+    page.check_console(&[])?;
+    tab.check_console(&[])?;
+    cluster.close().await
+}
