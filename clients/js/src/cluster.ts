@@ -1,7 +1,7 @@
 /** The cluster as a program sees it. */
 
 import { Batch, type Call } from './calls.js';
-import { type Uses, callableOf, sourceOf } from './functions.js';
+import { type RunningJob, type Uses, callableOf, sourceOf } from './functions.js';
 import { Http } from './http.js';
 import { Job, type Abortable, type JobOptions, type Reducer, submit } from './jobs.js';
 import { type Items, mapped } from './mapping.js';
@@ -52,7 +52,7 @@ export interface ClusterOptions extends Abortable {
 }
 
 /** A job that is being submitted: it can be awaited, or asked at once. */
-export type Submitted<Value> = Promise<Job<Value>> & Pick<Job<Value>, 'cancel' | 'result' | 'results' | 'status'>;
+export type Submitted<Value> = Promise<Job<Value>> & Pick<Job<Value>, 'cancel' | 'logs' | 'result' | 'results' | 'status'>;
 
 type AnyFunction = (...args: never[]) => unknown;
 
@@ -108,17 +108,17 @@ export class Cluster {
   }
 
   /**
-   * Calls `fn(item, index)` for each item, on all devices. Gives what it returns in the order of the items, as it comes.
+   * Calls `fn(item, index, job)` for each item, on all devices. Gives what it returns in the order of the items, as it comes.
    * The first error ends it. Items may be without end: so many are taken as keep the devices busy.
    * A generator function gives a list of rows for each item.
    */
-  map<Item, Result extends Generated>(
-    fn: (item: Item, index: number) => Result,
+  map<Item, Result extends Generated, State = unknown>(
+    fn: (item: Item, index: number, job: RunningJob<State>) => Result,
     items: Items<Item>,
     options?: CallOptions,
   ): AsyncGenerator<Rows<Result>, void, undefined>;
-  map<Item, Result>(
-    fn: (item: Item, index: number) => Result,
+  map<Item, Result, State = unknown>(
+    fn: (item: Item, index: number, job: RunningJob<State>) => Result,
     items: Items<Item>,
     options?: CallOptions,
   ): AsyncGenerator<Awaited<Result>, void, undefined>;
@@ -127,7 +127,7 @@ export class Cluster {
     if (!isItems(items)) throw new TypeError('The items of map must be an array or another iterable');
     const all = this.#with(options);
     return mapped(this.#http, this.#session, items, {
-      draft: () => this.#draftOf(fn, all, 'item'),
+      draft: () => this.#draftOf(fn, all, fn.length > 2 ? 'itemWithJob' : 'item'),
       source: `${all.name ?? ''} ${textOf(fn)}`,
       isSeeded: all.seed !== undefined,
       signal: all.signal,
@@ -158,6 +158,9 @@ export class Cluster {
     const job = this.#run<Value>(program, this.#with(options));
     return Object.assign(job, {
       cancel: async (how?: Abortable) => (await job).cancel(how),
+      logs: async function* (how?: Parameters<Job['logs']>[0]) {
+        yield* (await job).logs(how);
+      },
       result: async (how?: Abortable) => (await job).result(how),
       status: async (how?: Abortable) => (await job).status(how),
       results: async function* (how) {
@@ -214,7 +217,7 @@ export class Cluster {
     return { ...common, ...options };
   }
 
-  async #draftOf(fn: AnyFunction, options: CallOptions, call: 'arguments' | 'item'): Promise<Draft> {
+  async #draftOf(fn: AnyFunction, options: CallOptions, call: 'arguments' | 'item' | 'itemWithJob'): Promise<Draft> {
     const { files = {}, signal, uses = {}, ...fields } = options;
     const source = await sourceOf(fn, uses, call);
     const draft = new Draft(this.#http, { name: nameOf(fn), ...fields }, signal);

@@ -13,6 +13,16 @@ export type Remote<Args extends readonly unknown[], Result> = (...args: Args) =>
 /** What a function uses from around it, by the names that it has there. */
 export type Uses = Readonly<Record<string, unknown>>;
 
+/** The parameter `job` of a function that runs on a device. `State` is what it saves in checkpoints. */
+export interface RunningJob<State = unknown> {
+  /** Reports the finished part of this call, from 0 to 1. */
+  progress(fraction: number): void;
+  /** Saves a state from which another device can resume this call. */
+  checkpoint(state: State): void;
+  /** The last checkpoint, if this call was resumed. */
+  readonly restored: State | undefined;
+}
+
 /** A program with the files that it reads. */
 export interface Source {
   readonly code: string;
@@ -34,12 +44,16 @@ const RESERVED = new Set(
 const CALLS = {
   /** An item of `map`. */
   item: '(item, job) => NAME($item(item), job.args.offset + job.index)',
+  /** The same for a function that declares a third parameter without a default value. */
+  itemWithJob: '(item, job) => NAME($item(item), job.args.offset + job.index, job)',
   /** A call of `submit`: its arguments. */
   arguments: '(item) => NAME(...$item(item))',
   /** A program. */
   shard: 'NAME',
-  /** A program whose args are too large for a request: they are among what it uses. */
-  shardWithArgs: '(item, job) => NAME(item, { ...job, args: $args })',
+  /** A program whose args are too large for a request: they are among what it uses. Spreading would read `restored`. */
+  shardWithArgs:
+    '(item, job) => NAME(item, Object.create(Object.getPrototypeOf(job), ' +
+    '{ ...Object.getOwnPropertyDescriptors(job), args: { value: $args, enumerable: true } }))',
 };
 
 /**

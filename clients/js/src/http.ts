@@ -90,17 +90,23 @@ export class Http {
     });
   }
 
-  /** The non-empty lines of a streamed response. They end with the connection, also if it breaks. */
-  async *lines(request: Request): AsyncGenerator<string, void, undefined> {
+  /** The non-empty lines of a streamed response. They end with the connection, also if it breaks. Returns whether the body was complete. */
+  async *lines(request: Request): AsyncGenerator<string, boolean, undefined> {
     const decoder = new TextDecoder();
     let rest = '';
-    for await (const chunk of this.chunks(request)) {
+    let isComplete = false;
+    const all = this.chunks(request);
+    const chunks = async function* (): AsyncGenerator<Uint8Array> {
+      isComplete = yield* all;
+    };
+    for await (const chunk of chunks()) {
       const lines = decoder.decode(chunk, { stream: true }).split('\n');
       lines[0] = rest + (lines[0] ?? '');
       rest = lines.pop() ?? '';
       for (const line of lines) if (line.trim() !== '') yield line;
     }
     throwIfAborted(request.signal);
+    return isComplete;
   }
 
   /**

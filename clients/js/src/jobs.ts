@@ -2,6 +2,7 @@
 
 import { ClusterError, errorOf, notify } from './errors.js';
 import { type Http, RefusedError } from './http.js';
+import { type LogLine, logsOf } from './logs.js';
 import { type End, type Order, type Outcome, follow } from './results.js';
 import { storeFile } from './storage.js';
 import { Pauses, sleep } from './waiting.js';
@@ -47,7 +48,17 @@ export interface JobOptions {
   /** Jobs of one key with the same session may share warm executors. Each `Cluster` has its own by default. */
   readonly session?: string;
   /** Only devices that meet these requirements get the job. */
-  readonly requires?: { readonly memoryMb?: number };
+  readonly requires?: Requirements;
+}
+
+/** What a job needs of a device. */
+export interface Requirements {
+  /** Memory for one shard. By default it is estimated from packages and files. */
+  readonly memoryMb?: number;
+  /** WebGPU, which volunteers have to switch on. For JavaScript only. */
+  readonly gpu?: boolean;
+  /** WebAssembly features. */
+  readonly features?: readonly ('simd' | 'relaxed-simd' | 'exceptions' | 'tail-calls' | 'gc' | 'memory64' | 'multi-memory')[];
 }
 
 /** What came of comparing the results of devices. */
@@ -81,6 +92,8 @@ export interface JobStatus {
   readonly error: string | null;
   /** Why it does not go on at the moment, such as `no worker`. */
   readonly waiting?: string;
+  /** The finished part of the job, from 0 to 1. Only while a running shard reports progress. */
+  readonly progress?: number;
   /** Only of a job with `redundancy`. */
   readonly checks?: Checks;
   readonly [member: string]: unknown;
@@ -177,6 +190,12 @@ export class Job<Value = unknown> {
     { signal, order = 'index' }: Abortable & { readonly order?: Order } = {},
   ): AsyncGenerator<Outcome<Item>, void, undefined> {
     yield* this.resultsFrom<Item>(0, order, signal);
+  }
+
+  /** What its shards have printed so far. With `follow`, also what they print until the job has ended. */
+  logs({ signal, follow = false }: Abortable & { readonly follow?: boolean } = {}): AsyncGenerator<LogLine, void, undefined> {
+    const hasEnded = async (): Promise<boolean> => ['done', 'failed'].includes((await this.status({ signal })).status);
+    return logsOf(this.#http, this.id, follow ? hasEnded : undefined, signal);
   }
 
   /** @internal The results from an index on. */

@@ -1,5 +1,6 @@
 /** Programs with imports, and TypeScript. `cluster bundle` prepares them, so they run as they do from the command line. */
 
+import type { Requirements } from './jobs.js';
 import { openFile, serverOfPage, variable } from './platform.js';
 import { type Files, bytesOf, isPath } from './programs.js';
 import { encode } from './values.js';
@@ -15,6 +16,7 @@ const LONGEST_NAME = 120;
 interface Options {
   readonly args?: unknown;
   readonly files?: Files;
+  readonly requires?: Requirements;
   readonly signal?: AbortSignal | undefined;
 }
 
@@ -23,7 +25,7 @@ interface Bundle {
   readonly code: string;
   /** Paths by name. */
   readonly files: Record<string, string>;
-  readonly requires: object | null;
+  readonly requires: Requirements | null;
 }
 
 /** Whether `program` is a local file that may need bundling. */
@@ -57,6 +59,7 @@ export async function bundled<Given extends Options>(
       await fs.writeFile(file, content);
       return file;
     };
+    if (options.requires?.gpu === true) flags.push('--gpu');
     if (options.args !== undefined) flags.push(`--args-json=@${await write(await encode(options.args, 'args'))}`);
     for (const [name, content] of Object.entries(options.files ?? {})) {
       flags.push(`--file=${name}=${typeof content === 'string' ? content : await write(await bytesOf(content, name))}`);
@@ -70,7 +73,8 @@ export async function bundled<Given extends Options>(
     const files: Record<string, Uint8Array> = {};
     for (const [name, file] of Object.entries(bundle.files)) files[name] = await fs.readFile(file);
     const name = path.basename(entry).slice(-LONGEST_NAME);
-    return [bundle.code, { name, ...(bundle.requires === null ? {} : { requires: bundle.requires }), ...given, files }];
+    const requires = bundle.requires === null ? {} : { requires: { ...bundle.requires, ...options.requires } };
+    return [bundle.code, { name, ...given, ...requires, files }];
   } finally {
     await fs.rm(directory, { recursive: true, force: true });
   }
