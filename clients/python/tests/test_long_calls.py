@@ -10,8 +10,8 @@ import pytest
 from test_futures import until
 
 import cluster_client
-from cluster_client import Cluster, ClusterExecutor, LogLine, _remote, current_job
-from cluster_client._progress import Progress, State
+from cluster_client import Cluster, ClusterExecutor, LogLine, _output, _remote, current_job
+from cluster_client._progress import Progress, State, _TerminalBar
 
 JOB = current_job()
 
@@ -131,6 +131,12 @@ def test_the_text_of_the_bar_after_a_minute(state, text, monkeypatch):
     progress = Progress("f()", 4, lambda: state, is_shown=False)
     monkeypatch.setattr("time.monotonic", lambda: progress._begin + 60)
     assert progress._text(state) == text
+
+
+def test_output_does_not_continue_the_line_of_the_bar(capsys):
+    _TerminalBar().draw("bar", None)
+    _output.show([(2, "a\n"), (2, "b\n")])
+    assert capsys.readouterr().err == "\r\x1b[Kbar\r\x1b[Ka\nb\n"
 
 
 def test_logs_are_followed_through_broken_responses(state):

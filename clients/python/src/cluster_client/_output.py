@@ -11,6 +11,7 @@ from collections.abc import Iterable, Iterator, Mapping
 from ._calls import Calls
 from ._errors import ClusterError
 from ._exceptions import printable
+from ._progress import make_room
 from ._sending import Task
 
 #: 1 for standard output or 2 for standard error, and text.
@@ -60,6 +61,7 @@ def show(pieces: Iterable[Piece], shown: Counter[Piece] | None = None) -> None:
         if shown and shown[number, text]:
             shown[number, text] -= 1
         elif stream := sys.stdout if number == 1 else sys.stderr:
+            make_room()
             encoding = getattr(stream, "encoding", None) or "utf-8"
             stream.write(printable(text).encode(encoding, "backslashreplace").decode(encoding))
             stream.flush()

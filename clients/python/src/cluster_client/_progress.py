@@ -91,7 +91,17 @@ def _bar() -> Any:
     return _TerminalBar() if sys.stderr and sys.stderr.isatty() else None
 
 
+def make_room() -> None:
+    """Erases a terminal's bar, so that output does not continue its line. It comes back when it is next drawn."""
+    if _TerminalBar.is_on_line:
+        _TerminalBar.is_on_line = False
+        sys.stderr.write("\r\x1b[K")
+        sys.stderr.flush()
+
+
 class _TerminalBar:
+    is_on_line = False
+
     def draw(self, text: str, share: float | None) -> None:
         bar = ""
         if share is not None:
@@ -99,8 +109,10 @@ class _TerminalBar:
             bar = "█" * full + "░" * (_WIDTH - full) + " "
         sys.stderr.write(f"\r\x1b[K{bar}{text}")
         sys.stderr.flush()
+        _TerminalBar.is_on_line = True
 
     def end(self) -> None:
+        _TerminalBar.is_on_line = False
         sys.stderr.write("\n")
 
 
