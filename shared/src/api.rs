@@ -33,7 +33,7 @@ mod text;
 mod time;
 mod workers;
 
-pub use crate::spec::features::Feature;
+pub use crate::features::Feature;
 pub use crate::spec::language::Language;
 pub use calls::{CALLS_CONTENT_TYPE, CallsProgress, CallsRequest};
 pub use checked::{Checked, WrongResults};

@@ -13,8 +13,8 @@ mod requires;
 #[cfg(test)]
 mod tests;
 
+pub use crate::features::FeatureSet;
 pub use crate::spec::adjust::{Capacity, FanOut, RAN_AS_A_WHOLE, advice, downgrade};
-pub use crate::spec::features::FeatureSet;
 pub use crate::spec::kinds::{Operands, RunJs};
 pub use crate::spec::policy::{OnShardError, Policy, Priority};
 pub use crate::spec::program::{

@@ -10,6 +10,7 @@ pub mod api;
 pub mod ellipsis;
 pub mod env_file;
 pub mod envelope;
+mod features;
 pub mod ids;
 pub mod job;
 pub mod limits;

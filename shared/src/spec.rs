@@ -2,7 +2,6 @@
 //! re-exports them.
 
 pub(crate) mod adjust;
-pub(crate) mod features;
 pub(crate) mod kinds;
 pub(crate) mod language;
 pub(crate) mod policy;

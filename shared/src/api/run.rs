@@ -7,8 +7,8 @@ use serde::{Deserialize, Serialize};
 use super::ReducerView;
 use super::command::CommandFields;
 use super::submit::Args;
+use crate::features::Feature;
 use crate::plan::RandomMode;
-use crate::spec::features::Feature;
 use crate::spec::language::Language;
 use crate::spec::policy::{OnShardError, Priority};
 

@@ -3,8 +3,8 @@
 use serde::{Deserialize, Serialize};
 
 use super::{IsoTime, JsNumber};
+use crate::features::Feature;
 use crate::ids::{JobId, WorkerId};
-use crate::spec::features::Feature;
 use crate::wire::DeviceFacts;
 
 /// `GET /api/workers`.

@@ -13,11 +13,11 @@ use super::request::{self, Fields, JobLimits, given};
 use super::requires::{self, RequiresError};
 use crate::api::submit::RunJsRequest;
 use crate::api::{CommandFields, RedundancyName};
+use crate::features::FeatureSet;
 use crate::ids::{DatasetId, Digest32};
 use crate::limits::MAX_SAFE_INTEGER;
 use crate::plan::{Plan, RandomMode, Sharding};
 use crate::reduce::Reducer;
-use crate::spec::features::FeatureSet;
 use crate::spec::language::Language;
 use crate::spec::policy::OnShardError;
 use crate::spec::program::{

@@ -3,7 +3,7 @@
 use serde_json::Value;
 
 use crate::api::{Feature, UnknownChoice};
-use crate::spec::features::FeatureSet;
+use crate::features::FeatureSet;
 use crate::spec::language::Language;
 
 /// The most memory that a browser gives one executor, in MB.

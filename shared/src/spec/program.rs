@@ -4,9 +4,9 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Serialize};
 
-use super::features::FeatureSet;
 use super::redundancy::{CheckRule, KnownResult, Redundancy};
 use super::text::SharedText;
+use crate::features::FeatureSet;
 use crate::ids::{DatasetId, Digest32};
 use crate::plan::RandomMode;
 use crate::spec::kinds::RunJs;

@@ -4,8 +4,8 @@ use serde::{Deserialize, Serialize};
 use serde_bytes::ByteBuf;
 
 use super::{AttemptRange, Held, ProtocolVersion};
+use crate::features::FeatureSet;
 use crate::ids::{AttemptId, JobId, Nonce, WorkerId, WorkerSecret};
-use crate::spec::features::FeatureSet;
 use crate::wire::SignedLeaf;
 
 /// A message from a worker.
