@@ -225,11 +225,11 @@ export const withKnown = (body) => {
  * Runs a shard of `request`, a body of `POST /api/jobs/run` as a text or an object, and resolves with its run as the API
  * tells of it, as JSON.
  * @param {any} request
- * @param {{ shard?: number, item?: string, key?: string, longestMs?: number, withoutGpu?: boolean }} more which shard; the JSON text of its item;
+ * @param {{ shard?: number, item?: string, key?: string, longestMs?: number, allowsGpu?: boolean }} more which shard; the JSON text of its item;
  *   the client key, for what is named by its hash; when to stop it; whether a GPU job runs all the same
  * @returns {Promise<string>}
  */
-export const runShard = async (request, { shard = 0, item, key, longestMs = LONGEST_MS, withoutGpu = false } = {}) => {
+export const runShard = async (request, { shard = 0, item, key, longestMs = LONGEST_MS, allowsGpu = false } = {}) => {
   const asked = typeof request === 'string' ? JSON.parse(request) : request;
   const { isShard, units, offset, totalUnits, totalShards } = partOf(asked, shard);
   const isRandom = asked.random === 'system';
@@ -239,7 +239,7 @@ export const runShard = async (request, { shard = 0, item, key, longestMs = LONG
   try {
     const packages = (await packagesOf(asked, key ?? '')).map(({ name }) => name);
     if (packages.length > 0) return notRun(`A trial cannot load packages (${packages.join(', ')}). Run the job: its devices load them.`);
-    if (asked.requires?.gpu && !withoutGpu) return notRun('A trial cannot use the GPU. Run the job on devices that offer one.');
+    if (asked.requires?.gpu && !allowsGpu) return notRun('A trial cannot use the GPU. Run the job on devices that offer one.');
     const load = {
       code: asked.code ?? codeOfCompiled(asked),
       args: JSON.stringify(asked.args ?? {}),
@@ -249,6 +249,7 @@ export const runShard = async (request, { shard = 0, item, key, longestMs = LONG
       seed: Number(BigInt.asUintN(53, BigInt(seed ?? 1))),
       isSeeded: seed !== null,
       hidesTime: asked.deterministic === true,
+      needsGpu: asked.requires?.gpu === true,
       budget: MAX_RESULT_BYTES,
       isProgram: true,
       files: await filesOf(asked, key),

@@ -261,6 +261,10 @@ impl Kind {
                 command.arg(format!("--user-data-dir={}", kept.display()));
                 // It has a socket in a folder there, which is left if it is killed.
                 command.env("TMPDIR", scratch);
+                if profile.is_none() {
+                    // A software adapter, so that the libraries of a GPU job get as far as asking for their files.
+                    command.arg("--enable-unsafe-webgpu");
+                }
                 if profile.is_none() && is_root() {
                     // It refuses to run as root with its own process sandbox. What runs here is ours.
                     command.arg("--no-sandbox");

@@ -149,7 +149,7 @@ impl TrialPage {
             "more": {
                 "item": item,
                 "key": self.key,
-                "withoutGpu": true,
+                "allowsGpu": true,
                 "longestMs": u64::try_from(longest.as_millis()).unwrap_or(u64::MAX),
             },
         });
