@@ -41,12 +41,15 @@ impl SqliteStore {
         self.writes.write(change)
     }
 
-    /// Runs a query on a thread that may block.
+    /// Runs a query on a thread that may block. All its statements see the same snapshot.
     pub(super) fn read<T: Send + 'static>(
         &self,
         query: impl FnOnce(&Connection) -> rusqlite::Result<T> + Send + 'static,
     ) -> StoreFuture<T> {
-        self.readers.read(|connection| query(connection))
+        self.readers.read(|connection| {
+            let snapshot = connection.transaction()?;
+            query(&snapshot)
+        })
     }
 }
 

@@ -89,6 +89,24 @@ async fn a_damaged_job_is_reported_and_harms_no_other() {
     assert!(store.job(job_id(2)).await.unwrap().is_some());
 }
 
+/// Otherwise a follower of results can skip those that are committed between two of its statements.
+#[tokio::test]
+async fn a_read_does_not_see_commits_between_its_statements() {
+    let folder = Folder::new();
+    let store = SqliteStore::open(folder.0.path(), None, crate::nobody()).unwrap();
+    store.insert_job(sharded_job(1)).await.unwrap();
+    let other = Connection::open(folder.database()).unwrap();
+    let next = |connection: &Connection| arrivals::next_position(connection, job_id(1));
+    let positions = store.read(move |connection| {
+        let before = next(connection)?;
+        let sql = "INSERT INTO job_arrivals (job, first, count) VALUES (?1, 1, 5)";
+        other.execute(sql, (job_id(1).as_bytes(),))?;
+        Ok((before, next(connection)?))
+    });
+    assert_eq!(positions.await, Ok((1, 1)));
+    assert_eq!(store.read(next).await, Ok(6));
+}
+
 #[tokio::test]
 async fn a_locked_database_is_reported_and_heals() {
     let folder = Folder::new();
