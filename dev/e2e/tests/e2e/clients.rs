@@ -24,6 +24,10 @@ async fn the_client_in_python_passes_its_tests() -> Result<()> {
 }
 
 /// Runs tests that leave nothing out, which they would tell of with `left_out`.
+#[expect(
+    clippy::print_stdout,
+    reason = "long reports are cut, and the server's log precedes the error"
+)]
 async fn pass(mut tests: Command, left_out: &str) -> Result<()> {
     let mirror = PackageMirror::scientific()?;
     let net = Cluster::start_with(|setup| mirror.used_by(setup)).await?;
@@ -33,6 +37,14 @@ async fn pass(mut tests: Command, left_out: &str) -> Result<()> {
     let output = tokio::task::spawn_blocking(move || tests.output()).await??;
     let said = String::from_utf8_lossy(&output.stdout);
     let complained = String::from_utf8_lossy(&output.stderr);
+    let is_summary = |line: &&str| {
+        ["FAILED ", "ERROR ", "E  "]
+            .iter()
+            .any(|it| line.starts_with(it))
+    };
+    for line in said.lines().filter(is_summary).take(30) {
+        println!("{line:.300}");
+    }
     ensure!(output.status.success(), "{said}\n{complained}");
     ensure!(!said.contains(left_out), "{said}");
     net.close().await
