@@ -282,7 +282,10 @@ def test_a_call_after_the_end_of_the_program_is_refused(state, tmp_path):
 )
 def test_one_interrupt_ends_the_program_and_its_jobs(state, tmp_path, body):
     state.permits = 0
-    python = script(tmp_path, f"import signal\nsignal.signal(signal.SIGINT, signal.default_int_handler)\n{body}")
+    # CPython overlooks a signal that arrives just before it blocks on a lock, until another one wakes it.
+    wake = "signal.signal(signal.SIGALRM, lambda *_: None)\nsignal.setitimer(signal.ITIMER_REAL, 0.5, 0.5)"
+    handle = "signal.signal(signal.SIGINT, signal.default_int_handler)"
+    python = script(tmp_path, f"import signal\n{wake}\n{handle}\n{body}")
     try:
         state.wait_for(lambda: state.jobs)
         python.send_signal(signal.SIGINT)
