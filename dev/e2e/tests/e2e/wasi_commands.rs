@@ -87,7 +87,8 @@ async fn commands_get_their_inputs_and_return_their_outputs() -> Result<()> {
     let run = ["run", path, "--try", "--collect", "tmp/*", "--json", "--"];
     let ran = cluster(&net.server, &run).await?;
     let files = json!({"$files": {"tmp/out": {"$bytes": "am9iLndhc20A"}}});
-    assert!(ran.stderr.contains(&files.to_string()), "{}", ran.stderr);
+    let tried = r#"{"$files":{"tmp/out":"9 bytes"}}"#;
+    assert!(ran.stderr.contains(tried), "{}", ran.stderr);
     let state: Value = serde_json::from_str(&ran.stdout)?;
     assert_eq!(state["result"]["returnValue"], files);
     let job = state["jobId"].as_str().context("a job")?;
