@@ -18,7 +18,9 @@ use crate::messages::SelfTestOutcome;
 /// A frame that is not there by then is asked for again, in milliseconds: that is the network's doing. Each
 /// has so much longer than the one before, for devices that are slow.
 const FRAME_MS: u64 = 10_000;
-/// Time for all of the test, in milliseconds.
+/// The test starts again, once, after this time, in milliseconds. Firefox occasionally hangs an executor that probes.
+const FIRST_LIMIT_MS: u64 = 10_000;
+/// Time for all of its second run.
 const LIMIT_MS: u64 = 30_000;
 /// Doors that the frame tries.
 const FRAME_PROBES: usize = 4;
@@ -58,6 +60,7 @@ pub(crate) struct SelfTest {
     due: Millis,
     /// Frames that were asked for.
     frames: u64,
+    is_second_run: bool,
     probes: usize,
     open: Vec<String>,
 }
@@ -69,6 +72,7 @@ impl SelfTest {
             stage: Stage::Frame,
             due: now.plus(FRAME_MS),
             frames: 1,
+            is_second_run: false,
             probes: 0,
             open: Vec::new(),
         }
@@ -89,7 +93,11 @@ impl SelfTest {
             leaks.iter().map(|door| format!("frame {door}")),
         );
         self.stage = Stage::Probing;
-        self.due = now.plus(LIMIT_MS);
+        self.due = now.plus(if self.is_second_run {
+            LIMIT_MS
+        } else {
+            FIRST_LIMIT_MS
+        });
         Step::Spawn
     }
 
@@ -122,7 +130,11 @@ impl SelfTest {
             return Step::Wait;
         }
         if self.stage != Stage::Frame {
-            return self.fail("no answer");
+            if std::mem::replace(&mut self.is_second_run, true) {
+                return self.fail("no answer");
+            }
+            // What was found open still fails the test.
+            (self.stage, self.probes) = (Stage::Frame, 0);
         }
         self.frames += 1;
         self.due = now.plus(self.frames * FRAME_MS);
@@ -333,9 +345,29 @@ mod tests {
     }
 
     #[test]
+    fn a_second_run_can_pass_but_forgets_no_leak() {
+        let second_run = |leaks: &[String]| {
+            let mut test = SelfTest::new(Millis(0));
+            test.frame_opened(Millis(0), leaks);
+            test.tick(Millis(FIRST_LIMIT_MS));
+            test.frame_opened(Millis(FIRST_LIMIT_MS), &[]);
+            test.reported(ready(&[("fetch", "blocked")], &[]));
+            test.reported(check(CLEAN))
+        };
+        assert_eq!(
+            second_run(&[]),
+            Step::Done(SelfTestOutcome::Passed { probes: 26 })
+        );
+        let failed = SelfTestOutcome::Failed(vec!["frame origin".into()]);
+        assert_eq!(second_run(&["origin".into()]), Step::Done(failed));
+    }
+
+    #[test]
     fn silence_fails_in_the_end() {
         let mut test = SelfTest::new(Millis(0));
         test.frame_opened(Millis(0), &[]);
+        assert_eq!(test.tick(Millis(FIRST_LIMIT_MS)), Step::Reframe);
+        assert_eq!(test.frame_opened(Millis(0), &[]), Step::Spawn);
         assert_eq!(test.tick(Millis(LIMIT_MS - 1)), Step::Wait);
         assert!(matches!(
             test.tick(Millis(LIMIT_MS)),
