@@ -16,8 +16,11 @@ const overrunNotice = /** @type {HTMLElement} */ (document.getElementById('gpu-o
 
 let isWorking = false;
 let hasOverrun = false;
-/** @type {string | null} Why the GPU cannot be offered: empty if it can, `null` until that is known. */
-let problem = null;
+/** Why the GPU cannot be offered; empty as long as no reason is known. */
+let problem = browserProblem();
+/** @type {Promise<void> | null} It starts when the switch goes on, since asking for an adapter can wake a graphics card. */
+let adapterCheck = null;
+let isAdapterChecked = false;
 /** @type {AbortController | null} The request for the device's lock. */
 let claim = null;
 let isOffered = false;
@@ -40,11 +43,14 @@ function remember() {
   }
 }
 
-async function findProblem() {
+function browserProblem() {
   if (!isSecureContext) return 'Not available: browsers allow it only on https pages.';
   const { gpu, locks } = /** @type {any} */ (navigator);
-  if (!gpu || !locks) return 'Not available: this browser has no WebGPU.';
-  const adapter = await gpu.requestAdapter().catch(() => null);
+  return gpu && locks ? '' : 'Not available: this browser has no WebGPU.';
+}
+
+async function adapterProblem() {
+  const adapter = await /** @type {any} */ (navigator).gpu.requestAdapter().catch(() => null);
   if (!adapter) return 'Not available: this browser finds no graphics card that it can use.';
   const { isFallbackAdapter = adapter.isFallbackAdapter, architecture, description } = adapter.info ?? {};
   const isSoftware = isFallbackAdapter || SOFTWARE_ADAPTER.test(`${architecture} ${description}`);
@@ -74,14 +80,23 @@ function offerUntil(signal) {
 
 function statusText() {
   if (hasOverrun) return 'Switched off after a program held the graphics card too long. Reload the page to switch it on again.';
-  if (claim === null) return problem ?? '';
+  if (claim === null) return problem;
   return isOffered ? 'Offered to jobs that ask for it.' : 'Another tab of this browser offers it.';
 }
 
 function refresh() {
   box.disabled = problem !== '' || hasOverrun;
   if (problem || hasOverrun) box.checked = false;
-  const isWanted = box.checked && !box.disabled && isWorking;
+  if (box.checked) {
+    adapterCheck ??= adapterProblem().then((found) => {
+      problem = found;
+      isAdapterChecked = true;
+      if (problem) box.checked = false;
+      remember();
+      refresh();
+    });
+  }
+  const isWanted = box.checked && isAdapterChecked && isWorking;
   if (isWanted && claim === null) {
     claim = new AbortController();
     offerUntil(claim.signal);
@@ -118,7 +133,4 @@ addEventListener('storage', ({ key }) => {
   box.checked = isSet(SWITCH_KEY);
   refresh();
 });
-findProblem().then((found) => {
-  problem = found;
-  refresh();
-});
+refresh();

@@ -51,11 +51,15 @@ async fn wait_for_note(page: &Page, words: &str) -> Result<()> {
         .await
 }
 
-async fn switch_on(page: &Page) -> Result<()> {
+async fn click_switch(page: &Page) -> Result<()> {
     page.click("#settings summary").await?;
     page.wait_until("(it => !it.disabled && !it.checked)(document.querySelector('#gpu'))")
         .await?;
-    page.click("#gpu").await?;
+    page.click("#gpu").await
+}
+
+async fn switch_on(page: &Page) -> Result<()> {
+    click_switch(page).await?;
     wait_for_note(page, "Offered").await
 }
 
@@ -108,7 +112,7 @@ async fn a_kernel_runs_only_where_job_and_volunteer_have_asked() -> Result<()> {
     let api = net.server.api();
     let tab = WorkerTab::join(&net.browser, &net.invite).await?;
     let page = tab.page();
-    page.click("#settings summary").await?;
+    click_switch(page).await?;
     wait_for_note(page, "only emulates").await?;
     let is_disabled = page.evaluate("document.querySelector('#gpu').disabled");
     assert_eq!(is_disabled.await?, true);
