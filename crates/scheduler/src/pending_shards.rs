@@ -590,17 +590,19 @@ impl PendingShards {
     }
 
     /// Clears the losses of a held shard that has since stored a checkpoint.
-    pub(crate) fn forget_losses(&mut self, shard: u64) {
+    pub(crate) fn note_checkpoint(&mut self, shard: u64) {
         if let Some(entry) = self.tracked.get_mut(&shard) {
-            for worker in entry.forget_losses() {
+            for worker in entry.note_checkpoint() {
                 self.blamed.remove(&(worker, shard));
             }
         }
     }
 
-    /// The number of the shard's attempts that have failed.
-    pub(crate) fn failures(&self, shard: u64) -> usize {
-        self.tracked.get(&shard).map_or(0, Tracked::failures)
+    /// The number of the shard's attempts that have failed since its latest checkpoint, with the one that stored it.
+    pub(crate) fn failures_since_checkpoint(&self, shard: u64) -> usize {
+        self.tracked
+            .get(&shard)
+            .map_or(0, Tracked::failures_since_checkpoint)
     }
 
     fn blamed_for(&self, worker: &WorkerId) -> impl Iterator<Item = u64> {

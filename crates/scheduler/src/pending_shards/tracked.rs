@@ -53,6 +53,8 @@ pub(super) struct Tracked {
     /// Attempts that failed, each once: their results may come again, even after their session
     /// was forgotten and a ticket brought them back.
     failed: Vec<AttemptId>,
+    /// Their number when its latest checkpoint was stored.
+    failed_before_checkpoint: usize,
     /// Workers on which it failed.
     failed_on: Vec<WorkerId>,
     /// Their devices.
@@ -229,13 +231,14 @@ impl Tracked {
     }
 
     /// Returns the workers whose loss it was blamed for.
-    pub(super) fn forget_losses(&mut self) -> impl Iterator<Item = WorkerId> {
+    pub(super) fn note_checkpoint(&mut self) -> impl Iterator<Item = WorkerId> {
+        self.failed_before_checkpoint = self.failed.len();
         self.losses = 0;
         self.lost_on.drain(..).map(|(worker, _)| worker)
     }
 
-    pub(super) const fn failures(&self) -> usize {
-        self.failed.len()
+    pub(super) const fn failures_since_checkpoint(&self) -> usize {
+        self.failed.len() - self.failed_before_checkpoint
     }
 
     fn note_tried(&mut self, worker: &WorkerId) {

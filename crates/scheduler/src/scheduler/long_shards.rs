@@ -5,7 +5,6 @@
 use std::collections::BTreeMap;
 
 use shared::ids::{AttemptId, JobId, SessionId};
-use shared::limits::MAX_SHARD_ATTEMPTS;
 use shared::wire::{AttemptRange, FULL_PROGRESS, Held, ShardUpdate, Stage};
 
 use super::Scheduler;
@@ -21,7 +20,7 @@ pub struct CheckpointAccess {
     /// The device whose checkpoint it writes and reads; `None` for the one that all devices share. In a cross-checked job
     /// each device has its own, or one forged checkpoint would make honest devices agree on a wrong result.
     pub device: Option<Profile>,
-    /// False for a shard's last permitted attempt, in case the checkpoint made the others fail.
+    /// False once an attempt has failed without getting beyond the checkpoint, which may be the cause.
     pub may_resume: bool,
 }
 
@@ -46,7 +45,7 @@ impl Scheduler {
             && let Some(job) = self.jobs.change(job)
         {
             reported.has_checkpoint = true;
-            job.pending_shards.forget_losses(shard);
+            job.pending_shards.note_checkpoint(shard);
         }
         let (range, stage) = (AttemptRange::one(update.attempt), Stage::Running);
         self.renew(id, &[Held { range, stage }]);
@@ -106,7 +105,7 @@ impl Scheduler {
         let is_held = held.any(|it| session.held_shard(it.attempt) == Some((job, shard)));
         (is_held && known.kind == JobKind::Program).then(|| CheckpointAccess {
             device: known.is_checked().then_some(session.voter.profile),
-            may_resume: known.pending_shards.failures(shard) + 1 < MAX_SHARD_ATTEMPTS,
+            may_resume: known.pending_shards.failures_since_checkpoint(shard) < 2,
         })
     }
 

@@ -95,3 +95,17 @@ fn each_device_has_its_own_checkpoint_in_a_checked_job() {
     let access = bench.scheduler.checkpoint_access(alice, job, 0).unwrap();
     assert_eq!(access.device, Some(voter(1).profile));
 }
+
+#[test]
+fn attempts_that_time_out_after_a_new_checkpoint_continue_each_other() {
+    let mut bench = Bench::new();
+    let alice = bench.join(1, 1);
+    let job = program(&mut bench, CheckRule::None);
+    for _ in 0..2 {
+        let held = bench.held(alice);
+        update(&mut bench, alice, held[0], 1, true);
+        bench.answer(alice, &held, ResultStatus::TimedOut);
+        let access = bench.scheduler.checkpoint_access(alice, job, 0);
+        assert!(access.unwrap().may_resume);
+    }
+}
