@@ -3,6 +3,7 @@
 import dataclasses
 import random
 import sys
+import time
 from concurrent.futures import ProcessPoolExecutor
 from multiprocessing import get_context
 
@@ -87,6 +88,17 @@ def test_output_of_a_long_call_is_shown_while_it_runs_and_only_once(state, capsy
         state.set(is_finishing=True)
     assert early == ("step 1\none line\nagain\n", "careful\n")
     assert capsys.readouterr() == (f"{'x' * 300}\nagain\nlast\n", "")
+
+
+def test_output_after_a_gap_in_the_log_waits_for_the_result(state, capsys):
+    state.is_finishing = False
+    with ClusterExecutor() as pool:
+        until(pool.submit(talk).running)
+        state.jobs[-1].logs = [{"seq": 3, "shard": 0, "line": "[log] one line"}]
+        until(lambda: any("/logs" in it for it in state.asked))
+        time.sleep(0.2)  # For the wrong order to show, the response must come before the result.
+        state.set(is_finishing=True)
+    assert capsys.readouterr().out == f"step 1\n{'x' * 300}\none line\nagain\nagain\nlast"
 
 
 @pytest.mark.parametrize(("kind", "fields"), [(Cluster, {}), (ClusterExecutor, {"redundancy": "quorum"})])

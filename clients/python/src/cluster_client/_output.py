@@ -29,17 +29,24 @@ class LiveOutput:
     def __init__(self, job: str) -> None:
         self._job = job
         self._seq = 0
+        self._has_gap = False
         self._lock = threading.Lock()
         self._shown: dict[int, Counter[Piece]] = {}
 
     def poll(self, calls: Calls, tasks: Mapping[int, Task]) -> None:
         """Shows the new lines of the tasks that are still in `tasks`. After an error, they come later."""
+        if self._has_gap:
+            return
         try:
             answer = calls.http.ask("GET", f"/api/jobs/{self._job}/logs?after={self._seq}", seconds=_REQUEST_SECONDS)
             entries = [json.loads(it) for it in answer.body.split(b"\n") if it and answer.status == 200]
         except (ClusterError, ValueError):
             return
         for entry in entries:
+            if entry["seq"] != self._seq + 1:
+                # The dropped lines come with the results. Showing later ones first would change their order.
+                self._has_gap = True
+                return
             self._seq, line = entry["seq"], entry["line"]
             level, _, text = line.partition(" ")
             is_cut = line.endswith(_CUT_MARK) and len(line.encode("utf-16-le", "surrogatepass")) >= _CUT_BYTES
