@@ -64,8 +64,7 @@ impl PendingLogs {
             return;
         }
         let pending = self.jobs.entry(job).or_default();
-        // A gap beyond the kept lines would let one device erase the log.
-        pending.dropped += (count - new.len() as u64).min(new.len() as u64);
+        pending.dropped += count - new.len() as u64;
         for line in new {
             pending.lines.push_back((shard, line.clone()));
             if pending.lines.len() > MAX_JOB_LOG_LINES || self.lines == MAX_PENDING_LINES {
@@ -150,9 +149,9 @@ impl ReportedProgress {
         self.remote
             .retain(|_, (_, at)| now.since(*at) < Self::REMOTE_MS);
         let sums = self.remote.values().map(|(sum, _)| *sum).chain(local);
-        let done = sums
-            .reduce(|a, b| a + b)
-            .map(|sum| sum + completed() as f64);
+        // It stays between two shards, so that estimates keep one basis.
+        let sum = sums.reduce(|a, b| a + b).or(self.done.map(|_| 0.0));
+        let done = sum.map(|sum| sum + completed() as f64);
         std::mem::replace(&mut self.done, done) != done
     }
 }
@@ -179,10 +178,10 @@ mod tests {
         let (mut logs, job) = (PendingLogs::default(), JobId::from_bytes([1; 16]));
         logs.add(job, 3, 1, &lines(&["known", "new"]));
         logs.add(job, 3, 0, &lines(&["known"]));
-        logs.add(job, 4, 2, &lines(&["after a gap"]));
+        logs.add(job, 4, 1_000, &lines(&["after a gap"]));
         let taken = &logs.take()[&job];
         assert_eq!(taken.lines, [(3, "new".into()), (4, "after a gap".into())]);
-        assert_eq!(taken.dropped, 1);
+        assert_eq!(taken.dropped, 999);
 
         let flood = vec![String::new(); MAX_JOB_LOG_LINES + 1];
         for number in 0..20 {

@@ -96,12 +96,12 @@ pub(crate) struct LiveJob {
     pub has_workers: bool,
     /// Number of contributing workers; `None` if not counted.
     pub workers: Option<u64>,
-    /// Its completed shards plus the fractions of running ones, if any reports progress.
+    /// Its completed shards plus the fractions of running ones, once any has reported progress.
     pub done_shards: Option<f64>,
 }
 
 impl LiveJob {
-    /// The finished part of the job, from 0 to 1, if a running shard reports progress.
+    /// The finished part of the job, from 0 to 1, once a shard has reported progress.
     pub(crate) fn progress(&self) -> Option<f64> {
         let progress = &self.view.progress;
         let done = self.done_shards?.max(progress.completed as f64);

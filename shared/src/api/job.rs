@@ -153,7 +153,7 @@ pub struct JobState {
     /// Devices that are loading the job, while none runs it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub loading: Option<u64>,
-    /// The finished part of the job, from 0 to 1, with the progress of running shards. Only while one reports progress.
+    /// The finished part of the job, from 0 to 1, with the progress of running shards. Only once one has reported progress.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub progress: Option<f64>,
     /// Result verification statistics.

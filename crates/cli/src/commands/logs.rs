@@ -32,7 +32,7 @@ pub(super) fn run(args: &LogsArgs) -> Result<(), Failure> {
         if dropped > 0 {
             let dropped = HumanCount(dropped);
             output::err(&format!(
-                "Note: the server keeps only the newest lines; dropped here: {dropped}"
+                "Note: a log keeps 5,000 lines, and 160 a second from each shard; dropped here: {dropped}"
             ));
         }
         last = line.seq;
