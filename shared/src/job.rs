@@ -29,6 +29,6 @@ pub use error::JobRequestError;
 pub use number::typed_integer;
 pub use program_request::{Found, Package, ProgramRequest, ProgramRequestError, Source};
 pub use request::{JobLimits, parse_add, parse_run_js};
-pub use requires::RequiresError;
+pub use requires::{MAX_MEMORY_MB, RequiresError};
 
 pub use crate::task::{JobSpec, TaskContext, environment_id, file_list_id};

@@ -25,7 +25,7 @@ pub(crate) struct JobOptions {
     #[arg(long)]
     no_speculation: bool,
     /// Memory that one shard needs; only devices with enough run the job [default: estimated]
-    #[arg(long, value_name = "MB", value_parser = clap::value_parser!(u32).range(1..))]
+    #[arg(long, value_name = "MB", value_parser = clap::value_parser!(u32).range(1..=i64::from(shared::job::MAX_MEMORY_MB)))]
     memory_mb: Option<u32>,
     /// Use WebGPU; only devices whose volunteers offer their GPU run the job (JavaScript only)
     #[arg(long)]

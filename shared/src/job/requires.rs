@@ -7,7 +7,7 @@ use crate::features::FeatureSet;
 use crate::spec::language::Language;
 
 /// The most memory that a browser gives one executor, in MB.
-const MAX_MEMORY_MB: u32 = 16_384;
+pub const MAX_MEMORY_MB: u32 = 16_384;
 
 /// An invalid `requires`.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]

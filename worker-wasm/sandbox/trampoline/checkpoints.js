@@ -63,7 +63,14 @@ function restoredBytes() {
   return new Bytes(resumedFrom, HEADER_BYTES);
 }
 
-const checkpointValue = freeze((/** @type {unknown} */ value) => saveCheckpoint(() => encodeCheckpoint(value)));
+const checkpointValue = freeze((/** @type {unknown} */ value) => {
+  try {
+    saveCheckpoint(() => encodeCheckpoint(value));
+  } catch (error) {
+    // A stack trace has ten frames, which the encoder's recursion would fill.
+    throw new NativeTypeError(/** @type {Error} */ (error).message);
+  }
+});
 
 function readRestored() {
   try {

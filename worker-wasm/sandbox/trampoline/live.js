@@ -32,12 +32,14 @@ let liveRow = -1;
 let linesPosted = 0;
 let currentProgress = -1;
 let postedProgress = -1;
+let hasWarned = false;
 let catchUpAt = 0;
 
 /** @param {number} row */
 function setLiveRow(row) {
   liveRow = job.isLive === true ? row : -1;
   linesPosted = 0;
+  hasWarned = false;
   currentProgress = postedProgress = -1;
 }
 
@@ -72,6 +74,10 @@ function postNewsWithin(bucket) {
 
 const reportProgress = freeze((/** @type {unknown} */ fraction) => {
   if (typeof fraction !== 'number') throw new NativeTypeError('job.progress takes a number from 0 to 1');
+  if (fraction >= 2 && !hasWarned) {
+    hasWarned = true;
+    warn('job.progress takes a fraction from 0 to 1, not a percentage or a count');
+  }
   const progress = fraction >= 1 ? FULL_PROGRESS : fraction > 0 ? round(fraction * FULL_PROGRESS) : 0;
   if (progress === currentProgress) return;
   currentProgress = progress;
