@@ -97,7 +97,7 @@ void test('generators give rows', real, async () => {
 });
 
 void test('a job that needs more memory than any device has says so', real, async (t) => {
-  const job = await new Cluster().run('return 1', { requires: { memoryMb: 1_000_000 } });
+  const job = await new Cluster().run('return 1', { requires: { memoryMb: 16_384 } });
   t.after(() => job.cancel());
   await until(async () => (await job.status()).waiting?.includes('too little memory') === true);
 });

@@ -226,7 +226,7 @@ fn headers(route: &Route) -> Vec<Case> {
     };
     let of_odd_query = match route.name {
         // Results that are not meant would be taken for those that are.
-        "/api/jobs/{job}/results" => 400,
+        "/api/jobs/{job}/results" | "/api/jobs/{job}/logs" => 400,
         _ => route.good,
     };
     vec![

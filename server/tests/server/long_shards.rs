@@ -7,7 +7,7 @@ use shared::ids::AttemptId;
 use shared::limits::MAX_CHECKPOINT_BYTES;
 use shared::wire::{ResultDetails, ShardResult, ShardUpdate, ToServer};
 
-use crate::support::{Answer, Assigned, TestServer, Worker, returned};
+use crate::support::{Answer, Assigned, Offer, TestServer, Worker, returned};
 
 const SETTINGS: &[(&str, &str)] = &[("RECLAIM_SEC", "0")];
 
@@ -99,7 +99,11 @@ async fn a_checked_job_keeps_a_checkpoint_from_other_devices() {
     assert_eq!(checkpoint(&server, &liar, &id, b"forged").await.status, 201);
     assert_eq!(checkpoint(&server, &liar, &id, b"").await.text, "forged");
     liar.say(&ToServer::Leave).await;
-    let mut honest = server.worker().await;
+    let other_device = Offer {
+        secret: 2,
+        ..Offer::invited(&server.client.invite().await)
+    };
+    let mut honest = Worker::offer(&server.url, &other_device).await;
     honest.assigned().await;
     assert_eq!(checkpoint(&server, &honest, &id, b"").await.status, 204);
 }

@@ -242,7 +242,8 @@ mod tests {
                 r#"{"count":1,"totalSlots":4,"workers":[{"workerId":"worker-ab12cd","#,
                 r#""state":"idle","lastSeenMs":120,"inFlightCount":0,"maxSlots":4,"#,
                 r#""availableSlots":4,"supportsAssignBatch":true,"dispatchScore":1.8,"#,
-                r#""hardwareConcurrency":4,"deviceMemoryGB":8,"effectiveType":"4g"}]}"#
+                r#""hardwareConcurrency":4,"deviceMemoryGB":8,"effectiveType":"4g","#,
+                r#""gpu":false,"features":[],"dataLimitReached":false}]}"#
             )
         );
         assert_eq!(
@@ -287,9 +288,10 @@ mod tests {
     fn what_is_unknown_is_null() {
         let unknown = WorkerRow::new("w".parse().unwrap(), 0, 1, 0, 1.0, &DeviceFacts::default());
         let text = serde_json::to_string(&unknown).unwrap();
-        assert!(text.ends_with(
-            r#""hardwareConcurrency":null,"deviceMemoryGB":null,"effectiveType":null}"#
-        ));
+        assert!(text.ends_with(concat!(
+            r#""hardwareConcurrency":null,"deviceMemoryGB":null,"effectiveType":null,"#,
+            r#""gpu":false,"features":[],"dataLimitReached":false}"#
+        )));
         assert_eq!(serde_json::from_str::<WorkerRow>(&text).unwrap(), unknown);
     }
 }

@@ -286,6 +286,9 @@ async fn python_is_loaded_once_and_finds_the_packages_of_its_server() -> Result<
         anyhow::Ok(())
     };
     greet().await?;
+    // The page stores its traffic when it shows it, once a second.
+    let is_shown = "document.querySelector('#traffic').textContent.includes('MB')";
+    tab.page().wait_until(is_shown).await?;
     tab.page().reload().await?;
     tab.wait_for_start().await?;
     tab.start().await?;
