@@ -3,7 +3,7 @@
 //! No other code in the server or worker distinguishes `add` from `run_js`. A new kind needs:
 //!
 //! - a last variant in [`JobSpec`] (stored), [`Task`] (signed and sent) and [`RunKind`]; the compiler then
-//!   lists the missing match arms in this file;
+//!   lists the missing match arms, most of them in this file;
 //! - a request parser (`job::request`), a route, and a view for clients (`api::TaskView`);
 //! - an implementation: [`RunKind::computed`] if it is instant, otherwise an executor in the worker.
 //!
