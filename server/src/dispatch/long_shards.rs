@@ -14,7 +14,7 @@ use super::worker::Report;
 
 /// Unstored lines of all jobs together.
 const MAX_PENDING_LINES: usize = 10 * MAX_JOB_LOG_LINES;
-/// Minimum time between two checkpoints of a shard from one worker, in milliseconds. Ours wait twice as long.
+/// Minimum time between two checkpoints of a shard from one worker, in milliseconds. The worker waits twice as long.
 const MIN_CHECKPOINT_GAP_MS: u64 = 1_000;
 /// Time for which an upload that has begun counts as a checkpoint, in milliseconds.
 const UPLOAD_MS: u64 = 60_000;

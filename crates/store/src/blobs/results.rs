@@ -112,7 +112,7 @@ impl Results {
         }
     }
 
-    /// Whether the last look found room for more of a key's data that is not worth waiting for, such as checkpoints.
+    /// Fails if the last quota check found the storage or the share of `key` full. For data that may be dropped: checkpoints.
     pub fn check_room(&self, key: &str) -> Result<(), Exhausted> {
         match self.is_total_full.load(Ordering::Relaxed) {
             true => Err(Exhausted::Jobs),
