@@ -166,14 +166,19 @@ fn read_wall() -> UnixMillis {
 }
 
 /// Time since some origin, sleep of the machine included.
-#[cfg(target_os = "linux")]
+#[cfg(unix)]
 fn since_boot() -> Duration {
-    let time = rustix::time::clock_gettime(rustix::time::ClockId::Boottime);
+    #[cfg(target_os = "linux")]
+    let clock = rustix::time::ClockId::Boottime;
+    // On macOS this clock counts sleep, and the one of `Instant` does not.
+    #[cfg(not(target_os = "linux"))]
+    let clock = rustix::time::ClockId::Monotonic;
+    let time = rustix::time::clock_gettime(clock);
     Duration::try_from(time).unwrap_or_default()
 }
 
-/// Time since some origin; whether sleep of the machine counts is up to the system.
-#[cfg(not(target_os = "linux"))]
+/// Time since some origin. The performance counter behind `Instant` includes sleep.
+#[cfg(windows)]
 fn since_boot() -> Duration {
     static ORIGIN: std::sync::LazyLock<Instant> = std::sync::LazyLock::new(Instant::now);
     ORIGIN.elapsed()

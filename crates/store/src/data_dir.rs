@@ -3,13 +3,13 @@
 //! A database that is missing or empty where one existed is an error, never a fresh start. So is one that a restore was
 //! about to replace.
 
-use std::fs::{DirBuilder, File, Metadata, OpenOptions, TryLockError};
-use std::io::{self, Write};
-use std::os::unix::fs::{DirBuilderExt, FileExt, MetadataExt, OpenOptionsExt};
+use std::fs::{File, OpenOptions, TryLockError};
+use std::io::{self, Seek, SeekFrom, Write};
 use std::path::{Path, PathBuf};
 
 use tempfile::NamedTempFile;
 
+use crate::platform::{self, Identity};
 use crate::random;
 
 pub const DATABASE: &str = "cluster.db";
@@ -105,23 +105,18 @@ impl DataDir<'_> {
         if let Ok(known) = std::fs::read(&path)
             && let Ok(known) = <[u8; 16]>::try_from(known)
         {
-            return Ok((known, path.metadata()?.ino()));
+            return Ok((known, Identity::of(&path)?.number));
         }
         let new = random::bytes();
-        let mut file = OpenOptions::new()
-            .write(true)
-            .create(true)
-            .truncate(true)
-            .mode(0o600)
-            .open(&path)?;
+        let mut file = platform::open_private(&path, true)?;
         file.write_all(&new)?;
         file.sync_all()?;
-        Ok((new, file.metadata()?.ino()))
+        Ok((new, Identity::of(&path)?.number))
     }
 
     /// Makes the folder, and those above it, so that only its owner can look into it.
     pub fn make(self) -> io::Result<()> {
-        DirBuilder::new().recursive(true).mode(0o700).create(self.0)
+        platform::create_private_dir(self.0)
     }
 
     /// Takes the folder for this process.
@@ -129,12 +124,7 @@ impl DataDir<'_> {
     /// # Errors
     /// [`DataDirError::InUse`], [`DataDirError::Unusable`].
     pub fn hold(self) -> Result<Held, DataDirError> {
-        let file = OpenOptions::new()
-            .create(true)
-            .write(true)
-            .truncate(false)
-            .mode(0o600)
-            .open(self.lock_file())
+        let file = platform::open_private(&self.lock_file(), false)
             .map_err(|cause| self.unusable(cause))?;
         match file.try_lock() {
             Ok(()) => Ok(Held(file)),
@@ -266,30 +256,23 @@ impl DataDir<'_> {
         if folder.starts_with(self.0.canonicalize()?) || beside.iter().any(|it| it == path) {
             return Ok(true);
         }
-        let Ok(found) = path.metadata() else {
+        let Ok(found) = Identity::of(path) else {
             return Ok(false);
         };
-        let found = Identity::from(&found);
-        let same =
-            |other: io::Result<Metadata>| other.is_ok_and(|other| Identity::from(&other) == found);
+        let same = |other: &Path| Identity::of(other).is_ok_and(|other| other == found);
         for entry in self.0.read_dir()? {
-            if same(entry?.path().metadata()) {
+            if same(&entry?.path()) {
                 return Ok(true);
             }
         }
-        Ok(beside.iter().any(|it| same(it.metadata())))
+        Ok(beside.iter().any(|it| same(it)))
     }
 
     /// Writes the secrets for their owner alone, all of them or nothing, so that they are there after a power cut.
     pub fn write_secrets(self, text: &str) -> io::Result<()> {
         let path = self.secrets();
         let draft = path.with_extension("draft");
-        let mut file = OpenOptions::new()
-            .write(true)
-            .create(true)
-            .truncate(true)
-            .mode(0o600)
-            .open(&draft)?;
+        let mut file = platform::open_private(&draft, true)?;
         file.write_all(text.as_bytes())?;
         file.sync_all()?;
         std::fs::rename(&draft, &path)?;
@@ -326,7 +309,7 @@ impl Held {
     /// Makes a missing database known as missing, even where nothing else is left of it.
     fn mark_created(&self) -> io::Result<()> {
         if self.0.metadata()?.len() == 0 {
-            self.0.write_all_at(MADE, 0)?;
+            write_at(&self.0, MADE, 0)?;
             self.0.sync_all()?;
         }
         Ok(())
@@ -342,7 +325,9 @@ impl Held {
 /// Keeps servers from the database until another is restored. `lock` is the path of that file.
 pub fn mark_overwritten(lock: &Path) {
     let noted = OpenOptions::new().write(true).open(lock).and_then(|lock| {
-        lock.write_all_at(OVERWRITTEN, MADE.len() as u64)?;
+        // The length is the mark. The text is for people, and Windows refuses it while the file is locked.
+        lock.set_len((MADE.len() + OVERWRITTEN.len()) as u64)?;
+        let _ = write_at(&lock, OVERWRITTEN, MADE.len() as u64);
         lock.sync_all()
     });
     if let Err(error) = noted {
@@ -350,14 +335,9 @@ pub fn mark_overwritten(lock: &Path) {
     }
 }
 
-/// Device and inode: which file it is, whatever its name.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct Identity(u64, u64);
-
-impl From<&Metadata> for Identity {
-    fn from(found: &Metadata) -> Self {
-        Self(found.dev(), found.ino())
-    }
+fn write_at(mut file: &File, text: &[u8], offset: u64) -> io::Result<()> {
+    file.seek(SeekFrom::Start(offset))?;
+    file.write_all(text)
 }
 
 /// The file beside a database where SQLite keeps what is committed but not yet in it.
@@ -395,5 +375,5 @@ pub fn dir_of(path: &Path) -> &Path {
 
 /// Makes names in the folder of `path` survive a power cut.
 pub fn sync_dir(path: &Path) -> io::Result<()> {
-    File::open(dir_of(path))?.sync_all()
+    platform::sync_entries(dir_of(path))
 }

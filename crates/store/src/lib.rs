@@ -25,6 +25,7 @@ mod merged_deltas;
 pub mod migration;
 pub mod nodes;
 mod outcomes;
+mod platform;
 mod pool;
 pub mod postgres;
 mod queue;

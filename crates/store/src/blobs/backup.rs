@@ -43,8 +43,9 @@ impl BlobDir {
                     let part = part?;
                     let to = draft.path().join(part.file_name());
                     if fs::hard_link(part.path(), &to).is_err() {
-                        fs::copy(part.path(), &to)?;
-                        fs::File::open(&to)?.sync_all()?;
+                        let mut copy = crate::platform::open_private(&to, true)?;
+                        io::copy(&mut fs::File::open(part.path())?, &mut copy)?;
+                        copy.sync_all()?;
                     }
                 }
                 self.place_dataset(draft, dataset)

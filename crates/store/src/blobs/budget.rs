@@ -144,5 +144,5 @@ pub(super) fn check_disk(bytes: u64, folder: &Path) -> Result<(), Exhausted> {
 
 /// What others than the system's owner may still write; everything where that is not known.
 fn free_bytes(folder: &Path) -> u64 {
-    rustix::fs::statvfs(folder).map_or(u64::MAX, |disk| disk.f_bavail.saturating_mul(disk.f_frsize))
+    fs4::available_space(folder).unwrap_or(u64::MAX)
 }

@@ -3,9 +3,8 @@
 //! The directory is named after its database file, so each backup has its own.
 
 use std::collections::BTreeSet;
-use std::fs::{self, DirBuilder, File};
+use std::fs;
 use std::io;
-use std::os::unix::fs::DirBuilderExt;
 use std::path::{Path, PathBuf};
 
 use shared::ids::{DatasetId, Digest32};
@@ -13,6 +12,7 @@ use tempfile::{NamedTempFile, TempDir};
 
 use crate::Stored;
 use crate::data_dir::{files_of, sync_dir};
+use crate::platform;
 
 const FILES: &str = "files";
 const DATASETS: &str = "datasets";
@@ -37,8 +37,7 @@ impl BlobDir {
     /// Makes what is missing, for the owner alone.
     pub fn make(&self) -> io::Result<()> {
         for part in [FILES, DATASETS, DRAFTS] {
-            let path = self.0.join(part);
-            DirBuilder::new().recursive(true).mode(0o700).create(path)?;
+            platform::create_private_dir(&self.0.join(part))?;
         }
         Ok(())
     }
@@ -75,7 +74,7 @@ impl BlobDir {
     /// As [`Self::place_file`], for a data set whose files are synchronised.
     pub fn place_dataset(&self, draft: TempDir, dataset: DatasetId) -> io::Result<()> {
         let place = self.place_of(Stored::Dataset(dataset));
-        File::open(draft.path())?.sync_all()?;
+        platform::sync_entries(draft.path())?;
         fs::rename(draft.path(), &place)?;
         // Nothing is left to be removed under its first name.
         let _ = draft.keep();

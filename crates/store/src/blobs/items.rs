@@ -4,11 +4,12 @@
 use std::fs::File;
 use std::io::{self, BufWriter, Write};
 use std::ops::Range;
-use std::os::unix::fs::FileExt;
 use std::path::Path;
 
 use shared::ids::DatasetId;
 use shared::job::{InlineItems, SharedText};
+
+use crate::platform::read_exact_at;
 
 /// Bytes of items that are read at once, if there are more than one.
 const PAGE_BYTES: u64 = 4 << 20;
@@ -152,7 +153,7 @@ impl Items {
             Source::Dataset { items, .. } => {
                 let filled = text.len();
                 text.resize(filled + bytes, 0);
-                items.read_exact_at(&mut text[filled..], start)
+                read_exact_at(items, &mut text[filled..], start)
             }
             Source::Inline { items, .. } => {
                 text.extend_from_slice(&items.as_bytes()[start as usize..][..bytes]);
@@ -169,7 +170,7 @@ impl Items {
         match &self.source {
             Source::Dataset { ends, .. } => {
                 let mut end = [0; END_BYTES as usize];
-                ends.read_exact_at(&mut end, place * END_BYTES)?;
+                read_exact_at(ends, &mut end, place * END_BYTES)?;
                 Ok(u64::from_le_bytes(end))
             }
             Source::Inline { ends, .. } => {

@@ -143,6 +143,5 @@ pub(super) fn of_dir(folder: &Path) -> Result<[u8; 16], OpenError> {
 }
 
 fn machine_name() -> String {
-    let name = std::fs::read_to_string("/proc/sys/kernel/hostname");
-    name.map_or_else(|_| String::new(), |name| name.trim().to_owned())
+    whoami::hostname().unwrap_or_default()
 }

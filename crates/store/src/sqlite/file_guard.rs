@@ -12,8 +12,9 @@ use rusqlite::ErrorCode;
 
 use super::errors::classify;
 use crate::data_dir;
-use crate::data_dir::{DataDir, Identity};
+use crate::data_dir::DataDir;
 use crate::error::StoreError;
+use crate::platform::Identity;
 use crate::sqlite::watermarks::Watermarks;
 
 /// Why nothing may be written.
@@ -145,14 +146,14 @@ impl FileGuard {
 
 impl Watched {
     fn find(path: PathBuf) -> io::Result<Self> {
-        let identity = (&path.metadata()?).into();
+        let identity = Identity::of(&path)?;
         Ok(Self { path, identity })
     }
 
     fn check(&self, is_log: bool) -> Result<(), FileError> {
         let path = || self.path.clone();
-        match self.path.metadata() {
-            Ok(found) if Identity::from(&found) == self.identity => Ok(()),
+        match Identity::of(&self.path) {
+            Ok(found) if found == self.identity => Ok(()),
             Err(cause) if cause.kind() != io::ErrorKind::NotFound => Err(FileError::Hidden {
                 path: path(),
                 cause,

@@ -5,11 +5,12 @@
 
 use std::fs::File;
 use std::io;
-use std::os::unix::fs::FileExt;
 use std::path::Path;
 use std::time::SystemTime;
 
 use rusqlite::{Connection, OpenFlags, OptionalExtension};
+
+use crate::platform::read_exact_at;
 
 /// How every database begins (SQLite, "Database File Format", 1.3).
 const MAGIC: [u8; 16] = *b"SQLite format 3\0";
@@ -75,7 +76,7 @@ impl Watermarks {
 
     fn read(&self) -> Result<Seen, Unreadable> {
         let mut header = [0; CHANGES.end];
-        let is_whole = self.file.read_exact_at(&mut header, 0).is_ok();
+        let is_whole = read_exact_at(&self.file, &mut header, 0).is_ok();
         if !(is_whole && header.starts_with(&MAGIC)) {
             return Err(Unreadable::NoDatabase);
         }
