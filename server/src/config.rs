@@ -5,6 +5,7 @@
 //! generated first.
 
 pub(crate) mod blobs;
+pub mod deploy;
 mod parts;
 mod printed;
 mod sources;

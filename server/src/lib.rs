@@ -21,8 +21,10 @@ mod server;
 mod settings;
 mod telemetry;
 
+#[cfg(unix)]
 pub use http::listener::raise_file_limit;
 pub use server::banner::Banner;
+#[cfg(unix)]
 pub use server::core_dumps::forbid_core_dumps;
-pub use server::{Ended, Server, StartError, health_check, run};
+pub use server::{Ended, Server, StartError, health_check, run, stop_requests};
 pub use telemetry::logging;

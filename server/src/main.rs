@@ -11,21 +11,19 @@ use server::config::{
     parse_args,
 };
 use server::secrets::{self, ServerSecrets};
-use server::{Banner, Ended, Server, health_check, logging};
+use server::{Banner, Ended, Server, health_check, logging, stop_requests};
 use shared::secrets::Secrets;
 use store::migration;
 use store::postgres::drain;
 use store::sqlite::backup;
 use tokio::net::TcpListener;
-use tokio::signal::unix::{SignalKind, signal};
 use tokio_util::sync::CancellationToken;
 
-/// `SIGXFSZ` of Linux and the BSDs.
-const FILE_SIZE_SIGNAL: i32 = 25;
 /// Delay between restart attempts.
 const PAUSE: Duration = Duration::from_secs(1);
 
 fn main() -> ExitCode {
+    #[cfg(unix)]
     server::forbid_core_dumps();
     match parse_args(
         std::env::args_os(),
@@ -68,7 +66,7 @@ fn run(command: Command) -> anyhow::Result<()> {
             print(&format!("{said}\n"))
         }
         Command::Deploy(typed) => {
-            let is_well = installer::run(&typed)?;
+            let is_well = config::deploy::run(&typed)?;
             anyhow::ensure!(is_well, "some steps failed; see the report above");
             Ok(())
         }
@@ -120,9 +118,11 @@ async fn serve(config: Config, mistyped: &[Mistyped]) -> anyhow::Result<()> {
     for Mistyped { path, name, meant } in mistyped {
         tracing::warn!("{path} sets the unknown setting {name}; {meant} is probably meant");
     }
+    #[cfg(unix)]
     server::raise_file_limit();
     // A limit on the size of files is a write that fails, not our end.
-    let _file_size = signal(SignalKind::from_raw(FILE_SIZE_SIGNAL))?;
+    #[cfg(unix)]
+    let _file_size = tokio::signal::unix::signal(rustix::process::Signal::XFSZ.as_raw().into())?;
     let secrets = ServerSecrets::complete(&config.secrets, &config.store.data_dir)?;
     let server = start(&config, &secrets.secrets).await?;
     if std::io::stdout().is_terminal() {
@@ -132,7 +132,10 @@ async fn serve(config: Config, mistyped: &[Mistyped]) -> anyhow::Result<()> {
     }
     print(&format!("Listening on {}\n", server.url()))?;
     let stop = CancellationToken::new();
-    tokio::spawn(stop_at_signal(stop.clone())?);
+    stop_requests::stop_at_signal(stop.clone())?;
+    if config.edge.stops_with_input {
+        stop_requests::stop_at_end_of_input(stop.clone());
+    }
     let mut ended = server.run(stop.clone()).await?;
     while ended == Ended::Lost && !stop.is_cancelled() {
         tracing::warn!("this node timed out, or the database lost its last commits; restarting");
@@ -158,28 +161,6 @@ async fn listen(config: &Config) -> anyhow::Result<TcpListener> {
     let (host, port) = (config.edge.host.as_str(), config.edge.port);
     TcpListener::bind((host, port)).await.with_context(|| {
         format!("cannot listen on {host}:{port}; set PORT to a free port and HOST to an address of this machine")
-    })
-}
-
-/// The first signal shuts down gracefully, a second one immediately.
-fn stop_at_signal(
-    stop: CancellationToken,
-) -> anyhow::Result<impl Future<Output = ()> + Send + 'static> {
-    let mut interrupt = signal(SignalKind::interrupt())?;
-    let mut terminate = signal(SignalKind::terminate())?;
-    let mut next = async move || {
-        tokio::select! {
-            _ = interrupt.recv() => {}
-            _ = terminate.recv() => {}
-        }
-    };
-    Ok(async move {
-        next().await;
-        stop.cancel();
-        next().await;
-        // What was answered is stored; workers keep the rest.
-        tracing::warn!("exiting immediately, without waiting for requests");
-        std::process::exit(0);
     })
 }
 

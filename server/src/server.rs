@@ -2,12 +2,15 @@
 
 mod abandoned_calls;
 pub(crate) mod banner;
+#[cfg(unix)]
 pub(crate) mod core_dumps;
 pub mod health_check;
 mod long_shards;
 pub(crate) mod node_sync;
 pub(crate) mod result_quota;
 pub(crate) mod rpc_handler;
+pub mod stop_requests;
+#[cfg(target_os = "linux")]
 pub(crate) mod systemd;
 
 use std::net::SocketAddr;
@@ -64,6 +67,7 @@ const SOCKETS_GRACE: Duration = Duration::from_secs(3);
 const LOST_GRACE: Duration = Duration::from_millis(300);
 
 /// Time for the database to flush pending writes on a slow disk.
+#[cfg(target_os = "linux")]
 const STORE_GRACE: Duration = Duration::from_secs(30);
 
 /// A startup failure. The messages say what to do.
@@ -409,6 +413,7 @@ impl Server {
             false => None,
         };
         let lost = store.lost();
+        #[cfg(target_os = "linux")]
         let watchdog = tokio::spawn(systemd::ping_watchdog(app.dispatch.clone()));
         let serving = stop.child_token();
         let mut served = tokio::spawn(listener::serve(
@@ -417,6 +422,7 @@ impl Server {
             rules,
             serving.clone(),
         ));
+        #[cfg(target_os = "linux")]
         systemd::ready();
         let left = async {
             leave.cancelled().await;
@@ -432,7 +438,9 @@ impl Server {
         }
         tracing::info!("stopping");
         serving.cancel();
+        #[cfg(target_os = "linux")]
         systemd::stopping(shutdown_grace + STORE_GRACE + 3 * SOCKETS_GRACE);
+        #[cfg(target_os = "linux")]
         watchdog.abort();
         if let Some(others) = others {
             others.abort();

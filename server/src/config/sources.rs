@@ -6,6 +6,7 @@ use std::path::{Path, PathBuf};
 use clap::{Arg, ArgAction, ArgMatches, Args, FromArgMatches, value_parser};
 use shared::env_file;
 
+use super::deploy;
 use super::parts::{GROUPS, settings};
 use crate::config::store::{DATA_DIR, DATABASE_URL};
 use crate::http::listener::settings::{HOST, PORT, is_compilers_target};
@@ -28,7 +29,7 @@ pub enum Command {
         directory: PathBuf,
     },
     /// Set this server up on the machine, or take it away.
-    Deploy(Box<installer::Typed>),
+    Deploy(Box<deploy::Args>),
     /// Back up the database of the data directory to a file.
     Backup {
         /// The settings, of which only the data directory is used.
@@ -120,7 +121,7 @@ pub fn parse_args(
                 .expect("it is required"),
         }),
         Some((DEPLOY, matches)) => {
-            let typed = installer::Typed::from_arg_matches(matches)?;
+            let typed = deploy::Args::from_arg_matches(matches)?;
             Ok(Command::Deploy(Box::new(typed)))
         }
         Some((BACKUP, matches)) => Ok(Command::Backup {
@@ -279,7 +280,7 @@ pub fn command() -> clap::Command {
                 ]),
         )
         .subcommand(manpages::command())
-        .subcommand(installer::Typed::augment_args(clap::Command::new(DEPLOY)))
+        .subcommand(deploy::Args::augment_args(clap::Command::new(DEPLOY)))
         .subcommand(
             of_data_dir(BACKUP, "The file to write")
                 .about("Backs up the database to a file, even while a server runs; secrets are not included")

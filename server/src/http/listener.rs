@@ -25,7 +25,7 @@ use hyper::server::conn::http1;
 use hyper::service::service_fn;
 use hyper_util::rt::{TokioIo, TokioTimer};
 use quota::{KeyedSemaphore, Permit};
-use rustix::net::sockopt;
+use socket2::{SockRef, TcpKeepalive};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tokio_util::sync::CancellationToken;
@@ -47,6 +47,7 @@ use crate::net::proxy;
 use crate::net::proxy::{Caller, ProxyTrust};
 use timed_io::TimedIo;
 
+#[cfg(unix)]
 pub use file_limit::raise_file_limit;
 
 /// Backoff when the system cannot accept another connection.
@@ -89,7 +90,7 @@ pub(crate) async fn serve(
     rules: Rules,
     stop: CancellationToken,
 ) {
-    if let Err(error) = rustix::net::listen(&listener, BACKLOG) {
+    if let Err(error) = SockRef::from(&listener).listen(BACKLOG) {
         tracing::debug!(%error, "cannot raise the listen backlog");
     }
     let cut = CancellationToken::new();
@@ -261,11 +262,11 @@ fn in_turn(response: Response, turn: PendingRequest) -> axum::http::Response<Res
 /// Answers are sent at once, and a peer that is gone is noticed.
 fn prepare(socket: &TcpStream) -> std::io::Result<()> {
     socket.set_nodelay(true)?;
-    sockopt::set_socket_keepalive(socket, true)?;
-    sockopt::set_tcp_keepidle(socket, KEEP_ALIVE_IDLE)?;
-    sockopt::set_tcp_keepintvl(socket, KEEP_ALIVE_INTERVAL)?;
-    sockopt::set_tcp_keepcnt(socket, KEEP_ALIVE_PROBES)?;
-    Ok(())
+    let keep_alive = TcpKeepalive::new()
+        .with_time(KEEP_ALIVE_IDLE)
+        .with_interval(KEEP_ALIVE_INTERVAL)
+        .with_retries(KEEP_ALIVE_PROBES);
+    SockRef::from(socket).set_tcp_keepalive(&keep_alive)
 }
 
 #[cfg(test)]

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use crate::net::hsts::Hsts;
 use crate::net::proxy::ProxyTrust;
-use crate::settings::{int, int_as, normal_path, settings, text};
+use crate::settings::{flag, int, int_as, normal_path, settings, text};
 
 settings! {
     /// Listening address and reverse proxy settings.
@@ -25,6 +25,8 @@ settings! {
     HSTS = "auto", text("auto, off, or the value of the header", Hsts::parse) => hsts: Hsts;
     /// Time for open requests to finish at shutdown, in seconds.
     SHUTDOWN_GRACE_SEC = "10", int_as(0, 300, |sec| Some(Duration::from_secs(sec))) => shutdown_grace: Duration;
+    /// Shut down when standard input closes, so that the server ends with the program that started it.
+    STOP_WITH_STDIN = "false", flag() => stops_with_input: bool;
 }
 
 /// An IPv6 address may stand in brackets, as in a URL.

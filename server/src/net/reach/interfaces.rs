@@ -5,11 +5,8 @@
 use std::net::{IpAddr, Ipv4Addr, UdpSocket};
 use std::path::Path;
 
-use nix::ifaddrs::getifaddrs;
-use nix::net::if_::InterfaceFlags;
-
 /// Name prefixes of tunnel, container and virtual machine interfaces.
-const VIRTUAL: [&str; 29] = [
+const VIRTUAL: [&str; 33] = [
     "br-",
     "bridge1",
     "cali",
@@ -25,6 +22,7 @@ const VIRTUAL: [&str; 29] = [
     "mpqemubr",
     "nebula",
     "nordlynx",
+    "openvpn",
     "podman",
     "ppp",
     "proton",
@@ -35,9 +33,12 @@ const VIRTUAL: [&str; 29] = [
     "vboxnet",
     "veth",
     "virbr",
+    "virtualbox",
     "vmnet",
+    "vmware",
     "vnet",
     "wg",
+    "zerotier",
     "zt",
 ];
 /// Files that indicate a container.
@@ -110,13 +111,14 @@ fn ranked(interfaces: &[Interface], outward: Option<Ipv4Addr>, is_guest: bool) -
 
 /// `None` where the system does not tell.
 fn interfaces() -> Option<Vec<Interface>> {
-    let up = InterfaceFlags::IFF_UP | InterfaceFlags::IFF_RUNNING;
-    let found = getifaddrs().ok()?.filter_map(|it| {
-        let address = it.address?.as_sockaddr_in()?.ip();
-        let is_up = it.flags.contains(up) && !address.is_loopback();
-        is_up.then(|| Interface {
-            has_peer: it.flags.contains(InterfaceFlags::IFF_POINTOPOINT),
-            name: it.interface_name,
+    let found = if_addrs::get_if_addrs().ok()?.into_iter().filter_map(|it| {
+        let IpAddr::V4(address) = it.ip() else {
+            return None;
+        };
+        let is_up = it.is_oper_up() && !address.is_loopback();
+        is_up.then_some(Interface {
+            has_peer: it.is_p2p,
+            name: it.name,
             address,
         })
     });
@@ -169,6 +171,8 @@ mod tests {
             ("br-3f2a9c1d77aa", "172.18.0.1"),
             ("virbr0", "192.168.122.1"),
             ("vEthernet", "169.254.3.4"),
+            ("vEthernet (WSL)", "172.27.80.1"),
+            ("VMware Network Adapter VMnet8", "192.168.40.1"),
         ] {
             let all = [virtual_one, ("wlp3s0", "192.168.1.5")];
             assert_eq!(shown(&all, virtual_one.1, false), ["192.168.1.5"]);

@@ -1,0 +1,74 @@
+//! Requests to shut down: signals, Windows console events, and the end of standard input.
+
+use std::io;
+
+use tokio_util::sync::CancellationToken;
+
+/// Cancels `stop` at the first signal, and exits at the second.
+///
+/// # Errors
+/// The handlers cannot be installed.
+pub fn stop_at_signal(stop: CancellationToken) -> io::Result<()> {
+    let mut signals = Signals::install()?;
+    tokio::spawn(async move {
+        signals.next().await;
+        stop.cancel();
+        signals.next().await;
+        // What was answered is stored; workers keep the rest.
+        tracing::warn!("exiting immediately, without waiting for requests");
+        std::process::exit(0);
+    });
+    Ok(())
+}
+
+/// Cancels `stop` when standard input closes, as a pipe does when the parent process ends.
+pub fn stop_at_end_of_input(stop: CancellationToken) {
+    // Not a blocking task, for which the runtime would wait at shutdown.
+    std::thread::spawn(move || {
+        let _ = io::copy(&mut io::stdin(), &mut io::sink());
+        stop.cancel();
+    });
+}
+
+#[cfg(unix)]
+struct Signals([tokio::signal::unix::Signal; 2]);
+
+#[cfg(unix)]
+impl Signals {
+    fn install() -> io::Result<Self> {
+        use tokio::signal::unix::{SignalKind, signal};
+        Ok(Self([
+            signal(SignalKind::interrupt())?,
+            signal(SignalKind::terminate())?,
+        ]))
+    }
+
+    async fn next(&mut self) {
+        let [interrupt, terminate] = &mut self.0;
+        tokio::select! {
+            _ = interrupt.recv() => {}
+            _ = terminate.recv() => {}
+        }
+    }
+}
+
+#[cfg(windows)]
+use tokio::signal::windows::{CtrlBreak, CtrlC, CtrlClose, ctrl_break, ctrl_c, ctrl_close};
+
+#[cfg(windows)]
+struct Signals(CtrlC, CtrlBreak, CtrlClose);
+
+#[cfg(windows)]
+impl Signals {
+    fn install() -> io::Result<Self> {
+        Ok(Self(ctrl_c()?, ctrl_break()?, ctrl_close()?))
+    }
+
+    async fn next(&mut self) {
+        tokio::select! {
+            _ = self.0.recv() => {}
+            _ = self.1.recv() => {}
+            _ = self.2.recv() => {}
+        }
+    }
+}
