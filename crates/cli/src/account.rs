@@ -1,19 +1,20 @@
-//! The server address and key saved by `cluster login`.
+//! A server address with its key, and the one that `cluster login` saves.
 
 use std::fs;
-use std::io::{self, Write};
+use std::io;
 use std::path::PathBuf;
 
 use sdk::Host;
 use serde::{Deserialize, Serialize};
 
 use crate::failure::Failure;
+use crate::user_dirs;
 
 /// As it lies in the user's configuration folder, readable by the user alone.
 #[derive(Serialize, Deserialize)]
 pub(crate) struct Account {
     pub(crate) host: String,
-    key: String,
+    pub(crate) key: String,
 }
 
 impl Account {
@@ -51,13 +52,7 @@ impl Account {
     /// Keeps it instead of another one, and says where.
     pub(crate) fn write(&self) -> io::Result<PathBuf> {
         let path = path().ok_or_else(|| io::Error::other("there is no home directory"))?;
-        let directory = path.parent().expect("it is in a folder");
-        fs::create_dir_all(directory)?;
-        // Files of this kind are their owner's alone.
-        let mut file = tempfile::NamedTempFile::new_in(directory)?;
-        serde_json::to_writer(&mut file, self)?;
-        file.write_all(b"\n")?;
-        file.persist(&path)?;
+        user_dirs::write_private(&path, self)?;
         Ok(path)
     }
 }

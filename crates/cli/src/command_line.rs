@@ -12,8 +12,9 @@ use crate::failure::Failure;
 use crate::output;
 
 /// Commands added after the first release. They always use detailed exit codes.
-const DETAILED: [&str; 11] = [
+const DETAILED: [&str; 12] = [
     "map", "run", "results", "result", "logs", "retry", "bundle", "login", "join", "keys", "top",
+    "up",
 ];
 /// Commands of the first release that use detailed exit codes with `--json`.
 const DETAILED_WITH_JSON: [&str; 4] = ["submit", "run-js", "submit-js", "watch"];

@@ -20,6 +20,7 @@ mod run_js;
 mod secrets;
 mod submit;
 mod top;
+mod up;
 mod workers;
 
 use sdk::{JobAction, WorkerAction};
@@ -30,6 +31,9 @@ use crate::settings::{JobArgs, ServerArgs};
 
 #[derive(Debug, clap::Subcommand)]
 pub(crate) enum Command {
+    /// Start a server and a worker on this machine until Ctrl-C; other commands and clients find it without settings
+    #[command(after_help = "Example: cluster up --threads 4")]
+    Up(up::UpArgs),
     /// Run a program on each item of a dataset: table rows, lines, or the files in a directory
     #[command(
         after_help = "Example: cluster map score.js --input customers.csv --output scored.csv"
@@ -58,7 +62,7 @@ pub(crate) enum Command {
     /// Save a server address and client key as the defaults for other commands
     #[command(after_help = "Example: cluster login --host https://cluster.example.org")]
     Login(ServerArgs),
-    /// Join a cluster as a worker until Ctrl-C, in headless Chromium or Chrome (one instance per user)
+    /// Join a cluster as a worker until Ctrl-C, in headless Chromium, Chrome or Edge (one instance per user)
     #[command(
         after_help = "Example: cluster join https://cluster.example.org/j/k7m2xqa --threads 4"
     )]
@@ -146,6 +150,7 @@ impl Command {
     /// `cli` builds the definition of the whole command line, from which the manual is generated.
     pub(crate) fn run(self, cli: fn() -> clap::Command) -> Result<(), Failure> {
         match self {
+            Self::Up(args) => up::run(&args),
             Self::Map(args) => map::run(*args),
             Self::Run(args) => run::run(*args),
             Self::Results(args) => results::run(&args),

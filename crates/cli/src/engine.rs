@@ -1,25 +1,27 @@
-//! A local JavaScript engine: headless Chromium or Chrome, or Node where no page is needed.
+//! A local JavaScript engine: headless Chromium, Chrome or Edge, or Node where no page is needed.
 //!
 //! Both use V8, like most workers, so that local timings are comparable.
 
+mod browsers;
 mod inspector;
 mod process;
 mod transport;
 
-use std::env;
-use std::io::{BufRead, BufReader, Read};
+use std::io::{self, BufRead, BufReader, Read};
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 use std::sync::mpsc::{self, Receiver, RecvTimeoutError};
 use std::time::{Duration, Instant};
 
 use serde_json::Value;
+use shared::ids::Digest32;
 use tempfile::TempDir;
 
 use crate::engine::process::Process;
 use crate::engine::transport::{READ_TIMEOUT, Transport};
 use crate::failure::Failure;
 use crate::{interrupt, output};
+pub(crate) use browsers::on_path;
 use inspector::Inspector;
 pub(crate) use inspector::InspectorError;
 
@@ -42,10 +44,14 @@ const CHROMIUM_FLAGS: &[&str] = &[
     "--disable-extensions",
     "--disable-gpu",
     "--disable-sync",
+    // Edge would otherwise start a copy of itself and exit.
+    "--edge-skip-compat-layer-relaunch",
     "--mute-audio",
     "--no-default-browser-check",
     "--no-first-run",
+    // Neither a keyring nor the macOS keychain, whose dialogs block.
     "--password-store=basic",
+    "--use-mock-keychain",
 ];
 
 /// Starts a browser with our pipes where it looks for them.
@@ -88,45 +94,48 @@ impl Engine {
     /// Starts the best one that is there.
     pub(crate) fn start() -> Result<Self, Failure> {
         for kind in [Kind::Chromium, Kind::Node] {
-            let Some(program) = kind.find() else { continue };
-            let launched = Self::launch(kind, &program, None);
-            interrupt::check()?;
-            match launched {
+            match Self::first_of(kind, None)? {
                 Ok(engine) => return Ok(engine),
-                Err(why) => output::err(&format!(
-                    "Note: cannot use {}: {}",
-                    program.display(),
-                    output::one_line(&why)
-                )),
+                Err(problems) => (problems.iter())
+                    .for_each(|problem| output::err(&format!("Note: cannot use {problem}"))),
             }
         }
         Err(Failure::message(format!(
-            "A local run needs Chrome or Chromium (install it, or set CHROMIUM to its path), or Node \
+            "A local run needs Chrome, Chromium or Edge (install it, or set CHROMIUM to its path), or Node \
              {OLDEST_NODE} or later. --mode cluster needs neither."
         )))
     }
 
-    /// Starts a browser that keeps what pages store in `profile`: its own sandbox is on, as strangers' programs are
-    /// going to run there. Without one nothing is kept, and only the user's programs may run there.
+    /// Starts a browser that keeps what pages store in `profile`; without one nothing is kept. As root its own process
+    /// sandbox is off, so only the user's programs may run there.
     pub(crate) fn browser(profile: Option<&Path>) -> Result<Self, Failure> {
-        let program = Kind::Chromium.find().ok_or_else(|| {
-            Failure::message(
-                "This needs Chromium or Chrome: install it, or set CHROMIUM to its path",
-            )
-        })?;
-        let launched = Self::launch(Kind::Chromium, &program, profile);
-        interrupt::check()?;
-        launched.map_err(|why| {
-            let (program, why) = (program.display(), output::one_line(&why));
-            Failure::message(format!("Cannot use {program}: {why}"))
+        Self::first_of(Kind::Chromium, profile)?.map_err(|problems| match problems.is_empty() {
+            true => Failure::message(
+                "This needs Chromium, Chrome or Edge: install one, or set CHROMIUM to its path",
+            ),
+            false => Failure::message(format!("Cannot use {}", problems.join("\nCannot use "))),
         })
     }
 
-    /// Without a `profile` nothing is kept.
+    /// The first installed program that starts, or else each one's path and problem. Fails only at an interrupt.
+    fn first_of(kind: Kind, profile: Option<&Path>) -> Result<Result<Self, Vec<String>>, Failure> {
+        let mut problems = Vec::new();
+        for program in kind.installed() {
+            let launched = Self::launch(kind, &program, profile);
+            interrupt::check()?;
+            match launched {
+                Ok(engine) => return Ok(Ok(engine)),
+                Err(why) => {
+                    problems.push(format!("{}: {}", program.display(), output::one_line(&why)));
+                }
+            }
+        }
+        Ok(Err(problems))
+    }
+
     fn launch(kind: Kind, program: &Path, profile: Option<&Path>) -> Result<Self, String> {
         let text = |error: &dyn std::fmt::Display| error.to_string();
-        let scratch = TempDir::with_prefix("cluster-browser-").map_err(|error| text(&error))?;
-        let command = kind.command(program, profile, scratch.path());
+        let (command, scratch) = kind.command(program, profile).map_err(|it| text(&it))?;
         let program = Process::start(command, scratch.path());
         let mut program = program.map_err(|error| text(&error))?;
         let stderr_lines = lines_of(program.stderr());
@@ -205,40 +214,11 @@ impl Drop for Engine {
 }
 
 impl Kind {
-    fn find(self) -> Option<PathBuf> {
-        let (names, paths): (&[&str], &[&str]) = match self {
-            Self::Chromium => {
-                if let Some(path) = env::var_os("CHROMIUM") {
-                    return Some(path.into());
-                }
-                (
-                    &[
-                        "chromium",
-                        "chromium-browser",
-                        "google-chrome",
-                        "google-chrome-stable",
-                        "chrome",
-                    ],
-                    &[
-                        "/Applications/Google Chrome.app/Contents/MacOS/Google Chrome",
-                        "/Applications/Chromium.app/Contents/MacOS/Chromium",
-                        r"C:\Program Files\Google\Chrome\Application\chrome.exe",
-                    ],
-                )
-            }
-            Self::Node => (&["node", "nodejs"], &[]),
-        };
-        let path = env::var_os("PATH").unwrap_or_default();
-        let directories: Vec<PathBuf> = env::split_paths(&path).collect();
-        let in_path = names.iter().flat_map(|name| {
-            let file = format!("{name}{}", env::consts::EXE_SUFFIX);
-            directories
-                .iter()
-                .map(move |directory| directory.join(&file))
-        });
-        in_path
-            .chain(paths.iter().map(PathBuf::from))
-            .find(|candidate| candidate.is_file())
+    fn installed(self) -> Vec<PathBuf> {
+        match self {
+            Self::Chromium => browsers::installed(),
+            Self::Node => on_path(&["node", "nodejs"]),
+        }
     }
 
     /// Without a shell a browser cannot be given any.
@@ -246,7 +226,12 @@ impl Kind {
         cfg!(unix) || matches!(self, Self::Node)
     }
 
-    fn command(self, program: &Path, profile: Option<&Path>, scratch: &Path) -> Command {
+    /// The command, and a directory for its temporary files.
+    fn command(self, program: &Path, profile: Option<&Path>) -> io::Result<(Command, TempDir)> {
+        let confined = dirs::home_dir().and_then(|home| browsers::confined_dir(program, &home));
+        let parent = confined.clone().unwrap_or_else(std::env::temp_dir);
+        std::fs::create_dir_all(&parent)?;
+        let scratch = TempDir::with_prefix_in("cluster-browser-", parent)?;
         let mut command = Command::new(program);
         match self {
             Self::Chromium => {
@@ -257,16 +242,24 @@ impl Kind {
                     command.arg("--remote-debugging-port=0");
                 }
                 command.args(CHROMIUM_FLAGS);
-                let kept = profile.unwrap_or(scratch);
+                let kept = match (profile, &confined) {
+                    (Some(profile), Some(confined)) => {
+                        let name = Digest32::of(profile.as_os_str().as_encoded_bytes());
+                        confined.join(&name.to_string()[..16])
+                    }
+                    (_, _) => profile.unwrap_or(scratch.path()).to_owned(),
+                };
                 command.arg(format!("--user-data-dir={}", kept.display()));
-                // It has a socket in a folder there, which is left if it is killed.
-                command.env("TMPDIR", scratch);
+                if confined.is_none() {
+                    // It has a socket in a folder there, which is left if it is killed.
+                    command.env("TMPDIR", scratch.path());
+                }
                 if profile.is_none() {
                     // A software adapter, so that the libraries of a GPU job get as far as asking for their files.
                     command.arg("--enable-unsafe-webgpu");
                 }
-                if profile.is_none() && is_root() {
-                    // It refuses to run as root with its own process sandbox. What runs here is ours.
+                if is_root() {
+                    // It refuses to run as root with its own process sandbox.
                     command.arg("--no-sandbox");
                 }
                 command.arg("about:blank");
@@ -279,7 +272,7 @@ impl Kind {
             .stdin(Stdio::piped())
             .stdout(Stdio::piped())
             .stderr(Stdio::piped());
-        command
+        Ok((command, scratch))
     }
 }
 
@@ -311,11 +304,10 @@ fn announced(lines: &Receiver<String>) -> Result<String, String> {
     Err(format!("it did not start: {last}"))
 }
 
-/// Whether this program runs as root, where `/proc` can tell.
+/// Whether this program runs as root.
 #[cfg(unix)]
 pub(crate) fn is_root() -> bool {
-    use std::os::unix::fs::MetadataExt;
-    std::fs::metadata("/proc/self").is_ok_and(|own| own.uid() == 0)
+    rustix::process::geteuid().is_root()
 }
 
 #[cfg(not(unix))]

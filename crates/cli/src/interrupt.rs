@@ -4,7 +4,7 @@ use std::io;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
 use std::thread;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use signal_hook::consts::{SIGINT, SIGTERM};
 use signal_hook::flag;
@@ -43,18 +43,23 @@ fn notice_closed_terminal(wanted: &Arc<AtomicBool>) -> io::Result<()> {
     Ok(())
 }
 
-#[cfg(not(unix))]
-fn notice_closed_terminal(_: &Arc<AtomicBool>) -> io::Result<()> {
-    Ok(())
+/// Windows reports a closed console like Ctrl-Break.
+#[cfg(windows)]
+fn notice_closed_terminal(wanted: &Arc<AtomicBool>) -> io::Result<()> {
+    flag::register(signal_hook::consts::SIGBREAK, Arc::clone(wanted)).map(drop)
 }
 
-/// Whether this program was told to ignore a signal, as `nohup` does, where `/proc` can tell.
+/// Whether this program was told to ignore a signal, as `nohup` does. Without `/proc`, the sign of `nohup` is that it
+/// has taken the terminal away.
 #[cfg(unix)]
 fn is_ignored(signal: i32) -> bool {
     let status = std::fs::read_to_string("/proc/self/status").unwrap_or_default();
     let mask = status.lines().find_map(|line| line.strip_prefix("SigIgn:"));
     let mask = mask.and_then(|mask| u64::from_str_radix(mask.trim(), 16).ok());
-    mask.is_none_or(|mask| mask & (1 << (signal - 1)) != 0)
+    mask.map_or_else(
+        || !output::is_interactive(),
+        |mask| mask & (1 << (signal - 1)) != 0,
+    )
 }
 
 /// Whether somebody wants the program to end.
@@ -62,6 +67,20 @@ pub(crate) fn is_requested() -> bool {
     REQUESTED
         .get()
         .is_some_and(|wanted| wanted.load(Ordering::Relaxed))
+}
+
+/// Acts like a first Ctrl-C.
+pub(crate) fn request() {
+    let wanted = REQUESTED.get_or_init(Arc::default);
+    wanted.store(true, Ordering::Relaxed);
+}
+
+/// Sleeps for `time`, or until an interrupt is requested.
+pub(crate) fn sleep(time: Duration) {
+    let until = Instant::now() + time;
+    while Instant::now() < until && !is_requested() {
+        thread::sleep(PAUSE);
+    }
 }
 
 /// Fails if an interrupt was requested. If an exit action is set, waits for that to end the process instead.

@@ -10,6 +10,7 @@
 mod account;
 mod advice;
 mod blocked;
+mod children;
 mod command_line;
 mod commands;
 mod delivery;
@@ -26,6 +27,7 @@ mod job_status;
 mod json_arg;
 mod listing;
 mod live_output;
+mod local_cluster;
 mod outage;
 mod outcome;
 mod output;
@@ -40,8 +42,10 @@ mod settings;
 mod text_file;
 mod trial;
 mod upload;
+mod user_dirs;
 mod verification;
 mod waiting;
+mod worker_page;
 
 use std::process::ExitCode;
 

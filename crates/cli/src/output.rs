@@ -15,6 +15,8 @@ pub(crate) fn out(lines: &str) {
 
 /// A picture for the terminal on stdout: of our own making, with colours.
 pub(crate) fn picture(lines: &str) {
+    // Asking switches on escape sequences in a Windows console.
+    Term::stdout().features().colors_supported();
     let _ = writeln!(std::io::stdout().lock(), "{lines}");
 }
 

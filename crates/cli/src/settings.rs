@@ -1,4 +1,6 @@
-//! Server address and client key, from flags, the environment or `cluster login`. Scripts match these error messages.
+//! Server address and client key, from flags, the environment, `cluster login` or `cluster up`.
+//!
+//! Scripts match these error messages.
 
 use std::ffi::OsString;
 use std::time::Duration;
@@ -9,23 +11,24 @@ use shared::{env_file, mnemonic, secrets};
 
 use crate::account::Account;
 use crate::failure::{Failure, Reason};
-use crate::output;
+use crate::{local_cluster, output};
 
 /// The server's address in the environment.
 const HOST: &str = "CLUSTER_HOST";
 
 #[derive(Debug, clap::Args)]
 pub(crate) struct ServerArgs {
-    #[arg(long, num_args = 0..=1, default_missing_value = "true", value_name = "URL", help = "Server address [env: CLUSTER_HOST] [default: the one saved by `cluster login`, else http://127.0.0.1:8080]")]
+    #[arg(long, num_args = 0..=1, default_missing_value = "true", value_name = "URL", help = "Server address [env: CLUSTER_HOST] [default: the one saved by `cluster login`, else that of `cluster up`, else http://127.0.0.1:8080]")]
     host: Option<String>,
-    /// API key or its mnemonic (required) [env: CLIENT_API_KEY] [default: the one saved by `cluster login`]
+    /// API key or its mnemonic (required) [env: CLIENT_API_KEY] [default: the one saved by `cluster login`, else that of `cluster up`]
     #[arg(long, num_args = 0..=1, default_missing_value = "true", value_name = "KEY")]
     pub(crate) client_token: Option<String>,
 }
 
 impl ServerArgs {
     pub(crate) fn host(&self) -> Result<Host, Failure> {
-        host(self.host.as_deref())
+        let key = given_key(self.client_token.as_deref())?;
+        host(self.host.as_deref(), key.as_deref())
     }
 
     pub(crate) fn key(&self) -> Result<Option<String>, Failure> {
@@ -55,10 +58,13 @@ impl ServerArgs {
         let key = key.ok_or_else(|| {
             let text =
                 "Missing client token. Provide --client-token or set CLIENT_API_KEY env var.";
-            Failure::WithReason(Reason::KeyRejected, text.to_owned())
+            let hint =
+                output::hint("`cluster up` starts a cluster on this machine that needs neither");
+            Failure::WithReason(Reason::KeyRejected, format!("{text}{hint}"))
         })?;
         check_key(&key)?;
-        Ok(Client::new(self.host()?, &key).telling(report_rate_limit))
+        let host = host(self.host.as_deref(), Some(&key))?;
+        Ok(Client::new(host, &key).telling(report_rate_limit))
     }
 }
 
@@ -76,26 +82,51 @@ impl JobArgs {
     }
 }
 
-fn host(flag: Option<&str>) -> Result<Host, Failure> {
-    flag.map_or_else(default_host, |flag| Ok(Host::typed(flag)?))
-}
-
-/// Where the environment says, else where `cluster login` was.
-fn default_host() -> Result<Host, Failure> {
-    let named = variable(HOST)?.filter(|host| !host.is_empty());
-    let host = match named {
-        Some(host) => Some(host),
-        None => Account::read()?.map(|account| account.host),
+/// `--host`, else the environment, else the login, else the local cluster unless `key` belongs to another server.
+fn host(flag: Option<&str>, key: Option<&str>) -> Result<Host, Failure> {
+    let host = match flag {
+        Some(flag) => Some(flag.to_owned()),
+        None => configured_host()?,
     };
+    let host = host.or_else(|| {
+        let local = local_cluster::running().filter(|local| key.is_none_or(|key| key == local.key));
+        local.map(|local| local.host)
+    });
     Ok(host.map_or_else(|| Ok(Host::default()), |host| Host::typed(&host))?)
 }
 
-/// What has to be typed behind another command for the same server.
-pub(crate) fn same_server(host: &Host) -> String {
-    match default_host() {
-        Ok(usual) if usual.as_str() == host.as_str() => String::new(),
-        Ok(_) | Err(_) => format!(" --host {host}"),
+fn configured_host() -> Result<Option<String>, Failure> {
+    match variable(HOST)?.filter(|host| !host.is_empty()) {
+        Some(host) => Ok(Some(host)),
+        None => Ok(Account::read()?.map(|account| account.host)),
     }
+}
+
+/// What has to be typed behind another command for the same server.
+pub(crate) fn same_server(server: &Host) -> String {
+    match given_key(None).and_then(|key| host(None, key.as_deref())) {
+        Ok(usual) if usual.as_str() == server.as_str() => String::new(),
+        Ok(_) | Err(_) => format!(" --host {server}"),
+    }
+}
+
+/// Explains the setting that keeps commands from using the running local cluster, if there is one.
+pub(crate) fn overriding_local_cluster() -> Option<String> {
+    let local = local_cluster::running()?;
+    let key = given_key(None).ok()?;
+    if key.is_some_and(|key| key != local.key) {
+        return Some(format!(
+            "CLIENT_API_KEY is set for another server. Unset it wherever you use this cluster, {}",
+            local.host
+        ));
+    }
+    let other = Host::typed(&configured_host().ok()??).ok()?;
+    (other.as_str() != local.host).then(|| {
+        format!(
+            "commands and clients still use {other}. For this cluster, add --host {0} or set CLUSTER_HOST={0}",
+            local.host
+        )
+    })
 }
 
 /// Waits of which nobody needs to be told, which are shorter.
@@ -168,7 +199,7 @@ fn mistyped_secret(name: &str) -> Option<&'static str> {
     env_file::probably_meant(name, known)
 }
 
-/// `--client-token`, else the environment, else what `cluster login` keeps for this server.
+/// `--client-token`, else the environment, else the key that the login or the local cluster has for this server.
 ///
 /// # Errors
 /// What the environment holds is no text.
@@ -176,18 +207,21 @@ pub(crate) fn client_key(
     flag: Option<&str>,
     host_flag: Option<&str>,
 ) -> Result<Option<String>, Failure> {
+    if let Some(key) = given_key(flag)? {
+        return Ok(Some(key));
+    }
+    let host = host(host_flag, None)?;
+    let saved = Account::read()?.and_then(|account| account.key_for(&host));
+    Ok(saved.or_else(|| local_cluster::running()?.key_for(&host)))
+}
+
+fn given_key(flag: Option<&str>) -> Result<Option<String>, Failure> {
     let key = match flag {
         Some(key) => Some(key.to_owned()),
         None => variable(secrets::CLIENT_KEY)?,
     };
     let key = key.map(|key| secrets::typed_key(&key));
-    match key.filter(|key| !key.is_empty()) {
-        Some(key) => Ok(Some(key)),
-        None => {
-            let host = host(host_flag)?;
-            Ok(Account::read()?.and_then(|account| account.key_for(&host)))
-        }
-    }
+    Ok(key.filter(|key| !key.is_empty()))
 }
 
 /// Whether a header can carry the key, as every server asks of its own.

@@ -2,10 +2,10 @@
 
 use std::io::{self, Read};
 use std::path::Path;
-use std::process::{Child, ChildStdin, ChildStdout, Command, Stdio};
+use std::process::{Child, ChildStdin, ChildStdout, Command};
 use std::time::{Duration, Instant};
 
-use crate::interrupt;
+use crate::{children, interrupt};
 
 const STOP_LIMIT: Duration = Duration::from_secs(5);
 
@@ -25,7 +25,7 @@ pub(super) struct Process {
 impl Process {
     /// Starts it; `profile` is a folder of its own.
     pub(super) fn start(mut command: Command, profile: &Path) -> io::Result<Self> {
-        by_itself(&mut command);
+        children::adopt(&mut command);
         let child = command.spawn()?;
         let guard = guard(child.id(), profile);
         Ok(Self { child, guard })
@@ -68,20 +68,11 @@ impl Drop for Process {
     }
 }
 
-/// Puts a program into a process group of its own: Ctrl-C is for us, who end the program in order.
-#[cfg(unix)]
-fn by_itself(command: &mut Command) {
-    use std::os::unix::process::CommandExt;
-    command.process_group(0);
-}
-
-#[cfg(not(unix))]
-fn by_itself(_: &mut Command) {}
-
 #[cfg(unix)]
 fn guard(group: u32, profile: &Path) -> Option<Child> {
+    use std::process::Stdio;
     let mut command = Command::new("/bin/sh");
-    by_itself(&mut command);
+    children::adopt(&mut command);
     command
         .args(["-c", GUARD, "guard", &group.to_string()])
         .arg(profile)
@@ -91,7 +82,8 @@ fn guard(group: u32, profile: &Path) -> Option<Child> {
     command.spawn().ok()
 }
 
-#[cfg(not(unix))]
+/// The job object of `children` does this.
+#[cfg(windows)]
 fn guard(_: u32, _: &Path) -> Option<Child> {
     None
 }

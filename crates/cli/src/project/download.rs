@@ -74,6 +74,7 @@ pub(super) fn get(url: &str, directory: &Path) -> Result<Option<File>, Failure> 
 }
 
 /// Writes a file atomically.
+#[cfg_attr(windows, expect(unused_variables, reason = "Windows has no mode"))]
 pub(super) fn store(mut content: impl Read, path: &Path, mode: u32) -> Result<(), Failure> {
     let mut write = || {
         let directory = path.parent().filter(|it| it != &Path::new(""));

@@ -1,0 +1,242 @@
+//! `cluster up`: a server and one worker on this machine, until Ctrl-C.
+
+use std::io;
+use std::path::PathBuf;
+use std::sync::mpsc;
+use std::thread;
+use std::time::Duration;
+
+use sdk::Client;
+use serde::de::IgnoredAny;
+use serde_json::{Value, json};
+use shared::api::InviteWish;
+use shared::ids::Digest32;
+use shared::qr;
+
+use super::invite::shortest_url;
+use crate::account::Account;
+use crate::failure::Failure;
+use crate::local_cluster::{ConnectionFile, DataDir, Server, ServerOptions};
+use crate::worker_page::WorkerPage;
+use crate::{engine, flags, interrupt, output, settings};
+
+/// The longest lifetime that the server allows.
+const INVITE_TTL_SEC: u64 = 86_400;
+const SERVER_CHECK_INTERVAL: Duration = Duration::from_millis(200);
+
+#[derive(Debug, clap::Args)]
+pub(crate) struct UpArgs {
+    /// Number of shards that this machine runs in parallel [default: chosen for this machine]
+    #[arg(long, value_name = "N", value_parser = flags::count)]
+    threads: Option<u64>,
+    /// Port to listen on [default: the previous one if it is free, else any free port]
+    #[arg(long)]
+    port: Option<u16>,
+    /// Directory for jobs, results and keys [default: cluster/up in your data directory]
+    #[arg(long, value_name = "DIR")]
+    data_dir: Option<PathBuf>,
+    /// Start no worker on this machine
+    #[arg(long)]
+    no_worker: bool,
+    /// Listen on 127.0.0.1 only, so that no other device can connect
+    #[arg(long, env = "CLUSTER_LOCAL_ONLY", hide_env_values = true, value_parser = clap::builder::FalseyValueParser::new())]
+    local_only: bool,
+    /// For programs: use a separate data directory and a new key, print one line of JSON, and stop when standard input
+    /// closes
+    #[arg(long)]
+    managed: bool,
+    /// Stop when standard input closes
+    #[arg(long, hide = true)]
+    stop_with_stdin: bool,
+    /// After --, flags for cluster-server
+    #[arg(last = true, value_name = "SERVER_FLAGS")]
+    // Starts with the `--` itself, which `command_line` repeats.
+    separated: Vec<String>,
+}
+
+pub(super) fn run(args: &UpArgs) -> Result<(), Failure> {
+    interrupt::notice()
+        .map_err(|error| Failure::message(format!("Cannot handle Ctrl-C: {error}")))?;
+    if args.managed || args.stop_with_stdin {
+        thread::spawn(|| {
+            let _ = io::copy(&mut io::stdin(), &mut io::sink());
+            interrupt::request();
+        });
+    }
+    let data = match &args.data_dir {
+        None if args.managed => DataDir::take_any()?,
+        named => DataDir::take(named.as_deref())?,
+    };
+    let options = ServerOptions {
+        port: args.port,
+        is_local_only: args.local_only,
+        // A saved notebook shows the dashboard's link, so its key must not outlive the cluster.
+        key: args.managed.then(new_key).transpose()?,
+        flags: args.separated.get(1..).unwrap_or_default(),
+    };
+    let mut server = Server::start(&data, options)?;
+    let client = Client::new(server.host.clone(), &server.key);
+    if args.managed && args.data_dir.is_none() {
+        // The program that waited for them is gone.
+        client.stop_all::<IgnoredAny>()?;
+    }
+    let links = Links::new(&server, &client)?;
+    let _published = match args.managed {
+        true => None,
+        false => publish(&server, &data, &links)?,
+    };
+    thread::scope(|scope| {
+        let (joined, has_joined) = mpsc::channel();
+        let (data, link) = (&data, &links.local_invite);
+        scope.spawn(move || match args.no_worker {
+            true => drop(joined),
+            false => run_worker(data, link, args.threads, &joined),
+        });
+        let worker_error = has_joined.recv().unwrap_or_default();
+        if !interrupt::is_requested() {
+            match args.managed {
+                true => print_json(&server, &links, worker_error.as_deref()),
+                false => print_ready(args, &links, worker_error.as_deref()),
+            }
+        }
+        let ended = supervise(&mut server);
+        interrupt::request();
+        ended
+    })
+}
+
+fn supervise(server: &mut Server) -> Result<(), Failure> {
+    while !interrupt::is_requested() {
+        server.check()?;
+        interrupt::sleep(SERVER_CHECK_INTERVAL);
+    }
+    Ok(())
+}
+
+fn new_key() -> Result<String, Failure> {
+    let mut bytes = [0; 32];
+    getrandom::fill(&mut bytes)
+        .map_err(|error| Failure::message(format!("Cannot generate a key: {error}")))?;
+    Ok(Digest32::of(&bytes).to_string())
+}
+
+/// Runs this machine's worker until an interrupt. `joined` receives `None` once it has joined, or why it could not.
+fn run_worker(
+    data: &DataDir,
+    link: &str,
+    threads: Option<u64>,
+    joined: &mpsc::Sender<Option<String>>,
+) {
+    let join = || {
+        let mut page = WorkerPage::launch(&data.browser_profile(), link, threads, |_| {})?;
+        page.start()?;
+        page.wait_until_joined()?;
+        Ok::<_, Failure>(page)
+    };
+    // The receiver waits for the first message.
+    let mut page = match join() {
+        Ok(page) => page,
+        Err(failure) => return drop(joined.send(Some(failure.into_text()))),
+    };
+    let _ = joined.send(None);
+    let ended = page.work();
+    if interrupt::is_requested() {
+        page.leave();
+    } else {
+        let why = ended.err().map(Failure::into_text).unwrap_or_default();
+        output::err(&format!(
+            "This machine's worker has stopped. {why}\nThe server keeps running. Restart it to get the worker back."
+        ));
+    }
+}
+
+struct Links {
+    /// The fragment is never sent, and the dashboard removes it from the address bar.
+    dashboard: String,
+    local_invite: String,
+    /// `None` if other devices cannot reach this machine.
+    network_invite: Option<String>,
+}
+
+impl Links {
+    fn new(server: &Server, client: &Client) -> Result<Self, Failure> {
+        let invite: Value = client.invite(&InviteWish {
+            ttl_sec: Some(INVITE_TTL_SEC),
+            ..InviteWish::default()
+        })?;
+        let network = Some(&invite["network"]).filter(|links| links.is_object());
+        let own = (!server.host.is_here()).then_some(&invite);
+        Ok(Self {
+            dashboard: format!("{}/client#key={}", server.host, server.key),
+            local_invite: shortest_url(&invite).to_owned(),
+            network_invite: network.or(own).map(|links| shortest_url(links).to_owned()),
+        })
+    }
+}
+
+/// Lets later commands find the cluster, and shows the user how to reach it.
+fn publish(
+    server: &Server,
+    data: &DataDir,
+    links: &Links,
+) -> Result<Option<ConnectionFile>, Failure> {
+    let published = ConnectionFile::publish(&Account::new(&server.host, &server.key));
+    let published = published
+        .map_err(|error| Failure::message(format!("Cannot save the cluster's address: {error}")))?;
+    output::out(&format!("Dashboard: {}", links.dashboard));
+    output::out(&format!("Data:      {}", data.path().display()));
+    if let Some(link) = &links.network_invite {
+        output::out(&format!("Invite:    {link}"));
+        output::out("Devices on this network can join by that link or this code for 24 hours:");
+        output::picture(&qr::terminal(link).unwrap_or_default());
+    }
+    let host = &server.host;
+    if published.is_none() {
+        output::err(&format!(
+            "Note: commands and clients use your other local cluster. For this one, set CLUSTER_HOST={host} and \
+             CLIENT_API_KEY={}",
+            server.key
+        ));
+    } else if let Some(other) = settings::overriding_local_cluster() {
+        output::err(&format!("Note: {other}"));
+    }
+    Ok(published)
+}
+
+fn print_ready(args: &UpArgs, links: &Links, worker_error: Option<&str>) {
+    if links.network_invite.is_none() && !args.local_only {
+        output::err(
+            "Note: this machine has no address that other devices can reach. It may be offline, or in a container or WSL.",
+        );
+    }
+    if let Some(error) = worker_error {
+        output::err(&format!("No worker was started on this machine. {error}"));
+    } else if !args.no_worker && engine::is_root() {
+        output::err(
+            "Note: as root, the browser runs without its process sandbox. Run only code that you trust.",
+        );
+    }
+    if args.no_worker || worker_error.is_some() {
+        output::out(&format!(
+            "To compute on this machine, open {} in a browser and press Start.",
+            links.local_invite
+        ));
+    }
+    output::out(
+        "Ready. In another terminal, try `cluster submit --a 2 --b 40`. Ctrl-C stops the cluster.",
+    );
+}
+
+fn print_json(server: &Server, links: &Links, worker_error: Option<&str>) {
+    let invite = links.network_invite.as_deref();
+    let ready = json!({
+        "url": server.host.as_str(),
+        "key": server.key,
+        "dashboardUrl": links.dashboard,
+        "inviteUrl": invite,
+        "qrDataUrl": invite.and_then(|link| qr::data_url(link).ok()),
+        "localInviteUrl": links.local_invite,
+        "workerError": worker_error,
+    });
+    output::out(&ready.to_string());
+}
