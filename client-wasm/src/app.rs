@@ -29,7 +29,9 @@ pub(crate) fn App() -> impl IntoView {
     let typed = Inputs::default();
     provide_context(typed);
     store.apply(Event::Moved(Route::of(&browser::fragment())));
-    if let Some(key) = storage::load_key() {
+    if !session::sign_in_from_address(store, typed)
+        && let Some(key) = storage::load_key()
+    {
         spawn_local(session::resume_with(store, typed, key));
     }
     set_interval(move || store.tick(), TICK);

@@ -121,6 +121,14 @@ pub(crate) fn go(route: Route) {
     }
 }
 
+/// Replaces the address and its history entry with that of a view, without a `hashchange` event.
+pub(crate) fn replace_address(route: Route) {
+    if let Some(history) = web_sys::window().and_then(|window| window.history().ok()) {
+        // Only an address of another origin is rejected.
+        let _ = history.replace_state_with_url(&JsValue::NULL, "", Some(&address(route)));
+    }
+}
+
 /// The address of a view. The page's base makes a mere `#…` one of another page.
 pub(crate) fn address(route: Route) -> String {
     let location = web_sys::window().map(|window| window.location());

@@ -29,14 +29,27 @@ pub(crate) async fn sign_in(store: Store, typed: Inputs, key: Key, is_remembered
             }
             complete_sign_in(store, typed, key).await;
         }
-        Err(error) => store.refuse(error.message()),
+        Err(error) => store.reject(error.message()),
     }
+}
+
+/// Signs in with the key of a `#key=KEY` fragment, which it removes from the address. Returns whether there was one.
+pub(crate) fn sign_in_from_address(store: Store, typed: Inputs) -> bool {
+    let fragment = browser::fragment();
+    let Some(encoded) = fragment.strip_prefix("#key=") else {
+        return false;
+    };
+    browser::replace_address(store.peek(|state| state.route));
+    let key = js_sys::decode_uri_component(encoded).map_or(encoded.to_owned(), String::from);
+    store.suspend();
+    spawn_local(sign_in(store, typed, Key(key), false));
+    true
 }
 
 /// Checks the key that was kept over a reload. Only the server's word makes the page forget it.
 pub(crate) async fn resume_with(store: Store, typed: Inputs, key: Key) {
     let mut backoff = Backoff::default();
-    store.apply(Event::Returned);
+    store.suspend();
     while store.peek(|state| state.access == Access::Returning) {
         match api::check_key(&key).await {
             Ok(()) => return complete_sign_in(store, typed, key).await,
@@ -56,6 +69,9 @@ async fn complete_sign_in(store: Store, typed: Inputs, key: Key) {
 
 /// Shows the view that the address names.
 pub(crate) fn moved(store: Store, typed: Inputs) {
+    if sign_in_from_address(store, typed) {
+        return;
+    }
     let route = Route::of(&browser::fragment());
     if store.peek(|state| state.route != route) {
         typed.is_cloned.set(false);

@@ -41,7 +41,7 @@ pub struct State {
 pub enum Access {
     /// Nobody yet; with the reason if a key was refused.
     Out(Option<String>),
-    /// Somebody who had signed in before the page was loaded anew; the key is being checked.
+    /// Somebody whose saved key, or the key in a link, is being checked.
     Returning,
     /// Somebody whose key the server has accepted.
     In(Key),
@@ -56,7 +56,7 @@ impl Default for Access {
 /// What happened.
 #[derive(Debug, Clone)]
 pub enum Event {
-    /// A key that was kept over a reload is being checked.
+    /// A saved key, or the key in a link, is being checked.
     Returned,
     /// The server accepted this key.
     SignedIn(Key),

@@ -77,8 +77,19 @@ impl Store {
     /// The key is not accepted (any more).
     pub(crate) fn refuse(self, why: String) {
         storage::forget_key();
+        self.reject(why);
+    }
+
+    /// Shows the sign-in form with an error, and keeps the saved key.
+    pub(crate) fn reject(self, why: String) {
         self.subscription.set_value(None);
         self.apply(Event::SignInRejected(why));
+    }
+
+    /// Another key is being checked; nothing goes on with the current one.
+    pub(crate) fn suspend(self) {
+        self.subscription.set_value(None);
+        self.apply(Event::Returned);
     }
 
     pub(crate) fn sign_out(self) {

@@ -1,7 +1,7 @@
 //! Dashboard views: links, history and reload under any base path, showing the activity of real devices.
 
 use anyhow::{Context, Result};
-use serde_json::json;
+use serde_json::{Value, json};
 use testkit::Page;
 
 use crate::client_page::{go, texts};
@@ -52,6 +52,38 @@ async fn views_are_linked_gone_back_to_and_loaded_anew_below_a_base_path() -> Re
     let path = page.evaluate("location.pathname").await?;
     assert_eq!(path, json!("/grid/client"));
     page.check_console(&[])?;
+    cluster.close().await
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_key_in_the_fragment_signs_in_and_leaves_the_history() -> Result<()> {
+    let cluster = Cluster::start_with(|setup| setup.env("BASE_PATH", "/grid")).await?;
+    let address = format!("{}/client", cluster.server.base());
+    let link = format!("{address}#key={KEY}");
+    let page = cluster.browser.open_isolated(&link).await?;
+    let is_in = "document.querySelector('#views')?.checkVisibility()";
+    page.wait_until(is_in).await?;
+    let href = page.evaluate("location.href").await?;
+    assert_eq!(href, json!(format!("{address}#home")));
+
+    page.evaluate("location.hash = 'key=wrong'").await?;
+    page.wait_until("document.querySelector('#key-error')?.innerText")
+        .await?;
+    page.reload().await?;
+    page.wait_until(is_in).await?;
+
+    page.click("#sign-out").await?;
+    page.wait_until("document.querySelector('#sign-in')")
+        .await?;
+    let encoded: Vec<_> = KEY.bytes().map(|byte| format!("%{byte:02x}")).collect();
+    page.evaluate(&format!("location.hash = 'key={}'", encoded.concat()))
+        .await?;
+    page.wait_until(is_in).await?;
+
+    let history = page.call("Page.getNavigationHistory", json!({})).await?;
+    let entries = history["entries"].as_array().context("a history")?;
+    let has_key = |entry: &Value| entry["url"].to_string().contains("key=");
+    assert!(!entries.iter().any(has_key), "{history}");
     cluster.close().await
 }
 
