@@ -5,15 +5,15 @@ import { type RunningJob, type Uses, callableOf, sourceOf } from './functions.js
 import { Http } from './http.js';
 import { Job, type Abortable, type JobOptions, type Reducer, submit } from './jobs.js';
 import { type Items, mapped } from './mapping.js';
-import { openFile, serverOfPage, variable } from './platform.js';
+import { openFile } from './platform.js';
 import { Draft, type Files, nameOf, reducerOf } from './programs.js';
 import { bundled, isProject } from './projects.js';
 import { Session } from './session.js';
+import { account } from './settings.js';
 import { type Dataset, type Reading, createDataset } from './storage.js';
 import { encode } from './values.js';
 import { sleep } from './waiting.js';
 
-const USUAL_ADDRESS = 'http://127.0.0.1:8080';
 /** Random numbers depend on a call's position in its job, so calls with a `seed` wait this long for others. */
 const SEEDED_BATCH_MS = 50;
 
@@ -45,7 +45,7 @@ export interface RunOptions extends CallOptions {
 
 /** How the cluster is reached. */
 export interface ClusterOptions extends Abortable {
-  /** The client key; `CLIENT_API_KEY` if it is left out. */
+  /** The client key; by default `CLIENT_API_KEY`, or the one that the `cluster` command saved for the server. */
   readonly key?: string;
   /** Lets several clients or processes of one key share warm executors. Random if it is left out. */
   readonly session?: string;
@@ -76,7 +76,8 @@ export class Cluster {
   readonly #batches: Set<UnsentBatch>;
 
   /**
-   * `address` defaults to `CLUSTER_HOST`, in browsers to the server of the page. `signal` ends all that is called here.
+   * `address` defaults to `CLUSTER_HOST`, then to the server of `cluster login` or of a running `cluster up`; in
+   * browsers to the server of the page. `signal` ends all that is called here.
    */
   constructor(address?: string | URL, options?: ClusterOptions);
   constructor(options: ClusterOptions);
@@ -91,12 +92,9 @@ export class Cluster {
       return;
     }
     const isAddress = typeof from === 'string' || from instanceof URL;
-    const address = isAddress ? from : (variable('CLUSTER_HOST') ?? serverOfPage() ?? USUAL_ADDRESS);
-    const { key = variable('CLIENT_API_KEY'), signal, session } = isAddress ? options : { ...options, ...from };
-    if (key === undefined) {
-      throw new TypeError('There is no key: set CLIENT_API_KEY to the API key of the server, or pass it as { key }');
-    }
-    this.#http = new Http(String(address), key);
+    const { key, signal, session } = isAddress ? options : { ...options, ...from };
+    const found = account(isAddress ? String(from) : undefined, key);
+    this.#http = new Http(found.host, found.key);
     this.#session = new Session(this.#http);
     this.#options = { signal, session: session ?? this.#session.id };
     this.#batches = new Set();

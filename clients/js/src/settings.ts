@@ -1,0 +1,78 @@
+/** Where the server is and which key it wants: arguments, the environment, `cluster login`, or `cluster up`. */
+
+import { serverOfPage, variable } from './platform.js';
+
+const USUAL_ADDRESS = 'http://127.0.0.1:8080';
+
+/** A server's address, and a key to it. */
+export interface Account {
+  readonly host: string;
+  readonly key: string;
+}
+
+/** A variable that names a directory, and its default below the home directory. */
+type Directory = readonly [variable: string, usual: string];
+
+interface UserFile {
+  readonly name: string;
+  readonly windows: Directory;
+  readonly linux: Directory;
+}
+
+const LOGIN: UserFile = { name: 'login.json', windows: ['APPDATA', 'AppData/Roaming'], linux: ['XDG_CONFIG_HOME', '.config'] };
+const LOCAL: UserFile = {
+  name: 'local.json',
+  windows: ['LOCALAPPDATA', 'AppData/Local'],
+  linux: ['XDG_DATA_HOME', '.local/share'],
+};
+
+/** Looks for what is not given, in the same order as the `cluster` command. */
+export function account(address = variable('CLUSTER_HOST') ?? serverOfPage(), key = variable('CLIENT_API_KEY')): Account {
+  if (address !== undefined && key !== undefined) return { host: address, key };
+  const [login, local] = [savedLogin(), parsed(read(LOCAL)?.text)];
+  // Another server's key is not meant for the local one.
+  const host = address ?? login?.host ?? (key === undefined || key === local?.key ? local?.host : undefined) ?? USUAL_ADDRESS;
+  key ??= [login, local].find((it) => it?.host === host.replace(/\/+$/, ''))?.key;
+  if (key === undefined) {
+    const advice = 'set CLIENT_API_KEY to the API key of the server, pass it as { key }, or run `cluster login` once';
+    throw new TypeError(`There is no key: ${advice}. For a cluster on this machine, run \`cluster up\``);
+  }
+  return { host, key };
+}
+
+function savedLogin(): Account | undefined {
+  const file = read(LOGIN);
+  const login = parsed(file?.text);
+  if (file !== undefined && login === undefined) {
+    throw new TypeError(`Cannot read ${file.path}. Run \`cluster login\` again, or remove the file`);
+  }
+  return login;
+}
+
+function parsed(text = ''): Account | undefined {
+  try {
+    const { host, key } = JSON.parse(text) as Record<string, unknown>;
+    if (typeof host !== 'string' || typeof key !== 'string' || !/^https?:\/\/./i.test(host)) return undefined;
+    return { host: host.replace(/\/+$/, ''), key };
+  } catch {
+    return undefined;
+  }
+}
+
+/** Gives nothing in browsers, in Node.js before 20.16, and in Deno without the permissions. */
+function read({ name, windows, linux }: UserFile): { path: string; text: string } | undefined {
+  // Unlike an import, this is synchronous, and bundlers leave it alone.
+  const { process } = globalThis as { process?: Partial<NodeJS.Process> };
+  if (process?.getBuiltinModule === undefined) return undefined;
+  const [fs, os, paths] = [process.getBuiltinModule('fs'), process.getBuiltinModule('os'), process.getBuiltinModule('path')];
+  try {
+    const isMac = process.platform === 'darwin';
+    const [named, usual] = process.platform === 'win32' ? windows : linux;
+    const given = isMac ? '' : (variable(named) ?? '');
+    const directory = paths.isAbsolute(given) ? given : paths.join(os.homedir(), isMac ? 'Library/Application Support' : usual);
+    const path = paths.join(directory, 'cluster', name);
+    return { path, text: fs.readFileSync(path, 'utf8') };
+  } catch {
+    return undefined;
+  }
+}

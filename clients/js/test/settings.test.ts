@@ -1,0 +1,58 @@
+import assert from 'node:assert/strict';
+import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { afterEach, beforeEach, test } from 'node:test';
+
+import { account } from '../src/settings.js';
+
+const LOCAL = { host: 'http://127.0.0.1:4321', key: 'local' };
+const LOGIN = { host: 'https://kept.example', key: 'kept' };
+const linux = { skip: process.platform !== 'linux' && 'the user directories are those of Linux' };
+
+let home = '';
+
+beforeEach(() => {
+  home = mkdtempSync(join(tmpdir(), 'cluster-settings-'));
+  Object.assign(process.env, { HOME: home, XDG_CONFIG_HOME: 'relative', XDG_DATA_HOME: join(home, 'data') });
+  Object.assign(process.env, { CLUSTER_HOST: '', CLIENT_API_KEY: '' });
+});
+
+afterEach(() => {
+  rmSync(home, { recursive: true });
+});
+
+function save(directory: string, name: string, content: unknown): void {
+  mkdirSync(join(home, directory, 'cluster'), { recursive: true });
+  writeFileSync(join(home, directory, 'cluster', name), typeof content === 'string' ? content : JSON.stringify(content));
+}
+
+void test('a running local cluster is found, and gets no key of another server', linux, () => {
+  save('data', 'local.json', LOCAL);
+  assert.deepEqual(account(), LOCAL);
+  assert.deepEqual(account(undefined, 'local'), LOCAL);
+  assert.equal(account(`${LOCAL.host}/`).key, 'local');
+  assert.deepEqual(account(undefined, 'other'), { host: 'http://127.0.0.1:8080', key: 'other' });
+  assert.throws(() => account('http://other.example'), /There is no key/);
+});
+
+void test('arguments come before the environment, the login and the local cluster', linux, () => {
+  save('data', 'local.json', LOCAL);
+  save('.config', 'login.json', LOGIN);
+  assert.deepEqual(account(), LOGIN);
+  assert.deepEqual(account(LOCAL.host), LOCAL);
+  process.env['CLIENT_API_KEY'] = 'set';
+  assert.deepEqual(account(), { host: LOGIN.host, key: 'set' });
+  process.env['CLUSTER_HOST'] = 'http://set.example';
+  assert.deepEqual(account(), { host: 'http://set.example', key: 'set' });
+  assert.deepEqual(account('http://given.example', 'given'), { host: 'http://given.example', key: 'given' });
+});
+
+void test('a malformed local.json counts as absent, and a malformed login is an error', linux, () => {
+  for (const content of ['', 'null', { host: 1, key: 'k' }, { host: 'nowhere', key: 'k' }]) {
+    save('data', 'local.json', content);
+    assert.throws(() => account(), /There is no key.*`cluster up`/);
+  }
+  save('.config', 'login.json', {});
+  assert.throws(() => account(), /Run `cluster login` again/);
+});
