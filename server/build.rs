@@ -7,7 +7,7 @@ use std::env;
 use std::io;
 use std::path::{Path, PathBuf};
 
-use build_pages::BuildError;
+use build_pages::{BuildError, PYTHON_CLIENT_MODULES};
 
 /// Source paths of the pages, relative to the repository.
 const SOURCES: [&str; 14] = [
@@ -49,7 +49,7 @@ fn main() -> Result<(), Box<dyn std::error::Error>> {
 }
 
 fn build(root: &Path, out: &Path) -> Result<PathBuf, BuildError> {
-    for source in SOURCES {
+    for source in SOURCES.into_iter().chain(PYTHON_CLIENT_MODULES) {
         println!("cargo::rerun-if-changed={}", root.join(source).display());
     }
     // Out of the folder of the profile, which the cargo around us has locked.

@@ -20,6 +20,19 @@ pub const WASM_TARGET: &str = "wasm32-unknown-unknown";
 /// Directory for the page build, next to cargo's profile directories.
 pub const TARGET: &str = "wasm";
 
+/// The Python client's modules that the Python runtime contains too, for the format of checkpoints.
+pub const PYTHON_CLIENT_MODULES: [&str; 6] = [
+    "clients/python/src/cluster_client/_arrays.py",
+    "clients/python/src/cluster_client/_decoder.py",
+    "clients/python/src/cluster_client/_encoder.py",
+    "clients/python/src/cluster_client/_errors.py",
+    "clients/python/src/cluster_client/_exceptions.py",
+    "clients/python/src/cluster_client/_format.py",
+];
+
+/// The npm program. On Windows it is a batch file, which `Command` finds only by its full name.
+pub const NPM: &str = if cfg!(windows) { "npm.cmd" } else { "npm" };
+
 const BUILDER: &str = "page-builder";
 
 /// Build mode of the pages.

@@ -9,7 +9,7 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 
 use anyhow::{Context, Result, ensure};
-use build_pages::Mode;
+use build_pages::{Mode, NPM, PYTHON_CLIENT_MODULES};
 use sha2::{Digest, Sha256};
 
 use crate::compress::brotli;
@@ -28,7 +28,7 @@ pub(crate) fn make(root: &Path, target: &Path, demand: Mode) -> Result<Vec<Runti
     let mut bundles = vec![("wasm.pack", wasm(&languages.join("wasm"))?)];
     if has_node() {
         let folder = target.join("python");
-        let bundle = python(&languages.join("python"), &folder, demand)?;
+        let bundle = python(root, &folder, demand)?;
         bundles.push(("python.pack", bundle));
     } else {
         println!(
@@ -51,14 +51,16 @@ fn wasm(sources: &Path) -> Result<Vec<u8>> {
 
 fn has_node() -> bool {
     let starts = |program| Command::new(program).arg("--version").output().is_ok();
-    starts("node") && starts("npm")
+    starts("node") && starts(NPM)
 }
 
 /// `folder` is for what it is made of, and for what came out.
-fn python(sources: &Path, folder: &Path, demand: Mode) -> Result<Vec<u8>> {
+fn python(root: &Path, folder: &Path, demand: Mode) -> Result<Vec<u8>> {
+    let sources = root.join(LANGUAGES).join("python");
+    let client_modules = PYTHON_CLIENT_MODULES.map(|path| root.join(path));
     let mut hash = Sha256::new();
-    for path in files_in(sources)? {
-        hash.update(Sha256::digest(read(&path)?));
+    for path in files_in(&sources)?.iter().chain(&client_modules) {
+        hash.update(Sha256::digest(read(path)?));
     }
     let key = &hex_sha256(&hash.finalize())[..16];
     let kept = |quality| folder.join(format!("{key}-{quality}.pack"));
@@ -82,10 +84,10 @@ fn python(sources: &Path, folder: &Path, demand: Mode) -> Result<Vec<u8>> {
         "--no-fund",
         "--loglevel=error",
     ];
-    run(Command::new("npm").args(install).current_dir(folder))?;
+    run(Command::new(NPM).args(install).current_dir(folder))?;
     let mut prepare = Command::new("node");
     prepare.arg(sources.join("prepare.mjs")).arg(folder);
-    run(prepare.arg(quality.to_string()))?;
+    run(prepare.arg(quality.to_string()).args(client_modules))?;
     let made = folder.join("python.pack");
     fs::rename(&made, kept(quality))?;
     read(&kept(quality))

@@ -1,6 +1,6 @@
 """The bytes of a checkpoint: the Python client's closed value format, plus random generators and shared objects.
 
-The modules whose names begin with `_` are links to the client's. docs/PYTHON_VALUES.md specifies the format.
+docs/PYTHON_VALUES.md specifies the format.
 """
 
 import binascii
@@ -10,8 +10,15 @@ from collections.abc import Callable, Mapping, Sequence
 from importlib import import_module
 from typing import Any
 
-from . import _decoder, _encoder, seeding
-from ._format import Unsupported
+from . import seeding
+
+# The runtime bundle has the client's modules in this package. Type checks and tests use the client itself.
+if sys.platform == 'emscripten':
+    from . import _decoder, _encoder
+    from ._format import Unsupported
+else:
+    from cluster_client import _decoder, _encoder
+    from cluster_client._format import Unsupported
 
 _MAGIC = b'py1\0'
 _IMMUTABLE = frozenset((str, int, float, bool, type(None), bytes, tuple, frozenset))

@@ -1,16 +1,16 @@
 // This file, which changes files of Pyodide, is under their licence: MPL 2.0, https://www.mozilla.org/MPL/2.0/
 //
-// Makes what executors start Python from: `node prepare.mjs FOLDER QUALITY` writes FOLDER/python.pack. FOLDER holds
-// `node_modules`.
+// Makes what executors start Python from: `node prepare.mjs FOLDER QUALITY MODULE…` writes FOLDER/python.pack. FOLDER
+// holds `node_modules`. Each MODULE is a Python file that joins those of this directory.
 //
 // A pack is compressed with Brotli. In it are eight digits, the length of a script; that script, which is the body of a
 // function; and the bytes that it is given.
 import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
-import { join, resolve } from 'node:path';
+import { basename, join, resolve } from 'node:path';
 import { brotliCompressSync, constants } from 'node:zlib';
 import { FASTER_LINKING } from './linking.mjs';
 
-const [folder, quality] = process.argv.slice(2);
+const [folder, quality, ...clientModules] = process.argv.slice(2);
 const read = (name) => readFileSync(join(resolve(folder), 'node_modules/pyodide', name));
 const here = (name) => readFileSync(new URL(name, import.meta.url));
 
@@ -37,6 +37,7 @@ const files = {
   'pyodide.asm.wasm': read('pyodide.asm.wasm'),
   'python_stdlib.zip': read('python_stdlib.zip'),
   'lock.json': Buffer.from(JSON.stringify({ info, packages: {} })),
+  ...Object.fromEntries(clientModules.map((path) => [basename(path), readFileSync(path)])),
   ...Object.fromEntries(modules.map((name) => [name, here(name)])),
 };
 const startPython = new Function(`${here('start.js')}\nreturn startPython;`)();
@@ -105,7 +106,7 @@ const kept = Buffer.concat(stretches.map(([from, to]) => memory.subarray(from, t
 const given = { ...programs, 'lock.json': lock, snapshot: kept, 'python_stdlib.zip': library };
 globalThis.process = node;
 // They are in the snapshot, except for the checkpoint format, which is imported on demand.
-for (const name of modules) if (!/^(_[a-z]|checkpoints\.)/.test(name)) delete given[name];
+for (const name of modules) if (name !== 'checkpoints.py') delete given[name];
 
 const parts = Object.entries(given).map(([name, bytes]) => [name, bytes.length]);
 const definitions = Object.entries({

@@ -1,1 +1,0 @@
-../../../clients/python/src/cluster_client/_errors.py
