@@ -17,12 +17,13 @@ def home(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
     for name in ("CLUSTER_HOST", "CLIENT_API_KEY"):
         monkeypatch.delenv(name, raising=False)
     monkeypatch.setattr("cluster_client._settings._configuration", lambda: tmp_path)
+    monkeypatch.setattr("cluster_client._settings._local_data", lambda: tmp_path)
     return tmp_path
 
 
-def keep(home: Path, text: str) -> None:
-    (home / "cluster").mkdir()
-    (home / "cluster" / "login.json").write_text(text)
+def keep(home: Path, text: str, name: str = "login.json") -> None:
+    (home / "cluster").mkdir(exist_ok=True)
+    (home / "cluster" / name).write_text(text)
 
 
 def test_arguments_count_before_the_environment_and_that_before_the_login(
@@ -41,6 +42,25 @@ def test_a_key_goes_to_its_own_server_alone(home: Path) -> None:
     keep(home, json.dumps({"host": "https://kept.example", "key": "kept"}))
     with pytest.raises(ClusterError, match="No key for http://other"):
         account("http://other.example", None)
+
+
+def test_a_running_local_cluster_comes_after_the_login_and_gets_no_other_key(home: Path) -> None:
+    local = "http://127.0.0.1:4321", "local"
+    keep(home, json.dumps({"host": local[0], "key": local[1]}), "local.json")
+    assert account(None, None) == account(None, "local") == account(f"{local[0]}/", None) == local
+    assert account(None, "other") == ("http://127.0.0.1:8080", "other")
+    with pytest.raises(ClusterError, match="No key for http://other"):
+        account("http://other.example", None)
+    keep(home, json.dumps({"host": "https://kept.example", "key": "kept"}))
+    assert account(None, None) == ("https://kept.example", "kept")
+    assert account(local[0], None) == local
+
+
+@pytest.mark.parametrize("text", ["", "[]", '{"host": 1, "key": "k"}', '{"host": "nowhere", "key": "k"}'])
+def test_a_malformed_file_of_a_local_cluster_counts_as_absent(home: Path, text: str) -> None:
+    keep(home, text, "local.json")
+    with pytest.raises(ClusterError, match=r"No key for http://127\.0\.0\.1:8080.*`cluster up`"):
+        account(None, None)
 
 
 def test_what_is_wrong_is_answered_with_what_to_do(home: Path) -> None:

@@ -29,7 +29,7 @@ _LANGUAGES = {".js": "javascript", ".mjs": "javascript", ".py": "python", ".wasm
 class Cluster(Session):
     """A server with its devices. Arguments and results are JSON values or bytes; `ClusterExecutor` keeps others exact.
 
-    Without `url` and `key` the environment's CLUSTER_HOST and CLIENT_API_KEY count, then what `cluster login` keeps.
+    Without `url` and `key`, CLUSTER_HOST and CLIENT_API_KEY apply, then `cluster login`, then a running `cluster up`.
     `packages` and `files` are for all functions that are sent: packages by their names or as paths of wheels, files by
     the names below `/data` under which functions open them. `progress=False` shows no bars. `options` are fields of
     every submission, such as `redundancy="quorum"`.

@@ -29,8 +29,8 @@ class ClusterExecutor(Session):
 
     `max_workers` limits the calls in flight; by default there is no limit. `initializer(*initargs)` runs once in each
     interpreter, before its first call. Without `url` and `key`, CLUSTER_HOST and CLIENT_API_KEY apply, then what
-    `cluster login` stored. `packages` adds to those that functions import. `files` appear below `/data`. Other keywords
-    are fields of every submission, such as `redundancy="quorum"`.
+    `cluster login` stored, then a running `cluster up`. `packages` adds to those that functions import. `files` appear
+    below `/data`. Other keywords are fields of every submission, such as `redundancy="quorum"`.
     """
 
     _shows_output = True

@@ -61,7 +61,7 @@ class Http:
         self._base = parts.path
         self._headers = {"accept-encoding": "identity", **_shown(parts.username, parts.password, key)}
         self._tls = ssl.create_default_context() if self._is_safe else None
-        self._proxy = _proxy_for(parts.scheme.lower(), self._host)
+        self._proxy = None if self.is_near else _proxy_for(parts.scheme.lower(), self._host)
         self._idle: list[http.client.HTTPConnection] = []
         self._lock = threading.Lock()
         weakref.finalize(self, _close_all, self._idle).atexit = False

@@ -1,7 +1,8 @@
-"""Where the server is and which key it wants: arguments, the environment, or what `cluster login` keeps."""
+"""Where the server is and which key it wants: arguments, the environment, `cluster login`, or `cluster up`."""
 
 from __future__ import annotations
 
+import contextlib
 import json
 import os
 import sys
@@ -23,17 +24,19 @@ class Account(NamedTuple):
 
 def account(url: str | None, key: str | None) -> Account:
     """What is not given is looked for, in the order in which the command line does."""
-    kept = None
+    kept = local = None
     url = url or os.environ.get("CLUSTER_HOST")
     key = key or os.environ.get("CLIENT_API_KEY")
     if not url or not key:
-        kept = _kept()
-    checked = checked_url(url or (kept.url if kept else USUAL_URL))
-    if not key and kept and kept.url == checked:
-        key = kept.key
+        kept, local = _kept(), _local()
+    # Another server's key is not meant for the local one.
+    default = kept or (local if local and key in (None, "", local.key) else None)
+    checked = checked_url(url or (default.url if default else USUAL_URL))
+    key = key or next((it.key for it in (kept, local) if it and it.url == checked), None)
     if not key:
         raise ClusterError(
-            f"No key for {checked}: give Cluster(key=…), set CLIENT_API_KEY, or run `cluster login` once"
+            f"No key for {checked}: pass key=…, set CLIENT_API_KEY, or run `cluster login` once. "
+            "For a cluster on this machine, run `cluster up` or use LocalCluster()"
         )
     if not all(" " <= character <= "~" for character in key):
         raise ClusterError("The key contains invalid characters: it must be printable ASCII")
@@ -79,11 +82,27 @@ def _kept() -> Account | None:
         raise ClusterError(f"Cannot read {path}: {error}. Run `cluster login` again, or remove the file") from None
 
 
+def _local() -> Account | None:
+    """The server of a running `cluster up`."""
+    with contextlib.suppress(OSError, ValueError, ClusterError):
+        match json.loads((_local_data() / "cluster" / "local.json").read_bytes()):
+            case {"host": str(host), "key": str(key)}:
+                return Account(checked_url(host), key)
+    return None
+
+
 def _configuration() -> Path:
-    """The user's folder for settings, as the command line finds it."""
-    if sys.platform == "win32":
-        return Path(os.environ.get("APPDATA") or Path.home() / "AppData" / "Roaming")
+    return _user_directory(("APPDATA", "AppData/Roaming"), ("XDG_CONFIG_HOME", ".config"))
+
+
+def _local_data() -> Path:
+    return _user_directory(("LOCALAPPDATA", "AppData/Local"), ("XDG_DATA_HOME", ".local/share"))
+
+
+def _user_directory(windows: tuple[str, str], linux: tuple[str, str]) -> Path:
+    """As the command line finds it. Each pair is a variable, and its default below the home directory."""
     if sys.platform == "darwin":
         return Path.home() / "Library" / "Application Support"
-    named = Path(os.environ.get("XDG_CONFIG_HOME") or "")
-    return named if named.is_absolute() else Path.home() / ".config"
+    variable, default = windows if sys.platform == "win32" else linux
+    named = Path(os.environ.get(variable) or "")
+    return named if named.is_absolute() else Path.home() / default

@@ -22,6 +22,7 @@ from . import _remote
 from ._errors import CannotTravel
 from ._executor import ClusterExecutor
 from ._program import name_of
+from ._settings import Account, account
 
 __all__ = ["ClusterBackend", "RanLocally"]
 
@@ -34,13 +35,13 @@ class RanLocally(UserWarning):
 
 
 @functools.cache
-def _shared_executor() -> ClusterExecutor:
-    """One for the process, so that devices stay warm from one `Parallel` to the next."""
-    return ClusterExecutor(progress=False)
+def _shared_executor(server: Account) -> ClusterExecutor:
+    """One for each server, so that devices stay warm from one `Parallel` to the next."""
+    return ClusterExecutor(url=server.url, key=server.key, progress=False)
 
 
 class ClusterBackend(AutoBatchingMixin, ParallelBackendBase):  # type: ignore[misc]
-    """Runs joblib's tasks on `executor`, by default one for the server that the environment names."""
+    """Runs joblib's tasks on `executor`, such as a `LocalCluster`, or on the server that `ClusterExecutor()` finds."""
 
     default_n_jobs = -1
     supports_retrieve_callback = True
@@ -48,7 +49,7 @@ class ClusterBackend(AutoBatchingMixin, ParallelBackendBase):  # type: ignore[mi
 
     def __init__(self, executor: ClusterExecutor | None = None, **options: Any) -> None:
         super().__init__(**options)
-        self._executor = executor or _shared_executor()
+        self._executor = executor or _shared_executor(account(None, None))
         self._futures: set[Future[Any]] = set()
         self._local: ThreadPoolExecutor | None = None
 
