@@ -45,7 +45,7 @@ class Device:
 
     def run(self, text, args, item):
         """A line with `value` or `error`."""
-        pickle.dump((text.replace('"/data/', f'"{self._folder}/'), args, item), self._process.stdin)
+        pickle.dump((text.replace('"/data/', f'"{self._folder.as_posix()}/'), args, item), self._process.stdin)
         self._process.stdin.flush()
         return json.loads(self._process.stdout.readline())
 

@@ -148,7 +148,7 @@ def test_the_text_of_the_bar_after_a_minute(state, text, monkeypatch):
 def test_output_does_not_continue_the_line_of_the_bar(capsys):
     _TerminalBar().draw("bar", None)
     _output.show([(2, "a\n"), (2, "b\n")])
-    assert capsys.readouterr().err == "\r\x1b[Kbar\r\x1b[Ka\nb\n"
+    assert capsys.readouterr().err == "\rbar\r   \ra\nb\n"
 
 
 def test_logs_are_followed_through_broken_responses(state):

@@ -9,6 +9,7 @@ import atexit
 import contextlib
 import json
 import logging
+import os
 import sys
 import threading
 import time
@@ -28,6 +29,7 @@ from ._output import LiveOutput
 from ._results import Line, Restorer, call_lines
 from ._sending import Batch, Sending, Task
 from ._storage import Uploads
+from ._waiting import wait_for
 
 _log = logging.getLogger("cluster_client")
 
@@ -131,15 +133,13 @@ class Dispatcher:
 
     def wait_until_accepted(self, task: Task) -> None:
         """Raises the error with which the task's job was rejected."""
-        with self._changed:
-            self._changed.wait_for(lambda: task.is_accepted or task.done())
+        wait_for(self._changed, lambda: task.is_accepted or task.done())
         if not task.is_accepted and task.done():
             task.result()
 
     def wait(self) -> None:
         """Returns when all awaited tasks are done."""
-        with self._changed:
-            self._changed.wait_for(lambda: not self._awaited)
+        wait_for(self._changed, lambda: not self._awaited)
 
     def cancel_waiting(self) -> None:
         """Cancels the tasks that no device has."""
@@ -504,3 +504,6 @@ def _clean_up_at_exit() -> None:
 with contextlib.suppress(RuntimeError):
     threading._register_atexit(_wait_at_exit)  # type: ignore[attr-defined]
 atexit.register(_clean_up_at_exit)
+if sys.platform != "win32":
+    # A forked child must neither wait for its parent's calls nor cancel them.
+    os.register_at_fork(after_in_child=_dispatchers.clear)

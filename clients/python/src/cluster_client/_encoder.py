@@ -186,7 +186,7 @@ def _array(encoder: Encoder, value: Any) -> Any:
 
 
 def _path(_: Encoder, path: Any) -> Any:
-    return ["path", type(path).__name__.startswith("Pure"), str(path)]
+    return ["path", type(path).__name__.startswith("Pure"), path.as_posix()]
 
 
 _Encode = Callable[[Encoder, Any], Any]
@@ -226,4 +226,5 @@ _BY_NAME: dict[tuple[str, str], _Encode] = {
     ("array", "array"): _array,
     ("pathlib", "PurePosixPath"): _path,
     ("pathlib", "PosixPath"): _path,
+    ("pathlib", "WindowsPath"): _path,
 }

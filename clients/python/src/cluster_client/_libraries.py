@@ -3,6 +3,8 @@
 from __future__ import annotations
 
 import importlib
+import os
+import pathlib
 import pickle
 import sys
 import types
@@ -21,6 +23,8 @@ _GENERATORS = (("random", "_inst"), ("numpy.random.mtrand", "_rand"))
 
 def reduce(value: Any, needs: Needs) -> Any:
     """A result for `reducer_override`. Records the modules that the value needs."""
+    if sys.platform == "win32" and (portable := _portable(value)):
+        return portable
     if isinstance(value, types.ModuleType):
         needs.note(value.__name__, f"the module {value.__name__}")
         return importlib.import_module, (value.__name__,)
@@ -34,6 +38,20 @@ def reduce(value: Any, needs: Needs) -> Any:
     if package == "pandas":
         return _pandas(value, needs)
     return _numpy(value) if package == "numpy" else NotImplemented
+
+
+def _portable(value: Any) -> Any:
+    """Devices have POSIX paths. On Windows, `Path`, `os` and `os.path` would be pickled as that system's variants."""
+    if isinstance(value, pathlib.WindowsPath):
+        return pathlib.Path, (value.as_posix(),)
+    if value is os.path:
+        return getattr, (os, "path")
+    if callable(value) and getattr(value, "__module__", None) in ("nt", "ntpath"):
+        for module in (os.path, os):
+            for name in module.__all__:
+                if getattr(module, name, None) is value:
+                    return getattr, (module, name)
+    return None
 
 
 def _callable(value: Any, needs: Needs) -> Any:

@@ -81,38 +81,43 @@ def _clock(seconds: float) -> str:
     return f"{hours}:{minutes:02}:{rest:02}" if hours else f"{minutes}:{rest:02}"
 
 
+def notebook() -> Any:
+    """IPython's shell if this process is the kernel of a notebook, else None."""
+    shell = sys.modules["IPython"].get_ipython() if "IPython" in sys.modules else None
+    return shell if hasattr(shell, "kernel") else None
+
+
 def _bar() -> Any:
     """What can be drawn on here, if anything."""
-    if "IPython" in sys.modules:
-        from IPython import get_ipython
-
-        if type(get_ipython()).__name__ == "ZMQInteractiveShell":
-            return _NotebookBar()
+    if notebook():
+        return _NotebookBar()
     return _TerminalBar() if sys.stderr and sys.stderr.isatty() else None
 
 
 def make_room() -> None:
     """Erases a terminal's bar, so that output does not continue its line. It comes back when it is next drawn."""
-    if _TerminalBar.is_on_line:
-        _TerminalBar.is_on_line = False
-        sys.stderr.write("\r\x1b[K")
+    if width := _TerminalBar.width:
+        _TerminalBar.width = 0
+        sys.stderr.write(f"\r{' ' * width}\r")
         sys.stderr.flush()
 
 
 class _TerminalBar:
-    is_on_line = False
+    #: The characters on the line. Spaces erase them, because Windows consoles may print escape sequences literally.
+    width = 0
 
     def draw(self, text: str, share: float | None) -> None:
         bar = ""
         if share is not None:
             full = round(min(share, 1) * _WIDTH)
             bar = "█" * full + "░" * (_WIDTH - full) + " "
-        sys.stderr.write(f"\r\x1b[K{bar}{text}")
+        line = f"{bar}{text}".ljust(_TerminalBar.width)
+        sys.stderr.write(f"\r{line}")
         sys.stderr.flush()
-        _TerminalBar.is_on_line = True
+        _TerminalBar.width = len(line)
 
     def end(self) -> None:
-        _TerminalBar.is_on_line = False
+        _TerminalBar.width = 0
         sys.stderr.write("\n")
 
 

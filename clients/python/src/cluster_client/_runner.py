@@ -200,7 +200,7 @@ class _Capture:
         for number, tee in enumerate(self._tees):
             if self._streams[number] is None or tee.closed:
                 tee = self._tees[number] = _Tee(self, number + 1)
-                self._streams[number] = io.TextIOWrapper(tee, "utf-8", "backslashreplace", write_through=True)  # type: ignore[type-var]
+                self._streams[number] = io.TextIOWrapper(tee, "utf-8", "backslashreplace", "\n", write_through=True)  # type: ignore[type-var]
             tee.log = before[number]
         sys.stdout, sys.stderr = self._streams
         with warnings.catch_warnings():  # Forgets which warnings were shown, so each item reports its own.

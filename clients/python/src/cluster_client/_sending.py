@@ -18,6 +18,7 @@ from ._packages import Finder
 from ._packing import Part
 from ._program import Packed, program
 from ._storage import Blob, Uploads
+from ._waiting import wait_for
 
 #: Bytes, or paths of files, by the names below `/data` under which functions find them.
 Files = Mapping[str, bytes | str | Path]
@@ -82,6 +83,17 @@ class Task(Future[Any]):
         self.context = contextvars.copy_context()
         self.is_accepted = False
         self._is_started = False
+
+    def result(self, timeout: float | None = None) -> Any:
+        wait_for(self._condition, self.done, timeout)
+        try:
+            return super().result(0)
+        finally:
+            del self  # The traceback of the task's exception would refer to the task.
+
+    def exception(self, timeout: float | None = None) -> BaseException | None:
+        wait_for(self._condition, self.done, timeout)
+        return super().exception(0)
 
     def cancel(self) -> bool:
         is_cancelled = super().cancel()

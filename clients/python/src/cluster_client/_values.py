@@ -115,7 +115,8 @@ class Converter:
                 return self._retyped(None, value, place, "None")
             return self._noted(value.isoformat(), place, name, f"a {name} arrives as ISO text")
         if isinstance(value, decimal.Decimal | fractions.Fraction | uuid.UUID | os.PathLike):
-            return self._noted(str(value), place, name, f"a {name} arrives as text")
+            text = value.as_posix() if isinstance(value, Path) else str(value)
+            return self._noted(text, place, name, f"a {name} arrives as text")
         if isinstance(value, complex):
             return self._retyped([value.real, value.imag], value, place, "a list")
         if dataclasses.is_dataclass(value) and not isinstance(value, type):

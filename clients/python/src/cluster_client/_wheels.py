@@ -212,7 +212,7 @@ class Resolver:
         command = [sys.executable, "-m", "pip", "download", "--quiet", "--no-deps", "--disable-pip-version-check"]
         while True:
             arguments = [*_PLATFORM, f"--dest={directory}", "--", *wanted.values()]
-            done = subprocess.run([*command, *arguments], capture_output=True, text=True, check=False)
+            done = subprocess.run([*command, *arguments], capture_output=True, errors="replace", check=False)
             if done.returncode == 0:
                 self._downloaded += map(read_wheel, sorted(directory.glob("*.whl")))
                 return set()
