@@ -1,6 +1,7 @@
 """Calls Python functions on a cluster of browsers.
 
-`ClusterExecutor` replaces `ProcessPoolExecutor`. `Cluster` passes JSON values instead, and also runs whole programs.
+`ClusterExecutor` replaces `ProcessPoolExecutor`, and `LocalCluster` is one that starts a cluster on this machine.
+`Cluster` passes JSON values instead, and also runs whole programs.
 """
 
 from ._cluster import Cluster
@@ -19,6 +20,7 @@ from ._errors import (
 )
 from ._executor import ClusterExecutor
 from ._job import Job, LogLine, Result
+from ._local import LocalCluster
 from ._options import CallOptions, Checks, JobOptions, WrongResults
 from ._storage import DataSet
 from ._values import ValueChanged
@@ -38,6 +40,7 @@ __all__ = [
     "JobFailed",
     "JobOptions",
     "KeyRefused",
+    "LocalCluster",
     "LogLine",
     "Refused",
     "RemoteError",

@@ -6,7 +6,7 @@ import json
 import random
 import time
 import uuid
-from collections.abc import Mapping
+from collections.abc import Callable, Mapping
 from functools import cached_property
 from typing import Any
 
@@ -33,6 +33,8 @@ class Calls:
         self.http = http
         #: Whether there ever was a server.
         self.has_answered = False
+        #: Raises if the server is known not to come back.
+        self.check_server: Callable[[], None] = lambda: None
 
     @cached_property
     def limits(self) -> Mapping[str, int]:
@@ -137,6 +139,7 @@ class Pauses:
 
         Where that is too long, raises `error`, or TimeoutError if it is the caller that has no time.
         """
+        self._calls.check_server()
         asked = float(after) if after and after.isdigit() else 0.0
         # Clients that lost the same server do not all come back at once.
         pause = max(asked, self._next * random.uniform(0.5, 1))
