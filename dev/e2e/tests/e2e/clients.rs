@@ -1,5 +1,6 @@
 //! Test suites of the Python and JavaScript clients, against the real server with two real tabs.
 
+use std::env;
 use std::process::Command;
 
 use anyhow::{Result, ensure};
@@ -20,7 +21,12 @@ async fn the_client_in_python_passes_its_tests() -> Result<()> {
     let tools = artifacts::python_client_folder(&artifacts::target_dir()?);
     let mut pytest = Command::new(tools.join("bin/pytest"));
     pytest.current_dir(artifacts::root().join("clients/python"));
-    pass(pytest, "needs a server with devices").await
+    // For `LocalCluster`.
+    let programs = artifacts::program("cluster")?.with_file_name("");
+    let path = env::var_os("PATH").unwrap_or_default();
+    let path = [programs].into_iter().chain(env::split_paths(&path));
+    pytest.env("PATH", env::join_paths(path)?);
+    pass(pytest, "needs a server").await
 }
 
 /// Runs tests that leave nothing out, which they would tell of with `left_out`.
@@ -28,7 +34,7 @@ async fn the_client_in_python_passes_its_tests() -> Result<()> {
     clippy::print_stdout,
     reason = "long reports are cut, and the server's log precedes the error"
 )]
-async fn pass(mut tests: Command, left_out: &str) -> Result<()> {
+pub(crate) async fn pass(mut tests: Command, left_out: &str) -> Result<()> {
     let mirror = PackageMirror::scientific()?;
     let net = Cluster::start_with(|setup| mirror.used_by(setup)).await?;
     net.join_two().await?;
