@@ -1,5 +1,6 @@
 //! Locations of build artifacts: binaries next to the running one, the pages, and wasm32 programs.
 
+use std::env::consts::EXE_SUFFIX;
 use std::path::{Path, PathBuf};
 
 use anyhow::{Context, Result, ensure};
@@ -62,7 +63,31 @@ pub fn clean_debian_folder(target: &Path) -> PathBuf {
 /// # Errors
 /// It has not been built.
 pub fn program(name: &str) -> Result<PathBuf> {
-    existing(profile_dir()?.join(name), "cargo build --workspace --bins")
+    let path = executable(&profile_dir()?, name);
+    existing(path, "cargo build --workspace --bins")
+}
+
+/// The path of a program in `folder`, with this platform's suffix.
+pub fn executable(folder: &Path, name: &str) -> PathBuf {
+    folder.join(format!("{name}{EXE_SUFFIX}"))
+}
+
+/// The path of a program in a Python virtual environment.
+pub fn venv_program(venv: &Path, name: &str) -> PathBuf {
+    let folder = if cfg!(windows) { "Scripts" } else { "bin" };
+    executable(&venv.join(folder), name)
+}
+
+/// The target of the programs that run under Wine.
+pub const WINDOWS_TARGET: &str = "x86_64-pc-windows-gnu";
+
+/// A program for Windows, as `cargo xtask cross` builds it.
+///
+/// # Errors
+/// It has not been built.
+pub fn windows_program(name: &str) -> Result<PathBuf> {
+    let folder = target_dir()?.join(WINDOWS_TARGET).join("debug");
+    existing(folder.join(name).with_extension("exe"), "cargo xtask cross")
 }
 
 /// A program for wasm32, as `cargo xtask wasm` builds it.
@@ -110,6 +135,24 @@ pub fn python_wheels_folder(target: &Path) -> PathBuf {
 pub fn python_wheels() -> Result<PathBuf> {
     let folder = python_wheels_folder(&target_dir()?);
     existing(folder.join("pyodide-lock.json"), "cargo xtask test")?;
+    Ok(folder)
+}
+
+/// The commit whose clients and command line must keep working with today's server.
+pub const OLD_COMMIT: &str = "4a710362fdcd1d6e7ffce3415e85e5b370e7039f";
+
+/// The directory in `target` with that commit's files, its Python client in `venv`, and its CLI as `cluster`.
+pub fn old_clients_folder(target: &Path) -> PathBuf {
+    target.join(format!("clients-{OLD_COMMIT:.7}"))
+}
+
+/// That directory, as `cargo xtask test` fills it.
+///
+/// # Errors
+/// It has not been filled.
+pub fn old_clients() -> Result<PathBuf> {
+    let folder = old_clients_folder(&target_dir()?);
+    existing(folder.join("cluster"), "cargo xtask test")?;
     Ok(folder)
 }
 

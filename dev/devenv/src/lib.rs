@@ -13,7 +13,10 @@ pub use browsers::BrowserKind;
 
 /// Whether this program runs as root.
 pub fn is_root() -> bool {
-    rustix::process::geteuid().is_root()
+    cfg_select! {
+        unix => rustix::process::geteuid().is_root(),
+        _ => false,
+    }
 }
 
 /// Removes the package variables that the parent cargo set from a child cargo. Build scripts such as ring's

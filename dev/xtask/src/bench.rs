@@ -1,9 +1,8 @@
 //! `cargo xtask bench`: builds the server and the harness in release mode and runs the benchmarks.
 
-use std::os::unix::process::CommandExt;
 use std::process::Command;
 
-use anyhow::{Context, Result};
+use anyhow::Result;
 use devenv::artifacts::dask_folder;
 
 use crate::{tools, wasm};
@@ -50,8 +49,7 @@ pub(crate) fn run(args: &Args) -> Result<()> {
         tools::ensure_python_program(&folder, "dask", &["dask[distributed]"], &tools::root())?;
     }
     let mut harness = Command::new(tools::target_dir()?.join("release/bench"));
-    // It takes our place, so that signals reach it and whoever waits for us waits for it.
-    Err(harness.args(&args.harness).exec()).context("cannot start the benchmarks")
+    tools::exec(harness.args(&args.harness))
 }
 
 /// Measures the disk size of completed-shard sets: twice 10⁷ in order, and 10⁷ of these scattered for the

@@ -3,8 +3,15 @@
 use std::thread;
 
 use anyhow::Result;
+use devenv::artifacts::executable;
 
 use crate::{tools, wasm};
+
+/// The programs that are shipped.
+pub(crate) const PROGRAMS: [&str; 2] = ["cluster-server", "cluster"];
+
+/// The oldest macOS that they run on. Without it, their C code is compiled for the builder's version.
+pub(crate) const MIN_MACOS: &str = "11.0";
 
 /// Builds the server and the command line client.
 pub(crate) fn run() -> Result<()> {
@@ -14,20 +21,21 @@ pub(crate) fn run() -> Result<()> {
         thread::scope(|scope| {
             // The server waits for them in the end. Both have long steps that keep one core alone busy.
             let pages = scope.spawn(|| build_pages::for_release(&root, &target));
-            tools::run(&mut tools::cargo([
+            let mut cargo = tools::cargo([
                 "build",
                 "--release",
                 "--locked",
                 "--package=cluster-server",
                 "--package=cluster",
-            ])?)?;
+            ])?;
+            tools::run(cargo.env("MACOSX_DEPLOYMENT_TARGET", MIN_MACOS))?;
             pages.join().expect("it does not panic")?;
             Ok(())
         })
     })?;
     let folder = target.join("release");
-    for name in ["cluster-server", "cluster"] {
-        let path = folder.join(name);
+    for name in PROGRAMS {
+        let path = executable(&folder, name);
         let bytes = std::fs::metadata(&path)?.len();
         println!("{} ({:.1} MB)", path.display(), bytes as f64 / 1e6);
     }

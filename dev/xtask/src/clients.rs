@@ -3,7 +3,7 @@
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-use anyhow::{Context, Result, ensure};
+use anyhow::{Context, Result};
 use devenv::artifacts::python_client_folder;
 
 use crate::tools;
@@ -13,17 +13,8 @@ use crate::tools;
 /// # Errors
 /// Node, npm or Python is missing, or a registry does not answer.
 pub(crate) fn ensure() -> Result<()> {
-    ensure!(
-        tools::ensure_npm()?,
-        "the JavaScript client needs npm: install it"
-    );
-    for package in [folder("js"), worker_scripts()] {
-        if !package.join("node_modules/.package-lock.json").exists() {
-            let mut npm = Command::new("npm");
-            npm.args(["ci", "--ignore-scripts", "--no-audit", "--no-fund"]);
-            tools::run(npm.current_dir(&package))?;
-        }
-    }
+    tools::ensure_node_modules(&folder("js"))?;
+    tools::ensure_node_modules(&worker_scripts())?;
     let environment = python_client_folder(&tools::target_dir()?);
     let own = ["--editable", ".[test]"];
     // nbclient's program, which environments from before the notebook tests lack.
@@ -69,6 +60,6 @@ fn worker_scripts() -> PathBuf {
     tools::root().join("worker-wasm")
 }
 
-fn folder(client: &str) -> PathBuf {
+pub(crate) fn folder(client: &str) -> PathBuf {
     tools::root().join(Path::new("clients").join(client))
 }

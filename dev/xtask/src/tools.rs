@@ -6,11 +6,13 @@ use std::process::{Command, Stdio};
 use std::time::Instant;
 
 use anyhow::{Context, Result, ensure};
-pub(crate) use build_pages::WASM_TARGET;
-use devenv::artifacts::packages_folder;
+pub(crate) use build_pages::{NPM, WASM_TARGET};
+use devenv::artifacts::{packages_folder, venv_program};
 pub(crate) use devenv::artifacts::{root, target_dir};
 use devenv::{BrowserKind, forget_package, is_root, postgres_programs};
 use sha2::{Digest, Sha256};
+
+const PYTHON: &str = if cfg!(windows) { "python" } else { "python3" };
 
 /// A cargo command in the root of the repository, into the same target folder as this program.
 pub(crate) fn cargo<S: AsRef<OsStr>>(arguments: impl IntoIterator<Item = S>) -> Result<Command> {
@@ -32,6 +34,17 @@ pub(crate) fn run(command: &mut Command) -> Result<()> {
         .with_context(|| format!("cannot start `{shown}`"))?;
     ensure!(status.success(), "`{shown}` failed ({status})");
     Ok(())
+}
+
+/// Replaces this process with a command, so that signals reach it. Windows cannot, and waits for it instead.
+pub(crate) fn exec(command: &mut Command) -> Result<()> {
+    cfg_select! {
+        unix => {
+            let error = std::os::unix::process::CommandExt::exec(command);
+            Err(error).with_context(|| format!("cannot start `{}`", shown(command)))
+        }
+        _ => run(command),
+    }
 }
 
 /// Runs one step of several and says how long it took.
@@ -91,7 +104,18 @@ pub(crate) fn ensure_node() -> Result<bool> {
 
 /// Installs npm if it is missing and we can. Returns whether it is available.
 pub(crate) fn ensure_npm() -> Result<bool> {
-    Ok(is_installed("npm") || (install("npm")? && is_installed("npm")))
+    Ok(is_installed(NPM) || (install("npm")? && is_installed(NPM)))
+}
+
+/// Installs the locked dependencies of the npm package in `folder` if they are missing.
+pub(crate) fn ensure_node_modules(folder: &Path) -> Result<()> {
+    if folder.join("node_modules/.package-lock.json").exists() {
+        return Ok(());
+    }
+    ensure!(ensure_npm()?, "{} needs npm: install it", folder.display());
+    let mut npm = Command::new(NPM);
+    npm.args(["ci", "--ignore-scripts", "--no-audit", "--no-fund"]);
+    run(npm.current_dir(folder))
 }
 
 /// Returns the path of a Python program in a virtual environment. If it is missing, runs `pip install` with
@@ -102,15 +126,15 @@ pub(crate) fn ensure_python_program(
     arguments: &[&str],
     place: &Path,
 ) -> Result<PathBuf> {
-    let path = folder.join("bin").join(program);
+    let path = venv_program(folder, program);
     if !path.exists() {
         ensure!(
             ensure_python()?,
             "{program} needs Python 3.10 or newer with its module venv: install it"
         );
-        let mut python = Command::new("python3");
+        let mut python = Command::new(PYTHON);
         run(python.args(["-m", "venv", "--clear"]).arg(folder))?;
-        let mut pip = Command::new(folder.join("bin/pip"));
+        let mut pip = Command::new(venv_program(folder, "pip"));
         run(pip
             .args(["install", "--quiet"])
             .args(arguments)
@@ -121,7 +145,7 @@ pub(crate) fn ensure_python_program(
 
 /// Installs Python's venv support if it is missing and we can. Returns whether it is available.
 fn ensure_python() -> Result<bool> {
-    let can = || succeeds("python3", "-cimport ensurepip");
+    let can = || succeeds(PYTHON, "-cimport ensurepip");
     Ok(can() || (install("python3-venv")? && can()))
 }
 
@@ -129,6 +153,12 @@ fn ensure_python() -> Result<bool> {
 /// whether it is available.
 pub(crate) fn ensure_faketime() -> Result<bool> {
     Ok(is_installed("faketime") || (install("faketime")? && is_installed("faketime")))
+}
+
+/// Installs Pebble, a test ACME CA, if it is missing and we can. Returns whether it is available.
+pub(crate) fn ensure_pebble() -> Result<bool> {
+    let is_there = || succeeds("pebble", "-h") && succeeds("pebble-challtestsrv", "-h");
+    Ok(is_there() || (install("pebble")? && is_there()))
 }
 
 /// Installs Valgrind if it is missing and we can. Returns whether it is there.
@@ -240,7 +270,7 @@ pub(crate) fn hex_sha256(bytes: &[u8]) -> String {
 }
 
 /// Installs a package of a Debian-like system; false where we are not root or there is no apt.
-fn install(package: &str) -> Result<bool> {
+pub(crate) fn install(package: &str) -> Result<bool> {
     if !(is_root() && is_installed("apt-get")) {
         return Ok(false);
     }
