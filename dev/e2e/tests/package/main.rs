@@ -1,4 +1,4 @@
-//! Release packages, installed as users would. Each method ends with a browser computing pi.
+//! Release packages, installed as users would. Each method ends with a result from a browser.
 //!
 //! `cargo xtask package --try` builds the packages and runs this; it is too slow for other test runs.
 
@@ -8,16 +8,22 @@ mod cargo;
 mod image;
 mod pi;
 mod service;
+mod wheels;
 
 use std::path::PathBuf;
 
 use anyhow::{Context, Result};
 use testkit::{BootedMachine, artifacts};
 
+/// The directory with the built packages.
+fn packages() -> Result<PathBuf> {
+    let folder = std::env::var_os("PACKAGES").map(PathBuf::from);
+    folder.context("PACKAGES is not set: run `cargo xtask package --try`")
+}
+
 /// A clean Debian, in whose network we are from now on, and the package there whose name begins and ends so.
 fn machine_for(begin: &str, end: &str) -> Result<(BootedMachine, String)> {
-    let folder = std::env::var_os("PACKAGES").map(PathBuf::from);
-    let folder = folder.context("PACKAGES is not set: run `cargo xtask package --try`")?;
+    let folder = packages()?;
     let files = std::fs::read_dir(&folder)?.flatten();
     let mut names = files.map(|file| file.file_name().to_string_lossy().into_owned());
     let name = names.find(|name| name.starts_with(begin) && name.ends_with(end));

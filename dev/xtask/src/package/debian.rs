@@ -2,7 +2,7 @@
 
 use std::fs;
 use std::os::unix::fs::PermissionsExt;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::process::Command;
 
 use anyhow::{Context, Result, ensure};
@@ -57,7 +57,11 @@ fi
 ];
 
 /// Packs `cluster-server_<version>_<architecture>.deb`.
-pub(super) fn pack(staging: &Staging<'_>) -> Result<PathBuf> {
+pub(super) fn pack(staging: &Staging<'_>) -> Result<()> {
+    if !tools::is_installed("dpkg-deb") {
+        println!("LEFT OUT: the Debian package, as there is no dpkg-deb here");
+        return Ok(());
+    }
     let files = &staging.files;
     let usr = files.join("usr");
     lay_out(staging.programs, "/usr", &usr)?;
@@ -92,8 +96,7 @@ pub(super) fn pack(staging: &Staging<'_>) -> Result<PathBuf> {
     let package = staging.output_dir.join(package);
     let mut build = Command::new("dpkg-deb");
     build.args(["--root-owner-group", "--build"]);
-    tools::run(build.args([files, &package]))?;
-    Ok(package)
+    tools::run(build.args([files, &package]))
 }
 
 fn control(server: &Path, architecture: &str) -> Result<String> {

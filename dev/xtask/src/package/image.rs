@@ -1,7 +1,6 @@
 //! The build context for `docker build - < FILE`: the last stage of `deploy/Dockerfile` and the built server.
 
 use std::fs;
-use std::path::PathBuf;
 
 use anyhow::{Context, Result, ensure};
 
@@ -18,7 +17,7 @@ const MADE_IN: &str = " /image/";
 const BASES: [(u32, u32); 2] = [(12, 36), (13, 41)];
 
 /// Packs the program, an empty folder for its data, and what makes an image of them.
-pub(super) fn pack(staging: &Staging<'_>) -> Result<PathBuf> {
+pub(super) fn pack(staging: &Staging<'_>) -> Result<()> {
     let server = staging.files.join(SERVER);
     fs::copy(staging.programs.join(SERVER), &server)?;
     fs::create_dir(staging.files.join("data"))?;

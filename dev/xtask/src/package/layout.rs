@@ -5,33 +5,43 @@ use std::path::Path;
 use std::process::Command;
 
 use anyhow::{Context, Result};
+use devenv::artifacts::executable;
 
+use crate::build::PROGRAMS;
 use crate::tools;
 
 pub(super) const SERVER: &str = "cluster-server";
-const PROGRAMS: [&str; 2] = [SERVER, "cluster"];
 /// How a server runs, whoever installed it.
 const RUNNING: &str = include_str!("../../../../crates/installer/src/service/running.conf");
 
 /// Lays the files of what is in `programs` into `folder`, which will be `prefix` on the machines of others.
 pub(super) fn lay_out(programs: &Path, prefix: &str, folder: &Path) -> Result<()> {
-    let commands = create_dir(folder, "bin")?;
+    let commands = folder.join("bin");
+    copy_programs(programs, &commands)?;
     let share = create_dir(folder, "share")?;
     for program in PROGRAMS {
-        let command = commands.join(program);
-        let built = programs.join(program);
-        fs::copy(&built, &command).with_context(|| built.display().to_string())?;
+        let command = executable(&commands, program);
         tools::run(Command::new(command).arg("manual").arg(&share))?;
     }
     let docs = create_dir(&share, "doc/cluster-server")?;
     for doc in ["LICENSE", "README.md"] {
         fs::copy(tools::root().join(doc), docs.join(doc))?;
     }
-    let units = create_dir(folder, "lib/systemd/system")?;
-    Ok(fs::write(
-        units.join(format!("{SERVER}.service")),
-        unit(prefix),
-    )?)
+    if cfg!(target_os = "linux") {
+        let units = create_dir(folder, "lib/systemd/system")?;
+        fs::write(units.join(format!("{SERVER}.service")), unit(prefix))?;
+    }
+    Ok(())
+}
+
+/// Copies both programs into a new directory.
+pub(super) fn copy_programs(from: &Path, to: &Path) -> Result<()> {
+    fs::create_dir_all(to)?;
+    for program in PROGRAMS {
+        let built = executable(from, program);
+        fs::copy(&built, executable(to, program)).with_context(|| built.display().to_string())?;
+    }
+    Ok(())
 }
 
 fn create_dir(folder: &Path, name: &str) -> Result<std::path::PathBuf> {

@@ -1,19 +1,18 @@
 //! The SBOM file of a release.
 
 use std::fs;
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 
 use anyhow::Result;
 
+use super::{Staging, VERSION, file_name};
 use crate::tools;
 
-/// Writes the SBOM into `output_dir`.
-pub(super) fn write(output_dir: &Path) -> Result<PathBuf> {
-    const VERSION: &str = env!("CARGO_PKG_VERSION");
-    let path = output_dir.join(format!("cluster-{VERSION}.cdx.json"));
-    let packages = third_party::all(&tools::root())?;
-    fs::write(&path, third_party::sbom(VERSION, &packages))?;
-    Ok(path)
+/// Writes the SBOM. Its name has the platform, because the linked crates depend on it.
+pub(super) fn pack(staging: &Staging<'_>) -> Result<()> {
+    let path = staging.output_dir.join(file_name("cluster") + ".cdx.json");
+    let sbom = third_party::sbom(VERSION, staging.third_party);
+    Ok(fs::write(path, sbom)?)
 }
 
 /// Sees to it that there is a Python that knows CycloneDX, with which the test of the bill judges it. Where it is.
@@ -41,7 +40,9 @@ sys.exit(fault and str(fault))
     #[test]
     fn the_sbom_is_valid_cyclonedx_and_lists_the_dependencies() {
         let folder = tempfile::tempdir().unwrap();
-        let path = write(folder.path()).unwrap();
+        let path = folder.path().join("sbom.json");
+        let sbom = third_party::sbom(VERSION, &third_party::all(&tools::root()).unwrap());
+        fs::write(&path, &sbom).unwrap();
         let mut validator = Command::new(ensure_judge().unwrap());
         let validated = validator
             .args(["-c", VALIDATOR])
@@ -50,7 +51,6 @@ sys.exit(fault and str(fault))
             .unwrap();
         let said = String::from_utf8_lossy(&validated.stderr);
         assert!(validated.status.success(), "{said}");
-        let sbom = fs::read_to_string(path).unwrap();
         for part in [
             "pkg:cargo/axum@",
             "pkg:npm/%40codemirror/state@",
