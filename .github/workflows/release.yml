@@ -1,0 +1,115 @@
+# Builds the packages of a version tag, tries each wheel on its platform, and attaches everything to the GitHub
+# release. Nothing is published to a registry. See docs/RELEASING.md.
+name: Release
+
+on:
+  push:
+    tags: ["v*"]
+  # A rehearsal: builds and tries the packages without releasing them.
+  workflow_dispatch:
+
+permissions:
+  contents: read
+
+defaults:
+  run:
+    shell: bash
+
+jobs:
+  build:
+    strategy:
+      fail-fast: false
+      matrix:
+        include:
+          # The container's glibc, not the runner's, decides on which Linux systems the programs run.
+          - { runner: ubuntu-24.04, container: "rust:1.95-bookworm" }
+          - { runner: ubuntu-24.04-arm, container: "rust:1.95-bookworm" }
+          - { runner: macos-15 }
+          - { runner: macos-15-intel }
+          - { runner: windows-2025 }
+    runs-on: ${{ matrix.runner }}
+    container: ${{ matrix.container }}
+    timeout-minutes: 90
+    env:
+      # Otherwise the programs need the Visual C++ runtime.
+      CARGO_TARGET_X86_64_PC_WINDOWS_MSVC_RUSTFLAGS: -Ctarget-feature=+crt-static
+    steps:
+      - uses: actions/checkout@v6
+        with:
+          persist-credentials: false
+      - name: Check that the tag is the version
+        if: github.ref_type == 'tag'
+        run: grep -Fx "version = \"${GITHUB_REF_NAME#v}\"" Cargo.toml
+      - uses: actions/setup-node@v6
+        with:
+          node-version: 22
+          package-manager-cache: false
+      - uses: actions/setup-python@v6
+        if: ${{ !matrix.container }}
+        with:
+          python-version: "3.13"
+      - name: Install Rust
+        if: ${{ !matrix.container }}
+        run: |
+          rustup toolchain install 1.95 --profile minimal --no-self-update
+          rustup default 1.95
+      - run: cargo xtask package
+      - uses: actions/upload-artifact@v7
+        with:
+          name: ${{ matrix.runner }}
+          path: target/package
+          if-no-files-found: error
+
+  try:
+    needs: build
+    strategy:
+      fail-fast: false
+      matrix:
+        runner: [ubuntu-24.04, ubuntu-24.04-arm, macos-15, macos-15-intel, windows-2025]
+    runs-on: ${{ matrix.runner }}
+    timeout-minutes: 15
+    steps:
+      - uses: actions/checkout@v6
+        with:
+          persist-credentials: false
+          sparse-checkout: dev/e2e/tests/package
+      - uses: actions/download-artifact@v8
+        with:
+          name: ${{ matrix.runner }}
+          path: packages
+      - uses: actions/setup-python@v6
+        with:
+          python-version: "3.13"
+      - name: Install Chromium, as this runner has no Chrome
+        if: matrix.runner == 'ubuntu-24.04-arm'
+        run: sudo snap install chromium
+      - run: python -m pip install --no-index --find-links packages "cluster-client[local]"
+      - run: python dev/e2e/tests/package/first_result.py
+        env:
+          CLUSTER_LOCAL_ONLY: "1"
+          PYTHON_PACKAGES_URL: "off"
+
+  release:
+    needs: try
+    if: github.event_name == 'push'
+    runs-on: ubuntu-24.04
+    timeout-minutes: 15
+    permissions:
+      contents: write
+    steps:
+      - uses: actions/download-artifact@v8
+        with:
+          path: built
+      - name: Collect the packages
+        # Every platform builds the two clients, under the same names.
+        run: |
+          mkdir packages
+          for platform in built/*; do cp --update=none "$platform"/* packages; done
+          cd packages
+          rm SHA256SUMS
+          sha256sum -- * > ../SHA256SUMS
+      - name: Create the release
+        run: gh release create "$GITHUB_REF_NAME" --verify-tag --notes "See CHANGELOG.md." packages/* SHA256SUMS
+        env:
+          GH_REPO: ${{ github.repository }}
+          GH_TOKEN: ${{ github.token }}
