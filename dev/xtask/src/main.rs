@@ -10,6 +10,7 @@ mod build;
 mod clean_debian;
 mod clients;
 mod contract;
+mod cross;
 mod demo;
 mod deny;
 mod deploy_matrix;
@@ -17,6 +18,7 @@ mod editor;
 mod fuzz;
 mod fuzz_api;
 mod newer_caddy;
+mod old_clients;
 mod package;
 mod python_wheels;
 mod reproduce;
@@ -47,11 +49,13 @@ enum Command {
     Wasm(wasm::Args),
     /// Build the pages, then target/release/cluster-server and target/release/cluster.
     Build,
-    /// Build the release packages for this platform: an archive, a Debian package and a container build
-    /// context.
+    /// Build the release packages for this platform: an archive, Python wheels, an npm tarball, and on Linux a
+    /// Debian package and a container build context.
     Package(package::Args),
-    /// Run the demo: a server and two browser workers that compute pi.
+    /// Run the demo: a local cluster that computes pi.
     Demo(demo::Args),
+    /// Check the programs for macOS, and build them for Windows.
+    Cross,
     /// The five-minute tier: formatting, lints, unit and server tests, short model runs, Chromium smoke tests.
     Check,
     /// Run formatting, lints and every test, installing what they need.
@@ -92,7 +96,8 @@ fn main() -> Result<()> {
         Command::Wasm(args) => wasm::run(&args),
         Command::Build => build::run(),
         Command::Package(args) => package::run(&args),
-        Command::Demo(_) => demo::run(),
+        Command::Demo(args) => demo::run(&args),
+        Command::Cross => cross::run(),
         Command::Check => test::check(),
         Command::Test(args) => test::run(&args),
         Command::Bench(args) => bench::run(&args),

@@ -9,7 +9,7 @@ use std::process::Command;
 
 use anyhow::{Result, ensure};
 
-use crate::{build, clients, deny, deploy_matrix, editor, tidy, tools, wasm};
+use crate::{build, clients, cross, deny, deploy_matrix, editor, old_clients, tidy, tools, wasm};
 use selection::Target;
 
 /// Arguments of `cargo xtask test`.
@@ -61,6 +61,7 @@ fn everything() -> Result<()> {
     tools::step("lints", native_lints)?;
     tools::step("lints for wasm32", wasm_lints)?;
     build::for_tests()?;
+    cross::run()?;
     println!("== tests");
     tools::run(&mut runner(&["--workspace".into()], None)?)
 }
@@ -76,6 +77,9 @@ fn matching(filter: &str) -> Result<()> {
     }
     if is_in(&["e2e", "benchmarks", "cluster-server"]) {
         wasm::run(&wasm::Args::default())?;
+    }
+    if filter.contains("wine") || filter.contains("windows::") {
+        cross::build_windows()?;
     }
     let arguments = selection::cargo_arguments(&targets);
     if targets.iter().any(Target::drives_binaries) {
@@ -115,11 +119,15 @@ fn runner(selection: &[String], filter: Option<&str>) -> Result<Command> {
     };
     let mut command = tools::cargo(runner)?;
     command.args(["--no-fail-fast", "--locked"]);
-    command.args(selection).args(filter);
+    command.args(selection).args(filter).arg("--");
+    if !old_clients::are_available() {
+        println!("skipping the compatibility tests, which need the history: git fetch --unshallow");
+        command.args(["--skip", old_clients::TESTS]);
+    }
     if !devenv::is_root() {
         println!("skipping the deployment tests, which need root");
         let skipped = deploy_matrix::NEED_ROOT.map(|name| ["--skip", name]);
-        command.arg("--").args(skipped.concat());
+        command.args(skipped.concat());
     }
     Ok(command)
 }

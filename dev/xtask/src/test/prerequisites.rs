@@ -3,7 +3,7 @@
 use anyhow::{Context, Result, ensure};
 use devenv::BrowserKind;
 
-use crate::{axe, clients, deploy_matrix, package, python_wheels, tools};
+use crate::{axe, clients, deploy_matrix, old_clients, package, python_wheels, tools};
 
 /// For the tests of the server, the store and the parsers.
 pub(super) fn for_server() -> Result<()> {
@@ -14,6 +14,10 @@ pub(super) fn for_server() -> Result<()> {
     ensure!(
         tools::ensure_faketime()?,
         "the server tests need libfaketime to set the clock: install `faketime`"
+    );
+    ensure!(
+        tools::ensure_pebble()?,
+        "the HTTPS tests need Pebble as their certificate authority: install `pebble`"
     );
     ensure!(
         tools::ensure_postgres()?,
@@ -48,7 +52,9 @@ pub(super) fn for_everything() -> Result<()> {
     axe::ensure()?;
     clients::ensure()?;
     python_wheels::ensure()?;
+    old_clients::ensure()?;
     package::ensure_judge()?;
+    package::ensure_wheel_tools()?;
     deploy_matrix::prepare_usual()
 }
 

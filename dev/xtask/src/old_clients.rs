@@ -1,0 +1,66 @@
+//! The clients and the CLI of an earlier commit, for the compatibility tests. They are prepared once, from git.
+
+use std::fs;
+use std::path::Path;
+use std::process::Command;
+
+use anyhow::Result;
+use devenv::artifacts::{OLD_COMMIT, old_clients_folder};
+
+use crate::tools;
+
+/// The tests that need them.
+pub(crate) const TESTS: &str = "compatibility::";
+
+/// Whether this checkout has the commit. A shallow clone or a source archive does not.
+pub(crate) fn are_available() -> bool {
+    let found = git().args(["cat-file", "-e", OLD_COMMIT]).output();
+    found.is_ok_and(|it| it.status.success())
+}
+
+/// Prepares them if they are available and missing.
+pub(crate) fn ensure() -> Result<()> {
+    let folder = old_clients_folder(&tools::target_dir()?);
+    // The last step writes it.
+    let cli = folder.join("cluster");
+    if cli.exists() || !are_available() {
+        return Ok(());
+    }
+    extract(&folder)?;
+    tools::ensure_node_modules(&folder.join("clients/js"))?;
+    // Their tests start Python with `-I`, so the client must be installed, and apart from today's.
+    let packages = ["./clients/python", "pytest", "ipython"];
+    tools::ensure_python_program(&folder.join("venv"), "pytest", &packages, &folder)?;
+
+    // In the shared target directory, it would replace today's CLI and the crates that kept their names.
+    let target = folder.join("target");
+    let mut cargo = tools::cargo(["build", "--quiet", "--locked", "--package=cluster"])?;
+    cargo
+        .current_dir(&folder)
+        .env("CARGO_TARGET_DIR", &target)
+        .env("CARGO_INCREMENTAL", "0")
+        // Unlike profile settings, these also override the optimisation of single packages.
+        .env("RUSTFLAGS", "-Copt-level=0 -Cdebuginfo=0");
+    tools::run(&mut cargo)?;
+    fs::rename(target.join("debug/cluster"), cli)?;
+    Ok(fs::remove_dir_all(target)?)
+}
+
+fn extract(folder: &Path) -> Result<()> {
+    fs::create_dir_all(folder)?;
+    let archive = folder.join("sources.tar");
+    tools::run(
+        git()
+            .args(["archive", OLD_COMMIT, "--output"])
+            .arg(&archive),
+    )?;
+    let mut tar = Command::new("tar");
+    tools::run(tar.arg("-xf").arg(&archive).current_dir(folder))?;
+    Ok(fs::remove_file(archive)?)
+}
+
+fn git() -> Command {
+    let mut git = Command::new("git");
+    git.current_dir(tools::root());
+    git
+}
