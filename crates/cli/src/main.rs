@@ -13,6 +13,7 @@ mod blocked;
 mod children;
 mod command_line;
 mod commands;
+mod connection_file;
 mod delivery;
 mod discovery;
 mod engine;

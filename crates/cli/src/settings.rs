@@ -11,7 +11,7 @@ use shared::{env_file, mnemonic, secrets};
 
 use crate::account::Account;
 use crate::failure::{Failure, Reason};
-use crate::{local_cluster, output};
+use crate::{connection_file, output};
 
 /// The server's address in the environment.
 const HOST: &str = "CLUSTER_HOST";
@@ -89,7 +89,8 @@ fn host(flag: Option<&str>, key: Option<&str>) -> Result<Host, Failure> {
         None => configured_host()?,
     };
     let host = host.or_else(|| {
-        let local = local_cluster::running().filter(|local| key.is_none_or(|key| key == local.key));
+        let local =
+            connection_file::running().filter(|local| key.is_none_or(|key| key == local.key));
         local.map(|local| local.host)
     });
     Ok(host.map_or_else(|| Ok(Host::default()), |host| Host::typed(&host))?)
@@ -112,7 +113,7 @@ pub(crate) fn same_server(server: &Host) -> String {
 
 /// Explains the setting that keeps commands from using the running local cluster, if there is one.
 pub(crate) fn overriding_local_cluster() -> Option<String> {
-    let local = local_cluster::running()?;
+    let local = connection_file::running()?;
     let key = given_key(None).ok()?;
     if key.is_some_and(|key| key != local.key) {
         return Some(format!(
@@ -212,7 +213,7 @@ pub(crate) fn client_key(
     }
     let host = host(host_flag, None)?;
     let saved = Account::read()?.and_then(|account| account.key_for(&host));
-    Ok(saved.or_else(|| local_cluster::running()?.key_for(&host)))
+    Ok(saved.or_else(|| connection_file::running()?.key_for(&host)))
 }
 
 fn given_key(flag: Option<&str>) -> Result<Option<String>, Failure> {

@@ -15,8 +15,9 @@ use shared::qr;
 
 use super::invite::shortest_url;
 use crate::account::Account;
+use crate::connection_file::ConnectionFile;
 use crate::failure::Failure;
-use crate::local_cluster::{ConnectionFile, DataDir, Server, ServerOptions};
+use crate::local_cluster::{DataDir, Server, ServerOptions};
 use crate::worker_page::WorkerPage;
 use crate::{engine, flags, interrupt, output, settings};
 
