@@ -174,11 +174,13 @@ fn envelope_text(envelope: &Value) -> String {
     lines.join("\n")
 }
 
-/// Quotes a word for a POSIX shell, if it needs that.
+/// Quotes a word for this system's shell, if it needs that.
 pub(crate) fn shell_quoted(word: &str) -> String {
-    let is_plain = |it: char| it.is_alphanumeric() || "/._-+=:,@%".contains(it);
+    let is_plain =
+        |it: char| it.is_alphanumeric() || "._-+=:,@%".contains(it) || std::path::is_separator(it);
     match word.chars().all(is_plain) {
         true => word.to_owned(),
+        false if cfg!(windows) => format!("\"{}\"", word.replace('"', "\"\"")),
         false => format!("'{}'", word.replace('\'', r"'\''")),
     }
 }

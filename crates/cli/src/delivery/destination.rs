@@ -51,7 +51,9 @@ impl Destination {
     /// As [`Self::read`], for a job with one result, which can be a file of any type.
     pub(crate) fn read_single(args: &OutputArgs) -> Result<Self, Failure> {
         let output = args.output.as_deref().filter(|output| {
-            *output != "-" && !output.ends_with('/') && args.output_name.is_none()
+            *output != "-"
+                && !output.ends_with(std::path::is_separator)
+                && args.output_name.is_none()
         });
         let file = (output.map(Path::new)).filter(|it| !it.is_dir() && Format::of(it).is_none());
         let Some((parent, name)) = file.and_then(|it| it.parent().zip(it.file_name()?.to_str()))
@@ -82,7 +84,10 @@ impl Destination {
         };
         let path = Path::new(output);
         let format = format.or_else(|| Format::of(path));
-        if path.is_dir() || output.ends_with('/') || (is_for_files && format.is_none()) {
+        if path.is_dir()
+            || output.ends_with(std::path::is_separator)
+            || (is_for_files && format.is_none())
+        {
             return Ok(Self::Directory(path.to_owned(), None));
         }
         // The results would have no place to go to in the end.

@@ -101,6 +101,11 @@ impl Directory {
 
     fn save(&self, placed: &Placement, downloads: &mut Downloads<'_>) -> Result<(), WriteError> {
         for OutputFile { path, pieces } in &placed.files {
+            if cfg!(windows) && !path.split('/').all(is_plain_on_windows) {
+                let error =
+                    io::Error::new(ErrorKind::InvalidFilename, "Windows reserves this name");
+                return Err(error.into());
+            }
             // A link that was already there would let the device choose a file outside the root.
             let mut parents = path.match_indices('/').map(|(at, _)| &path[..at]);
             if placed.is_directory && parents.any(|parent| self.root.join(parent).is_symlink()) {
@@ -152,6 +157,17 @@ impl Drop for Directory {
     }
 }
 
+/// False for names that Windows accepts but takes for something else: a device, an alternate data stream, a path, or
+/// the same name without its last characters.
+fn is_plain_on_windows(name: &str) -> bool {
+    let stem = name.split('.').next().unwrap_or_default();
+    let stem = stem.trim_end().to_ascii_uppercase();
+    let port = stem.strip_prefix("COM").or(stem.strip_prefix("LPT"));
+    let is_port = port.is_some_and(|it| it.parse().is_ok_and(char::is_numeric));
+    let is_device = ["CON", "CONIN$", "CONOUT$", "PRN", "AUX", "NUL"].contains(&&*stem);
+    !(is_port || is_device || name.contains([':', '\\']) || name.ends_with(['.', ' ']))
+}
+
 fn is_bad_name(saved: &Result<(), WriteError>) -> bool {
     use ErrorKind::{AlreadyExists, InvalidFilename, InvalidInput, IsADirectory, NotADirectory};
     matches!(saved, Err(WriteError::Io(error)) if matches!(
@@ -163,6 +179,25 @@ fn is_bad_name(saved: &Result<(), WriteError>) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn windows_devices_and_streams_are_not_file_names() {
+        for name in [
+            "nul",
+            "Aux.txt",
+            "COM1",
+            "lpt².a.b",
+            "a:b",
+            r"a\b",
+            ".. ",
+            "a.",
+        ] {
+            assert!(!is_plain_on_windows(name), "{name}");
+        }
+        for name in ["null", "com10", "compiler.txt", ".a", "a b.png"] {
+            assert!(is_plain_on_windows(name), "{name}");
+        }
+    }
 
     #[test]
     fn every_result_gets_its_own_file_inside_the_directory() {

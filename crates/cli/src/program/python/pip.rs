@@ -9,10 +9,10 @@ use serde_json::json;
 use tempfile::TempDir;
 
 use super::script_metadata::PYTHON;
+use crate::engine;
 use crate::failure::Failure;
 
 const SCRIPT: &str = include_str!("pip_wheels.py");
-const INTERPRETER: &str = if cfg!(windows) { "py" } else { "python3" };
 
 /// Declared dependencies, divided by where they come from.
 #[derive(Default, Deserialize)]
@@ -47,14 +47,20 @@ pub(super) fn resolve(
     };
     let directory = TempDir::new().map_err(|error| failed(&error))?;
     let request = json!({"requirements": requirements, "available": available, "python": PYTHON});
-    let mut python = Command::new(INTERPRETER);
+    let interpreter = match cfg!(windows) {
+        // Conda and the Microsoft Store install no launcher.
+        true if engine::on_path(&["py"]).is_empty() => "python",
+        true => "py",
+        false => "python3",
+    };
+    let mut python = Command::new(interpreter);
     // The working directory is on the module path, so it must not be the user's.
     python
         .args(["-c", SCRIPT, &request.to_string()])
         .current_dir(&directory);
     let output = python.output();
     let output =
-        output.map_err(|error| failed(&format_args!("cannot start {INTERPRETER}: {error}")))?;
+        output.map_err(|error| failed(&format_args!("cannot start {interpreter}: {error}")))?;
     if !output.status.success() {
         let errors = String::from_utf8_lossy(&output.stderr);
         return Err(failed(&errors.trim().lines().last().unwrap_or_default()));
