@@ -1,0 +1,231 @@
+//! `cluster up` and `cluster join`: the real programs and the browser that they find, in a home directory of their own.
+
+use std::fs;
+use std::io::{BufRead, BufReader};
+use std::os::unix::fs::{PermissionsExt, chown, symlink};
+use std::os::unix::process::CommandExt;
+use std::path::PathBuf;
+use std::process::{Command, Output, Stdio};
+use std::thread;
+use std::time::{Duration, Instant};
+
+use anyhow::{Context, Result, ensure};
+use tempfile::TempDir;
+use testkit::process::OwnedProcess;
+use testkit::{BrowserKind, artifacts};
+
+use crate::cluster::{KEY, setup};
+
+const LIMIT: Duration = Duration::from_secs(60);
+const NOBODY: u32 = 65_534;
+
+/// A user without settings.
+struct Home(TempDir);
+
+/// A running `cluster up`, and what it printed until it was ready.
+pub(crate) struct Up {
+    pub(crate) process: OwnedProcess,
+    pub(crate) printed: String,
+}
+
+impl Up {
+    pub(crate) fn start(mut command: Command) -> Result<Self> {
+        let (output, writer) = std::io::pipe()?;
+        command.stdout(writer.try_clone()?).stderr(writer);
+        let process = OwnedProcess::spawn(command.stdin(Stdio::null()))?;
+        drop(command);
+        let mut printed = String::new();
+        let mut output = BufReader::new(output);
+        while !printed.contains("Ready.") {
+            ensure!(output.read_line(&mut printed)? > 0, "it ended: {printed}");
+        }
+        Ok(Self { process, printed })
+    }
+
+    /// The word after `label`.
+    pub(crate) fn after(&self, label: &str) -> &str {
+        let (_, rest) = self.printed.split_once(label).expect(&self.printed);
+        rest.split_whitespace().next().unwrap()
+    }
+
+    pub(crate) fn host(&self) -> &str {
+        self.after("Dashboard:").split("/client").next().unwrap()
+    }
+}
+
+impl Home {
+    fn new() -> Result<Self> {
+        Ok(Self(tempfile::tempdir()?))
+    }
+
+    fn at(&self, path: &str) -> PathBuf {
+        self.0.path().join(path)
+    }
+
+    fn command(&self, words: &str) -> Command {
+        self.command_of(artifacts::program("cluster").unwrap(), words)
+    }
+
+    fn command_of(&self, program: PathBuf, words: &str) -> Command {
+        let mut command = Command::new(program);
+        command.args(words.split(' ')).current_dir(self.0.path());
+        command.env_clear().env("HOME", self.0.path());
+        for name in ["PATH", "CHROMIUM"] {
+            command.envs(std::env::var_os(name).map(|value| (name, value)));
+        }
+        command
+            .env("CLUSTER_LOCAL_ONLY", "1")
+            .env("PYTHON_PACKAGES_URL", "off");
+        command
+    }
+
+    /// The standard output of a command that must succeed.
+    fn run(&self, words: &str) -> String {
+        succeeded(self.command(words).output().unwrap())
+    }
+
+    /// The error output of a command that must fail.
+    fn fails(&self, words: &str) -> String {
+        let output = self.command(words).output().unwrap();
+        assert!(!output.status.success(), "{output:?}");
+        String::from_utf8(output.stderr).unwrap()
+    }
+
+    /// The command lines of the processes that run in this home directory.
+    fn processes(&self) -> Vec<String> {
+        let all = fs::read_dir("/proc").unwrap().flatten();
+        let is_here = |cwd: PathBuf| cwd.starts_with(self.0.path());
+        let here = all.filter(|it| fs::read_link(it.path().join("cwd")).is_ok_and(is_here));
+        here.filter_map(|it| fs::read_to_string(it.path().join("cmdline")).ok())
+            .collect()
+    }
+
+    fn assert_no_process_stays(&self) {
+        let deadline = Instant::now() + LIMIT;
+        while !self.processes().is_empty() && Instant::now() < deadline {
+            thread::sleep(Duration::from_millis(50));
+        }
+        assert_eq!(self.processes(), [""; 0]);
+    }
+}
+
+pub(crate) fn succeeded(output: Output) -> String {
+    assert!(output.status.success(), "{output:?}");
+    String::from_utf8(output.stdout).unwrap()
+}
+
+#[test]
+fn commands_find_the_cluster_and_its_jobs_outlive_it() -> Result<()> {
+    let home = Home::new()?;
+    // Settings of the user's own project, which are not meant for this server.
+    fs::write(home.at(".env"), "BASE_PATH=/shop\n")?;
+    let mut command = home.command("up");
+    command.envs([
+        ("DATABASE_URL", "mysql:shop"),
+        ("PORT", "many"),
+        ("LOG_FORMAT", "%s"),
+    ]);
+    let mut up = Up::start(command)?;
+    assert!(!up.printed.contains("press Start"), "{}", up.printed);
+    assert!(!up.host().contains("shop"), "{}", up.printed);
+    assert!(home.run("submit --a 2 --b 40").contains("42"));
+    let published = home.at(".local/share/cluster/local.json");
+    assert_eq!(published.metadata()?.permissions().mode() & 0o777, 0o600);
+    assert!(home.fails("up").contains("already running on port"));
+
+    assert!(up.process.stop(LIMIT)?.success());
+    home.assert_no_process_stays();
+    assert!(!published.exists());
+    assert!(home.fails("jobs").starts_with("Missing client token."));
+
+    let again = Up::start(home.command("up --no-worker"))?;
+    assert_eq!(again.after("Dashboard:"), up.after("Dashboard:"));
+    assert!(home.run("jobs").contains("done"));
+    Ok(())
+}
+
+#[test]
+fn the_next_browser_is_tried_and_a_kill_leaves_no_process() -> Result<()> {
+    let home = Home::new()?;
+    fs::create_dir(home.at("bin"))?;
+    symlink("/bin/false", home.at("bin/chromium"))?;
+    let browser = BrowserKind::Chromium.find().context("Chromium")?;
+    symlink(browser, home.at("bin/chromium-browser"))?;
+    let mut command = home.command("up");
+    let path = format!("{}:{}", home.at("bin").display(), std::env::var("PATH")?);
+    command.env("PATH", path).env_remove("CHROMIUM");
+    let mut up = Up::start(command)?;
+    assert!(home.run("submit --a 1 --b 2").contains('3'));
+    let is_browser = |line: &String| line.contains("--user-data-dir");
+    assert!(home.processes().iter().any(is_browser));
+
+    up.process.child_mut().kill()?;
+    home.assert_no_process_stays();
+    Ok(())
+}
+
+#[test]
+fn without_a_browser_it_shows_a_link_and_cluster_join_can_use_it() -> Result<()> {
+    let home = Home::new()?;
+    let mut command = home.command("up");
+    command.env("CHROMIUM", "/bin/false");
+    let up = Up::start(command)?;
+    let said = "No worker was started on this machine. Cannot use /bin/false";
+    assert!(up.printed.contains(said), "{}", up.printed);
+
+    let volunteer = Home::new()?;
+    let program = volunteer.at("cluster");
+    fs::copy(artifacts::program("cluster")?, &program)?;
+    let mut join = volunteer.command_of(program, &format!("join {}", up.after("machine, open")));
+    if devenv::is_root() {
+        chown(volunteer.at(""), Some(NOBODY), Some(NOBODY))?;
+        join.uid(NOBODY).gid(NOBODY);
+    }
+    let mut join = OwnedProcess::spawn(&mut join)?;
+    assert!(home.run("submit --a 2 --b 40").contains("42"));
+    assert!(join.stop(LIMIT)?.success());
+    volunteer.assert_no_process_stays();
+    Ok(())
+}
+
+#[test]
+fn a_login_and_a_key_for_another_server_come_first() -> Result<()> {
+    let (home, data) = (Home::new()?, tempfile::tempdir()?);
+    let other = setup(&data)?.start()?;
+    let job = other.api().add(1, 2)?;
+    home.run(&format!(
+        "login --host {} --client-token {KEY}",
+        other.base()
+    ));
+    let login = fs::read(home.at(".config/cluster/login.json"))?;
+
+    let up = Up::start(home.command("up --no-worker"))?;
+    let note = format!("commands and clients still use {}", other.base());
+    assert!(up.printed.contains(&note), "{}", up.printed);
+    assert!(home.run("jobs").contains(&job));
+    assert!(
+        !home
+            .run(&format!("jobs --host {}", up.host()))
+            .contains(&job)
+    );
+    assert_eq!(fs::read(home.at(".config/cluster/login.json"))?, login);
+
+    let second = Up::start(home.command("up --no-worker --data-dir second"))?;
+    assert!(second.printed.contains("use your other local cluster"));
+    Ok(())
+}
+
+#[test]
+fn a_server_that_cannot_start_says_why() -> Result<()> {
+    let home = Home::new()?;
+    let taken = std::net::TcpListener::bind("127.0.0.1:0")?;
+    let port = taken.local_addr()?.port();
+    let error = home.fails(&format!("up --port {port}"));
+    assert!(error.contains(&format!("Port {port} is in use")), "{error}");
+    let error = home.fails("up -- --reclaim-sec soon");
+    assert!(error.contains("RECLAIM_SEC"), "{error}");
+    fs::write(home.at("file"), "")?;
+    let error = home.fails("up --data-dir file/data");
+    assert!(error.contains("Choose another with --data-dir"), "{error}");
+    Ok(())
+}
