@@ -1,26 +1,79 @@
-//! `cargo xtask demo`: builds everything and runs `dev/demo`.
+//! `cargo xtask demo`: builds the programs, starts `cluster up`, and computes pi on it.
 
-use std::os::unix::process::CommandExt;
-use std::process::Command;
+use std::io::{BufRead, BufReader};
+use std::net::{Ipv4Addr, TcpListener};
+use std::path::PathBuf;
+use std::process::{Command, Stdio};
 
-use anyhow::{Context, Result};
+use anyhow::{Context, Result, ensure};
 use devenv::BrowserKind;
+use devenv::artifacts::executable;
 
 use crate::{build, tools};
 
-#[path = "../../demo/src/args.rs"]
-mod args;
+const USUAL_PORT: u16 = 8080;
+const PI: &str = "run examples/pi-sharded.js --units 2000000000 --units-per-shard 10000000 --reducer sum:hits,samples";
 
-pub(crate) use args::Args;
+/// Arguments of `cargo xtask demo`.
+#[derive(Debug, clap::Args)]
+pub(crate) struct Args {
+    /// Port to listen on (default: 8080, or any free port).
+    #[arg(long)]
+    port: Option<u16>,
+    /// Directory for keys and jobs (default: target/demo-data).
+    #[arg(long)]
+    data_dir: Option<PathBuf>,
+    /// Exit after computing pi instead of staying up.
+    #[arg(long)]
+    once: bool,
+}
 
-/// Builds everything and runs the demo, forwarding the arguments verbatim.
-pub(crate) fn run() -> Result<()> {
-    tools::ensure_wasm_target()?;
+/// The cluster stops when its input closes, so it also ends if this function fails or the process is killed.
+pub(crate) fn run(args: &Args) -> Result<()> {
     tools::ensure_browser(BrowserKind::Chromium)?;
     build::run()?;
-    let demo = ["build", "--locked", "--package=demo"];
-    tools::step("demo", || tools::run(&mut tools::cargo(demo)?))?;
-    let mut demo = Command::new(tools::target_dir()?.join("debug/demo"));
-    // It takes our place, so that signals reach it and whoever waits for us waits for it.
-    Err(demo.args(std::env::args_os().skip(2)).exec()).context("cannot start the demo")
+    let target = tools::target_dir()?;
+    let cluster = executable(&target.join("release"), "cluster");
+    let data_dir = args.data_dir.clone().unwrap_or(target.join("demo-data"));
+    let is_free = |port: &u16| TcpListener::bind((Ipv4Addr::LOCALHOST, *port)).is_ok();
+    let port = args.port.or(Some(USUAL_PORT).filter(is_free));
+
+    let mut up = Command::new(&cluster);
+    up.args(["up", "--stop-with-stdin", "--data-dir"])
+        .arg(data_dir)
+        .args(port.map(|port| format!("--port={port}")));
+    let mut up = up.stdin(Stdio::piped()).stdout(Stdio::piped()).spawn()?;
+    let input = up.stdin.take();
+    let (host, key) = show_start(BufReader::new(up.stdout.take().context("it is piped")?))?;
+
+    let mut pi = Command::new(&cluster);
+    pi.args(PI.split(' ')).current_dir(tools::root());
+    tools::run(pi.env("CLUSTER_HOST", host).env("CLIENT_API_KEY", key))?;
+    if args.once {
+        drop(input);
+    } else {
+        println!(
+            "The cluster keeps running until Ctrl-C. The command is {}.",
+            cluster.display()
+        );
+    }
+    let status = up.wait()?;
+    ensure!(status.success(), "`cluster up` failed ({status})");
+    Ok(())
+}
+
+/// Shows the output of `cluster up` until it is ready. Returns the address and the key of the dashboard's link.
+fn show_start(output: impl BufRead) -> Result<(String, String)> {
+    let mut account = None;
+    for line in output.lines() {
+        let line = line?;
+        if line.starts_with("Ready.") {
+            return account.context("`cluster up` printed no dashboard link");
+        }
+        println!("{line}");
+        let link = line.strip_prefix("Dashboard: ");
+        let parts = link.and_then(|link| link.split_once("/client#key="));
+        account = account.or(parts.map(|(host, key)| (host.to_owned(), key.to_owned())));
+    }
+    anyhow::bail!("`cluster up` did not start")
 }
