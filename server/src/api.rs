@@ -22,6 +22,7 @@ mod nodes;
 pub(crate) mod openapi;
 pub(crate) mod packages;
 pub(crate) mod prometheus;
+mod redirect;
 pub(crate) mod response_budget;
 pub(crate) mod result_files;
 mod route;

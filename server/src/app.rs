@@ -33,8 +33,10 @@ use crate::gateway::Gateway;
 use crate::http::pages::Pages;
 use crate::limits::{Limits, Streams};
 use crate::net::hsts::Hsts;
+use crate::net::https_site::HttpsSite;
 use crate::net::proxy;
 use crate::net::proxy::{Authority, Caller, ProxyTrust};
+use crate::net::reach;
 use crate::packages::Packages;
 use crate::telemetry::metrics::Metrics;
 
@@ -79,6 +81,8 @@ pub(crate) struct AppParts {
     pub checkpoint_memory: Arc<Semaphore>,
     /// The listening address.
     pub listener: SocketAddr,
+    /// Set if the listener speaks HTTPS.
+    pub https: Option<HttpsSite>,
     pub invites: Arc<Invites>,
     /// Bans, drains and revocations.
     pub admin_actions: Arc<AdminActions>,
@@ -143,6 +147,31 @@ impl AppParts {
         let scheme = proxy::scheme(headers, caller);
         let authority = Authority::of(headers, caller);
         format!("{scheme}://{}{}", authority.as_str(), self.base_path)
+    }
+
+    /// As [`Self::url_for`], but with the domain in place of a host that the certificate does not cover.
+    pub(crate) fn invite_base(&self, headers: &HeaderMap, caller: Caller) -> String {
+        let asked = Authority::of(headers, caller);
+        let is_covered = |site: &HttpsSite| site.serves(reach::host_of(&asked));
+        let other = self
+            .domain_url()
+            .filter(|_| !self.https.iter().all(is_covered));
+        other.unwrap_or_else(|| self.url_for(headers, caller))
+    }
+
+    /// The base URL at one of the listener's addresses.
+    pub(crate) fn url_at(&self, address: SocketAddr) -> String {
+        let scheme = if self.https.is_some() {
+            "https"
+        } else {
+            "http"
+        };
+        format!("{scheme}://{address}{}", self.base_path)
+    }
+
+    /// The base URL with the first of `TLS_DOMAIN`, if that is set.
+    pub(crate) fn domain_url(&self) -> Option<String> {
+        Some(self.https.as_ref()?.origin()? + &self.base_path)
     }
 }
 

@@ -101,12 +101,12 @@ pub(crate) fn read_frame(
 
 fn check_origin(gateway: &Gateway, caller: Caller, headers: &HeaderMap) -> Result<(), ApiError> {
     let allowed = &gateway.settings.allowed_origins;
-    let is_allowed = allows_origin(allowed, headers, &Authority::of(headers, caller));
+    let is_allowed = allows_origin(allowed, headers, caller);
     is_allowed.then_some(()).ok_or(ApiError::ForeignOrigin)
 }
 
 /// Whether a page of this origin may open a socket here. A native client sends none.
-fn allows_origin(allowed: &[String], headers: &HeaderMap, own: &Authority) -> bool {
+fn allows_origin(allowed: &[String], headers: &HeaderMap, caller: Caller) -> bool {
     let mut lines = headers.get_all(header::ORIGIN).iter();
     let Some(origin) = lines.next() else {
         return true;
@@ -115,6 +115,9 @@ fn allows_origin(allowed: &[String], headers: &HeaderMap, own: &Authority) -> bo
         return false;
     };
     let origin = origin.to_ascii_lowercase();
+    let own = Authority::of(headers, caller);
+    // A server that speaks TLS itself has no pages over plain HTTP.
     let parts = origin.split_once("://");
+    let parts = parts.filter(|(scheme, _)| !caller.is_tls || *scheme == "https");
     parts.is_some_and(|(scheme, authority)| own.is(scheme, authority)) || allowed.contains(&origin)
 }

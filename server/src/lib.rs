@@ -20,6 +20,7 @@ pub mod secrets;
 mod server;
 mod settings;
 mod telemetry;
+mod tls;
 
 #[cfg(unix)]
 pub use http::listener::raise_file_limit;

@@ -1,6 +1,6 @@
 //! The `cluster-server` binary: parses settings, runs a command and returns an exit code.
 
-use std::io::{IsTerminal, Write};
+use std::io::{ErrorKind, IsTerminal, Write};
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 use std::time::Duration;
@@ -159,8 +159,13 @@ async fn start(config: &Config, secrets: &Secrets) -> anyhow::Result<Server> {
 
 async fn listen(config: &Config) -> anyhow::Result<TcpListener> {
     let (host, port) = (config.edge.host.as_str(), config.edge.port);
-    TcpListener::bind((host, port)).await.with_context(|| {
-        format!("cannot listen on {host}:{port}; set PORT to a free port and HOST to an address of this machine")
+    TcpListener::bind((host, port)).await.map_err(|error| {
+        let is_privileged = error.kind() == ErrorKind::PermissionDenied && port < 1024;
+        let advice = match is_privileged && cfg!(target_os = "linux") {
+            true => "ports below 1024 need a capability: run `sudo setcap cap_net_bind_service=+ep` on this program, set AmbientCapabilities=CAP_NET_BIND_SERVICE in its systemd unit, or set PORT to a higher port",
+            false => "set PORT to a free port and HOST to an address of this machine",
+        };
+        anyhow::Error::new(error).context(format!("cannot listen on {host}:{port}; {advice}"))
     })
 }
 

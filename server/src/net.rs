@@ -2,5 +2,6 @@
 
 pub(crate) mod address;
 pub(crate) mod hsts;
+pub(crate) mod https_site;
 pub(crate) mod proxy;
 pub(crate) mod reach;

@@ -52,12 +52,14 @@ use crate::gateway::{Gateway, GatewayParts, GatewaySettings, Presence};
 use crate::http::listener;
 use crate::http::pages::Pages;
 use crate::limits::Limits;
+use crate::net::https_site::HttpsSite;
 use crate::net::reach;
 use crate::packages::{LockError, Packages};
 use crate::secrets::settings::SecretSettings;
 use crate::secrets::signing_key::{SigningKey, SigningKeyError};
 use crate::settings::Secret;
 use crate::telemetry::metrics::Metrics;
+use crate::tls::{self, CertificateSource};
 use tokio::sync::Semaphore;
 
 /// Time for closing worker connections at shutdown, in addition to the grace period for requests.
@@ -100,6 +102,9 @@ pub enum StartError {
         "{0} differs from that of the other nodes that share the database. Give all nodes the same value, or a database each; to rotate a secret, follow docs/SCALING.md"
     )]
     Disagrees(String),
+    /// The certificate files, or the directory for ACME, are unusable.
+    #[error("{0:#}")]
+    Tls(anyhow::Error),
     /// The listener has no address.
     #[error("cannot listen: {0}")]
     Listener(#[from] std::io::Error),
@@ -153,8 +158,10 @@ pub enum Ended {
 #[derive(Debug)]
 pub struct Server {
     app: App,
-    listener: TcpListener,
+    /// The main one, and perhaps one for redirects to HTTPS.
+    listeners: Vec<TcpListener>,
     address: SocketAddr,
+    certificate: Option<CertificateSource>,
     rules: listener::Rules,
     dispatch_task: JoinHandle<()>,
     reputation: ReputationKeeper,
@@ -177,6 +184,8 @@ impl Server {
         let (previous, announcement) = previous.unzip();
         let previous = previous.map(|key| key.public().clone());
         let packages = Packages::new(&config.packages, &config.store.data_dir)?;
+        let tls = tls::open(&config.tls, &config.store.data_dir);
+        let (acceptor, certificate) = tls.map_err(StartError::Tls)?.unzip();
         let presence = Presence::default();
         let (store, clock) = open_store(&config.store, presence.is_here()).await?;
         let mut starting = JoinSet::new();
@@ -199,6 +208,15 @@ impl Server {
             storage.bring_items(&job.stored.spec).await;
         }
         let address = listener.local_addr()?;
+        let mut listeners = vec![listener];
+        if let Some(port) = config.tls.redirect_port(address.port()) {
+            match TcpListener::bind((address.ip(), port)).await {
+                Ok(listener) => listeners.push(listener),
+                Err(error) => tracing::warn!(
+                    "cannot listen on port {port} to redirect HTTP to HTTPS: {error}. HTTPS works without it; set TLS_REDIRECT_PORT to another port or to off"
+                ),
+            }
+        }
         tracing::info!(
             jobs = unfinished.len(),
             body.max_bytes = config.max_body_bytes(),
@@ -276,6 +294,7 @@ impl Server {
             config.edge.trust_proxy.clone(),
             config.edge.base_path.clone(),
             config.edge.hsts.clone(),
+            acceptor,
         );
         let metrics_token = config.monitor.token.as_ref();
         let metrics_token = metrics_token.map(|token| ClientKey::new(token.reveal()));
@@ -308,6 +327,10 @@ impl Server {
             under_way: Default::default(),
             invites,
             listener: address,
+            https: config.tls.is_on().then(|| HttpsSite {
+                domains: config.tls.domains,
+                port: address.port(),
+            }),
             admin_actions,
             tokens,
             store,
@@ -331,8 +354,9 @@ impl Server {
         });
         Ok(Self {
             app,
-            listener,
+            listeners,
             address,
+            certificate,
             rules,
             dispatch_task,
             reputation,
@@ -342,19 +366,26 @@ impl Server {
 
     /// Where it listens, with the base path and without a trailing slash.
     pub fn url(&self) -> String {
-        format!("http://{}{}", self.address, self.app.base_path)
+        self.app.url_at(self.address)
     }
 
     /// As [`Self::url`], for a browser on this machine.
     pub fn local_url(&self) -> String {
-        let address = reach::local(self.address);
-        format!("http://{address}{}", self.app.base_path)
+        let by_address = || {
+            format!(
+                "http://{}{}",
+                reach::local(self.address),
+                self.app.base_path
+            )
+        };
+        self.app.domain_url().unwrap_or_else(by_address)
     }
 
-    /// As [`Self::url`], for other devices of the network; `None` where that is not known.
+    /// As [`Self::url`], for other devices of the network; `None` if that is unknown, or a domain serves all.
     pub fn network_url(&self) -> Option<String> {
         let address = reach::in_network(self.address).into_iter().next()?;
-        Some(format!("http://{address}{}", self.app.base_path))
+        let has_no_domain = self.app.domain_url().is_none();
+        has_no_domain.then(|| self.app.url_at(address))
     }
 
     /// The shortest link of a new invite for nearby devices, unless one was ever issued, which the new one would
@@ -383,9 +414,11 @@ impl Server {
     /// # Errors
     /// The listener fails, or a part of the server ended by itself.
     pub async fn run(self, stop: CancellationToken) -> anyhow::Result<Ended> {
+        let url = self.url();
         let Self {
             app,
-            listener,
+            listeners,
+            certificate,
             rules,
             mut dispatch_task,
             reputation,
@@ -402,7 +435,10 @@ impl Server {
         long_shards::refresh(&app).await;
         let long_shards = tokio::spawn(long_shards::run(app.clone()));
         let room = tokio::spawn(result_quota::watch(app.clone()));
-        let url = format!("http://{}{}", listener.local_addr()?, app.base_path);
+        let mut renewal = JoinSet::new();
+        if let Some(certificate) = certificate {
+            renewal.spawn(certificate.maintain());
+        }
         let leave = CancellationToken::new();
         let others = match store.may_be_shared() {
             true => Some(tokio::spawn(node_sync::follow(
@@ -417,7 +453,7 @@ impl Server {
         let watchdog = tokio::spawn(systemd::ping_watchdog(app.dispatch.clone()));
         let serving = stop.child_token();
         let mut served = tokio::spawn(listener::serve(
-            listener,
+            listeners,
             router(app.clone()),
             rules,
             serving.clone(),
@@ -448,6 +484,7 @@ impl Server {
         }
         // What waits to be written is its own until the end.
         let known = tokio::spawn(node_sync::send_heartbeats(Arc::clone(&store)));
+        renewal.abort_all();
         jumps.abort();
         visits.abort();
         abandoned.abort();

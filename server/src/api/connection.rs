@@ -34,7 +34,7 @@ pub(crate) async fn show(
             ProxyTrust::Networks(_) => ProxiesTrusted::Networks,
         },
         is_peer_trusted: caller.is_proxied,
-        url: app.url_for(&headers, caller),
+        url: app.invite_base(&headers, caller),
         forwarded: forwarding_headers(&headers),
     })
 }

@@ -59,13 +59,16 @@ pub(crate) async fn create(
         return Ok(StatusCode::NO_CONTENT.into_response());
     };
     let known_as = Authority::of(&headers, caller);
+    let has_domain = app.domain_url().is_some();
     let elsewhere = reach::beyond_this_computer(app.listener, &known_as, caller).into_iter();
     let mut elsewhere = elsewhere
+        .filter(|_| !has_domain)
         .take(MAX_NETWORKS)
-        .map(|address| network_links(&format!("http://{address}{}", app.base_path), &issued));
+        .map(|address| network_links(&app.url_at(address), &issued));
     let network = elsewhere.next();
     let other_networks: Vec<NetworkLinks> = elsewhere.collect();
-    let mut created = answer(&app.url_for(&headers, caller), issued, ttl_sec);
+    let base = app.invite_base(&headers, caller);
+    let mut created = answer(&base, issued, ttl_sec);
     (created.network, created.other_networks) = (network, other_networks);
     created.max_uses = wish.max_uses;
     Ok((StatusCode::CREATED, Json(created)).into_response())

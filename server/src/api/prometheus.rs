@@ -8,7 +8,7 @@ use axum::response::{IntoResponse, Response};
 use crate::api::extract::bearer;
 use crate::app::App;
 use crate::http::problem::ApiError;
-use crate::net::proxy::{Authority, Caller, is_forwarded};
+use crate::net::proxy::Caller;
 use crate::net::reach;
 use crate::telemetry::metrics;
 use crate::telemetry::metrics::Measured;
@@ -25,9 +25,7 @@ pub(crate) async fn read(State(app): State<App>, _: Monitor) -> Result<Response,
     Ok(([(header::CONTENT_TYPE, metrics::MEDIA_TYPE)], text).into_response())
 }
 
-/// An authorised scraper: the bearer of the token or, if none is set, this machine. A forwarded request is not local,
-/// whether or not the proxy is trusted. Neither is one for another host name, which may come from a silent proxy or
-/// from DNS rebinding.
+/// An authorised scraper: the bearer of the token or, if none is set, this machine.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Monitor(());
 
@@ -37,11 +35,7 @@ impl FromRequestParts<App> for Monitor {
     async fn from_request_parts(parts: &mut Parts, app: &App) -> Result<Self, ApiError> {
         let caller = Caller::noted(&parts.extensions);
         let Some(token) = &app.metrics_token else {
-            let is_here = caller.address.is_loopback()
-                && !caller.is_proxied
-                && !is_forwarded(&parts.headers)
-                && reach::is_this_computer(&Authority::of(&parts.headers, caller));
-            return is_here
+            return reach::is_local_request(&parts.headers, caller)
                 .then_some(Self(()))
                 .ok_or(ApiError::UnauthorizedMonitor);
         };

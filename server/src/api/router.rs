@@ -78,12 +78,16 @@ pub(crate) fn router(app: App) -> Router {
             .route("/healthz", get(health::health))
             .route("/readyz", get(health::ready))
     };
-    routes
+    routes = routes
         .fallback(api::not_found)
         .method_not_allowed_fallback(api::method_not_allowed)
         .layer(DefaultBodyLimit::disable())
         .layer(from_fn_with_state(app.clone(), throttle::throttle))
-        .layer(CatchPanicLayer::custom(api::panicked))
+        .layer(CatchPanicLayer::custom(api::panicked));
+    if let Some(site) = app.https.clone() {
+        routes = routes.layer(from_fn_with_state(site, super::redirect::to_https));
+    }
+    routes
         .layer(from_fn(middleware::require_host))
         .layer(from_fn(problem::choose_media_type))
         .layer(from_fn_with_state(app.clone(), super::secure::secure))

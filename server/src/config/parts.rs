@@ -15,6 +15,7 @@ use crate::packages::settings::PackageSettings;
 use crate::secrets::settings::SecretSettings;
 use crate::settings::{Given, Group, Reader, Setting, SettingErrors};
 use crate::telemetry::logging::settings::LogSettings;
+use crate::tls::settings::{HTTPS_PORT, TlsSettings};
 
 /// Makes [`Config`] and the table of all settings of one list.
 macro_rules! parts {
@@ -38,6 +39,7 @@ macro_rules! parts {
 
 parts! {
     edge: ListenerSettings,
+    tls: TlsSettings,
     pages: PageSettings,
     store: StoreSettings,
     storage: StorageSettings,
@@ -61,6 +63,8 @@ impl Config {
     pub fn new(given: &Given) -> Result<Self, SettingErrors> {
         let mut reader = Reader::new(given);
         let mut config = Self::read(&mut reader);
+        config.tls.check(&mut reader);
+        config.edge.port = https_port(&config.tls, given).unwrap_or(config.edge.port);
         config.jobs.check(&mut reader);
         config.secrets.check(&mut reader);
         reader.finish(config)
@@ -94,8 +98,14 @@ pub fn data_dir(given: &Given) -> PathBuf {
 /// If the port is invalid.
 pub fn listener(given: &Given) -> Result<(String, u16), SettingErrors> {
     let mut reader = Reader::new(given);
-    let listener = (reader.read(&HOST), reader.read(&PORT));
-    reader.finish(listener)
+    let (host, port) = (reader.read(&HOST), reader.read(&PORT));
+    let port = https_port(&TlsSettings::read(&mut reader), given).unwrap_or(port);
+    reader.finish((host, port))
+}
+
+/// The port that replaces the default of `PORT`, if HTTPS is on.
+fn https_port(tls: &TlsSettings, given: &Given) -> Option<u16> {
+    (tls.is_on() && !given.has(&PORT.setting)).then_some(HTTPS_PORT)
 }
 
 /// The PostgreSQL URL (`DATABASE_URL`), if set.

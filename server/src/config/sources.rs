@@ -11,6 +11,7 @@ use super::parts::{GROUPS, settings};
 use crate::config::store::{DATA_DIR, DATABASE_URL};
 use crate::http::listener::settings::{HOST, PORT, is_compilers_target};
 use crate::settings::{Given, Group, Mistyped, Setting, SettingError, SettingErrors};
+use crate::tls::settings::{TLS_CERT_FILE, TLS_DOMAIN};
 
 /// The command given on the command line.
 #[derive(Debug)]
@@ -91,6 +92,14 @@ const DRAIN: &str = "drain";
 const MIGRATE: &str = "migrate";
 const BACK: &str = "back";
 
+/// The settings that determine where a server listens.
+const OF_HEALTH: [&Setting; 4] = [
+    &HOST.setting,
+    &PORT.setting,
+    &TLS_DOMAIN.setting,
+    &TLS_CERT_FILE.setting,
+];
+
 /// Parses the command line and, for serving, the other sources. `environment` looks a variable up; `default_env_file`
 /// is read if it exists.
 ///
@@ -110,10 +119,7 @@ pub fn parse_args(
     match matches.subcommand() {
         Some((GEN_SECRETS, _)) => Ok(Command::GenSecrets),
         Some((ENV_EXAMPLE, _)) => Ok(Command::EnvExample),
-        Some((HEALTH, matches)) => Ok(Command::Health(given(
-            matches,
-            &[&HOST.setting, &PORT.setting],
-        )?)),
+        Some((HEALTH, matches)) => Ok(Command::Health(given(matches, &OF_HEALTH)?)),
         Some((manpages::NAME, matches)) => Ok(Command::Manual {
             directory: matches
                 .get_one::<String>(manpages::FOLDER)
@@ -273,11 +279,8 @@ pub fn command() -> clap::Command {
         .subcommand(
             clap::Command::new(HEALTH)
                 .about("Checks that a server responds on this machine; for container health checks")
-                .args([
-                    env_file(),
-                    argument(&HOST.setting),
-                    argument(&PORT.setting),
-                ]),
+                .arg(env_file())
+                .args(OF_HEALTH.map(argument)),
         )
         .subcommand(manpages::command())
         .subcommand(deploy::Args::augment_args(clap::Command::new(DEPLOY)))
@@ -349,8 +352,11 @@ fn arguments(group: &Group) -> impl Iterator<Item = Arg> {
 }
 
 fn argument(setting: &Setting) -> Arg {
+    // The variable has a prefix because many environments set DOMAIN for other programs.
+    let alias = (setting.name == TLS_DOMAIN.setting.name).then_some("domain");
     Arg::new(setting.argument())
         .long(setting.argument())
+        .visible_aliases(alias)
         .value_name("VALUE")
         .help(describe(setting))
 }

@@ -141,6 +141,55 @@ fn secrets_are_mandatory_in_production_and_never_shown() {
 }
 
 #[test]
+fn https_moves_the_default_port_and_only_its_own_variables_turn_it_on() {
+    let no_file = Path::new(NO_FILE);
+    let ports = |config: Config| (config.edge.port, config.tls.redirect_port(config.edge.port));
+    let of_others = [("DOMAIN", "a.test"), ("ACME_EMAIL", "internal")];
+    assert_eq!(ports(serve(&[], &of_others, no_file)), (8080, None));
+    assert_eq!(ports(serve(&["--port", "443"], &[], no_file)), (443, None));
+    let flag = ["--domain", "a.test"];
+    assert_eq!(ports(serve(&flag, &[], no_file)), (443, Some(80)));
+    let port = [("PORT", "8080")];
+    assert_eq!(ports(serve(&flag, &port, no_file)), (8080, None));
+    for setting in [("TLS_DOMAIN", "a.test"), ("TLS_CERT_FILE", "a.pem")] {
+        assert_eq!(listener(&given(&[setting])).unwrap().1, 443);
+    }
+}
+
+#[test]
+fn wrong_https_settings_are_named() {
+    let wrong_domains = [
+        "https://a.test",
+        "a.test:443",
+        "a.test/grid",
+        "192.0.2.1",
+        "::1",
+        "*.a.test",
+        "b\u{fc}cher.test",
+        ",",
+    ];
+    for domain in wrong_domains {
+        let errors = errors(&[("TLS_DOMAIN", domain)]);
+        assert!(errors[0].ends_with("no URL, port, IP address or wildcard"));
+    }
+    for (setting, expected) in [
+        (("ACME_EMAIL", "nobody"), "one e-mail address"),
+        (("ACME_DIRECTORY_URL", "http://a.test"), "an https URL"),
+        (("TLS_KEY_FILE", "a.pem"), "together with TLS_KEY_FILE"),
+        (("TLS_CERT_FILE", "a.pem"), "together with TLS_CERT_FILE"),
+    ] {
+        let errors = errors(&[("TLS_DOMAIN", "a.test"), setting]);
+        assert!(errors[0].ends_with(expected), "{errors:?}");
+    }
+    let both = errors(&[
+        ("TLS_CERT_FILE", "a.pem"),
+        ("TLS_KEY_FILE", "b.pem"),
+        ("ACME_EMAIL", "me@a.test"),
+    ]);
+    assert!(both[0].ends_with("either certificate files or ACME"));
+}
+
+#[test]
 fn half_a_key_pair_is_refused() {
     let errors = errors(&[("JOB_SIGNING_PUBLIC_KEY_B64", "MIIB")]);
     assert_eq!(

@@ -1,8 +1,8 @@
 //! The accept loop, with connection limits and timeouts.
 //!
-//! This module handles TCP and HTTP connections. Routes are in `api::router`, upgraded connections in `gateway`, and
-//! rate limits in `limits`. A rejected connection is closed without a response. At the file descriptor limit, accepting
-//! pauses until a connection closes; open connections continue.
+//! This module handles TCP, TLS and HTTP connections. Routes are in `api::router`, upgraded connections in `gateway`,
+//! and rate limits in `limits`. A rejected connection is closed without a response. At the file descriptor limit,
+//! accepting pauses until a connection closes; open connections continue.
 
 mod file_limit;
 mod hyper_errors;
@@ -20,12 +20,14 @@ use axum::body::Body;
 use axum::extract::Request;
 use axum::http::{Request as HttpRequest, StatusCode};
 use axum::response::Response;
+use futures_util::future::select_all;
 use hyper::body::Incoming;
 use hyper::server::conn::http1;
 use hyper::service::service_fn;
 use hyper_util::rt::{TokioIo, TokioTimer};
 use quota::{KeyedSemaphore, Permit};
 use socket2::{SockRef, TcpKeepalive};
+use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tokio_util::sync::CancellationToken;
@@ -45,6 +47,7 @@ use crate::net::address::AddressBlock;
 use crate::net::hsts::Hsts;
 use crate::net::proxy;
 use crate::net::proxy::{Caller, ProxyTrust};
+use crate::tls::{self, Acceptor};
 use timed_io::TimedIo;
 
 #[cfg(unix)]
@@ -59,7 +62,7 @@ pub(crate) struct Rules {
     pub max_connections: usize,
     /// Connections of one address.
     pub max_per_address: usize,
-    /// Time for the head of a request.
+    /// Time for a TLS handshake, and for the head of a request.
     pub head_timeout: Duration,
     /// The trusted proxies, whose connections carry many clients.
     pub trust: ProxyTrust,
@@ -67,11 +70,18 @@ pub(crate) struct Rules {
     pub base_path: String,
     /// `Strict-Transport-Security`.
     pub hsts: Hsts,
+    /// If set, connections may start with a TLS handshake.
+    pub tls: Option<Acceptor>,
 }
 
 impl Rules {
     /// The server's rules: as many connections as the file descriptor limit allows, less a reserve.
-    pub(crate) fn new(trust: ProxyTrust, base_path: String, hsts: Hsts) -> Self {
+    pub(crate) fn new(
+        trust: ProxyTrust,
+        base_path: String,
+        hsts: Hsts,
+        tls: Option<Acceptor>,
+    ) -> Self {
         Self {
             max_connections: file_limit::connections(),
             max_per_address: MAX_PER_ADDRESS,
@@ -79,19 +89,22 @@ impl Rules {
             trust,
             base_path,
             hsts,
+            tls,
         }
     }
 }
 
 /// Serves connections until `stop`, then lets requests in progress finish. Dropping this future aborts the rest.
 pub(crate) async fn serve(
-    listener: TcpListener,
+    listeners: Vec<TcpListener>,
     router: Router,
     rules: Rules,
     stop: CancellationToken,
 ) {
-    if let Err(error) = SockRef::from(&listener).listen(BACKLOG) {
-        tracing::debug!(%error, "cannot raise the listen backlog");
+    for listener in &listeners {
+        if let Err(error) = SockRef::from(listener).listen(BACKLOG) {
+            tracing::debug!(%error, "cannot raise the listen backlog");
+        }
     }
     let cut = CancellationToken::new();
     let _cut_when_dropped = cut.clone().drop_guard();
@@ -103,7 +116,7 @@ pub(crate) async fn serve(
         loop {
             let permit = Arc::clone(&room).acquire_owned().await;
             let permit = permit.expect("the semaphore is never closed");
-            let (socket, peer) = accept(&listener).await;
+            let (socket, peer) = accept(&listeners).await;
             match edge.admit(peer.ip(), &per_address) {
                 Some(place) => {
                     tasks.spawn(Arc::clone(&edge).attend(socket, peer, place, permit));
@@ -116,16 +129,17 @@ pub(crate) async fn serve(
         () = stop.cancelled() => {}
         never = accepting => never,
     }
-    drop(listener);
+    drop(listeners);
     tasks.close();
     tasks.wait().await;
 }
 
 /// The next connection, whatever the system says meanwhile.
-async fn accept(listener: &TcpListener) -> (TcpStream, SocketAddr) {
+async fn accept(listeners: &[TcpListener]) -> (TcpStream, SocketAddr) {
     let mut is_told = false;
     loop {
-        match listener.accept().await {
+        let any = select_all(listeners.iter().map(|it| Box::pin(it.accept())));
+        match any.await.0 {
             Ok(accepted) => return accepted,
             Err(error) if is_of_one_connection(&error) => {}
             Err(error) => {
@@ -146,6 +160,10 @@ fn is_of_one_connection(error: &Error) -> bool {
         ErrorKind::ConnectionAborted | ErrorKind::ConnectionReset | ErrorKind::ConnectionRefused
     )
 }
+
+/// A connection, with or without TLS.
+trait Socket: AsyncRead + AsyncWrite + Unpin + Send + 'static {}
+impl<S: AsyncRead + AsyncWrite + Unpin + Send + 'static> Socket for S {}
 
 /// State shared by all connections.
 struct Listener {
@@ -200,22 +218,49 @@ impl Listener {
             () = self.stop.cancelled() => false,
         };
         // One that stays silent takes no memory for buffers.
-        if has_spoken {
-            Box::pin(self.serve(socket, peer, permit)).await;
+        if !has_spoken {
+            return;
         }
-    }
-
-    async fn serve(&self, socket: TcpStream, peer: SocketAddr, permit: OwnedSemaphorePermit) {
-        let (turns, intake) = (PendingRequests::default(), ReadBudget::default());
-        let answer = |request: HttpRequest<Incoming>| {
-            let turn = turns.begin();
-            let request = self.noted(request.map(Body::new), peer.ip(), intake.clone());
-            let response = self.router.clone().oneshot(request);
-            async move { response.await.map(|response| in_turn(response, turn)) }
-        };
+        // Limits apply below TLS, where no buffer hides a stalled peer.
+        let intake = ReadBudget::default();
         let (reader, writer) = socket.into_split();
         let socket = tokio::io::join(intake.clone().reader(reader), writer);
         let socket = TimedIo::new(socket, permit);
+        match self
+            .rules
+            .tls
+            .as_ref()
+            .filter(|_| tls::is_handshake(first[0]))
+        {
+            Some(tls) => Box::pin(self.serve_tls(tls, socket, peer, intake)).await,
+            None => Box::pin(self.serve(socket, peer, intake, false)).await,
+        }
+    }
+
+    async fn serve_tls(
+        &self,
+        tls: &Acceptor,
+        socket: impl Socket,
+        peer: SocketAddr,
+        intake: ReadBudget,
+    ) {
+        let handshake = tokio::time::timeout(self.rules.head_timeout, tls.accept(socket));
+        match self.stop.run_until_cancelled(handshake).await {
+            Some(Ok(Ok(Some(socket)))) => self.serve(socket, peer, intake, true).await,
+            Some(Ok(Err(error))) => tracing::debug!(%peer, %error, "TLS handshake failed"),
+            Some(Err(_)) => tracing::debug!(%peer, "TLS handshake timed out"),
+            Some(Ok(Ok(None))) | None => {}
+        }
+    }
+
+    async fn serve(&self, socket: impl Socket, peer: SocketAddr, intake: ReadBudget, is_tls: bool) {
+        let turns = PendingRequests::default();
+        let answer = |request: HttpRequest<Incoming>| {
+            let turn = turns.begin();
+            let request = self.noted(request.map(Body::new), peer.ip(), intake.clone(), is_tls);
+            let response = self.router.clone().oneshot(request);
+            async move { response.await.map(|response| in_turn(response, turn)) }
+        };
         let socket = ErrorRewriter::new(socket, turns.clone(), Arc::clone(&self.rephrase));
         let connection = http1::Builder::new()
             .timer(TokioTimer::new())
@@ -242,8 +287,17 @@ impl Listener {
 
     /// The request with who sent it, with the intake of its connection and with the path that routes
     /// know.
-    fn noted(&self, mut request: Request, peer: IpAddr, intake: ReadBudget) -> Request {
-        let caller = Caller::of(peer, request.headers(), &self.rules.trust);
+    fn noted(
+        &self,
+        mut request: Request,
+        peer: IpAddr,
+        intake: ReadBudget,
+        is_tls: bool,
+    ) -> Request {
+        let caller = Caller {
+            is_tls,
+            ..Caller::of(peer, request.headers(), &self.rules.trust)
+        };
         request.extensions_mut().insert(caller);
         request.extensions_mut().insert(intake);
         let request = middleware::normalise(request, &self.rules.base_path);
@@ -278,7 +332,7 @@ mod tests {
         let trust = ProxyTrust::parse("10.0.0.0/8").expect("a network");
         let edge = Listener::new(
             Router::new(),
-            Rules::new(trust, String::new(), Hsts::Auto),
+            Rules::new(trust, String::new(), Hsts::Auto, None),
             CancellationToken::new(),
             CancellationToken::new(),
         );

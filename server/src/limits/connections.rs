@@ -11,7 +11,7 @@ pub(crate) const MAX_PER_ADDRESS: usize = 512;
 /// a flood brings while accepting is paused. The system may cap it.
 pub(crate) const BACKLOG: i32 = 4_096;
 
-/// Timeout for a request head, including the next one on a keep-alive connection.
+/// Timeout for a TLS handshake and for a request head, including the next one on a keep-alive connection.
 pub(crate) const HEAD_TIMEOUT: Duration = Duration::from_secs(10);
 /// Maximum size of an incomplete request head; beyond it the response is 431.
 pub(crate) const MAX_HEAD_BYTES: usize = 64 * 1024;

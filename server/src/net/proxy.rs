@@ -102,6 +102,8 @@ pub(crate) struct Caller {
     pub peer: IpAddr,
     /// The request comes from a proxy whose headers are believed.
     pub is_proxied: bool,
+    /// The connection to this server uses TLS.
+    pub is_tls: bool,
 }
 
 /// Headers that mark a request as forwarded.
@@ -130,13 +132,14 @@ pub(crate) fn forwarding_headers(headers: &HeaderMap) -> BTreeMap<String, String
 }
 
 impl Caller {
-    /// Of a request that came over a connection from `peer`.
+    /// Of a request that came over a plain connection from `peer`.
     pub(crate) fn of(peer: IpAddr, headers: &HeaderMap, trust: &ProxyTrust) -> Self {
         let peer = peer.to_canonical();
         Self {
             address: trust.client(peer, headers),
             peer,
             is_proxied: trust.trusts(peer),
+            is_tls: false,
         }
     }
 
@@ -177,7 +180,7 @@ pub(crate) fn with_prefix(mut request: Request, caller: Caller, base_path: &str)
 /// The scheme by which the client reached us.
 pub(crate) fn scheme(headers: &HeaderMap, caller: Caller) -> &'static str {
     let forwarded = forwarded(headers, "x-forwarded-proto", caller);
-    if forwarded.is_some_and(|proto| proto.eq_ignore_ascii_case("https")) {
+    if caller.is_tls || forwarded.is_some_and(|proto| proto.eq_ignore_ascii_case("https")) {
         "https"
     } else {
         "http"

@@ -6,7 +6,9 @@ mod interfaces;
 
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 
-use crate::net::proxy::{Authority, Caller};
+use axum::http::HeaderMap;
+
+use crate::net::proxy::{Authority, Caller, is_forwarded};
 
 /// The address under which a browser on this machine reaches a listener.
 pub(crate) fn local(listener: SocketAddr) -> SocketAddr {
@@ -45,6 +47,15 @@ pub(crate) fn beyond_this_computer(
     in_network(listener)
 }
 
+/// Whether a request comes directly from this machine. A forwarded one does not, whether or not the proxy is trusted.
+/// Neither does one for another host name, which may come from a silent proxy or from DNS rebinding.
+pub(crate) fn is_local_request(headers: &HeaderMap, caller: Caller) -> bool {
+    caller.address.is_loopback()
+        && !caller.is_proxied
+        && !is_forwarded(headers)
+        && is_this_computer(&Authority::of(headers, caller))
+}
+
 /// Whether a host name is a loopback name. Browsers treat such an origin as secure.
 pub(crate) fn is_this_computer(authority: &Authority) -> bool {
     let host = host_of(authority);
@@ -55,7 +66,7 @@ pub(crate) fn is_this_computer(authority: &Authority) -> bool {
 }
 
 /// The host without its port, and an address without its brackets.
-fn host_of(authority: &Authority) -> &str {
+pub(crate) fn host_of(authority: &Authority) -> &str {
     let text = authority.as_str();
     let host = match text.rsplit_once(':') {
         Some((host, port)) if port.bytes().all(|byte| byte.is_ascii_digit()) => host,
@@ -66,7 +77,6 @@ fn host_of(authority: &Authority) -> &str {
 
 #[cfg(test)]
 mod tests {
-    use axum::http::HeaderMap;
     use axum::http::header::HOST;
 
     use super::*;

@@ -13,7 +13,7 @@ settings! {
 
     /// Address to listen on. The compiler target that conda puts in this variable is ignored.
     HOST = "0.0.0.0", text("an address or a host name", host) => host: String;
-    /// Port to listen on; 0 picks a free one.
+    /// Port to listen on; 0 picks a free one. With HTTPS, the default is 443.
     PORT = "8080", int(0, 65_535) => port: u16;
     /// Prefix of every URL path, such as /cluster.
     BASE_PATH = "", text("a path of letters, digits and . _ ~ - between single slashes, other than /health, /healthz, /readyz, /client.html and /worker.html", base_path) => base_path: String;

@@ -1,0 +1,32 @@
+//! Middleware that redirects plain HTTP to HTTPS, on a server that speaks HTTPS itself.
+
+use axum::extract::{Request, State};
+use axum::middleware::Next;
+use axum::response::{IntoResponse, Redirect, Response};
+
+use crate::net::https_site::HttpsSite;
+use crate::net::proxy::{self, Authority, Caller};
+use crate::net::reach;
+
+/// Health checks cannot wait for a certificate, and reveal nothing.
+const HEALTH_PATHS: [&str; 3] = ["/health", "/healthz", "/readyz"];
+
+/// Exempts health checks, and requests that never leave this machine.
+pub(crate) async fn to_https(
+    State(site): State<HttpsSite>,
+    caller: Caller,
+    request: Request,
+    next: Next,
+) -> Response {
+    let headers = request.headers();
+    if proxy::scheme(headers, caller) == "https"
+        || HEALTH_PATHS.contains(&request.uri().path())
+        || reach::is_local_request(headers, caller)
+    {
+        return next.run(request).await;
+    }
+    let origin = site.origin_for(reach::host_of(&Authority::of(headers, caller)));
+    let target = request.uri().path_and_query().map(|it| it.as_str());
+    let target = target.filter(|it| it.starts_with('/')).unwrap_or("/");
+    Redirect::permanent(&format!("{origin}{target}")).into_response()
+}

@@ -1,0 +1,57 @@
+//! The URLs of a server that speaks HTTPS itself.
+
+/// The names and the port under which clients reach it.
+#[derive(Debug, Clone)]
+pub(crate) struct HttpsSite {
+    /// Empty if only the certificate file knows them.
+    pub domains: Vec<String>,
+    pub port: u16,
+}
+
+impl HttpsSite {
+    /// The origin for links; `None` without a domain.
+    pub(crate) fn origin(&self) -> Option<String> {
+        self.domains.first().map(|domain| self.origin_at(domain))
+    }
+
+    /// Whether the certificate is taken to be valid for this host.
+    pub(crate) fn serves(&self, host: &str) -> bool {
+        self.domains.is_empty() || self.domains.iter().any(|domain| domain == host)
+    }
+
+    /// The origin for a client that asked for `host`: with that host if it is served, or else with the first domain.
+    pub(crate) fn origin_for(&self, host: &str) -> String {
+        let other = self.origin().filter(|_| !self.serves(host));
+        other.unwrap_or_else(|| self.origin_at(host))
+    }
+
+    fn origin_at(&self, host: &str) -> String {
+        let host = match host.contains(':') {
+            true => format!("[{host}]"),
+            false => host.to_owned(),
+        };
+        match self.port {
+            443 => format!("https://{host}"),
+            port => format!("https://{host}:{port}"),
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn origins_name_a_domain_and_omit_the_default_port() {
+        let mut site = HttpsSite {
+            domains: vec!["a.test".into(), "b.test".into()],
+            port: 443,
+        };
+        assert_eq!(site.origin().unwrap(), "https://a.test");
+        assert_eq!(site.origin_for("b.test"), "https://b.test");
+        assert_eq!(site.origin_for("192.0.2.1"), "https://a.test");
+        (site.domains, site.port) = (Vec::new(), 8443);
+        assert_eq!(site.origin(), None);
+        assert_eq!(site.origin_for("fd00::1"), "https://[fd00::1]:8443");
+    }
+}

@@ -1,0 +1,42 @@
+//! PEM files, in any text encoding and with any line endings.
+
+use std::fs::File;
+use std::io::Read;
+use std::path::Path;
+
+use anyhow::{Context, Result, ensure};
+use rustls::pki_types::pem::PemObject;
+use rustls::pki_types::{CertificateDer, PrivateKeyDer};
+
+/// Several times a bundle of all public CAs.
+const MAX_BYTES: u64 = 1 << 20;
+
+/// The text of a file.
+pub(super) fn read(path: &Path) -> Result<String> {
+    let mut bytes = Vec::new();
+    let read = File::open(path).and_then(|file| file.take(MAX_BYTES).read_to_end(&mut bytes));
+    read.context("cannot read it")?;
+    Ok(shared::env_file::text(&bytes).replace('\u{feff}', ""))
+}
+
+/// All certificates of a text, at least one.
+pub(super) fn certificates(text: &str) -> Result<Vec<CertificateDer<'static>>> {
+    let found: Result<Vec<_>, _> = CertificateDer::pem_slice_iter(text.as_bytes()).collect();
+    let found = found.ok().context("its PEM is damaged or incomplete")?;
+    ensure!(
+        !found.is_empty(),
+        "it has no PEM certificate (BEGIN CERTIFICATE); convert a DER file with `openssl x509 -inform der -in FILE`"
+    );
+    Ok(found)
+}
+
+/// The first private key of a text. The parser's errors are dropped, because they may quote it.
+pub(super) fn private_key(text: &str) -> Result<PrivateKeyDer<'static>> {
+    ensure!(
+        !text.contains("BEGIN ENCRYPTED") && !text.contains("4,ENCRYPTED"),
+        "the key has a passphrase; remove it with `openssl pkey -in FILE`"
+    );
+    PrivateKeyDer::from_pem_slice(text.as_bytes()).ok().context(
+        "it has no complete PEM private key (BEGIN PRIVATE KEY); convert a DER file with `openssl pkey -inform der -in FILE`",
+    )
+}
