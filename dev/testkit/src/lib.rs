@@ -1,4 +1,4 @@
-//! Harness for black-box tests and the demo: the real server as a process, its HTTP API, and real browser
+//! Harness for black-box tests and benchmarks: the real server as a process, its HTTP API, and real browser
 //! tabs.
 //!
 //! It starts, drives and stops processes from outside. It holds no product code and leaves assertions to the
@@ -19,6 +19,7 @@ pub mod machine;
 pub mod native_worker;
 pub mod package_mirror;
 pub mod page;
+pub mod pebble;
 pub mod postgres;
 pub mod process;
 pub mod process_stat;

@@ -178,8 +178,7 @@ impl ServerProcess {
     /// # Errors
     /// It listens on no address.
     pub fn address(&self) -> Result<SocketAddr> {
-        let authority = self.base.strip_prefix("http://");
-        let authority = authority.and_then(|rest| rest.split('/').next());
+        let authority = self.base.split('/').nth(2);
         Ok(authority.context("an http address")?.parse()?)
     }
 

@@ -19,6 +19,7 @@ mod files;
 mod frames;
 mod gone_clients;
 mod hostile;
+mod https;
 mod idempotency;
 mod jobs;
 mod keys;

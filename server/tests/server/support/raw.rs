@@ -36,7 +36,7 @@ pub(crate) struct RawAnswer {
 
 impl RawAnswer {
     /// The first of possibly several answers to one connection.
-    fn parse(text: &str) -> Option<Self> {
+    pub(crate) fn parse(text: &str) -> Option<Self> {
         let (head, body) = text.split_once("\r\n\r\n")?;
         let mut lines = head.split("\r\n");
         let status = lines.next()?.strip_prefix("HTTP/1.1 ")?.get(..3)?;
