@@ -25,7 +25,7 @@ const FORWARD_CLIENT: &str = "make the proxy forward the client address (nginx: 
 struct Seen {
     /// Our own address on the way to the server, as this machine knows it.
     own: Option<IpAddr>,
-    /// The server itself speaks plain http alone.
+    /// Whether we asked over HTTPS.
     is_https: bool,
     /// How a plain request came in.
     plain: Connection,
@@ -215,12 +215,13 @@ fn check_unforwarded(seen: &Seen) -> Finding {
     }
 }
 
-/// Whether there is a proxy for sure: it speaks TLS, writes headers, drops ours, or connects from the
-/// server's own machine while we are on another.
+/// Whether there is a proxy for sure: it terminates TLS, writes headers, drops ours, or connects from
+/// the server's own machine while we are on another.
 fn is_proxied(seen: &Seen) -> bool {
     let arrived = seen.spoofed.forwarded.get(FORWARDED_FOR);
     let is_near = seen.own.is_some_and(|own| !own.is_loopback()) && seen.plain.peer.is_loopback();
-    seen.is_https
+    let is_tls_terminated = seen.is_https && !seen.plain.url.starts_with("https:");
+    is_tls_terminated
         || !seen.plain.forwarded.is_empty()
         || arrived.is_none_or(|line| *line != SPOOFED_ADDRESS.to_string())
         || is_near
@@ -303,6 +304,8 @@ mod tests {
         own: &'static str,
         peer: &'static str,
         is_https: bool,
+        /// The base URL that the server reports.
+        url: &'static str,
         trust: ProxiesTrusted,
         is_peer_trusted: bool,
         /// X-Forwarded-For of the plain request and of the other.
@@ -318,7 +321,7 @@ mod tests {
                 client: self.clients[place].parse().unwrap(),
                 trust_proxy: self.trust,
                 is_peer_trusted: self.is_peer_trusted,
-                url: "http://h".into(),
+                url: self.url.into(),
                 forwarded: Some(self.lines[place])
                     .filter(|line| !line.is_empty())
                     .map(|line| (FORWARDED_FOR.into(), line.into()))
@@ -339,6 +342,7 @@ mod tests {
             own: "198.51.100.4",
             peer: PEER,
             is_https: false,
+            url: "http://h",
             trust: ProxiesTrusted::Nobody,
             is_peer_trusted: false,
             lines: ["198.51.100.4", "203.0.113.77, 198.51.100.4"],
@@ -369,6 +373,16 @@ mod tests {
             format!("{seen} {fix}").contains(words),
             "{words}: {finding:?}"
         );
+    }
+
+    #[test]
+    fn a_server_that_speaks_https_itself_is_not_taken_for_a_proxy() {
+        let own_tls = Case {
+            is_https: true,
+            url: "https://h",
+            ..direct()
+        };
+        assert_found(&own_tls, "ok", "none in between");
     }
 
     #[test]
