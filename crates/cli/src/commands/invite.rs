@@ -89,7 +89,7 @@ fn ttl_note(asked_sec: &Value, given_sec: &Value) -> Option<String> {
 }
 
 /// Whether a link means every device itself.
-fn is_loopback_url(url: &str) -> bool {
+pub(super) fn is_loopback_url(url: &str) -> bool {
     url.parse().is_ok_and(|url: Host| url.is_here())
 }
 

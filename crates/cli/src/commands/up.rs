@@ -13,10 +13,11 @@ use shared::api::InviteWish;
 use shared::ids::Digest32;
 use shared::qr;
 
-use super::invite::shortest_url;
+use super::invite::{is_loopback_url, shortest_url};
 use crate::account::Account;
 use crate::connection_file::ConnectionFile;
 use crate::failure::Failure;
+use crate::listing::text;
 use crate::local_cluster::{DataDir, Server, ServerOptions};
 use crate::worker_page::WorkerPage;
 use crate::{engine, flags, interrupt, output, settings};
@@ -39,18 +40,18 @@ pub(crate) struct UpArgs {
     /// Start no worker on this machine
     #[arg(long)]
     no_worker: bool,
-    /// Listen on 127.0.0.1 only, so that no other device can connect
-    #[arg(long, env = "CLUSTER_LOCAL_ONLY", hide_env_values = true, value_parser = clap::builder::FalseyValueParser::new())]
+    /// Listen on 127.0.0.1 only, so that no other device can connect [env: CLUSTER_LOCAL_ONLY]
+    #[arg(long, env = "CLUSTER_LOCAL_ONLY", hide_env = true, value_parser = clap::builder::FalseyValueParser::new())]
     local_only: bool,
     /// For programs: use a separate data directory and a new key, print one line of JSON, and stop when standard input
     /// closes
     #[arg(long)]
     managed: bool,
     /// Stop when standard input closes
-    #[arg(long, hide = true)]
+    #[arg(long)]
     stop_with_stdin: bool,
     /// After --, flags for cluster-server
-    #[arg(last = true, value_name = "SERVER_FLAGS")]
+    #[arg(last = true, id = "server_flags", value_name = "SERVER_FLAGS")]
     // Starts with the `--` itself, which `command_line` repeats.
     separated: Vec<String>,
 }
@@ -166,11 +167,17 @@ impl Links {
             ..InviteWish::default()
         })?;
         let network = Some(&invite["network"]).filter(|links| links.is_object());
-        let own = (!server.host.is_here()).then_some(&invite);
+        let link = shortest_url(network.unwrap_or(&invite));
+        let token = text(&invite["inviteToken"]);
+        let local_path = match invite["shortCode"].as_str() {
+            Some(code) => format!("j/{code}"),
+            None => format!("worker?invite={token}"),
+        };
         Ok(Self {
             dashboard: format!("{}/client#key={}", server.host, server.key),
-            local_invite: shortest_url(&invite).to_owned(),
-            network_invite: network.or(own).map(|links| shortest_url(links).to_owned()),
+            // The server's own links have its domain, if there is one.
+            local_invite: format!("{}/{local_path}", server.host),
+            network_invite: (!is_loopback_url(link)).then(|| link.to_owned()),
         })
     }
 }

@@ -70,6 +70,8 @@ impl Server {
         };
         let url = process.listening_url();
         let url = url.ok_or_else(|| process.failure("The server did not start"))?;
+        // A server with a certificate also speaks plain HTTP on loopback.
+        let url = url.replacen("https://", "http://", 1);
         let host = Host::typed(&url.replacen("://0.0.0.0:", "://127.0.0.1:", 1))?;
         data.save_port(host.port()).map_err(failed)?;
         let key = match options.key {
