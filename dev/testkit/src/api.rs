@@ -1,7 +1,7 @@
 //! A blocking HTTP API client: plain JSON in and out, with the client key.
 //!
 //! It is untyped on purpose: a test that used the product's own types would not notice a renamed field. Tests
-//! and the demo call it from a thread that is waiting anyway.
+//! and benchmarks call it from a thread that is waiting anyway.
 
 use std::time::Duration;
 

@@ -1,18 +1,18 @@
-//! The commands of `docs/TUTORIAL.md`, run in order against a real server, with a browser tab as the phone.
+//! The commands of `docs/TUTORIAL.md`, run in order against a real local cluster, with a browser tab as the phone.
 //!
 //! Each `sh` block is a step. A `text` block after it is its expected output, in which `…` matches anything.
 
 use std::fs::{self, File};
-use std::io::{BufRead, BufReader};
 use std::path::Path;
 use std::process::{Command, Stdio};
 
 use anyhow::{Context, Result, ensure};
 use regex::Regex;
 use testkit::process::OwnedProcess;
-use testkit::{Browser, BrowserKind, WorkerTab, artifacts};
+use testkit::{ApiClient, Browser, BrowserKind, WorkerTab, artifacts};
 
 use crate::cluster::JOB_LIMIT;
+use crate::up::Up;
 
 const TUTORIAL: &str = include_str!("../../../../docs/TUTORIAL.md");
 
@@ -48,20 +48,21 @@ fn shell(directory: &Path, script: &str) -> Result<Command> {
         .env_clear()
         .env("PATH", path)
         .env("HOME", directory)
+        .env("PYTHONPATH", artifacts::root().join("clients/python/src"))
+        .env("CLUSTER_LOCAL_ONLY", "1")
+        .env("PYTHON_PACKAGES_URL", "off")
+        .envs(std::env::var_os("CHROMIUM").map(|path| ("CHROMIUM", path)))
         .current_dir(directory)
         .stdin(Stdio::null());
     Ok(command)
 }
 
 /// Runs a script to its end, and returns its standard output and standard error, interleaved.
-fn run(directory: &Path, host: &str, script: &str) -> Result<String> {
+fn run(directory: &Path, script: &str) -> Result<String> {
     let transcript = directory.join("transcript");
     let file = File::create(&transcript)?;
     let mut command = shell(directory, script)?;
-    command
-        .env("CLUSTER_HOST", host)
-        .stdout(file.try_clone()?)
-        .stderr(file);
+    command.stdout(file.try_clone()?).stderr(file);
     let status = OwnedProcess::spawn(&mut command)?.wait_for(JOB_LIMIT)?;
     // CSV lines end in CRLF.
     let output = fs::read_to_string(transcript)?.replace("\r\n", "\n");
@@ -84,41 +85,24 @@ async fn the_tutorial_prints_what_it_shows() -> Result<()> {
     ensure!(steps.iter().any(|step| step.output.is_some()));
     let directory = tempfile::tempdir()?;
 
-    let mut command = shell(directory.path(), start.script)?;
-    command
-        .env("HOST", "127.0.0.1")
-        .env("PORT", "0")
-        .stdout(Stdio::piped());
-    let mut server = OwnedProcess::spawn(&mut command)?;
-    let stdout = server.child_mut().stdout.take().context("a pipe")?;
-    let mut lines = BufReader::new(stdout).lines().map_while(Result::ok);
-    let host = lines.find_map(|line| line.strip_prefix("Listening on ").map(str::to_owned));
-    let host = host.context("the server did not start")?;
-
+    let mut up = Up::start(shell(directory.path(), &format!("exec {}", start.script))?)?;
+    // On loopback there is no invite for other devices.
+    let api = ApiClient::new(up.host(), up.after("#key="));
     let browser = Browser::launch(BrowserKind::Chromium).await?;
-    let mut phone = None;
-    // Each step has a shell of its own, so variables are exported again in the later ones.
-    let mut exports = String::new();
+    let phone = WorkerTab::join(&browser, &api.invite_url()?).await?;
+    api.joined(2, JOB_LIMIT).await?;
+
     for Step { script, output } in steps {
-        let printed = run(directory.path(), &host, &format!("{exports}{script}"))?;
+        let printed = run(directory.path(), script)?;
         if let Some(shown) = output {
             ensure!(
                 pattern(shown)?.is_match(&printed),
                 "{script}printed:\n{printed}\nbut the tutorial shows:\n{shown}"
             );
         }
-        if script.starts_with("export ") {
-            exports.push_str(script);
-        }
-        let invite = printed
-            .lines()
-            .find_map(|line| line.strip_prefix("Short Invite URL: "));
-        if let Some(invite) = invite {
-            phone = Some(WorkerTab::join(&browser, invite).await?);
-        }
     }
-    phone
-        .context("no step made an invite")?
-        .check_console(&[])?;
-    browser.close().await
+    phone.check_console(&[])?;
+    browser.close().await?;
+    ensure!(up.process.stop(JOB_LIMIT)?.success());
+    Ok(())
 }
