@@ -2,7 +2,7 @@
 
 use std::io::{BufRead, BufReader};
 use std::net::{Ipv4Addr, TcpListener};
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 
 use anyhow::{Context, Result, ensure};
@@ -46,9 +46,7 @@ pub(crate) fn run(args: &Args) -> Result<()> {
     let input = up.stdin.take();
     let (host, key) = show_start(BufReader::new(up.stdout.take().context("it is piped")?))?;
 
-    let mut pi = Command::new(&cluster);
-    pi.args(PI.split(' ')).current_dir(tools::root());
-    tools::run(pi.env("CLUSTER_HOST", host).env("CLIENT_API_KEY", key))?;
+    compute_pi(&cluster, &host, &key)?;
     if args.once {
         drop(input);
     } else {
@@ -59,6 +57,23 @@ pub(crate) fn run(args: &Args) -> Result<()> {
     }
     let status = up.wait()?;
     ensure!(status.success(), "`cluster up` failed ({status})");
+    Ok(())
+}
+
+fn compute_pi(cluster: &Path, host: &str, key: &str) -> Result<()> {
+    println!("$ cluster {PI}");
+    let mut run = Command::new(cluster);
+    run.args(PI.split(' ')).current_dir(tools::root());
+    run.env("CLUSTER_HOST", host).env("CLIENT_API_KEY", key);
+    let output = run.stderr(Stdio::inherit()).output()?;
+    ensure!(output.status.success(), "the job failed");
+    let sums: serde_json::Value = serde_json::from_slice(&output.stdout)?;
+    let sum = |name: &str| sums[name].as_f64().context("the job returned no sums");
+    let (hits, samples) = (sum("hits")?, sum("samples")?);
+    println!(
+        "pi is about {}, from {samples} points",
+        4.0 * hits / samples
+    );
     Ok(())
 }
 
