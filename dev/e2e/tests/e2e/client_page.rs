@@ -41,6 +41,9 @@ pub(crate) async fn open_signed_in(cluster: &Cluster) -> Result<Page> {
     let page = open(cluster).await?;
     sign_in(&page, KEY).await?;
     go(&page, "new").await?;
+    // The view takes the focus just after it appears, also from a field that a test has focused.
+    page.wait_until("document.activeElement.id === 'new-job'")
+        .await?;
     Ok(page)
 }
 
