@@ -366,7 +366,7 @@ fn without_an_engine_it_says_what_to_install() {
     );
     let stderr = text(&output.stderr);
     assert!(
-        is_elsewhere || stderr.contains("needs Chrome or Chromium"),
+        is_elsewhere || stderr.contains("needs Chrome, Chromium or Edge"),
         "{stderr}"
     );
 }
