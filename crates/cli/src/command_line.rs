@@ -19,6 +19,9 @@ const DETAILED: [&str; 12] = [
 /// Commands of the first release that use detailed exit codes with `--json`.
 const DETAILED_WITH_JSON: [&str; 4] = ["submit", "run-js", "submit-js", "watch"];
 
+/// The length of a generated API key.
+const KEY_CHARACTERS: usize = 43;
+
 /// Runs jobs on a cluster of browsers
 #[derive(Debug, Parser)]
 #[command(
@@ -78,9 +81,13 @@ fn attach_values(args: &[OsString]) -> Vec<OsString> {
             attached.extend(args);
             break;
         }
+        // One generated key in 4,096 starts with two hyphens.
+        let is_key = |next: &OsStr| arg == "--client-token" && next.len() == KEY_CHARACTERS;
         if takes_value(&arg)
             && let Some(value) = args.next_if(|next| {
-                next.as_encoded_bytes().starts_with(b"-") && next != "-" && !is_long(next)
+                next.as_encoded_bytes().starts_with(b"-")
+                    && next != "-"
+                    && (!is_long(next) || is_key(next))
             })
         {
             arg.push("=");
@@ -96,11 +103,11 @@ fn parse_failure(error: &clap::Error) -> Failure {
         let name = error.get(ContextKind::InvalidSubcommand);
         let name = name.map_or_else(String::new, ToString::to_string);
         let meant = error.get(ContextKind::SuggestedSubcommand);
-        let hint = meant.map(|meant| output::hint(&format!("did you mean {meant}?")));
-        return Failure::Message(format!(
-            "Unknown command: {name}{}",
-            hint.unwrap_or_default()
-        ));
+        let hint = meant.map_or_else(
+            || "`cluster --help` lists the commands".to_owned(),
+            |meant| format!("did you mean {meant}?"),
+        );
+        return Failure::Message(format!("Unknown command: {name}{}", output::hint(&hint)));
     }
     if !error.use_stderr() {
         Failure::Help(error.to_string())
@@ -194,6 +201,13 @@ mod tests {
                 &[&a, r#"b: Some("2")"#],
             );
         }
+    }
+
+    #[test]
+    fn a_key_may_begin_with_two_hyphens() {
+        let key = "--HuUx8ke9BT4AAECAwQFBgcICQoLDA0ODxAREhMUFQ";
+        let field = format!("client_token: Some({key:?})");
+        assert_fields(&["top", "--client-token", key], &[&field]);
     }
 
     #[test]
