@@ -27,14 +27,18 @@ impl ConnectionFile {
 
 impl Drop for ConnectionFile {
     fn drop(&mut self) {
-        // A file that is left over only names a server that does not respond.
+        // A file that is left over does no harm.
         let _ = fs::remove_file(&self.path);
     }
 }
 
-/// The address and key of the local cluster, if one is running or was killed.
+/// The address and key of the local cluster, if one is running.
 pub(crate) fn running() -> Option<Account> {
-    serde_json::from_slice(&fs::read(path().ok()?).ok()?).ok()
+    let path = path().ok()?;
+    let account = serde_json::from_slice(&fs::read(&path).ok()?).ok()?;
+    // A cluster that was killed has left the file, but not its lock.
+    let lock = File::open(path.with_extension("lock")).ok()?;
+    lock.try_lock_shared().is_err().then_some(account)
 }
 
 fn path() -> io::Result<PathBuf> {

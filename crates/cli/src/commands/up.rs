@@ -191,13 +191,15 @@ fn publish(
     let published = ConnectionFile::publish(&Account::new(&server.host, &server.key));
     let published = published
         .map_err(|error| Failure::message(format!("Cannot save the cluster's address: {error}")))?;
+    // The links come last, because the code alone nearly fills a terminal of 24 lines.
+    if let Some(link) = &links.network_invite {
+        output::picture(&qr::terminal(link).unwrap_or_default());
+        output::out(&format!(
+            "Invite:    {link} (for devices on this network, 24 hours)"
+        ));
+    }
     output::out(&format!("Dashboard: {}", links.dashboard));
     output::out(&format!("Data:      {}", data.path().display()));
-    if let Some(link) = &links.network_invite {
-        output::out(&format!("Invite:    {link}"));
-        output::out("Devices on this network can join by that link or this code for 24 hours:");
-        output::picture(&qr::terminal(link).unwrap_or_default());
-    }
     let host = &server.host;
     if published.is_none() {
         output::err(&format!(
@@ -224,15 +226,14 @@ fn print_ready(args: &UpArgs, links: &Links, worker_error: Option<&str>) {
             "Note: as root, the browser runs without its process sandbox. Run only code that you trust.",
         );
     }
-    if args.no_worker || worker_error.is_some() {
-        output::out(&format!(
+    let next = match args.no_worker || worker_error.is_some() {
+        true => format!(
             "To compute on this machine, open {} in a browser and press Start.",
             links.local_invite
-        ));
-    }
-    output::out(
-        "Ready. In another terminal, try `cluster submit --a 2 --b 40`. Ctrl-C stops the cluster.",
-    );
+        ),
+        false => "In another terminal, try `cluster submit --a 2 --b 40`.".to_owned(),
+    };
+    output::out(&format!("{next}\nReady. Ctrl-C stops the cluster."));
 }
 
 fn print_json(server: &Server, links: &Links, worker_error: Option<&str>) {

@@ -15,6 +15,7 @@ use crate::failure::Failure;
 use crate::{children, engine, settings};
 
 const PROGRAM: &str = "cluster-server";
+const RECLAIM: &str = "RECLAIM_SEC";
 /// Lines of the log that are shown when the server has failed.
 const LOG_LINES: usize = 10;
 
@@ -165,6 +166,10 @@ fn configure(
         )));
     }
     let port = options.port.or_else(|| data.last_port().filter(is_free));
+    if env::var_os(RECLAIM).is_none() {
+        // The local worker is a new page after each start, so waiting long for its old shards only idles it.
+        command.env(RECLAIM, "3");
+    }
     // In the data directory, the server reads the .env there and not that of the user's project.
     command.current_dir(data.path()).args(options.flags);
     command

@@ -161,6 +161,7 @@ fn the_next_browser_is_tried_and_a_kill_leaves_no_process() -> Result<()> {
 
     up.process.child_mut().kill()?;
     home.assert_no_process_stays();
+    assert!(home.fails("jobs").starts_with("Missing client token."));
     Ok(())
 }
 
