@@ -30,18 +30,6 @@ const USUAL_PACKAGES: [&str; 10] = [
     "squid-langpack",
 ];
 
-/// The tests of a normal run that need those packages, and so root. Other users get them reported as skipped.
-pub(crate) const NEED_ROOT: [&str; 8] = [
-    "a_location_that_nobody_can_use_is_taken_back",
-    "an_operator_installs_",
-    "doctor::fronts::",
-    "nodes::upgrade::",
-    "_passes_the_path_on_and_its_site_notices_nothing",
-    "the_path_of_another_installation_is_not_taken_from_it",
-    "what_compose_starts_",
-    "what_nginx_does_not_accept_is_taken_back",
-];
-
 /// Downloads the packages for the deployment tests of a normal run, if we are root.
 pub(crate) fn prepare_usual() -> Result<()> {
     if devenv::is_root() {

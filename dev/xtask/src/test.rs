@@ -9,7 +9,7 @@ use std::process::Command;
 
 use anyhow::{Result, ensure};
 
-use crate::{build, clients, cross, deny, deploy_matrix, editor, old_clients, tidy, tools, wasm};
+use crate::{build, clients, cross, deny, editor, old_clients, tidy, tools, wasm};
 use selection::Target;
 
 /// Arguments of `cargo xtask test`.
@@ -27,6 +27,21 @@ const QUICK_TARGETS: [&str; 3] = ["--test=server", "--test=joined", "--test=e2e"
 
 /// Short runs of the randomised tests. The joined model needs this many to see every kind of failure.
 const QUICK_SIZES: [(&str, &str); 2] = [("MODEL_SCHEDULES", "100"), ("JOINED_SCHEDULES", "200")];
+
+/// Tests that mount a disk or create a machine. Other users than root get them reported as skipped.
+const NEED_ROOT: [&str; 11] = [
+    "a_folder_that_cannot_be_written_keeps_it_from_starting",
+    "a_full_disk_stops_acknowledgements",
+    "a_location_that_nobody_can_use_is_taken_back",
+    "an_operator_installs_",
+    "doctor::fronts::",
+    "low_disk::",
+    "nodes::upgrade::",
+    "_passes_the_path_on_and_its_site_notices_nothing",
+    "the_path_of_another_installation_is_not_taken_from_it",
+    "what_compose_starts_",
+    "what_nginx_does_not_accept_is_taken_back",
+];
 
 /// Runs `cargo xtask test`.
 pub(crate) fn run(args: &Args) -> Result<()> {
@@ -48,7 +63,7 @@ pub(crate) fn check() -> Result<()> {
     command
         .args(["--workspace", "--lib", "--bins"])
         .args(QUICK_TARGETS);
-    tools::run(command.envs(QUICK_SIZES))
+    tools::run(skip_what_cannot_run(&mut command).envs(QUICK_SIZES))
 }
 
 fn everything() -> Result<()> {
@@ -119,15 +134,20 @@ fn runner(selection: &[String], filter: Option<&str>) -> Result<Command> {
     };
     let mut command = tools::cargo(runner)?;
     command.args(["--no-fail-fast", "--locked"]);
-    command.args(selection).args(filter).arg("--");
+    skip_what_cannot_run(command.args(selection).args(filter));
+    Ok(command)
+}
+
+fn skip_what_cannot_run(command: &mut Command) -> &mut Command {
+    command.arg("--");
     if !old_clients::are_available() {
         println!("skipping the compatibility tests, which need the history: git fetch --unshallow");
         command.args(["--skip", old_clients::TESTS]);
     }
     if !devenv::is_root() {
-        println!("skipping the deployment tests, which need root");
-        let skipped = deploy_matrix::NEED_ROOT.map(|name| ["--skip", name]);
+        println!("skipping the tests that mount disks or create machines, which need root");
+        let skipped = NEED_ROOT.map(|name| ["--skip", name]);
         command.args(skipped.concat());
     }
-    Ok(command)
+    command
 }

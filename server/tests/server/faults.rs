@@ -3,8 +3,7 @@
 
 use std::fs::File;
 use std::io::Write;
-use std::path::{Path, PathBuf};
-use std::process::Command;
+use std::path::Path;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU32, Ordering};
 use std::time::{Duration, Instant};
@@ -12,6 +11,7 @@ use std::time::{Duration, Instant};
 use serde_json::{Value, json};
 use shared::ids::AttemptId;
 use shared::wire::Disposition;
+use testkit::SmallDisk;
 use tokio::task::JoinHandle;
 
 use crate::support::{Offer, Process, Worker, returned, run_to_end, value};
@@ -162,52 +162,14 @@ async fn assert_ends_exactly(folder: &Path, job: &str, durable: u32) {
     assert_eq!(result, json!({"hits": sum, "samples": SHARDS}));
 }
 
-/// A small file system in memory, as long as it lives.
-struct SmallDisk(PathBuf);
-
-impl SmallDisk {
-    /// `None`, and a loud word, where none may be mounted.
-    fn mount(at: &Path, options: &str) -> Option<Self> {
-        std::fs::create_dir_all(at).unwrap();
-        let mounted = Command::new("mount")
-            .args(["-t", "tmpfs", "-o", options, "tmpfs"])
-            .arg(at)
-            .status();
-        if mounted.is_ok_and(|status| status.success()) {
-            return Some(Self(at.into()));
-        }
-        eprintln!("SKIPPED: only root can mount the file system of this test");
-        None
-    }
-
-    /// Takes what room is left; the file that has it.
-    fn fill(&self) -> PathBuf {
-        let path = self.0.join("filler");
-        let mut file = File::create(&path).unwrap();
-        for bytes in [64 * 1024, 4096] {
-            while file.write_all(&vec![7; bytes]).is_ok() {}
-        }
-        path
-    }
-}
-
-impl Drop for SmallDisk {
-    fn drop(&mut self) {
-        let unmounted = Command::new("umount").arg("-l").arg(&self.0).status();
-        assert!(unmounted.unwrap().success());
-    }
-}
-
 #[tokio::test(flavor = "multi_thread")]
 async fn a_full_disk_stops_acknowledgements_and_loses_nothing() {
     let folder = tempfile::tempdir().unwrap();
     let data = folder.path().join("data");
-    let Some(disk) = SmallDisk::mount(&data, "size=16m,mode=700") else {
-        return;
-    };
+    let disk = SmallDisk::mount(&data, "size=16m,mode=700").unwrap();
     let log = folder.path().join("log");
     assert_survives(folder.path(), &log, "the disk is full", || {
-        let filler = disk.fill();
+        let filler = disk.fill().unwrap();
         move || std::fs::remove_file(filler).unwrap()
     })
     .await;
@@ -215,13 +177,12 @@ async fn a_full_disk_stops_acknowledgements_and_loses_nothing() {
 
 /// A quota holds for whoever may not ignore it, as root may.
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs root, and a kernel built with CONFIG_TMPFS_QUOTA"]
 async fn a_quota_that_is_used_up_is_a_full_disk_too() {
     let folder = tempfile::tempdir().unwrap();
     let data = folder.path().join("data");
     let quota = "size=64m,mode=700,usrquota,usrquota_block_hardlimit=16m";
-    let Some(disk) = SmallDisk::mount(&data, quota) else {
-        return;
-    };
+    let _disk = SmallDisk::mount(&data, quota).unwrap();
     let program = folder.path().join("server");
     let start = format!(
         "#!/bin/sh\nexec setpriv --bounding-set=-sys_resource {} \"$@\"\n",
@@ -231,7 +192,7 @@ async fn a_quota_that_is_used_up_is_a_full_disk_too() {
     let executable = std::os::unix::fs::PermissionsExt::from_mode(0o700);
     std::fs::set_permissions(&program, executable).unwrap();
     let server = Process::start_program(&program, folder.path(), &[]);
-    let filler = disk.0.join("filler");
+    let filler = data.join("filler");
     std::fs::write(&filler, vec![7; 17 << 20]).unwrap();
     let error = refusal(&server).await;
     assert_eq!(
@@ -293,9 +254,7 @@ async fn a_slow_disk_is_waited_for_and_nothing_is_refused() {
 fn a_folder_that_cannot_be_written_keeps_it_from_starting_with_one_line() {
     let folder = tempfile::tempdir().unwrap();
     let data = folder.path().join("data");
-    let Some(_disk) = SmallDisk::mount(&data, "size=1m,ro") else {
-        return;
-    };
+    let _disk = SmallDisk::mount(&data, "size=1m,ro").unwrap();
     let output = run_to_end(folder.path(), &[], &[]);
     assert!(!output.status.success() && output.stdout.is_empty());
     let said = String::from_utf8(output.stderr).unwrap();
