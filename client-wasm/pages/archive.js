@@ -1,6 +1,7 @@
 // @ts-check
 // The download of all of a job's outputs as one ZIP archive.
 
+import { readBlob } from '{{sibling:blobs.js}}';
 import { ask, explain } from '{{sibling:calls.js}}';
 import { make, put } from '{{sibling:dom.js}}';
 import { saveBlob } from '{{sibling:previews.js}}';
@@ -18,7 +19,7 @@ const download = async (host, template) => {
   // The download goes on when the user leaves the view.
   const response = await ask(host, `jobs/${host.about}/results?format=zip&name=${encodeURIComponent(template)}`, { signal: null });
   if (file) await response.body?.pipeTo(await file.createWritable());
-  else saveBlob(await response.blob(), suggestedName);
+  else saveBlob(await readBlob(response), suggestedName);
 };
 
 /**

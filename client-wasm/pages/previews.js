@@ -2,6 +2,7 @@
 // Previews of binary and text results. They come from untrusted devices, so only raster images are shown as images,
 // and everything else as plain text: never as HTML or SVG.
 
+import { readBlob } from '{{sibling:blobs.js}}';
 import { ask, explain } from '{{sibling:calls.js}}';
 import { make, put } from '{{sibling:dom.js}}';
 import { counted } from '{{sibling:words.js}}';
@@ -61,7 +62,7 @@ const read = async (host, value, most = Infinity) => {
     return { blob: new Blob([Uint8Array.from(text.slice(0, most), (it) => it.charCodeAt(0))]), size: text.length };
   }
   const response = await ask(host, `files/${value.$file}`, {}, most === Infinity ? {} : { range: `bytes=0-${most - 1}` });
-  const blob = await response.blob();
+  const blob = await readBlob(response);
   return { blob: blob.slice(0, Math.min(most, blob.size)), size: Number(response.headers.get('content-range')?.split('/')[1] ?? blob.size) };
 };
 

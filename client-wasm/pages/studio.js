@@ -6,6 +6,7 @@ const MODULES = [
   [() => import('{{later:trial.js}}'), 'checkCode', 'runShard', 'withKnown'],
   [() => import('{{later:packages.js}}'), 'withPackages'],
   [() => import('{{later:copy-result.js}}'), 'copyResult'],
+  [() => import('{{later:blobs.js}}'), 'readBlob'],
 ];
 
 /**

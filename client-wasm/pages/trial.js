@@ -3,6 +3,7 @@
 // Lives here: a frame with one executor for one run, which end together. What crosses their ports is agreed on in
 // `worker-wasm/sandbox/`. Not here: what a run looks like (`components/envelope.rs`).
 
+import { readBlob } from '{{sibling:blobs.js}}';
 import { packagesOf } from '{{sibling:packages.js}}';
 
 const LONGEST_MS = 10000;
@@ -38,11 +39,11 @@ const partOf = (/** @type {any} */ { units, unitsPerShard, shardConfig }, /** @t
   return { isShard: true, units: Math.min(each, total - offset), offset, totalUnits: total, totalShards };
 };
 
-/** @type {(path: string, key?: string) => Promise<Response>} */
-const bytesOf = async (path, key) => {
+/** @type {(path: string, key?: string) => Promise<Blob>} */
+const download = async (path, key) => {
   const answer = await fetch(path, { headers: key ? { 'x-client-token': key } : {} });
   if (!answer.ok) throw new Error(`Cannot download ${path}.`);
-  return answer;
+  return readBlob(answer);
 };
 
 // The page's one policy of Trusted Types, which knows no other address.
@@ -52,7 +53,7 @@ const policy = /** @type {any} */ (globalThis).trustedTypes?.createPolicy('worke
 // What runs a language, unpacked as on the devices of volunteers.
 /** @type {(language: string) => Promise<Blob>} */
 const runtimeOf = async (language) => {
-  const packed = await (await bytesOf(`assets/${language}.pack`)).blob();
+  const packed = await download(`assets/${language}.pack`);
   // By its hash it is kept for the next time, where browsers can tell that: over https, and on this device.
   const digest = await crypto.subtle?.digest('SHA-256', await packed.arrayBuffer());
   const bytes = digest && Array.from(new Uint8Array(digest), (byte) => byte.toString(16).padStart(2, '0'));
@@ -71,7 +72,7 @@ const forExecutors = async (/** @type {Blob} */ blob) => (isWebKit ? blob.arrayB
 
 /** @type {(stored: Record<string, string>, key?: string) => Promise<(string | Blob | ArrayBuffer)[]>} */
 const storedFiles = async (stored, key) => {
-  const fetched = async (/** @type {string} */ hash) => (await bytesOf(`api/files/${hash}`, key)).blob().then(forExecutors);
+  const fetched = (/** @type {string} */ hash) => download(`api/files/${hash}`, key).then(forExecutors);
   const list = Object.entries(stored).map(async ([name, hash]) => [name, await fetched(hash)]);
   return (await Promise.all(list)).flat();
 };

@@ -9,8 +9,7 @@ use serde::de::DeserializeOwned;
 use shared::api::Members;
 use shared::ids::JobId;
 use wasm_bindgen::JsCast;
-use wasm_bindgen_futures::JsFuture;
-use web_sys::Blob;
+use web_sys::{Blob, Response};
 
 pub(crate) use bytes::Bytes;
 pub(crate) use call::{CallError, Caller};
@@ -18,6 +17,7 @@ pub(crate) use data::{dataset, results, upload_chunk, upload_file};
 
 use call::{Body, fetch_text, parse_response, send};
 
+use crate::lazy::call_lazy;
 use crate::state::{JobAction, Key};
 
 /// Bytes of a job's answer that are read to show its result; of what is longer, only the beginning.
@@ -104,10 +104,13 @@ pub(crate) async fn job_with_result(caller: Caller<'_>, id: JobId) -> Result<Vec
 /// The whole of it, for a file; the browser holds it.
 pub(crate) async fn job_file(key: &Key, id: JobId) -> Result<Blob, CallError> {
     let response = send(key.into(), &format!("api/jobs/{id}"), None).await?;
-    let blob = response.blob().map_err(|_| CallError::Unreachable)?;
-    let blob = JsFuture::from(blob).await;
-    blob.map(JsCast::unchecked_into)
-        .map_err(|_| CallError::Unreachable)
+    read_blob(&response).await.ok_or(CallError::Unreachable)
+}
+
+/// The response's body, or `None` if the connection breaks. `pages/blobs.js` says why this is not `Response::blob`.
+pub(crate) async fn read_blob(response: &Response) -> Option<Blob> {
+    let blob = call_lazy("readBlob", &[response.into()]).await?;
+    Some(blob.unchecked_into())
 }
 
 async fn get<T: DeserializeOwned>(caller: Caller<'_>, path: &str) -> Result<T, CallError> {

@@ -7,7 +7,7 @@ use wasm_bindgen::{JsCast, JsValue};
 use wasm_bindgen_futures::JsFuture;
 use web_sys::Response;
 
-use crate::api::CallError;
+use crate::api::{self, CallError};
 use crate::browser;
 
 /// Saves what `answer` brings as `name`, or where the user says. False where the browser could not.
@@ -51,8 +51,7 @@ async fn write(answer: &Response, file: &JsValue) -> Result<(), JsValue> {
 }
 
 async fn hand_over(answer: &Response, name: &str) -> Result<(), JsValue> {
-    let blob = JsFuture::from(answer.blob()?).await?;
-    browser::save(blob.unchecked_ref(), name)
+    browser::save(&api::read_blob(answer).await.ok_or(JsValue::NULL)?, name)
 }
 
 /// Calls a method that not every browser has.

@@ -43,7 +43,8 @@ export async function openFile(path: string | URL): Promise<Blob> {
   if (serverOfPage() !== undefined || (path instanceof URL && path.protocol !== 'file:')) {
     const answer = await fetch(path);
     if (!answer.ok) throw new Error(`Cannot read ${String(path)}: status ${String(answer.status)}`);
-    return answer.blob();
+    // `answer.blob()` can fail in Chromium if the disk has less than 4 GB free.
+    return new Blob([await answer.arrayBuffer()], { type: answer.headers.get('content-type') ?? '' });
   }
   // Not written in place, or bundlers look for it when they build for browsers.
   const name = 'node:fs';

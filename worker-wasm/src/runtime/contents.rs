@@ -160,6 +160,7 @@ impl Download {
 
     async fn receive(&self, response: Response, options: FileOptions) -> Option<Event> {
         let hash = self.hash;
+        // With less than 4 GB of free disk, Chromium can fail this once. It uses memory for the session's next try.
         let blob: Blob = JsFuture::from(response.blob().ok()?)
             .await
             .ok()?

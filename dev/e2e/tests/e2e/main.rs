@@ -45,6 +45,7 @@ mod languages;
 mod layers;
 mod liars;
 mod long_shards;
+mod low_disk;
 mod map;
 mod nodes;
 mod odd_devices;
