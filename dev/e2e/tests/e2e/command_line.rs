@@ -45,6 +45,7 @@ pub(crate) fn prepared(server: &str, arguments: &[&str]) -> Result<Command> {
         .env("CLIENT_API_KEY", KEY)
         .env("HOME", "/nonexistent")
         .envs(std::env::var_os("PATH").map(|path| ("PATH", path)))
+        .envs(std::env::var_os("CHROMIUM").map(|path| ("CHROMIUM", path)))
         .current_dir(artifacts::root())
         .args(own)
         .args(["--host", server])

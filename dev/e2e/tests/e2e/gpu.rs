@@ -208,7 +208,6 @@ async fn a_project_runs_an_onnx_model_on_the_webgpu_provider() -> Result<()> {
     let _tab = net.offering_tab().await?;
     let arguments = ["run", "--gpu", program.to_str().context("a path")?];
     let mut command = prepared(net.server.base(), &arguments)?;
-    command.envs(std::env::var_os("CHROMIUM").map(|path| ("CHROMIUM", path)));
     let output = tokio::task::spawn_blocking(move || command.output()).await??;
     let stderr = String::from_utf8_lossy(&output.stderr);
     ensure!(output.status.success(), "{stderr}");

@@ -29,9 +29,7 @@ async fn a_trial_run_gets_its_large_files() -> Result<()> {
         fs::write(&file, vec![byte; FILE_BYTES])?;
         command.arg("--file").arg(file);
     }
-    command
-        .env("TMPDIR", &profiles)
-        .envs(std::env::var_os("CHROMIUM").map(|path| ("CHROMIUM", path)));
+    command.env("TMPDIR", &profiles);
     let output = tokio::task::spawn_blocking(move || command.output()).await??;
     let stderr = String::from_utf8_lossy(&output.stderr);
     ensure!(output.status.success(), "{stderr}");
