@@ -238,51 +238,54 @@ fn is_in_home(path: &Path) -> bool {
 
 #[cfg(test)]
 mod tests {
-    use clap::{Args, FromArgMatches};
+    /// Tests that need `systemd-analyze`.
+    mod systemd {
+        use clap::{Args, FromArgMatches};
 
-    use super::*;
-    use crate::options::Typed;
+        use super::super::*;
+        use crate::options::Typed;
 
-    /// The most that `systemd-analyze security` may find, in tenths.
-    const MOST_EXPOSED: u32 = 20;
+        /// The most that `systemd-analyze security` may find, in tenths.
+        const MOST_EXPOSED: u32 = 20;
 
-    #[test]
-    fn systemd_accepts_the_unit_and_finds_little_that_is_exposed() {
-        let directory = tempfile::tempdir().unwrap();
-        let app_dir = directory.path().join("app");
-        let server = release::server(&app_dir);
-        fs::create_dir_all(server.parent().unwrap()).unwrap();
-        fs::copy("/bin/true", &server).unwrap();
-        let words = [
-            "deploy",
-            "--app-user=daemon",
-            "--app-dir",
-            app_dir.to_str().unwrap(),
-        ];
-        let command = Typed::augment_args(clap::Command::new("deploy"));
-        let typed = Typed::from_arg_matches(&command.get_matches_from(words)).unwrap();
-        let (options, _) = typed.resolve().unwrap();
-        for (host, downloads, is_confined) in [
-            ("127.0.0.1", false, true),
-            ("127.0.0.1", true, false),
-            ("172.17.0.1", false, false),
-        ] {
-            let unit = directory.path().join("cluster-app.service");
-            let text = unit_text(
-                &options,
-                host.parse().unwrap(),
-                &app_dir.join("data"),
-                downloads,
-            );
-            assert_eq!(text.contains("IPAddressDeny=any"), is_confined);
-            fs::write(&unit, text).unwrap();
-            let unit = unit.to_str().unwrap();
-            let analyze =
-                |words: &[&str]| Run::new("systemd-analyze").args(words).arg(unit).output();
-            let said = analyze(&["verify", "--man=no"]).unwrap();
-            assert_eq!(said.stderr, "", "{host}");
-            let threshold = format!("--threshold={MOST_EXPOSED}");
-            analyze(&["security", "--offline=true", "--no-pager", &threshold]).unwrap();
+        #[test]
+        fn systemd_accepts_the_unit_and_finds_little_that_is_exposed() {
+            let directory = tempfile::tempdir().unwrap();
+            let app_dir = directory.path().join("app");
+            let server = release::server(&app_dir);
+            fs::create_dir_all(server.parent().unwrap()).unwrap();
+            fs::copy("/bin/true", &server).unwrap();
+            let words = [
+                "deploy",
+                "--app-user=daemon",
+                "--app-dir",
+                app_dir.to_str().unwrap(),
+            ];
+            let command = Typed::augment_args(clap::Command::new("deploy"));
+            let typed = Typed::from_arg_matches(&command.get_matches_from(words)).unwrap();
+            let (options, _) = typed.resolve().unwrap();
+            for (host, downloads, is_confined) in [
+                ("127.0.0.1", false, true),
+                ("127.0.0.1", true, false),
+                ("172.17.0.1", false, false),
+            ] {
+                let unit = directory.path().join("cluster-app.service");
+                let text = unit_text(
+                    &options,
+                    host.parse().unwrap(),
+                    &app_dir.join("data"),
+                    downloads,
+                );
+                assert_eq!(text.contains("IPAddressDeny=any"), is_confined);
+                fs::write(&unit, text).unwrap();
+                let unit = unit.to_str().unwrap();
+                let analyze =
+                    |words: &[&str]| Run::new("systemd-analyze").args(words).arg(unit).output();
+                let said = analyze(&["verify", "--man=no"]).unwrap();
+                assert_eq!(said.stderr, "", "{host}");
+                let threshold = format!("--threshold={MOST_EXPOSED}");
+                analyze(&["security", "--offline=true", "--no-pager", &threshold]).unwrap();
+            }
         }
     }
 }
