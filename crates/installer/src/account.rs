@@ -9,10 +9,10 @@ use crate::options::Options;
 /// Marks the users that the installer created, so that no other user is ever removed.
 const COMMENT: &str = "cluster server, made by its installer";
 
-/// Ids of user and group.
+/// A user id and a group id.
 pub(crate) type Owner = (u32, u32);
 
-/// Creates the user and group if missing. `None` if a dry run skipped that.
+/// Creates the user and group if missing. Returns their ids, or `None` if a dry run skipped creating them.
 pub(crate) fn ensure(options: &Options, changes: &mut Changes) -> Result<Option<Owner>> {
     let Options { user, group, .. } = options;
     let has_group = entry("group", group).is_some();
@@ -35,7 +35,7 @@ pub(crate) fn ensure(options: &Options, changes: &mut Changes) -> Result<Option<
         let add = if has_group || group != user {
             add.args(["--gid", group])
         } else {
-            // It goes with the user, too.
+            // `userdel` also removes this group, so it needs no undo step.
             add.arg("--user-group")
         };
         changes.run(&format!("created the user {user}"), &add.arg(user))?;
@@ -69,7 +69,7 @@ fn ids(options: &Options) -> Result<Owner> {
     Ok((id("passwd", &options.user)?, id("group", &options.group)?))
 }
 
-/// The fields of a `passwd` or `group` database entry; `key` is a name or an id.
+/// Returns the fields of a `passwd` or `group` database entry; `key` is a name or an id.
 pub(crate) fn entry(database: &str, key: &str) -> Option<Vec<String>> {
     let found = Run::new("getent").args([database, key]).output().ok()?;
     Some(

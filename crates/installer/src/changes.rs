@@ -13,11 +13,11 @@ use rustix::fs::{CWD, RenameFlags, renameat_with};
 
 use crate::command::Run;
 
-/// The changes of one run, in their order.
+/// The journal of one run's changes, in order.
 #[derive(Debug, Default)]
 pub struct Changes {
     is_dry: bool,
-    /// Where copies of what is edited are kept.
+    /// Directory for backups of edited files.
     originals: Option<PathBuf>,
     made: Vec<String>,
     ways_back: Vec<WayBack>,
@@ -29,20 +29,21 @@ pub struct Moment(usize);
 
 #[derive(Debug)]
 enum WayBack {
-    /// Content, permissions and owner; removed where there was nothing.
+    /// Restores a file's content, permissions and owner, or removes the file if `before` is `None`.
     File {
         path: PathBuf,
         before: Option<Before>,
-        /// What it was given, once that was done as a whole.
+        /// The content that this run wrote; `None` if the write failed or was a copy or removal. Detects later edits by
+        /// other processes.
         given: Option<Vec<u8>>,
     },
-    /// Where it led to; removed where there was none.
+    /// Restores a symlink's previous target, or removes the symlink if it had none.
     Link(PathBuf, Option<PathBuf>),
     Exchange(PathBuf, PathBuf),
     Owner(PathBuf, (u32, u32)),
-    /// Removed with all that is in it.
+    /// Removes a directory recursively.
     Directory(PathBuf),
-    /// What it does, and the command.
+    /// Runs a command. The string is the error context if the command fails.
     Command(String, Run),
 }
 
@@ -56,14 +57,13 @@ struct Before {
 /// Strategy for writing a file.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum How {
-    /// By another file in its place.
+    /// Atomically, by renaming a temporary file over the target.
     Whole,
-    /// Within the same inode.
+    /// By overwriting the existing inode; not atomic.
     InPlace,
 }
 
 impl Changes {
-    /// An empty journal of a run that changes the machine.
     pub fn new() -> Self {
         Self::default()
     }
@@ -77,7 +77,7 @@ impl Changes {
         }
     }
 
-    /// A journal that only lists what would be done (`--dry-run`).
+    /// Returns a journal that only lists what would be done (`--dry-run`).
     pub fn dry() -> Self {
         Self {
             is_dry: true,
@@ -92,34 +92,22 @@ impl Changes {
 
     /// Writes a file atomically with these permissions (such as `0o644`). Keeps its owner and follows symlinks. Returns
     /// false if it is already up to date.
-    ///
-    /// # Errors
-    /// If it cannot be read or written. The file is then unchanged.
     pub fn write(&mut self, path: &Path, content: &[u8], mode: u32) -> Result<bool> {
         self.change_file(path, content, Some(mode), How::Whole)
     }
 
     /// Replaces the content of an existing file, keeping its permissions.
-    ///
-    /// # Errors
-    /// As [`Self::write`].
     pub fn edit(&mut self, path: &Path, content: &[u8]) -> Result<bool> {
         self.change_file(path, content, None, How::Whole)
     }
 
     /// Like [`Self::edit`], but keeps the inode, because a container with this single file mounted would otherwise keep
     /// seeing the old one. Not atomic.
-    ///
-    /// # Errors
-    /// If it cannot be read or written.
     pub fn edit_in_place(&mut self, path: &Path, content: &[u8]) -> Result<bool> {
         self.change_file(path, content, None, How::InPlace)
     }
 
     /// Copies a file of any size. Returns false if the destination exists.
-    ///
-    /// # Errors
-    /// If it cannot be copied.
     pub fn copy(&mut self, from: &Path, to: &Path, mode: u32) -> Result<bool> {
         if to.exists() {
             return Ok(false);
@@ -134,9 +122,6 @@ impl Changes {
     }
 
     /// Atomically points a symlink at `target`. Returns false if it already does.
-    ///
-    /// # Errors
-    /// If it cannot be created.
     pub fn link(&mut self, path: &Path, target: &Path) -> Result<bool> {
         let before = fs::read_link(path).ok();
         if before.as_deref() == Some(target) {
@@ -153,9 +138,6 @@ impl Changes {
     }
 
     /// Atomically exchanges two files, symlinks or directories on one file system.
-    ///
-    /// # Errors
-    /// If one of them is missing, or the file system cannot do that.
     pub fn exchange(&mut self, one: &Path, other: &Path) -> Result<()> {
         if !self.is_dry {
             exchange(one, other)?;
@@ -168,9 +150,6 @@ impl Changes {
     }
 
     /// Changes the owner of a file or directory. Returns false if it already has that owner.
-    ///
-    /// # Errors
-    /// If that is not allowed.
     pub fn give(&mut self, path: &Path, owner: (u32, u32)) -> Result<bool> {
         if self.is_dry {
             return Ok(false);
@@ -186,10 +165,7 @@ impl Changes {
         Ok(true)
     }
 
-    /// Removes a file. False if there is none.
-    ///
-    /// # Errors
-    /// If it cannot be read or removed.
+    /// Removes a file. Returns false if it does not exist.
     pub fn remove(&mut self, path: &Path) -> Result<bool> {
         let before = Before::read(path)?;
         if before.is_none() {
@@ -205,9 +181,6 @@ impl Changes {
 
     /// Creates a directory and its parents with these permissions. Returns false if it exists. A rollback removes it
     /// with all its contents.
-    ///
-    /// # Errors
-    /// If it cannot be created.
     pub fn create_directory(&mut self, path: &Path, mode: u32) -> Result<bool> {
         let what = format!("created {}", path.display());
         if path.is_dir() || self.is_dry && self.made.contains(&what) {
@@ -227,9 +200,6 @@ impl Changes {
     }
 
     /// Runs a command that changes the machine. `what` says in the past tense what it does.
-    ///
-    /// # Errors
-    /// If it fails.
     pub fn run(&mut self, what: &str, command: &Run) -> Result<()> {
         if !self.is_dry {
             command.output()?;
@@ -244,14 +214,14 @@ impl Changes {
     }
 
     /// Registers a rollback command, which runs after all later changes have been undone. So register a service's
-    /// reload before changing its files. `what` describes the command.
+    /// reload before changing its files. `what` is reported if the command fails.
     pub fn on_undo(&mut self, what: String, command: Run) {
         if !self.is_dry {
             self.ways_back.push(WayBack::Command(what, command));
         }
     }
 
-    /// The current position in the journal, for [`Self::on_undo_since`].
+    /// Returns the current position in the journal, for [`Self::on_undo_since`].
     pub fn now(&self) -> Moment {
         Moment(self.ways_back.len())
     }
@@ -265,7 +235,7 @@ impl Changes {
         }
     }
 
-    /// What was done, or would be, one sentence each.
+    /// Describes the changes made (or planned, in a dry run), one sentence each.
     pub fn kept(&self) -> &[String] {
         &self.made
     }
@@ -304,7 +274,7 @@ impl Changes {
         let verb = if before.is_some() { "changed" } else { "wrote" };
         if !self.is_dry {
             let owner = before.as_ref().map(|before| before.owner);
-            // Noted first: half of a file in place must be taken back, too.
+            // Record the undo step first: a partial in-place write must be rolled back too.
             self.ways_back.push(WayBack::file(path, before));
             put(path, content, mode, owner, how)
                 .with_context(|| format!("cannot write {}", path.display()))?;
@@ -381,12 +351,12 @@ impl WayBack {
 }
 
 impl Before {
-    /// How a file is; `None` if there is none.
+    /// Snapshots a file. Returns `None` if it does not exist.
     fn read(path: &Path) -> Result<Option<Self>> {
         let read = || -> io::Result<Self> {
             let metadata = fs::metadata(path)?;
             if !metadata.is_file() {
-                // A masked unit leads to /dev/null, which the whole machine needs.
+                // A masked systemd unit is a symlink to /dev/null, which must never be replaced.
                 return Err(io::Error::other("not a regular file"));
             }
             Ok(Self {
@@ -402,8 +372,8 @@ impl Before {
         }
     }
 
-    /// Within the file itself if that is still there: it may be mounted somewhere, and a full disk has room
-    /// for what was there before.
+    /// Restores the file, in place if it still exists: it may be bind-mounted, and a full disk has no space for a
+    /// temporary copy.
     fn put_back(&self, path: &Path) -> io::Result<()> {
         let how = if path.exists() {
             How::InPlace
@@ -414,7 +384,7 @@ impl Before {
     }
 }
 
-/// Makes a link, or replaces one so that there is one at any time.
+/// Creates or atomically replaces a symlink.
 fn lead(path: &Path, target: &Path) -> io::Result<()> {
     let directory = path.parent().unwrap_or(Path::new("."));
     let draft = tempfile::Builder::new()
@@ -429,7 +399,7 @@ fn exchange(one: &Path, other: &Path) -> Result<()> {
         .with_context(|| format!("cannot exchange {} and {}", one.display(), other.display()))
 }
 
-/// A copy that is there as a whole or not at all.
+/// Copies a file atomically.
 fn copy(from: &Path, to: &Path, mode: u32) -> io::Result<()> {
     let directory = to.parent().unwrap_or(Path::new("."));
     let mut draft = tempfile::Builder::new()
@@ -444,7 +414,7 @@ fn copy(from: &Path, to: &Path, mode: u32) -> io::Result<()> {
     Ok(())
 }
 
-/// The file that a path leads to. A link to nothing is that nothing.
+/// Resolves symlinks. A dangling symlink resolves to its missing target.
 fn followed(path: &Path) -> PathBuf {
     match (fs::canonicalize(path), fs::read_link(path)) {
         (Ok(path), _) => path,
@@ -463,7 +433,7 @@ fn put(
     match how {
         How::Whole => {
             let directory = path.parent().unwrap_or(Path::new("."));
-            // Its name begins with a dot, so that no `include *.conf` finds it.
+            // The leading dot keeps the temporary file out of an `include *.conf`.
             let mut file = tempfile::Builder::new()
                 .prefix(".new-")
                 .tempfile_in(directory)?;
@@ -478,7 +448,7 @@ fn put(
     }
 }
 
-/// The owner comes first: a change of owner takes some permissions away.
+/// Writes a file's owner, mode and content. The owner is set first, because `chown` clears the setuid and setgid bits.
 fn fill(file: &mut File, content: &[u8], mode: u32, owner: Option<(u32, u32)>) -> io::Result<()> {
     if let Some((user, group)) = owner {
         fchown(&*file, Some(user), Some(group))?;

@@ -15,18 +15,18 @@ use rustix::process::{Pid, Signal, kill_process_group};
 
 use crate::interrupt;
 
-/// Long enough for anything but packages and compilers.
+/// Default timeout. Package installs and builds set a longer one.
 const DEFAULT_LIMIT: Duration = Duration::from_secs(60);
 /// Interval for polling whether a program has exited.
 const POLL_INTERVAL: Duration = Duration::from_millis(10);
 /// Time to wait for the remaining output of an exited program, whose background children may keep the pipes open
 /// forever.
 const OUTPUT_GRACE: Duration = Duration::from_millis(200);
-/// Lines of output that an error repeats.
+/// Number of trailing output lines that an error message includes.
 const LINES_IN_ERROR: usize = 12;
 
-/// A command, run without a shell, in the C locale and with empty input. Ctrl-C does not reach it, because half a
-/// change is worse than a whole one.
+/// A command, run without a shell, in the C locale and with empty input. It gets its own process group, so that Ctrl-C
+/// cannot stop it halfway through a change.
 #[derive(Debug, Clone)]
 pub struct Run {
     words: Vec<String>,
@@ -40,9 +40,8 @@ pub struct Run {
 /// Output of a successful command.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Output {
-    /// To standard output.
     pub stdout: String,
-    /// To standard error, where `nginx -t` and others say what they found.
+    /// Standard error, where `nginx -t` and others print their results.
     pub stderr: String,
 }
 
@@ -50,16 +49,16 @@ pub struct Output {
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("`{command}` {reason}{}", last_lines(.output))]
 pub struct RunError {
-    /// What was run, as it would be typed.
+    /// The command line.
     pub command: String,
-    /// What went wrong, such as `ended with exit status: 1`.
+    /// The cause, such as `ended with exit status: 1`.
     pub reason: String,
-    /// All that it wrote, standard error last.
+    /// Standard output followed by standard error.
     pub output: String,
 }
 
 impl Run {
-    /// A program, found by `PATH` unless it has a slash.
+    /// Creates a command. `program` is looked up in `PATH` unless it contains a slash.
     pub fn new(program: impl AsRef<str>) -> Self {
         Self {
             words: vec![program.as_ref().into()],
@@ -71,10 +70,7 @@ impl Run {
         }
     }
 
-    /// The program and its arguments.
-    ///
-    /// # Panics
-    /// If there is not even a program.
+    /// Creates a command from a program and its arguments. Panics if `words` is empty.
     pub fn from_words<S: AsRef<str>>(words: &[S]) -> Self {
         let (program, arguments) = words
             .split_first()
@@ -82,34 +78,30 @@ impl Run {
         Self::new(program).args(arguments)
     }
 
-    /// One more argument.
     #[must_use]
     pub fn arg(mut self, argument: impl AsRef<str>) -> Self {
         self.words.push(argument.as_ref().into());
         self
     }
 
-    /// More arguments.
     #[must_use]
     pub fn args<S: AsRef<str>>(self, arguments: impl IntoIterator<Item = S>) -> Self {
         arguments.into_iter().fold(self, Self::arg)
     }
 
-    /// Sets a variable of the program's environment.
     #[must_use]
     pub fn env(mut self, name: &str, value: &str) -> Self {
         self.environment.push((name.into(), value.into()));
         self
     }
 
-    /// Sets the working directory.
     #[must_use]
     pub fn in_directory(mut self, directory: &Path) -> Self {
         self.directory = Some(directory.into());
         self
     }
 
-    /// Sets its standard input.
+    /// Sets the command's standard input.
     #[must_use]
     pub fn input(mut self, input: impl Into<Vec<u8>>) -> Self {
         self.input = input.into();
@@ -123,20 +115,20 @@ impl Run {
         self
     }
 
-    /// Also shows its output on standard error; for long commands that change nothing important. Ctrl-C ends it, but a
-    /// terminal hangup does not.
+    /// Also echoes the output to standard error; for long commands that change nothing important. Ctrl-C kills such a
+    /// command, but a terminal hangup does not.
     #[must_use]
     pub fn show_output(mut self) -> Self {
         self.is_shown = true;
         self
     }
 
-    /// The command line, for display.
+    /// Returns the command line, for display.
     pub fn shown(&self) -> String {
         self.words.join(" ")
     }
 
-    /// Runs it to completion.
+    /// Runs the command to completion.
     ///
     /// # Errors
     /// [`RunError`] if it cannot be started, exits with a non-zero status, or times out and is killed.
@@ -161,7 +153,7 @@ impl Run {
         Err(self.error(reason, output.stdout + &output.stderr))
     }
 
-    /// Whether it starts and exits successfully.
+    /// Runs the command, and returns whether it exited successfully.
     pub fn succeeds(&self) -> bool {
         self.output().is_ok()
     }
@@ -185,7 +177,8 @@ impl Run {
         command
     }
 
-    /// Writes the input beside the program's own writing. One that does not read all of it says so by its exit.
+    /// Writes the input on another thread, so that full pipes cannot deadlock. Write errors are ignored: the exit
+    /// status reports a failure.
     fn feed(&self, child: &mut Child) {
         if let Some(mut stdin) = child.stdin.take() {
             let input = self.input.clone();
@@ -193,7 +186,7 @@ impl Run {
         }
     }
 
-    /// How it ended, or why it was not let go on.
+    /// Waits for the exit status. On a timeout or interrupt, kills the command and returns the reason.
     fn wait(&self, child: &mut Child) -> Result<ExitStatus, String> {
         let start = Instant::now();
         loop {
@@ -203,7 +196,7 @@ impl Run {
                 Err(error) => return Err(format!("cannot be waited for: {error}")),
             }
             if let Some(reason) = self.end(start.elapsed()) {
-                // With all that it has started: a compiler goes on without its caller.
+                // Kill the whole process group: a compiler would outlive its parent.
                 let _ = kill_process_group(Pid::from_child(child), Signal::KILL);
                 let _ = child.wait();
                 return Err(reason);
@@ -212,7 +205,7 @@ impl Run {
         }
     }
 
-    /// Why it must end now, if it must.
+    /// Returns the reason to kill the command now, if any.
     fn end(&self, age: Duration) -> Option<String> {
         if self.is_shown && interrupt::is_wanted() {
             return Some("was interrupted".into());
@@ -254,7 +247,7 @@ impl Listener {
         Self { heard, thread }
     }
 
-    /// Everything up to the end, or up to now if somebody else holds the stream open.
+    /// Returns the output, waiting at most `OUTPUT_GRACE` for the stream to close.
     fn heard(self) -> String {
         let ended = Instant::now();
         while !self.thread.is_finished() && ended.elapsed() < OUTPUT_GRACE {
@@ -321,6 +314,9 @@ mod tests {
     fn what_stays_in_the_background_is_not_waited_for() {
         let output = shell("sleep 5 & echo $!").output().unwrap();
         let sleeper = output.stdout.trim().to_owned();
-        assert!(Run::new("kill").arg(&sleeper).succeeds(), "it had ended");
+        assert!(
+            Run::new("kill").arg(&sleeper).succeeds(),
+            "the background process had exited"
+        );
     }
 }

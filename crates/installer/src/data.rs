@@ -26,16 +26,13 @@ pub(crate) struct Data<'o> {
 
 impl Data<'_> {
     /// Backs up the database, if any, using the running version.
-    ///
-    /// # Errors
-    /// If the backup fails.
     pub(crate) fn back_up(&self, owner: Owner) -> Result<()> {
         let server = release::server(&self.options.app_dir);
         if !server.is_file() || !self.directory.join("cluster.db").exists() {
             return Ok(());
         }
         let directory = self.options.app_dir.join(DIRECTORY);
-        // In no journal: when the update is taken back, the copy is needed.
+        // Use a throwaway journal: the backup must survive a rollback of the update.
         let mut changes = Changes::new();
         changes.create_directory(&directory, 0o700)?;
         changes.give(&directory, owner)?;
@@ -48,9 +45,6 @@ impl Data<'_> {
 
     /// Starts the installed version. If that cannot read the database, restores the backup from before the update,
     /// keeps the replaced database next to it, and returns a note.
-    ///
-    /// # Errors
-    /// It does not start.
     pub(crate) fn start(&self) -> Result<Option<String>> {
         let service = Service(&self.options.service);
         let Err(error) = service.restart() else {
@@ -59,14 +53,14 @@ impl Data<'_> {
         if !self.is_newer() || !self.copy().is_file() {
             return Err(error);
         }
-        // It would be started again and again meanwhile.
+        // Otherwise systemd would keep restarting the server during the restore.
         service.stop()?;
         let said = self.server("restore").output()?;
         service.restart()?;
         Ok(Some(said.stdout))
     }
 
-    /// The database that was replaced last, if one ever was.
+    /// Returns the database that the latest restore replaced, if any.
     pub(crate) fn replaced(&self) -> Option<PathBuf> {
         let pattern = self.directory.join("cluster-replaced-*.db");
         let found = glob::glob(&pattern.to_string_lossy()).ok()?;
@@ -85,8 +79,7 @@ impl Data<'_> {
         changes.on_undo_since(since, left, self.command("restore", database));
     }
 
-    /// Whether the data are of a later version than the programs in place, which say so when they are to copy
-    /// them.
+    /// Whether the database schema is newer than the installed binary supports, as shown by a trial backup.
     fn is_newer(&self) -> bool {
         let copy = self.copy().with_extension("trial");
         let trial = self.command("backup", &copy).arg("--force").output();
@@ -102,7 +95,8 @@ impl Data<'_> {
         self.command(order, &self.copy())
     }
 
-    /// As the system user: a service must not be able to lead root astray with links in its folders.
+    /// Builds a `cluster-server` command that runs as the system user. Root could be misled by symlinks that the
+    /// service plants in its directories.
     fn command(&self, order: &str, file: &Path) -> Run {
         let server = release::server(&self.options.app_dir).display().to_string();
         let (directory, file) = (

@@ -13,7 +13,7 @@ use shared::secrets::{
 use shared::time::UnixMillis;
 use shared::{env_file, mnemonic};
 
-/// Keys that are still accepted, and until when.
+/// The setting that lists rotated keys, each with its expiry time.
 const PREVIOUS_KEYS: &str = "CLIENT_API_KEY_PREVIOUS";
 /// Grace period of a rotated key.
 pub(crate) const GRACE_MS: u64 = 24 * 3600 * 1000;
@@ -34,16 +34,15 @@ impl std::fmt::Debug for EnvFile {
 /// The change made to the client key.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum KeyChange {
-    /// There was none.
+    /// Generated, because there was no key.
     Made,
-    /// There is another, and the old one is good until then.
+    /// Replaced; the old key stays valid until this time.
     Rotated(IsoTime),
-    /// It is as it was.
     Kept,
 }
 
 impl EnvFile {
-    /// The file, or an empty one.
+    /// Reads and validates the file. A missing file counts as empty.
     pub(crate) fn read(path: &Path) -> Result<Self> {
         let bytes = match std::fs::read(path) {
             Err(error) if error.kind() == std::io::ErrorKind::NotFound => Vec::new(),
@@ -58,18 +57,17 @@ impl EnvFile {
         &self.text
     }
 
-    /// A value, unless it is empty.
+    /// Returns a setting's value; an empty value counts as unset.
     pub(crate) fn get(&self, name: &str) -> Option<&str> {
         let pairs = env_file::parse(&self.text).unwrap_or_default();
         let (_, value) = pairs.into_iter().find(|(known, _)| *known == name)?;
         Some(value).filter(|value| !value.is_empty())
     }
 
-    /// Sets a value in its line, the last one that has the name, or in a line of its own at the end. It must need no
-    /// quotes.
+    /// Replaces the last line that sets `name`, or appends a line. `value` must need no quoting.
     pub(crate) fn set(&mut self, name: &str, value: &str) {
         if self.get(name) == Some(value) {
-            // It keeps its quotes and comments.
+            // Keep the line's quotes and comment.
             return;
         }
         let line = format!("{name}={value}");
@@ -82,14 +80,14 @@ impl EnvFile {
         self.text = lines.join("\n") + "\n";
     }
 
-    /// As [`Self::set`], but only where nothing is set.
+    /// Like [`Self::set`], but keeps an existing value.
     pub(crate) fn set_missing(&mut self, name: &str, value: &str) {
         if self.get(name).is_none() {
             self.set(name, value);
         }
     }
 
-    /// The server's data directory, resolved against the installation directory.
+    /// Returns the server's data directory, resolved against the installation directory.
     pub(crate) fn data_dir(&self, app_dir: &Path) -> PathBuf {
         app_dir.join(self.get(DATA_DIR).unwrap_or("data"))
     }
@@ -122,13 +120,13 @@ impl EnvFile {
         }
     }
 
-    /// The client key and its mnemonic, if it has one.
+    /// Returns the client key and its mnemonic, if it has one.
     pub(crate) fn client_key(&self) -> Option<(&str, Option<String>)> {
         let key = self.get(CLIENT_KEY)?;
         Some((key, mnemonic::to_words(key).ok()))
     }
 
-    /// Notes that a key is good for a while yet, with those of before whose time is not over.
+    /// Adds a key's digests to `PREVIOUS_KEYS` and drops expired entries. Returns the end of the key's grace period.
     fn retire(&mut self, key: &str, now: UnixMillis) -> IsoTime {
         let until = IsoTime(now.plus(GRACE_MS));
         let earlier = self.get(PREVIOUS_KEYS).unwrap_or_default();
@@ -222,6 +220,6 @@ mod tests {
         file.complete_secrets(true, NOW.plus(GRACE_MS - 1));
         assert_eq!(previous(&file), 2);
         file.complete_secrets(true, NOW.plus(GRACE_MS));
-        assert_eq!(previous(&file), 2, "the first is over");
+        assert_eq!(previous(&file), 2, "the first key has expired");
     }
 }

@@ -83,7 +83,7 @@ pub(crate) fn uninstall(options: &Options, changes: &mut Changes) -> Result<()> 
     changes.run(&format!("removed the jail {jail}"), &client("stop", jail))
 }
 
-/// Waits until a jail is at work. systemd does not wait for fail2ban, which ends if it finds fault with any jail.
+/// Waits until a jail is active. systemd does not wait for fail2ban, which exits if any jail is misconfigured.
 fn wait_for(jail: &str) -> Result<()> {
     let status = client("status", jail);
     let start = Instant::now();
@@ -104,7 +104,7 @@ fn files(options: &Options) -> [PathBuf; 2] {
     [file("filter.d"), file("jail.d")]
 }
 
-/// Fewer than the 30 wrong keys a minute that the server itself allows, over a longer time.
+/// Returns the jail's configuration. Its limit is stricter than the server's own of 30 wrong keys a minute.
 fn jail_text(options: &Options) -> String {
     let service = &options.service;
     format!(

@@ -78,7 +78,7 @@ fn switch_on(options: &Options, changes: &mut Changes, report: &mut Report) -> R
     Ok(())
 }
 
-/// Tells what is served here beside web and SSH, and has no rule.
+/// Adds a note about listening ports, other than web and SSH, that have no rule and are now blocked.
 fn name_what_is_shut(rules: &str, ssh: &BTreeSet<u16>, report: &mut Report) {
     let is_shut = |(port, protocol): &(u16, String)| {
         let is_open = protocol == "tcp" && (WEB_PORTS.contains(port) || ssh.contains(port));
@@ -100,8 +100,8 @@ fn name_what_is_shut(rules: &str, ssh: &BTreeSet<u16>, report: &mut Report) {
     }
 }
 
-/// Opens the ports that browsers ask to everybody, but for those of which a rule speaks already: it may be there to let
-/// in a CDN alone.
+/// Opens the web ports to everyone. A port that already has a rule is skipped: the rule may be meant to admit only a
+/// CDN.
 fn open_for_browsers(
     rules: &str,
     options: &Options,
@@ -125,12 +125,12 @@ fn open_for_browsers(
     Ok(())
 }
 
-/// Whether everybody is let in to a port for TCP by a rule, as `ufw show added` writes it.
+/// Whether a rule from `ufw show added` opens a TCP port to all sources.
 fn lets_all_in(rule: &str, port: u16) -> bool {
     is_for_all(rule, &["allow", "limit"], port)
 }
 
-/// Whether a rule says one of these for a port and everybody.
+/// Whether a rule applies one of `verdicts` to a TCP port for all sources.
 fn is_for_all(rule: &str, verdicts: &[&str], port: u16) -> bool {
     let rule = rule.split(" comment ").next().unwrap_or(rule);
     let mut words = rule.split(' ').skip(1);
@@ -142,7 +142,7 @@ fn is_for_all(rule: &str, verdicts: &[&str], port: u16) -> bool {
         && rest.is_none()
 }
 
-/// Whether a rule is about a port for `tcp` or `udp`, as `ufw show added` or `ufw status verbose` writes it.
+/// Whether a rule from `ufw show added` or `ufw status verbose` covers a port. `protocol` is `tcp` or `udp`.
 fn speaks_of(rule: &str, port: u16, protocol: &str) -> bool {
     let other = if protocol == "tcp" { "udp" } else { "tcp" };
     let ending = format!("/{protocol}");
@@ -202,7 +202,7 @@ pub(crate) fn let_in(
     Ok(())
 }
 
-/// Adds a rule, unless it is there.
+/// Adds a rule unless it exists.
 fn add(rule: &str, comment: &str, changes: &mut Changes) -> Result<()> {
     let known = said(&["show", "added"]);
     let is_same = |line: &str| {
@@ -223,8 +223,8 @@ fn add(rule: &str, comment: &str, changes: &mut Changes) -> Result<()> {
     )
 }
 
-/// Where SSH listens: its processes, or systemd in their place, what its configuration says, and where this very
-/// session came in.
+/// Returns the SSH ports, from the sshd configuration, socket activation, the current SSH session and listening
+/// processes.
 fn ssh_ports() -> BTreeSet<u16> {
     let said = |words: &[&str]| {
         let said = Run::from_words(words).output().map(|said| said.stdout);
@@ -257,7 +257,7 @@ fn ssh_ports() -> BTreeSet<u16> {
         .collect()
 }
 
-/// Ports of this machine that others could reach until now, with `tcp` or `udp`.
+/// Returns the ports that listen on non-loopback addresses, each with `tcp` or `udp`.
 fn served() -> BTreeSet<(u16, String)> {
     let listed = Run::new("ss").args(["-Hlntu"]).output();
     let listed = listed.map(|said| said.stdout).unwrap_or_default();
@@ -270,7 +270,7 @@ fn served() -> BTreeSet<(u16, String)> {
     listed.lines().filter_map(read).collect()
 }
 
-/// Of an address with what may follow it, such as `[::]:22 (Stream)`.
+/// Parses the port of the address that starts a line, such as `[::]:22 (Stream)`.
 fn port_of(line: &str) -> Option<u16> {
     let address = line.split_whitespace().next()?;
     address.rsplit_once(':')?.1.parse().ok()
@@ -287,7 +287,7 @@ fn comment(options: &Options, what: &str) -> String {
     format!("{} {what}", options.service)
 }
 
-/// What ufw answers; nothing where it is not there, as in a dry run.
+/// Returns the output of a ufw command; empty if it fails, as in a dry run that has not installed ufw.
 fn said(words: &[&str]) -> String {
     let answer = ufw(words).output().map(|said| said.stdout);
     answer.unwrap_or_default()

@@ -29,9 +29,6 @@ const FORGED: &str = "203.0.113.7";
 const PAUSE: Duration = Duration::from_millis(250);
 
 /// Repeats the checks until they pass, because a web server briefly keeps its old configuration after a reload.
-///
-/// # Errors
-/// The failure of the last check.
 pub(crate) fn wait_for(site: &Site, env: &EnvFile) -> Result<String> {
     let start = Instant::now();
     loop {
@@ -42,10 +39,8 @@ pub(crate) fn wait_for(site: &Site, env: &EnvFile) -> Result<String> {
     }
 }
 
-/// Looks at everything, in the order in which one fault explains the next. Returns what was found well.
-///
-/// # Errors
-/// What is wrong first, with what to do.
+/// Runs all checks, the most basic first, so that the first failure names the root cause. Returns a summary for the
+/// report.
 fn check(site: &Site, env: &EnvFile) -> Result<String> {
     let (key, _) = env.client_key().context("there is no API key")?;
     let bearer = format!("Bearer {key}");
@@ -83,7 +78,7 @@ fn check_signing_key(site: &Site, env: &EnvFile) -> Result<()> {
     Ok(())
 }
 
-/// The pages name their files relative to the base path.
+/// Checks that the worker page and its assets load under the base path. Returns the number of assets.
 fn check_pages(site: &Site) -> Result<usize> {
     let page = site.get("/worker", &[])?;
     ensure!(
@@ -110,7 +105,7 @@ fn check_pages(site: &Site) -> Result<usize> {
     Ok(names.len())
 }
 
-/// What stands in quotes and begins with `assets/`.
+/// Returns the distinct quoted strings that start with `assets/`.
 fn quoted_assets(page: &str) -> Vec<&str> {
     let quoted = page.split('"').filter(|text| text.starts_with("assets/"));
     let mut names: Vec<&str> = quoted.collect();
@@ -119,8 +114,8 @@ fn quoted_assets(page: &str) -> Vec<&str> {
     names
 }
 
-/// Limits count by address: everybody would share one, or could claim any, if the proxy and
-/// `TRUST_PROXY` did not fit together.
+/// Checks that the proxy's headers and `TRUST_PROXY` agree. Otherwise all clients would share one address for rate
+/// limits, or could spoof theirs.
 fn check_address(site: &Site, bearer: &str) -> Result<()> {
     let headers = [("authorization", bearer), ("x-forwarded-for", FORGED)];
     let seen = site.get("/api/connection", &headers)?;
@@ -145,7 +140,7 @@ fn check_address(site: &Site, bearer: &str) -> Result<()> {
     Ok(())
 }
 
-/// The JSON of a 200.
+/// Returns the JSON body of a 200 response, or an error that starts with `otherwise`.
 fn json_of(answer: &Reply, otherwise: &str) -> Result<Value> {
     match answer.json::<Value>() {
         Some(json) if answer.status == 200 => Ok(json),
@@ -158,7 +153,7 @@ fn json_of(answer: &Reply, otherwise: &str) -> Result<Value> {
     }
 }
 
-/// Status, program and the beginning of the text.
+/// Describes a response by its status, its `Server` header and the start of its body.
 fn shown(answer: &Reply) -> String {
     let text = answer.text();
     let words = text.split_whitespace().collect::<Vec<_>>().join(" ");

@@ -24,16 +24,16 @@ use crate::{ROLLBACK_STEP, fail2ban, firewall, interrupt, packages};
 /// The step that failed, and why.
 type StepError = (&'static str, anyhow::Error);
 
-/// One run.
+/// One run of an installation or update.
 #[derive(Debug)]
 pub(crate) struct Installation<'r> {
     pub options: &'r Options,
-    /// What held until now, if this is an update.
+    /// The previous run's options, if this is an update.
     pub earlier: Option<&'r Options>,
     pub order: &'r Action,
     pub changes: Changes,
     pub report: &'r mut Report,
-    /// The service was started anew, so it must be again if the update is taken back.
+    /// Whether this run restarted the service, so that a rollback must restart it again.
     is_restarted: bool,
 }
 
@@ -128,7 +128,7 @@ impl<'r> Installation<'r> {
         step("fail2ban", fail2ban)?;
         let remembered = self.options.app_dir.join(REMEMBERED);
         let text = self.options.remembered.as_bytes();
-        // An address of a repository may have a token in it.
+        // Mode 0600, because a repository URL may contain a token.
         step("options", self.changes.write(&remembered, text, 0o600))?;
         Ok((env, key))
     }
@@ -137,7 +137,7 @@ impl<'r> Installation<'r> {
         self.options.app_dir.join(".env")
     }
 
-    /// Nothing is changed before it is known that this can work.
+    /// Checks the preconditions before anything is changed, and chooses the source of the binaries.
     fn check_machine(&self) -> Result<Source> {
         let options = self.options;
         ensure!(
@@ -168,7 +168,7 @@ impl<'r> Installation<'r> {
         Source::choose(options, self.order)
     }
 
-    /// What the web server shall do, and what it did until now.
+    /// Returns the requested proxy configuration, with the previous domain and base path.
     fn wanted(&self) -> Wanted {
         let earlier = self.earlier;
         Wanted {
@@ -260,7 +260,7 @@ impl<'r> Installation<'r> {
         let is_ours = self.changes.create_directory(&directory, 0o700)? || is_empty(&directory);
         if let Some(owner) = owner {
             self.changes.give(&path, owner)?;
-            // The user of the server can write into its settings any folder, which must not become its own by that.
+            // The server's user can point `DATA_DIR` at any directory, so only a new or empty one is handed over.
             if is_ours {
                 self.changes.give(&directory, owner)?;
             }
@@ -281,8 +281,8 @@ impl<'r> Installation<'r> {
         Ok((env, key))
     }
 
-    /// Whether the operator has listed proxies further out, where `trust` knows of the web server alone, which is
-    /// the same as before.
+    /// Whether to keep the operator's own `TRUST_PROXY` list (`listed`): only if the proxy options are unchanged and
+    /// the computed value (`trust`) is just 0 or 1.
     fn keeps_proxies(&self, trust: &str, listed: &str) -> bool {
         let is_plain = |value: &str| ["0", "1"].contains(&value);
         let wanted = self.options.proxy();
@@ -292,7 +292,7 @@ impl<'r> Installation<'r> {
         is_same && is_plain(trust) && !is_plain(listed)
     }
 
-    /// Starts the service if anything was changed, and looks at it from this machine.
+    /// Restarts the service unless it is already up to date, then checks its health directly.
     fn start(&mut self, env: &EnvFile, owner: Option<Owner>, address: SocketAddr) -> Result<()> {
         let service = Service(&self.options.service);
         Service::reload_units(&mut self.changes);
@@ -323,17 +323,17 @@ impl<'r> Installation<'r> {
 
     fn open_firewall(&mut self, found: Option<&Found>) -> Result<()> {
         firewall::install(self.options, &mut self.changes, self.report)?;
-        // It may be on only from here.
+        // ufw may have been enabled just now, after the first `let_in` found it inactive.
         found.map_or(Ok(()), |found| self.let_in(found))
     }
 
-    /// A web server in a container comes from another network.
+    /// Adds the firewall rules for a web server in a container, which connects from another network.
     fn let_in(&mut self, found: &Found) -> Result<()> {
         let (networks, server) = (&found.trust_proxy, found.upstream);
         firewall::let_in(self.options, networks, server, &mut self.changes)
     }
 
-    /// Lets the web server pass requests on, and looks at the cluster as its users do.
+    /// Configures the reverse proxy, then checks the server's health through it.
     fn connect_proxy(&mut self, found: Option<&Found>, env: &EnvFile) -> Result<()> {
         let wanted = self.wanted();
         if let Some(earlier) = self
@@ -377,7 +377,7 @@ fn is_empty(directory: &Path) -> bool {
     fs::read_dir(directory).is_ok_and(|mut entries| entries.next().is_none())
 }
 
-/// Names the step that an error comes from. Who wants all this to end makes the step fail that was at work.
+/// Tags an error with the step's name. A pending interrupt also fails the step.
 fn step<T>(name: &'static str, done: Result<T>) -> Result<T, StepError> {
     done.and_then(|made| interrupt::check().map(|()| made))
         .map_err(|error| (name, error))

@@ -14,9 +14,6 @@ use signal_hook::flag;
 static WANTED: OnceLock<Arc<AtomicBool>> = OnceLock::new();
 
 /// Installs signal handlers, so that no signal stops a step halfway.
-///
-/// # Errors
-/// If the handlers cannot be installed.
 pub(crate) fn notice() -> io::Result<()> {
     let wanted = WANTED.get_or_init(Arc::default);
     for signal in [SIGINT, SIGTERM] {

@@ -44,7 +44,7 @@ const STATUS: &str = "deploy-status.txt";
 const ORIGINALS: &str = "originals";
 /// Name of the report step that describes the rollback.
 const ROLLBACK_STEP: &str = "taken back";
-/// Held while a run changes the machine.
+/// Lock file that is held while a run changes the machine.
 const LOCK: &str = "/run/cluster-deploy.lock";
 
 /// Runs the command and prints its report. Returns false if it failed; the changes are then rolled back, and the report
@@ -78,8 +78,8 @@ pub fn run(typed: &Typed) -> Result<bool> {
     Ok(report.is_success())
 }
 
-/// Writes the report beside an installation, or into the journal if there is none. What is on the terminal must not
-/// depend on it: the disk may be full.
+/// Saves the report in the installation directory, or in the systemd journal if nothing is installed. A failure, such
+/// as a full disk, is only a warning.
 fn keep(report: &Report, options: &Options) {
     let text = report.to_text();
     if !remove::is_installed(&options.app_dir) {
@@ -138,7 +138,7 @@ fn carry_out(
     (report, None)
 }
 
-/// What a run changes is written down there.
+/// Creates the undo journal for a run.
 fn journal(options: &Options, order: &Action) -> Changes {
     match order.dry_run {
         true => Changes::dry(),
@@ -146,7 +146,7 @@ fn journal(options: &Options, order: &Action) -> Changes {
     }
 }
 
-/// Shows at a terminal what would be done, and asks.
+/// Prints a dry run's plan and asks for confirmation. A failed dry run counts as confirmed.
 fn is_agreed(typed: &Typed, options: &Options, earlier: Option<&Options>) -> bool {
     let mut dry = typed.clone();
     dry.order.dry_run = true;
@@ -158,7 +158,7 @@ fn is_agreed(typed: &Typed, options: &Options, earlier: Option<&Options>) -> boo
     say("\nGo on? [Y/n] ");
     let mut answer = String::new();
     let read = io::stdin().lock().read_line(&mut answer);
-    // Ctrl-D is no answer, Enter alone is one.
+    // Enter alone confirms; Ctrl-D (end of input) does not.
     read.is_ok_and(|length| length > 0) && !answer.trim().to_lowercase().starts_with('n')
 }
 
@@ -173,7 +173,7 @@ fn lock() -> Result<File> {
     Ok(file)
 }
 
-/// At a terminal alone: what is written elsewhere may be kept.
+/// Prints a new API key, but only to a terminal: redirected output may end up in a log.
 fn show_key(env: &EnvFile, change: KeyChange, options: &Options) {
     let Some((key, words)) = env.client_key().filter(|_| change != KeyChange::Kept) else {
         return;
@@ -193,12 +193,12 @@ fn show_key(env: &EnvFile, change: KeyChange, options: &Options) {
     }
 }
 
-/// To standard error.
+/// Prints to standard error, ignoring write errors.
 fn complain(text: &str) {
     let _ = io::stderr().write_all(text.as_bytes());
 }
 
-/// To standard output. Who has closed it does not want to know.
+/// Prints to standard output, ignoring write errors such as a closed pipe.
 fn say(text: &str) {
     let mut stdout = io::stdout().lock();
     let _ = stdout.write_all(text.as_bytes());

@@ -146,9 +146,9 @@ pub(crate) enum SourceMode {
 /// The effective options.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct Options {
-    /// In lower case; empty if there is none, which only `--proxy-mode none` allows.
+    /// Lower-case domain; empty if there is none, which only `--proxy-mode none` allows.
     pub domain: String,
-    /// With a leading and without a trailing slash, or empty.
+    /// URL prefix with a leading and without a trailing slash, or empty.
     pub base_path: String,
     pub user: String,
     pub group: String,
@@ -156,7 +156,7 @@ pub(crate) struct Options {
     pub service: String,
     pub host: IpAddr,
     pub port: u16,
-    /// `None`: whatever `.env` says.
+    /// `None` keeps the value in `.env`.
     pub phrase_words: Option<u8>,
     pub source_mode: SourceMode,
     pub source_dir: Option<PathBuf>,
@@ -165,15 +165,15 @@ pub(crate) struct Options {
     pub proxy_mode: proxy::Mode,
     pub docker_container: Option<String>,
     pub nginx_site_conf: Option<PathBuf>,
-    /// `None`: only if it is active.
+    /// `None` adds rules only if ufw is already active.
     pub ufw: Option<bool>,
-    /// `None`: it stays as it is.
+    /// `None` leaves fail2ban unchanged.
     pub fail2ban: Option<bool>,
     /// The options to save, as JSON.
     pub remembered: String,
 }
 
-/// Saved paths must not depend on the next run's working directory.
+/// Makes a path absolute: saved paths must not depend on the next run's working directory.
 fn absolute(text: &str) -> io::Result<PathBuf> {
     std::path::absolute(text)
 }
@@ -183,10 +183,7 @@ fn zero_or_one() -> impl TypedValueParser<Value = bool> {
 }
 
 impl Typed {
-    /// The effective options, and those of the existing installation, if any.
-    ///
-    /// # Errors
-    /// An invalid option, with the accepted values.
+    /// Returns the effective options, and those of the existing installation, if any.
     pub(crate) fn resolve(&self) -> Result<(Options, Option<Options>)> {
         let app_dir = directory(std::path::absolute(&self.order.app_dir)?)?;
         let Some(remembered) = remembered(&app_dir)? else {
@@ -200,7 +197,7 @@ impl Typed {
         ))
     }
 
-    /// Notes about ignored flags.
+    /// Returns a note for each ignored flag that was given.
     pub(crate) fn ignored(&self) -> Vec<String> {
         let flags = [
             ("--venv-path", self.order.venv_path.is_some()),
@@ -214,7 +211,7 @@ impl Typed {
 }
 
 impl Options {
-    /// The requested proxy configuration, with the server's listening address.
+    /// Returns the requested proxy configuration, with the server's listening address.
     pub(crate) fn proxy(&self) -> proxy::Wanted {
         proxy::Wanted {
             domain: self.domain.clone(),
@@ -229,7 +226,7 @@ impl Options {
 }
 
 impl SavedOptions {
-    /// These options, with the missing ones taken from `earlier`.
+    /// Returns these options, with the missing ones taken from `earlier`.
     fn over(&self, mut earlier: Map<String, Value>) -> Result<Self> {
         if let Value::Object(typed) = serde_json::to_value(self)? {
             earlier.extend(typed.into_iter().filter(|(_, value)| !value.is_null()));

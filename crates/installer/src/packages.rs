@@ -8,14 +8,11 @@ use crate::changes::Changes;
 use crate::command::Run;
 
 const LIMIT: Duration = Duration::from_secs(900);
-/// Waits for the package lock, which a new machine's automatic updates may hold.
+/// apt options to wait for the package lock, which a new machine's automatic updates may hold.
 const WAIT_FOR_OTHERS: [&str; 2] = ["-o", "DPkg::Lock::Timeout=300"];
 
 /// Installs a program and its dependencies; the first package provides the program. Returns false if nothing was
 /// missing.
-///
-/// # Errors
-/// It cannot be installed.
 pub(crate) fn ensure(program: &str, packages: &[&str], changes: &mut Changes) -> Result<bool> {
     let is_needed = |package: &str| match package == packages[0] {
         true => !is_there(program),
@@ -40,7 +37,7 @@ pub(crate) fn ensure(program: &str, packages: &[&str], changes: &mut Changes) ->
         apt.env("DEBIAN_FRONTEND", "noninteractive")
     };
     if !changes.is_dry() {
-        // What is known of packages may be good enough, too.
+        // Ignore a failure: the cached package lists may be good enough.
         let _ = apt(&["update", "-q"]).output();
     }
     let remove = apt(&["purge", "-y", "-q"]).args(&missing);

@@ -10,12 +10,12 @@ pub(crate) const CLIENT: &str = "cluster";
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct Programs {
     pub server: PathBuf,
-    /// Missing where a server alone was given.
+    /// `None` if there is no client next to the server binary.
     pub client: Option<PathBuf>,
 }
 
 impl Programs {
-    /// A given server binary, with the client next to it.
+    /// Returns the given server binary, with the client next to it.
     pub(crate) fn beside(server: &Path) -> Self {
         let client = server.with_file_name(CLIENT);
         Self {

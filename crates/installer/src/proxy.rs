@@ -47,13 +47,12 @@ pub enum Mode {
 /// The requested proxy configuration.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Wanted {
-    /// Name of the site, in lower case.
+    /// The site's domain, in lower case.
     pub domain: String,
-    /// With a leading and without a trailing slash, or empty for the whole domain.
+    /// URL prefix with a leading and without a trailing slash, or empty for the whole domain.
     pub base_path: String,
-    /// Where the server listens.
+    /// The server's listening address.
     pub upstream: SocketAddr,
-    /// Which proxy.
     pub mode: Mode,
     /// `--docker-proxy-container`.
     pub docker_container: Option<String>,
@@ -68,7 +67,7 @@ impl Wanted {
         Mark::of(&self.domain, &self.base_path)
     }
 
-    /// Files without any lines of this installation.
+    /// Returns `files` without this installation's marked blocks, current or previous.
     fn take_out_of(&self, files: &Edits) -> Result<Edits> {
         let files = self.mark().take_out_of(files)?;
         match &self.earlier {
@@ -77,7 +76,7 @@ impl Wanted {
         }
     }
 
-    /// Whether a text has lines of this installation for the same path.
+    /// Whether `text` has a marked block for this base path, under the current or the previous domain.
     fn has_lines_in(&self, text: &[u8]) -> bool {
         let earlier = self.earlier.iter();
         let mut earlier = earlier.filter(|(_, base_path)| *base_path == self.base_path);
@@ -86,7 +85,7 @@ impl Wanted {
     }
 }
 
-/// The proxy that was found. Nothing is changed to find it.
+/// The proxy that [`find`] detected.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Found {
     /// Never [`Mode::Auto`].
@@ -100,12 +99,12 @@ pub struct Found {
     pub trust_proxy: String,
 }
 
-/// A location that works.
+/// The result of [`install`].
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Installed {
     /// The proxy's local address, to which health checks connect regardless of DNS.
     pub address: SocketAddr,
-    /// Whether it speaks TLS there.
+    /// Whether the proxy uses TLS at `address`.
     pub is_tls: bool,
     /// Notes for the operator, such as that reloading an old Caddy closes WebSockets.
     pub notes: Vec<String>,
@@ -117,36 +116,36 @@ type Edits = BTreeMap<PathBuf, Vec<u8>>;
 /// The edits that add a location.
 #[derive(Debug)]
 struct Plan {
-    /// Empty if everything is there already.
+    /// The changed files; empty if the configuration is up to date.
     edits: Edits,
-    /// The file that has the site.
+    /// The file that defines the site.
     file: PathBuf,
-    /// Whether our lines are in it already.
+    /// Whether `file` already has this installation's marked block.
     is_there: bool,
     address: SocketAddr,
     is_tls: bool,
-    /// Other names under which the location is reached, too, as they are written there.
+    /// The site's other server names, as configured, under which the location is also reachable.
     other_names: Vec<String>,
     notes: Vec<String>,
 }
 
 /// A proxy that can be configured.
 trait Proxy {
-    /// Where it runs.
+    /// Returns the host or container in which the proxy runs.
     fn place(&self) -> &ProxyLocation;
-    /// Its `--proxy-mode` when it runs on this machine.
+    /// Returns the `--proxy-mode` for this proxy when it runs outside a container.
     fn host_mode(&self) -> Mode;
-    /// Its display name, such as `nginx 1.22.1`.
+    /// Returns the display name, such as `nginx 1.22.1`.
     fn version(&self) -> Result<String>;
-    /// The command that fails if the configuration cannot be used.
+    /// Returns the command that validates the configuration.
     fn check(&self) -> Run;
-    /// The command that reloads the configuration.
+    /// Returns the command that reloads the configuration.
     fn reload(&self) -> Run;
     /// Reloads, and waits until the old configuration serves no new requests.
     fn activate(&self, reload: &mut dyn FnMut() -> Result<()>) -> Result<()> {
         reload()
     }
-    /// All files that may have lines of ours.
+    /// Reads all configuration files that may contain a marked block.
     fn texts(&self) -> Result<Edits>;
     /// Plans the edits that forward requests to `upstream`.
     ///
@@ -167,7 +166,7 @@ pub fn find(wanted: &Wanted) -> Result<Option<Found>> {
     let plan = proxy.plan(wanted, upstream)?;
     ensure_own(wanted, &*proxy, upstream)?;
     ensure_free(wanted, &plan)?;
-    // What cannot be changed is told before anything else is done.
+    // Try the edits as a dry run, so that a file that cannot be edited is reported before any change.
     change(&*proxy, &plan.edits, &mut Changes::dry())?;
     Ok(Some(Found {
         mode: match proxy.place() {
@@ -225,9 +224,6 @@ fn ensure_free(wanted: &Wanted, plan: &Plan) -> Result<()> {
 
 /// Adds the server's location, validates the configuration and reloads the proxy. Changes nothing if the location
 /// exists. The caller rolls `changes` back if this fails or the server is unreachable through it.
-///
-/// # Errors
-/// If the configuration cannot be changed, or is not accepted.
 pub fn install(wanted: &Wanted, found: &Found, changes: &mut Changes) -> Result<Installed> {
     let proxy = search::find(wanted)?;
     let proxy = proxy.with_context(|| format!("{} is no longer running", found.name))?;
@@ -267,11 +263,8 @@ fn is_this_machine(domain: &str) -> bool {
     domain == "localhost" || domain.ends_with(".localhost")
 }
 
-/// Removes what `install` added, from whichever proxy has it: the configuration is byte for byte what it
-/// was. `wanted` is that of the installation. False if none has anything.
-///
-/// # Errors
-/// If the configuration cannot be changed, or is not accepted.
+/// Removes what `install` added from every proxy that has it, restoring the configuration byte for byte. `wanted` must
+/// be the installation's own. Returns false if nothing was found.
 pub fn uninstall(wanted: &Wanted, changes: &mut Changes) -> Result<bool> {
     if wanted.mode == Mode::None {
         return Ok(false);
@@ -291,11 +284,11 @@ pub fn uninstall(wanted: &Wanted, changes: &mut Changes) -> Result<bool> {
         is_found |= !edits.is_empty();
         apply(&*proxy, &edits, changes)?;
     }
-    // One that cannot be read matters if it may be the one.
+    // An unreadable configuration is an error only if no other proxy had the block.
     unread.filter(|_| !is_found).map_or(Ok(is_found), Err)
 }
 
-/// The files of `after` that differ from `before`.
+/// Returns the files of `after` that differ from `before`.
 fn changed(before: &Edits, mut after: Edits) -> Edits {
     after.retain(|file, text| before.get(file) != Some(text));
     after
@@ -332,7 +325,7 @@ fn apply(proxy: &dyn Proxy, edits: &Edits, changes: &mut Changes) -> Result<()> 
     Ok(())
 }
 
-/// Where programs of these names listen on this machine.
+/// Returns the ports on which processes with these names listen, outside containers.
 pub(crate) fn ports_of(names: &[&str]) -> Vec<u16> {
     let owners = Owner::all().unwrap_or_default();
     let meant = owners

@@ -16,10 +16,10 @@ use crate::programs::{CLIENT, Programs, SERVER};
 const RELEASES: &str = "releases";
 const CURRENT: &str = "current";
 const PREVIOUS: &str = "previous";
-/// Digits of a digest that tell versions apart.
+/// Number of hex digits of the digest in a release's name.
 const DIGITS: usize = 12;
 
-/// The server's program that the service runs.
+/// Returns the path of the server binary that the service runs.
 pub(crate) fn server(app_dir: &Path) -> PathBuf {
     app_dir.join(CURRENT).join(SERVER)
 }
@@ -28,13 +28,11 @@ pub(crate) fn server(app_dir: &Path) -> PathBuf {
 #[derive(Debug)]
 pub(crate) struct Release<'p> {
     programs: &'p Programs,
-    /// Seen from the folder of the application.
+    /// The release's directory, relative to the installation directory.
     directory: PathBuf,
 }
 
 impl<'p> Release<'p> {
-    /// # Errors
-    /// The server cannot be read.
     pub(crate) fn of(programs: &'p Programs) -> Result<Self> {
         let server = &programs.server;
         let content =
@@ -46,15 +44,12 @@ impl<'p> Release<'p> {
         })
     }
 
-    /// Whether it is the one that runs.
+    /// Whether the `current` symlink points to this release.
     pub(crate) fn is_current(&self, app_dir: &Path) -> bool {
         fs::read_link(app_dir.join(CURRENT)).is_ok_and(|current| current == self.directory)
     }
 
-    /// Puts it in place and makes it the current one.
-    ///
-    /// # Errors
-    /// If it cannot be copied, or does not run on this machine.
+    /// Copies the binaries, checks that the server runs on this machine, and makes this release current.
     pub(crate) fn install(&self, app_dir: &Path, changes: &mut Changes) -> Result<()> {
         let directory = app_dir.join(&self.directory);
         changes.create_directory(&directory, 0o755)?;
@@ -74,9 +69,6 @@ impl<'p> Release<'p> {
 }
 
 /// Swaps the current and the previous version.
-///
-/// # Errors
-/// If there is no previous version.
 pub(crate) fn swap(app_dir: &Path, changes: &mut Changes) -> Result<()> {
     let (current, previous) = (app_dir.join(CURRENT), app_dir.join(PREVIOUS));
     ensure!(
@@ -102,7 +94,7 @@ pub(crate) fn prune(app_dir: &Path) {
     }
 }
 
-/// Whether this is our server, for this machine.
+/// Checks that the binary runs on this machine and is `cluster-server`.
 fn check(server: &Path) -> Result<()> {
     let said = Run::new(server.display().to_string())
         .arg("--version")

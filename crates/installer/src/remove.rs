@@ -43,9 +43,6 @@ pub(crate) fn is_installed(app_dir: &Path) -> bool {
 
 /// Removes everything that an installation created, and nothing else. Jobs and secrets are removed last, and only if
 /// `with_data`.
-///
-/// # Errors
-/// There is no installation, or something cannot be removed.
 pub(crate) fn uninstall(
     options: &Options,
     with_data: bool,
@@ -64,7 +61,7 @@ pub(crate) fn uninstall(
     fail2ban::uninstall(options, changes)?;
     firewall::uninstall(options, changes)?;
     Service(&options.service).remove(changes)?;
-    // The last moment to change one's mind: what follows cannot be taken back.
+    // Last chance to interrupt: the following steps cannot be rolled back.
     interrupt::check()?;
     report.done("service", format!("removed {}", options.service));
     if with_data {
@@ -80,7 +77,7 @@ pub(crate) fn uninstall(
             app_dir.display()
         ));
     } else if !changes.is_dry() {
-        // Only if nothing else is in it.
+        // `remove_dir` fails unless the directory is empty.
         let _ = fs::remove_dir(app_dir);
         for directory in [app_dir, &jobs]
             .into_iter()
@@ -112,7 +109,7 @@ fn disconnect_proxy(options: &Options, changes: &mut Changes, report: &mut Repor
     Ok(())
 }
 
-/// Removes a file, a link or a folder with all that is in it, if it is there. It does not come back.
+/// Removes a file, symlink or directory tree, if it exists. This cannot be rolled back.
 fn remove(path: &Path, changes: &mut Changes) -> Result<()> {
     if !path.is_symlink() && !path.exists() {
         return Ok(());
@@ -177,7 +174,7 @@ pub(crate) fn restart(options: &Options) -> Result<()> {
     .map(|_| ())
 }
 
-/// Where the server listens, by its settings.
+/// Returns the server's listening address from `.env`.
 fn listener(env: &EnvFile) -> Result<SocketAddr> {
     let [host, port] =
         ["HOST", "PORT"].map(|name| env.get(name).with_context(|| format!(".env has no {name}")));
@@ -195,7 +192,7 @@ mod tests {
         fs::write(app_dir.join(ENV_FILE), "PORT=80\n").unwrap();
         assert!(!is_installed(app_dir), "the settings of another program");
         fs::write(app_dir.join(ENV_FILE), format!("{INVITE_SECRET}=a\n")).unwrap();
-        assert!(is_installed(app_dir), "what an uninstallation leaves");
+        assert!(is_installed(app_dir), "the remains of an uninstallation");
         fs::remove_file(app_dir.join(ENV_FILE)).unwrap();
         fs::write(app_dir.join(REMEMBERED), "{}").unwrap();
         assert!(is_installed(app_dir));

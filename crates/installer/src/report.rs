@@ -12,15 +12,15 @@ use serde::Serialize;
 pub(crate) struct Report {
     #[serde(skip)]
     is_live: bool,
-    /// What was ordered: `install`, `rollback`, `uninstall`.
+    /// The action: `install`, `rollback` or `uninstall`.
     order: &'static str,
     is_dry_run: bool,
     steps: Vec<Step>,
-    /// What was changed on the machine and stays so.
+    /// The changes that remain on the machine.
     changes: Vec<String>,
-    /// What could not be taken back after a failure.
+    /// The changes that could not be rolled back after a failure.
     left_behind: Vec<String>,
-    /// Where the cluster is, if it is anywhere.
+    /// The cluster's URL, once known.
     pub(crate) url: Option<String>,
 }
 
@@ -50,7 +50,7 @@ impl Outcome {
 }
 
 impl Report {
-    /// An empty report. A live one prints each step as it ends.
+    /// Creates an empty report. A live one prints each step as it ends.
     pub(crate) const fn new(order: &'static str, is_dry_run: bool, is_live: bool) -> Self {
         Self {
             is_live,
@@ -84,20 +84,18 @@ impl Report {
         self.left_behind = left_behind;
     }
 
-    /// Whether nothing failed.
     pub(crate) fn is_success(&self) -> bool {
         self.steps
             .iter()
             .all(|step| step.outcome != Outcome::Failed)
     }
 
-    /// The whole of it as text.
     pub(crate) fn to_text(&self) -> String {
         let steps: String = self.steps.iter().map(Step::to_text).collect();
         steps + &self.end()
     }
 
-    /// The text that follows the steps.
+    /// Returns the text that follows the steps: the changes and the URL.
     pub(crate) fn end(&self) -> String {
         let mut text = String::new();
         let title = if self.is_dry_run {
@@ -117,9 +115,8 @@ impl Report {
         text
     }
 
-    /// The whole of it as JSON.
     pub(crate) fn to_json(&self) -> String {
-        let mut value = serde_json::to_value(self).expect("texts and flags");
+        let mut value = serde_json::to_value(self).expect("a report always serializes");
         value["ok"] = self.is_success().into();
         format!("{value:#}\n")
     }
@@ -138,7 +135,7 @@ impl Report {
 }
 
 impl Step {
-    /// The first line has outcome and name in columns, the others are indented.
+    /// Formats the step with outcome and name in columns, and indents continuation lines.
     fn to_text(&self) -> String {
         let indented = self
             .text

@@ -16,12 +16,12 @@ const UNITS: &str = "/etc/systemd/system";
 /// Timeout for a start, longer than the unit's own.
 const START_LIMIT: Duration = Duration::from_secs(150);
 
-/// A service by its name.
+/// A systemd service, identified by its name.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Service<'o>(pub &'o str);
 
 impl Service<'_> {
-    /// Path of its unit file.
+    /// Returns the path of the unit file.
     pub(crate) fn unit(self) -> PathBuf {
         Path::new(UNITS).join(format!("{}.service", self.0))
     }
@@ -31,9 +31,6 @@ impl Service<'_> {
     }
 
     /// Checks that no unit of this name starts another program.
-    ///
-    /// # Errors
-    /// If one does.
     pub(crate) fn check_free(self, program: &Path) -> Result<()> {
         let asked = self
             .systemctl("show")
@@ -66,7 +63,8 @@ impl Service<'_> {
         })
     }
 
-    /// Reloads systemd's units now, and again after a rollback has restored the files.
+    /// Registers a `daemon-reload` that runs after a rollback has restored the unit file. Call it before changing that
+    /// file.
     pub(crate) fn reload_units(changes: &mut Changes) {
         changes.on_undo(
             "systemd was not reloaded".into(),
@@ -74,7 +72,7 @@ impl Service<'_> {
         );
     }
 
-    /// Starts or restarts it, and enables it at boot.
+    /// Starts or restarts the service, and enables it at boot.
     pub(crate) fn start(self, changes: &mut Changes) -> Result<()> {
         let name = self.0;
         read_units(changes)?;
@@ -98,7 +96,7 @@ impl Service<'_> {
         Ok(())
     }
 
-    /// Restarts it and waits until it is ready.
+    /// Restarts the service and waits until it is ready.
     pub(crate) fn restart(self) -> Result<()> {
         let restart = self.systemctl("restart").limit(START_LIMIT);
         let started = restart.output();
@@ -107,18 +105,17 @@ impl Service<'_> {
         Ok(())
     }
 
-    /// Stops it.
     pub(crate) fn stop(self) -> Result<()> {
         self.stopping().output()?;
         Ok(())
     }
 
-    /// The command that stops it.
+    /// Returns the command that stops the service.
     pub(crate) fn stopping(self) -> Run {
         self.systemctl("stop")
     }
 
-    /// Stops and removes it.
+    /// Stops and disables the service, and removes its unit file.
     pub(crate) fn remove(self, changes: &mut Changes) -> Result<()> {
         if !self.unit().exists() {
             return Ok(());
@@ -136,7 +133,7 @@ impl Service<'_> {
         read_units(changes)
     }
 
-    /// The last lines of its log.
+    /// Returns the last lines of the service's log.
     pub(crate) fn log(self) -> String {
         let journal = Run::new("journalctl").args([
             "--unit",
@@ -160,10 +157,7 @@ fn read_units(changes: &Changes) -> Result<()> {
     Ok(())
 }
 
-/// Whether there is a systemd to talk to.
-///
-/// # Errors
-/// There is none, with what to do instead.
+/// Fails unless systemd is running.
 pub(crate) fn check_systemd() -> Result<()> {
     ensure!(
         Run::new("systemctl").arg("list-units").succeeds(),
@@ -176,7 +170,8 @@ pub(crate) fn check_systemd() -> Result<()> {
 /// each line.
 const RUNNING: &str = include_str!("service/running.conf");
 
-/// `downloads` is true if the server may fetch Python packages, for which it needs outgoing connections.
+/// Generates the unit file. `downloads` is true if the server may fetch Python packages, for which it needs outgoing
+/// connections.
 pub(crate) fn unit_text(
     options: &Options,
     address: IpAddr,
@@ -245,7 +240,7 @@ mod tests {
         use super::super::*;
         use crate::options::Typed;
 
-        /// The most that `systemd-analyze security` may find, in tenths.
+        /// Maximum exposure score from `systemd-analyze security`, in tenths.
         const MOST_EXPOSED: u32 = 20;
 
         #[test]

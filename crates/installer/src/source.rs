@@ -17,9 +17,9 @@ use crate::options::{Action, Options, SourceMode};
 use crate::programs::{Programs, SERVER};
 use crate::report::Report;
 
-/// Time for a build on a small machine.
+/// Build timeout, long enough for a small machine.
 const BUILD_LIMIT: Duration = Duration::from_secs(3 * 3600);
-/// Time for a clone or a pull.
+/// Timeout for a clone or a pull.
 const GIT_LIMIT: Duration = Duration::from_secs(600);
 /// Credential helper that reads the name and token from the environment, because arguments are visible to all users.
 const CREDENTIALS: &str = r#"!echo "url=$REPOSITORY" #"#;
@@ -29,19 +29,16 @@ const CLONE: &str = "source";
 /// The resolved source of the binaries.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) enum Source {
-    /// These files.
+    /// A prebuilt server binary.
     Given(PathBuf),
-    /// This clone is built.
+    /// A local clone to build.
     Clone(PathBuf),
-    /// This repository is cloned, and built.
+    /// The URL of a repository to clone and build.
     Repository(String),
 }
 
 impl Source {
     /// Chooses a source from the options and what is available.
-    ///
-    /// # Errors
-    /// If the requested source does not exist.
     pub(crate) fn choose(options: &Options, order: &Action) -> Result<Self> {
         if let Some(binary) = &order.binary {
             ensure!(
@@ -86,7 +83,7 @@ impl Source {
         }
     }
 
-    /// A description for the report.
+    /// Describes the source for the report.
     pub(crate) fn shown(&self) -> String {
         match self {
             Self::Given(file) => file.display().to_string(),
@@ -95,10 +92,7 @@ impl Source {
         }
     }
 
-    /// The programs, built first where that is needed.
-    ///
-    /// # Errors
-    /// The build fails.
+    /// Returns the binaries, building them first if needed.
     pub(crate) fn programs(
         &self,
         options: &Options,
@@ -150,7 +144,7 @@ fn build(directory: &Path) -> Result<Programs> {
     ))
 }
 
-/// Brings a clone up to date where that loses nothing; says what came of it.
+/// Fast-forwards a clone, unless it has local changes or no upstream branch. Returns a note for the report.
 fn pull(directory: &Path) -> Result<String> {
     let git = || as_owner(directory, "git").map(|git| git.limit(GIT_LIMIT));
     let is_changed = |changes: String| !changes.trim().is_empty();
@@ -183,7 +177,7 @@ fn pull(directory: &Path) -> Result<String> {
     ))
 }
 
-/// A clone of our own, which is made to be what the repository has.
+/// Fetches into the installer's own shallow clone, and hard-resets that to the branch.
 fn fetch(url: &str, branch: Option<&str>, directory: &Path, changes: &mut Changes) -> Result<()> {
     let shown = without_user(url);
     let git = |words: &[&str]| {
@@ -215,7 +209,7 @@ fn fetch(url: &str, branch: Option<&str>, directory: &Path, changes: &mut Change
     Ok(())
 }
 
-/// An address without the name and the token that may stand before its host. With SSH, the name is no secret.
+/// Strips the user name and token from an HTTP(S) URL. SSH URLs are unchanged, as their user name is no secret.
 fn without_user(url: &str) -> String {
     let Some((scheme @ ("https" | "http"), rest)) = url.split_once("://") else {
         return url.into();
@@ -231,7 +225,7 @@ fn origin(clone: &Path) -> Option<String> {
     Some(origin.stdout.trim().to_owned())
 }
 
-/// A program that runs in a folder as its owner, with the toolchain that the owner has.
+/// Builds a command that runs in `directory` as its owner, with that user's Rust toolchain.
 fn as_owner(directory: &Path, program: &str) -> Result<Run> {
     let failed = || format!("cannot read {}", directory.display());
     let owner = fs::metadata(directory).with_context(failed)?.uid();
@@ -256,7 +250,7 @@ mod tests {
     use super::*;
     use crate::options::Typed;
 
-    /// What these flags come to, beside a folder of this clone.
+    /// Returns the source that these flags select.
     fn choose(words: &[&str]) -> Source {
         let command = Typed::augment_args(clap::Command::new("deploy"));
         let words = ["deploy", "--app-dir=/nowhere/app"].iter().chain(words);

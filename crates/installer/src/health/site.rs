@@ -19,17 +19,17 @@ pub(crate) struct Site {
     base_path: String,
     address: SocketAddr,
     is_direct: bool,
-    /// Missing where a web server's name for a site can stand in no address.
+    /// `None` if the site's name, which may come from the web server's configuration, does not form a valid URL.
     http: Option<Http>,
 }
 
 impl Site {
-    /// The server itself.
+    /// Addresses the server directly, without the proxy.
     pub(crate) fn direct(address: SocketAddr, base_path: &str) -> Self {
         Self::new(format!("http://{address}"), base_path, address, true)
     }
 
-    /// The reverse proxy, addressed by a domain.
+    /// Addresses the server through the reverse proxy at `address`, under `domain`.
     pub(crate) fn behind(domain: &str, is_tls: bool, address: SocketAddr, base_path: &str) -> Self {
         let (scheme, usual) = if is_tls { ("https", 443) } else { ("http", 80) };
         let origin = match address.port() {
@@ -56,7 +56,7 @@ impl Site {
         }
     }
 
-    /// The application's root, without a trailing slash.
+    /// Returns the application's root URL, without a trailing slash.
     pub(crate) fn url(&self) -> String {
         format!("{}{}", self.origin, self.base_path)
     }
@@ -83,7 +83,7 @@ impl Site {
         answer.with_context(|| self.silent(path))
     }
 
-    /// The time between the first two events of a stream.
+    /// Measures the time between the first two events of a stream.
     pub(super) fn time_between_events(&self, path: &str, bearer: &str) -> Result<Duration> {
         let headers = [("authorization", bearer)];
         let answer = self.http()?.open(path, &headers, TIMEOUT, TIMEOUT);

@@ -32,7 +32,7 @@ pub(super) struct Caddy {
 }
 
 impl Caddy {
-    /// The Caddy on the path, with its package's default Caddyfile.
+    /// Returns the Caddy in `PATH`, with its package's default Caddyfile.
     pub(super) fn installed(place: ProxyLocation) -> Self {
         Self {
             place,
@@ -41,10 +41,7 @@ impl Caddy {
         }
     }
 
-    /// One that runs on this machine.
-    ///
-    /// # Errors
-    /// If its configuration is no Caddyfile.
+    /// Describes a Caddy that runs on this machine. Fails if it is configured by JSON.
     pub(super) fn running(owner: &Owner) -> Result<Self> {
         let program = owner.program.as_deref().unwrap_or(Path::new("caddy"));
         let config = config(&owner.words)?.unwrap_or_else(|| "Caddyfile".into());
@@ -55,10 +52,7 @@ impl Caddy {
         })
     }
 
-    /// One that runs in a container.
-    ///
-    /// # Errors
-    /// If its configuration is no Caddyfile.
+    /// Describes a Caddy that runs in a container. Fails if it is configured by JSON.
     pub(super) fn contained(container: Container) -> Result<Self> {
         let config = config(&container.words())?;
         Ok(Self {
@@ -67,7 +61,7 @@ impl Caddy {
         })
     }
 
-    /// A command of Caddy's that takes a configuration.
+    /// Returns the command line of a Caddy subcommand that takes the Caddyfile.
     fn words(&self, command: &str) -> Vec<String> {
         let config = self.config.to_string_lossy();
         let words = [
@@ -102,7 +96,7 @@ impl Proxy for Caddy {
     }
 
     fn check(&self) -> Run {
-        // It makes the files that Caddy would make, such as logs.
+        // `caddy validate` creates files such as logs, so it must run as Caddy's user.
         self.place.run_as_proxy(&self.words("validate"))
     }
 
@@ -158,7 +152,7 @@ impl Proxy for Caddy {
         })
     }
 
-    /// The Caddyfile and the files with sites that it imports, by the names that Caddy has for them.
+    /// Reads the Caddyfile and its top-level imports, keyed by the paths that Caddy uses.
     fn texts(&self) -> Result<Edits> {
         let mut texts = Edits::new();
         let mut waiting = vec![self.config.clone()];
@@ -177,7 +171,7 @@ impl Proxy for Caddy {
     }
 }
 
-/// The file that the arguments of `caddy run` name.
+/// Returns the Caddyfile that the arguments of `caddy run` name, if any.
 fn config(words: &[String]) -> Result<Option<PathBuf>> {
     let mut words = words.iter().map(String::as_str);
     let mut config = None;
@@ -202,7 +196,7 @@ fn has_content_policy(text: &[u8]) -> bool {
     text.contains("content-security-policy")
 }
 
-/// What an operator should know of a version.
+/// Returns a warning if this Caddy version closes WebSockets on reload.
 fn notes(name: &str) -> Vec<String> {
     if Version::read(name).keeps_sockets() {
         return Vec::new();

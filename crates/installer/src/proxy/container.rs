@@ -94,7 +94,7 @@ struct Network {
 }
 
 impl Container {
-    /// All that run. Empty without Docker.
+    /// Lists the running containers; empty if Docker is unavailable.
     pub(super) fn all() -> Result<Vec<Self>> {
         let Ok(listed) = Run::new("docker")
             .args(["ps", "--quiet", "--no-trunc"])
@@ -109,7 +109,7 @@ impl Container {
         Self::inspect(&ids)
     }
 
-    /// The one of this name or id.
+    /// Inspects the container with this name or id.
     pub(super) fn named(name: &str) -> Result<Self> {
         let found = Self::inspect(&[name]).with_context(|| {
             format!(
@@ -130,13 +130,13 @@ impl Container {
         serde_json::from_str(&output.stdout).context("cannot parse the output of `docker inspect`")
     }
 
-    /// A variable of its environment.
+    /// Returns an environment variable of the container.
     pub(super) fn variable(&self, name: &str) -> Option<&str> {
         let mut variables = self.config.env.iter().flatten();
         variables.find_map(|line| line.strip_prefix(name)?.strip_prefix('='))
     }
 
-    /// A program and its arguments, to be run there.
+    /// Builds a `docker exec` command.
     pub(super) fn run<S: AsRef<str>>(&self, words: &[S]) -> Run {
         let docker = Run::new("docker").args(["exec", self.name()]);
         docker.args(words)
@@ -146,29 +146,28 @@ impl Container {
         self.name.trim_start_matches('/')
     }
 
-    /// The id that its first process has on this machine.
+    /// Returns the host PID of the container's main process.
     pub(super) fn process(&self) -> i32 {
         self.state.pid
     }
 
-    /// Its command line.
+    /// Returns the container's command line.
     pub(super) fn words(&self) -> Vec<String> {
         let program = std::iter::once(&self.path);
         program.chain(&self.args).cloned().collect()
     }
 
-    /// Whether its ports are those of this machine.
     pub(super) fn is_in_host_network(&self) -> bool {
         self.host_config.network_mode == "host"
     }
 
-    /// Whether it is reached by a port of this machine.
+    /// Whether one of the container's TCP ports is published on this host port.
     pub(super) fn publishes(&self, port: u16) -> bool {
         let mut bindings = self.bindings();
         bindings.any(|(_, outside)| outside.port() == port)
     }
 
-    /// Its published ports, each with the socket of this machine.
+    /// Returns the published TCP ports as (container port, host socket).
     fn bindings(&self) -> impl Iterator<Item = (u16, SocketAddr)> {
         let ports = self.network_settings.ports.iter();
         ports
@@ -182,7 +181,7 @@ impl Container {
             })
     }
 
-    /// The host address of one of its sockets.
+    /// Returns the address at which the host reaches one of the container's sockets.
     pub(super) fn reached_at(&self, socket: SocketAddr) -> SocketAddr {
         if self.is_in_host_network() {
             return reachable(socket);
@@ -197,7 +196,8 @@ impl Container {
         SocketAddr::new(address.unwrap_or(socket.ip()), socket.port())
     }
 
-    /// The address at which it reaches a host server that wants to listen at `wanted`.
+    /// Returns the host address at which the container can reach the server: `wanted`, or the network's gateway in
+    /// place of a loopback or wildcard address.
     pub(super) fn upstream(&self, wanted: SocketAddr) -> Result<SocketAddr> {
         if self.is_in_host_network() || !wanted.ip().is_loopback() && !wanted.ip().is_unspecified()
         {
@@ -216,7 +216,7 @@ impl Container {
         Ok(SocketAddr::new(gateway, wanted.port()))
     }
 
-    /// `TRUST_PROXY` for the server: the networks that the container connects from.
+    /// Returns the server's `TRUST_PROXY`: the networks that the container connects from.
     pub(super) fn trust(&self) -> String {
         if self.is_in_host_network() {
             return "1".into();
@@ -238,13 +238,13 @@ impl Container {
         }
     }
 
-    /// As the container sees it.
+    /// Reads a file from inside the container.
     fn cat(&self, path: &Path) -> Result<String> {
         let cat = self.run(&["cat", &path.to_string_lossy()]);
         Ok(cat.output()?.stdout)
     }
 
-    /// The mounted files that match a glob pattern.
+    /// Returns the container paths of the mounted files that match a glob pattern.
     pub(super) fn matching(&self, pattern: &Path) -> Vec<PathBuf> {
         let (Some(mount), Some(outside)) = (self.mount(pattern), self.mounted(pattern)) else {
             return Vec::new();
@@ -277,8 +277,8 @@ impl Container {
             return changes.edit(&outside, text).map(|_| ());
         }
         changes.edit_in_place(&outside, text)?;
-        // A file that is mounted alone stays the one that it was when the container was started, even if an
-        // editor has put another in its place since.
+        // A single-file bind mount keeps the inode from the container's start, even if an editor has since replaced the
+        // file.
         ensure!(
             changes.is_dry() || self.cat(path)? == String::from_utf8_lossy(text),
             "the container {name} still sees an older {}: the file was replaced since it was started. Restart it \
@@ -289,7 +289,8 @@ impl Container {
         Ok(())
     }
 
-    /// The host path of a container file; `None` if it is not mounted. Symlinks are resolved as inside the container.
+    /// Returns the host path of a container file; `None` if it is not mounted. Symlinks are resolved as inside the
+    /// container.
     pub(super) fn outside(&self, path: &Path) -> Option<PathBuf> {
         let mut inside = path.to_owned();
         for _ in 0..MAX_LINKS {
@@ -319,7 +320,7 @@ impl Container {
     }
 }
 
-/// Without `.` and `..`.
+/// Removes `.` and `..` lexically.
 fn normal(path: &Path) -> PathBuf {
     let mut normal = PathBuf::new();
     for part in path.components() {
@@ -338,7 +339,7 @@ fn normal(path: &Path) -> PathBuf {
 mod tests {
     use super::*;
 
-    /// With these mounts (source and destination), in this network mode.
+    /// Builds a container with these mounts (source, destination) and this network mode.
     fn container(mounts: &[(&Path, &str)], mode: &str) -> Container {
         let mounts: Vec<_> = mounts
             .iter()
@@ -427,7 +428,7 @@ mod tests {
         assert_eq!(
             upstream("10.0.0.5:18080"),
             "10.0.0.5:18080",
-            "as the operator says"
+            "an explicit address is kept"
         );
         assert_eq!(inside.trust(), "172.18.0.0/16");
         let on_host = container(&[], "host");

@@ -29,11 +29,11 @@ pub(super) fn is_at(site: &Site, base_path: &str) -> bool {
     let (Some(one), Some(other)) = (beside(), beside()) else {
         return false;
     };
-    // What differs by itself, such as a number of the request, tells nothing.
+    // Ignore the parts that differ between any two requests, such as a body with a request id.
     (0..here.len()).any(|part| one[part] == other[part] && here[part] != one[part])
 }
 
-/// An answer without these names: many pages repeat what they were asked for.
+/// Requests `path`, and strips `names` from the response: many pages echo the requested path.
 fn ask(site: &Site, path: &str, names: [&str; 2]) -> Option<Said> {
     let answer = site.get(path, &[]).ok()?;
     let without_names = |text: &str| {

@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 
 use glob::MatchOptions;
 
-/// The address to connect to for a socket that may be bound to all addresses.
+/// Returns the address to connect to for a listening socket: loopback if it is bound to all addresses.
 pub(super) fn reachable(socket: SocketAddr) -> SocketAddr {
     let ip = match socket.ip() {
         IpAddr::V4(ip) if ip.is_unspecified() => Ipv4Addr::LOCALHOST.into(),
@@ -15,7 +15,7 @@ pub(super) fn reachable(socket: SocketAddr) -> SocketAddr {
     SocketAddr::new(ip, socket.port())
 }
 
-/// The local files that match a glob pattern.
+/// Returns the local files that match a glob pattern.
 pub(super) fn matching(pattern: &Path) -> Vec<PathBuf> {
     let options = MatchOptions {
         require_literal_leading_dot: true,

@@ -21,7 +21,7 @@ const NOT_FOR_OTHERS: [&str; 3] = ["LC_ALL", "NGINX", "NOTIFY_SOCKET"];
 /// The host or container in which a proxy runs.
 #[derive(Debug, Clone)]
 pub(super) enum ProxyLocation {
-    /// This machine, with the process if it runs.
+    /// This machine, with the proxy's process if it is running.
     Host(Option<Box<Owner>>),
     Container(Box<Container>),
 }
@@ -32,7 +32,7 @@ impl ProxyLocation {
         !matches!(self, Self::Host(None))
     }
 
-    /// The id of its process.
+    /// Returns the proxy's PID on the host, if it is running.
     pub(super) fn process(&self) -> Option<i32> {
         match self {
             Self::Host(owner) => owner.as_ref().map(|owner| owner.pid),
@@ -40,7 +40,7 @@ impl ProxyLocation {
         }
     }
 
-    /// A program and its arguments, to be run there, in the proxy's environment.
+    /// Builds a command that runs at this location, in the proxy's environment.
     pub(super) fn run<S: AsRef<str>>(&self, words: &[S]) -> Run {
         match self {
             Self::Host(None) => Run::from_words(words),
@@ -55,7 +55,8 @@ impl ProxyLocation {
         }
     }
 
-    /// As [`Self::run`], as the proxy's user: for what leaves files that the proxy must be able to write.
+    /// Like [`Self::run`], but as the proxy's user: for commands that create files which the proxy must be able to
+    /// write.
     pub(super) fn run_as_proxy<S: AsRef<str>>(&self, words: &[S]) -> Run {
         let words = words.iter().map(|word| word.as_ref().to_owned());
         match self {
@@ -73,7 +74,7 @@ impl ProxyLocation {
         }
     }
 
-    /// A file under the name that the proxy has for it.
+    /// Reads a file by the path that the proxy uses.
     pub(super) fn read(&self, path: &Path) -> Result<Vec<u8>> {
         match self {
             Self::Host(_) => {
@@ -83,7 +84,7 @@ impl ProxyLocation {
         }
     }
 
-    /// The canonical path of a file.
+    /// Returns a file's path on the host, with symlinks resolved.
     pub(super) fn real(&self, path: &Path) -> PathBuf {
         let real = match self {
             Self::Host(_) => path.canonicalize().ok(),
@@ -92,7 +93,7 @@ impl ProxyLocation {
         real.unwrap_or_else(|| path.to_owned())
     }
 
-    /// The files there that match a glob pattern.
+    /// Returns the files at this location that match a glob pattern.
     pub(super) fn matching(&self, pattern: &Path) -> Vec<PathBuf> {
         match self {
             Self::Host(_) => matching(pattern),
@@ -100,7 +101,7 @@ impl ProxyLocation {
         }
     }
 
-    /// A variable of the proxy's environment.
+    /// Returns an environment variable of the proxy.
     pub(super) fn variable(&self, name: &str) -> Option<&str> {
         match self {
             Self::Host(owner) => {
@@ -112,7 +113,7 @@ impl ProxyLocation {
         }
     }
 
-    /// Changes a file under the name that the proxy has for it.
+    /// Edits a file by the path that the proxy uses.
     pub(super) fn edit(&self, changes: &mut Changes, path: &Path, text: &[u8]) -> Result<()> {
         match self {
             Self::Host(_) => changes.edit(path, text).map(|_| ()),
@@ -120,7 +121,7 @@ impl ProxyLocation {
         }
     }
 
-    /// Where this machine reaches a socket of the proxy.
+    /// Returns the address at which the host reaches one of the proxy's sockets.
     pub(super) fn reached_at(&self, socket: SocketAddr) -> SocketAddr {
         match self {
             Self::Host(_) => reachable(socket),
@@ -128,7 +129,7 @@ impl ProxyLocation {
         }
     }
 
-    /// The address for the server's socket, so that the proxy reaches it.
+    /// Returns the address that the server must listen on for the proxy to reach it.
     pub(super) fn upstream(&self, wanted: SocketAddr) -> Result<SocketAddr> {
         match self {
             Self::Host(_) => Ok(wanted),
@@ -136,7 +137,7 @@ impl ProxyLocation {
         }
     }
 
-    /// `TRUST_PROXY` for the server.
+    /// Returns the server's `TRUST_PROXY`.
     pub(super) fn trust(&self) -> String {
         match self {
             Self::Host(_) => "1".into(),

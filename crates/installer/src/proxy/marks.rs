@@ -9,26 +9,25 @@ use anyhow::{Context, Result, bail};
 
 use super::Edits;
 
-/// At the end of the first mark of lines that were put into the middle of a line.
+/// Suffix of the opening marker if the insertion split a line, which removal must rejoin.
 const SPLIT: &str = " (this was one line)";
 
 /// The marker of one installation's lines. It has at most one location per block.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) struct Mark(String);
 
-/// Lines of a file, with all that belongs to them.
+/// The byte range of a marked block, including its markers.
 struct Marked {
     start: usize,
     end: usize,
 }
 
 impl Mark {
-    /// The marker for a location.
     pub(super) fn of(domain: &str, base_path: &str) -> Self {
         Self(format!("cluster at {domain}{base_path}/"))
     }
 
-    /// The prefix of the opening marker.
+    /// Returns the prefix of the opening marker.
     pub(super) fn begin(&self) -> String {
         format!("# BEGIN {}:", self.0)
     }
@@ -37,14 +36,14 @@ impl Mark {
         format!("# END {}.", self.0)
     }
 
-    /// Whether a text has our lines.
+    /// Whether `text` contains this marked block.
     pub(super) fn is_in(&self, text: &[u8]) -> bool {
         let begin = self.begin();
         let mut lines = text.split(|byte| *byte == b'\n');
         lines.any(|line| line.trim_ascii_start().starts_with(begin.as_bytes()))
     }
 
-    /// The address to which our lines in a text lead.
+    /// Returns the upstream address in the marked block.
     pub(super) fn address_in(&self, text: &[u8]) -> Option<SocketAddr> {
         let Marked { start, end } = self.find(text).ok()??;
         let lines = String::from_utf8_lossy(&text[start..end]);
@@ -52,7 +51,7 @@ impl Mark {
         words.find_map(|word| word.strip_prefix("http://").unwrap_or(word).parse().ok())
     }
 
-    /// Removes our lines, restoring the original bytes except for the owner's later edits.
+    /// Removes the marked blocks, restoring the original bytes except for the operator's later edits.
     ///
     /// # Errors
     /// If the closing marker is missing, so that the block's extent is unknown.
@@ -67,10 +66,7 @@ impl Mark {
         Ok(kept)
     }
 
-    /// All files without our lines.
-    ///
-    /// # Errors
-    /// As [`Self::take_out`].
+    /// Applies [`Self::take_out`] to every file.
     pub(super) fn take_out_of(&self, files: &Edits) -> Result<Edits> {
         let files = files.iter().map(|(file, text)| {
             let text = self
@@ -156,13 +152,13 @@ impl Mark {
 /// A position at which lines are inserted.
 struct InsertionPoint {
     at: usize,
-    /// Something follows in the same line.
+    /// Whether the insertion splits a line.
     is_in_line: bool,
     indent: Vec<u8>,
 }
 
 impl InsertionPoint {
-    /// The first place behind a `{` where lines can stand without changing what others mean.
+    /// Finds the first position after a `{` at which lines can be inserted safely.
     fn behind(text: &[u8], brace: usize) -> Self {
         let rest = &text[brace..];
         let line = rest.iter().position(|byte| *byte == b'\n');
@@ -181,7 +177,8 @@ impl InsertionPoint {
     }
 }
 
-/// That of the next line which has any text, if it is in the same block.
+/// Returns the indentation for inserted lines: that of the block's next non-blank line, or one level deeper than the
+/// brace's line.
 fn indent(text: &[u8], brace: usize, at: usize) -> Vec<u8> {
     let of = |line: &[u8]| -> Vec<u8> {
         let is_blank = |byte: &&u8| matches!(byte, b' ' | b'\t');
@@ -198,7 +195,7 @@ fn indent(text: &[u8], brace: usize, at: usize) -> Vec<u8> {
     }
 }
 
-/// How the lines of a text end.
+/// Returns the line ending (LF or CRLF) of the first line.
 fn newline(text: &[u8]) -> &'static [u8] {
     let first = text.iter().position(|byte| *byte == b'\n');
     match first {
@@ -225,7 +222,7 @@ mod tests {
         Mark::of("grid.example", "/cluster")
     }
 
-    /// Puts the lines behind the first `{` and checks that they come out again.
+    /// Inserts the block after the first `{`, and asserts that removing it restores `text`.
     #[track_caller]
     fn with(text: &str) -> String {
         let brace = text.find('{').unwrap() + 1;

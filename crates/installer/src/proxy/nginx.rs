@@ -31,19 +31,19 @@ const POLL_INTERVAL: Duration = Duration::from_millis(20);
 /// A `worker_connections` value that needs no warning.
 const ENOUGH_CONNECTIONS: u32 = 4_000;
 
-/// Precedes each file in the output of `nginx -T`.
+/// The prefix that introduces each file in the output of `nginx -T`.
 const FILE_MARK: &str = "# configuration file ";
 
 /// An nginx, running or not.
 #[derive(Debug, Clone)]
 pub(super) struct Nginx {
     place: ProxyLocation,
-    /// The program with the arguments that say which configuration it has.
+    /// The program, with the arguments that select its configuration.
     words: Vec<String>,
 }
 
 impl Nginx {
-    /// The nginx on the path.
+    /// Returns the nginx in `PATH`.
     pub(super) fn installed(place: ProxyLocation) -> Self {
         Self {
             place,
@@ -51,7 +51,7 @@ impl Nginx {
         }
     }
 
-    /// One that runs on this machine.
+    /// Describes an nginx that runs on this machine.
     pub(super) fn running(owner: &Owner) -> Self {
         let program = owner.program.as_deref().unwrap_or(Path::new("nginx"));
         let title = owner.words.join(" ");
@@ -67,7 +67,7 @@ impl Nginx {
         self.place.run(&self.words).args(arguments)
     }
 
-    /// Its files, by the names that it has for them.
+    /// Reads all configuration files, keyed by the paths that nginx uses.
     fn configuration(&self) -> Result<Configuration> {
         let dump = self.run(&["-T"]).output().context(
             "nginx rejects its current configuration: fix that first; nothing was changed",
@@ -91,7 +91,7 @@ impl Nginx {
         })
     }
 
-    /// Of files with several names all but the first, each with that one.
+    /// Maps each further path of the same file, such as a symlink, to the file's first path.
     fn aliases(&self, files: &[PathBuf]) -> BTreeMap<PathBuf, PathBuf> {
         let mut first_names = BTreeMap::new();
         let with_first = files.iter().map(|file| {
@@ -125,7 +125,7 @@ impl Proxy for Nginx {
         self.run(&["-s", "reload"])
     }
 
-    /// For a moment, the workers of before go on to take connections.
+    /// Reloads, then waits for nginx's old worker processes, which briefly keep accepting connections.
     fn activate(&self, reload: &mut dyn FnMut() -> Result<()>) -> Result<()> {
         let Some(program) = self.place.process() else {
             return reload();
@@ -181,20 +181,20 @@ impl Proxy for Nginx {
 struct Configuration {
     main: PathBuf,
     texts: Edits,
-    /// Further names of files.
+    /// Each further path of a file, mapped to its first path.
     aliases: BTreeMap<PathBuf, PathBuf>,
 }
 
 impl Configuration {
-    /// Each file under one name, as it can be changed only once.
+    /// Drops aliases, so that each file is edited only once.
     fn once(&self, mut texts: Edits) -> Edits {
         texts.retain(|file, _| !self.aliases.contains_key(file));
         texts
     }
 }
 
-/// The arguments of a running nginx that say where its files are. Its title holds them, but not where one
-/// ends that has blanks.
+/// Extracts the `-c` and `-p` arguments from an nginx process title. The title has no quoting, so paths with spaces are
+/// cut short.
 fn named_files<'a>(title: impl Iterator<Item = &'a str>) -> Vec<String> {
     let words: Vec<&str> = title.collect();
     let pairs = words.windows(2);
@@ -204,7 +204,7 @@ fn named_files<'a>(title: impl Iterator<Item = &'a str>) -> Vec<String> {
         .collect()
 }
 
-/// What an operator should know of the room that there is for workers.
+/// Returns a warning if `worker_connections` is too low for many workers.
 fn notes(connections: u32) -> Vec<String> {
     if connections >= ENOUGH_CONNECTIONS {
         return Vec::new();
@@ -216,14 +216,14 @@ fn notes(connections: u32) -> Vec<String> {
     )]
 }
 
-/// Other names of these blocks: nginx has no locations for one name alone.
+/// Returns the blocks' other server names. A location applies to all names of its block.
 fn other_names(chosen: &[Answering<'_>], domain: &str) -> Vec<String> {
     let names = chosen.iter().flat_map(|it| it.site.other_names(domain));
     let names: BTreeSet<String> = names.map(Into::into).collect();
     names.into_iter().collect()
 }
 
-/// The blocks to be changed.
+/// Chooses the server blocks to edit. Fails if there is none, or the path is taken.
 fn choose<'a>(all: &'a [sites::Site], wanted: &Wanted) -> Result<Vec<Answering<'a>>> {
     let Wanted {
         domain, base_path, ..

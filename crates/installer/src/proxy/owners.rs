@@ -12,28 +12,25 @@ use procfs::process::{FDTarget, Process};
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) struct Owner {
     pub(super) pid: i32,
-    /// As the kernel knows it, such as `nginx`.
+    /// The kernel's process name (`comm`), such as `nginx`.
     pub(super) name: String,
-    /// Program and arguments; some programs write other things there.
+    /// The command line. Some programs, such as nginx, overwrite it with a title.
     pub(super) words: Vec<String>,
-    /// The file that it was started from, if that is still there.
+    /// The executable, unless it has been deleted.
     pub(super) program: Option<PathBuf>,
     pub(super) directory: PathBuf,
     pub(super) environment: Vec<(String, String)>,
-    /// Its user and group.
+    /// Effective user id and group id.
     pub(super) user: (u32, u32),
-    /// Id of the container that it runs in.
+    /// Id of the container in which the process runs.
     pub(super) container: Option<String>,
     pub(super) addresses: Vec<SocketAddr>,
     parent: i32,
 }
 
 impl Owner {
-    /// All listening processes; for a program with worker processes, the parent. Without root, other users' processes
-    /// are missing.
-    ///
-    /// # Errors
-    /// Without `/proc`.
+    /// Lists all listening processes; for a program with worker processes, only the parent. Without root, other users'
+    /// processes are missing.
     pub(super) fn all() -> Result<Vec<Self>> {
         let sockets = listening().context("cannot list the listening sockets of this machine")?;
         let processes =
@@ -56,7 +53,7 @@ impl Owner {
         self.addresses.iter().any(|address| address.port() == port)
     }
 
-    /// `None` if it listens on nothing, or has ended.
+    /// Returns `None` if the process has no listening socket or has exited.
     fn read(process: &Process, sockets: &[TcpNetEntry]) -> Option<Self> {
         let inodes: BTreeSet<u64> = process
             .fd()
@@ -100,7 +97,7 @@ impl Owner {
     }
 }
 
-/// The processes that a program has started, by their title.
+/// Returns the PIDs of the children of process `of` that have this title.
 pub(super) fn workers(of: i32, title: &str) -> Vec<i32> {
     let processes = procfs::process::all_processes()
         .into_iter()
@@ -120,7 +117,7 @@ pub(super) fn workers(of: i32, title: &str) -> Vec<i32> {
 
 fn listening() -> procfs::ProcResult<Vec<TcpNetEntry>> {
     let mut sockets = procfs::net::tcp()?;
-    // There is no such file where IPv6 is switched off.
+    // `/proc/net/tcp6` is missing if IPv6 is disabled.
     sockets.extend(procfs::net::tcp6().unwrap_or_default());
     sockets.retain(|socket| socket.state == TcpState::Listen);
     Ok(sockets)
@@ -134,7 +131,7 @@ fn container(process: &Process) -> Option<String> {
         .find_map(|group| container_id(&group.pathname))
 }
 
-/// Docker names a container's control group after its id, which is 64 hex digits.
+/// Extracts a container id (64 hex digits) from the name that Docker gives a control group.
 fn container_id(group: &str) -> Option<String> {
     let is_hex = |c: char| c.is_ascii_hexdigit();
     let mut words = group.split(|c: char| !is_hex(c));

@@ -13,7 +13,7 @@ pub(super) fn is_meant_for(pattern: &str, path: &str) -> bool {
     if names.is_ok_and(|names| names.is_match(pattern)) {
         return true;
     }
-    // Some servers know more than this crate does, such as `(?!`.
+    // Web servers support syntax that the `regex` crate lacks, such as `(?!`.
     let Ok(pattern) = Regex::new(&format!("(?i){pattern}")) else {
         return false;
     };

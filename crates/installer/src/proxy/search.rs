@@ -36,10 +36,7 @@ pub(super) fn find(wanted: &Wanted) -> Result<Option<Box<dyn Proxy>>> {
     }
 }
 
-/// Every proxy that an earlier run could have configured, running or not.
-///
-/// # Errors
-/// If the processes cannot be listed.
+/// Lists every proxy that an earlier run could have configured, running or not.
 pub(super) fn all(wanted: &Wanted) -> Result<Vec<Box<dyn Proxy>>> {
     let owners = Owner::all()?;
     let mut all: Vec<Box<dyn Proxy>> = owners
@@ -68,7 +65,7 @@ pub(super) fn all(wanted: &Wanted) -> Result<Vec<Box<dyn Proxy>>> {
     Ok(all)
 }
 
-/// The program of this name that listens on this machine, best where browsers ask.
+/// Finds the listening host process with this name, preferring one on port 443 or 80.
 fn on_host(name: &str) -> Result<Box<dyn Proxy>> {
     let owners = Owner::all()?.into_iter();
     let place = |owner: &Owner| PORTS.iter().position(|port| owner.listens_on(*port));
@@ -81,7 +78,8 @@ fn on_host(name: &str) -> Result<Box<dyn Proxy>> {
         })?
 }
 
-/// Whoever owns the ports. Where several share one, each with addresses of its own, that which can be configured.
+/// Finds the proxy on port 443 or 80. If several processes share a port on different addresses, prefers a supported
+/// one.
 fn of_ports() -> Result<Box<dyn Proxy>> {
     let owners = Owner::all()?;
     for port in PORTS {
@@ -106,7 +104,7 @@ fn of_ports() -> Result<Box<dyn Proxy>> {
         };
         return contained(container);
     }
-    // Without a process of Docker's, the kernel passes packets on, and nobody is seen to listen.
+    // Without docker-proxy, the kernel forwards published ports and no process listens on them.
     let container = publishing(Container::all()?).context(
         "nothing listens on port 443 or 80: start nginx or Caddy, or its container, and run this again. For another \
          web server, use --proxy-mode none and configure it by hand",
@@ -114,7 +112,7 @@ fn of_ports() -> Result<Box<dyn Proxy>> {
     contained(container)
 }
 
-/// `None` if it is in a container, or no program that can be configured.
+/// Returns `None` if the process runs in a container, or is neither nginx nor Caddy.
 fn host_proxy(owner: &Owner) -> Option<Result<Box<dyn Proxy>>> {
     match &*owner.name {
         _ if owner.container.is_some() => None,
@@ -130,7 +128,7 @@ fn publishing(all: Vec<Container>) -> Option<Container> {
     publishing.min_by_key(place)
 }
 
-/// What a container runs is asked of it: its image may have any name.
+/// Detects a container's web server by running its binary, because the image can have any name.
 fn contained(container: Container) -> Result<Box<dyn Proxy>> {
     let place = ProxyLocation::Container(Box::new(container.clone()));
     if place.run(&["caddy", "version"]).succeeds() {

@@ -12,7 +12,7 @@ use crate::site::{CERTIFICATE, DOMAIN, KEY, PAGE, Site};
 use crate::upstream::Upstream;
 use crate::{UPSTREAM, find, wanted};
 
-/// A page that rewrites what it does not know, as those of one page do, and keeps a log.
+/// Returns a single-page site that rewrites unknown paths to its index and writes an access log.
 pub(crate) fn shop() -> String {
     format!(
         r#"(common) {{
@@ -37,7 +37,7 @@ pub(crate) fn shop() -> String {
     )
 }
 
-/// Starts Caddy with the site in a file that the main one imports. It ends when it is dropped.
+/// Starts Caddy with the site in an imported file. Dropping the result stops Caddy.
 pub(crate) fn start(site: &str) -> OwnedProcess {
     write("/srv/shop/index.html", PAGE);
     write(

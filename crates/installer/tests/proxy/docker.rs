@@ -17,7 +17,7 @@ use crate::{find, nginx, wanted};
 
 const INSPECTED: &str = include_str!("docker/inspect.json");
 const START: &str = include_str!("docker/start.sh");
-/// Where the container reaches this machine.
+/// The address at which the container reaches the host.
 const GATEWAY: &str = "172.18.0.1";
 
 /// Starts a web server in the container, with its port 443 published.
@@ -30,12 +30,12 @@ fn start(words: &[&str]) {
         .stdin(Stdio::null())
         .status();
     assert!(started.unwrap().success());
-    // The process that listens for a container has this name.
+    // Pose as docker-proxy, which listens on a container's published ports.
     fs::write("/proc/self/comm", "docker-proxy").unwrap();
     let listener = TcpListener::bind("0.0.0.0:443").unwrap();
     thread::spawn(move || {
         for client in listener.incoming().map(Result::unwrap) {
-            // Until the web server listens, there is nobody to connect to.
+            // Connecting fails until the web server listens.
             if let Ok(server) = TcpStream::connect("172.18.0.2:443") {
                 pass(&client, &server);
                 pass(&server, &client);
@@ -47,7 +47,7 @@ fn start(words: &[&str]) {
 fn pass(from: &TcpStream, to: &TcpStream) {
     let (mut from, mut to) = (from.try_clone().unwrap(), to.try_clone().unwrap());
     thread::spawn(move || {
-        // One of both ends it.
+        // Copy until either side closes the connection.
         let _ = std::io::copy(&mut from, &mut to);
         let _ = to.shutdown(std::net::Shutdown::Write);
     });
@@ -92,12 +92,12 @@ fn nginx_in_a_container_passes_the_path_on() {
     });
 }
 
-/// The site, whose visitors come through Docker.
+/// Returns the site, whose visitors arrive through Docker's gateway.
 pub(crate) fn site() -> Site {
     Site::with_tls().seen_as(GATEWAY)
 }
 
-/// Starts Caddy with a site that has the file for itself.
+/// Starts Caddy with a single site without braces.
 pub(crate) fn start_caddy() {
     let shop = format!("{{$NAME}}\n\ntls {CERTIFICATE} {KEY}\nroot * /srv/shop\nfile_server\n");
     write("/srv/edge/Caddyfile", &shop);

@@ -13,7 +13,7 @@ use crate::files::{below, write};
 use crate::site::Site;
 use crate::{caddy, docker, find, nginx, wanted};
 
-/// Puts a program in place of one that runs, which fails when one of its arguments is this.
+/// Replaces a program with a wrapper that fails when it gets `argument`.
 fn break_program(path: &str, argument: &str) {
     let real = format!("{path}.real");
     fs::copy(path, &real).unwrap();
@@ -26,10 +26,10 @@ fn break_program(path: &str, argument: &str) {
     fs::set_permissions(path, fs::Permissions::from_mode(0o755)).unwrap();
 }
 
-/// An installation fails with these words, and leaves nothing behind.
+/// Asserts that installing fails with `words` in the error, and that the rollback restores all files.
 fn check_fails(site: &Site, folder: &str, words: &str) {
     let before = below(Path::new(folder));
-    // Nothing is reloaded, so nobody is cut off.
+    // Nothing is reloaded, so no connection may be cut.
     let visit = site.visit(false);
     let wanted = wanted(Mode::Auto);
     let mut changes = Changes::new();
@@ -92,7 +92,7 @@ fn a_container_that_sees_an_older_file_is_told() {
         let site = docker::site();
         docker::start_caddy();
         site.wait_for("/", |answer| answer.status == 200);
-        // As many editors do.
+        // Replace the file with a new inode, as many editors do.
         let replace = "cp Caddyfile new; mv new Caddyfile";
         let mut shell = Command::new("sh");
         let replaced = shell

@@ -5,10 +5,10 @@ use std::fs;
 use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
 
-/// Of each file its content, or where it leads to, with mode and owner.
+/// Each file's content (or symlink target), mode and owner.
 pub(crate) type Files = BTreeMap<PathBuf, (Vec<u8>, u32, u32)>;
 
-/// All files below a folder.
+/// Snapshots all files under a directory.
 pub(crate) fn below(folder: &Path) -> Files {
     let mut found = Files::new();
     for entry in fs::read_dir(folder).unwrap() {
@@ -31,7 +31,7 @@ pub(crate) fn below(folder: &Path) -> Files {
     found
 }
 
-/// Writes a file and the folders above it.
+/// Writes a file, creating its parent directories.
 pub(crate) fn write(path: &str, content: &str) {
     let path = Path::new(path);
     fs::create_dir_all(path.parent().unwrap()).unwrap();

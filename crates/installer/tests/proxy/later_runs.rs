@@ -56,7 +56,7 @@ fn the_path_of_another_installation_is_not_taken_from_it() {
             "{refused}"
         );
         assert_eq!(below(Path::new("/etc/nginx")), with_first);
-        // Its own may move to another port.
+        // The installation that owns the path may move to another port.
         let earlier = Some((first.domain, first.base_path));
         find(&Wanted { earlier, ..second });
     });

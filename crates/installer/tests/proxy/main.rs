@@ -3,7 +3,7 @@
 //! Each test checks what an upstream server receives, and what is left after uninstalling. `dev/e2e` tests with the
 //! real server as upstream. Most tests run only in `cargo xtask deploy-matrix`.
 
-#![allow(clippy::unwrap_used, reason = "the helpers of tests, too")]
+#![allow(clippy::unwrap_used, reason = "test helpers may panic")]
 
 mod caddy;
 mod docker;
@@ -21,7 +21,7 @@ use installer::proxy::{self, Found, Mode, Wanted};
 
 use crate::site::DOMAIN;
 
-/// Where the server listens.
+/// The server's listening address.
 const UPSTREAM: &str = "127.0.0.1:18080";
 
 fn wanted(mode: Mode) -> Wanted {

@@ -14,7 +14,7 @@ use crate::{UPSTREAM, find, wanted};
 
 pub(crate) const PACKAGES: [&str; 2] = ["nginx", "nginx-common"];
 
-/// A site that does what disturbs others: it has files by their endings, headers, pages for errors.
+/// Returns a site with settings that could interfere with ours: locations by file extension, headers and error pages.
 pub(crate) fn shop() -> String {
     format!(
         r#"server {{
@@ -73,7 +73,7 @@ fn nginx_passes_the_path_on_and_its_site_notices_nothing() {
         assert_eq!(
             below(Path::new("/etc/nginx")),
             before,
-            "to look changes nothing"
+            "`find` must not change any file"
         );
 
         let installed = proxy::install(&wanted, &found, &mut Changes::new()).unwrap();

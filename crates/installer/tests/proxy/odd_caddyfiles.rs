@@ -15,7 +15,7 @@ use crate::site::Site;
 use crate::upstream::Upstream;
 use crate::{UPSTREAM, find, wanted};
 
-/// A Caddyfile, and a part of why nothing can be done with it.
+/// Caddyfiles, each with a part of the expected error, if any.
 const ODD: [(&str, Option<&str>); 7] = [
     ("http://grid.example\n{\n\trespond hi\n}\n", None),
     (

@@ -14,11 +14,11 @@ use crate::site::Site;
 use crate::upstream::Upstream;
 use crate::{UPSTREAM, find, nginx, wanted};
 
-/// A configuration: what is in `http`, and other files.
+/// A test configuration: the content of the `http` block, and further files.
 struct Odd {
     http: &'static str,
     files: &'static [(&'static str, &'static str)],
-    /// Where its site is then reached, or a part of why nothing can be done.
+    /// The site's expected address, or a part of the expected error.
     expected: Result<&'static str, &'static str>,
 }
 
@@ -95,7 +95,7 @@ const ODD: [Odd; 19] = [
         files: &[("shop.example/cluster/index.html", "mine")],
         expected: Err("something else answers at http://shop.example/cluster/"),
     },
-    // Whoever answers everything has nothing at this path.
+    // A site that responds alike to every path has no content at the base path.
     alone(
         "server { location / { return 200 \"$request_id $uri\"; } }",
         Ok("127.0.0.1:80"),
@@ -112,7 +112,7 @@ const ODD: [Odd; 19] = [
         "server { server_name shop.example; }",
         Err("add one with `server_name grid.example;`"),
     ),
-    // What it has in memory is older than its files.
+    // The test breaks the included file after nginx has loaded it.
     Odd {
         http: "server { } include later;",
         files: &[("later", "")],

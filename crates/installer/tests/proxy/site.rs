@@ -15,7 +15,6 @@ use crate::upstream::Upstream;
 
 pub(crate) const DOMAIN: &str = "grid.example";
 pub(crate) const PAGE: &str = "the shop is open\n";
-/// What a site keeps private or has elsewhere.
 pub(crate) const CERTIFICATE: &str = "/etc/ssl/grid.pem";
 pub(crate) const KEY: &str = "/etc/ssl/grid.key";
 
@@ -26,9 +25,9 @@ const PATIENCE: Duration = Duration::from_secs(20);
 pub(crate) struct Site {
     address: SocketAddr,
     tls: Option<Arc<ClientConfig>>,
-    /// Its visitors' address, as the web server knows it.
+    /// The client address that the web server sees.
     visitor: &'static str,
-    /// What its visitors call it.
+    /// The `Host` header that visitors send.
     name: &'static str,
 }
 
@@ -52,7 +51,7 @@ impl Site {
         }
     }
 
-    /// With a certificate that is made for it.
+    /// Returns an HTTPS site, and writes a self-signed certificate for it.
     pub(crate) fn with_tls() -> Self {
         let made = rcgen::generate_simple_self_signed([DOMAIN.to_owned()]).unwrap();
         files::write(CERTIFICATE, &made.cert.pem());
@@ -92,7 +91,7 @@ impl Site {
         Ok(Box::new(StreamOwned::new(connection, stream)))
     }
 
-    /// Sends a request and reads the head of its answer.
+    /// Sends a request and reads the head of the response.
     fn open(&self, request: &str) -> std::io::Result<(String, BufReader<Box<dyn Stream>>)> {
         let mut stream = self.connect()?;
         stream.write_all(request.as_bytes())?;
@@ -102,7 +101,7 @@ impl Site {
         Ok((head.to_ascii_lowercase(), stream))
     }
 
-    /// `headers` end with a line end each.
+    /// Sends a request. Each line in `headers` must end with CRLF.
     fn ask(&self, method: &str, path: &str, headers: &str, body: &str) -> std::io::Result<Answer> {
         let (name, length) = (self.name, body.len());
         let request = format!(
@@ -130,7 +129,7 @@ impl Site {
         self.ask("GET", path, "", "").unwrap()
     }
 
-    /// Waits until a path is answered as it should be: a web server reloads beside its work.
+    /// Polls a path until the response is as expected, because web servers reload asynchronously.
     pub(crate) fn wait_for(&self, path: &str, is_expected: impl Fn(&Answer) -> bool) {
         let start = Instant::now();
         loop {
@@ -147,8 +146,8 @@ impl Site {
         }
     }
 
-    /// Asks for its page without a pause until the visit ends. Where a reload may cut connections that nobody has
-    /// taken yet, as Caddy's does, visitors ask again, as browsers do.
+    /// Requests the home page continuously until the visit ends. With `can_cut`, a failed request is retried once, as
+    /// browsers do: a Caddy reload may drop connections that it has not accepted yet.
     pub(crate) fn visit(&self, can_cut: bool) -> Visit {
         let site = self.clone();
         site.wait_for("/", |answer| answer.body == PAGE);
@@ -169,7 +168,7 @@ impl Site {
         Visit { is_over, thread }
     }
 
-    /// Everything that the server needs is passed on, and nothing else is added to it.
+    /// Asserts that the proxy forwards requests, responses, events and WebSockets intact.
     pub(crate) fn check_passes_on(&self, upstream: &Upstream) {
         self.wait_for("/cluster/", |answer| answer.head.contains("-policy: ours"));
         self.check_request();
@@ -274,7 +273,7 @@ pub(crate) struct Visit {
 impl Visit {
     pub(crate) fn end(self) {
         self.is_over.store(true, Ordering::Relaxed);
-        let count = self.thread.join().expect("the site was always there");
+        let count = self.thread.join().expect("the site stayed available");
         assert!(count > 0);
     }
 }

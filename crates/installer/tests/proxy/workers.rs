@@ -136,7 +136,7 @@ async fn work(base: &str, cuts: bool) {
         "{WORKERS} workers; reloaded after {in_between} of {SHARDS} shards; {computed} computed; {joined} joins \
          before, {joins} in all"
     );
-    assert!(cuts || joins == joined, "somebody was cut off");
+    assert!(cuts || joins == joined, "a worker was disconnected");
     stop.cancel();
     while let Some(ended) = workers.join_next().await {
         ended.unwrap().unwrap();

@@ -2,12 +2,12 @@
 
 use std::net::SocketAddr;
 
-/// Major and minor.
+/// Caddy's major and minor version.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct Version(pub(super) u32, pub(super) u32);
 
 impl Version {
-    /// The first numbers in a text.
+    /// Parses the first two numbers in `text`.
     pub(super) fn read(text: &str) -> Self {
         let mut numbers = text
             .split(|c: char| !c.is_ascii_digit())
@@ -24,13 +24,13 @@ impl Version {
 /// Properties of a site that affect the generated route.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Traits<'a> {
-    /// The only name that the lines are for, if the site has others.
+    /// The host name to restrict the route to, if the site also serves others.
     pub(super) host: Option<&'a str>,
-    /// It adds a Content-Security-Policy to its pages.
+    /// Whether the configuration mentions a Content-Security-Policy, which the route must then clear.
     pub(super) has_policy: bool,
 }
 
-/// The route for a site.
+/// Generates the route for a site.
 ///
 /// Many sites rewrite every path that is not one of their files, before any `handle`. So the route matches on the
 /// original path and restores it. A path with `?` or `{` stays rewritten, because Caddy would interpret those

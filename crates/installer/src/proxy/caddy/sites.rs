@@ -10,15 +10,15 @@ use crate::proxy::pattern::is_meant_for;
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) struct Site {
     pub(super) file: PathBuf,
-    /// Of its addresses.
+    /// Line number of the site's addresses.
     pub(super) line: usize,
-    /// The byte behind its `{`, or behind its address if it has the file for itself.
+    /// Byte offset after the site's `{`, or after its address if it has no braces.
     pub(super) start: usize,
     addresses: Vec<Address>,
     lines: Vec<Line>,
 }
 
-/// `https://*.example.com:8443`.
+/// A site address, such as `https://*.example.com:8443`.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) struct Address {
     host: String,
@@ -26,7 +26,7 @@ pub(super) struct Address {
     pub(super) is_tls: bool,
 }
 
-/// How well an address fits, the best first.
+/// Quality of an address's match with a domain, best first.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 enum Fit {
     Exact,
@@ -59,7 +59,7 @@ type Snippets = BTreeMap<String, Vec<Line>>;
 /// Maximum depth of nested snippet imports.
 const MAX_IMPORTS: usize = 8;
 
-/// All sites of these files. `variable` knows the environment of Caddy, which addresses may name.
+/// Parses all sites in `files`. `variable` looks up Caddy's environment, for `{$NAME}` in addresses.
 pub(super) fn sites(
     files: &BTreeMap<PathBuf, Vec<u8>>,
     variable: &dyn Fn(&str) -> Option<String>,
@@ -67,7 +67,7 @@ pub(super) fn sites(
     let snippets = files.values().flat_map(|text| snippets(text)).collect();
     let of_file = |(file, text): (&PathBuf, &Vec<u8>)| {
         let mut lines = parse(text);
-        // The last site may have no braces: the rest of the file is its own.
+        // The last site may omit its braces; it then extends to the end of the file.
         let is_bare = |line: &Line| line.block.is_none() && line.name() != "import";
         if let Some(bare) = lines.iter().position(is_bare) {
             let rest = lines.split_off(bare + 1);
@@ -90,7 +90,7 @@ fn snippets(text: &[u8]) -> Vec<(String, Vec<Line>)> {
     named.collect()
 }
 
-/// These lines with those of snippets in place of each import, under its number.
+/// Expands snippet imports. The expanded lines get the line number of the `import`.
 fn with_imported(lines: &[Line], snippets: &Snippets, depth: usize) -> Vec<Line> {
     let of_line = |line: &Line| {
         let name = line.words.get(1).filter(|_| line.name() == "import");
@@ -119,7 +119,7 @@ fn number(lines: &mut [Line], number: usize) {
     }
 }
 
-/// The site that serves a domain, and its matching address.
+/// Returns the site that serves a domain, and its matching address.
 pub(super) fn answering<'a>(sites: &'a [Site], domain: &str) -> Option<(&'a Site, &'a Address)> {
     sites
         .iter()
@@ -130,7 +130,7 @@ pub(super) fn answering<'a>(sites: &'a [Site], domain: &str) -> Option<(&'a Site
 }
 
 impl Site {
-    /// `None` for the global options, snippets, and blocks that are included into sites.
+    /// Reads a site; returns `None` for global options, snippets and named routes.
     fn read(
         file: &Path,
         line: Line,
@@ -154,12 +154,12 @@ impl Site {
         })
     }
 
-    /// Whether it answers for other names, too.
+    /// Whether the site also serves host names other than `domain`.
     pub(super) fn has_others_than(&self, domain: &str) -> bool {
         self.addresses.iter().any(|address| address.host != domain)
     }
 
-    /// The address that it listens on, if it names one.
+    /// Returns the IP address of the site's `bind` directive, if any.
     pub(super) fn bound_to(&self) -> Option<IpAddr> {
         let mut binds = self.lines.iter().filter(|line| line.name() == "bind");
         binds.find_map(|line| line.words.get(1)?.parse().ok())
@@ -178,7 +178,7 @@ impl Site {
     }
 }
 
-/// These lines and all in their blocks.
+/// Flattens `lines` and their nested blocks.
 fn all(lines: &[Line]) -> Vec<&Line> {
     let deep = |line| std::iter::once(line).chain(all_inside(line));
     lines.iter().flat_map(deep).collect()
@@ -197,7 +197,7 @@ fn is_for(line: &Line, base_path: &str) -> bool {
         || paths(line).any(|path| is_below(path, base_path))
 }
 
-/// The paths that a line speaks of: its matcher, or those of a `path` that makes one.
+/// Returns the words that may be paths: a directive's first argument, or all arguments of a `path` matcher.
 fn paths(line: &Line) -> impl Iterator<Item = &str> {
     let first_two = &line.words[..line.words.len().min(2)];
     let is_matcher = first_two.iter().any(|word| word == "path");
@@ -205,7 +205,7 @@ fn paths(line: &Line) -> impl Iterator<Item = &str> {
     line.words.iter().skip(1).take(count).map(String::as_str)
 }
 
-/// The regular expression of a `path_regexp`, which may have a name before it.
+/// Returns the regular expression of a `path_regexp` matcher, which may have a name before it.
 fn pattern(line: &Line) -> Option<&str> {
     let mut words = line.words.iter().take(2);
     let has_pattern = words.any(|word| word == "path_regexp");
@@ -215,7 +215,7 @@ fn pattern(line: &Line) -> Option<&str> {
         .map(String::as_str)
 }
 
-/// Caddy does not tell capitals apart.
+/// Whether `path` is at or under `base_path`, ignoring case as Caddy does.
 fn is_below(path: &str, base_path: &str) -> bool {
     let (path, base_path) = (path.to_ascii_lowercase(), base_path.to_ascii_lowercase());
     let rest = path.strip_prefix(&base_path);
@@ -279,7 +279,7 @@ mod tests {
         })
     }
 
-    /// The line of the site that answers for grid.example, and its port.
+    /// Asserts the line number and port of the site that serves grid.example.
     #[track_caller]
     fn assert_answers(text: &str, expected: Option<(usize, u16)>) {
         let sites = read(text);

@@ -6,15 +6,15 @@
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) struct Line {
     pub(super) words: Vec<String>,
-    /// Counted from 1.
+    /// Line number, from 1.
     pub(super) number: usize,
-    /// The byte behind its last word or `{`.
+    /// Byte offset after the line's last word or `{`.
     pub(super) end: usize,
     pub(super) block: Option<Vec<Line>>,
 }
 
 impl Line {
-    /// Its first word; global options have none.
+    /// Returns the first word; empty for the global options block.
     pub(super) fn name(&self) -> &str {
         self.words.first().map_or("", String::as_str)
     }
@@ -23,14 +23,13 @@ impl Line {
 struct Word {
     text: String,
     line: usize,
-    /// Where it ends: texts may have many lines.
+    /// The line on which the word ends; quoted strings and heredocs can span lines.
     last_line: usize,
     end: usize,
-    /// Opens or closes a block.
+    /// Whether the word opens or closes a block.
     is_brace: bool,
 }
 
-/// All lines of a file.
 pub(super) fn parse(text: &[u8]) -> Vec<Line> {
     let words = Reader {
         text,
@@ -46,7 +45,7 @@ pub(super) fn parse(text: &[u8]) -> Vec<Line> {
     all
 }
 
-/// A file's top-level imports of files and snippets.
+/// Returns a file's top-level imports of files and snippets.
 pub(super) fn imports(text: &[u8]) -> Vec<String> {
     let lines = parse(text).into_iter();
     lines
@@ -55,7 +54,7 @@ pub(super) fn imports(text: &[u8]) -> Vec<String> {
         .collect()
 }
 
-/// Up to the end of the block or of the file.
+/// Parses lines up to the end of the block or file.
 fn lines(words: &mut std::iter::Peekable<std::vec::IntoIter<Word>>) -> Vec<Line> {
     let mut found: Vec<Line> = Vec::new();
     let mut current: Option<Line> = None;
@@ -64,7 +63,7 @@ fn lines(words: &mut std::iter::Peekable<std::vec::IntoIter<Word>>) -> Vec<Line>
         if word.is_brace && word.text == "}" {
             break;
         }
-        // An address that ends with a comma is followed by another, wherever it stands, and any line by its block.
+        // A logical line continues across a line break after a trailing comma, or with an opening brace.
         let goes_on = |line: &Line| {
             last_line == word.line
                 || word.is_brace
@@ -168,7 +167,7 @@ impl Reader<'_> {
         String::from_utf8_lossy(&word).into_owned()
     }
 
-    /// Text up to a line that begins with the marker.
+    /// Reads a heredoc, up to the line that starts with `marker`.
     fn here_document(&mut self, marker: &[u8]) -> String {
         let start = self.at;
         while let Some(byte) = self.next() {

@@ -2,8 +2,8 @@
 
 use std::net::SocketAddr;
 
-/// The lines for each `server` block. The server trusts one hop, so all forwarding headers are set here and none of the
-/// client's own get through.
+/// Generates the lines for each `server` block. The server trusts one hop, so all forwarding headers are set here and
+/// none of the client's own get through.
 pub(super) fn lines(base_path: &str, upstream: SocketAddr) -> String {
     format!(
         "\

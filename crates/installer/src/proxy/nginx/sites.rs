@@ -15,7 +15,7 @@ use crate::proxy::pattern::is_meant_for;
 /// nginx's default for `worker_connections`.
 const USUAL_CONNECTIONS: u32 = 512;
 
-/// All files of a configuration, under the names that nginx has for them.
+/// All parsed files of a configuration, by the paths that nginx uses.
 #[derive(Debug)]
 pub(super) struct Files {
     main: PathBuf,
@@ -26,15 +26,15 @@ pub(super) struct Files {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) struct Site {
     pub(super) file: PathBuf,
-    /// The byte behind its `{`.
+    /// Byte offset after the block's `{`.
     pub(super) start: usize,
     pub(super) line: usize,
     names: Vec<String>,
     listens: Vec<Listen>,
     locations: Vec<Location>,
-    /// Why no request to it reaches a location, as it stands there.
+    /// The directive that stops all requests before any location: `return` or `ssl_reject_handshake`.
     pub(super) turned_away: Option<String>,
-    /// What says how to serve whatever no location is for, here or for all sites.
+    /// The `root` or `try_files` directive, own or inherited, that serves requests which match no location.
     serving: Option<String>,
 }
 
@@ -47,20 +47,20 @@ pub(super) struct Listen {
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 struct Location {
-    /// For people.
+    /// The directive with its file and line, for messages.
     shown: String,
     arguments: Vec<String>,
-    /// Those in it.
+    /// Nested locations.
     inner: Vec<Location>,
 }
 
-/// How well a block's names fit, the best first. The rest is the length of a wildcard.
+/// Quality of a server name's match with a domain, best first. Wildcards carry their length.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 enum Fit {
     Exact,
     /// `*.example.com`, the longest first.
     Suffix(std::cmp::Reverse<usize>),
-    /// `www.example.*`, likewise.
+    /// `www.example.*`, the longest first.
     Prefix(std::cmp::Reverse<usize>),
     Pattern,
 }
@@ -78,7 +78,7 @@ impl Files {
         Self { main, parsed }
     }
 
-    /// All `server` blocks for HTTP, in nginx's order.
+    /// Returns all HTTP `server` blocks, in nginx's order.
     pub(super) fn sites(&self) -> Vec<Site> {
         let https = self.inside_all("http");
         https
@@ -88,7 +88,7 @@ impl Files {
             .collect()
     }
 
-    /// Connection limit per process, including upstream connections.
+    /// Returns the connection limit per process, which includes upstream connections.
     pub(super) fn worker_connections(&self) -> u32 {
         let events = self.inside_all("events");
         let mut said = events
@@ -98,7 +98,7 @@ impl Files {
         said.unwrap_or(USUAL_CONNECTIONS)
     }
 
-    /// What is in the blocks of this name that stand in no other.
+    /// Returns the directives inside all top-level blocks with this name.
     fn inside_all(&self, name: &str) -> Vec<Placed<'_>> {
         let Some((main, directives)) = self.parsed.get_key_value(&self.main) else {
             return Vec::new();
@@ -113,7 +113,7 @@ impl Files {
         block.map_or(Vec::new(), |block| self.expand(file, &block.directives))
     }
 
-    /// The directives with those of included files in place of each `include`.
+    /// Replaces each `include` with the included files' directives.
     fn expand<'a>(&'a self, file: &'a Path, directives: &'a [Directive]) -> Vec<Placed<'a>> {
         let mut all = Vec::new();
         for directive in directives {
@@ -130,7 +130,7 @@ impl Files {
         all
     }
 
-    /// The files that a pattern means, relative to the folder of the main one.
+    /// Returns the files that an `include` pattern matches, relative to the main file's directory.
     fn included(&self, pattern: &str) -> impl Iterator<Item = (&Path, &[Directive])> {
         let directory = self.main.parent().unwrap_or(Path::new("/"));
         let path = directory.join(pattern);
@@ -149,7 +149,7 @@ impl Files {
         })
     }
 
-    /// `common` is what stands beside it, for all sites.
+    /// Reads a `server` block. `common` holds the directives of the `http` block, which all sites inherit.
     fn site(&self, server: &Placed<'_>, common: &[Placed<'_>]) -> Option<Site> {
         let (file, directive) = server;
         let inside = self.inside(server);
@@ -193,14 +193,14 @@ impl Files {
     }
 }
 
-/// A directive and its place, for people.
+/// Formats a directive with its file and line, for messages.
 fn shown((file, directive): &Placed<'_>) -> String {
     let (name, arguments) = (&directive.name, directive.arguments.join(" "));
     format!("{name} {arguments} ({}:{})", file.display(), directive.line)
 }
 
 impl Listen {
-    /// Where a block without `listen` listens.
+    /// Returns the default for a block without `listen`.
     fn usual() -> Self {
         Self {
             address: (Ipv4Addr::UNSPECIFIED, 80).into(),
@@ -209,7 +209,7 @@ impl Listen {
         }
     }
 
-    /// `None` for a socket in the file system, and for one that speaks HTTP/3 alone.
+    /// Reads a `listen` directive; returns `None` for Unix sockets and QUIC.
     fn read(directive: &Directive) -> Option<Self> {
         let (place, options) = directive.arguments.split_first()?;
         let has = |option: &str| options.iter().any(|it| it == option);
@@ -224,7 +224,7 @@ impl Listen {
     }
 }
 
-/// `80`, `*:80`, `192.0.2.1`, `[::]:80`, `localhost:80`.
+/// Parses a `listen` address: `80`, `*:80`, `192.0.2.1`, `[::]:80` or `localhost:80`.
 fn address(text: &str) -> Option<SocketAddr> {
     if let Ok(port) = text.parse() {
         return Some((Ipv4Addr::UNSPECIFIED, port).into());
@@ -243,18 +243,18 @@ fn address(text: &str) -> Option<SocketAddr> {
 }
 
 impl Site {
-    /// How its names fit; `None` if none does.
+    /// Returns the best match among the server names, if any matches.
     fn fit(&self, domain: &str) -> Option<Fit> {
         self.names.iter().filter_map(|name| fit(name, domain)).min()
     }
 
-    /// Its other server names.
+    /// Returns the server names other than `domain`, ignoring those without a dot.
     pub(super) fn other_names(&self, domain: &str) -> impl Iterator<Item = &str> {
         let names = self.names.iter().map(String::as_str);
         names.filter(move |name| name.contains('.') && !name.eq_ignore_ascii_case(domain))
     }
 
-    /// Whether it is meant for whoever has no block of his own.
+    /// Whether the block is a catch-all, without any real server name.
     fn is_for_anybody(&self) -> bool {
         let is_name = |name: &String| name.contains('.') || name.starts_with('~');
         !self.names.iter().any(is_name)
@@ -280,13 +280,13 @@ impl Site {
 }
 
 impl Location {
-    /// Whether one for the whole domain would silence it. A longer path goes before that.
+    /// Whether our location for the whole domain would shadow this one. Longer prefixes still take precedence.
     fn is_behind_ours(&self) -> bool {
         let (modifier, path) = self.matcher();
         modifier.starts_with('~') || path == "/"
     }
 
-    /// This one or one in it that is below a path.
+    /// Finds this or a nested location at or under `base_path`.
     fn find_below(&self, base_path: &str) -> Option<&Self> {
         if self.is_below(base_path) {
             return Some(self);
@@ -294,7 +294,7 @@ impl Location {
         self.inner.iter().find_map(|it| it.find_below(base_path))
     }
 
-    /// What says how to compare, which may stand without a blank, and with what.
+    /// Returns the modifier and the path, which need no space between them.
     fn matcher(&self) -> (&'static str, String) {
         let all = self.arguments.concat();
         let mut modifiers = ["^~", "~*", "~", "="].into_iter();
@@ -306,7 +306,7 @@ impl Location {
     fn is_below(&self, base_path: &str) -> bool {
         let (modifier, path) = self.matcher();
         if modifier.starts_with('~') {
-            // Ours goes before every pattern, so one that is meant for this path would be silenced.
+            // Our `^~` location takes precedence over regular expressions, so it would shadow one for this path.
             return is_meant_for(&path, base_path);
         }
         let rest = path.strip_prefix(base_path);
@@ -345,7 +345,7 @@ fn is_match(pattern: &str, domain: &str) -> bool {
     pattern.is_ok_and(|pattern| pattern.is_match(domain.as_bytes()))
 }
 
-/// A block that answers for a domain, at one of its sockets.
+/// A block that serves a domain, with one of its sockets.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) struct Answering<'a> {
     pub(super) site: &'a Site,
@@ -353,7 +353,7 @@ pub(super) struct Answering<'a> {
     is_named: bool,
 }
 
-/// The blocks that serve a domain, once per socket; only those with TLS if there are any. Empty if none does.
+/// Returns the blocks that serve a domain, once per socket; only those with TLS if there are any.
 pub(super) fn answering<'a>(sites: &'a [Site], domain: &str) -> Vec<Answering<'a>> {
     let mut sockets: Vec<SocketAddr> = sites
         .iter()
@@ -383,7 +383,7 @@ fn best(all: Vec<Answering<'_>>) -> Vec<Answering<'_>> {
         .collect()
 }
 
-/// As [`answering`], but of the blocks of one file alone, whatever their names are.
+/// Like [`answering`], but only for the blocks in `file`. If none of them matches the domain, all are candidates.
 pub(super) fn of_file<'a>(sites: &'a [Site], domain: &str, file: &Path) -> Vec<Answering<'a>> {
     let is_same = |site: &&Site| {
         let real = |path: &Path| path.canonicalize().unwrap_or_else(|_| path.to_owned());
@@ -403,13 +403,13 @@ pub(super) fn of_file<'a>(sites: &'a [Site], domain: &str, file: &Path) -> Vec<A
     best(all.collect())
 }
 
-/// Who answers at a socket: the best name, the first of equals, or else the default.
+/// Returns the block that serves a domain on a socket: the first with the best name match, or else the default server.
 fn at_socket<'a>(sites: &'a [Site], socket: SocketAddr, domain: &str) -> Option<Answering<'a>> {
     let here: Vec<(&Site, &Listen)> = sites
         .iter()
         .filter_map(|site| Some((site, site.listens_at(socket)?)))
         .collect();
-    // A socket speaks TLS if one of its blocks says so.
+    // A socket uses TLS if any of its blocks enables it.
     let is_tls = here.iter().any(|(_, listen)| listen.is_tls);
     let named = here
         .iter()

@@ -9,23 +9,22 @@ pub(super) struct Directive {
     pub(super) name: String,
     pub(super) arguments: Vec<String>,
     pub(super) block: Option<Block>,
-    /// Of its first character; counted from 1.
+    /// The line on which the directive starts, from 1.
     pub(super) line: usize,
 }
 
 /// The contents of a pair of braces.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) struct Block {
-    /// The byte behind `{`.
+    /// Byte offset after the `{`.
     pub(super) start: usize,
     pub(super) directives: Vec<Directive>,
 }
 
-/// All directives of a file.
 pub(super) fn parse(text: &[u8]) -> Vec<Directive> {
     let mut reader = Reader { text, at: 0 };
     let mut all = Vec::new();
-    // A `}` too many ends a level; behind it, the file goes on.
+    // A stray `}` ends `directives` early; continue after it.
     while reader.at < text.len() {
         all.append(&mut reader.directives());
     }
@@ -45,7 +44,7 @@ struct Reader<'a> {
 }
 
 impl Reader<'_> {
-    /// Up to the end of the block or of the file.
+    /// Parses directives up to the end of the block or file.
     fn directives(&mut self) -> Vec<Directive> {
         let mut found = Vec::new();
         let mut words: Vec<String> = Vec::new();
@@ -92,7 +91,7 @@ impl Reader<'_> {
         Block { start, directives }
     }
 
-    /// The next token, and where it begins.
+    /// Returns the next token and its byte offset.
     fn token(&mut self) -> Option<(Token, usize)> {
         loop {
             let start = self.at;
@@ -134,7 +133,7 @@ impl Reader<'_> {
         String::from_utf8_lossy(&word).into_owned()
     }
 
-    /// A word without quotes. The brace of `${name}` belongs to it.
+    /// Reads an unquoted word. The brace of `${name}` is part of the word.
     fn bare(&mut self) -> String {
         let mut word = Vec::new();
         while let Some(&byte) = self.text.get(self.at) {
@@ -155,7 +154,7 @@ impl Reader<'_> {
         while self.next().is_some_and(|byte| byte != b'\n') {}
     }
 
-    /// To the end of a block of Lua, whose quotes and comments may hold braces.
+    /// Skips to the end of a Lua block, whose strings and comments may contain braces.
     fn skip_lua(&mut self) {
         let mut depth = 1;
         while depth > 0 {
@@ -182,7 +181,7 @@ impl Reader<'_> {
 mod tests {
     use super::*;
 
-    /// Directives as `name argument|argument{…}`, with the line before those of the first level.
+    /// Renders directives as `name argument|argument{…}`; top-level ones start with their line number.
     fn shown(text: &str) -> String {
         fn show(directive: &Directive) -> String {
             let block = directive.block.as_ref().map_or(String::new(), |block| {

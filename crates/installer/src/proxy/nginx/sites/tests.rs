@@ -9,12 +9,12 @@ fn files(texts: &[(&str, &str)]) -> Files {
     Files::new(main, &texts)
 }
 
-/// The sites of a configuration whose `http` block has this text.
+/// Parses the sites of a configuration whose `http` block has this text.
 fn sites(http: &str) -> Vec<Site> {
     files(&[("nginx.conf", &format!("events {{}}\nhttp {{\n{http}\n}}"))]).sites()
 }
 
-/// `line@socket` of the blocks that answer for grid.example.
+/// Asserts which blocks serve grid.example, each written as `line@socket`.
 #[track_caller]
 fn assert_answers(http: &str, expected: &str) {
     let sites = sites(http);
