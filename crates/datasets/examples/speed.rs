@@ -17,7 +17,7 @@ impl Sink for Nowhere {
     }
 }
 
-/// Appends the line of an item.
+/// A function that appends the line for an item id.
 type Line = fn(u64, &mut String) -> std::fmt::Result;
 
 const KINDS: [(&str, &str, Line); 5] = [
@@ -56,7 +56,7 @@ const KINDS: [(&str, &str, Line); 5] = [
     }),
 ];
 
-/// What this thread has had of the processor.
+/// Returns the CPU time that this thread has used.
 fn processor_seconds() -> Result<f64> {
     let spent = std::fs::read_to_string("/proc/thread-self/schedstat")?;
     let nanoseconds = spent.split(' ').next().unwrap_or_default();

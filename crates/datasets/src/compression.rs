@@ -12,7 +12,7 @@ use crate::items::Sink;
 
 const CHUNK_BYTES: usize = 256 * 1024;
 
-/// Decompresses `file` into a temporary file of `sink`. `None` if it is not compressed.
+/// Decompresses `file` into a temporary file of `sink`. Returns `None` if it is not compressed.
 pub(crate) fn decompress(
     mut file: &File,
     max_bytes: u64,
@@ -22,7 +22,7 @@ pub(crate) fn decompress(
     let mut source = BufReader::new(file);
     let (format, mut decoder): (_, Box<dyn Read>) = match source.fill_buf()? {
         [0x1f, 0x8b, ..] => ("gzip", Box::new(MultiGzDecoder::new(source))),
-        // The second is a skippable frame, which pzstd writes first.
+        // The second pattern is a skippable frame, which pzstd writes first.
         [0x28, 0xb5, 0x2f, 0xfd, ..] | [0x50..=0x5f, 0x2a, 0x4d, 0x18, ..] => {
             ("Zstandard", Box::new(Zstd::new(source)))
         }

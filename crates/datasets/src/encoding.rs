@@ -8,13 +8,13 @@ use encoding_rs::{Encoding, UTF_8, UTF_16BE, UTF_16LE};
 
 use crate::error::DatasetError;
 
-/// Read at once: large enough that calls cost nothing, small enough for the processor's cache.
+/// Read size: large enough to amortize system calls, small enough for the CPU cache.
 const CHUNK_BYTES: usize = 256 * 1024;
-/// The same of the shortest files.
+/// Minimum read size, for very short files.
 const MIN_CHUNK_BYTES: usize = 1024;
-/// So much of a file that is no UTF-8 is looked at to find out what it is.
+/// Approximate limit on the bytes examined to guess the encoding of a file that is not UTF-8.
 const GUESS_BYTES: usize = 8 * 1024 * 1024;
-/// Letters of a text that may be control characters, in a hundred. Compressed data has eleven.
+/// Maximum percentage of control characters in text. Compressed data has about 11 %.
 const CONTROL_PERCENT: usize = 5;
 
 pub(crate) enum Content {
@@ -23,16 +23,16 @@ pub(crate) enum Content {
     Parquet,
 }
 
-/// How letters are written.
+/// The encoding of a text file.
 pub(crate) struct Charset {
     pub(crate) encoding: &'static Encoding,
     /// Length of the byte order mark.
     pub(crate) bom_bytes: u64,
-    /// Whether nothing in the file says so.
+    /// Whether the encoding was guessed statistically, which the user is told in a note.
     pub(crate) is_guess: bool,
 }
 
-/// Beginnings of files that people send by mistake.
+/// Unsupported formats that people upload by mistake: magic bytes, description and advice.
 const UNSUPPORTED: [(&[u8], &str, &str); 9] = [
     (b"\x1f\x8b", "compressed twice", "decompress it"),
     (b"\x28\xb5\x2f\xfd", "compressed twice", "decompress it"),
@@ -57,7 +57,7 @@ const UNSUPPORTED: [(&[u8], &str, &str); 9] = [
     (b"\x00\x00\xfe\xff", "UTF-32", "save it as UTF-8"),
 ];
 
-/// Finds out what `file` is. Reads all of it, so that UTF-8 needs no further check.
+/// Detects the file type and encoding. Validates all of a UTF-8 file, so later readers need not.
 pub(crate) fn detect(
     mut file: &File,
     requested: Option<&'static Encoding>,
@@ -72,7 +72,7 @@ pub(crate) fn detect(
     if start.starts_with(b"PK\x03\x04") {
         return Ok(Content::Workbook);
     }
-    // A text may start with these letters too, but is not followed by a page header.
+    // Text can start with "PAR1" too, but only Parquet continues with a binary page header.
     if start.starts_with(b"PAR1") && is_binary(&start[..start.len().min(32)]) {
         return Ok(Content::Parquet);
     }
@@ -128,14 +128,14 @@ pub(crate) fn detect(
     }
 }
 
-/// Where a file stops being UTF-8.
+/// The first invalid UTF-8 sequence in a file.
 struct InvalidUtf8 {
     at: u64,
-    /// Whether a whole piece before it has letters beyond ASCII, which is then no accident.
+    /// Whether an earlier chunk had valid non-ASCII UTF-8. The file is then damaged UTF-8, not another encoding.
     is_behind_letters: bool,
 }
 
-/// Checks the text whose first `read` bytes are in `chunk`.
+/// Finds the first invalid UTF-8 in `file`, whose first `read` bytes are already in `chunk`.
 fn first_invalid(
     file: &File,
     mut chunk: Vec<u8>,
@@ -147,7 +147,7 @@ fn first_invalid(
         let text = &chunk[..read];
         let (valid, is_cut) = match std::str::from_utf8(text) {
             Ok(_) => (read, false),
-            // A letter may go on in the next piece, if there is one.
+            // A multi-byte character may continue in the next chunk.
             Err(error) => (error.valid_up_to(), error.error_len().is_none()),
         };
         at += valid as u64;
@@ -169,9 +169,10 @@ fn first_invalid(
     }
 }
 
-/// The encoding of a file that is no UTF-8 at `invalid`: UTF-8 all the same if most letters around it are.
+/// Guesses the encoding of a file with invalid UTF-8 at offset `invalid`. Returns UTF-8 if most non-ASCII characters
+/// around there are valid.
 fn guess(mut file: &File, invalid: u64) -> Result<&'static Encoding, DatasetError> {
-    // From the beginning of a line, so that no letter is cut.
+    // Start at the beginning of a line, so that no character is split.
     let start = invalid.saturating_sub(CHUNK_BYTES as u64);
     let before = usize::try_from(invalid - start).unwrap_or(CHUNK_BYTES);
     file.seek(SeekFrom::Start(start))?;
@@ -200,7 +201,7 @@ fn guess(mut file: &File, invalid: u64) -> Result<&'static Encoding, DatasetErro
         }
         text = &next[..read];
     }
-    // In other encodings, too, some letters look like UTF-8: about a third of Chinese ones.
+    // Other encodings produce valid UTF-8 by chance: about a third of Chinese characters do.
     if letters >= 3 * errors {
         return Ok(UTF_8);
     }
@@ -220,7 +221,7 @@ fn without_symbols(text: &[u8]) -> Vec<u8> {
     text
 }
 
-/// UTF-16 without a mark: every other byte of Latin text is zero, and the others are text.
+/// Detects UTF-16 without a byte order mark: in Latin text, every other byte is zero.
 fn unmarked_utf16(text: &[u8]) -> Option<(&'static Encoding, usize)> {
     let half = |first: usize| text.iter().copied().skip(first).step_by(2);
     let is_empty = |first| half(first).filter(|byte| *byte == 0).count() > text.len() / 5;
@@ -254,7 +255,7 @@ fn line_of(mut file: &File, at: u64) -> Result<u64, DatasetError> {
     }
 }
 
-/// Bytes to read at once. A short file is one piece, with a byte to spare by which its end is seen.
+/// Returns the read size. A short file fits in one chunk, with a spare byte so that the first read detects its end.
 pub(crate) fn chunk_size(file: &File) -> io::Result<usize> {
     let bytes = usize::try_from(file.metadata()?.len()).unwrap_or(CHUNK_BYTES);
     Ok(bytes.saturating_add(1).clamp(MIN_CHUNK_BYTES, CHUNK_BYTES))

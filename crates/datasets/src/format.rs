@@ -11,7 +11,7 @@ use crate::options::{Header, Options, Quoting};
 use crate::table::Dialect;
 use crate::text::Text;
 
-/// Lines that may stand above JSON, such as the fence of a copied block.
+/// Number of lines that may precede JSON, such as a pasted Markdown code fence.
 const LINES_ABOVE: usize = 4;
 
 pub(crate) enum Form {
@@ -32,10 +32,10 @@ impl Form {
     }
 }
 
-/// Looks at the beginning of a text.
+/// Detects the format from the start of the text.
 pub(crate) fn of(file: &File, charset: &Charset, options: &Options) -> Result<Form, DatasetError> {
     let mut text = Text::open(file, charset)?;
-    // The names of a table may take more than one piece.
+    // Read the whole first line: a table's header can be longer than one chunk.
     while !text.is_whole()
         && text.ahead().len() <= options.max_item_bytes
         && memchr::memchr2(b'\n', b'\r', text.ahead()).is_none()
@@ -80,7 +80,7 @@ fn has_table_options(options: &Options) -> bool {
         || options.header != Header::Auto
 }
 
-/// Whether a text is meant to be JSON, even if it is not quite.
+/// Whether the text looks like JSON, even if it is malformed.
 fn is_json(start: &[u8]) -> bool {
     let mut lines = start
         .split(|byte| matches!(byte, b'\n' | b'\r'))
@@ -107,7 +107,8 @@ fn is_json(start: &[u8]) -> bool {
     begins || lines.take(LINES_ABOVE).any(is_member)
 }
 
-/// How the values of a JSON text follow each other. An array alone in one line `is_list`, or else an item.
+/// Detects the layout of JSON text. A file of just one single-line array is a list of items if `is_list`, and otherwise
+/// one item.
 fn json(start: &[u8], is_whole: bool, is_list: bool) -> Form {
     let text = start.trim_ascii_start();
     let is_array = text.starts_with(b"[");
@@ -130,7 +131,7 @@ fn json(start: &[u8], is_whole: bool, is_list: bool) -> Form {
     }
     let second = rest.split(|byte| matches!(byte, b'\n' | b'\r')).next();
     match second.is_some_and(is_value) {
-        // Only the first line is wrong.
+        // NDJSON with a malformed first line.
         true => Form::JsonLines,
         false => Form::JsonValues(Layout::Sequence),
     }

@@ -8,34 +8,29 @@ use shared::api::{DataFormat, Understood, long_integer};
 
 use crate::error::DatasetError;
 
-/// Items that are shown.
+/// Maximum number of items in the preview sample.
 const SAMPLE_ITEMS: usize = 10;
-/// Beyond this many bytes no further item is shown.
+/// Size in bytes after which no further item joins the sample.
 const SAMPLE_BYTES: u64 = 64 * 1024;
 
-/// Items that are searched for numbers that JavaScript would round. They are ids as a rule, which every item has.
+/// Number of leading items searched for integers that JavaScript would round. Those are usually ids, which every item
+/// has.
 const SEARCHED_ITEMS: u64 = 10_000;
 
-/// Takes the items of a file, in order.
+/// A receiver of a file's items, in order.
 pub trait Sink {
-    /// One JSON text without a line break.
+    /// Receives one item, as JSON without line breaks.
     ///
     /// # Errors
-    /// Ends the reading, and comes back as [`DatasetError::Io`].
+    /// An error stops reading, and is returned as [`DatasetError::Io`].
     fn item(&mut self, json: &[u8]) -> io::Result<()>;
 
     /// Creates the anonymous file that compressed input is decompressed into.
-    ///
-    /// # Errors
-    /// As for [`Self::item`].
     fn temp_file(&mut self) -> io::Result<File> {
         tempfile::tempfile()
     }
 
     /// Called before the temporary file grows by `bytes`, so that a quota can apply to it.
-    ///
-    /// # Errors
-    /// As for [`Self::item`].
     fn reserve(&mut self, _bytes: u64) -> io::Result<()> {
         Ok(())
     }
@@ -62,7 +57,7 @@ impl<'s> Items<'s> {
         }
     }
 
-    /// The largest item that is taken.
+    /// Returns the size limit of one item.
     pub(crate) fn max_bytes(&self) -> usize {
         self.max_bytes
     }
@@ -71,7 +66,7 @@ impl<'s> Items<'s> {
         self.count
     }
 
-    /// Hands on one JSON text, which begins in `line` of the file.
+    /// Passes one JSON item to the sink. `line` is where it starts in the file.
     pub(crate) fn push(&mut self, json: &[u8], line: u64) -> Result<(), DatasetError> {
         if json.len() > self.max_bytes {
             return Err(self.too_large(line));
@@ -99,7 +94,7 @@ impl<'s> Items<'s> {
         }
     }
 
-    /// What is known of every data set; formats add theirs.
+    /// Returns the summary's common fields; the caller fills in those specific to its format.
     pub(crate) fn finish(self, format: DataFormat) -> Result<Understood, DatasetError> {
         if self.count == 0 {
             return Err(DatasetError::Empty);

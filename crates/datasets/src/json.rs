@@ -13,12 +13,12 @@ use crate::items::Items;
 use crate::lines::Lines;
 use crate::text::Text;
 
-/// How values follow each other.
+/// The arrangement of top-level JSON values in a file.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Layout {
-    /// As members of one array.
+    /// Elements of one array.
     Array,
-    /// One after the other, each over several lines, as `jq` writes them.
+    /// Concatenated multi-line values, as `jq` writes them.
     Sequence,
 }
 
@@ -31,7 +31,7 @@ impl Layout {
     }
 }
 
-/// Each line that is not blank is an item, as it is.
+/// Reads NDJSON: each non-blank line becomes an item, unchanged except for trimming.
 pub(crate) fn read_lines(
     file: &File,
     charset: &Charset,
@@ -54,7 +54,7 @@ pub(crate) fn is_value(text: &[u8]) -> bool {
     serde_json::from_slice::<IgnoredAny>(text).is_ok()
 }
 
-/// Refuses what is no JSON value.
+/// Validates one JSON value.
 fn check(json: &[u8], line: u64) -> Result<(), DatasetError> {
     let Err(error) = serde_json::from_slice::<IgnoredAny>(json) else {
         return Ok(());
@@ -73,7 +73,7 @@ fn check(json: &[u8], line: u64) -> Result<(), DatasetError> {
     })
 }
 
-/// Each value of a list is an item, without the white space between its tokens.
+/// Reads an array or sequence: each value becomes an item, without the whitespace between its tokens.
 pub(crate) fn read_values(
     file: &File,
     charset: &Charset,
@@ -103,32 +103,32 @@ pub(crate) fn read_values(
     }
 }
 
-/// Cuts a stream of JSON into its values.
+/// A splitter of a JSON stream into values.
 struct Values {
     layout: Layout,
-    /// What there is of the value under way.
+    /// The bytes of the current value so far.
     item: Vec<u8>,
-    /// The line where it begins.
+    /// The line on which the current value starts.
     begins: u64,
     line: u64,
-    /// Brackets of the value that are open.
+    /// Number of open brackets in the current value.
     depth: usize,
     state: State,
-    /// White space was left out behind the last token.
+    /// Whether whitespace was dropped after the last token.
     has_gap: bool,
-    /// A comma was the last token of the list.
+    /// Whether the array's last separator was a comma, so that a value must follow.
     needs_item: bool,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum State {
-    /// Before the list's bracket.
+    /// Before the first token.
     Before,
     Between,
     InString,
-    /// Behind a backslash in a string.
+    /// After a backslash in a string.
     Escaped,
-    /// Behind the list's closing bracket.
+    /// After the array's closing bracket.
     After,
 }
 
@@ -165,7 +165,7 @@ impl Values {
         Ok(())
     }
 
-    /// Takes a byte that is in no string.
+    /// Processes a byte outside strings.
     fn token(&mut self, byte: u8, items: &mut Items<'_>) -> Result<(), DatasetError> {
         if matches!(byte, b' ' | b'\t' | b'\r' | b'\n') {
             self.line += u64::from(byte == b'\n');
@@ -205,7 +205,7 @@ impl Values {
             && is_word(byte)
             && self.item.last().is_some_and(|last| is_word(*last))
         {
-            // Two words stay two, and so a mistake.
+            // Keep a space, so that `1 2` stays invalid instead of becoming `12`.
             self.item.push(b' ');
         }
         self.has_gap = false;

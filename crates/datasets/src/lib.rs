@@ -32,8 +32,7 @@ use items::Items;
 /// Passes each item of `file` to `sink`. Reads the file from its start, up to three times. Memory use does not grow
 /// with the size of a text file, and is bounded for XLSX and Parquet.
 ///
-/// # Errors
-/// [`DatasetError`]. `sink` may have received items by then.
+/// On an error, `sink` may already have received items.
 pub fn read(
     file: &File,
     options: &Options,

@@ -8,24 +8,24 @@ use crate::items::Items;
 use crate::string::write_text;
 use crate::text::Text;
 
-/// The lines of a text, whichever of the three line ends it has.
+/// A line reader that accepts LF, CRLF and CR.
 pub(crate) struct Lines<'f> {
     text: Text<'f>,
     number: u64,
-    /// What [`Self::next`] gave out, with its end.
+    /// Length of the line that [`Self::next`] last returned, including its line ending.
     taken: usize,
     max_bytes: usize,
 }
 
-/// A line without its end.
+/// A line without its line ending.
 pub(crate) struct Line<'t> {
-    /// From 1.
+    /// Line number, from 1.
     pub(crate) number: u64,
     pub(crate) text: &'t [u8],
 }
 
 impl<'f> Lines<'f> {
-    /// Refuses lines of more than `max_bytes`.
+    /// Creates a reader that rejects lines longer than `max_bytes`.
     pub(crate) fn new(text: Text<'f>, max_bytes: usize) -> Self {
         Self {
             text,
@@ -72,7 +72,7 @@ impl<'f> Lines<'f> {
     }
 }
 
-/// Each line that is not blank is an item, without the blanks at its end.
+/// Reads the `lines` format: each non-blank line becomes a string item, without trailing whitespace.
 pub(crate) fn read(
     file: &File,
     charset: &Charset,

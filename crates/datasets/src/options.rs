@@ -7,24 +7,22 @@ use shared::api::{ColumnType, DataFormat};
 
 use crate::error::DatasetError;
 
-/// How a file is to be read. What is not said is found out.
+/// Options for reading a file. Unset ones are detected from the content.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Options {
-    /// `format`
     pub format: DataFormat,
-    /// `types=zip:text,price:number`; the other columns' types follow from their cells.
+    /// Column types, as in `types=zip:text,price:number`. The other columns' types are inferred.
     pub types: Vec<(String, ColumnType)>,
-    /// `header`
     pub header: Header,
-    /// `delimiter`: what separates cells, an ASCII character.
+    /// The cell separator, an ASCII character.
     pub delimiter: Option<char>,
-    /// `sheet`: a name in the workbook.
+    /// The name of a sheet in the workbook.
     pub sheet: Option<String>,
-    /// `encoding`: a WHATWG label. A byte order mark takes precedence.
+    /// The text encoding, given as a WHATWG label. A byte order mark takes precedence.
     pub encoding: Option<&'static Encoding>,
-    /// `quote`
+    /// The `quote` option.
     pub quoting: Quoting,
-    /// `comment`: lines that start with this ASCII character are skipped.
+    /// The ASCII character that starts comment lines, which are skipped.
     pub comment: Option<u8>,
     /// Size limit of one item.
     pub max_item_bytes: usize,
@@ -44,15 +42,15 @@ pub enum Quoting {
     None,
 }
 
-/// Where the names of the columns are.
+/// The location of a table's header row.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub enum Header {
-    /// Where the table begins, unless there are values.
+    /// The table's first row after any titles, unless it looks like data.
     #[default]
     Auto,
-    /// Nowhere: all rows are values.
+    /// No header: all rows are data.
     None,
-    /// In this line, from 1; what is above it is left out.
+    /// This line, counted from 1. Lines above it are skipped.
     Line(u64),
 }
 
@@ -74,10 +72,7 @@ impl Default for Options {
 }
 
 impl Options {
-    /// Reads the pairs of a query.
-    ///
-    /// # Errors
-    /// An unknown name, or a value that an option cannot have; the message says what is allowed.
+    /// Parses options from the name-value pairs of a query string.
     pub fn from_query<'q>(
         pairs: impl Iterator<Item = (&'q str, &'q str)>,
         max_item_bytes: usize,
@@ -152,7 +147,7 @@ fn choice<T: FromStr<Err: std::fmt::Display>>(
     })
 }
 
-/// `name:type`, separated by commas, which names may contain, too.
+/// Parses comma-separated `name:type` pairs. Names may contain commas too.
 fn types(value: &str) -> Result<Vec<(String, ColumnType)>, DatasetError> {
     let mut types = Vec::new();
     let mut name = String::new();
@@ -206,7 +201,7 @@ fn delimiter(value: &str) -> Result<char, DatasetError> {
 
 fn encoding(value: &str) -> Result<&'static Encoding, DatasetError> {
     let find = |label: &str| Encoding::for_label_no_replacement(label.as_bytes());
-    // Python spells some with a hyphen, such as latin-1.
+    // Python spells some labels with a hyphen, such as latin-1.
     let found = find(value).or_else(|| find(&value.replace('-', "")));
     found.ok_or_else(|| {
         refused(

@@ -26,7 +26,7 @@ pub(crate) fn read(
     max_bytes: u64,
     items: Items<'_>,
 ) -> Result<Understood, DatasetError> {
-    // The crate panics on some malformed files.
+    // The `parquet` crate panics on some malformed files.
     let read = catch_unwind(AssertUnwindSafe(|| read_rows(file, max_bytes, items)));
     read.unwrap_or_else(|_| Err(DatasetError::parquet("invalid structure")))
 }

@@ -2,21 +2,21 @@
 
 use crate::swar::{eight, equal, find, less};
 
-/// The next byte that a string has to escape.
+/// Finds the next byte that needs escaping in a JSON string.
 fn escaped(text: &[u8]) -> Option<usize> {
     find(text, 0, |word| {
         less(word, eight(b' ')) | equal(word, eight(b'"')) | equal(word, eight(b'\\'))
     })
 }
 
-/// Appends `text`, which is UTF-8, as a string.
+/// Appends UTF-8 `text` as a JSON string.
 pub(crate) fn write_text(text: &[u8], json: &mut Vec<u8>) {
     json.push(b'"');
     write_escaped(text, json);
     json.push(b'"');
 }
 
-/// Appends `text` as a part of a string.
+/// Appends `text` escaped, without the surrounding quotes.
 pub(crate) fn write_escaped(mut text: &[u8], json: &mut Vec<u8>) {
     while let Some(at) = escaped(text) {
         json.extend_from_slice(&text[..at]);

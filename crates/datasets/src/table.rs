@@ -30,13 +30,13 @@ use column::{Column, Inference};
 use header::{HEAD_BYTES, HEAD_ROWS, Layout, OwnedRow};
 use row::{Row, Source};
 
-/// Beyond these, notes would hide what matters.
+/// Maximum number of notes; more would bury the important ones.
 const MAX_NOTES: usize = 20;
 
-/// Columns that a message names.
+/// Maximum number of column names in an error message.
 const MAX_NAMES: usize = 50;
 
-/// What the last row of a table is called if it has the sums of the others.
+/// Labels that mark a table's last row as a totals row.
 const TOTALS: [&[u8]; 9] = [
     b"total",
     b"totals",
@@ -49,7 +49,7 @@ const TOTALS: [&[u8]; 9] = [
     b"suma",
 ];
 
-/// Reads a table that is text.
+/// Reads delimited text, such as CSV.
 pub(crate) fn read_text(
     file: &File,
     charset: &Charset,
@@ -135,7 +135,7 @@ fn read(
     Ok(understood)
 }
 
-/// Finds out what each column is. `None` for those without name and cells.
+/// Infers each column's type. Columns with neither a name nor any values become `None`.
 fn infer(
     table: &mut dyn Source,
     layout: &Layout,
@@ -201,7 +201,7 @@ fn is_total(row: &Row<'_>) -> bool {
     TOTALS.iter().any(|name| first.eq_ignore_ascii_case(name))
 }
 
-/// Refuses types for columns that there are not.
+/// Rejects a `types` option that names an unknown column.
 fn check_types(types: &[(String, ColumnType)], layout: &Layout) -> Result<(), DatasetError> {
     let mut unknown = types
         .iter()
@@ -215,7 +215,7 @@ fn check_types(types: &[(String, ColumnType)], layout: &Layout) -> Result<(), Da
     }
 }
 
-/// Refuses rows whose cells may not be below their names.
+/// Rejects a row with too few cells or with extra non-empty ones, because its cells may be shifted.
 fn check_width(row: &Row<'_>, columns: usize, may_be_short: bool) -> Result<(), DatasetError> {
     let beyond = row.cells.get(columns..).unwrap_or_default();
     let is_short = row.cells.len() < columns && !may_be_short;

@@ -8,10 +8,9 @@ use encoding_rs::{Decoder, DecoderResult, UTF_8};
 use crate::encoding::{Charset, chunk_size, fill};
 use crate::error::DatasetError;
 
-/// A window that moves over the text.
 pub(crate) struct Text<'f> {
     file: &'f File,
-    /// Bytes that are read at once.
+    /// Read size in bytes.
     chunk: usize,
     /// `None` for UTF-8, which [`crate::encoding::detect`] has checked.
     decoding: Option<Decoding>,
@@ -25,12 +24,12 @@ struct Decoding {
     decoder: Decoder,
     encoding: &'static str,
     raw: Vec<u8>,
-    /// Line breaks so far, to say where something is wrong.
+    /// Line breaks so far, for the line number in errors.
     lines: u64,
 }
 
 impl<'f> Text<'f> {
-    /// From the file's first letter.
+    /// Opens the text at its start, after any byte order mark.
     pub(crate) fn open(mut file: &'f File, charset: &Charset) -> Result<Self, DatasetError> {
         file.seek(SeekFrom::Start(charset.bom_bytes))?;
         let chunk = chunk_size(file)?;
@@ -51,7 +50,7 @@ impl<'f> Text<'f> {
         })
     }
 
-    /// What was read and not yet consumed.
+    /// Returns the text that has been read and not yet consumed.
     pub(crate) fn ahead(&self) -> &[u8] {
         &self.buffer[self.from..self.to]
     }
@@ -65,7 +64,7 @@ impl<'f> Text<'f> {
         self.from += bytes;
     }
 
-    /// Reads further text behind what is ahead.
+    /// Reads the next chunk and appends it to [`Self::ahead`].
     pub(crate) fn more(&mut self) -> Result<(), DatasetError> {
         self.buffer.copy_within(self.from..self.to, 0);
         self.to -= self.from;

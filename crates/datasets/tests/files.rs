@@ -1,6 +1,6 @@
 //! Tests with files as people and programs write them. Each must give the right items, or an error with a line number.
 
-#![allow(clippy::unwrap_used, reason = "the helpers of tests, too")]
+#![allow(clippy::unwrap_used, reason = "test helpers may panic")]
 
 use std::io::{self, Seek, Write};
 
@@ -45,7 +45,7 @@ fn items(file: impl AsRef<[u8]>) -> Vec<String> {
     read(file, &[]).unwrap().0
 }
 
-/// The only note on a file, or the message that refuses it.
+/// Returns the notes from reading a file, or the error message.
 fn said(file: impl AsRef<[u8]>, query: &[(&str, &str)]) -> String {
     match read(file, query) {
         Ok((_, understood)) => understood.notes.join("\n"),
@@ -376,7 +376,7 @@ proptest! {
     }
 }
 
-/// A workbook with these cells, as XML, in sheets of these names.
+/// Builds a workbook from sheet names and their rows as XML.
 fn workbook(sheets: &[(&str, &str)]) -> Vec<u8> {
     const RELATION: &str = "http://schemas.openxmlformats.org/officeDocument/2006/relationships";
     let mut names = String::new();
@@ -659,7 +659,7 @@ fn a_workbook_whose_zip_headers_differ_in_time_is_read() {
     assert_eq!(items(file), [r#"{"column1":7}"#]);
 }
 
-/// Written by `fixtures/generate.py`.
+/// Reads a Parquet file written by `fixtures/generate.py`.
 fn fixture(name: &str) -> Vec<u8> {
     std::fs::read(format!(
         "{}/tests/fixtures/{name}.parquet",

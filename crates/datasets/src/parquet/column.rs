@@ -82,7 +82,7 @@ impl Kind {
     }
 }
 
-/// The name and type of a top-level column of scalars; `None` for any other.
+/// Returns the name and type of a top-level scalar column; `None` for any other.
 pub(super) fn view(column: &ColumnDescriptor) -> Option<ColumnView> {
     let kind = match (Kind::of(column), column.physical_type()) {
         _ if column.max_rep_level() > 0 || column.path().parts().len() > 1 => return None,
@@ -103,7 +103,7 @@ enum Value {
     Integer(i128),
     Float(f32),
     Double(f64),
-    /// Shares the memory of its page or dictionary.
+    /// A byte array that shares the memory of its page or dictionary.
     Bytes(parquet::data_type::ByteArray),
 }
 
@@ -112,7 +112,7 @@ enum Value {
 struct Entries {
     definitions: Vec<i16>,
     repetitions: Vec<i16>,
-    /// In reverse order.
+    /// The values in reverse order, so that `pop` returns the next one.
     values: Vec<Value>,
     count: usize,
     next: usize,
@@ -145,7 +145,7 @@ pub(super) struct Column {
     kind: Kind,
     reader: ColumnReader,
     entries: Entries,
-    /// NaN and infinite values so far, which JSON cannot express.
+    /// Count of NaN and infinite values so far, which JSON cannot express.
     pub(super) non_finite: u64,
 }
 
@@ -193,7 +193,7 @@ impl Column {
         Ok(())
     }
 
-    /// The definition level of the next entry: how many of its optional and repeated ancestors are present.
+    /// Returns the next entry's definition level: how many of its optional and repeated ancestors are present.
     pub(super) fn definition(&self) -> i16 {
         self.entries
             .definitions
@@ -202,7 +202,7 @@ impl Column {
             .unwrap_or(0)
     }
 
-    /// The repetition level of the next entry: which enclosing list it continues. 0 at the end of the row.
+    /// Returns the next entry's repetition level: which enclosing list it continues, or 0 at the end of the row.
     pub(super) fn repetition(&self) -> i16 {
         self.entries
             .repetitions
@@ -219,7 +219,7 @@ impl Column {
         }
     }
 
-    /// Appends the next value. One of more than `max_bytes` is cut short, and leaves `json` over that limit.
+    /// Appends the next value. For one over `max_bytes`, appends padding instead, which leaves `json` over that limit.
     pub(super) fn write(
         &mut self,
         json: &mut Vec<u8>,

@@ -10,9 +10,9 @@ use crate::error::DatasetError;
 
 const MAX_FOOTER_BYTES: u32 = 16 << 20;
 const MAX_SCHEMA_ELEMENTS: u64 = 20_000;
-/// The crate builds the schema recursively.
+/// Maximum schema nesting, because the `parquet` crate builds the schema recursively.
 const MAX_DEPTH: usize = 32;
-/// The crate copies the names of all ancestors into each column's path.
+/// Limit on all column paths together: the `parquet` crate copies every ancestor's name into each path.
 const MAX_PATH_BYTES: u64 = 16 << 20;
 
 pub(super) fn read(mut file: &File) -> Result<ParquetMetaData, DatasetError> {

@@ -15,11 +15,11 @@ use super::thrift::{self, Value};
 use crate::compression::Zstd;
 use crate::error::DatasetError;
 
-/// For the pages of all columns that one row needs.
+/// Memory limit for the pages that one row needs, across all columns.
 const MAX_MEMORY_BYTES: u64 = 512 << 20;
 /// Upper bound for a decoded list element with its levels.
 const ELEMENT_BYTES: u64 = 96;
-/// Charged for each page in addition to its size, so that the total also bounds the number of pages.
+/// Bytes charged for each page in addition to its size, so that the total also bounds the number of pages.
 const PAGE_OVERHEAD_BYTES: u64 = 1024;
 
 const DATA_PAGE: u32 = 0;
@@ -253,17 +253,17 @@ fn header(input: &mut impl Read) -> Result<Header, DatasetError> {
 fn encoding(number: u32, physical: Physical) -> Result<Encoding, DatasetError> {
     let known = Encoding::VARIANTS.iter().find(|it| **it as u32 == number);
     match known {
-        // Their decoders allocate by a count inside the page data, which the budget cannot see.
+        // These decoders allocate by a count inside the page data, which the budget cannot see.
         Some(name @ (Encoding::DELTA_BYTE_ARRAY | Encoding::DELTA_LENGTH_BYTE_ARRAY)) => Err(
             DatasetError::ParquetUnsupported(format!("the {name} encoding")),
         ),
-        // This one allocates by the width that the schema declares.
+        // This decoder allocates by the width that the schema declares.
         Some(name @ Encoding::BYTE_STREAM_SPLIT) if physical == Physical::FIXED_LEN_BYTE_ARRAY => {
             Err(DatasetError::ParquetUnsupported(format!(
                 "the {name} encoding for fixed-length values"
             )))
         }
-        // 9 is BYTE_STREAM_SPLIT, the last one whose decoder has been checked for that.
+        // 9 is BYTE_STREAM_SPLIT, the last encoding whose decoder has been checked for unbounded allocation.
         Some(encoding) if number <= 9 => Ok(*encoding),
         _ => Err(DatasetError::ParquetUnsupported(format!(
             "encoding {number}"
@@ -299,7 +299,7 @@ impl PageReader for Pages {
         self.next().transpose()
     }
 
-    /// Only tells whether another page follows, which is all that reading without skipping asks.
+    /// Reports only whether another page follows, which is all that the column reader needs unless it skips rows.
     fn peek_next_page(&mut self) -> Result<Option<PageMetadata>, ParquetError> {
         Ok((self.offset < self.end).then_some(PageMetadata {
             num_rows: None,

@@ -12,9 +12,9 @@ use crate::string::write_text;
 
 /// A field of the schema.
 pub(super) struct Node {
-    /// The leaf columns below it; never empty.
+    /// Indices of the leaf columns under this field; never empty.
     leaves: Range<usize>,
-    /// Below this definition level it is null or, if it is a list, empty.
+    /// The definition level below which the field is null or, if it is a list, empty.
     definition: i16,
     shape: Shape,
 }
@@ -42,7 +42,7 @@ impl Node {
         Self::value(schema, Levels::default(), 0, false)
     }
 
-    /// `list` is the name of the parent, if that is annotated as a list.
+    /// Builds the node for a field. `list` is the parent's name, if the parent is annotated as a list.
     fn field(
         field: &Type,
         mut levels: Levels,

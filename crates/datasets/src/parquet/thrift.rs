@@ -13,7 +13,7 @@ pub(super) enum Value {
     Bool(bool),
     Byte,
     Integer(i64),
-    /// With its length; the content is skipped.
+    /// The length of a binary field, whose content is skipped.
     Binary(u64),
     Struct,
 }

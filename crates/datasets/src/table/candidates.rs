@@ -1,8 +1,8 @@
 //! The set of types that a cell or column can be read as.
 
-/// Ways to read a cell, and what a column has to know of its cells.
+/// Bit sets of the possible readings of a cell or column (`ways`), and of hints for choosing between them (`marks`).
 ///
-/// A column can be read in the ways in which all of its cells can ([`Candidates::and`]).
+/// A column has the readings that all its cells share, and the hints of any cell ([`Candidates::and`]).
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) struct Candidates {
     pub(super) ways: u8,
@@ -13,32 +13,32 @@ pub(super) struct Candidates {
 pub(super) const POINT: u8 = 1;
 /// A number with a decimal comma.
 pub(super) const COMMA: u8 = 2;
-/// A date, the day before the month where the year is last.
+/// A date; if the year comes last, the day precedes the month.
 pub(super) const DAY_FIRST: u8 = 4;
-/// A date, the month before the day where the year is last.
+/// A date; if the year comes last, the month precedes the day.
 pub(super) const MONTH_FIRST: u8 = 8;
 /// `true` or `false`.
 pub(super) const BOOLEAN: u8 = 16;
 
-/// The cell has a point, and is a number of another size if that is a decimal one: `1.234`.
+/// The cell's point could be a decimal point or a thousands separator: `1.234`.
 pub(super) const AMBIGUOUS_POINT: u8 = 1;
-/// The same with a comma: `1,234`.
+/// The cell's comma could be a decimal comma or a thousands separator: `1,234`.
 pub(super) const AMBIGUOUS_COMMA: u8 = 2;
-/// The cell is another day if the month comes first: `01/02/2026`.
+/// The cell's day and month could be swapped: `01/02/2026`.
 pub(super) const AMBIGUOUS_DATE: u8 = 4;
-/// The cell is no JSON number, even where it is one with a decimal point.
+/// The cell cannot be copied verbatim as a JSON number, even in the `POINT` reading.
 pub(super) const NOT_JSON: u8 = 8;
 /// The cell may well be a code, such as `612 345 678` or `12E4`.
 pub(super) const LIKE_CODE: u8 = 16;
-/// The cell is a number that codes do not look like.
+/// The cell is a number that does not look like a code.
 pub(super) const LIKE_AMOUNT: u8 = 32;
-/// The cell is a time on a day, in a workbook.
+/// The cell is a workbook date with a time of day.
 pub(super) const SHEET_TIME: u8 = 64;
 
 impl Candidates {
-    /// Text, and nothing else.
+    /// No reading other than text.
     pub(super) const TEXT: Self = Self { ways: 0, marks: 0 };
-    /// What a column without cells can be.
+    /// All readings: the starting value for a column.
     pub(super) const ANY: Self = Self {
         ways: POINT | COMMA | DAY_FIRST | MONTH_FIRST | BOOLEAN,
         marks: 0,
@@ -56,7 +56,7 @@ impl Candidates {
     }
 }
 
-/// What is written of a text in each of two ways to read it; nothing where it cannot be read so.
+/// Returns the output for `text` in each of two readings; empty if a reading does not apply.
 #[cfg(test)]
 pub(super) fn in_both_ways(
     text: &str,

@@ -6,7 +6,7 @@ use super::candidates::{
 use super::row::Kind;
 use super::{date, number};
 
-/// `text` must not be empty.
+/// Returns the possible readings of a cell. `text` must not be empty.
 pub(super) fn classify(text: &[u8], kind: Kind) -> Candidates {
     match kind {
         Kind::Plain | Kind::Quoted => classify_text(text.trim_ascii()),
@@ -36,13 +36,13 @@ fn classify_text(text: &[u8]) -> Candidates {
             ways: BOOLEAN,
             marks: 0,
         },
-        // A month's name.
+        // The text may start with a month name (April to September, alphabetically).
         Some(b'A'..=b'S' | b'a'..=b's') => date::read(text).unwrap_or(Candidates::TEXT),
         _ => Candidates::TEXT,
     }
 }
 
-/// `true` or `false` in any case of letters, as spreadsheets and programs write them.
+/// Whether `text` is `true` or `false`, ignoring case.
 fn is_boolean(text: &[u8]) -> bool {
     text.eq_ignore_ascii_case(b"true") || text.eq_ignore_ascii_case(b"false")
 }

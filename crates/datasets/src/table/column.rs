@@ -12,36 +12,36 @@ use crate::table::candidates::{
     LIKE_AMOUNT, LIKE_CODE, MONTH_FIRST, NOT_JSON, POINT, SHEET_TIME,
 };
 
-/// So many cells of a text column are looked at, to tell whether most are something else.
+/// Number of cells sampled in a text column, to tell whether most of them are numbers or dates.
 const TEXT_SAMPLE_CELLS: u64 = 1000;
 
-/// What programs write where there is no value; empty in columns whose type was asked for.
+/// Placeholders for missing values. They become null in columns with a requested type other than text.
 const MISSING: [&[u8]; 8] = [
     b"na", b"n/a", b"#n/a", b"nan", b"null", b"none", b"nil", b"-",
 ];
-/// What stands for true and false in columns that were said to be boolean.
+/// Accepted spellings in columns whose requested type is boolean.
 const TRUE_WORDS: [&[u8]; 5] = [b"true", b"t", b"yes", b"y", b"1"];
 const FALSE_WORDS: [&[u8]; 5] = [b"false", b"f", b"no", b"n", b"0"];
 
-/// A column while its cells are looked at.
+/// The state of type inference for one column.
 #[derive(Debug)]
 pub(super) struct Inference {
     name: String,
     requested: Option<ColumnType>,
     candidates: Candidates,
-    /// What it would be if a workbook's texts counted as what they look like.
+    /// The candidates if a workbook's text cells were parsed like CSV cells.
     look: Candidates,
     filled: u64,
-    /// Cells that were looked at, and those of them that can be more than text.
+    /// Number of cells examined; `typed` counts those with a reading other than text.
     seen: u64,
     typed: u64,
-    /// Cells that say that there is no value.
+    /// Number of cells with a `MISSING` placeholder.
     missing: u64,
-    /// The cell that makes the column text.
+    /// The first cell that forced the column to be text.
     odd: Option<Example>,
-    /// The first cell that can be read in two ways.
+    /// The first ambiguous cell.
     unclear: Option<Example>,
-    /// What stands beside the number in the first cell.
+    /// The unit or currency next to the number in the first cell.
     unit: Option<Unit>,
 }
 
@@ -50,7 +50,7 @@ struct Unit {
     before: Vec<u8>,
     after: Vec<u8>,
     example: String,
-    /// How many cells have it.
+    /// Number of cells with this unit.
     cells: u64,
 }
 
@@ -70,7 +70,7 @@ impl Example {
 }
 
 impl Inference {
-    /// `requested` is the type that the file's owner named.
+    /// Starts inference. `requested` is the column's type from the `types` option.
     pub(super) fn new(name: String, requested: Option<ColumnType>) -> Self {
         Self {
             name,
@@ -91,7 +91,7 @@ impl Inference {
         self.filled == 0
     }
 
-    /// Takes a cell that is not empty.
+    /// Adds a non-empty cell.
     pub(super) fn add(&mut self, text: &[u8], kind: Kind, line: u64) -> Result<(), DatasetError> {
         self.filled += 1;
         if self.candidates.ways == 0 && self.seen >= TEXT_SAMPLE_CELLS
@@ -135,7 +135,7 @@ impl Inference {
         Ok(())
     }
 
-    /// Counts the cells that have the unit of the first one.
+    /// Counts the cell if it has the same unit as the first cell.
     fn add_unit(&mut self, text: &[u8]) {
         let Some((before, after)) = number::unit(text) else {
             return;
@@ -154,7 +154,7 @@ impl Inference {
         }
     }
 
-    /// What the column is, if no cells follow. Tells `notes` what its owner should know.
+    /// Decides the column's type, and adds any warnings for the user to `notes`.
     pub(super) fn finish(
         self,
         has_decimal_points: bool,
@@ -166,7 +166,7 @@ impl Inference {
         let mut form = Form::Text;
         if self.is_empty() || self.requested == Some(ColumnType::Text) || self.seen == self.missing
         {
-            // Text, as no cell says anything else.
+            // The column stays text.
         } else if candidates.ways & (POINT | COMMA) != 0 {
             let sizes = match has_decimal_points {
                 true => AMBIGUOUS_COMMA,
@@ -268,8 +268,7 @@ impl Inference {
     }
 }
 
-/// In which ways a cell is of a type that its owner named. Letters count, also where a workbook has them as
-/// text.
+/// Returns a cell's readings as the `requested` type. A workbook's text cells are parsed like CSV cells.
 fn as_requested(text: &[u8], kind: Kind, requested: ColumnType) -> Candidates {
     let kind = if kind == Kind::Text {
         Kind::Plain
@@ -297,7 +296,7 @@ fn is_one_of(text: &[u8], words: &[&[u8]]) -> bool {
     words.iter().any(|word| text.eq_ignore_ascii_case(word))
 }
 
-/// A column whose cells can be written.
+/// A column whose type has been decided.
 #[derive(Debug)]
 pub(super) struct Column {
     pub(super) name: String,
@@ -311,14 +310,14 @@ enum Form {
     Number {
         /// `POINT` or `COMMA`.
         way: u8,
-        /// Whether all cells are JSON as they are.
+        /// Whether all cells are already valid JSON numbers.
         is_json: bool,
     },
     Boolean,
     Date {
-        /// `DAY_FIRST` or `MONTH_FIRST`, or both if it is the same.
+        /// `DAY_FIRST` or `MONTH_FIRST`, or both if the order makes no difference.
         way: u8,
-        /// Whether days of a workbook get a time, as others in the column have one.
+        /// Whether workbook dates without a time get `T00:00:00`, because others in the column have a time.
         has_times: bool,
     },
 }
@@ -364,7 +363,7 @@ impl Column {
     }
 }
 
-/// Appends a text in which each quote is written twice.
+/// Appends a CSV cell with doubled quotes as a JSON string.
 fn write_doubled(mut text: &[u8], json: &mut Vec<u8>) {
     json.push(b'"');
     while let Some(quote) = memchr::memchr(b'"', text) {

@@ -17,12 +17,12 @@ const MONTHS: [&[u8]; 12] = [
     b"december",
 ];
 
-/// A date with its numbers as they were written.
+/// A parsed date, before the order of day and month is decided.
 #[derive(Debug, Clone, Copy)]
 enum Written {
-    /// What the month is, is clear.
+    /// The order of day and month is known.
     Clear(Day),
-    /// Two numbers, of which one is the day and the other the month.
+    /// Either of the first two numbers could be the month.
     Unclear { first: u32, second: u32, year: u32 },
 }
 
@@ -67,7 +67,7 @@ impl Written {
     }
 }
 
-/// The ways in which `text` is a date; `None` if there are none.
+/// Returns the readings of `text` as a date, if any.
 pub(super) fn read(text: &[u8]) -> Option<Candidates> {
     let (written, time) = parse(text)?;
     Time::parse(time)?;
@@ -86,7 +86,7 @@ pub(super) fn read(text: &[u8]) -> Option<Candidates> {
     (candidates.ways != 0).then_some(candidates)
 }
 
-/// Appends `text`, which can be read in this `way`, as an ISO date, or as date and time.
+/// Appends `text`, read in this `way`, as an ISO 8601 date or date-time.
 pub(super) fn write(text: &[u8], way: u8, json: &mut Vec<u8>) {
     if let [_, _, _, _, b'-', _, _, b'-', _, _] = text {
         return json.extend_from_slice(text);
@@ -113,7 +113,7 @@ fn push(number: u32, digits: u32, json: &mut Vec<u8>) {
     }
 }
 
-/// Reads the day, and returns what follows it.
+/// Parses the date part, and returns it with the remaining text.
 fn parse(text: &[u8]) -> Option<(Written, &[u8])> {
     if text.len() < 8 {
         return None;
@@ -140,7 +140,7 @@ fn parse(text: &[u8]) -> Option<(Written, &[u8])> {
         };
         return Some((Written::Clear(day), rest));
     }
-    // `2026.1.31` is rather a version.
+    // `2026.1.31` is more likely a version number.
     if !matches!(mark, b'-' | b'/') && (mark != b'.' || is_year_first) {
         return None;
     }
@@ -156,7 +156,7 @@ fn parse(text: &[u8]) -> Option<(Written, &[u8])> {
             day: third,
         })
     } else if mark == b'.' {
-        // Whoever writes points writes the day first.
+        // Dates with points always have the day first.
         Written::Clear(Day {
             year: third,
             month: second,
@@ -172,7 +172,7 @@ fn parse(text: &[u8]) -> Option<(Written, &[u8])> {
     Some((written, rest))
 }
 
-/// A number of so many digits, no more, and what follows.
+/// Parses a number whose digit count is in `digits`, and returns it with the remaining text.
 fn number(text: &[u8], digits: std::ops::RangeInclusive<usize>) -> Option<(u32, &[u8])> {
     let end = text.iter().position(|byte| !byte.is_ascii_digit());
     let (number, rest) = text.split_at(end.unwrap_or(text.len()));
@@ -182,7 +182,7 @@ fn number(text: &[u8], digits: std::ops::RangeInclusive<usize>) -> Option<(u32, 
         .then(|| (number.iter().fold(0, value), rest))
 }
 
-/// An English month, whole or as three letters, and what follows.
+/// Parses an English month name, full or as three letters, and returns its number with the remaining text.
 fn month(text: &[u8]) -> Option<(u32, &[u8])> {
     let end = text.iter().position(|byte| !byte.is_ascii_alphabetic())?;
     let (name, rest) = text.split_at(end);
@@ -193,7 +193,7 @@ fn month(text: &[u8]) -> Option<(u32, &[u8])> {
     Some((number, rest.strip_prefix(b".").unwrap_or(rest)))
 }
 
-/// The part of a date that is a time.
+/// The time of day that follows a date.
 #[derive(Debug, Clone, Copy)]
 struct Time<'t> {
     hour: u32,
@@ -210,7 +210,7 @@ enum Zone {
 }
 
 impl<'t> Time<'t> {
-    /// Reads all that follows a day. `Some(None)` if that is nothing.
+    /// Parses the text after a date. Returns `Some(None)` if it is empty, and `None` if it is invalid.
     fn parse(text: &'t [u8]) -> Option<Option<Self>> {
         let Some((mark, text)) = text.split_first() else {
             return Some(None);
@@ -310,7 +310,7 @@ impl Zone {
 mod tests {
     use super::*;
 
-    /// A text as ISO date, read with the day first, and with the month first.
+    /// Returns `text` as an ISO date in the day-first and in the month-first reading.
     fn both(text: &str) -> (String, String) {
         crate::table::candidates::in_both_ways(text, [DAY_FIRST, MONTH_FIRST], read, write)
     }

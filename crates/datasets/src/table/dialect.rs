@@ -3,13 +3,12 @@
 use super::record::{Record, Splitter};
 use crate::options::{Options, Quoting};
 
-/// Rows that are looked at.
+/// Number of rows sampled to detect the delimiter.
 const ROWS: usize = 200;
-/// The separators that are looked for. If two fit equally well, the earlier one counts: the later ones
-/// also occur in texts and numbers.
+/// Candidate delimiters. The earlier one wins a tie, because the later ones also occur in text and numbers.
 const DELIMITERS: [u8; 4] = [b'\t', b';', b'|', b','];
 
-/// How a table is written.
+/// The syntax of a delimited text file.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct Dialect {
     pub(crate) delimiter: u8,
@@ -37,8 +36,8 @@ impl Dialect {
         }
     }
 
-    /// The dialect of a text, of which `start` is the beginning, or all if it `is_whole`. `None` if it does
-    /// not look like a table. The `delimiter` option takes precedence.
+    /// Detects the dialect from `start`, which is the entire text if `is_whole`. Returns `None` if it does not look
+    /// like a table. The `delimiter` option takes precedence.
     pub(crate) fn find(start: &[u8], is_whole: bool, options: &Options) -> Option<Self> {
         let hint = hint(start);
         let hint_bytes = hint.map_or(0, |(_, bytes)| bytes);
@@ -54,7 +53,7 @@ impl Dialect {
     }
 }
 
-/// The separator that the first line names, and the length of that line.
+/// Parses a first line such as `sep=;`. Returns the delimiter and the line's length.
 fn hint(start: &[u8]) -> Option<(u8, usize)> {
     let end = memchr::memchr2(b'\n', b'\r', start)?;
     let line = start[..end].trim_ascii_start();
@@ -80,13 +79,13 @@ fn likeliest(start: &[u8], is_whole: bool, options: &Options) -> Option<u8> {
     best.map(|fit| fit.delimiter)
 }
 
-/// How well a separator fits the first rows.
+/// A score of how well a delimiter fits the first rows.
 struct Fit {
     delimiter: u8,
     rows: usize,
-    /// Rows with the usual number of cells, if that is more than one.
+    /// Number of rows with the most common cell count above one.
     alike: usize,
-    /// Whether quotes are where they should be.
+    /// Whether the sample parsed without quoting errors.
     is_sound: bool,
 }
 
@@ -120,7 +119,7 @@ impl Fit {
         }
     }
 
-    /// At least half of the rows are alike; the others may be titles.
+    /// Whether at least half of the rows have the same width; the others may be titles.
     fn is_table(&self) -> bool {
         2 * self.alike >= self.rows && (self.alike > 1 || self.alike == self.rows) && self.rows > 0
     }
@@ -131,7 +130,7 @@ impl Fit {
     }
 }
 
-/// The most frequent width, the larger of two, and how often it occurs.
+/// Returns the most frequent width (the larger one in a tie) and its count.
 pub(super) fn usual(mut widths: Vec<usize>) -> Option<(usize, usize)> {
     widths.sort_unstable();
     let runs = widths.chunk_by(|one, other| one == other);

@@ -8,11 +8,11 @@ use super::row::{Cell, Kind, Row};
 use crate::error::{DatasetError, counted};
 use crate::options::Header;
 
-/// Rows in which the header is looked for, unless they take more memory than [`HEAD_BYTES`].
+/// Number of rows searched for the header; fewer if they exceed [`HEAD_BYTES`].
 pub(super) const HEAD_ROWS: usize = 200;
 pub(super) const HEAD_BYTES: usize = 4 * 1024 * 1024;
 
-/// A row that outlives its file's window.
+/// A copy of a row that outlives the read buffer.
 #[derive(Debug)]
 pub(super) struct OwnedRow {
     line: u64,
@@ -44,7 +44,7 @@ impl OwnedRow {
         !self.text(column).is_empty()
     }
 
-    /// In which ways a cell is more than text.
+    /// Returns a cell's readings other than text, as a bit set.
     fn ways(&self, column: usize) -> u8 {
         let cell = self.cells.get(column).filter(|cell| cell.from < cell.to);
         cell.map_or(0, |cell| classify(self.text(column), cell.kind).ways)
@@ -63,19 +63,18 @@ impl OwnedRow {
     }
 }
 
-/// Where the items of a table are, and how their members are called.
+/// A table's column names, and the line after which its data starts.
 #[derive(Debug)]
 pub(super) struct Layout {
-    /// The last line that is no item; 0 if there is none.
+    /// The last line before the data; 0 if there is none.
     pub(super) last_line: u64,
-    /// A name for each column.
     pub(super) names: Vec<String>,
-    /// Whether a column's name was made up.
+    /// For each column, whether its name was generated.
     pub(super) is_unnamed: Vec<bool>,
     pub(super) notes: Vec<String>,
 }
 
-/// Finds the header in the first rows of a table. They may be short if the table `has_short_rows`.
+/// Finds the header in the first rows of a table. With `has_short_rows`, rows may omit trailing empty cells.
 pub(super) fn find(
     head: &[OwnedRow],
     requested: Header,
@@ -132,7 +131,7 @@ pub(super) fn find(
     Ok(named(row, width.max(row.cells.len()), notes))
 }
 
-/// The first rows of a table whose header nobody named.
+/// The first rows of a table, for automatic header detection.
 struct Head<'h> {
     rows: &'h [OwnedRow],
     width: usize,
@@ -140,7 +139,7 @@ struct Head<'h> {
 }
 
 impl Head<'_> {
-    /// The first row that is no title.
+    /// Returns the index of the first row that is not a title.
     fn first(&self) -> usize {
         let is_wide = |row: &OwnedRow| self.has_short_rows || row.cells.len() == self.width;
         let wide = || self.rows.iter().enumerate().filter(|(_, row)| is_wide(row));
@@ -154,12 +153,12 @@ impl Head<'_> {
         };
         for (at, row) in wide() {
             let names = filled(row);
-            // Programs that number their rows leave the name of that column out.
+            // Programs that write a row index leave that column's name empty.
             let is_first_left_out = columns.first().is_some_and(|first| !row.is_filled(*first));
             if names == columns.len() || (names + 1 == columns.len() && is_first_left_out) {
                 return at;
             }
-            // Names are missing, unless the next row has all: then this one has those of groups.
+            // A row with gaps is still the header, unless the next row is all names: then this one holds group titles.
             let has_all = |(_, row): (usize, &OwnedRow)| {
                 filled(row) == columns.len() && columns.iter().all(|column| row.ways(*column) == 0)
             };
@@ -171,7 +170,7 @@ impl Head<'_> {
         wide().next().map_or(0, |(at, _)| at)
     }
 
-    /// Whether a row seems to be an item: its cells are what the cells below are, and not names.
+    /// Whether a row looks like data rather than names: its cells have the same types as those below.
     fn has_values(&self, at: usize) -> bool {
         let row = &self.rows[at];
         let mut values = Vec::new();
@@ -182,7 +181,7 @@ impl Head<'_> {
                 .map(|row| row.ways(column))
                 .reduce(|one, other| one & other);
             match (row.ways(column), below) {
-                // A name above values, or none.
+                // Text or an empty cell above typed values indicates a header.
                 (0, Some(ways)) if ways != 0 => return false,
                 (0, _) => {}
                 (ways, Some(below)) if ways & below == 0 => {}
@@ -192,7 +191,7 @@ impl Head<'_> {
         !values.is_empty() && !are_sequential(&values)
     }
 
-    /// Whether a row has a name for each column but one.
+    /// Whether a row looks like a header that is one name short.
     fn is_short_header(&self, row: &OwnedRow) -> bool {
         let names = row.cells.len();
         names > 1
@@ -201,7 +200,7 @@ impl Head<'_> {
     }
 }
 
-/// Whether numbers are names: years, or the places 0, 1, 2 that programs write for want of names.
+/// Whether numbers are column names: consecutive years, or default indices 0, 1, 2, ….
 fn are_sequential(values: &[&[u8]]) -> bool {
     let number = |text: &&[u8]| std::str::from_utf8(text).ok()?.parse::<u32>().ok();
     let Some(numbers) = values.iter().map(number).collect::<Option<Vec<u32>>>() else {
@@ -224,7 +223,7 @@ fn generated_name(number: usize) -> String {
     format!("column{number}")
 }
 
-/// Names each column after its cell of the header, no two alike.
+/// Names each column after its header cell, and makes the names unique.
 fn named(header: &OwnedRow, width: usize, mut notes: Vec<String>) -> Layout {
     let written: Vec<String> = (0..width).map(|column| header.name(column)).collect();
     let mut names = Names::new(&written);
@@ -250,11 +249,11 @@ fn named(header: &OwnedRow, width: usize, mut notes: Vec<String>) -> Layout {
     }
 }
 
-/// Names that are taken.
+/// An allocator of unique column names.
 struct Names<'n> {
     written: BTreeSet<&'n str>,
     given: BTreeSet<String>,
-    /// The last number behind a name that occurs again.
+    /// The last numeric suffix used for each repeated name.
     numbers: BTreeMap<String, u32>,
 }
 
@@ -267,7 +266,7 @@ impl<'n> Names<'n> {
         }
     }
 
-    /// The name itself, or with a number if another column has it.
+    /// Returns `name`, with a numeric suffix if an earlier column has it.
     fn give(&mut self, name: &str) -> String {
         let mut own = name.to_owned();
         while !self.given.insert(own.clone()) {

@@ -6,17 +6,16 @@ use crate::table::candidates::{
     AMBIGUOUS_COMMA, AMBIGUOUS_POINT, COMMA, Candidates, LIKE_AMOUNT, LIKE_CODE, NOT_JSON, POINT,
 };
 
-/// Any number of so many digits comes back from a double as it was.
+/// Number of significant digits that always survive a round trip through a double.
 const SAFE_DIGITS: usize = 15;
-/// More digits than any program writes.
+/// Upper bound on a number's significant digits; more than any program writes.
 const MAX_DIGITS: usize = 40;
-/// 2⁵³: from there on, doubles skip whole numbers.
+/// 2⁵³, above which doubles skip integers.
 const LARGEST_WHOLE: &[u8] = b"9007199254740992";
-/// Beyond ±300, doubles end or lose digits.
+/// Maximum absolute exponent; beyond about ±300, doubles overflow or lose precision.
 const MAX_EXPONENT: i32 = 290;
 
-/// What stands between thousands: the mark of the other reading, apostrophes, and spaces (no-break, narrow
-/// and thin ones).
+/// Thousands separators: comma, point, apostrophes and spaces (plain, no-break, narrow and thin).
 const GROUP_MARKS: [&[u8]; 8] = [
     b",",
     b".",
@@ -28,7 +27,7 @@ const GROUP_MARKS: [&[u8]; 8] = [
     "\u{2009}".as_bytes(),
 ];
 
-/// The ways in which `text` is a number; `None` if there are none.
+/// Returns the readings of `text` as a number, if any.
 pub(super) fn read(text: &[u8]) -> Option<Candidates> {
     let body = text.strip_prefix(b"-").unwrap_or(text);
     let (whole, rest) = digits(body);
@@ -45,13 +44,13 @@ pub(super) fn read(text: &[u8]) -> Option<Candidates> {
     }
 }
 
-/// The digits that `text` begins with, and what follows.
+/// Splits `text` after its leading digits.
 fn digits(text: &[u8]) -> (&[u8], &[u8]) {
     let end = text.iter().position(|byte| !byte.is_ascii_digit());
     text.split_at(end.unwrap_or(text.len()))
 }
 
-/// Whether digits are a whole number as programs write it, not a code such as `007`.
+/// Whether `digits` is an integer without leading zeros, unlike a code such as `007`.
 fn is_whole(digits: &[u8]) -> bool {
     matches!(digits, [b'0'] | [b'1'..=b'9', ..])
 }
@@ -62,7 +61,7 @@ fn is_exact_whole(digits: &[u8]) -> bool {
             || (digits.len() == LARGEST_WHOLE.len() && digits <= LARGEST_WHOLE))
 }
 
-/// `1.5`, `.5`, and `1.234`, which is a number in either reading.
+/// Classifies a number with a single point or comma: `1.5`, `.5`, or the ambiguous `1.234`.
 fn one_mark(body: &[u8], whole: &[u8], mark: u8, fraction: &[u8]) -> Option<Candidates> {
     let (decimal, thousands, two_sizes) = match mark {
         b'.' => (POINT, COMMA, AMBIGUOUS_POINT),
@@ -91,7 +90,7 @@ fn one_mark(body: &[u8], whole: &[u8], mark: u8, fraction: &[u8]) -> Option<Cand
     (candidates.ways != 0).then_some(candidates)
 }
 
-/// `1.5e-07`, with either decimal mark.
+/// Classifies scientific notation such as `1.5e-07`, with either decimal mark.
 fn scientific(body: &[u8]) -> Option<Candidates> {
     let number = Scientific::parse(body)?;
     if !is_exact(number.whole, number.fraction, number.exponent) {
@@ -102,7 +101,7 @@ fn scientific(body: &[u8]) -> Option<Candidates> {
         Some(_) => POINT,
         None => POINT | COMMA,
     };
-    // `12E4` may be a room; programs write signs.
+    // `12E4` may be a room number; programs usually write the exponent's sign.
     let marks = match number.is_signed || number.mark.is_some() {
         true => LIKE_AMOUNT,
         false => LIKE_CODE,
@@ -122,7 +121,7 @@ struct Scientific<'t> {
 }
 
 impl<'t> Scientific<'t> {
-    /// Reads a number without sign.
+    /// Parses an unsigned number in scientific notation.
     fn parse(text: &'t [u8]) -> Option<Self> {
         let (whole, rest) = digits(text);
         let (mark, fraction, rest) = match rest {
@@ -150,8 +149,7 @@ impl<'t> Scientific<'t> {
     }
 }
 
-/// Whether a number has just the digits that it takes to tell its double from others, as most programs write
-/// it. This is the fast way to see that it is exact.
+/// Whether `body` is the shortest round-trip form of its double, as most programs write it. A fast path for `is_exact`.
 fn is_shortest(body: &[u8]) -> bool {
     let number = std::str::from_utf8(body).ok();
     let number = number.filter(|text| text.len() < MAX_DIGITS);
@@ -159,7 +157,7 @@ fn is_shortest(body: &[u8]) -> bool {
     number.is_some_and(|number| ryu_js::Buffer::new().format(number).as_bytes() == body)
 }
 
-/// Whether a double gives back the digits of a number: printed with as many, it has the same.
+/// Whether a number survives a round trip through a double, when printed with the same number of digits.
 fn is_exact(whole: &[u8], fraction: &[u8], exponent: i32) -> bool {
     let zeros = |digits: &[u8]| digits.iter().take_while(|digit| **digit == b'0').count();
     let leading = match zeros(whole) {
@@ -194,7 +192,7 @@ fn is_exact(whole: &[u8], fraction: &[u8], exponent: i32) -> bool {
     })
 }
 
-/// What `write` writes, if it has room in `buffer`.
+/// Runs `write` on `buffer` and returns the written bytes, or `None` if they do not fit.
 fn write_into(
     buffer: &mut [u8],
     write: impl FnOnce(&mut &mut [u8]) -> std::io::Result<()>,
@@ -206,7 +204,7 @@ fn write_into(
     Some(&buffer[..written])
 }
 
-/// `1,234,567.8`, `1.234.567,8`, `1 234 567`, `1'234.50`
+/// Classifies a number with thousands separators: `1,234,567.8`, `1.234.567,8`, `1 234 567`, `1'234.50`.
 fn grouped(body: &[u8]) -> Option<Candidates> {
     let (lead, mut rest) = digits(body);
     if lead.len() > 3 || !matches!(lead, [b'1'..=b'9', ..]) {
@@ -244,7 +242,7 @@ fn grouped(body: &[u8]) -> Option<Candidates> {
     })
 }
 
-/// What stands before and after a number in `text`, if that looks like a currency or a unit: `€ 5`, `12 kg`.
+/// Returns the text before and after a number, if it looks like a currency or a unit: `€ 5`, `12 kg`.
 pub(super) fn unit(text: &[u8]) -> Option<(&[u8], &[u8])> {
     const LONGEST: usize = 8;
     let is_number = |byte: &u8| byte.is_ascii_digit() || *byte == b'-';
@@ -258,7 +256,7 @@ pub(super) fn unit(text: &[u8]) -> Option<(&[u8], &[u8])> {
     (is_unit && read(text.get(begin..end)?).is_some()).then_some((before, after))
 }
 
-/// Appends `text`, which can be read in this `way`, as a JSON number with the same digits.
+/// Appends `text`, read in this `way`, as a JSON number with the same digits.
 pub(super) fn write(text: &[u8], way: u8, json: &mut Vec<u8>) {
     let decimal = if way == COMMA { b',' } else { b'.' };
     let body = text.strip_prefix(b"-").unwrap_or(text);
@@ -280,7 +278,7 @@ pub(super) fn write(text: &[u8], way: u8, json: &mut Vec<u8>) {
     }
 }
 
-/// Moves the decimal point to its place, if that is near.
+/// Appends the number in plain notation if its exponent is within ±20, and otherwise in scientific notation.
 fn write_scientific(number: &Scientific<'_>, json: &mut Vec<u8>) {
     const NEAR: i32 = 20;
     if !(-NEAR..=NEAR).contains(&number.exponent) {
@@ -318,7 +316,7 @@ fn write_scientific(number: &Scientific<'_>, json: &mut Vec<u8>) {
 mod tests {
     use super::*;
 
-    /// The JSON numbers that a text is with a decimal point and with a decimal comma.
+    /// Returns `text` as a JSON number in the decimal-point and in the decimal-comma reading.
     fn both(text: &str) -> (String, String) {
         crate::table::candidates::in_both_ways(text, [POINT, COMMA], read, write)
     }

@@ -6,7 +6,6 @@
 use super::row::{Cell, Kind};
 use crate::swar::{eight, equal, find};
 
-/// Cuts text into records.
 pub(super) struct Splitter {
     pub(super) delimiter: u8,
     pub(super) has_quotes: bool,
@@ -14,23 +13,23 @@ pub(super) struct Splitter {
     pub(super) comment: Option<u8>,
 }
 
-/// What was found at the beginning of a text.
+/// The result of splitting one record off the start of a text.
 #[derive(Debug, PartialEq, Eq)]
 pub(super) enum Record {
     Whole {
-        /// With its line end.
+        /// Length of the record, including its line ending.
         bytes: usize,
-        /// Line breaks in quotes.
+        /// Number of line breaks inside quoted cells.
         breaks: u64,
     },
-    /// It goes on behind the text; where the quote is that is open there.
+    /// The record continues past the end of the text. `quote` is the offset of an open quote, if any.
     Cut { quote: Option<usize> },
-    /// What is at this place should not be behind a closing quote.
+    /// Unexpected text after a closing quote, at this offset.
     AfterQuote(usize),
 }
 
 impl Splitter {
-    /// Where a cell that is not in quotes ends.
+    /// Finds the end of an unquoted cell.
     fn stop(&self, text: &[u8], from: usize) -> Option<usize> {
         let delimiter = eight(self.delimiter);
         find(text, from, |word| {
@@ -38,7 +37,7 @@ impl Splitter {
         })
     }
 
-    /// Reads the record at the beginning of `text`, which `is_whole` if nothing follows it.
+    /// Splits the first record of `text` into `cells`. `is_whole` means that `text` reaches the end of the file.
     pub(super) fn split(&self, text: &[u8], is_whole: bool, cells: &mut Vec<Cell>) -> Record {
         cells.clear();
         if self.comment.is_some() && text.first() == self.comment.as_ref() {
@@ -92,7 +91,8 @@ impl Splitter {
         }
     }
 
-    /// The cell whose opening quote is at `open`, and where it stops.
+    /// Reads the cell whose opening quote is at `open`. Returns it with the offset of the delimiter or line ending
+    /// after it.
     fn quoted(&self, text: &[u8], open: usize, is_whole: bool) -> Result<(Cell, usize), Record> {
         let cut = Record::Cut { quote: Some(open) };
         let from = open + 1;
@@ -122,7 +122,7 @@ impl Splitter {
         }
     }
 
-    /// The first place from `at` on that has no blank.
+    /// Returns the offset of the first non-blank byte from `at` on.
     fn skip_blanks(&self, text: &[u8], at: usize) -> usize {
         let is_blank = |byte: &u8| matches!(byte, b' ' | b'\t') && *byte != self.delimiter;
         let blanks = text[at..].iter().take_while(|byte| is_blank(byte));
@@ -130,7 +130,7 @@ impl Splitter {
     }
 }
 
-/// The end of a cell without the blanks before it.
+/// Returns a cell's end offset without trailing blanks.
 fn trimmed(text: &[u8], from: usize, mut to: usize) -> usize {
     while to > from && matches!(text[to - 1], b' ' | b'\t') {
         to -= 1;
@@ -138,7 +138,7 @@ fn trimmed(text: &[u8], from: usize, mut to: usize) -> usize {
     to
 }
 
-/// Line breaks of any kind.
+/// Counts line breaks; CRLF counts as one.
 pub(super) fn line_breaks(text: &[u8]) -> u64 {
     let pairs = text.windows(2).filter(|pair| pair == b"\r\n").count();
     let breaks = memchr::memchr2_iter(b'\n', b'\r', text).count();
@@ -151,7 +151,7 @@ mod tests {
 
     use super::*;
 
-    /// All records, from a window that grows by `step` bytes when it does not hold the next one.
+    /// Splits all records, through a window that grows by `step` bytes whenever a record is incomplete.
     fn records(text: &[u8], step: usize) -> Vec<Vec<String>> {
         let splitter = Splitter {
             delimiter: b',',
@@ -185,7 +185,7 @@ mod tests {
     }
 
     proptest! {
-        /// The `csv` crate is the measure for all that is well formed.
+        /// The `csv` crate is the reference for well-formed input.
         #[test]
         fn well_formed_records_are_those_of_other_readers(
             rows in prop::collection::vec(

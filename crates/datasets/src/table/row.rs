@@ -2,7 +2,7 @@
 
 use crate::error::DatasetError;
 
-/// Where a cell lies in the text of its row.
+/// A cell, as a byte range in its row's text.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) struct Cell {
     pub(super) from: usize,
@@ -10,22 +10,22 @@ pub(super) struct Cell {
     pub(super) kind: Kind,
 }
 
-/// What is known of a cell beside its letters.
+/// Type information that the file format gives about a cell.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Kind {
-    /// Nothing: its letters say what it is.
+    /// No information: the type is inferred from the text.
     Plain,
-    /// As `Plain`, from quotes.
+    /// Like `Plain`, but the cell was quoted.
     Quoted,
-    /// As `Quoted`; each of its quotes is written twice.
+    /// A quoted cell that contains doubled quotes; always text.
     Doubled,
     /// Text, whatever it looks like.
     Text,
-    /// A number as JSON has it.
+    /// A number in JSON syntax.
     Number,
     /// `true` or `false`.
     Boolean,
-    /// A day or time as ISO text.
+    /// An ISO 8601 date or date-time.
     Date,
 }
 
@@ -42,7 +42,7 @@ impl Cell {
 /// A row that is not empty.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Row<'t> {
-    /// Where it begins, from 1.
+    /// The line on which the row starts, from 1.
     pub(super) line: u64,
     pub(super) text: &'t [u8],
     pub(super) cells: &'t [Cell],
@@ -60,13 +60,13 @@ impl<'t> Row<'t> {
 
 /// A table that can be read several times.
 pub(super) trait Source {
-    /// Shows each row that is not empty, until `visit` returns false.
+    /// Calls `visit` for each non-empty row, until it returns false.
     fn each(&mut self, visit: &mut Visit<'_>) -> Result<(), DatasetError>;
 
-    /// Whether a row leaves out the empty cells at its end, so that a short one is whole.
+    /// Whether rows omit trailing empty cells, so that a short row is valid.
     fn has_short_rows(&self) -> bool;
 
-    /// Whether a decimal comma would need quotes, so that `1.234` is less than two.
+    /// Whether `1.234` can be assumed to have a decimal point, because a decimal comma would need quotes.
     fn has_decimal_points(&self) -> bool;
 }
 

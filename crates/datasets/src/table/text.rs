@@ -14,7 +14,7 @@ pub(super) struct TextTable<'f> {
     pub(super) file: &'f File,
     pub(super) charset: &'f Charset,
     pub(super) dialect: Dialect,
-    /// The longest row that is read.
+    /// Size limit of one row.
     pub(super) max_bytes: usize,
     /// The first and last line of the first record that may have swallowed rows.
     pub(super) joined: Option<(u64, u64)>,

@@ -12,31 +12,32 @@ use crate::error::DatasetError;
 
 const MAX_COMPRESSED_BYTES: u64 = 64 * 1024 * 1024;
 const MAX_BYTES: u64 = 1024 * 1024 * 1024;
-/// What the cells of a sheet take: many can share one long text, and one in the last column makes a row of thousands.
+/// Limit on the expanded size of a sheet's cells: many can share one long string, and one cell in the last column makes
+/// a row of thousands.
 const MAX_SHEET_BYTES: u64 = 4 * 1024 * 1024 * 1024;
-/// Rows that tell whether a sheet has a table.
+/// Number of rows read to tell whether a sheet has a table.
 const PROBED_ROWS: usize = 20;
-/// Sheets that are looked into, and what they may take if each is like the largest part: many can stand for one part, and
-/// its first rows can be far down.
+/// Limits on probing: the number of sheets, and their total size if each were as large as the largest zip entry. Many
+/// sheets can share one entry, whose first rows may be far down.
 const MAX_PROBED: u64 = 1024;
 const MAX_PROBED_BYTES: u64 = 8 * MAX_BYTES;
-/// Of a sheet, in every spreadsheet program.
+/// The column limit of spreadsheet programs.
 const MAX_COLUMNS: usize = 16_384;
-/// Numbers from 2⁵³ on lose digits in workbooks.
+/// 2⁵³, above which a workbook's numbers may have lost digits.
 const LARGEST_EXACT: f64 = 9_007_199_254_740_992.0;
 
 type Book = Xlsx<Cursor<Vec<u8>>>;
 
 pub(super) struct Workbook {
     book: Book,
-    /// The longest row that is read.
+    /// Size limit of one row.
     max_bytes: usize,
-    /// Sheets that are looked into.
+    /// Maximum number of sheets to probe.
     most_probed: usize,
 }
 
 impl Workbook {
-    /// Checks the size first, as a small file can unpack to a huge one.
+    /// Opens a workbook, after checking its unpacked size against zip bombs.
     pub(super) fn open(mut file: &File, max_bytes: usize) -> Result<Self, DatasetError> {
         if file.metadata()?.len() > MAX_COMPRESSED_BYTES {
             return Err(DatasetError::WorkbookTooLarge { limit: "64 MiB" });
@@ -61,7 +62,7 @@ impl Workbook {
         let (mut remaining, mut largest) = (MAX_BYTES, 1);
         for part in 0..archive.len() {
             let mut part = archive.by_index(part).map_err(broken_zip)?;
-            // What the archive says of its sizes may be wrong.
+            // The declared size may be false, so count the actual bytes.
             let said = part.size();
             let bytes = match said > remaining {
                 true => said,
@@ -84,7 +85,8 @@ impl Workbook {
         })
     }
 
-    /// The sheet of this name, or else the first visible one with a table; then the note names the others.
+    /// Selects the requested sheet, or else the first visible one with a table. In that case, also returns a note that
+    /// names the other sheets.
     pub(super) fn sheet(
         &mut self,
         requested: Option<&str>,
@@ -107,7 +109,7 @@ impl Workbook {
                     Ok(rows < PROBED_ROWS)
                 });
             match probed {
-                // Another sheet may be meant.
+                // Do not fail yet: this sheet may not be the one that is selected.
                 Err(DatasetError::ItemTooLarge { .. }) => rows += 1,
                 probed => probed?,
             }
@@ -238,7 +240,7 @@ impl Source for Sheet<'_> {
                 let max = self.max_bytes;
                 return Err(DatasetError::ItemTooLarge { line, max });
             }
-            // Formats reach farther than data does.
+            // Skip empty cells: formatting often extends beyond the data.
             if from == to {
                 continue;
             }
@@ -263,7 +265,7 @@ impl Source for Sheet<'_> {
     }
 }
 
-/// Appends the text of a cell, and says what it is.
+/// Appends a cell's text, and returns its kind.
 fn write(value: &DataRef<'_>, text: &mut Vec<u8>) -> io::Result<Kind> {
     let mut letters = |letters: &str, kind| {
         text.extend_from_slice(letters.trim().as_bytes());
@@ -291,7 +293,7 @@ fn write(value: &DataRef<'_>, text: &mut Vec<u8>) -> io::Result<Kind> {
     }
 }
 
-/// Appends an ISO date or time, or hours and minutes if there is no day.
+/// Appends an ISO date or date-time, or `HH:MM:SS` for a duration or a time without a date.
 fn write_time(value: ExcelDateTime, text: &mut Vec<u8>) -> io::Result<Kind> {
     const DAY_MS: f64 = 24.0 * 60.0 * 60.0 * 1000.0;
     let days = value.as_f64();
@@ -318,7 +320,7 @@ fn write_time(value: ExcelDateTime, text: &mut Vec<u8>) -> io::Result<Kind> {
     Ok(Kind::Date)
 }
 
-/// Trouble of the disk stays that; all else is the workbook's.
+/// Maps operating system errors to `Io`, and all others to `Workbook`.
 fn broken(error: XlsxError) -> DatasetError {
     if let XlsxError::Io(error) | XlsxError::Zip(ZipError::Io(error)) = error {
         return match error.raw_os_error() {
