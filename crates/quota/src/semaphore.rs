@@ -18,7 +18,7 @@ pub struct KeyedSemaphore<K> {
 /// One permit of a [`KeyedSemaphore`], returned on drop.
 #[derive(Debug)]
 pub struct Permit<K: Eq + Hash> {
-    // Dropped in this order: the entry goes only once no permit refers to its semaphore.
+    // Field order matters: `_cleanup` can remove the entry only after the permit has been dropped.
     _permit: OwnedSemaphorePermit,
     _cleanup: Cleanup<K>,
 }
@@ -38,7 +38,7 @@ impl<K: Clone + Eq + Hash> Default for KeyedSemaphore<K> {
 }
 
 impl<K: Clone + Eq + Hash> KeyedSemaphore<K> {
-    /// With this many permits for each key.
+    /// Creates a semaphore with `permits` permits for each key.
     pub fn new(permits: usize) -> Self {
         Self {
             permits: permits.min(Semaphore::MAX_PERMITS),

@@ -8,7 +8,7 @@ use std::sync::{Arc, Mutex, PoisonError};
 
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
-/// If there are other keys, a key leaves free one part in this many of what is available to it.
+/// If there are other keys, a key must leave 1/`PARTS` of the amount available to it free.
 const PARTS: u64 = 8;
 
 /// A key's claim on a shared resource. The default is `CLIENT_API_KEY` as the only key.
@@ -16,12 +16,12 @@ const PARTS: u64 = 8;
 pub struct Claim {
     /// The name of the key.
     pub key: String,
-    /// Whether other keys may want the same.
+    /// Whether other keys may compete for the resource.
     pub has_rivals: bool,
 }
 
 impl Claim {
-    /// Its quota, if other keys leave `left`.
+    /// Returns this key's quota, given the amount `left` that other keys do not use.
     pub const fn most_of(&self, left: u64) -> u64 {
         match self.has_rivals {
             true => left - left.div_ceil(PARTS),
@@ -33,9 +33,9 @@ impl Claim {
 /// An exceeded quota.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum QuotaError {
-    /// There is no more.
+    /// The resource as a whole is exhausted.
     All,
-    /// The rest is for others.
+    /// The key has used its fair share; the rest is reserved for other keys.
     Share,
 }
 
@@ -43,7 +43,7 @@ pub enum QuotaError {
 #[derive(Debug)]
 pub struct FairQuota {
     max: usize,
-    /// Keys that have some. Each semaphore began with `max`, and lacks what its key has.
+    /// One semaphore per key that holds units. Each starts at `max`, so its missing permits are the key's usage.
     keys: Mutex<HashMap<String, Arc<Semaphore>>>,
 }
 
@@ -56,9 +56,6 @@ impl FairQuota {
     }
 
     /// Reserves `count` units until the result is dropped.
-    ///
-    /// # Errors
-    /// [`QuotaError`].
     pub fn take(&self, claim: &Claim, count: u32) -> Result<OwnedSemaphorePermit, QuotaError> {
         let mut keys = self.keys.lock().unwrap_or_else(PoisonError::into_inner);
         let (mut own, mut left) = (0, self.max as u64);
@@ -114,7 +111,7 @@ mod tests {
         assert_eq!(
             shares.keys.lock().unwrap().len(),
             1,
-            "who has none is forgotten"
+            "keys without units are removed"
         );
     }
 
