@@ -9,7 +9,7 @@ use std::path::{Path, PathBuf};
 use clap::{Arg, Command};
 use clap_complete::{Shell, generate_to};
 
-/// Where each shell looks for completions.
+/// The directory in which each shell looks for completions.
 const COMPLETIONS: [(Shell, &str); 3] = [
     (Shell::Bash, "bash-completion/completions"),
     (Shell::Fish, "fish/vendor_completions.d"),
@@ -19,10 +19,10 @@ const MAN_PAGES: &str = "man/man1";
 
 /// Name of the subcommand.
 pub const NAME: &str = "manual";
-/// Name of its argument.
+/// Id of the subcommand's directory argument.
 pub const FOLDER: &str = "folder";
 
-/// The subcommand's definition.
+/// Returns the subcommand's definition.
 pub fn command() -> Command {
     let folder = Arg::new(FOLDER)
         .value_name("FOLDER")
@@ -34,9 +34,6 @@ pub fn command() -> Command {
 }
 
 /// Writes the man pages and completions of `program` under `share`. Returns a message for the user.
-///
-/// # Errors
-/// A file cannot be written.
 pub fn write(mut program: Command, share: &Path) -> io::Result<String> {
     let name = program.get_name().to_owned();
     clap_mangen::generate_to(program.clone(), made(share, MAN_PAGES)?)?;
@@ -44,7 +41,7 @@ pub fn write(mut program: Command, share: &Path) -> io::Result<String> {
         let folder = made(share, folder)?;
         let file = generate_to(shell, &mut program, &name, &folder)?;
         if shell == Shell::Bash {
-            // It looks for the bare name of the program.
+            // bash-completion looks for the program's name without an extension.
             fs::rename(file, folder.join(&name))?;
         }
     }
