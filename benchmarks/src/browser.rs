@@ -18,10 +18,10 @@ use testkit::{ApiClient, Browser, BrowserKind, ServerProcess, WorkerTab};
 use crate::report::Figure;
 use crate::setting::Setting;
 
-/// Devices, each a browser of its own.
+/// Number of devices; each is a separate browser.
 const DEVICES: usize = 2;
 const JOIN_LIMIT: Duration = Duration::from_secs(30);
-/// Longest time that a job may take.
+/// Timeout for one job.
 pub(crate) const JOB_LIMIT: Duration = Duration::from_secs(600);
 
 /// A browser with a volunteer's tab.
@@ -33,7 +33,7 @@ struct Device {
 pub(crate) struct Cluster {
     pub(crate) server: ServerProcess,
     devices: Vec<Device>,
-    /// Removed after the server has ended.
+    /// The data directory; declared last, so that it is removed after the server has stopped.
     _data: TempDir,
 }
 
@@ -66,7 +66,7 @@ impl Cluster {
         self.server.api()
     }
 
-    /// Brings the devices' tabs to the front: a browser gives less to those that nobody sees.
+    /// Brings the devices' tabs to the front, because browsers throttle background tabs.
     pub(crate) async fn show(&self) -> Result<()> {
         for device in &self.devices {
             let page = device.tab.page();
@@ -76,7 +76,7 @@ impl Cluster {
         Ok(())
     }
 
-    /// Has each device compute with one thread.
+    /// Limits each device to one thread.
     pub(crate) async fn use_a_thread_each(&self) -> Result<()> {
         for device in &self.devices {
             set(&device.tab, "threads", 1).await?;
@@ -92,7 +92,7 @@ impl Cluster {
     }
 }
 
-/// Changes a setting of a volunteer as its form does.
+/// Changes a setting through the form on the worker page.
 pub(crate) async fn set(tab: &WorkerTab, field: &str, value: u32) -> Result<()> {
     let change = format!(
         "(field => {{ field.value = {value}; \

@@ -50,7 +50,7 @@ pub(crate) async fn run(setting: &Setting) -> Result<Vec<Figure>> {
     Ok(figures)
 }
 
-/// A smoke test runs without Dask, which the tests do not install.
+/// Runs `calls.py`. A smoke test omits Dask, which the tests do not install.
 fn measure(setting: &Setting, server: &str) -> Result<Times> {
     let client = root().join("clients/python");
     let python = setting.pick(

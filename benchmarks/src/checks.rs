@@ -8,14 +8,14 @@ use crate::rates::WORKERS;
 use crate::report::Figure;
 use crate::setting::Setting;
 
-/// Each with its name.
+/// Each redundancy rule's label and API name.
 const RULES: [(&str, &str); 3] = [
     ("nothing is checked", "none"),
     ("adaptive, devices that are trusted", "adaptive"),
     ("a quorum of two", "quorum"),
 ];
 
-/// The same job with each rule by turns, by devices that have proved themselves before.
+/// Runs the same job under each rule, after a warm-up in which the devices earn trust.
 pub(crate) async fn run(setting: &Setting) -> Result<Vec<Figure>> {
     let folder = setting.folder()?;
     let server = setting.server(folder.path(), WORKERS)?.start()?;
@@ -31,7 +31,7 @@ pub(crate) async fn run(setting: &Setting) -> Result<Vec<Figure>> {
     }
     let mut rates = RULES.map(|_| Vec::new());
     let mut cpu = RULES.map(|_| Vec::new());
-    // The machine's speed changes within seconds: so many short pairs, of which each rule begins every other one.
+    // The machine's speed varies within seconds, so run many short pairs and alternate which rule goes first.
     let pairs = (0..setting.pick(31, 1)).flat_map(|pair| [pair % 2, 1 - pair % 2]);
     for place in pairs.chain(vec![2; setting.pick(3, 1)]) {
         let run = cluster.measure_checked(shards, RULES[place].1).await?;

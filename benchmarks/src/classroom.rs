@@ -15,7 +15,7 @@ use anyhow::{Result, ensure};
 use crate::report::Figure;
 use crate::setting::Setting;
 
-/// The samples differ in which third of the devices leaves.
+/// Simulates the classroom. In each sample, a different third of the devices leaves.
 pub(crate) fn run(setting: &Setting) -> Result<Vec<Figure>> {
     let lessons: Vec<_> = (0..setting.pick(3, 1))
         .map(|third| lesson::run(1, third))
@@ -41,7 +41,7 @@ pub(crate) fn run(setting: &Setting) -> Result<Vec<Figure>> {
     ])
 }
 
-/// The samples differ in the lengths of the visits.
+/// Simulates long shards on short visits. Each sample has different visit lengths.
 pub(crate) fn long_shards(setting: &Setting) -> Vec<Figure> {
     let useful = |has_checkpoints| {
         let seeds = 1..=setting.pick(5, 1) as u32;

@@ -17,12 +17,12 @@ use tokio_util::sync::CancellationToken;
 use crate::job;
 
 pub(crate) const LIMIT: Duration = Duration::from_secs(600);
-/// An API call this often while a job runs.
+/// Interval between API calls while a job runs.
 const CALL_EVERY: Duration = Duration::from_millis(10);
-/// Workers that join at the same time.
+/// Number of workers that join at the same time.
 const WAVE: usize = 256;
 
-/// Native workers at one server.
+/// A server and its native workers.
 pub(crate) struct Cluster {
     pub(crate) server: ServerProcess,
     counters: Vec<Arc<WorkerCounters>>,
@@ -30,22 +30,22 @@ pub(crate) struct Cluster {
     stop: CancellationToken,
 }
 
-/// What workers are like.
+/// The configuration of a group of native workers.
 #[derive(Clone)]
 pub(crate) struct Crew {
     pub(crate) count: usize,
     pub(crate) slots: u16,
-    /// `None` for workers that take shards and begin none.
+    /// `None` for workers that accept shards but never run them.
     pub(crate) kernel: Option<Kernel>,
 }
 
-/// What one job showed.
+/// Measurements of one job.
 #[derive(Debug)]
 pub(crate) struct Measured {
     pub(crate) shards: f64,
     pub(crate) seconds: f64,
     pub(crate) server_cpu: f64,
-    /// How long answers of the API took meanwhile, sorted.
+    /// API response times during the job, sorted.
     pub(crate) api_ms: Vec<f64>,
     pub(crate) up: Volume,
     pub(crate) down: Volume,
@@ -59,7 +59,7 @@ pub(crate) struct Volume {
 }
 
 impl Cluster {
-    /// Lets the crew join, and waits until all are in.
+    /// Starts the workers, and waits until all have joined.
     pub(crate) async fn start(server: ServerProcess, crew: &Crew) -> Result<Self> {
         let invite = server.api().invite()?["inviteToken"]
             .as_str()
@@ -68,7 +68,7 @@ impl Cluster {
         Self::start_with(server, crew, &invite, "").await
     }
 
-    /// The same with an invite that there is, and workers whose names begin with `names`.
+    /// Like [`Self::start`], but with an existing invite, and with `names` in the workers' names to keep them unique.
     pub(crate) async fn start_with(
         server: ServerProcess,
         crew: &Crew,
@@ -122,7 +122,7 @@ impl Cluster {
         self.measure_job(shards, |api| api.submit(&request)).await
     }
 
-    /// The same, while others see it: `begin` is told of the job.
+    /// Like [`Self::measure`], but calls `begin` with the job's id after submitting it.
     pub(crate) async fn measure_seen(
         &self,
         shards: u64,
@@ -137,7 +137,7 @@ impl Cluster {
         self.measure_job(shards, submit).await
     }
 
-    /// The same, submitted with a rule for which results other devices confirm.
+    /// Like [`Self::measure`], but with the redundancy rule `rule`.
     pub(crate) async fn measure_checked(&self, shards: u64, rule: &str) -> Result<Measured> {
         let request = job::checked(shards, rule);
         let submit = |api: &ApiClient| {
@@ -175,7 +175,7 @@ impl Cluster {
         })
     }
 
-    /// Lets the workers leave and stops the server.
+    /// Stops the workers and the server.
     pub(crate) async fn stop(mut self) -> Result<()> {
         self.stop.cancel();
         while let Some(worker) = self.workers.join_next().await {
@@ -185,7 +185,7 @@ impl Cluster {
         Ok(())
     }
 
-    /// All that the workers have received.
+    /// Returns the total bytes that the workers have received.
     pub(crate) fn received_bytes(&self) -> f64 {
         self.volume(|it| &it.received).bytes
     }
@@ -211,7 +211,7 @@ impl Volume {
     }
 }
 
-/// Asks for the job until it is done; how long each answer took, sorted, in milliseconds.
+/// Polls a job until it is done. Returns the sorted response times in milliseconds.
 fn follow(api: &ApiClient, job: &str) -> Result<Vec<f64>> {
     let deadline = Instant::now() + LIMIT;
     let mut times = Vec::new();
@@ -232,7 +232,7 @@ fn follow(api: &ApiClient, job: &str) -> Result<Vec<f64>> {
     Ok(times)
 }
 
-/// Whether a job has ended as it should.
+/// Whether a job is done. A failed job is an error.
 pub(crate) fn is_done(state: &Value) -> Result<bool> {
     ensure!(
         state["status"] != json!("failed"),

@@ -10,15 +10,15 @@ use anyhow::{Result, ensure};
 
 use crate::report::{Figure, Report, Wish, median, readable, table};
 
-/// Medians of two runs of the same program differ by this share, however closely the samples of each run
-/// lie together: what the machine does beside it stays the same for a while.
+/// Relative difference between the medians of two runs that counts as noise. It applies even if each run's samples
+/// agree closely, because background load changes slowly.
 const NOISE: f64 = 0.25;
-/// The load of a machine that has nothing else to do.
+/// The highest load average of an idle machine.
 const QUIET: f64 = 1.0;
-/// Fewer do not tell how far they scatter.
+/// Minimum number of samples to estimate their spread.
 const LEAST_SAMPLES: usize = 3;
 
-/// An earlier report, if it is one to compare with.
+/// Reads an earlier report, and rejects one from a smoke test.
 pub(crate) fn read(file: &Path) -> Result<Report> {
     let report = Report::read(file)?;
     ensure!(
@@ -29,7 +29,7 @@ pub(crate) fn read(file: &Path) -> Result<Report> {
     Ok(report)
 }
 
-/// The figures that changed as a table, then those that could not be compared.
+/// Renders a table of the changed figures, then lists those that could not be compared.
 pub(crate) fn changes(old: &Report, new: &Report) -> String {
     let mut findings = Findings::default();
     for section in &new.sections {
@@ -42,7 +42,7 @@ pub(crate) fn changes(old: &Report, new: &Report) -> String {
     format!("{against}: {}{}", findings.markdown(), warning(old, new))
 }
 
-/// Other programs change every time by more than any margin allows for.
+/// Returns a warning if the machine was busy before either run, which distorts times beyond any margin.
 fn warning(old: &Report, new: &Report) -> &'static str {
     let is_busy = |report: &Report| report.load_before.is_some_and(|load| load > QUIET);
     if is_busy(old) || is_busy(new) {
@@ -57,7 +57,7 @@ struct Findings {
     judged: usize,
     changed: Vec<Vec<String>>,
     not_judged: Vec<String>,
-    /// What only one of both reports has.
+    /// Figures that only one of the reports has.
     alone: Vec<String>,
 }
 
@@ -95,7 +95,8 @@ impl Findings {
 fn list(heading: &str, names: &[String]) -> String {
     let mut text = String::new();
     if !names.is_empty() {
-        write!(text, "\n{heading}:\n\n- {}\n", names.join("\n- ")).expect("a string takes it");
+        write!(text, "\n{heading}:\n\n- {}\n", names.join("\n- "))
+            .expect("writing to a String cannot fail");
     }
     text
 }
@@ -105,15 +106,15 @@ fn can_judge(before: &Figure, after: &Figure) -> bool {
     after.margin.is_some() || has_enough(before) && has_enough(after)
 }
 
-/// Whether the medians lie further apart than the figure's own margin, or else than noise and the usual
-/// deviations of both sides together.
+/// Whether the medians differ by more than the figure's margin or, without one, by more than `NOISE` plus both runs'
+/// deviations.
 fn differ(before: &Figure, after: &Figure) -> bool {
     let [old, new] = [before, after].map(|figure| median(&figure.samples));
     let usual = || NOISE * old.abs().min(new.abs()) + deviation(before) + deviation(after);
     (new - old).abs() > after.margin.unwrap_or_else(usual)
 }
 
-/// The median absolute deviation from the median.
+/// Returns the median absolute deviation.
 fn deviation(figure: &Figure) -> f64 {
     let middle = median(&figure.samples);
     let deviations = figure.samples.iter().map(|sample| (sample - middle).abs());
@@ -170,11 +171,11 @@ mod tests {
     #[test]
     fn runs_that_differ_by_chance_have_not_changed() {
         let pairs: [[&[f64]; 2]; 4] = [
-            // Close together, and the next run a little slower.
+            // Low spread, and a slightly slower second run.
             [&[10.0, 10.1, 10.0], &[12.0, 12.1, 12.0]],
-            // Far apart, so that three of each side may well not overlap.
+            // High spread, so that three samples per run may not overlap by chance.
             [&[10.0, 14.0, 12.0], &[15.0, 22.0, 17.0]],
-            // One sample that something else disturbed.
+            // One outlier.
             [&[10.0, 11.0, 10.5], &[10.0, 90.0, 11.0]],
             [&[0.0, 0.0, 0.0], &[0.0, 0.0, 0.0]],
         ];

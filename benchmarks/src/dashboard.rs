@@ -20,18 +20,18 @@ use crate::rates::WORKERS;
 use crate::report::{Figure, grouped, percentile};
 use crate::setting::{KEY, Setting};
 
-/// Each is a page at the same job.
+/// Number of simulated dashboards that watch the same job.
 const DASHBOARDS: usize = 50;
-/// What such a page follows of it.
+/// The event streams that a job's page subscribes to.
 const FOLLOWED: [&str; 2] = ["stream", "shards"];
-/// Jobs that are submitted at the same time.
+/// Number of threads that submit jobs concurrently.
 const SUBMITTERS: usize = 8;
-/// A worker of the job that is watched does so many shards, and then rests: server and browser share this machine, and
-/// one that is busy with workers would tell nothing of the page.
+/// Number of shards after which a worker sleeps for `REST`. Busy workers would take the CPU from the browser and
+/// distort the page's figures.
 const AT_ONCE: u64 = 64;
 const REST: Duration = Duration::from_millis(5);
 
-/// Notes how long each frame and each long task of the page takes, in milliseconds.
+/// A script that records the duration of each frame and each long task, in milliseconds.
 const LISTEN: &str = "globalThis.frames = []; globalThis.tasks = []; \
     new PerformanceObserver((list) => tasks.push(...list.getEntries().map((it) => it.duration))).observe({type: 'longtask'}); \
     (() => { let last; const note = (now) => { if (last) frames.push(now - last); last = now; requestAnimationFrame(note); }; \
@@ -46,12 +46,12 @@ pub(crate) async fn run(setting: &Setting) -> Result<Vec<Figure>> {
 
 // ---- Many open dashboards ----------------------------------------------------------------------
 
-/// What the shards of a job that is looked at are like.
+/// The workload of a watched job.
 struct Load {
     name: &'static str,
     kernel: Kernel,
     shards: u64,
-    /// Times that the job is run with nobody who looks, and as often with many.
+    /// Number of run pairs: one run without dashboards, one with many.
     pairs: usize,
 }
 
@@ -62,7 +62,7 @@ async fn many_open(setting: &Setting) -> Result<Vec<Figure>> {
         shards: setting.pick(10_000, 100),
         pairs: setting.pick(7, 1),
     };
-    // They leave the server no rest, which shows what each look costs it.
+    // Empty shards saturate the server, which exposes the cost of each dashboard.
     let empty = Load {
         name: "shards of no time",
         kernel: trivial_kernel(),
@@ -74,7 +74,7 @@ async fn many_open(setting: &Setting) -> Result<Vec<Figure>> {
     Ok(figures)
 }
 
-/// The same job by turns with nobody who looks, and with many.
+/// Runs the same job alternately without dashboards and with many.
 async fn looked_at(setting: &Setting, load: Load) -> Result<Vec<Figure>> {
     let Load {
         name,
@@ -119,7 +119,7 @@ async fn looked_at(setting: &Setting, load: Load) -> Result<Vec<Figure>> {
     ])
 }
 
-/// The trivial one after 2 ms of calculating: as much of it each time, however busy the machine is.
+/// Returns the trivial kernel plus about 2 ms of computation, calibrated once so that every shard does the same work.
 fn busy_kernel() -> Kernel {
     const PROBE: u64 = 50_000_000;
     let begun = Instant::now();
@@ -132,7 +132,7 @@ fn busy_kernel() -> Kernel {
     })
 }
 
-/// Clients that read what pages at a job read, and draw nothing.
+/// Clients that read a job page's event streams without rendering anything.
 #[derive(Debug, Default)]
 struct Looking {
     bytes: Arc<AtomicU64>,
@@ -142,7 +142,7 @@ struct Looking {
 impl Looking {
     fn begin(&self, server: &ServerProcess, job: &str) -> Result<()> {
         let address = server.address()?;
-        let mut clients = self.clients.lock().expect("nobody panics with it");
+        let mut clients = self.clients.lock().expect("the lock is not poisoned");
         for what in FOLLOWED
             .into_iter()
             .cycle()
@@ -170,7 +170,7 @@ impl Looking {
     }
 }
 
-// ---- One that shows much -----------------------------------------------------------------------
+// ---- One dashboard with much data --------------------------------------------------------------
 
 async fn large_job(setting: &Setting) -> Result<Vec<Figure>> {
     let folder = setting.folder()?;
@@ -212,7 +212,7 @@ async fn long_list(setting: &Setting) -> Result<Vec<Figure>> {
     }
     let mut found = Vec::new();
     for at in 0..setting.pick(5, 1) {
-        // The oldest ones: the server has to look through all others.
+        // Search for the oldest jobs, so that the server must scan all others.
         let view = format!("jobs?q=number+{at}x");
         found.push(shown_after(&page, &view, "#jobs tbody tr").await?);
         page.evaluate("location.hash = 'home'; 0").await?;
@@ -233,7 +233,7 @@ async fn long_list(setting: &Setting) -> Result<Vec<Figure>> {
     Ok(figures)
 }
 
-/// Small jobs, called `number 0x` and so on, and waits until the last one is done.
+/// Submits small jobs named `number 0x`, `number 1x`, …, and waits until all are done.
 async fn submit_many(api: &ApiClient, count: usize) -> Result<()> {
     let mut submitters = JoinSet::new();
     for first in 0..SUBMITTERS {
@@ -265,7 +265,7 @@ async fn submit_many(api: &ApiClient, count: usize) -> Result<()> {
     }
 }
 
-/// Milliseconds from going to a view until `selector` is there and painted.
+/// Measures the milliseconds from navigating to a view until `selector` is painted.
 async fn shown_after(page: &Page, view: &str, selector: &str) -> Result<f64> {
     let (view, selector) = (json!(view), json!(selector));
     let took = page
@@ -278,7 +278,7 @@ async fn shown_after(page: &Page, view: &str, selector: &str) -> Result<f64> {
     took.as_f64().context("a time")
 }
 
-/// A page that somebody has signed in to.
+/// Opens a dashboard view and signs in.
 async fn open(browser: &Browser, server: &ServerProcess, view: &str) -> Result<Page> {
     let address = format!("{}/client#{view}", server.base());
     let page = browser.open_isolated(&address).await?;
@@ -289,7 +289,7 @@ async fn open(browser: &Browser, server: &ServerProcess, view: &str) -> Result<P
     Ok(page)
 }
 
-/// Looks at the page as it is for a while.
+/// Measures frame times, long tasks and server CPU while the page stays open.
 async fn smoothness(
     setting: &Setting,
     server: &ServerProcess,

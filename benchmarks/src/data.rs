@@ -27,10 +27,10 @@ pub(crate) async fn run(setting: &Setting) -> Result<Vec<Figure>> {
     Ok(figures)
 }
 
-/// Bytes of a line of [`write_items`], with its end.
+/// Length of a line of [`write_items`], including the newline.
 const ITEM_BYTES: usize = 100;
 
-/// Writes so many items as NDJSON.
+/// Writes `count` items as NDJSON.
 fn write_items(file: &Path, count: u64) -> Result<()> {
     let mut file = std::io::BufWriter::new(std::fs::File::create(file)?);
     for id in 0..count {
@@ -47,7 +47,7 @@ pub(crate) fn client(base: &str) -> Result<Client> {
     Ok(Client::new(base.parse()?, KEY))
 }
 
-/// Submits a program; the job's id.
+/// Submits a job and returns its id.
 pub(crate) fn submit(client: &Client, request: &RunRequest) -> Result<String> {
     let mut key = [0; 16];
     getrandom::fill(&mut key)?;
@@ -58,10 +58,10 @@ pub(crate) fn submit(client: &Client, request: &RunRequest) -> Result<String> {
     }
 }
 
-/// Has the server make a data set of these lines of JSON; its id.
+/// Uploads NDJSON as a dataset and returns its id.
 fn dataset(client: &Client, bytes: &[u8]) -> Result<String> {
     let hash = client.store_bytes(bytes)?;
-    // Lines that are just numbers would be texts to a server that has to guess.
+    // Format detection would read lines of bare numbers as text.
     let reading = ReadOptions {
         format: Some(DataFormat::Ndjson),
         ..ReadOptions::default()

@@ -24,14 +24,14 @@ pub(crate) struct ServerArgs {
     answer_bytes: usize,
 }
 
-/// Frames of one direction each.
+/// Frame sizes in bytes, to the server (`up`) and from it (`down`).
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct FrameSizes {
     pub(crate) up: usize,
     pub(crate) down: usize,
 }
 
-/// Answers every frame with one of fixed size, until it is killed.
+/// Responds to every frame with one of fixed size, until the process is killed.
 #[expect(clippy::print_stdout, reason = "the parent waits for the address")]
 pub(crate) async fn serve(args: &ServerArgs) -> Result<()> {
     let listener = TcpListener::bind("127.0.0.1:0").await?;
@@ -54,7 +54,7 @@ async fn answer_all(stream: TcpStream, answer: Bytes) -> Result<()> {
     Ok(())
 }
 
-/// Round trips a second of `clients` at once, for `time`.
+/// Measures the total round trips per second of `clients` concurrent clients, over `time`.
 pub(crate) async fn round_trips(clients: usize, sizes: FrameSizes, time: Duration) -> Result<f64> {
     let mut server = Command::new(std::env::current_exe()?)
         .args(["echo-server", "--answer-bytes", &sizes.down.to_string()])
@@ -79,7 +79,7 @@ pub(crate) async fn round_trips(clients: usize, sizes: FrameSizes, time: Duratio
     Ok(total as f64 / time.as_secs_f64())
 }
 
-/// Begins when everybody is connected.
+/// Waits until all clients are connected, then counts round trips for `time`.
 async fn client(
     address: SocketAddr,
     bytes: usize,

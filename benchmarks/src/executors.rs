@@ -14,8 +14,8 @@ use crate::job::sum_of;
 use crate::report::Figure;
 use crate::setting::Setting;
 
-/// Programs whose shards take 20 ms, however busy the machine is. Python has jobs that last, as it starts one more
-/// interpreter for checks at most every half minute. Each with its shards and runs.
+/// Programs whose shards take 20 ms of wall time, each with its number of shards and runs. The Python job is long,
+/// because Python starts another interpreter for checks at most every 30 s.
 const PROGRAMS: [(&str, Language, &str, u64, usize); 2] = [
     (
         "JavaScript",

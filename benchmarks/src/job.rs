@@ -8,14 +8,14 @@ use shared::reduce::Parameter;
 
 const UNITS_PER_SHARD: u64 = 1_000;
 
-/// Shards that cost nothing and return what `examples/pi-sharded.js` returns in size and shape.
+/// Builds a job whose shards do no work, with results of the same size and shape as `examples/pi-sharded.js`.
 pub(crate) fn trivial(shards: u64) -> Result<RunJsRequest> {
     let sharding = Sharding::new(shards * UNITS_PER_SHARD, UNITS_PER_SHARD)?;
     let code = "return {hits: 785, samples: __BRAIN__.units}";
     Ok(in_shards(code, sharding, sum_of(&["hits", "samples"])))
 }
 
-/// As [`trivial`], with results that other devices confirm as `rule` says.
+/// Like [`trivial`], but with the redundancy rule `rule`.
 pub(crate) fn checked(shards: u64, rule: &str) -> Value {
     json!({
         "code": "return {hits: 785, samples: units}", "redundancy": rule,
@@ -24,7 +24,7 @@ pub(crate) fn checked(shards: u64, rule: &str) -> Value {
     })
 }
 
-/// A script that runs in shards or not at all: as a whole it would be another job.
+/// Builds a sharded job that may not be downgraded to a single run, which would measure something else.
 pub(crate) fn in_shards(code: &str, sharding: Sharding, reducer: ReducerView) -> RunJsRequest {
     RunJsRequest {
         plan: Some(Plan::Sharded(sharding)),
@@ -39,7 +39,7 @@ pub(crate) fn sum_of(fields: &[&str]) -> ReducerView {
     ReducerView::new("sum").with("fields", Parameter::Texts(fields))
 }
 
-/// Refuses a result of [`trivial`] that is not exactly what its shards add up to.
+/// Checks that the result of a [`trivial`] job is the exact sum of its shards.
 pub(crate) fn check(shards: u64, result: &Value) -> Result<()> {
     let expected = json!({"hits": shards * 785, "samples": shards * UNITS_PER_SHARD});
     ensure!(

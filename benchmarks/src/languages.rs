@@ -20,10 +20,10 @@ use crate::report::Figure;
 use crate::setting::Setting;
 
 const JOIN_LIMIT: Duration = Duration::from_secs(30);
-/// A line of 50 Mbit/s: round trip in milliseconds, bytes a second.
+/// An emulated 50 Mbit/s link: round trip in milliseconds, and bytes per second.
 const LINE: (f64, f64) = (20.0, 50e6 / 8.0);
 
-/// Prints a number as its result, and has the memory that compilers give to small programs.
+/// A WASI module that prints `{"n":1}`, with the memory size that compilers give small programs.
 const SMALL: &str = r#"(module
     (import "wasi_snapshot_preview1" "fd_write" (func $write (param i32 i32 i32 i32) (result i32)))
     (memory (export "memory") 17)
@@ -31,13 +31,13 @@ const SMALL: &str = r#"(module
     (func (export "_start")
         (drop (call $write (i32.const 1) (i32.const 0) (i32.const 1) (i32.const 16)))))"#;
 
-/// A browser of its own with a volunteer's tab, which gives one thread.
+/// A server and one browser, whose worker tab has one thread.
 struct Volunteer {
     server: ServerProcess,
     client: Client,
     browser: Browser,
     tab: WorkerTab,
-    /// Removed after the server has ended.
+    /// The data directory; declared last, so that it is removed after the server has stopped.
     _data: TempDir,
 }
 
@@ -46,7 +46,7 @@ impl Volunteer {
         let data = setting.folder()?;
         let server = setting.server(data.path(), 1)?.start()?;
         let browser = Browser::launch(BrowserKind::Chromium).await?;
-        // In the browser's own profile, as others have a cache in memory, which takes no large files.
+        // Use the default profile: isolated contexts have an in-memory cache, which does not keep large files.
         let page = browser.open("about:blank").await?;
         let (latency, bytes) = LINE;
         page.call("Network.enable", json!({})).await?;
@@ -73,7 +73,7 @@ impl Volunteer {
         Ok(())
     }
 
-    /// Seconds from a program to its result, and this.
+    /// Runs a job. Returns the seconds from submission to result, and the result.
     async fn run(&self, request: &RunRequest) -> Result<(f64, Value)> {
         let started = Instant::now();
         let job = data::submit(&self.client, request)?;
@@ -81,7 +81,7 @@ impl Volunteer {
         Ok((started.elapsed().as_secs_f64(), result))
     }
 
-    /// Runs a program that returns `{"n": 1}` so often; how many a second.
+    /// Runs `count` shards of a program that returns `{"n": 1}`. Returns shards per second.
     async fn rate(&self, request: RunRequest, count: u64) -> Result<f64> {
         let request = RunRequest {
             units: Some(count),
@@ -116,7 +116,7 @@ fn in_python(code: &str) -> RunRequest {
     }
 }
 
-/// How soon a device has a result in Python that never ran any, and one that comes back.
+/// Measures the time to the first Python result, on a new device and on a repeat visit.
 async fn first_results(setting: &Setting) -> Result<Vec<Figure>> {
     let (mut first, mut again) = (Vec::new(), Vec::new());
     for _ in 0..setting.pick(3, 1) {

@@ -17,7 +17,7 @@ struct Round {
     commits: Vec<f64>,
 }
 
-/// One after the other: nobody queues, and nobody is served together with others.
+/// Runs the jobs sequentially, so that there is no queueing or batching.
 pub(crate) async fn run(setting: &Setting) -> Result<Vec<Figure>> {
     let (folder, baseline) = (setting.folder()?, setting.folder()?);
     let server = setting.server(folder.path(), 1)?.start()?;
@@ -29,7 +29,7 @@ pub(crate) async fn run(setting: &Setting) -> Result<Vec<Figure>> {
     let cluster = Cluster::start(server, &crew).await?;
     let (rounds, count) = setting.pick((5, 500), (1, 10));
     let (api, database) = (cluster.api(), Database::create(baseline.path())?);
-    // The first ones pay for what is set up once.
+    // Warm up.
     round(&api, &database, count.min(50)).await?;
     let mut measured = Vec::new();
     for _ in 0..rounds {
@@ -41,13 +41,13 @@ pub(crate) async fn run(setting: &Setting) -> Result<Vec<Figure>> {
     Ok(figures.into_iter().flatten().collect())
 }
 
-/// Additions and commits in turn, so that both meet the same disk.
+/// Alternates `add` jobs and baseline commits, so that both see the same disk conditions.
 async fn round(api: &ApiClient, database: &Database, count: i64) -> Result<Round> {
     let (mut additions, mut commits) = (Vec::new(), Vec::new());
     for number in 0..count {
         additions.push(addition_ms(api, number)?);
         commits.push(database.commit_ms()?);
-        // So that Ctrl-C is heard.
+        // Yield, so that Ctrl-C is handled.
         tokio::task::yield_now().await;
     }
     additions.sort_by(f64::total_cmp);
@@ -69,7 +69,8 @@ fn addition_ms(api: &ApiClient, number: i64) -> Result<f64> {
     Ok(time)
 }
 
-/// What a slow disk adds to the slowest additions is theirs: only the usual commit is taken off.
+/// Builds the figures for one percentile. Only median commit times are subtracted, so disk stalls still count against
+/// the slowest jobs.
 fn figures(rounds: &[Round], name: &str, share: f64, goal: f64) -> [Figure; 3] {
     let of = |time: &dyn Fn(&Round) -> f64| rounds.iter().map(time).collect();
     let whole = |round: &Round| percentile(&round.additions, share);

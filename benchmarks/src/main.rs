@@ -187,9 +187,9 @@ async fn main() -> Result<()> {
     match &args.helper {
         Some(Helper::EchoServer(echo)) => echo::serve(echo).await,
         None => tokio::select! {
-            // First, or a part that begins at once would be asked before anybody listens for signals.
+            // Poll for signals first, so that the handlers are installed before any benchmark starts.
             biased;
-            // What is dropped then takes its processes and folders with it.
+            // Dropping the benchmark's future stops its processes and removes its directories.
             stopped = stop_signal() => stopped.and_then(|()| bail!("stopped before the end")),
             measured = measure(&args) => measured,
         },
@@ -199,7 +199,7 @@ async fn main() -> Result<()> {
 #[expect(clippy::print_stdout, reason = "the report is the program's output")]
 #[expect(
     clippy::print_stderr,
-    reason = "progress and faults are not part of it"
+    reason = "progress and errors are not part of the report"
 )]
 async fn measure(args: &Args) -> Result<()> {
     let disk = args.disk.clone().unwrap_or_else(std::env::temp_dir);
@@ -229,11 +229,11 @@ async fn measure(args: &Args) -> Result<()> {
     Ok(())
 }
 
-/// One after the other; the names of those that failed, which does not keep the others from it.
+/// Runs the parts in order, continuing after failures. Returns the names of those that failed.
 #[expect(clippy::print_stdout, reason = "the report is the program's output")]
 #[expect(
     clippy::print_stderr,
-    reason = "progress and faults are not part of it"
+    reason = "progress and errors are not part of the report"
 )]
 async fn measure_parts(
     parts: &[Part],

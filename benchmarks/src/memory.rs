@@ -11,9 +11,9 @@ use crate::job;
 use crate::report::{Figure, grouped};
 use crate::setting::{Setting, possible_connections};
 
-/// Until what joining took is given back.
+/// Time for the server to release the temporary memory that joining needed.
 const SETTLE: Duration = Duration::from_secs(2);
-/// As many as a worker can say that it has.
+/// The most slots that a worker can declare.
 const SLOTS: u16 = 256;
 
 pub(crate) async fn run(setting: &Setting) -> Result<Vec<Figure>> {
@@ -26,7 +26,7 @@ async fn idle_workers(setting: &Setting) -> Result<Vec<Figure>> {
     let count = possible_connections(setting.pick(15_000, 50));
     let folder = setting.folder()?;
     let server = setting.server(folder.path(), count)?.start()?;
-    // The first answers pay for what is set up once.
+    // Warm up, to exclude one-time allocations.
     server.api().add(1, 1)?;
     let alone = process_stat::resident_bytes(server.id())? as f64;
     let crew = Crew {
@@ -51,7 +51,7 @@ async fn idle_workers(setting: &Setting) -> Result<Vec<Figure>> {
     ])
 }
 
-/// Workers that take all they can get and begin nothing.
+/// Measures memory per in-flight shard, with workers that accept shards but never run them.
 async fn shards_in_flight(setting: &Setting) -> Result<[Figure; 2]> {
     let count = possible_connections(setting.pick(1_000, 4));
     let folder = setting.folder()?;
@@ -77,7 +77,7 @@ async fn shards_in_flight(setting: &Setting) -> Result<[Figure; 2]> {
     ])
 }
 
-/// Waits until workers hold as many shards as they will; how many that is.
+/// Waits until the number of in-flight shards stops changing, and returns it.
 async fn held(server: &ServerProcess) -> Result<u64> {
     let deadline = Instant::now() + LIMIT;
     let mut before = 0;

@@ -25,12 +25,12 @@ use crate::report::Figure;
 use crate::setting::Setting;
 use crate::steps;
 
-/// Leaves that are signed together when many workers ask at once.
+/// Number of assignments signed together when many workers ask at once.
 const LEAVES: usize = 256;
-/// Larger than any frame here.
+/// A frame size limit above any frame in these benchmarks.
 const MAX_FRAME: usize = 1 << 20;
 
-/// Criterion's own record of a benchmark: `times` in nanoseconds for so many iterations each.
+/// Criterion's `sample.json`: each sample's iteration count, and its total time in nanoseconds.
 #[derive(Deserialize)]
 struct Record {
     iters: Vec<f64>,
@@ -40,7 +40,7 @@ struct Record {
 pub(crate) async fn run(setting: &Setting) -> Result<Vec<Figure>> {
     let records = tempfile::tempdir()?;
     let mut criterion = criterion(setting, records.path());
-    // Ctrl-C is heard between them.
+    // Yield between benchmarks, so that Ctrl-C is handled.
     envelope(&mut criterion)?;
     yield_now().await;
     merkle(&mut criterion);
@@ -88,7 +88,7 @@ fn envelope(criterion: &mut Criterion) -> Result<()> {
     Ok(())
 }
 
-/// As much as one assignment can hold.
+/// Builds an assignment with the maximum number of attempts.
 fn leaf(number: u8) -> Leaf {
     let task = Task::RunJs(RunJsTask {
         code: Digest32::of(b"return 1"),
@@ -121,7 +121,7 @@ fn merkle(criterion: &mut Criterion) {
     criterion.bench_function("merkle: a tree of 256 leaves", |bencher| {
         bencher.iter(|| Tree::build(black_box(leaves.clone())));
     });
-    let tree = Tree::build(leaves.clone()).expect("as many as a tree can have");
+    let tree = Tree::build(leaves.clone()).expect("the leaf count is within the limit");
     let path = tree.path(7);
     criterion.bench_function("merkle: a leaf's way to the root", |bencher| {
         bencher.iter(|| root_from_path(black_box(leaves[7]), 7, LEAVES as u32, &path));
@@ -170,7 +170,7 @@ fn reduce(criterion: &mut Criterion) {
     });
 }
 
-/// One for each benchmark that left a record, by name.
+/// Converts Criterion's records into figures, sorted by name.
 fn figures(records: &Path) -> Result<Vec<Figure>> {
     let mut figures = Vec::new();
     for folder in std::fs::read_dir(records)? {

@@ -16,32 +16,33 @@ use crate::report::Figure;
 use crate::setting::Setting;
 
 const SHARDS: u64 = 4_000_000;
-/// Of all servers together. The goals were set for this number.
+/// Total number of workers across all nodes. The goals were set for this number.
 const WORKERS: usize = crate::rates::WORKERS;
-/// By how many servers share a database.
+/// Each configuration's label and its number of PostgreSQL nodes; 0 means one server on SQLite.
 const SIDES: [(&str, usize); 4] = [
     ("one server with a file", 0),
     ("one server", 1),
     ("2 servers", 2),
     ("4 servers", 4),
 ];
-/// Goals: what one server keeps of its rate, what a shard may cost four of them, and how often they write.
+/// Goals: one node's rate as a percentage of SQLite's, four nodes' CPU per shard as a percentage of one node's, and
+/// transactions per million shards.
 const KEPT_PERCENT: f64 = 70.0;
 const COST_PERCENT: f64 = 115.0;
 const TRANSACTIONS: f64 = 500.0;
-/// A server's death is healed after five seconds of silence and two more.
+/// Failover goal: five seconds to detect a dead node, plus two.
 const HEALED_SECONDS: f64 = 7.0;
 
-/// Servers, each with its part of the workers.
+/// Nodes that each have an equal share of the workers.
 struct Nodes {
     clusters: Vec<Cluster>,
     folders: Vec<TempDir>,
 }
 
-/// What one job showed.
+/// Measurements of one job.
 struct Run {
     rate: f64,
-    /// Microseconds a shard, of all servers.
+    /// CPU microseconds per shard, summed over all nodes.
     cpu_us: f64,
     transactions: f64,
 }
@@ -98,7 +99,7 @@ impl Nodes {
         let seconds = started.elapsed().as_secs_f64();
         let spent = self.cpu()?.into_iter().zip(&cpu);
         let spent: f64 = spent.map(|(now, before)| now.seconds_since(before)).sum();
-        // The database counts a session's transactions when that has been quiet for a moment.
+        // PostgreSQL publishes a session's transaction count only after the session has been idle briefly.
         tokio::time::sleep(Duration::from_secs(1)).await;
         Ok(Run {
             rate: shards as f64 / seconds,
@@ -134,7 +135,7 @@ pub(crate) async fn run(setting: &Setting) -> Result<Vec<Figure>> {
         nodes.run(shards / 10, None).await?;
         sides.push((label, url, nodes, Vec::new()));
     }
-    // By turns, as the machine's speed changes. Those that wait take a hundredth of it.
+    // Interleave the configurations, because the machine's speed varies. The idle ones use about 1 % of it.
     for _ in 0..setting.pick(5, 1) {
         for (_, url, nodes, runs) in &mut sides {
             runs.push(
@@ -177,7 +178,8 @@ pub(crate) async fn run(setting: &Setting) -> Result<Vec<Figure>> {
     Ok(figures)
 }
 
-/// Kills one of two servers whose workers have a job's last shards; seconds until the job has ended.
+/// Kills one of two nodes in the middle of a job. Returns the seconds until the other node has dropped it from the node
+/// list.
 async fn heal(setting: &Setting, postgres: &Postgres) -> Result<f64> {
     let url = postgres.create_database()?;
     let mut nodes = Nodes::start(setting, Some(&url), 2).await?;

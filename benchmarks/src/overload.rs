@@ -21,19 +21,20 @@ use bystander::Felt;
 use line::Requests;
 use loads::Load;
 
-/// What another client's requests may take, in milliseconds.
+/// Goal for the normal client's p99 latency, in milliseconds.
 const GOAL_MS: f64 = 50.0;
-/// What memory may grow by and be called flat, in MiB: an allocator takes it in pieces, and a database fills its cache.
+/// Memory growth in MiB that still counts as flat: the allocator grows in chunks, and the database fills its cache.
 const FLAT_MIB: f64 = 8.0;
-/// A load is looked at in so many parts of its time.
+/// Number of intervals in which peak memory is sampled during a load.
 const PARTS: u32 = 3;
-/// After so long it is given up to wait for all to be as before.
+/// Timeout for recovery after a load.
 const LONGEST_RECOVERY: Duration = Duration::from_secs(15);
 const MIB: f64 = 1024.0 * 1024.0;
 
 pub(crate) async fn run(setting: &Setting) -> Result<Vec<Figure>> {
     let many = |count| possible_connections(setting.pick(count, 12));
-    // A part of it is twice what the server waits for a head or a hello: in the first, too, sockets end while others come.
+    // Each interval is twice the server's timeout for a request head or a hello, so even the first includes sockets
+    // that time out.
     let time = setting.pick(Duration::from_secs(60), Duration::from_millis(300));
     let mut figures = Vec::new();
     for load in [
@@ -60,7 +61,7 @@ fn label(load: Load) -> String {
 async fn measure(setting: &Setting, load: Load, time: Duration) -> Result<Vec<Figure>> {
     let what = |what| format!("{}: {what}", label(load));
     let folder = setting.folder()?;
-    // As many sockets of an address may wait for their hello as by default.
+    // Keep the default limit of 20 sockets per address that wait for their hello.
     let server = setting.server(folder.path(), 20)?.start()?;
     let crew = Crew {
         count: 4,
@@ -130,7 +131,7 @@ async fn measure(setting: &Setting, load: Load, time: Duration) -> Result<Vec<Fi
     Ok(figures)
 }
 
-/// What those send who ask too much, and what another client does, with a key of its own.
+/// Returns the requests for the load generator and for the normal client, which has its own key.
 fn clients(server: &ServerProcess) -> Result<[Requests; 2]> {
     let api = server.api();
     let made = api.post("/api/keys", &json!({"name": "other", "role": "submit"}))?;
@@ -139,7 +140,7 @@ fn clients(server: &ServerProcess) -> Result<[Requests; 2]> {
     Ok([KEY, other].map(|key| Requests::new(address, key, &job)))
 }
 
-/// The most that was resident in each part of the time.
+/// Returns the peak resident memory in each of `PARTS` intervals, in MiB.
 async fn peaks_mib(pid: u32, time: Duration) -> Result<Vec<f64>> {
     let mut peaks = Vec::new();
     for _ in 0..PARTS {
@@ -150,8 +151,8 @@ async fn peaks_mib(pid: u32, time: Duration) -> Result<Vec<f64>> {
     Ok(peaks)
 }
 
-/// Seconds until the end of the first `window` in which requests were answered as before, and after which the server has
-/// no more sockets than it had.
+/// Returns the seconds until the end of the first `window` with normal latency and no more sockets than before the
+/// load.
 async fn recovery(
     pid: u32,
     own: &Requests,
@@ -164,7 +165,7 @@ async fn recovery(
         let felt = bystander::ask(own, window).await?;
         let is_fast = felt.at(0.5) <= 2.0 * quiet.at(0.5) + 1.0
             && felt.at(0.9) <= GOAL_MS.max(quiet.at(0.99));
-        // The last ones of these requests may not be closed yet.
+        // The probe's own last sockets may still be open.
         if is_fast && felt.failures == 0 && sockets(pid)? <= had + 2 {
             break;
         }

@@ -13,7 +13,7 @@ use serde_json::Value;
 use shared::envelope::VerifyingKey;
 use shared::envelope::vectors::KEYS_JSON;
 
-/// Signs as the server does, with the key of the golden vectors.
+/// A signer with the server's algorithm and the key of the golden test vectors.
 #[derive(Debug)]
 pub(crate) struct Signer {
     private: RsaKeyPair,
@@ -42,7 +42,7 @@ impl Signer {
     }
 }
 
-/// Signatures a second of one processor.
+/// Measures signatures per second on one CPU core.
 pub(crate) fn signatures_a_second(time: Duration) -> Result<f64> {
     let signer = Signer::new()?;
     let (started, mut count) = (Instant::now(), 0_u32);
@@ -53,7 +53,7 @@ pub(crate) fn signatures_a_second(time: Duration) -> Result<f64> {
     Ok(f64::from(count) / started.elapsed().as_secs_f64())
 }
 
-/// The store's own kind of database, with nothing around it.
+/// A bare SQLite database in WAL mode with full sync, as the baseline for commit times.
 #[derive(Debug)]
 pub(crate) struct Database(Connection);
 
@@ -67,7 +67,7 @@ impl Database {
         Ok(Self(database))
     }
 
-    /// How long a transaction of one row takes, in milliseconds.
+    /// Times a one-row transaction, in milliseconds.
     pub(crate) fn commit_ms(&self) -> Result<f64> {
         let mut insert = self
             .0

@@ -11,10 +11,10 @@ use crate::physical;
 use crate::report::{Figure, grouped, median, percentile};
 use crate::setting::{Setting, possible_connections};
 
-/// Where a table does not say otherwise.
+/// Default number of workers.
 pub(crate) const WORKERS: usize = 16;
 
-/// Jobs of 10⁴ to 10⁷ shards, which should all run at the same rate.
+/// Measures jobs of 10⁴ to 10⁷ shards, which should all run at the same rate.
 pub(crate) async fn by_shards(setting: &Setting) -> Result<Vec<Figure>> {
     let folder = setting.folder()?;
     let server = setting.server(folder.path(), WORKERS)?.start()?;
@@ -44,14 +44,14 @@ pub(crate) async fn by_shards(setting: &Setting) -> Result<Vec<Figure>> {
                 (least.min(rate), most.max(rate))
             });
         let what = "slowest job above 10,000 shards, of the fastest";
-        // Within 20 % of the same rate on either side.
+        // 67 % allows ±20 % around a common rate (0.8 / 1.2).
         figures.push(Figure::high(what, "%", vec![100.0 * least / most]).goal(67.0));
     }
     cluster.stop().await?;
     Ok(figures)
 }
 
-/// One worker to ten thousand.
+/// Measures 1 to 10,000 workers.
 pub(crate) async fn by_workers(setting: &Setting) -> Result<Vec<Figure>> {
     let time = setting.pick(Duration::from_millis(500), Duration::ZERO);
     let signing = (0..3).map(|_| physical::signatures_a_second(time));
@@ -84,7 +84,7 @@ pub(crate) async fn by_workers(setting: &Setting) -> Result<Vec<Figure>> {
             figures.extend([rate(&label, &large), cpu, echo]);
         }
         figures.extend(costs(setting, &label, count, &runs).await?);
-        // What would be possible if each frame of shards had a signature of its own.
+        // Compare with the rate that one signature per frame would allow.
         let of_signatures = samples(&runs, |run| {
             100.0 * run.up.frames / run.seconds / signatures
         });
@@ -94,7 +94,7 @@ pub(crate) async fn by_workers(setting: &Setting) -> Result<Vec<Figure>> {
     Ok(figures)
 }
 
-/// Results of 20 bytes to 128 KiB.
+/// Measures results of 1 KiB to 128 KiB.
 pub(crate) async fn by_result_size(setting: &Setting) -> Result<Vec<Figure>> {
     let mut figures = Vec::new();
     let sizes = [(1 << 10, 200_000), (16 << 10, 20_000), (128 << 10, 2_000)];
@@ -121,7 +121,7 @@ fn crew(count: usize, kernel: Kernel) -> Crew {
     }
 }
 
-/// What the trivial kernel returns, and a member of `bytes` that no reducer reads.
+/// Returns a kernel with the trivial result plus a padding field of `bytes` bytes, which no reducer reads.
 fn large_results(bytes: usize) -> Kernel {
     let padding = "x".repeat(bytes);
     std::sync::Arc::new(move |run, shard| {
@@ -131,7 +131,7 @@ fn large_results(bytes: usize) -> Kernel {
     })
 }
 
-/// The same job several times; a smaller one before pays for what is set up once.
+/// Runs the same job several times, after a smaller one as a warm-up.
 async fn repeat(setting: &Setting, cluster: &Cluster, shards: u64) -> Result<Vec<Measured>> {
     cluster.measure(shards.div_ceil(10)).await?;
     let mut runs = Vec::new();
@@ -149,7 +149,7 @@ fn rate(label: &str, runs: &[Measured]) -> Figure {
     )
 }
 
-/// What a shard costs the server, and what remains of the rate of a bare echo of the same bytes.
+/// Returns the server's CPU time per shard, and the frame rate as a percentage of a bare echo's.
 async fn costs(
     setting: &Setting,
     label: &str,
@@ -168,7 +168,7 @@ async fn costs(
     ])
 }
 
-/// How often a second so many clients could exchange the frames of a job, if nothing else were to be done.
+/// Measures a bare echo's round trips per second, with the job's average frame sizes.
 async fn bare_round_trips(setting: &Setting, clients: usize, job: &Measured) -> Result<f64> {
     let sizes = FrameSizes {
         up: (job.up.bytes / job.up.frames) as usize,
@@ -178,7 +178,7 @@ async fn bare_round_trips(setting: &Setting, clients: usize, job: &Measured) -> 
     echo::round_trips(clients, sizes, time).await
 }
 
-/// What `count` native workers reach in place of tabs, and a bare echo of their frames.
+/// Measures baselines for tabs: `count` native workers, and a bare echo of their frames.
 pub(crate) async fn without_tabs(
     setting: &Setting,
     count: usize,

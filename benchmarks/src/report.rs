@@ -7,23 +7,22 @@ use std::process::Command;
 use anyhow::{Context, Result};
 use serde::{Deserialize, Serialize};
 
-/// All that one run of the program has measured.
+/// The results of one benchmark run.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub(crate) struct Report {
-    /// As `git describe` names it.
+    /// The output of `git describe`.
     pub(crate) commit: String,
     pub(crate) started_at: String,
     pub(crate) cores: usize,
-    /// Processes that wanted to run in the minute before: above 1 the machine was not quiet. Unknown where
-    /// there is no `/proc/loadavg`.
+    /// The one-minute load average before the run; above 1, the machine was not idle. `None` without `/proc/loadavg`.
     pub(crate) load_before: Option<f64>,
-    /// Everything was tried and nothing measured.
+    /// Whether this was a smoke test, whose figures are meaningless.
     pub(crate) is_smoke: bool,
     pub(crate) sections: Vec<Section>,
 }
 
-/// What one part of the program has measured.
+/// The figures of one benchmark part.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub(crate) struct Section {
     pub(crate) name: String,
@@ -31,43 +30,43 @@ pub(crate) struct Section {
     pub(crate) figures: Vec<Figure>,
 }
 
-/// One thing that was measured several times, where that is possible.
+/// One measured quantity with its samples.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub(crate) struct Figure {
     pub(crate) what: String,
     pub(crate) unit: String,
     pub(crate) wish: Wish,
-    /// What it has to reach, or must not exceed.
+    /// The value that the median must reach or must not exceed, depending on `wish`.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) goal: Option<f64>,
-    /// How far two runs of the same program may lie apart, where samples do not tell that.
+    /// The absolute difference between two runs that counts as noise, for figures whose samples do not show it.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) margin: Option<f64>,
     pub(crate) samples: Vec<f64>,
 }
 
-/// Which way a figure should go.
+/// The direction in which a figure is better.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub(crate) enum Wish {
     High,
     Low,
-    /// It says what others have to be compared with.
+    /// A baseline, which is neither better nor worse.
     None,
 }
 
 impl Figure {
-    /// The more the better.
+    /// Creates a figure for which higher is better.
     pub(crate) fn high(what: impl Into<String>, unit: &str, samples: Vec<f64>) -> Self {
         Self::new(what, unit, samples, Wish::High)
     }
 
-    /// The less the better.
+    /// Creates a figure for which lower is better.
     pub(crate) fn low(what: impl Into<String>, unit: &str, samples: Vec<f64>) -> Self {
         Self::new(what, unit, samples, Wish::Low)
     }
 
-    /// What others have to be compared with.
+    /// Creates a reference figure for others to be compared with.
     pub(crate) fn baseline(what: impl Into<String>, unit: &str, samples: Vec<f64>) -> Self {
         Self::new(what, unit, samples, Wish::None)
     }
@@ -93,12 +92,12 @@ impl Figure {
         self
     }
 
-    /// Whether both tell the same thing, each of its own run.
+    /// Whether two figures measure the same quantity in the same unit.
     pub(crate) fn is_of_same(&self, other: &Self) -> bool {
         self.what == other.what && self.unit == other.unit
     }
 
-    /// Least, median and most.
+    /// Returns the minimum, median and maximum.
     pub(crate) fn spread(&self) -> [f64; 3] {
         let sorted = sorted(&self.samples);
         [0.0, 0.5, 1.0].map(|share| percentile(&sorted, share))
@@ -120,7 +119,7 @@ impl Figure {
             Wish::None => return None,
         };
         let verdict = match is_held {
-            // A difference of two times that had nothing to do with each other.
+            // A negative difference of two times is measurement noise.
             _ if median < 0.0 => "unclear",
             true => "held",
             false => "missed",
@@ -130,7 +129,7 @@ impl Figure {
 }
 
 impl Report {
-    /// An empty one of this moment, this machine and the repository in `root`.
+    /// Starts an empty report for the current time, this machine and the repository in `root`.
     pub(crate) fn begin(root: &Path, is_smoke: bool) -> Self {
         Self {
             commit: commit(root).unwrap_or_else(|| "unknown".into()),
@@ -156,7 +155,7 @@ impl Report {
         std::fs::write(path, text).with_context(|| path.display().to_string())
     }
 
-    /// The heading of its tables.
+    /// Returns the report's Markdown heading.
     pub(crate) fn heading(&self) -> String {
         let load = self.load_before;
         format!(
@@ -183,7 +182,7 @@ impl Section {
     }
 }
 
-/// A Markdown table whose columns are as wide as their widest cell: words to the left, numbers to the right.
+/// Renders a padded Markdown table. The first two columns are left-aligned, the others right-aligned.
 pub(crate) fn table(head: &[&str], rows: &[Vec<String>]) -> String {
     const WORDS: usize = 2;
     let head: Vec<String> = head.iter().map(|&cell| cell.to_owned()).collect();
@@ -202,7 +201,7 @@ pub(crate) fn table(head: &[&str], rows: &[Vec<String>]) -> String {
             } else {
                 write!(text, "| {cell:>width$} ")
             };
-            written.expect("a string takes everything");
+            written.expect("writing to a String cannot fail");
         }
         text.push_str("|\n");
         if number == 0 {
@@ -220,7 +219,7 @@ pub(crate) fn table(head: &[&str], rows: &[Vec<String>]) -> String {
     text
 }
 
-/// Three digits that count, or a whole number with its thousands set apart.
+/// Formats a number with about three significant digits, or from 1,000 on with thousands separators.
 pub(crate) fn readable(number: f64) -> String {
     let size = number.abs();
     if size >= 1000.0 {
@@ -236,7 +235,7 @@ pub(crate) fn readable(number: f64) -> String {
     }
 }
 
-/// A whole number with its thousands set apart.
+/// Formats a number as an integer with thousands separators.
 pub(crate) fn grouped(number: f64) -> String {
     let digits = format!("{:.0}", number.abs());
     let groups: Vec<&str> = digits
@@ -249,7 +248,6 @@ pub(crate) fn grouped(number: f64) -> String {
     format!("{sign}{}", groups.join(","))
 }
 
-/// The one in the middle.
 pub(crate) fn median(samples: &[f64]) -> f64 {
     percentile(&sorted(samples), 0.5)
 }
@@ -260,7 +258,7 @@ fn sorted(samples: &[f64]) -> Vec<f64> {
     sorted
 }
 
-/// The value below which `share` (0 to 1) of the sorted samples lie.
+/// Returns the value below which `share` (0 to 1) of the sorted samples lie.
 pub(crate) fn percentile(sorted: &[f64], share: f64) -> f64 {
     let last = sorted.len().saturating_sub(1);
     sorted

@@ -13,7 +13,7 @@ use crate::rates::WORKERS;
 use crate::report::{Figure, grouped};
 use crate::setting::Setting;
 
-/// Clients that submit at the same time.
+/// Number of clients that submit concurrently.
 const SUBMITTERS: u64 = 32;
 
 pub(crate) async fn run(setting: &Setting) -> Result<Vec<Figure>> {
@@ -34,7 +34,7 @@ pub(crate) async fn run(setting: &Setting) -> Result<Vec<Figure>> {
         end_jobs(&api, count, round * count).await?;
         additions.push(count as f64 / began.elapsed().as_secs_f64());
     }
-    // So many that it still runs when the last restart is measured.
+    // The job is large enough to still be running at the last restart.
     let job = api.submit(&job::trivial(100 * completed)?)?;
     let mut known = wait_for(&api, &job, completed).await?;
     let (mut reading, mut megabytes) = (Vec::new(), Vec::new());
@@ -71,13 +71,13 @@ pub(crate) async fn run(setting: &Setting) -> Result<Vec<Figure>> {
     ])
 }
 
-/// How many bytes it has.
+/// Reads the database files, and returns their total size in bytes.
 fn read_database(folder: &Path) -> Result<usize> {
     let read = |name| Ok(std::fs::read(folder.join(name))?.len());
     ["cluster.db", "cluster.db-wal"].into_iter().map(read).sum()
 }
 
-/// Submits additions and waits until `all` have ended, with those of earlier rounds.
+/// Submits `count` `add` jobs, and waits until `all` jobs are done, including those of earlier rounds.
 async fn end_jobs(api: &ApiClient, count: u64, all: u64) -> Result<()> {
     let submitting: Vec<_> = (0..SUBMITTERS)
         .map(|submitter| {
@@ -99,7 +99,7 @@ async fn end_jobs(api: &ApiClient, count: u64, all: u64) -> Result<()> {
     Ok(())
 }
 
-/// Waits until so many shards of a job are completed; how many are.
+/// Waits until at least `count` shards of a job are completed, and returns the actual number.
 async fn wait_for(api: &ApiClient, job: &str, count: u64) -> Result<u64> {
     let deadline = Instant::now() + LIMIT;
     loop {

@@ -8,18 +8,18 @@ use tempfile::TempDir;
 use testkit::ServerSetup;
 use testkit::artifacts::program;
 
-/// The key to the servers.
+/// The API key of the benchmark servers.
 pub(crate) const KEY: &str = "000102030405060708090a0b0c0d0e0f";
-/// Files that this program needs beside its connections.
+/// File descriptors reserved for uses other than connections.
 const OTHER_FILES: u64 = 200;
 
-/// How, where and with what everything is measured.
+/// The options of a benchmark run.
 #[derive(Debug)]
 pub(crate) struct Setting {
     pub(crate) is_smoke: bool,
-    /// Of the large data set.
+    /// Size of the large dataset.
     pub(crate) gib: u64,
-    /// Whether to measure what takes ten times as long as all else.
+    /// Whether to include the benchmarks that take ten times as long (`--long`).
     pub(crate) is_long: bool,
     /// A directory with Python wheels for the server.
     pub(crate) wheels: Option<PathBuf>,
@@ -28,7 +28,7 @@ pub(crate) struct Setting {
 }
 
 impl Setting {
-    /// With the server that was built beside this program, and data on `disk`.
+    /// Creates settings with data on `disk`. `server` defaults to the binary built next to this program.
     pub(crate) fn new(is_smoke: bool, server: Option<PathBuf>, disk: PathBuf) -> Result<Self> {
         Ok(Self {
             is_smoke,
@@ -40,22 +40,22 @@ impl Setting {
         })
     }
 
-    /// `full` to measure, `brief` to try.
+    /// Returns `brief` in a smoke test, and otherwise `full`.
     pub(crate) fn pick<T>(&self, full: T, brief: T) -> T {
         if self.is_smoke { brief } else { full }
     }
 
-    /// The server that is measured.
+    /// Returns the path of the server binary under test.
     pub(crate) fn program(&self) -> &Path {
         &self.server
     }
 
-    /// An empty folder on the disk that is measured.
+    /// Creates a temporary directory on the disk under test.
     pub(crate) fn folder(&self) -> Result<TempDir> {
         tempfile::tempdir_in(&self.disk).with_context(|| self.disk.display().to_string())
     }
 
-    /// A server with its data in `folder`, for `workers` that all say hello from one address.
+    /// Configures a server with its data in `folder`, which admits `workers` workers from one address.
     pub(crate) fn server(&self, folder: &Path, workers: usize) -> Result<ServerSetup> {
         let setup = ServerSetup::new(self.server.clone(), folder, KEY)?;
         let setup = setup.env("PYTHON_PACKAGES_URL", "off");
@@ -63,7 +63,7 @@ impl Setting {
     }
 }
 
-/// `wanted` connections, or as many as the system lets this program and the server open.
+/// Raises the open file limit, and returns `wanted` or as many connections as that limit allows.
 pub(crate) fn possible_connections(wanted: usize) -> usize {
     let limit = getrlimit(Resource::Nofile);
     let files = limit.maximum.or(limit.current).unwrap_or(u64::MAX);
@@ -71,7 +71,7 @@ pub(crate) fn possible_connections(wanted: usize) -> usize {
         current: limit.maximum,
         ..limit
     };
-    // Where it cannot be raised, connecting will say so.
+    // If the limit cannot be raised, connecting reports the error later.
     let _ = setrlimit(Resource::Nofile, raised);
     usize::try_from(files.saturating_sub(OTHER_FILES)).map_or(wanted, |most| wanted.min(most))
 }

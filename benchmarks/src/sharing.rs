@@ -39,7 +39,7 @@ pub(crate) async fn run(setting: &Setting) -> Result<Vec<Figure>> {
         code: Some(code),
         ..RunRequest::default()
     };
-    // With the seconds of work in each of the three jobs.
+    // Each entry has a label, a program, and the seconds of work in each of the three jobs.
     let mut programs = vec![(
         "JavaScript",
         program(Language::Javascript, JAVASCRIPT.into()),
@@ -71,7 +71,7 @@ pub(crate) async fn run(setting: &Setting) -> Result<Vec<Figure>> {
     Ok(figures)
 }
 
-/// Shards a second of `count` jobs that run at once.
+/// Measures the total shards per second of `count` concurrent jobs.
 async fn rate(cluster: &Cluster, program: &RunRequest, count: u64, shards: u64) -> Result<f64> {
     let (api, client) = (cluster.server.api(), client(cluster.server.base())?);
     let request = RunRequest {

@@ -10,8 +10,8 @@ use testkit::artifacts::root;
 use crate::report::Figure;
 use crate::setting::Setting;
 
-/// Pages with all that they may load; the worker's includes its sandbox. What the dashboard loads for its first view is
-/// held to its own limit by each build (`crates/page-builder/src/dist.rs`).
+/// Each page's label, entry files and size goal in KB. Sizes include everything that a page may load. Every build also
+/// limits the dashboard's first view (`crates/page-builder/src/dist.rs`).
 const PAGES: [(&str, &[&str], f64); 2] = [
     (
         "worker page, compressed",
@@ -25,7 +25,7 @@ const PAGES: [(&str, &[&str], f64); 2] = [
     ),
 ];
 
-/// How names begin that are loaded with the first program in another language than JavaScript.
+/// Name prefix of assets that are not counted, because only non-JavaScript programs load them.
 const LATER: &str = "unpack";
 
 pub(crate) fn run(setting: &Setting) -> Result<Vec<Figure>> {
@@ -45,7 +45,7 @@ pub(crate) fn run(setting: &Setting) -> Result<Vec<Figure>> {
     Ok(figures)
 }
 
-/// All files of the pages by their names.
+/// Reads all files in `dist/`, keyed by name.
 fn read(folder: &Path) -> Result<BTreeMap<String, Vec<u8>>> {
     let entries = fs::read_dir(folder).context("dist/ is not there; run `cargo xtask wasm`")?;
     let mut files = BTreeMap::new();
@@ -57,7 +57,7 @@ fn read(folder: &Path) -> Result<BTreeMap<String, Vec<u8>>> {
     Ok(files)
 }
 
-/// Compressed bytes of `pages` and of everything that they name, directly or not.
+/// Sums the compressed sizes of `pages` and of all assets that they reference, transitively.
 fn weight(files: &BTreeMap<String, Vec<u8>>, pages: &[&str]) -> Result<usize> {
     let mut needed: BTreeSet<&str> = pages.iter().copied().collect();
     let mut unread: Vec<&str> = pages.to_vec();
@@ -70,7 +70,7 @@ fn weight(files: &BTreeMap<String, Vec<u8>>, pages: &[&str]) -> Result<usize> {
             Some(compressed) => compressed.len(),
             None => brotli(content)?,
         };
-        // Programs name nothing, and are long.
+        // WebAssembly modules reference no assets, and are slow to search.
         if name.ends_with(".wasm") {
             continue;
         }
@@ -87,7 +87,7 @@ fn weight(files: &BTreeMap<String, Vec<u8>>, pages: &[&str]) -> Result<usize> {
     Ok(bytes)
 }
 
-/// Pages link to one another without loading each other.
+/// Whether a file is loaded when it is referenced. HTML pages are only linked to.
 fn is_asset(name: &str) -> bool {
     !name.ends_with(".html") && !name.ends_with(".br")
 }

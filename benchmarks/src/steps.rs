@@ -20,7 +20,7 @@ use crate::setting::Setting;
 const WORKERS: u8 = 16;
 const IDLE_WORKERS: u16 = 10_000;
 
-/// Of a shard, and of a step that takes in results or a commit.
+/// Measures the scheduler's time per shard, and per step that handles results or a commit.
 pub(crate) fn run(setting: &Setting) -> Vec<Figure> {
     let shards = setting.pick(4_000_000, 20_000);
     let measure = |rule| {
@@ -48,7 +48,7 @@ pub(crate) fn run(setting: &Setting) -> Vec<Figure> {
     ]
 }
 
-/// Sorted times of the steps that a job takes, in microseconds.
+/// Runs a job and returns the sorted durations of its result and commit steps, in microseconds.
 fn steps_us(shards: u64, rule: CheckRule) -> Vec<f64> {
     let config = SchedulerConfig::default();
     let mut scheduler = Scheduler::new([1; 32], config);
@@ -119,7 +119,7 @@ fn submit(config: &SchedulerConfig, shards: u64, rule: CheckRule) -> Event {
     }))
 }
 
-/// What workers and the store would say to an effect.
+/// Returns the event with which a worker or the database would respond to an effect.
 fn answer(effect: Effect) -> Option<Event> {
     match effect {
         Effect::Assign {

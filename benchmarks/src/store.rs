@@ -10,7 +10,7 @@ use crate::rates::WORKERS;
 use crate::report::Figure;
 use crate::setting::Setting;
 
-/// A file system without a disk.
+/// A RAM-backed file system.
 const MEMORY: &str = "/dev/shm";
 
 pub(crate) async fn run(setting: &Setting) -> Result<Vec<Figure>> {
@@ -39,7 +39,7 @@ async fn rate(setting: &Setting, folder: &Path) -> Result<f64> {
     let server = setting.server(folder, WORKERS)?.start()?;
     let cluster = Cluster::start(server, &crew).await?;
     let shards = setting.pick(3_000_000, 10_000);
-    // The first job pays for what is set up once.
+    // Warm up.
     cluster.measure(shards / 10).await?;
     let measured = cluster.measure(shards).await?;
     cluster.stop().await?;

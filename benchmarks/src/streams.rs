@@ -17,7 +17,7 @@ use crate::rates::WORKERS;
 use crate::report::{Figure, grouped, percentile};
 use crate::setting::{KEY, Setting};
 
-/// Longer than the server lets pass between two events of a stream.
+/// Interval between changes; longer than the server's interval between two events of a stream.
 const BETWEEN: Duration = Duration::from_millis(250);
 const LIMIT: Duration = Duration::from_secs(30);
 
@@ -66,7 +66,7 @@ fn at(rounds: &[Vec<f64>], share: f64) -> Vec<f64> {
     rounds.iter().map(|lags| percentile(lags, share)).collect()
 }
 
-/// The same news from nobody but a loop that writes them to one client after the other.
+/// Measures the baseline: a bare loop that writes the same updates to each client in turn.
 async fn bare_lags_ms(count: usize, changes: usize) -> Result<Vec<f64>> {
     let listener = TcpListener::bind("127.0.0.1:0").await?;
     let address = listener.local_addr()?;
@@ -92,8 +92,7 @@ async fn bare_lags_ms(count: usize, changes: usize) -> Result<Vec<f64>> {
     Ok(lags)
 }
 
-/// Pauses and resumes a job that `count` clients follow; how late each of them knew, sorted, in
-/// milliseconds.
+/// Pauses and resumes a job that `count` clients follow. Returns the sorted delays of their updates, in milliseconds.
 async fn lags_ms(server: &ServerProcess, count: usize, changes: usize) -> Result<Vec<f64>> {
     let api = server.api();
     let job = api.submit(&job::trivial(1_000_000_000)?)?;
@@ -121,7 +120,7 @@ async fn lags_ms(server: &ServerProcess, count: usize, changes: usize) -> Result
     Ok(lags)
 }
 
-/// Waits until every client has learned of a change; when each did.
+/// Waits until `count` clients have received an update, and returns the arrival times.
 async fn heard(news: &mut mpsc::UnboundedReceiver<Instant>, count: usize) -> Result<Vec<Instant>> {
     let mut seen = Vec::with_capacity(count);
     while seen.len() < count {
@@ -132,7 +131,7 @@ async fn heard(news: &mut mpsc::UnboundedReceiver<Instant>, count: usize) -> Res
     Ok(seen)
 }
 
-/// Where to connect, and what to say.
+/// An address and the raw HTTP request to send there.
 type Request = (std::net::SocketAddr, String);
 
 fn request(server: &ServerProcess, job: &str) -> Result<Request> {
@@ -143,7 +142,7 @@ fn request(server: &ServerProcess, job: &str) -> Result<Request> {
     Ok((address, text))
 }
 
-/// Tells when it learns that the job is paused or is not: first from the snapshot, then at each change.
+/// Follows a job's stream. Reports the arrival time of the initial state and of each pause or resume.
 async fn follow((address, text): Request, told: mpsc::UnboundedSender<Instant>) -> Result<()> {
     let mut stream = TcpStream::connect(address).await?;
     stream.write_all(text.as_bytes()).await?;

@@ -12,25 +12,25 @@ use crate::report::{Figure, grouped, median};
 use crate::setting::Setting;
 
 const SIZES: [u64; 3] = [10, 1_000_000, 1_000_000_000];
-/// About what a request and its answer are with their headers.
+/// Approximate sizes of a submission and its response, including headers.
 const EXCHANGE: FrameSizes = FrameSizes { up: 600, down: 400 };
-/// Memory comes in larger pieces than a job needs, in KiB.
+/// Noise margin for memory in KiB: the allocator grows in larger chunks than a job needs.
 const PIECE: f64 = 16.0;
 
-/// What jobs of one size took.
+/// Measurements for jobs of one size.
 #[derive(Default)]
 struct Costs {
     submit_ms: Vec<f64>,
     cancel_ms: Vec<f64>,
-    /// A job, on average of a round.
+    /// Memory per job, averaged over each round.
     kib: Vec<f64>,
 }
 
-/// The sizes in turn, so that what the machine does beside it meets all of them.
+/// Interleaves the job sizes, so that background load affects all of them alike.
 pub(crate) async fn run(setting: &Setting) -> Result<Vec<Figure>> {
     let folder = setting.folder()?;
     let server = setting.server(folder.path(), 1)?.start()?;
-    // The first request pays for what is set up once.
+    // Warm up.
     server.api().add(1, 1)?;
     let (rounds, count) = setting.pick((5, 20), (1, 2));
     let baseline = setting.folder()?;
@@ -49,14 +49,14 @@ pub(crate) async fn run(setting: &Setting) -> Result<Vec<Figure>> {
     Ok(all)
 }
 
-/// What a submission cannot do without.
+/// Returns the baseline for a submission: one round trip and one commit.
 async fn bare_ms(database: &Database, count: u32) -> Result<f64> {
     let round_trips = echo::round_trips(1, EXCHANGE, Duration::from_millis(100)).await?;
     let commits = (0..count).map(|_| database.commit_ms());
     Ok(1e3 / round_trips + median(&commits.collect::<Result<Vec<_>>>()?))
 }
 
-/// Submits so many jobs and cancels them.
+/// Submits `count` jobs and cancels them.
 fn round(server: &ServerProcess, shards: u64, count: u32, costs: &mut Costs) -> Result<()> {
     let api = server.api();
     let before = process_stat::resident_bytes(server.id())?;

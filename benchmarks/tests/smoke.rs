@@ -24,7 +24,7 @@ fn every_benchmark_runs_and_gives_figures() {
         assert!(!figures.is_empty(), "{section}");
         for figure in figures {
             let samples = figure["samples"].as_array().unwrap();
-            // What is not a number is null in JSON.
+            // NaN and infinity become null in JSON.
             assert!(
                 !samples.is_empty() && samples.iter().all(Value::is_number),
                 "{figure}"

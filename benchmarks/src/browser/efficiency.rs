@@ -14,11 +14,11 @@ use crate::job;
 use crate::report::Figure;
 use crate::setting::Setting;
 
-/// Steps of the first try, from which the number for one second follows.
+/// Loop steps of the calibration run, from which the steps for one second are derived.
 const TRIED_STEPS: u64 = 400_000_000;
 
-/// Runs `shards` shards on each of `slots` plain workers; the value is the time in seconds. The results
-/// are used, or the compiler leaves out what makes them.
+/// A script that runs `shards` shards on each of `slots` plain Web Workers and returns the time in seconds. It uses the
+/// results, so that the JIT cannot optimise the work away.
 const PLAIN: &str = "async (code, slots, shards) => {
     const source = `const shard = async __BRAIN__ => { ${code} };
         onmessage = async () => {
@@ -42,7 +42,7 @@ const PLAIN: &str = "async (code, slots, shards) => {
 
 pub(super) async fn run(setting: &Setting, cluster: &Cluster) -> Result<Vec<Figure>> {
     let slots = slots(cluster)?;
-    // A device that ends a shard before the other counts for less the more there are.
+    // Many shards per slot reduce the effect of one device finishing before the other.
     let shards = setting.pick(16, 1);
     let mut pages = Vec::new();
     for device in &cluster.devices {
@@ -75,7 +75,7 @@ pub(super) async fn run(setting: &Setting, cluster: &Cluster) -> Result<Vec<Figu
     ])
 }
 
-/// Brings pages to the front: a browser gives less to those that nobody sees.
+/// Brings pages to the front, because browsers throttle background tabs.
 async fn show(pages: impl Iterator<Item = &Page>) -> Result<()> {
     for page in pages {
         page.call("Page.bringToFront", json!({})).await?;
@@ -83,7 +83,8 @@ async fn show(pages: impl Iterator<Item = &Page>) -> Result<()> {
     Ok(())
 }
 
-/// Calculates with what the shard is told: an engine is slower with numbers that it takes for fractions.
+/// Returns a shard's code. It computes with the shard's parameters, because the engine is slower if it treats those as
+/// floats.
 fn code(steps: u64) -> String {
     format!(
         "const {{units, offset}} = __BRAIN__; let x = 1; \
@@ -109,7 +110,7 @@ async fn job_seconds(cluster: &Cluster, code: &str, shards: u64) -> Result<f64> 
     Ok(seconds)
 }
 
-/// Slots of each device; they are alike.
+/// Returns the number of slots per device; all devices have the same.
 fn slots(cluster: &Cluster) -> Result<u64> {
     let workers = cluster.api().workers()?;
     let all = workers["totalSlots"].as_u64().context("slots of workers")?;

@@ -12,13 +12,13 @@ use crate::job;
 use crate::report::Figure;
 use crate::setting::Setting;
 
-/// Slow 4G as Lighthouse has it: round trip in milliseconds, bytes a second down and up.
+/// Lighthouse's "slow 4G": round trip in milliseconds, then download and upload in bytes per second.
 const SLOW_4G: (f64, f64, f64) = (150.0, 1_600.0 * 1024.0 / 8.0, 750.0 * 1024.0 / 8.0);
-/// The processor of an old phone, as a part of this one's.
+/// CPU throttling factor that emulates an old phone.
 const CPU_SLOWDOWN: u32 = 4;
 const BETWEEN_TAPS: Duration = Duration::from_millis(100);
 
-/// Milliseconds from opening the address to the first paint, and to a Start button that works.
+/// A script that measures the milliseconds from navigation to the first paint, and to an enabled Start button.
 const FIRST_VISIT: &str = "new Promise((done) => {
     const paint = () => performance.getEntriesByName('first-contentful-paint')[0]?.startTime;
     const look = () => {
@@ -29,7 +29,7 @@ const FIRST_VISIT: &str = "new Promise((done) => {
     look();
 })";
 
-/// Notes of each tap how long it took from the hand to the frame after it was handled.
+/// A script that records each tap's latency, from the input event to the next painted frame.
 const LISTEN: &str = "globalThis.taps = []; addEventListener('pointerdown', (event) => {
     requestAnimationFrame(() => setTimeout(() => taps.push(performance.now() - event.timeStamp)));
 }, true)";
@@ -40,7 +40,7 @@ pub(super) async fn run(setting: &Setting, cluster: &Cluster) -> Result<Vec<Figu
     Ok(figures)
 }
 
-/// On a slow phone.
+/// Measures first page loads on an emulated slow phone.
 async fn first_visits(cluster: &Cluster, count: usize) -> Result<Vec<Figure>> {
     let invite = cluster.api().invite_url()?;
     let (mut paints, mut starts) = (Vec::new(), Vec::new());
@@ -76,7 +76,7 @@ async fn slow_down(page: &Page) -> Result<()> {
     Ok(())
 }
 
-/// While every slot of every device computes.
+/// Measures input latency while every slot of every device is busy.
 async fn taps(cluster: &Cluster, count: usize) -> Result<Figure> {
     let api = cluster.api();
     let code =
@@ -89,7 +89,7 @@ async fn taps(cluster: &Cluster, count: usize) -> Result<Figure> {
     let page = tab.page();
     page.evaluate(LISTEN).await?;
     for _ in 0..count {
-        // Where there is nothing to press.
+        // Click on an empty corner of the page.
         page.click_at(3.0, 3.0).await?;
         tokio::time::sleep(BETWEEN_TAPS).await;
     }

@@ -11,11 +11,11 @@ use crate::report::Figure;
 use crate::setting::Setting;
 
 const SHARES: [u32; 3] = [100, 50, 25];
-/// Until a new share has come into force everywhere.
+/// Time for a new time share to take effect.
 const SETTLE: Duration = Duration::from_secs(2);
 const WINDOW: Duration = Duration::from_secs(5);
 
-/// On the first device, with one thread; the others leave.
+/// Measures the first device with one thread, after disconnecting the others.
 pub(super) async fn run(setting: &Setting, cluster: &Cluster) -> Result<Vec<Figure>> {
     let api = cluster.api();
     let code =

@@ -10,7 +10,7 @@ use crate::rates;
 use crate::report::{Figure, grouped};
 use crate::setting::Setting;
 
-/// The same job before and after a large one shows whether history slows the tabs down.
+/// Runs the same job before and after a large one, to show whether history slows the tabs down.
 pub(super) async fn run(setting: &Setting, cluster: &Cluster) -> Result<Vec<Figure>> {
     let (small, large) = setting.pick((100_000, 1_000_000), (1_000, 2_000));
     rate(cluster, small / 5).await?;

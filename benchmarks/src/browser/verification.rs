@@ -12,7 +12,7 @@ use testkit::{Browser, BrowserKind};
 use crate::report::Figure;
 use crate::setting::Setting;
 
-/// Milliseconds of each round of the program; the first, in which it is compiled, is left out.
+/// A script that returns the milliseconds of each run of the program, except the first, which includes compilation.
 const MEASURE: &str = "async (program, rounds) => {
     const bytes = Uint8Array.from(atob(program), (letter) => letter.charCodeAt(0));
     const {instance} = await WebAssembly.instantiate(bytes, {});

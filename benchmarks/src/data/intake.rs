@@ -15,7 +15,7 @@ use ureq::SendBody;
 use crate::report::Figure;
 use crate::setting::{KEY, Setting};
 
-/// A row of customers, as a table and as JSON.
+/// A function that appends one customer row, as CSV or NDJSON.
 type Row = fn(u64, &mut String) -> std::fmt::Result;
 
 const KINDS: [(&str, &str, Row, f64); 2] = [
@@ -74,7 +74,7 @@ pub(super) fn run(setting: &Setting) -> Result<Vec<Figure>> {
     Ok(figures)
 }
 
-/// What cannot be faster than this.
+/// Measures copying and syncing the file, as a baseline for import speed.
 fn copying(folder: &Path, file: &Path, megabytes: u64) -> Result<Figure> {
     let mut rates = Vec::new();
     for _ in 0..3 {
@@ -88,14 +88,14 @@ fn copying(folder: &Path, file: &Path, megabytes: u64) -> Result<Figure> {
     Ok(Figure::baseline("copying such a file", "MB/s", rates))
 }
 
-/// What a large file adds to the server's memory at most.
+/// Measures the server's peak memory growth while it imports a large file.
 fn memory(setting: &Setting) -> Result<Figure> {
     let folder = setting.folder()?;
     let server = setting.server(folder.path(), 1)?;
     let server = server.env("STORAGE_MAX_BYTES", "100000mb");
     let server = server.env("UPLOAD_MAX_BYTES", "100000mb").start()?;
     let (_, head, row, _) = KINDS[0];
-    // What is set up once is no part of it.
+    // Warm up, to exclude one-time allocations.
     upload(&server, &file(folder.path(), head, row, 1 << 20)?)?;
     let gib = setting.pick(setting.gib, 0);
     let file = file(folder.path(), head, row, (gib << 30).max(1 << 21))?;
@@ -107,7 +107,7 @@ fn memory(setting: &Setting) -> Result<Figure> {
     Ok(Figure::low(what, "MiB", vec![grown as f64 / f64::from(1 << 20)]).goal(64.0))
 }
 
-/// A file of about so many bytes.
+/// Writes a file of about `bytes` bytes.
 fn file(folder: &Path, head: &str, row: Row, bytes: u64) -> Result<std::path::PathBuf> {
     let path = folder.join("data");
     let mut file = File::create(&path)?;

@@ -14,7 +14,7 @@ use crate::browser::Cluster;
 use crate::report::{Figure, grouped};
 use crate::setting::{KEY, Setting};
 
-/// The same without a cluster: one program that reads, calls and writes.
+/// The baseline: a Node script that does the same mapping without a cluster.
 const NODE: &str = "
 const fs = require('node:fs');
 const f = (item) => item.id;
@@ -85,7 +85,7 @@ fn map(cluster: &Cluster, script: &Path, input: &Path, output: &Path) -> Result<
     Ok(command)
 }
 
-/// Runs a program to its end; how long that takes.
+/// Runs a command and returns its duration in seconds.
 fn seconds(command: &mut Command) -> Result<f64> {
     let started = Instant::now();
     let output = tokio::task::block_in_place(|| command.output())?;
@@ -95,7 +95,7 @@ fn seconds(command: &mut Command) -> Result<f64> {
     Ok(seconds)
 }
 
-/// Whether every item has its result, in order.
+/// Checks the number of output lines, and the last result.
 fn check(output: &Path, count: u64) -> Result<()> {
     let text = fs::read_to_string(output)?;
     let last = text.lines().last().context("results")?;

@@ -18,7 +18,7 @@ use crate::report::{Figure, percentile};
 use crate::setting::Setting;
 
 const ITEM_SECONDS: f64 = 0.01;
-/// Steps of the first try, and items of each.
+/// Loop steps per item in the first calibration run; each calibration run has `TRIED_ITEMS` items.
 const FIRST_STEPS: u64 = 200_000;
 const TRIED_ITEMS: u64 = 40;
 
@@ -32,7 +32,7 @@ const OURS: &str = "export default (item, { args }) => {
     return x < 0 ? x : (performance.now() - started) / 1000;
 };";
 
-/// How long a map took, and each of its items, in seconds.
+/// The duration of a map and of each of its items, in seconds.
 #[derive(serde::Deserialize)]
 struct Mapped {
     seconds: f64,
@@ -46,20 +46,20 @@ impl Mapped {
         percentile(&items, 0.25).max(1e-4)
     }
 
-    /// Items of exactly 10 ms a second.
+    /// Returns items per second, normalised to items of exactly 10 ms.
     fn rate(&self) -> f64 {
         self.items.len() as f64 * self.item_seconds() / ITEM_SECONDS / self.seconds
     }
 }
 
-/// Maps so many items of so many steps.
+/// A backend under test, called with the number of items and the loop steps per item.
 type Side<'a> = &'a dyn Fn(u64, u64) -> Result<Mapped>;
 
 pub(super) async fn run(setting: &Setting, cluster: &Cluster) -> Result<Vec<Figure>> {
     let count = setting.pick(1_000, 8);
     let client = client(cluster.server.base())?;
     cluster.show().await?;
-    // With more threads than processors every item is interrupted, and seems worth more than it is.
+    // With more threads than CPU cores, every item is interrupted, which inflates the normalised rate.
     cluster.use_a_thread_each().await?;
     let sides: [Side<'_>; 3] = [
         &|count, steps| pool("python3", &["-c", PYTHON], count, steps),
@@ -121,7 +121,7 @@ fn pool(program: &str, arguments: &[&str], count: u64, steps: u64) -> Result<Map
     Ok(serde_json::from_slice(&output.stdout)?)
 }
 
-/// From before the items are sent until their results are here.
+/// Maps on the cluster, timed from before the upload until all results have arrived.
 fn ours(client: &Client, count: u64, steps: u64) -> Result<Mapped> {
     let patience = PollOptions {
         limit: JOB_LIMIT,

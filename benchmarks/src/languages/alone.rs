@@ -10,7 +10,7 @@ use serde_json::json;
 use testkit::Page;
 use testkit::artifacts::target_dir;
 
-/// Its `run(steps)` gives the seconds that it took.
+/// Python code whose `run(steps)` returns its own duration in seconds.
 pub(super) const LOOP: &str = include_str!("loop.py");
 const NATIVE: &str = include_str!("native.py");
 const WASMTIME: &str = "wasmtime==51.0.0";
@@ -23,7 +23,7 @@ console.log(pyodide.runPython(code));
 process.exit(0);
 ";
 
-/// How many instances a second start and end, one after the other.
+/// A script that measures how many WebAssembly instances per second can be created and run in sequence.
 const INSTANCES: &str = "async (program, count) => {
     const module = await WebAssembly.compile(Uint8Array.from(atob(program), (letter) => letter.charCodeAt(0)));
     const imports = { wasi_snapshot_preview1: { fd_write: () => 0 } };
@@ -32,7 +32,7 @@ const INSTANCES: &str = "async (program, count) => {
     return count * 1000 / (performance.now() - started);
 }";
 
-/// Seconds of the loop with the Pyodide that devices get.
+/// Times the loop in Node, in seconds, with the Pyodide build that devices get.
 pub(super) fn in_node(steps: u64) -> Result<f64> {
     let pyodide = target_dir()?.join("wasm/python/node_modules/pyodide/pyodide.mjs");
     let mut node = Command::new("node");
@@ -41,14 +41,14 @@ pub(super) fn in_node(steps: u64) -> Result<f64> {
     Ok(printed(&mut node)?.trim().parse()?)
 }
 
-/// Seconds of the loop with this machine's Python.
+/// Times the loop in this machine's Python, in seconds.
 pub(super) fn in_python(steps: u64) -> Result<f64> {
     let mut python = Command::new("python3");
     python.args(["-c", &format!("{LOOP}\nprint(run({steps}))")]);
     Ok(printed(&mut python)?.trim().parse()?)
 }
 
-/// Seconds that the queens take, which is installed from PyPI where it is not there.
+/// Times the queens program in wasmtime, in seconds. Installs wasmtime from PyPI if it is missing.
 pub(super) fn in_wasmtime(queens: &Path, size: u64, ways: u64) -> Result<f64> {
     let environment = target_dir()?.join("wasmtime");
     let python = environment.join("bin/python");

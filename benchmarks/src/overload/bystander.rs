@@ -10,27 +10,27 @@ use tokio::time::{Instant, sleep_until, timeout};
 use super::line::{Line, Requests};
 use crate::report::percentile;
 
-/// Between two requests, whether or not the first is answered: a server that stalls is seen to for as long as it does.
+/// Interval between requests, whether or not earlier ones got a response, so that a stall counts for its full length.
 const EVERY: Duration = Duration::from_millis(10);
-/// What is not answered by then has failed.
+/// Timeout after which a request counts as failed.
 const PATIENCE: Duration = Duration::from_secs(10);
 
-/// How its requests went.
+/// The latencies and failures that the normal client saw.
 pub(super) struct Felt {
-    /// What each took, sorted, in milliseconds.
+    /// Sorted latencies in milliseconds.
     times: Vec<f64>,
-    /// Those that were refused or not answered.
+    /// Number of requests that were rejected or got no response.
     pub(super) failures: usize,
 }
 
 impl Felt {
-    /// Milliseconds that this share of them took at most.
+    /// Returns the latency in milliseconds at this quantile (0 to 1).
     pub(super) fn at(&self, share: f64) -> f64 {
         percentile(&self.times, share)
     }
 }
 
-/// Asks for so long, on a thread of its own: it does not wait behind the tasks of a load.
+/// Sends requests for `time`, on a separate thread so that they do not queue behind the load's tasks.
 pub(super) async fn ask(requests: &Requests, time: Duration) -> Result<Felt> {
     let requests = requests.clone();
     let asking = tokio::task::spawn_blocking(move || {

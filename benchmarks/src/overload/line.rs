@@ -7,17 +7,17 @@ use shared::wire::SUBPROTOCOL;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::{TcpSocket, TcpStream};
 
-/// What one client sends to a server.
+/// One client's raw HTTP requests.
 #[derive(Debug, Clone)]
 pub(super) struct Requests {
     pub(super) server: SocketAddr,
-    /// Header lines that say to whom, and from whom.
+    /// The `Host` and `Authorization` header lines.
     headers: String,
-    /// How a job stands.
+    /// A request for a job's status.
     pub(super) state: String,
-    /// An addition, which is stored and computed.
+    /// A request that submits an `add` job.
     pub(super) submit: String,
-    /// A worker's socket.
+    /// A worker's WebSocket handshake.
     pub(super) handshake: String,
 }
 
@@ -38,7 +38,7 @@ impl Requests {
         }
     }
 
-    /// The head of a request whose body has so many bytes.
+    /// Returns the head of a POST request whose body has `bytes` bytes.
     pub(super) fn post(&self, path: &str, bytes: usize) -> String {
         post(&self.headers, path, bytes)
     }
@@ -50,14 +50,14 @@ fn post(headers: &str, path: &str, bytes: usize) -> String {
     )
 }
 
-/// A connection. It is reset when it is dropped, so that its port can be used again at once.
+/// A connection that is reset on drop, so that its port can be reused at once.
 pub(super) struct Line {
     stream: TcpStream,
     received: Vec<u8>,
 }
 
 impl Line {
-    /// From one of the addresses of loopback.
+    /// Connects from the loopback address `from`.
     pub(super) async fn open(from: Ipv4Addr, server: SocketAddr) -> Result<Self> {
         ensure!(server.ip().is_loopback(), "{server} is not this machine");
         let socket = TcpSocket::new_v4()?;
@@ -74,7 +74,7 @@ impl Line {
         Ok(self.stream.write_all(text.as_bytes()).await?)
     }
 
-    /// Sends a request and reads its answer; whether that says yes.
+    /// Sends a request and reads the response. Returns whether the status is 101 or 2xx.
     pub(super) async fn ask(&mut self, request: &str) -> Result<bool> {
         self.send(request).await?;
         self.received.clear();
@@ -95,7 +95,7 @@ impl Line {
         }
     }
 
-    /// Takes whatever comes, until the server closes.
+    /// Discards incoming data until the server closes the connection.
     pub(super) async fn closed(&mut self) {
         self.received.clear();
         while matches!(self.stream.read_buf(&mut self.received).await, Ok(1..)) {

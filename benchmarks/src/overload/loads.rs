@@ -11,38 +11,39 @@ use tokio::time::{Instant, MissedTickBehavior, interval_at, sleep, timeout};
 
 use super::line::{Line, Requests};
 
-/// Between two bytes of a slow sender.
+/// Interval between two bytes of a slow sender.
 const DRIP: Duration = Duration::from_millis(500);
-/// Before who could not connect tries again.
+/// Delay before reconnecting after an error.
 const PAUSE: Duration = Duration::from_millis(10);
-/// Connections that keep a server busy without crowding it.
+/// Number of connections that saturates a server without overloading it.
 const ENOUGH: usize = 64;
-/// One in so many requests submits a job; the others ask how one stands.
+/// One in this many requests submits a job; the others read a job's status.
 const SUBMITS: usize = 10;
 
-/// A load, with its connections. Each that the server closes is opened again.
+/// A kind of load, with its number of connections. Connections that the server closes are reopened.
 #[derive(Debug, Clone, Copy)]
 pub(super) enum Load {
-    /// Heads, bodies and files that come byte by byte, a third each.
+    /// Request heads, JSON bodies and file uploads sent byte by byte, a third each.
     SlowSenders(usize),
-    /// Peers that fall silent: at once, in the middle of a head, and with a worker's socket.
+    /// Peers that go silent: at once, in the middle of a request head, or after a WebSocket handshake.
     HalfOpen(usize),
-    /// Workers' sockets that are opened and dropped as fast as they can be.
+    /// Worker WebSockets, opened and dropped as fast as possible.
     Handshakes(usize),
-    /// Requests at a given rate. One whose connection still waits for an answer is sent after that, or left out.
+    /// Requests at a fixed rate. A request whose connection still awaits a response is delayed or skipped.
     Twice(usize),
 }
 
-/// One connection of a load, and those that follow it.
+/// One client of a load, with one connection at a time.
 struct Peer {
     number: usize,
     requests: Requests,
-    /// What all peers got done: connections, or requests that were answered.
+    /// Count of connections or successful requests, shared by all peers.
     done: Arc<AtomicU64>,
 }
 
 impl Load {
-    /// Puts it on a server for so long; how much it got done. `rate` is for [`Self::Twice`], in requests a second.
+    /// Applies the load for `time`, and returns the count of connections or successful requests. `rate` is for
+    /// [`Self::Twice`], in requests per second.
     pub(super) async fn put(self, requests: &Requests, rate: f64, time: Duration) -> Result<u64> {
         let (Self::SlowSenders(count)
         | Self::HalfOpen(count)
@@ -77,16 +78,16 @@ impl Load {
     }
 }
 
-/// Requests a second that a server answers when each is sent as soon as the last is answered.
+/// Measures the server's capacity in requests per second, with each request sent right after the previous response.
 pub(super) async fn borne(requests: &Requests, time: Duration) -> Result<f64> {
-    // A smoke test's time may be over before a busy machine has answered anything.
+    // A smoke test's time may end before a busy machine has responded at all.
     let time = time.max(Duration::from_secs(1));
     let done = Load::Twice(ENOUGH).put(requests, 0.0, time).await?;
     Ok(done as f64 / time.as_secs_f64())
 }
 
 impl Peer {
-    /// From one of 256 addresses, each in a network of its own.
+    /// Connects from one of 256 loopback addresses, each in its own /24 network.
     async fn open(&self) -> Result<Line> {
         let from = Ipv4Addr::new(
             127,
@@ -131,7 +132,8 @@ impl Peer {
         Ok(())
     }
 
-    /// One request `every` so often, or each after the last. The turns of `all` peers are spread evenly.
+    /// Sends a request at each interval `every`, or back to back if that is `None`. The `all` peers are staggered
+    /// evenly.
     async fn ask(&self, every: Option<Duration>, all: usize) -> Result<()> {
         let mut line = self.open().await?;
         let mut turns = every.map(|every| {
