@@ -471,7 +471,7 @@ mod tests {
     }
 
     #[test]
-    fn everything_is_taken_back_in_reverse_order() {
+    fn undo_reverts_all_changes_in_reverse_order() {
         let directory = directory();
         let path = |name: &str| directory.path().join(name);
         fs::write(path("old"), "before").unwrap();
@@ -514,7 +514,7 @@ mod tests {
     }
 
     #[test]
-    fn two_links_are_exchanged_and_back() {
+    fn undo_reverts_symlink_exchange() {
         let directory = directory();
         let [one, other] = ["current", "previous"].map(|name| directory.path().join(name));
         symlink("new", &one).unwrap();
@@ -533,7 +533,7 @@ mod tests {
     }
 
     #[test]
-    fn what_others_changed_meanwhile_is_not_taken_back() {
+    fn undo_keeps_file_modified_by_another_process() {
         let directory = directory();
         let path = |name: &str| directory.path().join(name);
         fs::write(path("theirs"), "before").unwrap();
@@ -552,7 +552,7 @@ mod tests {
     }
 
     #[test]
-    fn a_copy_of_what_is_edited_is_kept_until_it_is_taken_back() {
+    fn edit_saves_original_and_undo_removes_it() {
         let directory = directory();
         let path = directory.path().join("site");
         fs::write(&path, "before").unwrap();
@@ -570,7 +570,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_so_already_is_no_change() {
+    fn no_op_changes_are_not_recorded() {
         let directory = directory();
         let path = directory.path().join("file");
         let mut changes = Changes::new();
@@ -587,7 +587,7 @@ mod tests {
     }
 
     #[test]
-    fn a_dry_run_lists_and_does_nothing() {
+    fn dry_run_lists_changes_without_applying_them() {
         let directory = directory();
         let path = directory.path().join("a/file");
         let mut changes = Changes::dry();
@@ -603,7 +603,7 @@ mod tests {
     }
 
     #[test]
-    fn links_stay_links_and_a_file_in_place_stays_the_same_file() {
+    fn edit_follows_symlinks_and_in_place_edit_keeps_inode() {
         let directory = directory();
         let (file, link) = (directory.path().join("file"), directory.path().join("link"));
         fs::write(&file, "before").unwrap();
@@ -618,7 +618,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_no_file_is_left_alone() {
+    fn non_regular_files_are_not_written_or_removed() {
         let directory = directory();
         let link = directory.path().join("masked.service");
         symlink("/dev/null", &link).unwrap();
@@ -636,7 +636,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_noted_later_may_be_for_what_was_before() {
+    fn on_undo_since_runs_after_later_changes_are_reverted() {
         let directory = directory();
         let path = |name: &str| directory.path().join(name);
         fs::write(path("file"), "before").unwrap();
@@ -650,7 +650,7 @@ mod tests {
     }
 
     #[test]
-    fn what_cannot_be_taken_back_is_told_and_the_rest_is() {
+    fn undo_reports_failures_and_continues() {
         let directory = directory();
         let path = directory.path().join("file");
         let mut changes = Changes::new();

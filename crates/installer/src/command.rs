@@ -276,7 +276,7 @@ mod tests {
     }
 
     #[test]
-    fn what_a_program_says_is_heard_apart() {
+    fn stdout_and_stderr_are_captured_separately() {
         let output = shell("cat; echo no >&2").input("yes\n").output().unwrap();
         assert_eq!((&*output.stdout, &*output.stderr), ("yes\n", "no\n"));
     }
@@ -291,7 +291,7 @@ mod tests {
     }
 
     #[test]
-    fn a_program_that_is_not_there_is_named() {
+    fn error_names_missing_program() {
         let error = Run::new("no-such-program")
             .output()
             .unwrap_err()
@@ -303,7 +303,7 @@ mod tests {
     }
 
     #[test]
-    fn a_program_that_takes_too_long_is_killed() {
+    fn command_is_killed_on_timeout() {
         let run = shell("echo began; exec sleep 600").limit(Duration::from_millis(300));
         let error = run.output().unwrap_err();
         assert_eq!(error.reason, "did not end within 0.3 s");
@@ -311,7 +311,7 @@ mod tests {
     }
 
     #[test]
-    fn what_stays_in_the_background_is_not_waited_for() {
+    fn background_children_are_not_waited_for() {
         let output = shell("sleep 5 & echo $!").output().unwrap();
         let sleeper = output.stdout.trim().to_owned();
         assert!(

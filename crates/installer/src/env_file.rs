@@ -161,7 +161,7 @@ mod tests {
     }
 
     #[test]
-    fn a_line_is_changed_and_all_others_are_left() {
+    fn set_changes_one_line_and_preserves_the_rest() {
         let mut file = env("# mine\nexport PORT = 8080 # web\nHOST='::1' # here\nPORTS=1");
         file.set("PORT", "18080");
         file.set("HOST", "::1");
@@ -174,7 +174,7 @@ mod tests {
     }
 
     #[test]
-    fn a_line_that_only_holds_another_is_left() {
+    fn set_ignores_comments_and_similar_names() {
         let mut file = env("# PORT=80 was it\nWEB_PORT=80\nPORT=80\nHOST=\nHOST=::1\n");
         file.set("PORT", "18080");
         file.set("HOST", "::1");
@@ -185,7 +185,7 @@ mod tests {
     }
 
     #[test]
-    fn of_equal_names_the_last_one_is_changed_which_counts() {
+    fn set_changes_last_duplicate_setting() {
         let mut file = env("PORT=1\nPORT=2\nHOST=a\n");
         assert_eq!(file.get("PORT"), Some("2"));
         file.set("PORT", "3");
@@ -194,7 +194,7 @@ mod tests {
     }
 
     #[test]
-    fn secrets_are_made_once_and_the_client_key_when_asked() {
+    fn secrets_are_generated_once_and_only_client_key_rotates() {
         let mut file = env("");
         assert_eq!(file.complete_secrets(true, NOW), KeyChange::Made);
         let made = file.clone();
@@ -213,7 +213,7 @@ mod tests {
     }
 
     #[test]
-    fn a_key_keeps_its_grace_when_there_are_more_after_it() {
+    fn rotated_key_keeps_grace_period_across_rotations() {
         let mut file = env("CLIENT_API_KEY=the first of all keys\n");
         let previous = |file: &EnvFile| file.get(PREVIOUS_KEYS).unwrap().split(',').count();
         file.complete_secrets(true, NOW);

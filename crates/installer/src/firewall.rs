@@ -302,7 +302,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn rules_that_speak_of_a_port_are_known() {
+    fn ufw_rules_are_matched_by_port_and_protocol() {
         for rule in [
             "443/tcp                    ALLOW IN    173.245.48.0/20",
             "80,443/tcp (Nginx Full)    ALLOW IN    Anywhere",
@@ -326,7 +326,7 @@ mod tests {
     }
 
     #[test]
-    fn only_rules_for_everybody_open_or_shut_a_port() {
+    fn only_rules_for_all_sources_open_or_block_a_port() {
         for rule in [
             "ufw allow 22/tcp",
             "ufw limit 22/tcp comment 'by hand'",
@@ -353,7 +353,7 @@ mod tests {
     }
 
     #[test]
-    fn ports_are_read_behind_addresses() {
+    fn port_is_parsed_from_listen_address() {
         let ports = ["0.0.0.0:2222", "[::]:22 (Stream)", "/run/ssh (Stream)"].map(port_of);
         assert_eq!(ports, [Some(2222), Some(22), None]);
     }

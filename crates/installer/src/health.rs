@@ -171,7 +171,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn files_of_a_page_are_found_once_each() {
+    fn page_assets_are_extracted_without_duplicates() {
         let page =
             r#"<link href="assets/a.css"><script src="assets/b.js"></script> "assets/b.js" "x""#;
         assert_eq!(quoted_assets(page), ["assets/a.css", "assets/b.js"]);

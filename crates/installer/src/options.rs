@@ -347,7 +347,7 @@ mod tests {
     }
 
     #[test]
-    fn what_operators_know_is_understood() {
+    fn deploy_flags_are_parsed_and_normalized() {
         let options = resolve(&[
             "--domain=Example.org",
             "--base-path=grid/",
@@ -388,7 +388,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_not_typed_is_as_it_was_typed_before() {
+    fn omitted_options_keep_their_saved_values() {
         let directory = tempfile::tempdir().unwrap();
         let app_dir = directory.path().join("app");
         fs::create_dir(&app_dir).unwrap();
@@ -413,7 +413,7 @@ mod tests {
     }
 
     #[test]
-    fn what_cannot_be_is_refused_by_the_name_of_its_flag() {
+    fn invalid_option_error_names_the_flag() {
         for (flag, value) in [
             ("--domain", "https://example.org/x"),
             ("--domain", "a..b"),

@@ -186,7 +186,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn only_a_folder_with_something_of_ours_is_an_installation() {
+    fn installation_is_detected_only_by_our_own_files() {
         let directory = tempfile::tempdir().unwrap();
         let app_dir = directory.path();
         fs::write(app_dir.join(ENV_FILE), "PORT=80\n").unwrap();

@@ -160,7 +160,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_report_says_what_was_done_and_what_is_left() {
+    fn report_lists_steps_changes_and_rollback_failures() {
         let mut report = Report::new("install", false, false);
         report.done("user", "cluster is there");
         report.failed("proxy", "`nginx -t` ended with exit status: 1\n  no good");

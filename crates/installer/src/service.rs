@@ -244,7 +244,7 @@ mod tests {
         const MOST_EXPOSED: u32 = 20;
 
         #[test]
-        fn systemd_accepts_the_unit_and_finds_little_that_is_exposed() {
+        fn unit_passes_systemd_verify_and_security_threshold() {
             let directory = tempfile::tempdir().unwrap();
             let app_dir = directory.path().join("app");
             let server = release::server(&app_dir);

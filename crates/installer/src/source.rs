@@ -260,7 +260,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_typed_decides_where_the_programs_come_from() {
+    fn flags_select_the_binary_source() {
         let root = testkit::artifacts::root();
         let here = format!("--source-dir={}", root.display());
         let url = "https://example.org/x.git";
@@ -274,7 +274,7 @@ mod tests {
     }
 
     #[test]
-    fn a_token_in_an_address_is_not_shown() {
+    fn repository_url_is_shown_without_credentials() {
         for (url, shown) in [
             (
                 "https://me:token@example.org/a@b.git",

@@ -32,15 +32,15 @@ const QUICK_SIZES: [(&str, &str); 2] = [("MODEL_SCHEDULES", "100"), ("JOINED_SCH
 const NEED_ROOT: [&str; 11] = [
     "a_folder_that_cannot_be_written_keeps_it_from_starting",
     "a_full_disk_stops_acknowledgements",
-    "a_location_that_nobody_can_use_is_taken_back",
+    "location_with_dead_upstream_can_be_rolled_back",
     "an_operator_installs_",
     "doctor::fronts::",
     "low_disk::",
     "nodes::upgrade::",
-    "_passes_the_path_on_and_its_site_notices_nothing",
-    "the_path_of_another_installation_is_not_taken_from_it",
+    "_proxies_base_path_without_disturbing_the_site",
+    "base_path_of_another_installation_is_rejected",
     "what_compose_starts_",
-    "what_nginx_does_not_accept_is_taken_back",
+    "failed_nginx_config_check_rolls_back",
 ];
 
 /// Runs `cargo xtask test`.

@@ -212,7 +212,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_arguments_of_a_running_caddy_tell_its_file() {
+    fn caddyfile_path_is_read_from_arguments() {
         let of = |line: &str| {
             let words: Vec<String> = line.split(' ').map(Into::into).collect();
             config(&words).ok()

@@ -363,7 +363,7 @@ mod tests {
     }
 
     #[test]
-    fn links_are_followed_as_the_container_follows_them() {
+    fn symlinks_resolve_as_inside_the_container() {
         let directory = tempfile::tempdir().unwrap();
         let source = directory.path();
         fs::create_dir_all(source.join("on")).unwrap();
@@ -388,7 +388,7 @@ mod tests {
     }
 
     #[test]
-    fn the_innermost_mount_counts() {
+    fn innermost_mount_takes_precedence() {
         let container = container(
             &[
                 (Path::new("/srv"), "/etc/caddy"),
@@ -402,7 +402,7 @@ mod tests {
     }
 
     #[test]
-    fn it_is_reached_by_its_published_port_or_its_address() {
+    fn container_is_reached_by_published_port_or_ip() {
         let inside = container(&[], "edge");
         assert!(inside.publishes(443) && !inside.publishes(8443) && !inside.publishes(80));
         assert_eq!(

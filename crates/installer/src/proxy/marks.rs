@@ -233,7 +233,7 @@ mod tests {
     }
 
     #[test]
-    fn lines_stand_alone_and_are_indented_like_their_neighbours() {
+    fn inserted_block_matches_surrounding_indentation() {
         let patched = with("server { # shop\n\tlisten 80;\n}\n");
         let lines: Vec<&str> = patched.lines().collect();
         assert_eq!(lines[0], "server { # shop");
@@ -246,7 +246,7 @@ mod tests {
     }
 
     #[test]
-    fn a_server_in_one_line_becomes_one_line_again() {
+    fn removal_rejoins_a_split_line() {
         let patched = with("server { listen 80; }\n# { }");
         assert!(patched.starts_with("server {\n    # BEGIN "), "{patched}");
         assert!(patched.contains(".\n listen 80; }\n"), "{patched}");
@@ -255,7 +255,7 @@ mod tests {
     }
 
     #[test]
-    fn lines_end_like_those_of_the_file() {
+    fn inserted_block_keeps_crlf_line_endings() {
         let patched = with("server {\r\n    listen 80;\r\n}\r\n");
         assert_eq!(
             patched.matches('\n').count(),
@@ -264,14 +264,14 @@ mod tests {
     }
 
     #[test]
-    fn bytes_that_are_no_text_stay() {
+    fn non_utf8_bytes_are_preserved() {
         let text = b"server {\n  # caf\xe9\n}\n\xff";
         let patched = mark().put_in(text, &[8], LINES);
         assert_eq!(mark().take_out(&patched).unwrap(), text);
     }
 
     #[test]
-    fn several_blocks_are_filled_and_emptied() {
+    fn multiple_blocks_are_inserted_and_removed() {
         let text = "a {\n}\nb {\n}\n";
         let patched = mark().put_in(text.as_bytes(), &[9, 3, 3], LINES);
         let begins = String::from_utf8_lossy(&patched).matches("# BEGIN").count();
@@ -280,7 +280,7 @@ mod tests {
     }
 
     #[test]
-    fn what_the_owner_changed_meanwhile_stays() {
+    fn removal_keeps_later_operator_edits() {
         let patched = with("server {\n  listen 80;\n}\n");
         let edited = patched.replace("listen 80", "listen 81") + "# more\n";
         let back = mark().take_out(edited.as_bytes()).unwrap();
@@ -288,7 +288,7 @@ mod tests {
     }
 
     #[test]
-    fn the_lines_of_other_installations_stay() {
+    fn removal_keeps_blocks_of_other_installations() {
         let other = Mark::of("grid.example", "/cluster/two");
         let text = other.put_in(b"server {\n}\n", &[8], LINES);
         assert_eq!(mark().take_out(&text).unwrap(), text);
@@ -297,7 +297,7 @@ mod tests {
     }
 
     #[test]
-    fn lines_tell_whose_they_are_by_where_they_lead() {
+    fn upstream_address_is_read_from_marked_block() {
         for lines in [
             "location /cluster/ {\n    proxy_pass http://127.0.0.1:18080;\n}\n",
             "handle @below {\n    reverse_proxy 127.0.0.1:18080 {\n    }\n}\n",
@@ -310,7 +310,7 @@ mod tests {
     }
 
     #[test]
-    fn without_the_last_mark_nothing_is_taken_out() {
+    fn removal_fails_without_end_marker() {
         let patched = with("server {\n}\n").replace("# END", "# end");
         let error = mark().take_out(patched.as_bytes()).unwrap_err().to_string();
         assert!(

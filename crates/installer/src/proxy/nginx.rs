@@ -268,7 +268,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_title_of_a_running_nginx_tells_its_files() {
+    fn config_arguments_are_read_from_process_title() {
         let title =
             "nginx: master process /usr/sbin/nginx -g daemon on; -c /srv/nginx.conf -p /srv";
         let words = named_files(title.split_whitespace());

@@ -145,7 +145,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn who_listens_is_found() {
+    fn listening_process_is_found() {
         let listener = TcpListener::bind("127.0.0.1:0").unwrap();
         let address = listener.local_addr().unwrap();
         let owners = Owner::all().unwrap();
@@ -158,7 +158,7 @@ mod tests {
     }
 
     #[test]
-    fn containers_are_known_by_their_control_group() {
+    fn container_id_is_read_from_cgroup() {
         let id = "0123456789abcdef".repeat(4);
         for group in [
             format!("/system.slice/docker-{id}.scope"),

@@ -28,7 +28,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_pattern_is_meant_for_what_it_names_or_matches_alone() {
+    fn regex_targets_path_it_names_or_matches_specifically() {
         for pattern in [
             "^/cluster/(.*)$",
             "^/(cluster|api)/v[0-9]+/",

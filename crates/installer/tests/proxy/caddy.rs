@@ -57,7 +57,7 @@ pub(crate) fn start(site: &str) -> OwnedProcess {
 }
 
 #[test]
-fn caddy_passes_the_path_on_and_its_site_notices_nothing() {
+fn caddy_proxies_base_path_without_disturbing_the_site() {
     run_on_machine(&["caddy"], || {
         let site = Site::with_tls();
         let _caddy = start(&shop());

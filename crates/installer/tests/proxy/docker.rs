@@ -79,7 +79,7 @@ fn check(site: &Site, file: &str, can_cut: bool) {
 
 #[test]
 #[ignore = "slow; `cargo xtask deploy-matrix` runs it"]
-fn nginx_in_a_container_passes_the_path_on() {
+fn nginx_in_a_container_proxies_base_path() {
     run_on_machine(&nginx::PACKAGES, || {
         let site = site();
         let shop = format!(
@@ -106,7 +106,7 @@ pub(crate) fn start_caddy() {
 
 #[test]
 #[ignore = "slow; `cargo xtask deploy-matrix` runs it"]
-fn caddy_in_a_container_passes_the_path_on() {
+fn caddy_in_a_container_proxies_base_path() {
     run_on_machine(&["caddy"], || {
         let site = site();
         start_caddy();

@@ -41,7 +41,7 @@ fn check_fails(site: &Site, folder: &str, words: &str) {
 }
 
 #[test]
-fn what_nginx_does_not_accept_is_taken_back() {
+fn failed_nginx_config_check_rolls_back() {
     run_on_machine(&nginx::PACKAGES, || {
         let site = Site::with_tls();
         nginx::start(&nginx::shop());
@@ -56,7 +56,7 @@ fn what_nginx_does_not_accept_is_taken_back() {
 
 #[test]
 #[ignore = "slow; `cargo xtask deploy-matrix` runs it"]
-fn what_caddy_does_not_load_is_taken_back() {
+fn failed_caddy_reload_rolls_back() {
     run_on_machine(&["caddy"], || {
         let site = Site::with_tls();
         let _caddy = caddy::start(&caddy::shop());
@@ -67,7 +67,7 @@ fn what_caddy_does_not_load_is_taken_back() {
 }
 
 #[test]
-fn a_location_that_nobody_can_use_is_taken_back() {
+fn location_with_dead_upstream_can_be_rolled_back() {
     run_on_machine(&nginx::PACKAGES, || {
         let site = Site::with_tls();
         nginx::start(&nginx::shop());
@@ -87,7 +87,7 @@ fn a_location_that_nobody_can_use_is_taken_back() {
 
 #[test]
 #[ignore = "slow; `cargo xtask deploy-matrix` runs it"]
-fn a_container_that_sees_an_older_file_is_told() {
+fn stale_file_mount_error_suggests_container_restart() {
     run_on_machine(&["caddy"], || {
         let site = docker::site();
         docker::start_caddy();

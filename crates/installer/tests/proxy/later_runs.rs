@@ -38,7 +38,7 @@ fn domain_and_path_can_be_changed_within_a_site() {
 }
 
 #[test]
-fn the_path_of_another_installation_is_not_taken_from_it() {
+fn base_path_of_another_installation_is_rejected() {
     run_on_machine(&nginx::PACKAGES, || {
         nginx::start(SITE);
         let first = wanted(Mode::Auto);
@@ -64,7 +64,7 @@ fn the_path_of_another_installation_is_not_taken_from_it() {
 
 #[test]
 #[ignore = "slow; `cargo xtask deploy-matrix` runs it"]
-fn a_file_with_two_names_is_changed_once() {
+fn file_included_through_two_symlinks_is_edited_once() {
     run_on_machine(&nginx::PACKAGES, || {
         fs::create_dir_all("/etc/nginx/sites-enabled").unwrap();
         symlink("../sites-available/shop", "/etc/nginx/sites-enabled/again").unwrap();
@@ -82,7 +82,7 @@ fn a_file_with_two_names_is_changed_once() {
 
 #[test]
 #[ignore = "slow; `cargo xtask deploy-matrix` runs it"]
-fn who_only_looks_waits_for_nobody() {
+fn dry_run_does_not_wait_for_nginx_reload() {
     run_on_machine(&nginx::PACKAGES, || {
         nginx::start(SITE);
         let wanted = wanted(Mode::Auto);

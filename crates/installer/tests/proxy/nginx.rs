@@ -54,7 +54,7 @@ pub(crate) fn start(site: &str) {
 }
 
 #[test]
-fn nginx_passes_the_path_on_and_its_site_notices_nothing() {
+fn nginx_proxies_base_path_without_disturbing_the_site() {
     run_on_machine(&PACKAGES, || {
         let site = Site::with_tls();
         start(&shop());

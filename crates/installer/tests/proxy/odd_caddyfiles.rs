@@ -63,7 +63,7 @@ fn site() -> Site {
 
 #[test]
 #[ignore = "slow; `cargo xtask deploy-matrix` runs it"]
-fn odd_caddyfiles_are_understood_or_refused() {
+fn unusual_caddyfiles_are_configured_or_rejected() {
     run_on_machine(&["caddy"], || {
         let _upstream = Upstream::start(UPSTREAM);
         write("/etc/caddy/app.conf", "respond /cluster/* mine\n");
@@ -101,7 +101,7 @@ fn check(caddyfile: &str, refusal: Option<&str>) {
 
 #[test]
 #[ignore = "slow; `cargo xtask deploy-matrix` runs it"]
-fn other_names_of_a_caddy_site_keep_the_path() {
+fn caddy_route_does_not_affect_other_host_names() {
     run_on_machine(&["caddy"], || {
         let _upstream = Upstream::start(UPSTREAM);
         let _caddy = start(

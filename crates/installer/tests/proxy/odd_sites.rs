@@ -126,7 +126,7 @@ const ODD: [Odd; 19] = [
 
 #[test]
 #[ignore = "slow; `cargo xtask deploy-matrix` runs it"]
-fn odd_sites_of_nginx_are_understood_or_refused() {
+fn unusual_nginx_configs_are_configured_or_rejected() {
     run_on_machine(&nginx::PACKAGES, || {
         let _upstream = Upstream::start(UPSTREAM);
         for odd in &ODD {
@@ -180,7 +180,7 @@ fn check(odd: &Odd) {
 
 #[test]
 #[ignore = "slow; `cargo xtask deploy-matrix` runs it"]
-fn other_names_that_get_the_path_are_told() {
+fn note_lists_other_server_names() {
     run_on_machine(&nginx::PACKAGES, || {
         let names = "*.shop.example Grid.example blog.example";
         nginx::start(&format!("server {{ server_name {names}; }}"));
@@ -198,7 +198,7 @@ fn other_names_that_get_the_path_are_told() {
 
 #[test]
 #[ignore = "slow; `cargo xtask deploy-matrix` runs it"]
-fn of_two_at_a_port_the_one_that_can_be_configured_is_meant() {
+fn supported_proxy_is_preferred_on_shared_port() {
     run_on_machine(&nginx::PACKAGES, || {
         fs::write("/proc/self/comm", "tailscaled").unwrap();
         let _listener = TcpListener::bind("127.0.0.2:443").unwrap();
@@ -210,7 +210,7 @@ fn of_two_at_a_port_the_one_that_can_be_configured_is_meant() {
 
 #[test]
 #[ignore = "slow; `cargo xtask deploy-matrix` runs it"]
-fn who_owns_the_ports_is_named_if_it_cannot_be_configured() {
+fn missing_or_unsupported_web_server_is_reported() {
     run_on_machine(&nginx::PACKAGES, || {
         let refused = |wanted: &Wanted| format!("{:#}", proxy::find(wanted).unwrap_err());
         assert!(refused(&wanted(Mode::Auto)).contains("start nginx or Caddy"));

@@ -29,13 +29,13 @@ const LIMIT: Duration = Duration::from_secs(500);
 
 #[test]
 #[ignore = "slow; `cargo xtask deploy-matrix` runs it"]
-fn workers_come_back_when_an_old_caddy_cuts_them_off() {
+fn workers_reconnect_after_old_caddy_reloads() {
     run_on_machine(&["caddy"], || reload_with_workers(true));
 }
 
 #[test]
 #[ignore = "slow; `cargo xtask deploy-matrix` runs it"]
-fn workers_stay_when_a_newer_caddy_is_reloaded() {
+fn workers_stay_connected_when_newer_caddy_reloads() {
     run_on_machine(&["caddy"], || {
         let newer = artifacts::newer_caddy().unwrap();
         fs::copy(newer, "/usr/bin/caddy").unwrap();

@@ -91,7 +91,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn each_version_is_told_in_words_that_it_knows() {
+    fn route_uses_directives_of_the_caddy_version() {
         let upstream = "127.0.0.1:18080".parse().unwrap();
         let site = Traits {
             host: None,

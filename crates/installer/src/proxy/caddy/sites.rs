@@ -289,7 +289,7 @@ mod tests {
     }
 
     #[test]
-    fn the_site_that_browsers_meet_is_found() {
+    fn best_matching_site_serves_the_domain() {
         let options = "{\n email me@grid.example\n}\n(shared) {\n log\n}\n";
         assert_answers(
             &format!("{options}www.grid.example,\nGrid.example {{\n}}"),
@@ -317,7 +317,7 @@ mod tests {
     }
 
     #[test]
-    fn a_site_may_have_the_file_for_itself() {
+    fn site_without_braces_is_recognized() {
         let text = "# mine\ngrid.example # main\n\nfile_server\nredir /cluster /\n";
         assert_answers(text, Some((2, 443)));
         let site = &read(text)[0];
@@ -333,14 +333,14 @@ mod tests {
     }
 
     #[test]
-    fn a_site_may_listen_on_one_address_alone() {
+    fn bind_directive_sets_listen_address() {
         let bound_to = |line: &str| read(&format!("a {{\n{line}\n}}"))[0].bound_to();
         assert_eq!(bound_to("bind 192.0.2.1 ::1"), "192.0.2.1".parse().ok());
         assert_eq!(bound_to("log"), None);
     }
 
     #[test]
-    fn a_path_is_taken_by_what_matches_below_it() {
+    fn matchers_under_base_path_are_conflicts() {
         let taken = |line: &str, base: &str| {
             let site = &read(&format!("a {{\n{line}\n}}"))[0];
             site.taken(base)

@@ -205,7 +205,7 @@ mod tests {
     }
 
     #[test]
-    fn lines_and_blocks_are_told_apart() {
+    fn lines_and_blocks_are_parsed() {
         assert_eq!(
             shown(
                 "{\n\tadmin off\n}\na.example, # more\nb.example {\n\trespond \"{ hi }\" 200\n}\n"
@@ -215,7 +215,7 @@ mod tests {
     }
 
     #[test]
-    fn placeholders_quotes_and_texts_are_no_blocks() {
+    fn braces_in_placeholders_quotes_and_heredocs_are_ignored() {
         assert_eq!(
             shown("{$DOMAIN} {\r\n header_up Host {host} # {\r\n x `a\n}` \"it\\\"s\"\r\n}\r\n"),
             "{$DOMAIN}{header_up|Host|{host};x|a\n}|it\"s}"
@@ -227,7 +227,7 @@ mod tests {
     }
 
     #[test]
-    fn a_line_ends_behind_its_brace() {
+    fn line_end_offset_follows_opening_brace() {
         let text = b"a.example { # main\n}";
         assert_eq!(&text[..parse(text)[0].end], b"a.example {");
     }

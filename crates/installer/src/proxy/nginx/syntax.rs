@@ -203,7 +203,7 @@ mod tests {
     }
 
     #[test]
-    fn directives_and_blocks_are_told_apart() {
+    fn directives_and_blocks_are_parsed() {
         assert_eq!(
             shown("user www;\nhttp{server{listen 80;}\n}"),
             "1:user www 2:http {server {listen 80}}"
@@ -211,7 +211,7 @@ mod tests {
     }
 
     #[test]
-    fn quotes_comments_and_variables_hide_what_looks_like_syntax() {
+    fn syntax_in_quotes_comments_and_variables_is_ignored() {
         assert_eq!(
             shown("a '{ ;' \"it's \\\" }\" # } ;\n b#c ${d}e\\;f;"),
             "1:a { ;|it's \" }|b#c|${d}e\\;f"
@@ -223,7 +223,7 @@ mod tests {
     }
 
     #[test]
-    fn lua_is_passed_over() {
+    fn lua_blocks_are_skipped() {
         assert_eq!(
             shown("content_by_lua_block { -- it's }\n x = \"}\" if a then { } end }\nb;"),
             "1:content_by_lua_block {} 3:b "
@@ -231,18 +231,18 @@ mod tests {
     }
 
     #[test]
-    fn carriage_returns_are_blanks() {
+    fn carriage_returns_are_whitespace() {
         assert_eq!(shown("listen\r\n80;\r\nb;\r\n"), "1:listen 80 3:b ");
     }
 
     #[test]
-    fn a_block_starts_behind_its_brace() {
+    fn block_start_offset_follows_opening_brace() {
         let all = parse(b"server { }");
         assert_eq!(all[0].block.as_ref().unwrap().start, 8);
     }
 
     #[test]
-    fn what_makes_no_sense_is_passed_over() {
+    fn malformed_input_is_skipped() {
         assert_eq!(shown("} a; ; {b;} 'c"), "1:a ");
     }
 }

@@ -27,7 +27,7 @@ fn assert_answers(http: &str, expected: &str) {
 }
 
 #[test]
-fn of_http_and_https_the_latter_is_meant() {
+fn https_block_is_preferred_over_http() {
     assert_answers(
         "server { listen 80; listen [::]:80; server_name grid.example; return 301 https://$host$request_uri; }
          server { listen [::]:443 ssl ipv6only=on; listen 443 ssl; server_name grid.example www.grid.example; }",
@@ -47,7 +47,7 @@ fn each_socket_may_have_a_block_of_its_own() {
 }
 
 #[test]
-fn ipv6_alone_will_do() {
+fn ipv6_only_block_is_selected() {
     assert_answers(
         "server { listen [::]:80; server_name grid.example; }",
         "3@[::]:80",
@@ -74,7 +74,7 @@ fn the_best_name_wins_as_in_nginx() {
 }
 
 #[test]
-fn a_site_for_anybody_will_do_and_one_of_somebody_else_will_not() {
+fn catch_all_block_matches_but_other_domain_does_not() {
     assert_answers(
         "server { listen 80 default_server; root /var/www; }",
         "3@0.0.0.0:80",
@@ -88,7 +88,7 @@ fn a_site_for_anybody_will_do_and_one_of_somebody_else_will_not() {
 }
 
 #[test]
-fn a_default_that_turns_everybody_away_hides_no_site() {
+fn rejecting_default_server_is_skipped() {
     assert_answers(
         "server { listen 443 ssl default_server; ssl_reject_handshake on; }
          server { listen 80 default_server; }",
@@ -102,7 +102,7 @@ fn a_default_that_turns_everybody_away_hides_no_site() {
 }
 
 #[test]
-fn who_turns_clients_away_is_known() {
+fn server_level_return_is_detected() {
     let sites = sites(
         "server { server_name grid.example; return 301 https://www.grid.example$request_uri; }",
     );
@@ -145,7 +145,7 @@ fn included_files_are_read_where_they_are_included() {
 }
 
 #[test]
-fn a_path_is_taken_by_what_is_below_it_or_speaks_of_it() {
+fn locations_under_base_path_are_conflicts() {
     let taken = |location: &str, base: &str| {
         let sites = sites(&format!("server {{ {location} }}"));
         sites[0].taken(base).is_some()
@@ -185,7 +185,7 @@ fn a_path_is_taken_by_what_is_below_it_or_speaks_of_it() {
 }
 
 #[test]
-fn addresses_are_read_as_nginx_writes_them() {
+fn listen_addresses_are_parsed() {
     for (text, expected) in [
         ("8080", "0.0.0.0:8080"),
         ("*:80", "0.0.0.0:80"),
@@ -200,7 +200,7 @@ fn addresses_are_read_as_nginx_writes_them() {
 }
 
 #[test]
-fn the_room_for_connections_is_read() {
+fn worker_connections_is_read_or_defaults() {
     let of = |text: &str| files(&[("nginx.conf", text)]).worker_connections();
     assert_eq!(of("events { worker_connections 768; }\nhttp { }"), 768);
     assert_eq!(of("events { }"), USUAL_CONNECTIONS);
