@@ -249,7 +249,7 @@ mod tests {
     }
 
     #[test]
-    fn a_query_says_how_a_file_is_read() {
+    fn options_are_parsed_from_query() {
         let query = [
             ("format", "csv"),
             ("types", "zip:text,price, net:number,a:b:date"),
@@ -273,7 +273,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_not_allowed_is_refused_with_what_is() {
+    fn invalid_option_error_lists_allowed_values() {
         for (name, value, said) in [
             (
                 "fromat",

@@ -85,7 +85,7 @@ fn utf16(text: &str, mark: &[u8], bytes: fn(u16) -> [u8; 2]) -> Vec<u8> {
 }
 
 #[test]
-fn a_table_is_the_same_however_it_was_saved() {
+fn encodings_dialects_and_compression_give_same_items() {
     let semicolons = CLEAN.replace(',', ";").replace("Köln; ", "Köln, ");
     let tabs = semicolons.replace(';', "\t");
     let german = semicolons
@@ -157,7 +157,7 @@ fn old_code_pages_are_recognised() {
 }
 
 #[test]
-fn a_column_is_a_number_only_if_nothing_gets_lost() {
+fn column_is_typed_only_if_lossless_and_unambiguous() {
     let column = |cells: &str| {
         let rows = cells.split(' ').map(|cell| format!("a\t{cell}\n"));
         let file = format!("name\tvalue\n{}", rows.collect::<String>());
@@ -184,7 +184,7 @@ fn a_column_is_a_number_only_if_nothing_gets_lost() {
 }
 
 #[test]
-fn what_is_not_clear_is_said() {
+fn ambiguous_input_gets_a_note() {
     for (file, query, part) in [
         ("a;b\n1;1.234\n2;2.500\n", &[][..], "'1.234' in line 2"),
         (
@@ -231,7 +231,7 @@ fn what_is_not_clear_is_said() {
 }
 
 #[test]
-fn mistakes_are_refused_with_their_line() {
+fn malformed_input_error_names_cause_and_line() {
     let broken = [CLEAN.as_bytes(), b"1,K\xf6ln,1,,\n"].concat();
     let long = format!("[1,\n\"{}\"]", "x".repeat(2 << 20));
     let long_line = format!("{{\"a\":1}}\n\n{{\"b\":\"{}\"}}", "x".repeat(2 << 20));
@@ -337,7 +337,7 @@ fn text_without_columns_is_a_list_of_lines() {
 }
 
 #[test]
-fn a_header_may_be_longer_than_what_is_read_at_once() {
+fn header_may_span_read_chunks() {
     let names: Vec<String> = (0..50_000).map(|gene| format!("g{gene}")).collect();
     let values = vec!["1"; names.len()].join("\t");
     let (items, understood) = read(format!("{}\n{values}\n", names.join("\t")), &[]).unwrap();
@@ -346,7 +346,7 @@ fn a_header_may_be_longer_than_what_is_read_at_once() {
 }
 
 #[test]
-fn rows_may_be_longer_than_what_is_read_at_once() {
+fn rows_may_span_read_chunks() {
     let text = "line \"one\",\r\nline two; ".repeat(20_000);
     let mut file = "id,text\n".to_owned();
     for id in 0..5 {
@@ -359,7 +359,7 @@ fn rows_may_be_longer_than_what_is_read_at_once() {
 
 proptest! {
     #[test]
-    fn whatever_is_sent_gives_json_or_a_message(
+    fn arbitrary_text_gives_valid_json_or_an_error(
         text in "([,;\t|\"\\r\n .:/eE+{}\\[\\]é-]|[0-9]{1,3}|Jan|true|\"\"|,\"|\",|\r\n){0,60}",
         format in prop::sample::select(vec!["auto", "csv", "json", "ndjson", "lines"]),
     ) {
@@ -460,7 +460,7 @@ fn cells_of_a_workbook_keep_their_types() {
 }
 
 #[test]
-fn a_small_workbook_that_stands_for_a_huge_table_is_refused() {
+fn workbook_that_expands_to_huge_table_is_rejected() {
     let row = |n: u32| {
         format!(r#"<row r="{n}"><c r="A{n}"><v>1</v></c><c r="XFD{n}"><v>2</v></c></row>"#)
     };
@@ -470,14 +470,14 @@ fn a_small_workbook_that_stands_for_a_huge_table_is_refused() {
 }
 
 #[test]
-fn cells_without_a_place_make_no_row_beyond_the_last_column() {
+fn unaddressed_cells_beyond_column_limit_are_rejected() {
     let row = format!("<row>{}<c><v>1</v></c></row>", "<c/>".repeat(20_000));
     let said = said(workbook(&[("Wide", &row)]), &[]);
     assert!(said.contains("more than 16,384 columns"), "{said}");
 }
 
 #[test]
-fn of_very_many_sheets_the_first_and_the_one_that_is_asked_for_are_looked_into() {
+fn sheet_probing_is_capped_but_includes_requested_sheet() {
     let names: Vec<String> = (0..1_100).map(|number| format!("S{number}")).collect();
     let row = "<row><c><v>1</v></c></row>";
     let sheets: Vec<(&str, &str)> = names.iter().map(|name| (name.as_str(), row)).collect();
@@ -487,7 +487,7 @@ fn of_very_many_sheets_the_first_and_the_one_that_is_asked_for_are_looked_into()
 }
 
 #[test]
-fn a_number_that_no_number_can_hold_is_text() {
+fn overflowing_workbook_number_becomes_text() {
     let row = |n: u32, value: &str| {
         format!(
             r#"<row r="{n}"><c r="A{n}" t="inlineStr"><is><t>a</t></is></c><c r="B{n}"><v>{value}</v></c></row>"#
@@ -501,7 +501,7 @@ fn a_number_that_no_number_can_hold_is_text() {
 }
 
 #[test]
-fn a_number_of_json_that_javascript_rounds_is_kept_and_told() {
+fn unsafe_json_integer_is_kept_with_a_note() {
     let file = "{\"id\":1}\n{\"id\":12345678901234567}\n";
     assert_eq!(items(file)[1], r#"{"id":12345678901234567}"#);
     assert!(said(file, &[]).contains("Line 2 has the number 12345678901234567, which"));
@@ -531,7 +531,7 @@ fn compressed_input_is_bounded_and_must_be_complete() {
 }
 
 #[test]
-fn symbols_in_english_text_are_not_foreign_letters() {
+fn symbols_do_not_mislead_encoding_detection() {
     for (encoding, cell) in [
         (WINDOWS_1252, "Pay Floor (£)"),
         (WINDOWS_1252, "£5"),
@@ -740,7 +740,7 @@ fn a_small_parquet_file_cannot_claim_much_memory() {
 }
 
 #[test]
-fn a_damaged_parquet_file_gives_json_or_a_message() {
+fn damaged_parquet_gives_valid_json_or_an_error() {
     for name in ["zstd-v2", "nested"] {
         let file = fixture(name);
         for (at, byte) in (0..file.len()).flat_map(|at| [(at, 0xff), (at, file[at] ^ 2)]) {

@@ -345,7 +345,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_no_day_is_no_date() {
+    fn invalid_dates_are_not_parsed() {
         for text in [
             "2026-02-29",
             "2026.01.31",

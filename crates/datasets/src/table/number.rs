@@ -349,7 +349,7 @@ mod tests {
     }
 
     #[test]
-    fn what_would_lose_something_is_no_number() {
+    fn lossy_or_malformed_numbers_are_not_parsed() {
         for text in [
             "01234",
             "00",

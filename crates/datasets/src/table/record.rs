@@ -187,7 +187,7 @@ mod tests {
     proptest! {
         /// The `csv` crate is the reference for well-formed input.
         #[test]
-        fn well_formed_records_are_those_of_other_readers(
+        fn well_formed_records_match_csv_crate(
             rows in prop::collection::vec(
                 prop::collection::vec("([a-c,\"\r\nä]{0,6}|[a-c]{1,9})", 1..5), 1..8),
             is_crlf: bool,
