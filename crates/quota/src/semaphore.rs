@@ -121,7 +121,7 @@ mod tests {
     }
 
     #[test]
-    fn a_key_is_forgotten_with_its_last_permit_or_waiter() {
+    fn key_is_removed_after_last_permit_or_waiter() {
         let limit = KeyedSemaphore::default();
         let held = limit.try_acquire("ada").unwrap();
         let mut waiter = Box::pin(limit.acquire("ada"));

@@ -116,7 +116,7 @@ mod tests {
     }
 
     #[test]
-    fn the_only_key_may_have_everything() {
+    fn sole_key_may_use_whole_quota() {
         let shares = FairQuota::new(1024);
         let _all = shares.take(&Claim::default(), 1024).unwrap();
         assert_eq!(
