@@ -63,7 +63,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn each_lies_where_it_is_looked_for() {
+    fn man_pages_and_completions_use_standard_paths() {
         let share = tempfile::tempdir().unwrap();
         let program = Command::new("tool").about("Does things").subcommand(
             Command::new("do")
