@@ -169,7 +169,7 @@ mod tests {
     }
 
     #[test]
-    fn runs_that_differ_by_chance_have_not_changed() {
+    fn noise_is_not_reported_as_change() {
         let pairs: [[&[f64]; 2]; 4] = [
             // Low spread, and a slightly slower second run.
             [&[10.0, 10.1, 10.0], &[12.0, 12.1, 12.0]],
@@ -186,7 +186,7 @@ mod tests {
     }
 
     #[test]
-    fn what_takes_twice_as_long_has_changed_whatever_one_sample_says() {
+    fn doubled_time_is_a_change_despite_outliers() {
         let pairs: [[&[f64]; 2]; 3] = [
             [&[10.0, 11.0, 10.5], &[20.0, 22.0, 21.0]],
             [&[10.0, 60.0, 10.5], &[20.0, 120.0, 21.0]],
@@ -202,7 +202,7 @@ mod tests {
     }
 
     #[test]
-    fn a_figure_with_a_margin_is_judged_by_that_alone() {
+    fn explicit_margin_replaces_noise_estimate() {
         let memory = |kib| Figure::low("memory", "KiB", vec![kib]).margin(16.0);
         assert!(!differ(&memory(0.6), &memory(9.0)));
         assert!(differ(&memory(100.0), &memory(117.0)));
@@ -210,7 +210,7 @@ mod tests {
     }
 
     #[test]
-    fn a_smoke_test_is_nothing_to_compare_with() {
+    fn smoke_report_is_rejected_for_comparison() {
         let file = tempfile::NamedTempFile::new().unwrap();
         let mut old = report(vec![time(&[1.0])]);
         old.write(file.path()).unwrap();
@@ -224,7 +224,7 @@ mod tests {
     }
 
     #[test]
-    fn a_busy_machine_is_mentioned() {
+    fn comparison_warns_about_busy_machine() {
         let quiet = report(Vec::new());
         let busy = Report {
             load_before: Some(3.0),
@@ -235,7 +235,7 @@ mod tests {
     }
 
     #[test]
-    fn what_cannot_be_compared_is_named() {
+    fn incomparable_figures_are_listed() {
         let figure = |what: &str, samples: &[f64]| Figure::low(what, "ms", samples.to_vec());
         let old = report(vec![
             time(&[1.0; 3]),

@@ -292,7 +292,7 @@ mod tests {
     }
 
     #[test]
-    fn a_goal_is_held_on_its_own_side() {
+    fn goal_verdict_follows_figure_direction() {
         let samples = vec![3.0, 1.0, 2.0];
         let high = Figure::high("rate", "1/s", samples.clone()).goal(2.0);
         let low = Figure::low("time", "s", samples).goal(1.5);
@@ -302,7 +302,7 @@ mod tests {
     }
 
     #[test]
-    fn less_than_no_time_holds_no_goal() {
+    fn negative_time_gives_unclear_verdict() {
         let rest = Figure::low("rest", "ms", vec![-0.9]).goal(2.0);
         assert_eq!(rest.cells()[5], "≤ 2.00: unclear");
     }

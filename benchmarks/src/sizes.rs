@@ -110,7 +110,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_page_weighs_what_it_loads_once_and_not_what_it_links_to() {
+    fn page_size_counts_assets_once_and_excludes_linked_pages() {
         let file = |name: &str, text: &str| (name.to_owned(), text.as_bytes().to_vec());
         let files = BTreeMap::from([
             file("a.html", "a-1.js b.html"),
