@@ -19,23 +19,23 @@ pub struct Changes {
     is_dry: bool,
     /// Directory for backups of edited files.
     originals: Option<PathBuf>,
-    made: Vec<String>,
-    ways_back: Vec<WayBack>,
+    descriptions: Vec<String>,
+    undo_steps: Vec<UndoStep>,
 }
 
 /// A position in the journal.
 #[derive(Debug, Clone, Copy)]
-pub struct Moment(usize);
+pub struct JournalPosition(usize);
 
 #[derive(Debug)]
-enum WayBack {
+enum UndoStep {
     /// Restores a file's content, permissions and owner, or removes the file if `before` is `None`.
     File {
         path: PathBuf,
-        before: Option<Before>,
+        before: Option<Snapshot>,
         /// The content that this run wrote; `None` if the write failed or was a copy or removal. Detects later edits by
         /// other processes.
-        given: Option<Vec<u8>>,
+        written: Option<Vec<u8>>,
     },
     /// Restores a symlink's previous target, or removes the symlink if it had none.
     Link(PathBuf, Option<PathBuf>),
@@ -48,7 +48,7 @@ enum WayBack {
 }
 
 #[derive(Debug)]
-struct Before {
+struct Snapshot {
     content: Vec<u8>,
     mode: u32,
     owner: (u32, u32),
@@ -56,9 +56,9 @@ struct Before {
 
 /// Strategy for writing a file.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum How {
+enum WriteMode {
     /// Atomically, by renaming a temporary file over the target.
-    Whole,
+    Atomic,
     /// By overwriting the existing inode; not atomic.
     InPlace,
 }
@@ -93,18 +93,18 @@ impl Changes {
     /// Writes a file atomically with these permissions (such as `0o644`). Keeps its owner and follows symlinks. Returns
     /// false if it is already up to date.
     pub fn write(&mut self, path: &Path, content: &[u8], mode: u32) -> Result<bool> {
-        self.change_file(path, content, Some(mode), How::Whole)
+        self.change_file(path, content, Some(mode), WriteMode::Atomic)
     }
 
     /// Replaces the content of an existing file, keeping its permissions.
     pub fn edit(&mut self, path: &Path, content: &[u8]) -> Result<bool> {
-        self.change_file(path, content, None, How::Whole)
+        self.change_file(path, content, None, WriteMode::Atomic)
     }
 
     /// Like [`Self::edit`], but keeps the inode, because a container with this single file mounted would otherwise keep
     /// seeing the old one. Not atomic.
     pub fn edit_in_place(&mut self, path: &Path, content: &[u8]) -> Result<bool> {
-        self.change_file(path, content, None, How::InPlace)
+        self.change_file(path, content, None, WriteMode::InPlace)
     }
 
     /// Copies a file of any size. Returns false if the destination exists.
@@ -113,11 +113,11 @@ impl Changes {
             return Ok(false);
         }
         if !self.is_dry {
-            self.ways_back.push(WayBack::file(to, None));
+            self.undo_steps.push(UndoStep::file(to, None));
             copy(from, to, mode)
                 .with_context(|| format!("cannot copy {} to {}", from.display(), to.display()))?;
         }
-        self.made.push(format!("wrote {}", to.display()));
+        self.descriptions.push(format!("wrote {}", to.display()));
         Ok(true)
     }
 
@@ -128,12 +128,12 @@ impl Changes {
             return Ok(false);
         }
         if !self.is_dry {
-            lead(path, target)
+            replace_symlink(path, target)
                 .with_context(|| format!("cannot create the symlink {}", path.display()))?;
-            self.ways_back.push(WayBack::Link(path.into(), before));
+            self.undo_steps.push(UndoStep::Link(path.into(), before));
         }
         let (path, target) = (path.display(), target.display());
-        self.made.push(format!("linked {path} to {target}"));
+        self.descriptions.push(format!("linked {path} to {target}"));
         Ok(true)
     }
 
@@ -141,16 +141,17 @@ impl Changes {
     pub fn exchange(&mut self, one: &Path, other: &Path) -> Result<()> {
         if !self.is_dry {
             exchange(one, other)?;
-            let way_back = WayBack::Exchange(one.into(), other.into());
-            self.ways_back.push(way_back);
+            let undo_step = UndoStep::Exchange(one.into(), other.into());
+            self.undo_steps.push(undo_step);
         }
         let (one, other) = (one.display(), other.display());
-        self.made.push(format!("exchanged {one} and {other}"));
+        self.descriptions
+            .push(format!("exchanged {one} and {other}"));
         Ok(())
     }
 
     /// Changes the owner of a file or directory. Returns false if it already has that owner.
-    pub fn give(&mut self, path: &Path, owner: (u32, u32)) -> Result<bool> {
+    pub fn set_owner(&mut self, path: &Path, owner: (u32, u32)) -> Result<bool> {
         if self.is_dry {
             return Ok(false);
         }
@@ -161,21 +162,22 @@ impl Changes {
             return Ok(false);
         }
         chown(path, Some(owner.0), Some(owner.1)).with_context(failed)?;
-        self.ways_back.push(WayBack::Owner(path.into(), before));
+        self.undo_steps.push(UndoStep::Owner(path.into(), before));
         Ok(true)
     }
 
     /// Removes a file. Returns false if it does not exist.
     pub fn remove(&mut self, path: &Path) -> Result<bool> {
-        let before = Before::read(path)?;
+        let before = Snapshot::read(path)?;
         if before.is_none() {
             return Ok(false);
         }
         if !self.is_dry {
             fs::remove_file(path).with_context(|| format!("cannot remove {}", path.display()))?;
-            self.ways_back.push(WayBack::file(path, before));
+            self.undo_steps.push(UndoStep::file(path, before));
         }
-        self.made.push(format!("removed {}", path.display()));
+        self.descriptions
+            .push(format!("removed {}", path.display()));
         Ok(true)
     }
 
@@ -183,7 +185,7 @@ impl Changes {
     /// with all its contents.
     pub fn create_directory(&mut self, path: &Path, mode: u32) -> Result<bool> {
         let what = format!("created {}", path.display());
-        if path.is_dir() || self.is_dry && self.made.contains(&what) {
+        if path.is_dir() || self.is_dry && self.descriptions.contains(&what) {
             return Ok(false);
         }
         if let Some(parent) = path.parent() {
@@ -192,10 +194,10 @@ impl Changes {
         if !self.is_dry {
             let failed = || format!("cannot create the directory {}", path.display());
             fs::create_dir(path).with_context(failed)?;
-            self.ways_back.push(WayBack::Directory(path.into()));
+            self.undo_steps.push(UndoStep::Directory(path.into()));
             fs::set_permissions(path, Permissions::from_mode(mode)).with_context(failed)?;
         }
-        self.made.push(what);
+        self.descriptions.push(what);
         Ok(true)
     }
 
@@ -204,47 +206,47 @@ impl Changes {
         if !self.is_dry {
             command.output()?;
         }
-        self.made.push(what.into());
+        self.descriptions.push(what.into());
         Ok(())
     }
 
     /// Records a change made by other means. It is undone by a command passed to [`Self::on_undo`], or not at all.
     pub fn note(&mut self, what: String) {
-        self.made.push(what);
+        self.descriptions.push(what);
     }
 
     /// Registers a rollback command, which runs after all later changes have been undone. So register a service's
     /// reload before changing its files. `what` is reported if the command fails.
     pub fn on_undo(&mut self, what: String, command: Run) {
         if !self.is_dry {
-            self.ways_back.push(WayBack::Command(what, command));
+            self.undo_steps.push(UndoStep::Command(what, command));
         }
     }
 
     /// Returns the current position in the journal, for [`Self::on_undo_since`].
-    pub fn now(&self) -> Moment {
-        Moment(self.ways_back.len())
+    pub fn now(&self) -> JournalPosition {
+        JournalPosition(self.undo_steps.len())
     }
 
-    /// Like [`Self::on_undo`], but inserted at `moment`: for a command that must run after some changes are undone, yet
+    /// Like [`Self::on_undo`], but inserted at `position`: for a command that must run after some changes are undone, yet
     /// only became necessary after them.
-    pub fn on_undo_since(&mut self, moment: Moment, what: String, command: Run) {
+    pub fn on_undo_since(&mut self, position: JournalPosition, what: String, command: Run) {
         if !self.is_dry {
-            let way_back = WayBack::Command(what, command);
-            self.ways_back.insert(moment.0, way_back);
+            let undo_step = UndoStep::Command(what, command);
+            self.undo_steps.insert(position.0, undo_step);
         }
     }
 
     /// Describes the changes made (or planned, in a dry run), one sentence each.
     pub fn kept(&self) -> &[String] {
-        &self.made
+        &self.descriptions
     }
 
     /// Rolls back all changes in reverse order, continuing after failures. Returns the failures.
     pub fn undo(self) -> Vec<String> {
-        let ways_back = self.ways_back.iter().rev();
-        ways_back
-            .filter_map(|way| way.go().err())
+        let undo_steps = self.undo_steps.iter().rev();
+        undo_steps
+            .filter_map(|step| step.apply().err())
             .map(|error| format!("{error:#}"))
             .collect()
     }
@@ -254,10 +256,10 @@ impl Changes {
         path: &Path,
         content: &[u8],
         mode: Option<u32>,
-        how: How,
+        write_mode: WriteMode,
     ) -> Result<bool> {
-        let path = &followed(path);
-        let before = Before::read(path)?;
+        let path = &resolve_symlink(path);
+        let before = Snapshot::read(path)?;
         let is_edited = mode.is_none();
         let mode = mode
             .or(before.as_ref().map(|before| before.mode))
@@ -275,14 +277,14 @@ impl Changes {
         if !self.is_dry {
             let owner = before.as_ref().map(|before| before.owner);
             // Record the undo step first: a partial in-place write must be rolled back too.
-            self.ways_back.push(WayBack::file(path, before));
-            put(path, content, mode, owner, how)
+            self.undo_steps.push(UndoStep::file(path, before));
+            write_file(path, content, mode, owner, write_mode)
                 .with_context(|| format!("cannot write {}", path.display()))?;
-            if let Some(WayBack::File { given, .. }) = self.ways_back.last_mut() {
-                *given = Some(content.into());
+            if let Some(UndoStep::File { written, .. }) = self.undo_steps.last_mut() {
+                *written = Some(content.into());
             }
         }
-        self.made.push(format!("{verb} {}", path.display()));
+        self.descriptions.push(format!("{verb} {}", path.display()));
         Ok(true)
     }
 
@@ -297,22 +299,22 @@ impl Changes {
     }
 }
 
-impl WayBack {
-    fn file(path: &Path, before: Option<Before>) -> Self {
+impl UndoStep {
+    fn file(path: &Path, before: Option<Snapshot>) -> Self {
         Self::File {
             path: path.into(),
             before,
-            given: None,
+            written: None,
         }
     }
 
-    fn go(&self) -> Result<()> {
+    fn apply(&self) -> Result<()> {
         match self {
             Self::File {
                 path,
-                given: Some(given),
+                written: Some(written),
                 ..
-            } if fs::read(path).is_ok_and(|found| found != *given) => bail!(
+            } if fs::read(path).is_ok_and(|found| found != *written) => bail!(
                 "{} was modified by another process, so it was not restored",
                 path.display()
             ),
@@ -329,11 +331,10 @@ impl WayBack {
                 before: Some(before),
                 ..
             } => before
-                .put_back(path)
+                .restore(path)
                 .with_context(|| format!("cannot restore {}", path.display())),
-            Self::Link(path, Some(target)) => {
-                lead(path, target).with_context(|| format!("cannot restore {}", path.display()))
-            }
+            Self::Link(path, Some(target)) => replace_symlink(path, target)
+                .with_context(|| format!("cannot restore {}", path.display())),
             Self::Link(path, None) => {
                 fs::remove_file(path).with_context(|| format!("cannot remove {}", path.display()))
             }
@@ -350,7 +351,7 @@ impl WayBack {
     }
 }
 
-impl Before {
+impl Snapshot {
     /// Snapshots a file. Returns `None` if it does not exist.
     fn read(path: &Path) -> Result<Option<Self>> {
         let read = || -> io::Result<Self> {
@@ -374,23 +375,23 @@ impl Before {
 
     /// Restores the file, in place if it still exists: it may be bind-mounted, and a full disk has no space for a
     /// temporary copy.
-    fn put_back(&self, path: &Path) -> io::Result<()> {
-        let how = if path.exists() {
-            How::InPlace
+    fn restore(&self, path: &Path) -> io::Result<()> {
+        let write_mode = if path.exists() {
+            WriteMode::InPlace
         } else {
-            How::Whole
+            WriteMode::Atomic
         };
-        put(path, &self.content, self.mode, Some(self.owner), how)
+        write_file(path, &self.content, self.mode, Some(self.owner), write_mode)
     }
 }
 
 /// Creates or atomically replaces a symlink.
-fn lead(path: &Path, target: &Path) -> io::Result<()> {
+fn replace_symlink(path: &Path, target: &Path) -> io::Result<()> {
     let directory = path.parent().unwrap_or(Path::new("."));
-    let draft = tempfile::Builder::new()
+    let temporary = tempfile::Builder::new()
         .prefix(".new-")
         .make_in(directory, |path| symlink(target, path))?;
-    draft.into_temp_path().persist(path)?;
+    temporary.into_temp_path().persist(path)?;
     Ok(())
 }
 
@@ -402,20 +403,20 @@ fn exchange(one: &Path, other: &Path) -> Result<()> {
 /// Copies a file atomically.
 fn copy(from: &Path, to: &Path, mode: u32) -> io::Result<()> {
     let directory = to.parent().unwrap_or(Path::new("."));
-    let mut draft = tempfile::Builder::new()
+    let mut temporary = tempfile::Builder::new()
         .prefix(".new-")
         .tempfile_in(directory)?;
-    io::copy(&mut File::open(from)?, draft.as_file_mut())?;
-    draft
+    io::copy(&mut File::open(from)?, temporary.as_file_mut())?;
+    temporary
         .as_file()
         .set_permissions(Permissions::from_mode(mode))?;
-    draft.as_file().sync_all()?;
-    draft.persist(to)?;
+    temporary.as_file().sync_all()?;
+    temporary.persist(to)?;
     Ok(())
 }
 
 /// Resolves symlinks. A dangling symlink resolves to its missing target.
-fn followed(path: &Path) -> PathBuf {
+fn resolve_symlink(path: &Path) -> PathBuf {
     match (fs::canonicalize(path), fs::read_link(path)) {
         (Ok(path), _) => path,
         (Err(_), Ok(target)) => path.parent().unwrap_or(path).join(target),
@@ -423,15 +424,15 @@ fn followed(path: &Path) -> PathBuf {
     }
 }
 
-fn put(
+fn write_file(
     path: &Path,
     content: &[u8],
     mode: u32,
     owner: Option<(u32, u32)>,
-    how: How,
+    write_mode: WriteMode,
 ) -> io::Result<()> {
-    match how {
-        How::Whole => {
+    match write_mode {
+        WriteMode::Atomic => {
             let directory = path.parent().unwrap_or(Path::new("."));
             // The leading dot keeps the temporary file out of an `include *.conf`.
             let mut file = tempfile::Builder::new()
@@ -441,7 +442,7 @@ fn put(
             file.persist(path)?;
             File::open(directory)?.sync_all()
         }
-        How::InPlace => {
+        WriteMode::InPlace => {
             let mut file = File::options().write(true).truncate(true).open(path)?;
             fill(&mut file, content, mode, owner)
         }
@@ -641,10 +642,10 @@ mod tests {
         let path = |name: &str| directory.path().join(name);
         fs::write(path("file"), "before").unwrap();
         let mut changes = Changes::new();
-        let moment = changes.now();
+        let position = changes.now();
         changes.edit(&path("file"), b"after").unwrap();
         let note = format!("cat {0}/file > {0}/seen", directory.path().display());
-        changes.on_undo_since(moment, "look".into(), Run::new("sh").args(["-c", &note]));
+        changes.on_undo_since(position, "look".into(), Run::new("sh").args(["-c", &note]));
         assert_eq!(changes.undo(), Vec::<String>::new());
         assert_eq!(fs::read_to_string(path("seen")).unwrap(), "before");
     }

@@ -138,12 +138,12 @@ impl Run {
             .spawn()
             .map_err(|error| self.error(format!("cannot be started: {error}"), String::new()))?;
         self.feed(&mut child);
-        let stdout = Listener::start(child.stdout.take(), self.is_shown);
-        let stderr = Listener::start(child.stderr.take(), self.is_shown);
+        let stdout = OutputCollector::start(child.stdout.take(), self.is_shown);
+        let stderr = OutputCollector::start(child.stderr.take(), self.is_shown);
         let ended = self.wait(&mut child);
         let output = Output {
-            stdout: stdout.heard(),
-            stderr: stderr.heard(),
+            stdout: stdout.collected(),
+            stderr: stderr.collected(),
         };
         let reason = match ended {
             Ok(status) if status.success() => return Ok(output),
@@ -195,7 +195,7 @@ impl Run {
                 Ok(None) => {}
                 Err(error) => return Err(format!("cannot be waited for: {error}")),
             }
-            if let Some(reason) = self.end(start.elapsed()) {
+            if let Some(reason) = self.kill_reason(start.elapsed()) {
                 // Kill the whole process group: a compiler would outlive its parent.
                 let _ = kill_process_group(Pid::from_child(child), Signal::KILL);
                 let _ = child.wait();
@@ -206,8 +206,8 @@ impl Run {
     }
 
     /// Returns the reason to kill the command now, if any.
-    fn end(&self, age: Duration) -> Option<String> {
-        if self.is_shown && interrupt::is_wanted() {
+    fn kill_reason(&self, age: Duration) -> Option<String> {
+        if self.is_shown && interrupt::is_requested() {
             return Some("was interrupted".into());
         }
         let is_late = age > self.limit;
@@ -224,15 +224,15 @@ impl Run {
 }
 
 /// Collects a running program's output, and optionally shows it.
-struct Listener {
-    heard: Arc<Mutex<Vec<u8>>>,
+struct OutputCollector {
+    collected: Arc<Mutex<Vec<u8>>>,
     thread: JoinHandle<()>,
 }
 
-impl Listener {
+impl OutputCollector {
     fn start(stream: Option<impl Read + Send + 'static>, is_shown: bool) -> Self {
-        let heard = Arc::new(Mutex::new(Vec::new()));
-        let writer = Arc::clone(&heard);
+        let collected = Arc::new(Mutex::new(Vec::new()));
+        let writer = Arc::clone(&collected);
         let thread = thread::spawn(move || {
             let Some(mut stream) = stream else { return };
             let mut part = [0; 8192];
@@ -240,21 +240,24 @@ impl Listener {
                 if is_shown {
                     let _ = io::stderr().write_all(&part[..length]);
                 }
-                let mut heard = writer.lock().unwrap_or_else(PoisonError::into_inner);
-                heard.extend_from_slice(&part[..length]);
+                let mut collected = writer.lock().unwrap_or_else(PoisonError::into_inner);
+                collected.extend_from_slice(&part[..length]);
             }
         });
-        Self { heard, thread }
+        Self { collected, thread }
     }
 
     /// Returns the output, waiting at most `OUTPUT_GRACE` for the stream to close.
-    fn heard(self) -> String {
+    fn collected(self) -> String {
         let ended = Instant::now();
         while !self.thread.is_finished() && ended.elapsed() < OUTPUT_GRACE {
             thread::sleep(POLL_INTERVAL);
         }
-        let heard = self.heard.lock().unwrap_or_else(PoisonError::into_inner);
-        String::from_utf8_lossy(&heard).into_owned()
+        let collected = self
+            .collected
+            .lock()
+            .unwrap_or_else(PoisonError::into_inner);
+        String::from_utf8_lossy(&collected).into_owned()
     }
 }
 

@@ -6,7 +6,7 @@ use std::time::Duration;
 use anyhow::{Context, Result};
 
 use crate::account::Owner;
-use crate::changes::{Changes, Moment};
+use crate::changes::{Changes, JournalPosition};
 use crate::command::Run;
 use crate::options::Options;
 use crate::release;
@@ -15,7 +15,7 @@ use crate::service::Service;
 /// Timeout for backing up a large database.
 const LIMIT: Duration = Duration::from_secs(3600);
 const DIRECTORY: &str = "backups";
-const COPY: &str = "before-update.db";
+const BACKUP_FILE: &str = "before-update.db";
 
 /// The data of an installation.
 #[derive(Debug)]
@@ -35,7 +35,7 @@ impl Data<'_> {
         // Use a throwaway journal: the backup must survive a rollback of the update.
         let mut changes = Changes::new();
         changes.create_directory(&directory, 0o700)?;
-        changes.give(&directory, owner)?;
+        changes.set_owner(&directory, owner)?;
         self.server("backup")
             .arg("--force")
             .output()
@@ -55,9 +55,9 @@ impl Data<'_> {
         }
         // Otherwise systemd would keep restarting the server during the restore.
         service.stop()?;
-        let said = self.server("restore").output()?;
+        let output = self.server("restore").output()?;
         service.restart()?;
-        Ok(Some(said.stdout))
+        Ok(Some(output.stdout))
     }
 
     /// Returns the database that the latest restore replaced, if any.
@@ -69,13 +69,18 @@ impl Data<'_> {
 
     /// Registers the restoration of a replaced database for a rollback to `since`, using the binaries installed at that
     /// point. The service must be started afterwards.
-    pub(crate) fn restore_on_undo(&self, database: &Path, since: Moment, changes: &mut Changes) {
+    pub(crate) fn restore_on_undo(
+        &self,
+        database: &Path,
+        since: JournalPosition,
+        changes: &mut Changes,
+    ) {
         let service = Service(&self.options.service);
         let left = format!(
             "the newer database was not restored; it is in {}",
             database.display()
         );
-        changes.on_undo_since(since, left.clone(), service.stopping());
+        changes.on_undo_since(since, left.clone(), service.stop_command());
         changes.on_undo_since(since, left, self.command("restore", database));
     }
 
@@ -88,23 +93,23 @@ impl Data<'_> {
     }
 
     fn copy(&self) -> PathBuf {
-        self.options.app_dir.join(DIRECTORY).join(COPY)
+        self.options.app_dir.join(DIRECTORY).join(BACKUP_FILE)
     }
 
-    fn server(&self, order: &str) -> Run {
-        self.command(order, &self.copy())
+    fn server(&self, subcommand: &str) -> Run {
+        self.command(subcommand, &self.copy())
     }
 
     /// Builds a `cluster-server` command that runs as the system user. Root could be misled by symlinks that the
     /// service plants in its directories.
-    fn command(&self, order: &str, file: &Path) -> Run {
+    fn command(&self, subcommand: &str, file: &Path) -> Run {
         let server = release::server(&self.options.app_dir).display().to_string();
         let (directory, file) = (
             self.directory.display().to_string(),
             file.display().to_string(),
         );
         Run::new("runuser")
-            .args(["-u", &self.options.user, "--", &server, order])
+            .args(["-u", &self.options.user, "--", &server, subcommand])
             .args(["--data-dir", &directory, &file])
             .in_directory(Path::new("/"))
             .limit(LIMIT)

@@ -35,7 +35,7 @@ impl std::fmt::Debug for EnvFile {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum KeyChange {
     /// Generated, because there was no key.
-    Made,
+    Generated,
     /// Replaced; the old key stays valid until this time.
     Rotated(IsoTime),
     Kept,
@@ -72,9 +72,9 @@ impl EnvFile {
         }
         let line = format!("{name}={value}");
         let mut lines: Vec<&str> = self.text.split_terminator('\n').collect();
-        let is_it = |text: &&str| matches!(env_file::parse(text).as_deref(), Ok([(known, _)]) if *known == name);
-        match lines.iter().rposition(is_it) {
-            Some(place) => lines[place] = &line,
+        let sets_name = |text: &&str| matches!(env_file::parse(text).as_deref(), Ok([(known, _)]) if *known == name);
+        match lines.iter().rposition(sets_name) {
+            Some(index) => lines[index] = &line,
             None => lines.push(&line),
         }
         self.text = lines.join("\n") + "\n";
@@ -116,7 +116,7 @@ impl EnvFile {
         self.set(CLIENT_KEY_MNEMONIC, &words.unwrap_or_default());
         match old_key {
             Some(key) => KeyChange::Rotated(self.retire(&key, now)),
-            None => KeyChange::Made,
+            None => KeyChange::Generated,
         }
     }
 
@@ -130,7 +130,7 @@ impl EnvFile {
     fn retire(&mut self, key: &str, now: UnixMillis) -> IsoTime {
         let until = IsoTime(now.plus(GRACE_MS));
         let earlier = self.get(PREVIOUS_KEYS).unwrap_or_default();
-        let is_good = |entry: &&str| {
+        let is_unexpired = |entry: &&str| {
             let until = entry
                 .rsplit_once('@')
                 .and_then(|(_, until)| until.parse().ok());
@@ -138,7 +138,7 @@ impl EnvFile {
         };
         let mut entries: Vec<String> = earlier
             .split(',')
-            .filter(is_good)
+            .filter(is_unexpired)
             .map(str::to_owned)
             .collect();
         entries.push(format!(
@@ -196,7 +196,7 @@ mod tests {
     #[test]
     fn secrets_are_generated_once_and_only_client_key_rotates() {
         let mut file = env("");
-        assert_eq!(file.complete_secrets(true, NOW), KeyChange::Made);
+        assert_eq!(file.complete_secrets(true, NOW), KeyChange::Generated);
         let made = file.clone();
         assert_eq!(file.complete_secrets(false, NOW), KeyChange::Kept);
         assert_eq!(file, made);

@@ -90,8 +90,8 @@ fn wait_for(jail: &str) -> Result<()> {
     loop {
         match status.output() {
             Err(_) if start.elapsed() < TIMEOUT => thread::sleep(POLL_INTERVAL),
-            said => {
-                said.context("the fail2ban jail is not active; see `journalctl -u fail2ban`")?;
+            result => {
+                result.context("the fail2ban jail is not active; see `journalctl -u fail2ban`")?;
                 return Ok(());
             }
         }
@@ -122,8 +122,8 @@ bantime = 1h
     )
 }
 
-fn client(order: &str, jail: &str) -> Run {
-    Run::new("fail2ban-client").args([order, jail])
+fn client(subcommand: &str, jail: &str) -> Run {
+    Run::new("fail2ban-client").args([subcommand, jail])
 }
 
 fn reload() -> Run {

@@ -27,8 +27,8 @@ pub(crate) fn install(options: &Options, changes: &mut Changes, report: &mut Rep
         return Ok(());
     }
     if is_active() {
-        let rules = said(&["status", "verbose"]);
-        open_for_browsers(&rules, options, changes, report)?;
+        let rules = stdout_of(&["status", "verbose"]);
+        open_web_ports(&rules, options, changes, report)?;
         report.done("firewall", "ufw has rules for the ports 80 and 443");
         return Ok(());
     }
@@ -42,12 +42,12 @@ pub(crate) fn install(options: &Options, changes: &mut Changes, report: &mut Rep
         return Ok(());
     }
     packages::ensure("ufw", &["ufw"], changes)?;
-    let rules = said(&["show", "added"]);
-    let shuts_out = |rule: &&str| {
+    let rules = stdout_of(&["show", "added"]);
+    let locks_out = |rule: &&str| {
         let mut ports = ports.iter();
         ports.any(|port| is_for_all(rule, &["deny", "reject"], *port))
     };
-    if let Some(rule) = rules.lines().find(shuts_out) {
+    if let Some(rule) = rules.lines().find(locks_out) {
         report.note(
             "firewall",
             format!("ufw stays off: its rule `{rule}` would lock you out. Delete the rule, then run this again"),
@@ -55,14 +55,14 @@ pub(crate) fn install(options: &Options, changes: &mut Changes, report: &mut Rep
         return Ok(());
     }
     for port in &ports {
-        if !rules.lines().any(|rule| lets_all_in(rule, *port)) {
+        if !rules.lines().any(|rule| allows_all(rule, *port)) {
             let rule = format!("allow {port}/tcp");
             add(&rule, &comment(options, "ssh"), changes)?;
         }
     }
-    open_for_browsers(&rules, options, changes, report)?;
+    open_web_ports(&rules, options, changes, report)?;
     switch_on(options, changes, report)?;
-    name_what_is_shut(&rules, &ports, report);
+    report_blocked_ports(&rules, &ports, report);
     Ok(())
 }
 
@@ -79,22 +79,22 @@ fn switch_on(options: &Options, changes: &mut Changes, report: &mut Report) -> R
 }
 
 /// Adds a note about listening ports, other than web and SSH, that have no rule and are now blocked.
-fn name_what_is_shut(rules: &str, ssh: &BTreeSet<u16>, report: &mut Report) {
-    let is_shut = |(port, protocol): &(u16, String)| {
+fn report_blocked_ports(rules: &str, ssh: &BTreeSet<u16>, report: &mut Report) {
+    let is_blocked = |(port, protocol): &(u16, String)| {
         let is_open = protocol == "tcp" && (WEB_PORTS.contains(port) || ssh.contains(port));
-        !is_open && !rules.lines().any(|rule| speaks_of(rule, *port, protocol))
+        !is_open && !rules.lines().any(|rule| covers_port(rule, *port, protocol))
     };
-    let shut: Vec<String> = served()
+    let blocked: Vec<String> = public_ports()
         .into_iter()
-        .filter(is_shut)
+        .filter(is_blocked)
         .map(|(port, protocol)| format!("{port}/{protocol}"))
         .collect();
-    if !shut.is_empty() {
+    if !blocked.is_empty() {
         report.note(
             "firewall",
             format!(
                 "other programs listen on {}, which ufw now blocks: open the ports you need with `ufw allow PORT`",
-                shut.join(", ")
+                blocked.join(", ")
             ),
         );
     }
@@ -102,7 +102,7 @@ fn name_what_is_shut(rules: &str, ssh: &BTreeSet<u16>, report: &mut Report) {
 
 /// Opens the web ports to everyone. A port that already has a rule is skipped: the rule may be meant to admit only a
 /// CDN.
-fn open_for_browsers(
+fn open_web_ports(
     rules: &str,
     options: &Options,
     changes: &mut Changes,
@@ -110,7 +110,7 @@ fn open_for_browsers(
 ) -> Result<()> {
     let comment = comment(options, "web");
     for port in WEB_PORTS {
-        match rules.lines().find(|rule| speaks_of(rule, port, "tcp")) {
+        match rules.lines().find(|rule| covers_port(rule, port, "tcp")) {
             None => add(&format!("allow {port}/tcp"), &comment, changes)?,
             Some(rule) if rule.contains(&comment) => {}
             Some(rule) => report.note(
@@ -126,7 +126,7 @@ fn open_for_browsers(
 }
 
 /// Whether a rule from `ufw show added` opens a TCP port to all sources.
-fn lets_all_in(rule: &str, port: u16) -> bool {
+fn allows_all(rule: &str, port: u16) -> bool {
     is_for_all(rule, &["allow", "limit"], port)
 }
 
@@ -137,13 +137,13 @@ fn is_for_all(rule: &str, verdicts: &[&str], port: u16) -> bool {
     let (verdict, target, rest) = (words.next(), words.next(), words.next());
     verdict.is_some_and(|verdict| verdicts.contains(&verdict))
         && target.is_some_and(|target| {
-            speaks_of(target, port, "tcp") || (target, port) == ("OpenSSH", 22)
+            covers_port(target, port, "tcp") || (target, port) == ("OpenSSH", 22)
         })
         && rest.is_none()
 }
 
 /// Whether a rule from `ufw show added` or `ufw status verbose` covers a port. `protocol` is `tcp` or `udp`.
-fn speaks_of(rule: &str, port: u16, protocol: &str) -> bool {
+fn covers_port(rule: &str, port: u16, protocol: &str) -> bool {
     let other = if protocol == "tcp" { "udp" } else { "tcp" };
     let ending = format!("/{protocol}");
     let rule = rule.split(" comment ").next().unwrap_or(rule);
@@ -160,7 +160,7 @@ fn speaks_of(rule: &str, port: u16, protocol: &str) -> bool {
 
 /// Removes the installer's rules, and disables ufw if the installer enabled it.
 pub(crate) fn uninstall(options: &Options, changes: &mut Changes) -> Result<()> {
-    if !packages::is_there("ufw") {
+    if !packages::is_on_path("ufw") {
         return Ok(());
     }
     let rules = ufw(&["show", "added"]).output()?.stdout;
@@ -204,7 +204,7 @@ pub(crate) fn let_in(
 
 /// Adds a rule unless it exists.
 fn add(rule: &str, comment: &str, changes: &mut Changes) -> Result<()> {
-    let known = said(&["show", "added"]);
+    let known = stdout_of(&["show", "added"]);
     let is_same = |line: &str| {
         let known = line.strip_prefix("ufw ").unwrap_or_default();
         known.split(" comment ").next() == Some(rule)
@@ -226,11 +226,11 @@ fn add(rule: &str, comment: &str, changes: &mut Changes) -> Result<()> {
 /// Returns the SSH ports, from the sshd configuration, socket activation, the current SSH session and listening
 /// processes.
 fn ssh_ports() -> BTreeSet<u16> {
-    let said = |words: &[&str]| {
-        let said = Run::from_words(words).output().map(|said| said.stdout);
-        said.unwrap_or_default()
+    let stdout_of = |words: &[&str]| {
+        let stdout = Run::from_words(words).output().map(|output| output.stdout);
+        stdout.unwrap_or_default()
     };
-    let configured = said(&["sshd", "-T"]);
+    let configured = stdout_of(&["sshd", "-T"]);
     let configured = configured
         .lines()
         .filter_map(|line| line.strip_prefix("listenaddress "));
@@ -238,7 +238,7 @@ fn ssh_ports() -> BTreeSet<u16> {
         .args(["is-active", "ssh.socket"])
         .succeeds()
     {
-        true => said(&[
+        true => stdout_of(&[
             "systemctl",
             "show",
             "--property=Listen",
@@ -258,9 +258,9 @@ fn ssh_ports() -> BTreeSet<u16> {
 }
 
 /// Returns the ports that listen on non-loopback addresses, each with `tcp` or `udp`.
-fn served() -> BTreeSet<(u16, String)> {
+fn public_ports() -> BTreeSet<(u16, String)> {
     let listed = Run::new("ss").args(["-Hlntu"]).output();
-    let listed = listed.map(|said| said.stdout).unwrap_or_default();
+    let listed = listed.map(|output| output.stdout).unwrap_or_default();
     let read = |line: &str| {
         let mut words = line.split_whitespace();
         let (protocol, address) = (words.next()?, words.nth(3)?);
@@ -277,10 +277,10 @@ fn port_of(line: &str) -> Option<u16> {
 }
 
 fn is_active() -> bool {
-    packages::is_there("ufw")
+    packages::is_on_path("ufw")
         && ufw(&["status"])
             .output()
-            .is_ok_and(|said| said.stdout.starts_with("Status: active"))
+            .is_ok_and(|output| output.stdout.starts_with("Status: active"))
 }
 
 fn comment(options: &Options, what: &str) -> String {
@@ -288,9 +288,9 @@ fn comment(options: &Options, what: &str) -> String {
 }
 
 /// Returns the output of a ufw command; empty if it fails, as in a dry run that has not installed ufw.
-fn said(words: &[&str]) -> String {
-    let answer = ufw(words).output().map(|said| said.stdout);
-    answer.unwrap_or_default()
+fn stdout_of(words: &[&str]) -> String {
+    let stdout = ufw(words).output().map(|output| output.stdout);
+    stdout.unwrap_or_default()
 }
 
 fn ufw(words: &[&str]) -> Run {
@@ -310,7 +310,7 @@ mod tests {
             "400:500/tcp (v6)           LIMIT IN    Anywhere (v6)",
             "ufw allow from 173.245.48.0/20 to any port 443 proto tcp",
         ] {
-            assert!(speaks_of(rule, 443, "tcp"), "{rule}");
+            assert!(covers_port(rule, 443, "tcp"), "{rule}");
         }
         for rule in [
             "443/udp                    ALLOW IN    Anywhere",
@@ -319,10 +319,10 @@ mod tests {
             "ufw allow 22/tcp comment '443'",
             "22/tcp                     ALLOW IN    Anywhere                   # 443",
         ] {
-            assert!(!speaks_of(rule, 443, "tcp"), "{rule}");
+            assert!(!covers_port(rule, 443, "tcp"), "{rule}");
         }
-        assert!(speaks_of("ufw allow 443/udp", 443, "udp"));
-        assert!(!speaks_of("ufw allow 443/tcp", 443, "udp"));
+        assert!(covers_port("ufw allow 443/udp", 443, "udp"));
+        assert!(!covers_port("ufw allow 443/tcp", 443, "udp"));
     }
 
     #[test]
@@ -334,7 +334,7 @@ mod tests {
             "ufw limit OpenSSH",
             "ufw allow 20:25/tcp",
         ] {
-            assert!(lets_all_in(rule, 22), "{rule}");
+            assert!(allows_all(rule, 22), "{rule}");
         }
         for rule in [
             "ufw allow 22/udp",
@@ -342,7 +342,7 @@ mod tests {
             "ufw allow from 192.0.2.0/24 to any port 22 proto tcp",
             "ufw allow 2222/tcp comment '22'",
         ] {
-            assert!(!lets_all_in(rule, 22), "{rule}");
+            assert!(!allows_all(rule, 22), "{rule}");
         }
         assert!(is_for_all("ufw deny 22", &["deny"], 22));
         assert!(!is_for_all(

@@ -141,29 +141,31 @@ fn check_address(site: &Site, bearer: &str) -> Result<()> {
 }
 
 /// Returns the JSON body of a 200 response, or an error that starts with `otherwise`.
-fn json_of(answer: &Reply, otherwise: &str) -> Result<Value> {
-    match answer.json::<Value>() {
-        Some(json) if answer.status == 200 => Ok(json),
+fn json_of(response: &Reply, otherwise: &str) -> Result<Value> {
+    match response.json::<Value>() {
+        Some(json) if response.status == 200 => Ok(json),
         Some(json) if json["error"].is_string() => bail!(
             "{otherwise} (status {}: {})",
-            answer.status.as_u16(),
+            response.status.as_u16(),
             json["error"].as_str().unwrap_or_default()
         ),
-        Some(_) | None => bail!("{otherwise} ({} came instead)", shown(answer)),
+        Some(_) | None => bail!("{otherwise} ({} came instead)", shown(response)),
     }
 }
 
 /// Describes a response by its status, its `Server` header and the start of its body.
-fn shown(answer: &Reply) -> String {
-    let text = answer.text();
+fn shown(response: &Reply) -> String {
+    let text = response.text();
     let words = text.split_whitespace().collect::<Vec<_>>().join(" ");
     let start: String = words
         .chars()
         .filter(|c| !c.is_control())
         .take(100)
         .collect();
-    let program = answer.header("server").unwrap_or("an unidentified program");
-    format!("status {} of {program}: {start}", answer.status.as_u16())
+    let program = response
+        .header("server")
+        .unwrap_or("an unidentified program");
+    format!("status {} of {program}: {start}", response.status.as_u16())
 }
 
 #[cfg(test)]

@@ -30,7 +30,7 @@ pub(crate) struct Installation<'r> {
     pub options: &'r Options,
     /// The previous run's options, if this is an update.
     pub earlier: Option<&'r Options>,
-    pub order: &'r Action,
+    pub action: &'r Action,
     pub changes: Changes,
     pub report: &'r mut Report,
     /// Whether this run restarted the service, so that a rollback must restart it again.
@@ -41,14 +41,14 @@ impl<'r> Installation<'r> {
     pub(crate) fn new(
         options: &'r Options,
         earlier: Option<&'r Options>,
-        order: &'r Action,
+        action: &'r Action,
         report: &'r mut Report,
     ) -> Self {
         Self {
             options,
             earlier,
-            order,
-            changes: crate::journal(options, order),
+            action,
+            changes: crate::journal(options, action),
             report,
             is_restarted: false,
         }
@@ -68,14 +68,14 @@ impl<'r> Installation<'r> {
             Err((step, error)) => {
                 self.report.failed(step, format!("{error:#}"));
                 if !self.changes.is_dry() {
-                    self.take_back(was_active);
+                    self.roll_back(was_active);
                 }
                 None
             }
         }
     }
 
-    fn take_back(self, was_active: bool) {
+    fn roll_back(self, was_active: bool) {
         let env = self.env_path();
         let mut left = self.changes.undo();
         if was_active && self.is_restarted {
@@ -89,9 +89,9 @@ impl<'r> Installation<'r> {
                 Ok(None) => self
                     .report
                     .note(ROLLBACK_STEP, "the previous version is running again"),
-                Ok(Some(said)) => self.report.note(
+                Ok(Some(note)) => self.report.note(
                     ROLLBACK_STEP,
-                    format!("the previous version is running again. {said}"),
+                    format!("the previous version is running again. {note}"),
                 ),
                 Err(error) => left.push(format!("{error:#}")),
             }
@@ -161,11 +161,11 @@ impl<'r> Installation<'r> {
             TcpListener::bind(address).with_context(|| {
                 format!(
                     "cannot listen on {address}: choose a free port with --app-port{}",
-                    proxy::who_listens(options.port)
+                    proxy::describe_listener(options.port)
                 )
             })?;
         }
-        Source::choose(options, self.order)
+        Source::choose(options, self.action)
     }
 
     /// Returns the requested proxy configuration, with the previous domain and base path.
@@ -199,7 +199,8 @@ impl<'r> Installation<'r> {
                 .note(format!("installed programs: {}", source.shown()));
             return Ok(());
         }
-        let programs = source.programs(self.options, self.order, &mut self.changes, self.report)?;
+        let programs =
+            source.programs(self.options, self.action, &mut self.changes, self.report)?;
         let release = Release::of(&programs)?;
         if release.is_current(app_dir) {
             self.report
@@ -253,22 +254,22 @@ impl<'r> Installation<'r> {
         );
         let now = SystemTime::now().duration_since(SystemTime::UNIX_EPOCH)?;
         let now = UnixMillis(u64::try_from(now.as_millis())?);
-        let key = env.complete_secrets(self.order.rotate_client_key, now);
+        let key = env.complete_secrets(self.action.rotate_client_key, now);
         let path = self.env_path();
         self.changes.write(&path, env.text().as_bytes(), 0o600)?;
         let directory = env.data_dir(&options.app_dir);
         let is_ours = self.changes.create_directory(&directory, 0o700)? || is_empty(&directory);
         if let Some(owner) = owner {
-            self.changes.give(&path, owner)?;
+            self.changes.set_owner(&path, owner)?;
             // The server's user can point `DATA_DIR` at any directory, so only a new or empty one is handed over.
             if is_ours {
-                self.changes.give(&directory, owner)?;
+                self.changes.set_owner(&directory, owner)?;
             }
         }
         self.report.done(
             "settings",
             match key {
-                KeyChange::Made => "generated all secrets".into(),
+                KeyChange::Generated => "generated all secrets".into(),
                 KeyChange::Kept => "kept all secrets".into(),
                 KeyChange::Rotated(until) => {
                     format!(
@@ -295,7 +296,7 @@ impl<'r> Installation<'r> {
     /// Restarts the service unless it is already up to date, then checks its health directly.
     fn start(&mut self, env: &EnvFile, owner: Option<Owner>, address: SocketAddr) -> Result<()> {
         let service = Service(&self.options.service);
-        Service::reload_units(&mut self.changes);
+        Service::reload_units_on_undo(&mut self.changes);
         let unit = service::unit_text(
             self.options,
             address.ip(),
@@ -361,13 +362,13 @@ impl<'r> Installation<'r> {
         let site = Site::behind(&wanted.domain, is_tls, address, &wanted.base_path);
         self.report.url = Some(site.url());
         if !self.changes.is_dry() {
-            let well = health::wait_for(&site, env).with_context(|| {
+            let summary = health::wait_for(&site, env).with_context(|| {
                 format!(
                     "the cluster cannot be used through the web server{}",
-                    proxy::who_listens(address.port())
+                    proxy::describe_listener(address.port())
                 )
             })?;
-            self.report.done("web server", well);
+            self.report.done("web server", summary);
         }
         Ok(())
     }

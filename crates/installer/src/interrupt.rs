@@ -11,26 +11,26 @@ use anyhow::{Result, ensure};
 use signal_hook::consts::{SIGHUP, SIGINT, SIGTERM};
 use signal_hook::flag;
 
-static WANTED: OnceLock<Arc<AtomicBool>> = OnceLock::new();
+static REQUESTED: OnceLock<Arc<AtomicBool>> = OnceLock::new();
 
 /// Installs signal handlers, so that no signal stops a step halfway.
-pub(crate) fn notice() -> io::Result<()> {
-    let wanted = WANTED.get_or_init(Arc::default);
+pub(crate) fn install_handlers() -> io::Result<()> {
+    let requested = REQUESTED.get_or_init(Arc::default);
     for signal in [SIGINT, SIGTERM] {
-        flag::register(signal, Arc::clone(wanted))?;
+        flag::register(signal, Arc::clone(requested))?;
     }
     flag::register(SIGHUP, Arc::default())?;
     Ok(())
 }
 
 /// Whether an interrupt was received.
-pub(crate) fn is_wanted() -> bool {
-    let wanted = WANTED.get();
-    wanted.is_some_and(|wanted| wanted.load(Ordering::Relaxed))
+pub(crate) fn is_requested() -> bool {
+    let requested = REQUESTED.get();
+    requested.is_some_and(|requested| requested.load(Ordering::Relaxed))
 }
 
 /// Fails if an interrupt was received.
 pub(crate) fn check() -> Result<()> {
-    ensure!(!is_wanted(), "interrupted");
+    ensure!(!is_requested(), "interrupted");
     Ok(())
 }

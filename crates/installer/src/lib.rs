@@ -54,17 +54,21 @@ const LOCK: &str = "/run/cluster-deploy.lock";
 /// An invalid option, or a concurrent run. Nothing was changed.
 pub fn run(typed: &Typed) -> Result<bool> {
     let (options, earlier) = typed.resolve()?;
-    let order = &typed.order;
-    let _lock = if order.dry_run { None } else { Some(lock()?) };
-    let is_asking = io::stdin().is_terminal() && io::stdout().is_terminal();
-    if is_asking && !order.yes && !order.dry_run && !is_agreed(typed, &options, earlier.as_ref()) {
+    let action = &typed.action;
+    let _lock = if action.dry_run { None } else { Some(lock()?) };
+    let is_interactive = io::stdin().is_terminal() && io::stdout().is_terminal();
+    if is_interactive
+        && !action.yes
+        && !action.dry_run
+        && !is_confirmed(typed, &options, earlier.as_ref())
+    {
         return Ok(true);
     }
-    if !order.dry_run {
-        interrupt::notice()?;
+    if !action.dry_run {
+        interrupt::install_handlers()?;
     }
-    let (report, made) = carry_out(typed, &options, earlier.as_ref(), !order.json);
-    say(&if order.json {
+    let (report, made) = carry_out(typed, &options, earlier.as_ref(), !action.json);
+    print_output(&if action.json {
         report.to_json()
     } else {
         report.end()
@@ -72,15 +76,15 @@ pub fn run(typed: &Typed) -> Result<bool> {
     if let Some((env, key)) = made {
         show_key(&env, key, &options);
     }
-    if !order.dry_run {
-        keep(&report, &options);
+    if !action.dry_run {
+        save_report(&report, &options);
     }
     Ok(report.is_success())
 }
 
 /// Saves the report in the installation directory, or in the systemd journal if nothing is installed. A failure, such
 /// as a full disk, is only a warning.
-fn keep(report: &Report, options: &Options) {
+fn save_report(report: &Report, options: &Options) {
     let text = report.to_text();
     if !remove::is_installed(&options.app_dir) {
         let journal = Run::new("systemd-cat").args(["--identifier", &options.service]);
@@ -89,7 +93,7 @@ fn keep(report: &Report, options: &Options) {
     }
     let status = options.app_dir.join(STATUS);
     if let Err(error) = Changes::new().write(&status, text.as_bytes(), 0o644) {
-        complain(&format!("cannot save this report: {error:#}\n"));
+        print_error(&format!("cannot save this report: {error:#}\n"));
     }
 }
 
@@ -99,25 +103,25 @@ fn carry_out(
     earlier: Option<&Options>,
     is_live: bool,
 ) -> (Report, Option<(EnvFile, KeyChange)>) {
-    let order = &typed.order;
-    let name = match order {
+    let action = &typed.action;
+    let name = match action {
         Action {
             uninstall: true, ..
         } => "uninstall",
         Action { rollback: true, .. } => "rollback",
         Action { .. } => "install",
     };
-    let mut report = Report::new(name, order.dry_run, is_live);
+    let mut report = Report::new(name, action.dry_run, is_live);
     for ignored in typed.ignored() {
         report.note("options", ignored);
     }
     if name == "install" {
-        let made = Installation::new(options, earlier, order, &mut report).run();
-        return (report, made.filter(|_| !order.dry_run));
+        let made = Installation::new(options, earlier, action, &mut report).run();
+        return (report, made.filter(|_| !action.dry_run));
     }
-    let mut changes = journal(options, order);
+    let mut changes = journal(options, action);
     let done = match name {
-        "uninstall" => remove::uninstall(options, order.yes, &mut changes, &mut report),
+        "uninstall" => remove::uninstall(options, action.yes, &mut changes, &mut report),
         _ => remove::rollback(options, &mut changes, &mut report),
     };
     match done {
@@ -129,7 +133,7 @@ fn carry_out(
             if let Some(Err(error)) = is_switched.then(|| remove::restart(options)) {
                 left.push(format!("{error:#}"));
             }
-            if left.is_empty() && !order.dry_run {
+            if left.is_empty() && !action.dry_run {
                 report.note(ROLLBACK_STEP, "all changes of this run were rolled back");
             }
             report.close(&[], left);
@@ -139,27 +143,27 @@ fn carry_out(
 }
 
 /// Creates the undo journal for a run.
-fn journal(options: &Options, order: &Action) -> Changes {
-    match order.dry_run {
+fn journal(options: &Options, action: &Action) -> Changes {
+    match action.dry_run {
         true => Changes::dry(),
         false => Changes::new().keeping_originals_in(options.app_dir.join(ORIGINALS)),
     }
 }
 
 /// Prints a dry run's plan and asks for confirmation. A failed dry run counts as confirmed.
-fn is_agreed(typed: &Typed, options: &Options, earlier: Option<&Options>) -> bool {
+fn is_confirmed(typed: &Typed, options: &Options, earlier: Option<&Options>) -> bool {
     let mut dry = typed.clone();
-    dry.order.dry_run = true;
+    dry.action.dry_run = true;
     let (plan, _) = carry_out(&dry, options, earlier, true);
-    say(&plan.end());
+    print_output(&plan.end());
     if !plan.is_success() {
         return true;
     }
-    say("\nGo on? [Y/n] ");
-    let mut answer = String::new();
-    let read = io::stdin().lock().read_line(&mut answer);
+    print_output("\nGo on? [Y/n] ");
+    let mut input = String::new();
+    let read = io::stdin().lock().read_line(&mut input);
     // Enter alone confirms; Ctrl-D (end of input) does not.
-    read.is_ok_and(|length| length > 0) && !answer.trim().to_lowercase().starts_with('n')
+    read.is_ok_and(|length| length > 0) && !input.trim().to_lowercase().starts_with('n')
 }
 
 fn lock() -> Result<File> {
@@ -180,7 +184,7 @@ fn show_key(env: &EnvFile, change: KeyChange, options: &Options) {
     };
     if io::stdout().is_terminal() {
         let words = words.unwrap_or_default();
-        say(&format!(
+        print_output(&format!(
             "\nAPI key:     {key}\nThe same in words:  {words}\nIt is not shown again.\n"
         ));
     } else {
@@ -189,17 +193,17 @@ fn show_key(env: &EnvFile, change: KeyChange, options: &Options) {
             "The API key is only printed to a terminal. To read it: sudo grep CLIENT_API_KEY {}\n",
             path.display()
         );
-        complain(&hint);
+        print_error(&hint);
     }
 }
 
 /// Prints to standard error, ignoring write errors.
-fn complain(text: &str) {
+fn print_error(text: &str) {
     let _ = io::stderr().write_all(text.as_bytes());
 }
 
 /// Prints to standard output, ignoring write errors such as a closed pipe.
-fn say(text: &str) {
+fn print_output(text: &str) {
     let mut stdout = io::stdout().lock();
     let _ = stdout.write_all(text.as_bytes());
     let _ = stdout.flush();

@@ -31,7 +31,7 @@ pub struct Typed {
     #[command(flatten)]
     saved_options: SavedOptions,
     #[command(flatten)]
-    pub(crate) order: Action,
+    pub(crate) action: Action,
 }
 
 /// Options that persist across runs. Each is optional, to tell which ones were given.
@@ -185,7 +185,7 @@ fn zero_or_one() -> impl TypedValueParser<Value = bool> {
 impl Typed {
     /// Returns the effective options, and those of the existing installation, if any.
     pub(crate) fn resolve(&self) -> Result<(Options, Option<Options>)> {
-        let app_dir = directory(std::path::absolute(&self.order.app_dir)?)?;
+        let app_dir = directory(std::path::absolute(&self.action.app_dir)?)?;
         let Some(remembered) = remembered(&app_dir)? else {
             return Ok((self.saved_options.clone().resolve(app_dir)?, None));
         };
@@ -200,8 +200,8 @@ impl Typed {
     /// Returns a note for each ignored flag that was given.
     pub(crate) fn ignored(&self) -> Vec<String> {
         let flags = [
-            ("--venv-path", self.order.venv_path.is_some()),
-            ("--skip-venv", self.order.skip_venv.is_some()),
+            ("--venv-path", self.action.venv_path.is_some()),
+            ("--skip-venv", self.action.skip_venv.is_some()),
         ];
         let typed = flags.iter().filter(|(_, is_typed)| *is_typed);
         typed

@@ -15,7 +15,7 @@ const WAIT_FOR_OTHERS: [&str; 2] = ["-o", "DPkg::Lock::Timeout=300"];
 /// missing.
 pub(crate) fn ensure(program: &str, packages: &[&str], changes: &mut Changes) -> Result<bool> {
     let is_needed = |package: &str| match package == packages[0] {
-        true => !is_there(program),
+        true => !is_on_path(program),
         false => !is_installed(package),
     };
     let missing: Vec<&str> = packages
@@ -28,7 +28,7 @@ pub(crate) fn ensure(program: &str, packages: &[&str], changes: &mut Changes) ->
     }
     let names = missing.join(" and ");
     ensure!(
-        is_there("apt-get"),
+        is_on_path("apt-get"),
         "{names} missing, and apt-get is not available: install manually, then run this again"
     );
     let apt = |words: &[&str]| {
@@ -52,16 +52,18 @@ pub(crate) fn ensure(program: &str, packages: &[&str], changes: &mut Changes) ->
 }
 
 fn is_installed(package: &str) -> bool {
-    let asked =
+    let query =
         Run::new("dpkg-query").args(["--show", "--showformat=${db:Status-Status}", package]);
-    asked.output().is_ok_and(|said| said.stdout == "installed")
+    query
+        .output()
+        .is_ok_and(|output| output.stdout == "installed")
 }
 
 /// Whether a program is on the path, including root's directories.
-pub(crate) fn is_there(program: &str) -> bool {
+pub(crate) fn is_on_path(program: &str) -> bool {
     let path = std::env::var("PATH").unwrap_or_default();
-    let folders = path.split(':').chain(["/usr/sbin", "/sbin"]);
-    folders
+    let directories = path.split(':').chain(["/usr/sbin", "/sbin"]);
+    directories
         .map(|directory| std::path::Path::new(directory).join(program))
         .any(|file| file.is_file())
 }

@@ -68,10 +68,10 @@ impl Wanted {
     }
 
     /// Returns `files` without this installation's marked blocks, current or previous.
-    fn take_out_of(&self, files: &Edits) -> Result<Edits> {
-        let files = self.mark().take_out_of(files)?;
+    fn remove_from_files(&self, files: &Edits) -> Result<Edits> {
+        let files = self.mark().remove_from_files(files)?;
         match &self.earlier {
-            Some((domain, base_path)) => Mark::of(domain, base_path).take_out_of(&files),
+            Some((domain, base_path)) => Mark::of(domain, base_path).remove_from_files(&files),
             None => Ok(files),
         }
     }
@@ -132,7 +132,7 @@ struct Plan {
 /// A proxy that can be configured.
 trait Proxy {
     /// Returns the host or container in which the proxy runs.
-    fn place(&self) -> &ProxyLocation;
+    fn proxy_location(&self) -> &ProxyLocation;
     /// Returns the `--proxy-mode` for this proxy when it runs outside a container.
     fn host_mode(&self) -> Mode;
     /// Returns the display name, such as `nginx 1.22.1`.
@@ -162,20 +162,20 @@ pub fn find(wanted: &Wanted) -> Result<Option<Found>> {
     let Some(proxy) = search::find(wanted)? else {
         return Ok(None);
     };
-    let upstream = proxy.place().upstream(wanted.upstream)?;
+    let upstream = proxy.proxy_location().upstream(wanted.upstream)?;
     let plan = proxy.plan(wanted, upstream)?;
     ensure_own(wanted, &*proxy, upstream)?;
     ensure_free(wanted, &plan)?;
     // Try the edits as a dry run, so that a file that cannot be edited is reported before any change.
     change(&*proxy, &plan.edits, &mut Changes::dry())?;
     Ok(Some(Found {
-        mode: match proxy.place() {
+        mode: match proxy.proxy_location() {
             ProxyLocation::Host(_) => proxy.host_mode(),
             ProxyLocation::Container(_) => Mode::DockerProxy,
         },
         name: format!("{}, {}", proxy.version()?, plan.file.display()),
         upstream,
-        trust_proxy: proxy.place().trust(),
+        trust_proxy: proxy.proxy_location().trust(),
     }))
 }
 
@@ -280,7 +280,7 @@ pub fn uninstall(wanted: &Wanted, changes: &mut Changes) -> Result<bool> {
                 continue;
             }
         };
-        let edits = changed(&texts, mark.take_out_of(&texts)?);
+        let edits = changed(&texts, mark.remove_from_files(&texts)?);
         is_found |= !edits.is_empty();
         apply(&*proxy, &edits, changes)?;
     }
@@ -296,7 +296,7 @@ fn changed(before: &Edits, mut after: Edits) -> Edits {
 
 fn change(proxy: &dyn Proxy, edits: &Edits, changes: &mut Changes) -> Result<()> {
     let mut edits = edits.iter();
-    edits.try_for_each(|(file, text)| proxy.place().edit(changes, file, text))
+    edits.try_for_each(|(file, text)| proxy.proxy_location().edit(changes, file, text))
 }
 
 /// Writes the files and reloads the proxy; does nothing if there are none.
@@ -311,7 +311,7 @@ fn apply(proxy: &dyn Proxy, edits: &Edits, changes: &mut Changes) -> Result<()> 
         let checked = proxy.check().output();
         checked.with_context(|| format!("{name} does not accept its changed configuration"))?;
     }
-    if proxy.place().is_running() {
+    if proxy.proxy_location().is_running() {
         let made = format!("reloaded {name}");
         let is_dry = changes.is_dry();
         let mut reload = || changes.run(&made, &proxy.reload());
@@ -338,7 +338,7 @@ pub(crate) fn ports_of(names: &[&str]) -> Vec<u16> {
 }
 
 /// Describes the process on a port, as a suffix for an error message; empty if unknown.
-pub(crate) fn who_listens(port: u16) -> String {
+pub(crate) fn describe_listener(port: u16) -> String {
     let owners = Owner::all().unwrap_or_default();
     let owner = owners.iter().find(|owner| owner.listens_on(port));
     owner.map_or_else(String::new, |owner| {

@@ -96,14 +96,14 @@ pub(crate) fn prune(app_dir: &Path) {
 
 /// Checks that the binary runs on this machine and is `cluster-server`.
 fn check(server: &Path) -> Result<()> {
-    let said = Run::new(server.display().to_string())
+    let version = Run::new(server.display().to_string())
         .arg("--version")
         .output()
         .context("the binary does not run on this machine; build it here, or for this system")?;
     ensure!(
-        said.stdout.starts_with(SERVER),
+        version.stdout.starts_with(SERVER),
         "the binary is not cluster-server: it identifies as {:?}",
-        said.stdout.trim()
+        version.stdout.trim()
     );
     Ok(())
 }

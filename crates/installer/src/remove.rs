@@ -147,11 +147,11 @@ pub(crate) fn rollback(
         return Ok(());
     }
     let checked = data.start().and_then(|restored| {
-        let said = restored.unwrap_or_default();
+        let note = restored.unwrap_or_default();
         let address = listener(&env)?;
-        let well = health::wait_for(&Site::direct(address, &options.base_path), &env)?;
+        let summary = health::wait_for(&Site::direct(address, &options.base_path), &env)?;
         interrupt::check()?;
-        Ok(said + &well)
+        Ok(note + &summary)
     });
     if checked.is_err()
         && let Some(newer) = data.replaced().filter(|it| Some(it) != replaced.as_ref())

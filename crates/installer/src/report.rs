@@ -128,7 +128,7 @@ impl Report {
             text,
         };
         if self.is_live {
-            crate::say(&step.to_text());
+            crate::print_output(&step.to_text());
         }
         self.steps.push(step);
     }

@@ -32,10 +32,13 @@ impl Service<'_> {
 
     /// Checks that no unit of this name starts another program.
     pub(crate) fn check_free(self, program: &Path) -> Result<()> {
-        let asked = self
+        let query = self
             .systemctl("show")
             .args(["--property=FragmentPath", "--value"]);
-        let unit = asked.output().map(|said| said.stdout).unwrap_or_default();
+        let unit = query
+            .output()
+            .map(|output| output.stdout)
+            .unwrap_or_default();
         let unit = unit.trim();
         let text = fs::read_to_string(unit).unwrap_or_default();
         let start = format!("ExecStart={} ", program.display());
@@ -51,10 +54,13 @@ impl Service<'_> {
     /// Whether the running process was started from this binary. A killed installation may have left another one
     /// running.
     pub(crate) fn runs(self, program: &Path) -> bool {
-        let asked = self
+        let query = self
             .systemctl("show")
             .args(["--property=MainPID", "--value"]);
-        let process = asked.output().map(|said| said.stdout).unwrap_or_default();
+        let process = query
+            .output()
+            .map(|output| output.stdout)
+            .unwrap_or_default();
         let running = fs::read_link(format!("/proc/{}/exe", process.trim()));
         running.is_ok_and(|running| {
             program
@@ -65,7 +71,7 @@ impl Service<'_> {
 
     /// Registers a `daemon-reload` that runs after a rollback has restored the unit file. Call it before changing that
     /// file.
-    pub(crate) fn reload_units(changes: &mut Changes) {
+    pub(crate) fn reload_units_on_undo(changes: &mut Changes) {
         changes.on_undo(
             "systemd was not reloaded".into(),
             Run::new("systemctl").arg("daemon-reload"),
@@ -75,7 +81,7 @@ impl Service<'_> {
     /// Starts or restarts the service, and enables it at boot.
     pub(crate) fn start(self, changes: &mut Changes) -> Result<()> {
         let name = self.0;
-        read_units(changes)?;
+        daemon_reload(changes)?;
         if !self.systemctl("is-enabled").succeeds() {
             changes.on_undo(
                 format!("{name} is still enabled at boot"),
@@ -87,7 +93,7 @@ impl Service<'_> {
             )?;
         }
         if !self.is_active() {
-            changes.on_undo(format!("{name} still runs"), self.stopping());
+            changes.on_undo(format!("{name} still runs"), self.stop_command());
         }
         if !changes.is_dry() {
             self.restart()?;
@@ -106,12 +112,12 @@ impl Service<'_> {
     }
 
     pub(crate) fn stop(self) -> Result<()> {
-        self.stopping().output()?;
+        self.stop_command().output()?;
         Ok(())
     }
 
     /// Returns the command that stops the service.
-    pub(crate) fn stopping(self) -> Run {
+    pub(crate) fn stop_command(self) -> Run {
         self.systemctl("stop")
     }
 
@@ -124,13 +130,13 @@ impl Service<'_> {
             format!("{} does not start again", self.0),
             self.systemctl("enable").arg("--now"),
         );
-        Self::reload_units(changes);
+        Self::reload_units_on_undo(changes);
         changes.run(
             &format!("stopped {}", self.0),
             &self.systemctl("disable").arg("--now"),
         )?;
         changes.remove(&self.unit())?;
-        read_units(changes)
+        daemon_reload(changes)
     }
 
     /// Returns the last lines of the service's log.
@@ -142,15 +148,18 @@ impl Service<'_> {
             "--no-pager",
             "--output=cat",
         ]);
-        journal.output().map(|said| said.stdout).unwrap_or_default()
+        journal
+            .output()
+            .map(|output| output.stdout)
+            .unwrap_or_default()
     }
 
-    fn systemctl(self, order: &str) -> Run {
-        Run::new("systemctl").args([order, self.0])
+    fn systemctl(self, subcommand: &str) -> Run {
+        Run::new("systemctl").args([subcommand, self.0])
     }
 }
 
-fn read_units(changes: &Changes) -> Result<()> {
+fn daemon_reload(changes: &Changes) -> Result<()> {
     if !changes.is_dry() {
         Run::new("systemctl").arg("daemon-reload").output()?;
     }
@@ -241,7 +250,7 @@ mod tests {
         use crate::options::Typed;
 
         /// Maximum exposure score from `systemd-analyze security`, in tenths.
-        const MOST_EXPOSED: u32 = 20;
+        const MAX_EXPOSURE: u32 = 20;
 
         #[test]
         fn unit_passes_systemd_verify_and_security_threshold() {
@@ -276,9 +285,9 @@ mod tests {
                 let unit = unit.to_str().unwrap();
                 let analyze =
                     |words: &[&str]| Run::new("systemd-analyze").args(words).arg(unit).output();
-                let said = analyze(&["verify", "--man=no"]).unwrap();
-                assert_eq!(said.stderr, "", "{host}");
-                let threshold = format!("--threshold={MOST_EXPOSED}");
+                let output = analyze(&["verify", "--man=no"]).unwrap();
+                assert_eq!(output.stderr, "", "{host}");
+                let threshold = format!("--threshold={MAX_EXPOSURE}");
                 analyze(&["security", "--offline=true", "--no-pager", &threshold]).unwrap();
             }
         }

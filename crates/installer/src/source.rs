@@ -39,8 +39,8 @@ pub(crate) enum Source {
 
 impl Source {
     /// Chooses a source from the options and what is available.
-    pub(crate) fn choose(options: &Options, order: &Action) -> Result<Self> {
-        if let Some(binary) = &order.binary {
+    pub(crate) fn choose(options: &Options, action: &Action) -> Result<Self> {
+        if let Some(binary) = &action.binary {
             ensure!(
                 binary.is_file(),
                 "--binary {} is not a file",
@@ -96,16 +96,16 @@ impl Source {
     pub(crate) fn programs(
         &self,
         options: &Options,
-        order: &Action,
+        action: &Action,
         changes: &mut Changes,
         report: &mut Report,
     ) -> Result<Programs> {
         match self {
             Self::Given(server) => Ok(Programs::beside(server)),
             Self::Clone(directory) => {
-                if order.pull_local_source {
-                    let said = pull(directory)?;
-                    report.note("source", said);
+                if action.pull_local_source {
+                    let note = pull(directory)?;
+                    report.note("source", note);
                 }
                 build(directory)
             }
@@ -256,7 +256,7 @@ mod tests {
         let words = ["deploy", "--app-dir=/nowhere/app"].iter().chain(words);
         let typed = Typed::from_arg_matches(&command.get_matches_from(words)).unwrap();
         let (options, _) = typed.resolve().unwrap();
-        Source::choose(&options, &typed.order).unwrap()
+        Source::choose(&options, &typed.action).unwrap()
     }
 
     #[test]

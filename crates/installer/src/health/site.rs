@@ -40,7 +40,7 @@ impl Site {
     }
 
     fn new(origin: String, base_path: &str, address: SocketAddr, is_direct: bool) -> Self {
-        let manner = HttpOptions {
+        let options = HttpOptions {
             limit: TIMEOUT,
             follows_redirects: false,
             address: Some(address),
@@ -52,7 +52,7 @@ impl Site {
             base_path: base_path.into(),
             address,
             is_direct,
-            http: host.map(|host| Http::new(host, &manner)),
+            http: host.map(|host| Http::new(host, &options)),
         }
     }
 
@@ -79,17 +79,17 @@ impl Site {
 
     /// Sends a GET request for a path under the root.
     pub(crate) fn get(&self, path: &str, headers: &[(&str, &str)]) -> Result<Reply> {
-        let answer = self.http()?.get(path, headers);
-        answer.with_context(|| self.silent(path))
+        let response = self.http()?.get(path, headers);
+        response.with_context(|| self.no_response_message(path))
     }
 
     /// Measures the time between the first two events of a stream.
     pub(super) fn time_between_events(&self, path: &str, bearer: &str) -> Result<Duration> {
         let headers = [("authorization", bearer)];
-        let answer = self.http()?.open(path, &headers, TIMEOUT, TIMEOUT);
-        let answer = answer.with_context(|| self.silent(path))?;
-        ensure!(answer.status() == 200, "status {}", answer.status());
-        let lines = BufReader::new(answer.into_body().into_reader()).lines();
+        let response = self.http()?.open(path, &headers, TIMEOUT, TIMEOUT);
+        let response = response.with_context(|| self.no_response_message(path))?;
+        ensure!(response.status() == 200, "status {}", response.status());
+        let lines = BufReader::new(response.into_body().into_reader()).lines();
         let mut events =
             lines.filter(|line| line.as_ref().is_ok_and(|line| line.starts_with("event:")));
         let mut next = || events.next().context("the stream ends too early");
@@ -104,7 +104,7 @@ impl Site {
         http.with_context(|| format!("{} is not a valid address", self.url()))
     }
 
-    fn silent(&self, path: &str) -> String {
+    fn no_response_message(&self, path: &str) -> String {
         format!("{}{path} does not answer at {}", self.url(), self.address)
     }
 }

@@ -32,9 +32,9 @@ pub(super) fn check(site: &Site) -> Result<()> {
     headers.insert(ORIGIN, site.origin().parse()?);
     let mut socket = match tungstenite::client(request, connect(site)?) {
         Ok((socket, _)) => socket,
-        Err(HandshakeError::Failure(tungstenite::Error::Http(answer))) => bail!(
+        Err(HandshakeError::Failure(tungstenite::Error::Http(response))) => bail!(
             "the WebSocket handshake got status {}: make the web server forward Upgrade, Connection and Host",
-            answer.status()
+            response.status()
         ),
         Err(HandshakeError::Failure(error)) => return Err(error.into()),
         Err(HandshakeError::Interrupted(_)) => bail!("no response to the WebSocket handshake"),
@@ -42,7 +42,7 @@ pub(super) fn check(site: &Site) -> Result<()> {
     socket.send(Message::Ping(PING.into()))?;
     for _ in 0..MAX_FRAMES {
         let frame = socket.read().context("no response to a WebSocket ping")?;
-        if matches!(frame, Message::Pong(answer) if answer == PING) {
+        if matches!(frame, Message::Pong(payload) if payload == PING) {
             return Ok(());
         }
     }

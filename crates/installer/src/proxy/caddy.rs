@@ -12,7 +12,7 @@ use std::path::{Path, PathBuf};
 use anyhow::{Context, Result, ensure};
 
 use self::route::{Traits, Version};
-use self::sites::answering;
+use self::sites::serving_sites;
 use super::container::Container;
 use super::host::reachable;
 use super::owners::Owner;
@@ -20,12 +20,12 @@ use super::{Edits, Mode, Plan, Proxy, Wanted, changed};
 use crate::command::Run;
 use crate::proxy::location::ProxyLocation;
 
-pub(super) const USUAL_CONFIG: &str = "/etc/caddy/Caddyfile";
+pub(super) const DEFAULT_CONFIG: &str = "/etc/caddy/Caddyfile";
 
 /// A Caddy, running or not.
 #[derive(Debug, Clone)]
 pub(super) struct Caddy {
-    place: ProxyLocation,
+    proxy_location: ProxyLocation,
     program: String,
     /// The Caddyfile.
     config: PathBuf,
@@ -33,11 +33,11 @@ pub(super) struct Caddy {
 
 impl Caddy {
     /// Returns the Caddy in `PATH`, with its package's default Caddyfile.
-    pub(super) fn installed(place: ProxyLocation) -> Self {
+    pub(super) fn installed(proxy_location: ProxyLocation) -> Self {
         Self {
-            place,
+            proxy_location,
             program: "caddy".into(),
-            config: USUAL_CONFIG.into(),
+            config: DEFAULT_CONFIG.into(),
         }
     }
 
@@ -46,7 +46,7 @@ impl Caddy {
         let program = owner.program.as_deref().unwrap_or(Path::new("caddy"));
         let config = config(&owner.words)?.unwrap_or_else(|| "Caddyfile".into());
         Ok(Self {
-            place: ProxyLocation::Host(Some(Box::new(owner.clone()))),
+            proxy_location: ProxyLocation::Host(Some(Box::new(owner.clone()))),
             program: program.to_string_lossy().into(),
             config: owner.directory.join(config),
         })
@@ -56,7 +56,7 @@ impl Caddy {
     pub(super) fn contained(container: Container) -> Result<Self> {
         let config = config(&container.words())?;
         Ok(Self {
-            config: config.unwrap_or_else(|| USUAL_CONFIG.into()),
+            config: config.unwrap_or_else(|| DEFAULT_CONFIG.into()),
             ..Self::installed(ProxyLocation::Container(Box::new(container)))
         })
     }
@@ -77,8 +77,8 @@ impl Caddy {
 }
 
 impl Proxy for Caddy {
-    fn place(&self) -> &ProxyLocation {
-        &self.place
+    fn proxy_location(&self) -> &ProxyLocation {
+        &self.proxy_location
     }
 
     fn host_mode(&self) -> Mode {
@@ -86,22 +86,22 @@ impl Proxy for Caddy {
     }
 
     fn version(&self) -> Result<String> {
-        let said = self
-            .place
+        let banner = self
+            .proxy_location
             .run(&[&*self.program, "version"])
             .output()?
             .stdout;
-        let version = said.split_whitespace().next().unwrap_or_default();
+        let version = banner.split_whitespace().next().unwrap_or_default();
         Ok(format!("Caddy {}", version.trim_start_matches('v')))
     }
 
     fn check(&self) -> Run {
         // `caddy validate` creates files such as logs, so it must run as Caddy's user.
-        self.place.run_as_proxy(&self.words("validate"))
+        self.proxy_location.run_as_proxy(&self.words("validate"))
     }
 
     fn reload(&self) -> Run {
-        self.place.run(&self.words("reload"))
+        self.proxy_location.run(&self.words("reload"))
     }
 
     fn plan(&self, wanted: &Wanted, upstream: SocketAddr) -> Result<Plan> {
@@ -109,9 +109,11 @@ impl Proxy for Caddy {
             domain, base_path, ..
         } = wanted;
         let before = self.texts()?;
-        let mut texts = wanted.take_out_of(&before)?;
-        let all = sites::sites(&texts, &|name| self.place.variable(name).map(Into::into));
-        let (site, address) = answering(&all, domain).with_context(|| {
+        let mut texts = wanted.remove_from_files(&before)?;
+        let all = sites::sites(&texts, &|name| {
+            self.proxy_location.variable(name).map(Into::into)
+        });
+        let (site, address) = serving_sites(&all, domain).with_context(|| {
             format!(
                 "Caddy has no site for {domain}: add one to {}, as in `{domain} {{` and `}}` on two lines, also in place \
                  of one that comes from a snippet",
@@ -137,7 +139,7 @@ impl Proxy for Caddy {
         );
         let text = wanted
             .mark()
-            .put_in(&texts[&site.file], &[site.start], &lines);
+            .insert_into(&texts[&site.file], &[site.start], &lines);
         let ip = site.bound_to().unwrap_or(Ipv4Addr::UNSPECIFIED.into());
         let socket = (ip, address.port).into();
         texts.insert(site.file.clone(), text);
@@ -145,7 +147,7 @@ impl Proxy for Caddy {
             is_there: wanted.has_lines_in(&before[&site.file]),
             edits: changed(&before, texts),
             file: site.file.clone(),
-            address: self.place.reached_at(socket),
+            address: self.proxy_location.reached_at(socket),
             is_tls: address.is_tls,
             other_names: Vec::new(),
             notes: notes(&name),
@@ -160,10 +162,10 @@ impl Proxy for Caddy {
             if texts.contains_key(&file) {
                 continue;
             }
-            let text = self.place.read(&file)?;
+            let text = self.proxy_location.read(&file)?;
             let directory = file.parent().unwrap_or(Path::new("/"));
             for pattern in syntax::imports(&text) {
-                waiting.extend(self.place.matching(&directory.join(pattern)));
+                waiting.extend(self.proxy_location.matching(&directory.join(pattern)));
             }
             texts.insert(file, text);
         }

@@ -6,25 +6,29 @@
 use crate::health::Site;
 
 /// Text of nginx's default page.
-const GREETING: &str = "Welcome to nginx!";
+const NGINX_DEFAULT_PAGE: &str = "Welcome to nginx!";
 
 /// Status, redirect target and body.
-type Said = [String; 3];
+type ResponseParts = [String; 3];
 
 /// Whether a path gets a different response from the paths next to it. No response counts as no content. `site` covers
 /// the whole domain.
 pub(super) fn is_at(site: &Site, base_path: &str) -> bool {
     let (parent, name) = base_path.rsplit_once('/').unwrap_or_default();
-    let Some(here) = ask(site, &format!("{base_path}/"), [name, name]) else {
+    let Some(here) = probe(site, &format!("{base_path}/"), [name, name]) else {
         return false;
     };
-    if here[0] == "404" || here[2].contains(GREETING) {
+    if here[0] == "404" || here[2].contains(NGINX_DEFAULT_PAGE) {
         return false;
     }
     let beside = || {
-        let nobody = getrandom::u64().expect("the operating system has random bytes");
-        let nobody = format!("{nobody:016x}");
-        ask(site, &format!("{parent}/{nobody}/"), [name, &nobody])
+        let random_name = getrandom::u64().expect("the operating system has random bytes");
+        let random_name = format!("{random_name:016x}");
+        probe(
+            site,
+            &format!("{parent}/{random_name}/"),
+            [name, &random_name],
+        )
     };
     let (Some(one), Some(other)) = (beside(), beside()) else {
         return false;
@@ -34,15 +38,15 @@ pub(super) fn is_at(site: &Site, base_path: &str) -> bool {
 }
 
 /// Requests `path`, and strips `names` from the response: many pages echo the requested path.
-fn ask(site: &Site, path: &str, names: [&str; 2]) -> Option<Said> {
-    let answer = site.get(path, &[]).ok()?;
+fn probe(site: &Site, path: &str, names: [&str; 2]) -> Option<ResponseParts> {
+    let response = site.get(path, &[]).ok()?;
     let without_names = |text: &str| {
         let names = names.iter().filter(|name| !name.is_empty());
         names.fold(text.to_owned(), |text, name| text.replace(name, ""))
     };
     Some([
-        answer.status.as_str().to_owned(),
-        without_names(answer.header("location").unwrap_or_default()),
-        without_names(&answer.text()),
+        response.status.as_str().to_owned(),
+        without_names(response.header("location").unwrap_or_default()),
+        without_names(&response.text()),
     ])
 }

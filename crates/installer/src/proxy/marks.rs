@@ -55,7 +55,7 @@ impl Mark {
     ///
     /// # Errors
     /// If the closing marker is missing, so that the block's extent is unknown.
-    pub(super) fn take_out(&self, text: &[u8]) -> Result<Vec<u8>> {
+    pub(super) fn remove_from(&self, text: &[u8]) -> Result<Vec<u8>> {
         let mut rest = text;
         let mut kept = Vec::with_capacity(text.len());
         while let Some(marked) = self.find(rest)? {
@@ -66,11 +66,11 @@ impl Mark {
         Ok(kept)
     }
 
-    /// Applies [`Self::take_out`] to every file.
-    pub(super) fn take_out_of(&self, files: &Edits) -> Result<Edits> {
+    /// Applies [`Self::remove_from`] to every file.
+    pub(super) fn remove_from_files(&self, files: &Edits) -> Result<Edits> {
         let files = files.iter().map(|(file, text)| {
             let text = self
-                .take_out(text)
+                .remove_from(text)
                 .with_context(|| file.display().to_string())?;
             Ok((file.clone(), text))
         });
@@ -78,24 +78,24 @@ impl Mark {
     }
 
     /// Inserts `lines` at each position, which follows a `{`, with the surrounding indentation and line endings.
-    pub(super) fn put_in(&self, text: &[u8], places: &[usize], lines: &str) -> Vec<u8> {
-        let mut places = places.to_vec();
-        places.sort_unstable();
-        places.dedup();
-        let mut out = Vec::with_capacity(text.len() + places.len() * (lines.len() + 256));
+    pub(super) fn insert_into(&self, text: &[u8], offsets: &[usize], lines: &str) -> Vec<u8> {
+        let mut offsets = offsets.to_vec();
+        offsets.sort_unstable();
+        offsets.dedup();
+        let mut out = Vec::with_capacity(text.len() + offsets.len() * (lines.len() + 256));
         let mut from = 0;
-        for place in places {
-            let place = InsertionPoint::behind(text, place);
-            out.extend_from_slice(&text[from..place.at]);
-            out.extend(self.marked(text, &place, lines));
-            from = place.at;
+        for point in offsets {
+            let point = InsertionPoint::after(text, point);
+            out.extend_from_slice(&text[from..point.at]);
+            out.extend(self.marked(text, &point, lines));
+            from = point.at;
         }
         out.extend_from_slice(&text[from..]);
         out
     }
 
-    fn marked(&self, text: &[u8], place: &InsertionPoint, lines: &str) -> Vec<u8> {
-        let split = if place.is_in_line { SPLIT } else { "" };
+    fn marked(&self, text: &[u8], point: &InsertionPoint, lines: &str) -> Vec<u8> {
+        let split = if point.is_in_line { SPLIT } else { "" };
         let begin = format!(
             "{} written by `cluster-server deploy`, taken out by its --uninstall. Changes are lost.{split}",
             self.begin()
@@ -106,11 +106,11 @@ impl Mark {
             .chain(std::iter::once(&*end));
         let newline = newline(text);
         let mut out = Vec::new();
-        if place.is_in_line {
+        if point.is_in_line {
             out.extend_from_slice(newline);
         }
         for line in all {
-            out.extend_from_slice(&place.indent);
+            out.extend_from_slice(&point.indent);
             out.extend_from_slice(line.as_bytes());
             out.extend_from_slice(newline);
         }
@@ -159,7 +159,7 @@ struct InsertionPoint {
 
 impl InsertionPoint {
     /// Finds the first position after a `{` at which lines can be inserted safely.
-    fn behind(text: &[u8], brace: usize) -> Self {
+    fn after(text: &[u8], brace: usize) -> Self {
         let rest = &text[brace..];
         let line = rest.iter().position(|byte| *byte == b'\n');
         let follows = rest[..line.unwrap_or(rest.len())].trim_ascii();
@@ -226,8 +226,8 @@ mod tests {
     #[track_caller]
     fn with(text: &str) -> String {
         let brace = text.find('{').unwrap() + 1;
-        let patched = mark().put_in(text.as_bytes(), &[brace], LINES);
-        let back = mark().take_out(&patched).unwrap();
+        let patched = mark().insert_into(text.as_bytes(), &[brace], LINES);
+        let back = mark().remove_from(&patched).unwrap();
         assert_eq!(String::from_utf8(back).unwrap(), text);
         String::from_utf8(patched).unwrap()
     }
@@ -266,34 +266,34 @@ mod tests {
     #[test]
     fn non_utf8_bytes_are_preserved() {
         let text = b"server {\n  # caf\xe9\n}\n\xff";
-        let patched = mark().put_in(text, &[8], LINES);
-        assert_eq!(mark().take_out(&patched).unwrap(), text);
+        let patched = mark().insert_into(text, &[8], LINES);
+        assert_eq!(mark().remove_from(&patched).unwrap(), text);
     }
 
     #[test]
     fn multiple_blocks_are_inserted_and_removed() {
         let text = "a {\n}\nb {\n}\n";
-        let patched = mark().put_in(text.as_bytes(), &[9, 3, 3], LINES);
+        let patched = mark().insert_into(text.as_bytes(), &[9, 3, 3], LINES);
         let begins = String::from_utf8_lossy(&patched).matches("# BEGIN").count();
         assert_eq!(begins, 2);
-        assert_eq!(mark().take_out(&patched).unwrap(), text.as_bytes());
+        assert_eq!(mark().remove_from(&patched).unwrap(), text.as_bytes());
     }
 
     #[test]
     fn removal_keeps_later_operator_edits() {
         let patched = with("server {\n  listen 80;\n}\n");
         let edited = patched.replace("listen 80", "listen 81") + "# more\n";
-        let back = mark().take_out(edited.as_bytes()).unwrap();
+        let back = mark().remove_from(edited.as_bytes()).unwrap();
         assert_eq!(back, b"server {\n  listen 81;\n}\n# more\n");
     }
 
     #[test]
     fn removal_keeps_blocks_of_other_installations() {
         let other = Mark::of("grid.example", "/cluster/two");
-        let text = other.put_in(b"server {\n}\n", &[8], LINES);
-        assert_eq!(mark().take_out(&text).unwrap(), text);
-        let both = mark().put_in(&text, &[8], LINES);
-        assert_eq!(mark().take_out(&both).unwrap(), text);
+        let text = other.insert_into(b"server {\n}\n", &[8], LINES);
+        assert_eq!(mark().remove_from(&text).unwrap(), text);
+        let both = mark().insert_into(&text, &[8], LINES);
+        assert_eq!(mark().remove_from(&both).unwrap(), text);
     }
 
     #[test]
@@ -302,7 +302,7 @@ mod tests {
             "location /cluster/ {\n    proxy_pass http://127.0.0.1:18080;\n}\n",
             "handle @below {\n    reverse_proxy 127.0.0.1:18080 {\n    }\n}\n",
         ] {
-            let text = mark().put_in(b"server {\n}\n", &[8], lines);
+            let text = mark().insert_into(b"server {\n}\n", &[8], lines);
             assert_eq!(mark().address_in(&text), "127.0.0.1:18080".parse().ok());
             let other = Mark::of("grid.example", "/other");
             assert_eq!(other.address_in(&text), None);
@@ -312,7 +312,10 @@ mod tests {
     #[test]
     fn removal_fails_without_end_marker() {
         let patched = with("server {\n}\n").replace("# END", "# end");
-        let error = mark().take_out(patched.as_bytes()).unwrap_err().to_string();
+        let error = mark()
+            .remove_from(patched.as_bytes())
+            .unwrap_err()
+            .to_string();
         assert!(
             error.contains("# END cluster at grid.example/cluster/."),
             "{error}"

@@ -15,7 +15,7 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, bail, ensure};
 
-use self::sites::{Answering, Files, answering};
+use self::sites::{Files, ServingSite, serving_sites};
 use super::host::reachable;
 use super::owners::{self, Owner};
 use super::{Edits, Mode, Plan, Proxy, Wanted, changed};
@@ -37,16 +37,16 @@ const FILE_MARK: &str = "# configuration file ";
 /// An nginx, running or not.
 #[derive(Debug, Clone)]
 pub(super) struct Nginx {
-    place: ProxyLocation,
+    proxy_location: ProxyLocation,
     /// The program, with the arguments that select its configuration.
     words: Vec<String>,
 }
 
 impl Nginx {
     /// Returns the nginx in `PATH`.
-    pub(super) fn installed(place: ProxyLocation) -> Self {
+    pub(super) fn installed(proxy_location: ProxyLocation) -> Self {
         Self {
-            place,
+            proxy_location,
             words: vec!["nginx".into()],
         }
     }
@@ -58,13 +58,13 @@ impl Nginx {
         let mut words = vec![program.to_string_lossy().into_owned()];
         words.extend(named_files(title.split_whitespace()));
         Self {
-            place: ProxyLocation::Host(Some(Box::new(owner.clone()))),
+            proxy_location: ProxyLocation::Host(Some(Box::new(owner.clone()))),
             words,
         }
     }
 
     fn run(&self, arguments: &[&str]) -> Run {
-        self.place.run(&self.words).args(arguments)
+        self.proxy_location.run(&self.words).args(arguments)
     }
 
     /// Reads all configuration files, keyed by the paths that nginx uses.
@@ -82,7 +82,7 @@ impl Nginx {
         let aliases = self.aliases(&files);
         let texts = files
             .into_iter()
-            .map(|file| self.place.read(&file).map(|text| (file, text)))
+            .map(|file| self.proxy_location.read(&file).map(|text| (file, text)))
             .collect::<Result<_>>()?;
         Ok(Configuration {
             main,
@@ -95,7 +95,9 @@ impl Nginx {
     fn aliases(&self, files: &[PathBuf]) -> BTreeMap<PathBuf, PathBuf> {
         let mut first_names = BTreeMap::new();
         let with_first = files.iter().map(|file| {
-            let first = first_names.entry(self.place.real(file)).or_insert(file);
+            let first = first_names
+                .entry(self.proxy_location.real(file))
+                .or_insert(file);
             (file.clone(), first.clone())
         });
         with_first.filter(|(file, first)| file != first).collect()
@@ -103,8 +105,8 @@ impl Nginx {
 }
 
 impl Proxy for Nginx {
-    fn place(&self) -> &ProxyLocation {
-        &self.place
+    fn proxy_location(&self) -> &ProxyLocation {
+        &self.proxy_location
     }
 
     fn host_mode(&self) -> Mode {
@@ -112,8 +114,8 @@ impl Proxy for Nginx {
     }
 
     fn version(&self) -> Result<String> {
-        let said = self.run(&["-v"]).output()?.stderr;
-        let version = said.trim().rsplit('/').next().unwrap_or_default();
+        let banner = self.run(&["-v"]).output()?.stderr;
+        let version = banner.trim().rsplit('/').next().unwrap_or_default();
         Ok(format!("nginx {version}"))
     }
 
@@ -127,7 +129,7 @@ impl Proxy for Nginx {
 
     /// Reloads, then waits for nginx's old worker processes, which briefly keep accepting connections.
     fn activate(&self, reload: &mut dyn FnMut() -> Result<()>) -> Result<()> {
-        let Some(program) = self.place.process() else {
+        let Some(program) = self.proxy_location.process() else {
             return reload();
         };
         let before = owners::workers(program, WORKER);
@@ -147,22 +149,22 @@ impl Proxy for Nginx {
 
     fn plan(&self, wanted: &Wanted, upstream: SocketAddr) -> Result<Plan> {
         let before = self.configuration()?;
-        let mut texts = wanted.take_out_of(&before.texts)?;
+        let mut texts = wanted.remove_from_files(&before.texts)?;
         let files = Files::new(before.main.clone(), &texts);
         let all = files.sites();
         let chosen = choose(&all, wanted)?;
-        let mut places: BTreeMap<&PathBuf, BTreeSet<usize>> = BTreeMap::new();
+        let mut offsets: BTreeMap<&PathBuf, BTreeSet<usize>> = BTreeMap::new();
         for it in &chosen {
             let file = &it.site.file;
-            places
+            offsets
                 .entry(before.aliases.get(file).unwrap_or(file))
                 .or_default()
                 .insert(it.site.start);
         }
         let lines = location::lines(&wanted.base_path, reachable(upstream));
-        for (file, starts) in places {
+        for (file, starts) in offsets {
             let starts: Vec<usize> = starts.into_iter().collect();
-            let text = wanted.mark().put_in(&texts[file], &starts, &lines);
+            let text = wanted.mark().insert_into(&texts[file], &starts, &lines);
             texts.insert(file.clone(), text);
         }
         let first = chosen[0];
@@ -170,7 +172,7 @@ impl Proxy for Nginx {
             is_there: wanted.has_lines_in(&before.texts[&first.site.file]),
             edits: changed(&before.texts, before.once(texts)),
             file: first.site.file.clone(),
-            address: self.place.reached_at(first.listen.address),
+            address: self.proxy_location.reached_at(first.listen.address),
             is_tls: first.listen.is_tls,
             other_names: other_names(&chosen, &wanted.domain),
             notes: notes(files.worker_connections()),
@@ -217,20 +219,20 @@ fn notes(connections: u32) -> Vec<String> {
 }
 
 /// Returns the blocks' other server names. A location applies to all names of its block.
-fn other_names(chosen: &[Answering<'_>], domain: &str) -> Vec<String> {
+fn other_names(chosen: &[ServingSite<'_>], domain: &str) -> Vec<String> {
     let names = chosen.iter().flat_map(|it| it.site.other_names(domain));
     let names: BTreeSet<String> = names.map(Into::into).collect();
     names.into_iter().collect()
 }
 
 /// Chooses the server blocks to edit. Fails if there is none, or the path is taken.
-fn choose<'a>(all: &'a [sites::Site], wanted: &Wanted) -> Result<Vec<Answering<'a>>> {
+fn choose<'a>(all: &'a [sites::Site], wanted: &Wanted) -> Result<Vec<ServingSite<'a>>> {
     let Wanted {
         domain, base_path, ..
     } = wanted;
     let chosen = match &wanted.nginx_site_conf {
         Some(file) => sites::of_file(all, domain, file),
-        None => answering(all, domain),
+        None => serving_sites(all, domain),
     };
     let Some(first) = chosen.first() else {
         match &wanted.nginx_site_conf {
@@ -245,10 +247,10 @@ fn choose<'a>(all: &'a [sites::Site], wanted: &Wanted) -> Result<Vec<Answering<'
             ),
         }
     };
-    let place = format!("{}:{}", first.site.file.display(), first.site.line);
-    if let Some(why) = &first.site.turned_away {
+    let position = format!("{}:{}", first.site.file.display(), first.site.line);
+    if let Some(why) = &first.site.rejected_by {
         bail!(
-            "cannot add a location to the site of {domain} ({place}): `{why}` answers every request to it. Use the \
+            "cannot add a location to the site of {domain} ({position}): `{why}` answers every request to it. Use the \
              --domain that it redirects to"
         );
     }

@@ -7,7 +7,7 @@ const ANYTHING: &str = "b7f0c2d9";
 
 /// Whether a pattern targets a path: it contains the path, or matches under it but not next to it. A catch-all such as
 /// `\.php$` does not.
-pub(super) fn is_meant_for(pattern: &str, path: &str) -> bool {
+pub(super) fn targets_path(pattern: &str, path: &str) -> bool {
     let (parent, name) = path.rsplit_once('/').unwrap_or(("", path));
     let names = Regex::new(&format!(r"(?i)\b{}\b", regex::escape(name)));
     if names.is_ok_and(|names| names.is_match(pattern)) {
@@ -37,12 +37,12 @@ mod tests {
             "^/cl",
             "^/(?!shop)cluster/",
         ] {
-            assert!(is_meant_for(pattern, "/cluster"), "{pattern}");
+            assert!(targets_path(pattern, "/cluster"), "{pattern}");
         }
         for pattern in [r"\.(css|js)$", r"/\.", "^/", "^/clusters/", "^/(?!shop)"] {
-            assert!(!is_meant_for(pattern, "/cluster"), "{pattern}");
+            assert!(!targets_path(pattern, "/cluster"), "{pattern}");
         }
-        assert!(is_meant_for("^/a/b[0-9]*/", "/a/b"));
-        assert!(!is_meant_for("^/a/", "/a/b"));
+        assert!(targets_path("^/a/b[0-9]*/", "/a/b"));
+        assert!(!targets_path("^/a/", "/a/b"));
     }
 }

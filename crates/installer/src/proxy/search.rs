@@ -4,7 +4,7 @@ use std::path::Path;
 
 use anyhow::{Context, Result, bail, ensure};
 
-use super::caddy::{Caddy, USUAL_CONFIG};
+use super::caddy::{Caddy, DEFAULT_CONFIG};
 use super::container::Container;
 use super::nginx::Nginx;
 use super::owners::Owner;
@@ -52,7 +52,7 @@ pub(super) fn all(wanted: &Wanted) -> Result<Vec<Box<dyn Proxy>>> {
     if !runs("nginx") && nginx.version().is_ok() {
         all.push(Box::new(nginx));
     }
-    if !runs("caddy") && Path::new(USUAL_CONFIG).exists() {
+    if !runs("caddy") && Path::new(DEFAULT_CONFIG).exists() {
         all.push(Box::new(Caddy::installed(ProxyLocation::Host(None))));
     }
     let could_be = |container: &Container| {
@@ -68,10 +68,10 @@ pub(super) fn all(wanted: &Wanted) -> Result<Vec<Box<dyn Proxy>>> {
 /// Finds the listening host process with this name, preferring one on port 443 or 80.
 fn on_host(name: &str) -> Result<Box<dyn Proxy>> {
     let owners = Owner::all()?.into_iter();
-    let place = |owner: &Owner| PORTS.iter().position(|port| owner.listens_on(*port));
+    let port_rank = |owner: &Owner| PORTS.iter().position(|port| owner.listens_on(*port));
     owners
         .filter(|owner| owner.name == name)
-        .min_by_key(|owner| place(owner).unwrap_or(PORTS.len()))
+        .min_by_key(|owner| port_rank(owner).unwrap_or(PORTS.len()))
         .and_then(|owner| host_proxy(&owner))
         .with_context(|| {
             format!("no {name} listens on this machine: start it, or choose another --proxy-mode")
@@ -123,22 +123,22 @@ fn host_proxy(owner: &Owner) -> Option<Result<Box<dyn Proxy>>> {
 }
 
 fn publishing(all: Vec<Container>) -> Option<Container> {
-    let place = |it: &Container| PORTS.iter().position(|port| it.publishes(*port));
-    let publishing = all.into_iter().filter(|it| place(it).is_some());
-    publishing.min_by_key(place)
+    let port_rank = |it: &Container| PORTS.iter().position(|port| it.publishes(*port));
+    let publishing = all.into_iter().filter(|it| port_rank(it).is_some());
+    publishing.min_by_key(port_rank)
 }
 
 /// Detects a container's web server by running its binary, because the image can have any name.
 fn contained(container: Container) -> Result<Box<dyn Proxy>> {
-    let place = ProxyLocation::Container(Box::new(container.clone()));
-    if place.run(&["caddy", "version"]).succeeds() {
+    let location = ProxyLocation::Container(Box::new(container.clone()));
+    if location.run(&["caddy", "version"]).succeeds() {
         return Ok(Box::new(Caddy::contained(container)?));
     }
     ensure!(
-        place.run(&["nginx", "-v"]).succeeds(),
+        location.run(&["nginx", "-v"]).succeeds(),
         "the container {} has neither nginx nor Caddy in it: use --proxy-mode none, and configure it as \
          docs/OPERATIONS.md describes for other web servers",
         container.name()
     );
-    Ok(Box::new(Nginx::installed(place)))
+    Ok(Box::new(Nginx::installed(location)))
 }

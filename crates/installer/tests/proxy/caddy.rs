@@ -81,7 +81,7 @@ fn caddy_proxies_base_path_without_disturbing_the_site() {
             "{:?}",
             installed.notes
         );
-        site.check_passes_on(&upstream);
+        site.check_proxying(&upstream);
         let log = fs::read_to_string("/var/log/shop.log").unwrap();
         assert!(log.contains(r#""uri":"/""#) && !log.contains("SECRET"));
 
@@ -91,7 +91,7 @@ fn caddy_proxies_base_path_without_disturbing_the_site() {
 
         proxy::uninstall(&wanted, &mut Changes::new()).unwrap();
         assert_eq!(below(Path::new("/etc/caddy")), before);
-        site.wait_for("/cluster/", |answer| answer.body == PAGE);
+        site.wait_for("/cluster/", |response| response.body == PAGE);
         visit.end();
     });
 }

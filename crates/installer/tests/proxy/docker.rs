@@ -69,11 +69,11 @@ fn check(site: &Site, file: &str, can_cut: bool) {
 
     let installed = proxy::install(&wanted, &found, &mut Changes::new()).unwrap();
     assert_eq!(installed.address, "127.0.0.1:443".parse().unwrap());
-    site.check_passes_on(&upstream);
+    site.check_proxying(&upstream);
 
     proxy::uninstall(&wanted, &mut Changes::new()).unwrap();
     assert_eq!(below(Path::new("/srv/edge")), before);
-    site.wait_for("/cluster/", |answer| !answer.head.contains("ours"));
+    site.wait_for("/cluster/", |response| !response.head.contains("ours"));
     visit.end();
 }
 

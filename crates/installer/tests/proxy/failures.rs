@@ -27,8 +27,8 @@ fn break_program(path: &str, argument: &str) {
 }
 
 /// Asserts that installing fails with `words` in the error, and that the rollback restores all files.
-fn check_fails(site: &Site, folder: &str, words: &str) {
-    let before = below(Path::new(folder));
+fn check_fails(site: &Site, directory: &str, words: &str) {
+    let before = below(Path::new(directory));
     // Nothing is reloaded, so no connection may be cut.
     let visit = site.visit(false);
     let wanted = wanted(Mode::Auto);
@@ -36,7 +36,7 @@ fn check_fails(site: &Site, folder: &str, words: &str) {
     let error = proxy::install(&wanted, &find(&wanted), &mut changes).unwrap_err();
     assert!(format!("{error:#}").contains(words), "{error:#}");
     assert_eq!(changes.undo(), Vec::<String>::new());
-    assert_eq!(below(Path::new(folder)), before);
+    assert_eq!(below(Path::new(directory)), before);
     visit.end();
 }
 
@@ -60,7 +60,7 @@ fn failed_caddy_reload_rolls_back() {
     run_on_machine(&["caddy"], || {
         let site = Site::with_tls();
         let _caddy = caddy::start(&caddy::shop());
-        site.wait_for("/", |answer| answer.status == 200);
+        site.wait_for("/", |response| response.status == 200);
         break_program("/usr/bin/caddy", "reload");
         check_fails(&site, "/etc/caddy", "no reload today");
     });
@@ -77,9 +77,9 @@ fn location_with_dead_upstream_can_be_rolled_back() {
         let mut changes = Changes::new();
         proxy::install(&wanted, &find(&wanted), &mut changes).unwrap();
         // No server listens there.
-        site.wait_for("/cluster/", |answer| answer.status == 502);
+        site.wait_for("/cluster/", |response| response.status == 502);
         assert_eq!(changes.undo(), Vec::<String>::new());
-        site.wait_for("/cluster/", |answer| answer.status == 404);
+        site.wait_for("/cluster/", |response| response.status == 404);
         assert_eq!(below(Path::new("/etc/nginx")), before);
         visit.end();
     });
@@ -91,7 +91,7 @@ fn stale_file_mount_error_suggests_container_restart() {
     run_on_machine(&["caddy"], || {
         let site = docker::site();
         docker::start_caddy();
-        site.wait_for("/", |answer| answer.status == 200);
+        site.wait_for("/", |response| response.status == 200);
         // Replace the file with a new inode, as many editors do.
         let replace = "cp Caddyfile new; mv new Caddyfile";
         let mut shell = Command::new("sh");

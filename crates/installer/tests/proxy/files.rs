@@ -9,9 +9,9 @@ use std::path::{Path, PathBuf};
 pub(crate) type Files = BTreeMap<PathBuf, (Vec<u8>, u32, u32)>;
 
 /// Snapshots all files under a directory.
-pub(crate) fn below(folder: &Path) -> Files {
+pub(crate) fn below(directory: &Path) -> Files {
     let mut found = Files::new();
-    for entry in fs::read_dir(folder).unwrap() {
+    for entry in fs::read_dir(directory).unwrap() {
         let path = entry.unwrap().path();
         let metadata = path.symlink_metadata().unwrap();
         if metadata.is_dir() {

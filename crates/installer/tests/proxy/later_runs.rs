@@ -48,12 +48,12 @@ fn base_path_of_another_installation_is_rejected() {
             upstream: "127.0.0.1:18081".parse().unwrap(),
             ..first.clone()
         };
-        let refused = proxy::find(&second).unwrap_err().to_string();
+        let rejection = proxy::find(&second).unwrap_err().to_string();
         assert!(
-            refused.contains(
+            rejection.contains(
                 "belongs to another installation, whose server listens at 127.0.0.1:18080"
             ),
-            "{refused}"
+            "{rejection}"
         );
         assert_eq!(below(Path::new("/etc/nginx")), with_first);
         // The installation that owns the path may move to another port.

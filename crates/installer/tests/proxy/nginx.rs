@@ -79,7 +79,7 @@ fn nginx_proxies_base_path_without_disturbing_the_site() {
         let installed = proxy::install(&wanted, &found, &mut Changes::new()).unwrap();
         let expected: SocketAddr = "127.0.0.1:443".parse().unwrap();
         assert_eq!((installed.address, installed.is_tls), (expected, true));
-        site.check_passes_on(&upstream);
+        site.check_proxying(&upstream);
         let log = fs::read_to_string("/var/log/nginx/shop.log").unwrap();
         assert!(log.contains("GET / ") && !log.contains("SECRET"));
 
@@ -89,7 +89,7 @@ fn nginx_proxies_base_path_without_disturbing_the_site() {
 
         proxy::uninstall(&wanted, &mut Changes::new()).unwrap();
         assert_eq!(below(Path::new("/etc/nginx")), before);
-        site.wait_for("/cluster/", |answer| answer.status == 404);
+        site.wait_for("/cluster/", |response| response.status == 404);
         visit.end();
     });
 }

@@ -53,7 +53,7 @@ fn start(caddyfile: &str) -> OwnedProcess {
         .stdout(Stdio::null())
         .stderr(fs::File::create("/var/log/caddy.log").unwrap());
     let caddy = OwnedProcess::spawn(&mut caddy).unwrap();
-    site().wait_for("/", |answer| answer.status == 200);
+    site().wait_for("/", |response| response.status == 200);
     caddy
 }
 
@@ -75,26 +75,26 @@ fn unusual_caddyfiles_are_configured_or_rejected() {
 }
 
 fn check_all() {
-    for (caddyfile, refusal) in ODD {
+    for (caddyfile, expected_error) in ODD {
         let _caddy = start(caddyfile);
-        check(caddyfile, refusal);
+        check(caddyfile, expected_error);
     }
 }
 
-fn check(caddyfile: &str, refusal: Option<&str>) {
+fn check(caddyfile: &str, expected_error: Option<&str>) {
     let before = below(Path::new("/etc/caddy"));
     let wanted = wanted(Mode::HostCaddy);
-    match (proxy::find(&wanted), refusal) {
+    match (proxy::find(&wanted), expected_error) {
         (Ok(found), None) => {
             proxy::install(&wanted, &found.unwrap(), &mut Changes::new()).unwrap();
-            site().wait_for("/cluster/", |answer| answer.head.contains("ours"));
+            site().wait_for("/cluster/", |response| response.head.contains("ours"));
             proxy::uninstall(&wanted, &mut Changes::new()).unwrap();
         }
-        (Err(error), Some(refusal)) => {
+        (Err(error), Some(expected_error)) => {
             let error = format!("{error:#}");
-            assert!(error.contains(refusal), "{error}: {caddyfile}");
+            assert!(error.contains(expected_error), "{error}: {caddyfile}");
         }
-        (found, _) => panic!("{found:?} instead of {refusal:?}: {caddyfile}"),
+        (found, _) => panic!("{found:?} instead of {expected_error:?}: {caddyfile}"),
     }
     assert_eq!(below(Path::new("/etc/caddy")), before, "{caddyfile}");
 }
@@ -109,7 +109,7 @@ fn caddy_route_does_not_affect_other_host_names() {
         );
         let wanted = wanted(Mode::Auto);
         proxy::install(&wanted, &find(&wanted), &mut Changes::new()).unwrap();
-        site().wait_for("/cluster/", |answer| answer.head.contains("ours"));
+        site().wait_for("/cluster/", |response| response.head.contains("ours"));
         assert_eq!(site().called("shop.example").get("/cluster/x").body, "shop");
     });
 }

@@ -166,7 +166,7 @@ fn check(odd: &Odd) {
             let installed = proxy::install(&wanted, &found, &mut Changes::new()).unwrap();
             assert_eq!(installed.address.to_string(), address, "{}", odd.http);
             let site = Site::plain(installed.address);
-            site.wait_for("/cluster/", |answer| answer.head.contains("ours"));
+            site.wait_for("/cluster/", |response| response.head.contains("ours"));
             proxy::uninstall(&wanted, &mut Changes::new()).unwrap();
         }
         (Err(error), Err(expected)) => {
@@ -189,10 +189,10 @@ fn note_lists_other_server_names() {
         let notes = proxy::install(&wanted, &found, &mut Changes::dry())
             .unwrap()
             .notes;
-        let told = notes
+        let is_listed = notes
             .iter()
             .any(|note| note.ends_with(": *.shop.example, blog.example"));
-        assert!(told, "{notes:?}");
+        assert!(is_listed, "{notes:?}");
     });
 }
 
@@ -212,14 +212,14 @@ fn supported_proxy_is_preferred_on_shared_port() {
 #[ignore = "slow; `cargo xtask deploy-matrix` runs it"]
 fn missing_or_unsupported_web_server_is_reported() {
     run_on_machine(&nginx::PACKAGES, || {
-        let refused = |wanted: &Wanted| format!("{:#}", proxy::find(wanted).unwrap_err());
-        assert!(refused(&wanted(Mode::Auto)).contains("start nginx or Caddy"));
-        assert!(refused(&wanted(Mode::HostNginx)).contains("no nginx listens"));
-        assert!(refused(&wanted(Mode::DockerProxy)).contains("no container publishes"));
+        let rejection = |wanted: &Wanted| format!("{:#}", proxy::find(wanted).unwrap_err());
+        assert!(rejection(&wanted(Mode::Auto)).contains("start nginx or Caddy"));
+        assert!(rejection(&wanted(Mode::HostNginx)).contains("no nginx listens"));
+        assert!(rejection(&wanted(Mode::DockerProxy)).contains("no container publishes"));
 
         fs::write("/proc/self/comm", "apache2").unwrap();
         let _listener = TcpListener::bind("0.0.0.0:80").unwrap();
-        let error = refused(&wanted(Mode::Auto));
+        let error = rejection(&wanted(Mode::Auto));
         assert!(
             error.contains("apache2 (process 1) listens on port 80"),
             "{error}"

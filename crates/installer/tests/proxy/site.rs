@@ -18,7 +18,7 @@ pub(crate) const PAGE: &str = "the shop is open\n";
 pub(crate) const CERTIFICATE: &str = "/etc/ssl/grid.pem";
 pub(crate) const KEY: &str = "/etc/ssl/grid.key";
 
-const PATIENCE: Duration = Duration::from_secs(20);
+const TIMEOUT: Duration = Duration::from_secs(20);
 
 /// A site on this machine.
 #[derive(Clone)]
@@ -31,7 +31,7 @@ pub(crate) struct Site {
     name: &'static str,
 }
 
-pub(crate) struct Answer {
+pub(crate) struct Response {
     pub(crate) status: u16,
     /// Status line and headers in lower case.
     pub(crate) head: String,
@@ -82,7 +82,7 @@ impl Site {
 
     fn connect(&self) -> std::io::Result<Box<dyn Stream>> {
         let stream = TcpStream::connect(self.address)?;
-        stream.set_read_timeout(Some(PATIENCE))?;
+        stream.set_read_timeout(Some(TIMEOUT))?;
         let Some(config) = &self.tls else {
             return Ok(Box::new(stream));
         };
@@ -102,7 +102,13 @@ impl Site {
     }
 
     /// Sends a request. Each line in `headers` must end with CRLF.
-    fn ask(&self, method: &str, path: &str, headers: &str, body: &str) -> std::io::Result<Answer> {
+    fn send(
+        &self,
+        method: &str,
+        path: &str,
+        headers: &str,
+        body: &str,
+    ) -> std::io::Result<Response> {
         let (name, length) = (self.name, body.len());
         let request = format!(
             "{method} {path} HTTP/1.1\r\nhost: {name}\r\nconnection: close\r\ncontent-length: {length}\r\n\
@@ -118,29 +124,29 @@ impl Site {
             .split(' ')
             .nth(1)
             .and_then(|status| status.parse().ok());
-        Ok(Answer {
+        Ok(Response {
             status: status.unwrap_or_default(),
             head,
             body: String::from_utf8(body).unwrap(),
         })
     }
 
-    pub(crate) fn get(&self, path: &str) -> Answer {
-        self.ask("GET", path, "", "").unwrap()
+    pub(crate) fn get(&self, path: &str) -> Response {
+        self.send("GET", path, "", "").unwrap()
     }
 
     /// Polls a path until the response is as expected, because web servers reload asynchronously.
-    pub(crate) fn wait_for(&self, path: &str, is_expected: impl Fn(&Answer) -> bool) {
+    pub(crate) fn wait_for(&self, path: &str, is_expected: impl Fn(&Response) -> bool) {
         let start = Instant::now();
         loop {
-            let answer = self.ask("GET", path, "", "");
-            if answer.as_ref().is_ok_and(&is_expected) {
+            let response = self.send("GET", path, "", "");
+            if response.as_ref().is_ok_and(&is_expected) {
                 return;
             }
             assert!(
-                start.elapsed() < PATIENCE,
+                start.elapsed() < TIMEOUT,
                 "{path}: {:?}",
-                answer.map(|it| it.head)
+                response.map(|it| it.head)
             );
             thread::sleep(Duration::from_millis(20));
         }
@@ -150,17 +156,17 @@ impl Site {
     /// browsers do: a Caddy reload may drop connections that it has not accepted yet.
     pub(crate) fn visit(&self, can_cut: bool) -> Visit {
         let site = self.clone();
-        site.wait_for("/", |answer| answer.body == PAGE);
+        site.wait_for("/", |response| response.body == PAGE);
         let is_over = Arc::new(AtomicBool::new(false));
         let ended = Arc::clone(&is_over);
         let thread = thread::spawn(move || {
             let mut count = 0;
             while !ended.load(Ordering::Relaxed) {
-                let answer = match site.ask("GET", "/", "", "") {
+                let response = match site.send("GET", "/", "", "") {
                     Err(_) if can_cut => site.get("/"),
-                    answer => answer.unwrap(),
+                    response => response.unwrap(),
                 };
-                assert_eq!((answer.status, &*answer.body), (200, PAGE));
+                assert_eq!((response.status, &*response.body), (200, PAGE));
                 count += 1;
             }
             count
@@ -169,18 +175,20 @@ impl Site {
     }
 
     /// Asserts that the proxy forwards requests, responses, events and WebSockets intact.
-    pub(crate) fn check_passes_on(&self, upstream: &Upstream) {
-        self.wait_for("/cluster/", |answer| answer.head.contains("-policy: ours"));
+    pub(crate) fn check_proxying(&self, upstream: &Upstream) {
+        self.wait_for("/cluster/", |response| {
+            response.head.contains("-policy: ours")
+        });
         self.check_request();
-        self.check_answers();
+        self.check_responses();
         self.check_events(upstream);
         self.check_socket();
     }
 
     fn check_request(&self) {
-        let lies = "x-forwarded-for: 203.0.113.7\r\nx-forwarded-host: evil\r\nx-forwarded-proto: gopher\r\n";
+        let spoofed = "x-forwarded-for: 203.0.113.7\r\nx-forwarded-host: evil\r\nx-forwarded-proto: gopher\r\n";
         let path = "/cluster/a%2Fb?invite=SECRET&c=%20";
-        let seen = self.ask("GET", path, lies, "").unwrap().body;
+        let seen = self.send("GET", path, spoofed, "").unwrap().body;
         let seen = seen.to_ascii_lowercase();
         let scheme = if self.tls.is_some() { "https" } else { "http" };
         assert!(
@@ -201,7 +209,7 @@ impl Site {
             assert_eq!(values, [value], "{name}: {seen}");
         }
         let large = self
-            .ask("POST", "/cluster/", "", &"x".repeat(3 << 20))
+            .send("POST", "/cluster/", "", &"x".repeat(3 << 20))
             .unwrap();
         assert!(
             large.body.ends_with(&format!("{} bytes", 3 << 20)),
@@ -210,13 +218,17 @@ impl Site {
         );
     }
 
-    fn check_answers(&self) {
+    fn check_responses(&self) {
         for (path, status) in [("/cluster/style.css", 200), ("/cluster/busy", 503)] {
-            let answer = self.get(path);
-            assert_eq!(answer.status, status, "{path}");
-            assert!(answer.body.ends_with("0 bytes"), "{path}: {}", answer.body);
+            let response = self.get(path);
+            assert_eq!(response.status, status, "{path}");
+            assert!(
+                response.body.ends_with("0 bytes"),
+                "{path}: {}",
+                response.body
+            );
             // A policy of the site's would forbid workers what they need.
-            let policies = answer
+            let policies = response
                 .head
                 .lines()
                 .filter_map(|line| line.strip_prefix("content-security-policy: "));
@@ -225,12 +237,16 @@ impl Site {
                 .collect();
             assert_eq!(policies, ["ours"], "{path}");
             // Nor may it say how long they are kept.
-            assert!(!answer.head.contains("max-age"), "{path}: {}", answer.head);
+            assert!(
+                !response.head.contains("max-age"),
+                "{path}: {}",
+                response.head
+            );
         }
         let root = self.get("/cluster");
-        let is_led = root.status == 301 && root.head.contains("/cluster/\r\n");
+        let is_redirected = root.status == 301 && root.head.contains("/cluster/\r\n");
         assert!(
-            is_led || root.body.starts_with("GET /cluster HTTP"),
+            is_redirected || root.body.starts_with("GET /cluster HTTP"),
             "{}",
             root.head
         );

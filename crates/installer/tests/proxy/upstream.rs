@@ -65,12 +65,12 @@ fn serve(mut stream: TcpStream, events: &Mutex<Receiver<()>>) -> std::io::Result
         } else {
             "200 OK"
         };
-        let said = format!("{head}{} bytes", body.len());
+        let echo = format!("{head}{} bytes", body.len());
         write!(
             stream,
             "HTTP/1.1 {status}\r\ncontent-type: text/plain\r\ncontent-security-policy: ours\r\n\
-             content-length: {}\r\n\r\n{said}",
-            said.len()
+             content-length: {}\r\n\r\n{echo}",
+            echo.len()
         )?;
     }
 }

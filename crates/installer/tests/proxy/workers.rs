@@ -52,10 +52,12 @@ fn reload_with_workers(cuts: bool) {
     let server = serve();
     let _caddy = caddy::start(&format!("http://{DOMAIN} {{\n}}\n"));
     let site = crate::site::Site::plain("127.0.0.1:80".parse().unwrap());
-    site.wait_for("/", |answer| answer.status == 200);
+    site.wait_for("/", |response| response.status == 200);
     let wanted = wanted(Mode::Auto);
     proxy::install(&wanted, &find(&wanted), &mut Changes::new()).unwrap();
-    site.wait_for("/cluster/readyz", |answer| answer.head.contains("nosniff"));
+    site.wait_for("/cluster/readyz", |response| {
+        response.head.contains("nosniff")
+    });
 
     let runtime = tokio::runtime::Runtime::new().unwrap();
     runtime.block_on(work(&format!("http://{DOMAIN}/cluster"), cuts));
@@ -63,9 +65,9 @@ fn reload_with_workers(cuts: bool) {
 }
 
 fn serve() -> ServerProcess {
-    let folder = std::path::Path::new("/srv/cluster");
-    fs::create_dir_all(folder).unwrap();
-    let setup = ServerSetup::new(program("cluster-server").unwrap(), folder, KEY).unwrap();
+    let directory = std::path::Path::new("/srv/cluster");
+    fs::create_dir_all(directory).unwrap();
+    let setup = ServerSetup::new(program("cluster-server").unwrap(), directory, KEY).unwrap();
     let setup = setup
         .port(18080)
         .env("BASE_PATH", "/cluster")

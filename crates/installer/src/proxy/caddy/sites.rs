@@ -5,7 +5,7 @@ use std::net::IpAddr;
 use std::path::{Path, PathBuf};
 
 use super::syntax::{Line, parse};
-use crate::proxy::pattern::is_meant_for;
+use crate::proxy::pattern::targets_path;
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) struct Site {
@@ -31,7 +31,7 @@ pub(super) struct Address {
 enum Fit {
     Exact,
     Wildcard,
-    Anybody,
+    CatchAll,
 }
 
 /// Directives that never handle a request. A site with any other directive cannot give its whole domain to the server.
@@ -120,12 +120,15 @@ fn number(lines: &mut [Line], number: usize) {
 }
 
 /// Returns the site that serves a domain, and its matching address.
-pub(super) fn answering<'a>(sites: &'a [Site], domain: &str) -> Option<(&'a Site, &'a Address)> {
+pub(super) fn serving_sites<'a>(
+    sites: &'a [Site],
+    domain: &str,
+) -> Option<(&'a Site, &'a Address)> {
     sites
         .iter()
         .flat_map(|site| site.addresses.iter().map(move |address| (site, address)))
         .filter_map(|(site, address)| Some((address.fit(domain)?, site, address)))
-        .min_by_key(|(fit, _, address)| (*fit == Fit::Anybody, !address.is_tls, *fit))
+        .min_by_key(|(fit, _, address)| (*fit == Fit::CatchAll, !address.is_tls, *fit))
         .map(|(_, site, address)| (site, address))
 }
 
@@ -193,7 +196,7 @@ fn is_silent(line: &Line) -> bool {
 }
 
 fn is_for(line: &Line, base_path: &str) -> bool {
-    pattern(line).is_some_and(|pattern| is_meant_for(pattern, base_path))
+    pattern(line).is_some_and(|pattern| targets_path(pattern, base_path))
         || paths(line).any(|path| is_below(path, base_path))
 }
 
@@ -257,7 +260,7 @@ impl Address {
 
     fn fit(&self, domain: &str) -> Option<Fit> {
         if self.host.is_empty() {
-            return Some(Fit::Anybody);
+            return Some(Fit::CatchAll);
         }
         if self.host == domain {
             return Some(Fit::Exact);
@@ -281,9 +284,9 @@ mod tests {
 
     /// Asserts the line number and port of the site that serves grid.example.
     #[track_caller]
-    fn assert_answers(text: &str, expected: Option<(usize, u16)>) {
+    fn assert_serves(text: &str, expected: Option<(usize, u16)>) {
         let sites = read(text);
-        let found = answering(&sites, "grid.example");
+        let found = serving_sites(&sites, "grid.example");
         let found = found.map(|(site, address)| (site.line, address.port));
         assert_eq!(found, expected, "{text}");
     }
@@ -291,45 +294,45 @@ mod tests {
     #[test]
     fn best_matching_site_serves_the_domain() {
         let options = "{\n email me@grid.example\n}\n(shared) {\n log\n}\n";
-        assert_answers(
+        assert_serves(
             &format!("{options}www.grid.example,\nGrid.example {{\n}}"),
             Some((7, 443)),
         );
-        assert_answers(
+        assert_serves(
             "http://grid.example {\n redir https://grid.example\n}\ngrid.example {\n}",
             Some((4, 443)),
         );
-        assert_answers("*.example {\n}\nhttp://grid.example {\n}", Some((1, 443)));
-        assert_answers("*.example {\n}\ngrid.example:8443 {\n}", Some((3, 8443)));
-        assert_answers(":80 {\n}\n:443 {\n tls internal\n}", Some((3, 443)));
-        assert_answers("shop.example {\n}\n*.grid.example {\n}", None);
-        assert_answers(":80 {\n}", Some((1, 80)));
+        assert_serves("*.example {\n}\nhttp://grid.example {\n}", Some((1, 443)));
+        assert_serves("*.example {\n}\ngrid.example:8443 {\n}", Some((3, 8443)));
+        assert_serves(":80 {\n}\n:443 {\n tls internal\n}", Some((3, 443)));
+        assert_serves("shop.example {\n}\n*.grid.example {\n}", None);
+        assert_serves(":80 {\n}", Some((1, 80)));
     }
 
     #[test]
     fn addresses_may_come_from_the_environment() {
-        assert_answers("{$DOMAIN} {\n}", Some((1, 443)));
-        assert_answers(
+        assert_serves("{$DOMAIN} {\n}", Some((1, 443)));
+        assert_serves(
             "http://{$NAME:grid}.example:{$PORT:8080} {\n}",
             Some((1, 8080)),
         );
-        assert_answers("{$NAME} {\n}", Some((1, 443)));
+        assert_serves("{$NAME} {\n}", Some((1, 443)));
     }
 
     #[test]
     fn site_without_braces_is_recognized() {
         let text = "# mine\ngrid.example # main\n\nfile_server\nredir /cluster /\n";
-        assert_answers(text, Some((2, 443)));
+        assert_serves(text, Some((2, 443)));
         let site = &read(text)[0];
         assert_eq!(&text[..site.start], "# mine\ngrid.example");
         assert!(site.taken("/cluster").is_some());
-        assert_answers("import sites/*\n", None);
-        assert_answers("{\n log\n}\n(a) {\n}\ngrid.example\nlog\n", Some((6, 443)));
+        assert_serves("import sites/*\n", None);
+        assert_serves("{\n log\n}\n(a) {\n}\ngrid.example\nlog\n", Some((6, 443)));
     }
 
     #[test]
     fn a_brace_may_follow_on_the_next_line() {
-        assert_answers("a\n{\n log\n}\n\ngrid.example\n{\n log\n}", Some((6, 443)));
+        assert_serves("a\n{\n log\n}\n\ngrid.example\n{\n log\n}", Some((6, 443)));
     }
 
     #[test]

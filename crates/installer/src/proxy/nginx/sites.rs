@@ -10,10 +10,10 @@ use std::path::{Path, PathBuf};
 use glob::{MatchOptions, Pattern};
 
 use super::syntax::{self, Directive};
-use crate::proxy::pattern::is_meant_for;
+use crate::proxy::pattern::targets_path;
 
 /// nginx's default for `worker_connections`.
-const USUAL_CONNECTIONS: u32 = 512;
+const DEFAULT_CONNECTIONS: u32 = 512;
 
 /// All parsed files of a configuration, by the paths that nginx uses.
 #[derive(Debug)]
@@ -33,7 +33,7 @@ pub(super) struct Site {
     listens: Vec<Listen>,
     locations: Vec<Location>,
     /// The directive that stops all requests before any location: `return` or `ssl_reject_handshake`.
-    pub(super) turned_away: Option<String>,
+    pub(super) rejected_by: Option<String>,
     /// The `root` or `try_files` directive, own or inherited, that serves requests which match no location.
     serving: Option<String>,
 }
@@ -91,11 +91,11 @@ impl Files {
     /// Returns the connection limit per process, which includes upstream connections.
     pub(super) fn worker_connections(&self) -> u32 {
         let events = self.inside_all("events");
-        let mut said = events
+        let mut values = events
             .iter()
             .filter(|(_, it)| it.name == "worker_connections");
-        let said = said.find_map(|(_, it)| it.arguments.first()?.parse().ok());
-        said.unwrap_or(USUAL_CONNECTIONS)
+        let values = values.find_map(|(_, it)| it.arguments.first()?.parse().ok());
+        values.unwrap_or(DEFAULT_CONNECTIONS)
     }
 
     /// Returns the directives inside all top-level blocks with this name.
@@ -177,7 +177,7 @@ impl Files {
                 .collect(),
             listens,
             locations: self.locations(&inside),
-            turned_away: returned.chain(rejected).next(),
+            rejected_by: returned.chain(rejected).next(),
             serving: inside.iter().chain(common).find(serves).map(shown),
         })
     }
@@ -211,13 +211,13 @@ impl Listen {
 
     /// Reads a `listen` directive; returns `None` for Unix sockets and QUIC.
     fn read(directive: &Directive) -> Option<Self> {
-        let (place, options) = directive.arguments.split_first()?;
+        let (socket, options) = directive.arguments.split_first()?;
         let has = |option: &str| options.iter().any(|it| it == option);
-        if place.starts_with("unix:") || has("quic") {
+        if socket.starts_with("unix:") || has("quic") {
             return None;
         }
         Some(Self {
-            address: address(place)?,
+            address: address(socket)?,
             is_tls: has("ssl"),
             is_default: has("default_server") || has("default"),
         })
@@ -255,7 +255,7 @@ impl Site {
     }
 
     /// Whether the block is a catch-all, without any real server name.
-    fn is_for_anybody(&self) -> bool {
+    fn is_catch_all(&self) -> bool {
         let is_name = |name: &String| name.contains('.') || name.starts_with('~');
         !self.names.iter().any(is_name)
     }
@@ -268,7 +268,7 @@ impl Site {
     pub(super) fn taken(&self, base_path: &str) -> Option<String> {
         let mut locations = self.locations.iter();
         if base_path.is_empty() {
-            let location = locations.find(|it| it.is_behind_ours());
+            let location = locations.find(|it| it.is_shadowed_by_root());
             return location
                 .map(|it| &it.shown)
                 .or(self.serving.as_ref())
@@ -281,7 +281,7 @@ impl Site {
 
 impl Location {
     /// Whether our location for the whole domain would shadow this one. Longer prefixes still take precedence.
-    fn is_behind_ours(&self) -> bool {
+    fn is_shadowed_by_root(&self) -> bool {
         let (modifier, path) = self.matcher();
         modifier.starts_with('~') || path == "/"
     }
@@ -307,7 +307,7 @@ impl Location {
         let (modifier, path) = self.matcher();
         if modifier.starts_with('~') {
             // Our `^~` location takes precedence over regular expressions, so it would shadow one for this path.
-            return is_meant_for(&path, base_path);
+            return targets_path(&path, base_path);
         }
         let rest = path.strip_prefix(base_path);
         rest.is_some_and(|rest| rest.is_empty() || rest.starts_with('/'))
@@ -347,14 +347,14 @@ fn is_match(pattern: &str, domain: &str) -> bool {
 
 /// A block that serves a domain, with one of its sockets.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) struct Answering<'a> {
+pub(super) struct ServingSite<'a> {
     pub(super) site: &'a Site,
     pub(super) listen: Listen,
     is_named: bool,
 }
 
 /// Returns the blocks that serve a domain, once per socket; only those with TLS if there are any.
-pub(super) fn answering<'a>(sites: &'a [Site], domain: &str) -> Vec<Answering<'a>> {
+pub(super) fn serving_sites<'a>(sites: &'a [Site], domain: &str) -> Vec<ServingSite<'a>> {
     let mut sockets: Vec<SocketAddr> = sites
         .iter()
         .flat_map(|site| site.listens.iter().map(|listen| listen.address))
@@ -364,14 +364,14 @@ pub(super) fn answering<'a>(sites: &'a [Site], domain: &str) -> Vec<Answering<'a
     let all = sockets
         .into_iter()
         .filter_map(|socket| at_socket(sites, socket, domain))
-        .filter(|it| it.is_named || it.site.is_for_anybody());
+        .filter(|it| it.is_named || it.site.is_catch_all());
     best(all.collect())
 }
 
-fn best(all: Vec<Answering<'_>>) -> Vec<Answering<'_>> {
-    let rank = |it: &Answering<'_>| {
+fn best(all: Vec<ServingSite<'_>>) -> Vec<ServingSite<'_>> {
+    let rank = |it: &ServingSite<'_>| {
         (
-            !it.is_named && it.site.turned_away.is_some(),
+            !it.is_named && it.site.rejected_by.is_some(),
             !it.is_named,
             !it.listen.is_tls,
             !matches!(it.listen.address.port(), 80 | 443),
@@ -383,8 +383,8 @@ fn best(all: Vec<Answering<'_>>) -> Vec<Answering<'_>> {
         .collect()
 }
 
-/// Like [`answering`], but only for the blocks in `file`. If none of them matches the domain, all are candidates.
-pub(super) fn of_file<'a>(sites: &'a [Site], domain: &str, file: &Path) -> Vec<Answering<'a>> {
+/// Like [`serving_sites`], but only for the blocks in `file`. If none of them matches the domain, all are candidates.
+pub(super) fn of_file<'a>(sites: &'a [Site], domain: &str, file: &Path) -> Vec<ServingSite<'a>> {
     let is_same = |site: &&Site| {
         let real = |path: &Path| path.canonicalize().unwrap_or_else(|_| path.to_owned());
         site.file == file || real(&site.file) == real(file)
@@ -395,7 +395,7 @@ pub(super) fn of_file<'a>(sites: &'a [Site], domain: &str, file: &Path) -> Vec<A
         .into_iter()
         .filter(|site| !is_named || site.fit(domain).is_some())
         .flat_map(|site| site.listens.iter().map(move |listen| (site, *listen)))
-        .map(|(site, listen)| Answering {
+        .map(|(site, listen)| ServingSite {
             site,
             listen,
             is_named,
@@ -404,7 +404,7 @@ pub(super) fn of_file<'a>(sites: &'a [Site], domain: &str, file: &Path) -> Vec<A
 }
 
 /// Returns the block that serves a domain on a socket: the first with the best name match, or else the default server.
-fn at_socket<'a>(sites: &'a [Site], socket: SocketAddr, domain: &str) -> Option<Answering<'a>> {
+fn at_socket<'a>(sites: &'a [Site], socket: SocketAddr, domain: &str) -> Option<ServingSite<'a>> {
     let here: Vec<(&Site, &Listen)> = sites
         .iter()
         .filter_map(|site| Some((site, site.listens_at(socket)?)))
@@ -418,7 +418,7 @@ fn at_socket<'a>(sites: &'a [Site], socket: SocketAddr, domain: &str) -> Option<
         .map(|(_, found)| found);
     let default = here.iter().find(|(_, listen)| listen.is_default);
     let (site, listen) = named.or(default.copied()).or(here.first().copied())?;
-    Some(Answering {
+    Some(ServingSite {
         site,
         listen: Listen { is_tls, ..*listen },
         is_named: named.is_some(),

@@ -16,9 +16,9 @@ fn sites(http: &str) -> Vec<Site> {
 
 /// Asserts which blocks serve grid.example, each written as `line@socket`.
 #[track_caller]
-fn assert_answers(http: &str, expected: &str) {
+fn assert_serves(http: &str, expected: &str) {
     let sites = sites(http);
-    let all = answering(&sites, "grid.example");
+    let all = serving_sites(&sites, "grid.example");
     let shown: Vec<String> = all
         .iter()
         .map(|it| format!("{}@{}", it.site.line, it.listen.address))
@@ -28,17 +28,17 @@ fn assert_answers(http: &str, expected: &str) {
 
 #[test]
 fn https_block_is_preferred_over_http() {
-    assert_answers(
+    assert_serves(
         "server { listen 80; listen [::]:80; server_name grid.example; return 301 https://$host$request_uri; }
          server { listen [::]:443 ssl ipv6only=on; listen 443 ssl; server_name grid.example www.grid.example; }",
         "4@0.0.0.0:443 4@[::]:443",
     );
-    assert_answers("server { server_name GRID.example; }", "3@0.0.0.0:80");
+    assert_serves("server { server_name GRID.example; }", "3@0.0.0.0:80");
 }
 
 #[test]
 fn each_socket_may_have_a_block_of_its_own() {
-    assert_answers(
+    assert_serves(
         "server { listen 443 ssl; server_name grid.example; }
          server { listen [::]:443 ssl; server_name grid.example; }
          server { listen [::]:443 ssl; server_name grid.example; } # nginx ignores this one",
@@ -48,11 +48,11 @@ fn each_socket_may_have_a_block_of_its_own() {
 
 #[test]
 fn ipv6_only_block_is_selected() {
-    assert_answers(
+    assert_serves(
         "server { listen [::]:80; server_name grid.example; }",
         "3@[::]:80",
     );
-    assert_answers(
+    assert_serves(
         "server { listen [2001:db8::1]:443 ssl; server_name grid.example; }",
         "3@[2001:db8::1]:443",
     );
@@ -64,23 +64,23 @@ fn the_best_name_wins_as_in_nginx() {
          server { listen 80; server_name ~^gr.d\\.example$; }
          server { listen 80; server_name grid.*; }
          server { listen 80; server_name *.example; }";
-    assert_answers(others, "6@0.0.0.0:80");
+    assert_serves(others, "6@0.0.0.0:80");
     let exact = format!("{others}\nserver {{ listen 80; server_name .grid.example; }}");
-    assert_answers(&exact, "7@0.0.0.0:80");
+    assert_serves(&exact, "7@0.0.0.0:80");
     let without = others.replace("*.example", "*.grid.example");
-    assert_answers(&without, "5@0.0.0.0:80");
+    assert_serves(&without, "5@0.0.0.0:80");
     let pattern = without.replace("grid.*", "x");
-    assert_answers(&pattern, "4@0.0.0.0:80");
+    assert_serves(&pattern, "4@0.0.0.0:80");
 }
 
 #[test]
 fn catch_all_block_matches_but_other_domain_does_not() {
-    assert_answers(
+    assert_serves(
         "server { listen 80 default_server; root /var/www; }",
         "3@0.0.0.0:80",
     );
-    assert_answers("server { listen 80; server_name shop.example; }", "");
-    assert_answers(
+    assert_serves("server { listen 80; server_name shop.example; }", "");
+    assert_serves(
         "server { listen 80; server_name shop.example; }
          server { listen 80 default_server; server_name _; }",
         "4@0.0.0.0:80",
@@ -89,12 +89,12 @@ fn catch_all_block_matches_but_other_domain_does_not() {
 
 #[test]
 fn rejecting_default_server_is_skipped() {
-    assert_answers(
+    assert_serves(
         "server { listen 443 ssl default_server; ssl_reject_handshake on; }
          server { listen 80 default_server; }",
         "4@0.0.0.0:80",
     );
-    assert_answers(
+    assert_serves(
         "server { listen 443 ssl default_server; return 444; }
          server { listen 80; server_name grid.example; }",
         "4@0.0.0.0:80",
@@ -106,8 +106,8 @@ fn server_level_return_is_detected() {
     let sites = sites(
         "server { server_name grid.example; return 301 https://www.grid.example$request_uri; }",
     );
-    let found = answering(&sites, "grid.example");
-    let why = found[0].site.turned_away.as_deref();
+    let found = serving_sites(&sites, "grid.example");
+    let why = found[0].site.rejected_by.as_deref();
     assert_eq!(why, Some("return 301 https://www.grid.example$request_uri"));
 }
 
@@ -135,7 +135,7 @@ fn included_files_are_read_where_they_are_included() {
     ]);
     let sites = files.sites();
     assert_eq!(sites.len(), 2);
-    let found = answering(&sites, "grid.example");
+    let found = serving_sites(&sites, "grid.example");
     assert_eq!(found[0].site.file, Path::new("/etc/nginx/conf.d/a.conf"));
     assert!(found[0].listen.is_tls);
     assert_eq!(
@@ -203,5 +203,5 @@ fn listen_addresses_are_parsed() {
 fn worker_connections_is_read_or_defaults() {
     let of = |text: &str| files(&[("nginx.conf", text)]).worker_connections();
     assert_eq!(of("events { worker_connections 768; }\nhttp { }"), 768);
-    assert_eq!(of("events { }"), USUAL_CONNECTIONS);
+    assert_eq!(of("events { }"), DEFAULT_CONNECTIONS);
 }
