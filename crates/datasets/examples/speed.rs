@@ -9,9 +9,9 @@ use std::io::{self, Write as _};
 use anyhow::{Context, Result};
 use datasets::{Options, Sink};
 
-struct Nowhere;
+struct DiscardSink;
 
-impl Sink for Nowhere {
+impl Sink for DiscardSink {
     fn item(&mut self, _json: &[u8]) -> io::Result<()> {
         Ok(())
     }
@@ -57,7 +57,7 @@ const KINDS: [(&str, &str, Line); 5] = [
 ];
 
 /// Returns the CPU time that this thread has used.
-fn processor_seconds() -> Result<f64> {
+fn cpu_seconds() -> Result<f64> {
     let spent = std::fs::read_to_string("/proc/thread-self/schedstat")?;
     let nanoseconds = spent.split(' ').next().unwrap_or_default();
     Ok(nanoseconds.parse::<f64>()? / 1e9)
@@ -80,10 +80,10 @@ fn main() -> Result<()> {
         }
         let mut file = tempfile::tempfile()?;
         file.write_all(text.as_bytes())?;
-        let begin = processor_seconds()?;
-        let understood = datasets::read(&file, &Options::default(), &mut Nowhere)
+        let begin = cpu_seconds()?;
+        let understood = datasets::read(&file, &Options::default(), &mut DiscardSink)
             .with_context(|| name.to_owned())?;
-        let seconds = processor_seconds()? - begin;
+        let seconds = cpu_seconds()? - begin;
         let rate = text.len() as f64 / 1e6 / seconds;
         println!("{name}: {rate:.0} MB/s, {} items", understood.items);
     }

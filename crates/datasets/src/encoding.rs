@@ -107,7 +107,7 @@ pub(crate) fn detect(
             is_guess: false,
         })),
         Some(invalid) => {
-            let is_utf8 = known.is_some() || invalid.is_behind_letters;
+            let is_utf8 = known.is_some() || invalid.follows_non_ascii;
             let encoding = if is_utf8 {
                 UTF_8
             } else {
@@ -132,7 +132,7 @@ pub(crate) fn detect(
 struct InvalidUtf8 {
     at: u64,
     /// Whether an earlier chunk had valid non-ASCII UTF-8. The file is then damaged UTF-8, not another encoding.
-    is_behind_letters: bool,
+    follows_non_ascii: bool,
 }
 
 /// Finds the first invalid UTF-8 in `file`, whose first `read` bytes are already in `chunk`.
@@ -142,7 +142,7 @@ fn first_invalid(
     mut read: usize,
 ) -> Result<Option<InvalidUtf8>, DatasetError> {
     let mut at = 0;
-    let mut is_behind_letters = false;
+    let mut follows_non_ascii = false;
     loop {
         let text = &chunk[..read];
         let (valid, is_cut) = match std::str::from_utf8(text) {
@@ -154,12 +154,12 @@ fn first_invalid(
         let rest = read - valid;
         let invalid = InvalidUtf8 {
             at,
-            is_behind_letters,
+            follows_non_ascii,
         };
         if rest > 0 && !is_cut {
             return Ok(Some(invalid));
         }
-        is_behind_letters = is_behind_letters || !text[..valid].is_ascii();
+        follows_non_ascii = follows_non_ascii || !text[..valid].is_ascii();
         chunk.copy_within(valid..read, 0);
         let more = fill(file, &mut chunk[rest..])?;
         if more == 0 {

@@ -177,18 +177,18 @@ impl Values {
             if self.layout == Layout::Array {
                 return match byte {
                     b'[' => Ok(()),
-                    _ => self.refuse(
+                    _ => self.reject(
                         "a list must begin with '['; set format=ndjson for values without one",
                     ),
                 };
             }
         }
         if self.state == State::After {
-            return self.refuse("there is text after the end of the list");
+            return self.reject("there is text after the end of the list");
         }
         if self.depth == 0 && self.layout == Layout::Array && matches!(byte, b',' | b']') {
             if self.item.is_empty() && (byte == b',' || self.needs_item) {
-                return self.refuse("an item is missing next to a comma");
+                return self.reject("an item is missing next to a comma");
             }
             if !self.item.is_empty() {
                 self.finish(items)?;
@@ -236,14 +236,14 @@ impl Values {
         match (self.layout, self.state) {
             (Layout::Array, State::After) => Ok(()),
             (Layout::Array, _) => {
-                self.refuse("the file ends before its list does; it may have been cut off")
+                self.reject("the file ends before its list does; it may have been cut off")
             }
             (Layout::Sequence, _) if self.item.is_empty() => Ok(()),
             (Layout::Sequence, _) => self.finish(items),
         }
     }
 
-    fn refuse<T>(&self, cause: &'static str) -> Result<T, DatasetError> {
+    fn reject<T>(&self, cause: &'static str) -> Result<T, DatasetError> {
         Err(DatasetError::JsonList {
             line: self.line,
             cause,

@@ -143,7 +143,7 @@ fn choice<T: FromStr<Err: std::fmt::Display>>(
     text.parse().map_err(|error: T::Err| {
         let allowed = error.to_string();
         let allowed = allowed.strip_prefix("must be ").unwrap_or(&allowed);
-        refused(option, value, allowed)
+        invalid_value(option, value, allowed)
     })
 }
 
@@ -166,7 +166,7 @@ fn types(value: &str) -> Result<Vec<(String, ColumnType)>, DatasetError> {
     if !name.is_empty() {
         let allowed =
             "a list like zip:text,price:number, of the types text, number, boolean and date";
-        return Err(refused("types", value, allowed));
+        return Err(invalid_value("types", value, allowed));
     }
     Ok(types)
 }
@@ -177,7 +177,7 @@ fn header(value: &str) -> Result<Header, DatasetError> {
         "none" => Ok(Header::None),
         _ => match value.parse() {
             Ok(line) if line > 0 => Ok(Header::Line(line)),
-            _ => Err(refused(
+            _ => Err(invalid_value(
                 "header",
                 value,
                 "'none', or the number of the line that has the names",
@@ -191,7 +191,7 @@ fn delimiter(value: &str) -> Result<char, DatasetError> {
     match (value, letters.next(), letters.next()) {
         ("tab" | "\\t", ..) => Ok('\t'),
         (_, Some(one), None) if one.is_ascii() && !"\"\r\n".contains(one) => Ok(one),
-        _ => Err(refused(
+        _ => Err(invalid_value(
             "delimiter",
             value,
             "'tab' or one ASCII character other than a quote",
@@ -204,7 +204,7 @@ fn encoding(value: &str) -> Result<&'static Encoding, DatasetError> {
     // Python spells some labels with a hyphen, such as latin-1.
     let found = find(value).or_else(|| find(&value.replace('-', "")));
     found.ok_or_else(|| {
-        refused(
+        invalid_value(
             "encoding",
             value,
             "a name such as utf-8, windows-1252, utf-16le or shift_jis",
@@ -217,14 +217,14 @@ fn quoting(value: &str) -> Result<Quoting, DatasetError> {
         "auto" => Ok(Quoting::Auto),
         "double" => Ok(Quoting::Double),
         "none" => Ok(Quoting::None),
-        _ => Err(refused("quote", value, "one of: auto, double, none")),
+        _ => Err(invalid_value("quote", value, "one of: auto, double, none")),
     }
 }
 
 fn comment(value: &str) -> Result<u8, DatasetError> {
     match value.as_bytes() {
         [one] if one.is_ascii_punctuation() && *one != b'"' => Ok(*one),
-        _ => Err(refused(
+        _ => Err(invalid_value(
             "comment",
             value,
             "one punctuation character other than a quote, such as #",
@@ -232,7 +232,7 @@ fn comment(value: &str) -> Result<u8, DatasetError> {
     }
 }
 
-fn refused(option: &'static str, value: &str, allowed: &str) -> DatasetError {
+fn invalid_value(option: &'static str, value: &str, allowed: &str) -> DatasetError {
     DatasetError::OptionValue {
         option,
         value: value.to_owned(),
@@ -274,7 +274,7 @@ mod tests {
 
     #[test]
     fn invalid_option_error_lists_allowed_values() {
-        for (name, value, said) in [
+        for (name, value, expected) in [
             (
                 "fromat",
                 "csv",
@@ -290,7 +290,7 @@ mod tests {
             ("delimiter", "::", "one ASCII character"),
         ] {
             let message = from(&[(name, value)]).unwrap_err();
-            assert!(message.contains(said), "{message}");
+            assert!(message.contains(expected), "{message}");
         }
     }
 }

@@ -238,13 +238,13 @@ fn write(
     columns: &[Option<Column>],
     items: &mut Items<'_>,
 ) -> Result<(), DatasetError> {
-    let mut members = Vec::new();
+    let mut fields = Vec::new();
     for (at, column) in columns.iter().enumerate() {
         let Some(column) = column else { continue };
-        let mut name = vec![if members.is_empty() { b'{' } else { b',' }];
+        let mut name = vec![if fields.is_empty() { b'{' } else { b',' }];
         write_text(column.name.as_bytes(), &mut name);
         name.push(b':');
-        members.push((at, name, column));
+        fields.push((at, name, column));
     }
     let mut json = Vec::new();
     table.each(&mut |row| {
@@ -252,7 +252,7 @@ fn write(
             return Ok(true);
         }
         json.clear();
-        for (at, name, column) in &members {
+        for (at, name, column) in &fields {
             json.extend_from_slice(name);
             match row.cells.get(*at) {
                 Some(cell) => column.write(row.text_of(cell), cell.kind, &mut json),

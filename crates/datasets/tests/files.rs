@@ -13,9 +13,9 @@ use zip::ZipWriter;
 use zip::write::SimpleFileOptions;
 
 #[derive(Default)]
-struct Kept(Vec<String>);
+struct CollectedItems(Vec<String>);
 
-impl Sink for Kept {
+impl Sink for CollectedItems {
     fn item(&mut self, json: &[u8]) -> io::Result<()> {
         self.0.push(String::from_utf8(json.to_vec()).unwrap());
         Ok(())
@@ -36,7 +36,7 @@ fn read_with(
 ) -> Result<(Vec<String>, Understood), DatasetError> {
     let mut stored = tempfile::tempfile()?;
     stored.write_all(file.as_ref())?;
-    let mut items = Kept::default();
+    let mut items = CollectedItems::default();
     let understood = datasets::read(&stored, options, &mut items)?;
     Ok((items.0, understood))
 }
@@ -46,7 +46,7 @@ fn items(file: impl AsRef<[u8]>) -> Vec<String> {
 }
 
 /// Returns the notes from reading a file, or the error message.
-fn said(file: impl AsRef<[u8]>, query: &[(&str, &str)]) -> String {
+fn diagnostics(file: impl AsRef<[u8]>, query: &[(&str, &str)]) -> String {
     match read(file, query) {
         Ok((_, understood)) => understood.notes.join("\n"),
         Err(error) => error.to_string(),
@@ -225,8 +225,8 @@ fn ambiguous_input_gets_a_note() {
             "2 lines above the header were left out",
         ),
     ] {
-        let said = said(file, query);
-        assert!(said.contains(part), "{file:?}: {said}");
+        let diagnostics = diagnostics(file, query);
+        assert!(diagnostics.contains(part), "{file:?}: {diagnostics}");
     }
 }
 
@@ -298,9 +298,9 @@ fn malformed_input_error_names_cause_and_line() {
         ),
         (long_line.as_bytes(), &[], "The item in line 3 is larger"),
     ] {
-        let said = said(file, query);
+        let diagnostics = diagnostics(file, query);
         let start = String::from_utf8_lossy(&file[..file.len().min(60)]);
-        assert!(said.contains(part), "{start:?}: {said}");
+        assert!(diagnostics.contains(part), "{start:?}: {diagnostics}");
     }
 }
 
@@ -454,9 +454,9 @@ fn cells_of_a_workbook_keep_their_types() {
         "{:?}",
         understood.notes
     );
-    assert!(said(&file, &[("types", "zip:number")]).contains("Line 3 has '01234'"));
-    assert!(said(&file, &[("sheet", "Dat")]).contains("there are: Notes, Data"));
-    assert!(said(&file, &[("format", "csv")]).contains("The file is xlsx, not csv"));
+    assert!(diagnostics(&file, &[("types", "zip:number")]).contains("Line 3 has '01234'"));
+    assert!(diagnostics(&file, &[("sheet", "Dat")]).contains("there are: Notes, Data"));
+    assert!(diagnostics(&file, &[("format", "csv")]).contains("The file is xlsx, not csv"));
 }
 
 #[test]
@@ -465,15 +465,21 @@ fn workbook_that_expands_to_huge_table_is_rejected() {
         format!(r#"<row r="{n}"><c r="A{n}"><v>1</v></c><c r="XFD{n}"><v>2</v></c></row>"#)
     };
     let rows: String = (1..12_000).map(row).collect();
-    let said = said(workbook(&[("Wide", &rows)]), &[]);
-    assert!(said.contains("more than 4 GiB in the cells"), "{said}");
+    let diagnostics = diagnostics(workbook(&[("Wide", &rows)]), &[]);
+    assert!(
+        diagnostics.contains("more than 4 GiB in the cells"),
+        "{diagnostics}"
+    );
 }
 
 #[test]
 fn unaddressed_cells_beyond_column_limit_are_rejected() {
     let row = format!("<row>{}<c><v>1</v></c></row>", "<c/>".repeat(20_000));
-    let said = said(workbook(&[("Wide", &row)]), &[]);
-    assert!(said.contains("more than 16,384 columns"), "{said}");
+    let diagnostics = diagnostics(workbook(&[("Wide", &row)]), &[]);
+    assert!(
+        diagnostics.contains("more than 16,384 columns"),
+        "{diagnostics}"
+    );
 }
 
 #[test]
@@ -481,8 +487,8 @@ fn sheet_probing_is_capped_but_includes_requested_sheet() {
     let names: Vec<String> = (0..1_100).map(|number| format!("S{number}")).collect();
     let row = "<row><c><v>1</v></c></row>";
     let sheets: Vec<(&str, &str)> = names.iter().map(|name| (name.as_str(), row)).collect();
-    let said = said(workbook(&sheets), &[("sheet", "none")]);
-    assert!(said.ends_with("S1023."), "{said}");
+    let diagnostics = diagnostics(workbook(&sheets), &[("sheet", "none")]);
+    assert!(diagnostics.ends_with("S1023."), "{diagnostics}");
     assert!(read(workbook(&sheets), &[("sheet", "S1099"), ("header", "none")]).is_ok());
 }
 
@@ -504,7 +510,7 @@ fn overflowing_workbook_number_becomes_text() {
 fn unsafe_json_integer_is_kept_with_a_note() {
     let file = "{\"id\":1}\n{\"id\":12345678901234567}\n";
     assert_eq!(items(file)[1], r#"{"id":12345678901234567}"#);
-    assert!(said(file, &[]).contains("Line 2 has the number 12345678901234567, which"));
+    assert!(diagnostics(file, &[]).contains("Line 2 has the number 12345678901234567, which"));
 }
 
 #[test]
@@ -519,14 +525,14 @@ fn compressed_input_is_bounded_and_must_be_complete() {
         assert!(read_with(&file, &limit(4999)).unwrap_err().is_too_large());
         for length in 4..file.len() {
             assert!(
-                said(&file[..length], &[]).contains("damaged or incomplete"),
+                diagnostics(&file[..length], &[]).contains("damaged or incomplete"),
                 "{length}"
             );
         }
         let mut wrong_checksum = file.clone();
         *wrong_checksum.last_mut().unwrap() ^= 1;
-        assert!(said(wrong_checksum, &[]).contains("damaged or incomplete"));
-        assert!(said(gzip(&file), &[]).contains("compressed twice"));
+        assert!(diagnostics(wrong_checksum, &[]).contains("damaged or incomplete"));
+        assert!(diagnostics(gzip(&file), &[]).contains("compressed twice"));
     }
 }
 
@@ -556,8 +562,10 @@ fn a_named_encoding_replaces_detection() {
         "\"北京\""
     );
     assert_eq!(first("\u{feff}ä".as_bytes(), "latin-1"), "\"ä\"");
-    assert_eq!(said(b"\xa3\n", &[("encoding", "cp1252")]), "");
-    assert!(said(b"a\n\xa3\n", &[("encoding", "utf-8")]).contains("Line 2 is not valid UTF-8"));
+    assert_eq!(diagnostics(b"\xa3\n", &[("encoding", "cp1252")]), "");
+    assert!(
+        diagnostics(b"a\n\xa3\n", &[("encoding", "utf-8")]).contains("Line 2 is not valid UTF-8")
+    );
 }
 
 #[test]
@@ -572,7 +580,7 @@ fn a_stray_quote_does_not_swallow_rows_silently() {
     assert_eq!(rows.len(), 4);
     assert_eq!(rows[0], r#"{"id":1,"text":"\"We begin here"}"#);
     assert_eq!(read(tsv, &[("quote", "double")]).unwrap().0.len(), 2);
-    assert!(said(tsv.replace('\t', ","), &[]).starts_with("Lines 2 to 4 are one row"));
+    assert!(diagnostics(tsv.replace('\t', ","), &[]).starts_with("Lines 2 to 4 are one row"));
     assert_eq!(
         items("id\ttext\n1\t\"two\nlines\"\n"),
         [r#"{"id":1,"text":"two\nlines"}"#]

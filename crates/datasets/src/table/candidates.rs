@@ -1,11 +1,11 @@
 //! The set of types that a cell or column can be read as.
 
-/// Bit sets of the possible readings of a cell or column (`ways`), and of hints for choosing between them (`marks`).
+/// Bit sets of the possible readings of a cell or column (`readings`), and of hints for choosing between them (`marks`).
 ///
 /// A column has the readings that all its cells share, and the hints of any cell ([`Candidates::and`]).
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) struct Candidates {
-    pub(super) ways: u8,
+    pub(super) readings: u8,
     pub(super) marks: u8,
 }
 
@@ -37,16 +37,19 @@ pub(super) const SHEET_TIME: u8 = 64;
 
 impl Candidates {
     /// No reading other than text.
-    pub(super) const TEXT: Self = Self { ways: 0, marks: 0 };
+    pub(super) const TEXT: Self = Self {
+        readings: 0,
+        marks: 0,
+    };
     /// All readings: the starting value for a column.
     pub(super) const ANY: Self = Self {
-        ways: POINT | COMMA | DAY_FIRST | MONTH_FIRST | BOOLEAN,
+        readings: POINT | COMMA | DAY_FIRST | MONTH_FIRST | BOOLEAN,
         marks: 0,
     };
 
     pub(super) fn and(self, other: Self) -> Self {
         Self {
-            ways: self.ways & other.ways,
+            readings: self.readings & other.readings,
             marks: self.marks | other.marks,
         }
     }
@@ -58,17 +61,17 @@ impl Candidates {
 
 /// Returns the output for `text` in each of two readings; empty if a reading does not apply.
 #[cfg(test)]
-pub(super) fn in_both_ways(
+pub(super) fn in_both_readings(
     text: &str,
     both: [u8; 2],
     read: fn(&[u8]) -> Option<Candidates>,
     write: fn(&[u8], u8, &mut Vec<u8>),
 ) -> (String, String) {
-    let ways = read(text.as_bytes()).map_or(0, |candidates| candidates.ways);
-    let [first, second] = both.map(|way| {
+    let readings = read(text.as_bytes()).map_or(0, |candidates| candidates.readings);
+    let [first, second] = both.map(|reading| {
         let mut json = Vec::new();
-        if ways & way != 0 {
-            write(text.as_bytes(), way, &mut json);
+        if readings & reading != 0 {
+            write(text.as_bytes(), reading, &mut json);
         }
         String::from_utf8(json).unwrap()
     });

@@ -12,15 +12,15 @@ pub(super) fn classify(text: &[u8], kind: Kind) -> Candidates {
         Kind::Plain | Kind::Quoted => classify_text(text.trim_ascii()),
         Kind::Doubled | Kind::Text => Candidates::TEXT,
         Kind::Number => Candidates {
-            ways: POINT | COMMA,
+            readings: POINT | COMMA,
             marks: LIKE_AMOUNT,
         },
         Kind::Boolean => Candidates {
-            ways: BOOLEAN,
+            readings: BOOLEAN,
             marks: 0,
         },
         Kind::Date => Candidates {
-            ways: DAY_FIRST | MONTH_FIRST,
+            readings: DAY_FIRST | MONTH_FIRST,
             marks: if text.contains(&b'T') { SHEET_TIME } else { 0 },
         },
     }
@@ -33,7 +33,7 @@ fn classify_text(text: &[u8]) -> Candidates {
             .unwrap_or(Candidates::TEXT),
         Some(b'-' | b'.' | b',') => number::read(text).unwrap_or(Candidates::TEXT),
         Some(_) if is_boolean(text) => Candidates {
-            ways: BOOLEAN,
+            readings: BOOLEAN,
             marks: 0,
         },
         // The text may start with a month name (April to September, alphabetically).

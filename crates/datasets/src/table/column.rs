@@ -30,7 +30,7 @@ pub(super) struct Inference {
     requested: Option<ColumnType>,
     candidates: Candidates,
     /// The candidates if a workbook's text cells were parsed like CSV cells.
-    look: Candidates,
+    text_candidates: Candidates,
     filled: u64,
     /// Number of cells examined; `typed` counts those with a reading other than text.
     seen: u64,
@@ -38,7 +38,7 @@ pub(super) struct Inference {
     /// Number of cells with a `MISSING` placeholder.
     missing: u64,
     /// The first cell that forced the column to be text.
-    odd: Option<Example>,
+    first_text_cell: Option<Example>,
     /// The first ambiguous cell.
     unclear: Option<Example>,
     /// The unit or currency next to the number in the first cell.
@@ -76,12 +76,12 @@ impl Inference {
             name,
             requested,
             candidates: Candidates::ANY,
-            look: Candidates::ANY,
+            text_candidates: Candidates::ANY,
             filled: 0,
             seen: 0,
             typed: 0,
             missing: 0,
-            odd: None,
+            first_text_cell: None,
             unclear: None,
             unit: None,
         }
@@ -94,7 +94,7 @@ impl Inference {
     /// Adds a non-empty cell.
     pub(super) fn add(&mut self, text: &[u8], kind: Kind, line: u64) -> Result<(), DatasetError> {
         self.filled += 1;
-        if self.candidates.ways == 0 && self.seen >= TEXT_SAMPLE_CELLS
+        if self.candidates.readings == 0 && self.seen >= TEXT_SAMPLE_CELLS
             || self.requested == Some(ColumnType::Text)
         {
             return Ok(());
@@ -108,27 +108,27 @@ impl Inference {
             }
             Some(requested) => as_requested(text, kind, requested),
         };
-        if cell.ways == 0 {
+        if cell.readings == 0 {
             self.add_unit(text);
         } else {
             self.typed += 1;
         }
-        let look = if kind == Kind::Text && self.look.ways != 0 {
+        let text_candidates = if kind == Kind::Text && self.text_candidates.readings != 0 {
             classify(text, Kind::Plain)
         } else {
             cell
         };
-        self.look = self.look.and(look);
+        self.text_candidates = self.text_candidates.and(text_candidates);
         let candidates = self.candidates.and(cell);
         if self.unclear.is_none() && cell.has(AMBIGUOUS_DATE | AMBIGUOUS_COMMA | AMBIGUOUS_POINT) {
             self.unclear = Some(Example::new(line, text));
         }
-        if candidates.ways == 0 {
+        if candidates.readings == 0 {
             if let Some(requested) = self.requested {
-                return Err(self.refuse(&Example::new(line, text), requested));
+                return Err(self.reject(&Example::new(line, text), requested));
             }
-            if self.odd.is_none() {
-                self.odd = Some(Example::new(line, text));
+            if self.first_text_cell.is_none() {
+                self.first_text_cell = Some(Example::new(line, text));
             }
         }
         self.candidates = candidates;
@@ -161,13 +161,13 @@ impl Inference {
         notes: &mut Vec<String>,
     ) -> Result<Column, DatasetError> {
         let candidates = self.candidates;
-        let has_both = |ways| candidates.ways & ways == ways;
+        let has_both = |readings| candidates.readings & readings == readings;
         let name = &self.name;
         let mut form = Form::Text;
         if self.is_empty() || self.requested == Some(ColumnType::Text) || self.seen == self.missing
         {
             // The column stays text.
-        } else if candidates.ways & (POINT | COMMA) != 0 {
+        } else if candidates.readings & (POINT | COMMA) != 0 {
             let sizes = match has_decimal_points {
                 true => AMBIGUOUS_COMMA,
                 false => AMBIGUOUS_COMMA | AMBIGUOUS_POINT,
@@ -186,18 +186,18 @@ impl Inference {
                      them numbers"
                 ));
             } else {
-                let way = if has_both(POINT) { POINT } else { COMMA };
+                let reading = if has_both(POINT) { POINT } else { COMMA };
                 form = Form::Number {
-                    way,
-                    is_json: way == POINT && !candidates.has(NOT_JSON),
+                    reading,
+                    is_json: reading == POINT && !candidates.has(NOT_JSON),
                 };
             }
         } else if has_both(BOOLEAN) {
             form = Form::Boolean;
-        } else if candidates.ways & (DAY_FIRST | MONTH_FIRST) != 0 {
+        } else if candidates.readings & (DAY_FIRST | MONTH_FIRST) != 0 {
             let is_unclear = has_both(DAY_FIRST | MONTH_FIRST) && candidates.has(AMBIGUOUS_DATE);
             match (is_unclear, self.requested, &self.unclear) {
-                (true, Some(requested), Some(example)) => return Err(self.refuse(example, requested)),
+                (true, Some(requested), Some(example)) => return Err(self.reject(example, requested)),
                 (true, ..) => notes.push(format!(
                     "Column '{name}' stays text, because {} begins with a day or with a month; write dates \
                      like 2026-01-31",
@@ -205,15 +205,15 @@ impl Inference {
                 )),
                 (false, ..) => {
                     form = Form::Date {
-                        way: candidates.ways & DAY_FIRST | candidates.ways & MONTH_FIRST,
+                        reading: candidates.readings & DAY_FIRST | candidates.readings & MONTH_FIRST,
                         has_times: candidates.has(SHEET_TIME),
                     };
                 }
             }
-        } else if self.look.ways != 0 {
-            let kind = if self.look.ways & (POINT | COMMA) != 0 {
+        } else if self.text_candidates.readings != 0 {
+            let kind = if self.text_candidates.readings & (POINT | COMMA) != 0 {
                 ColumnType::Number
-            } else if self.look.ways & BOOLEAN != 0 {
+            } else if self.text_candidates.readings & BOOLEAN != 0 {
                 ColumnType::Boolean
             } else {
                 ColumnType::Date
@@ -221,13 +221,16 @@ impl Inference {
             notes.push(format!(
                 "Column '{name}' stays text, because the workbook stores it as text; types={name}:{kind} changes that"
             ));
-        } else if let Some(odd) = &self.odd
+        } else if let Some(first_text_cell) = &self.first_text_cell
             && 2 * self.typed > self.seen
-            && !odd.text.bytes().all(|byte| byte.is_ascii_digit())
+            && !first_text_cell
+                .text
+                .bytes()
+                .all(|byte| byte.is_ascii_digit())
         {
             notes.push(format!(
                 "Column '{name}' is text, because line {} has '{}', where most cells are numbers or dates",
-                odd.line, odd.text
+                first_text_cell.line, first_text_cell.text
             ));
         } else if let Some(unit) = &self.unit
             && unit.cells == self.seen
@@ -258,7 +261,7 @@ impl Inference {
         })
     }
 
-    fn refuse(&self, example: &Example, requested: ColumnType) -> DatasetError {
+    fn reject(&self, example: &Example, requested: ColumnType) -> DatasetError {
         DatasetError::Cell {
             line: example.line,
             column: self.name.clone(),
@@ -276,13 +279,13 @@ fn as_requested(text: &[u8], kind: Kind, requested: ColumnType) -> Candidates {
         kind
     };
     let mut candidates = classify(text, kind);
-    candidates.ways &= match requested {
+    candidates.readings &= match requested {
         ColumnType::Text => 0,
         ColumnType::Number => POINT | COMMA,
         ColumnType::Date => DAY_FIRST | MONTH_FIRST,
         ColumnType::Boolean if is_one_of(text, &TRUE_WORDS) || is_one_of(text, &FALSE_WORDS) => {
             return Candidates {
-                ways: BOOLEAN,
+                readings: BOOLEAN,
                 marks: 0,
             };
         }
@@ -309,14 +312,14 @@ enum Form {
     Text,
     Number {
         /// `POINT` or `COMMA`.
-        way: u8,
+        reading: u8,
         /// Whether all cells are already valid JSON numbers.
         is_json: bool,
     },
     Boolean,
     Date {
         /// `DAY_FIRST` or `MONTH_FIRST`, or both if the order makes no difference.
-        way: u8,
+        reading: u8,
         /// Whether workbook dates without a time get `T00:00:00`, because others in the column have a time.
         has_times: bool,
     },
@@ -342,12 +345,12 @@ impl Column {
             Form::Text => write_text(text, json),
             Form::Number { is_json: true, .. } => json.extend_from_slice(text.trim_ascii()),
             Form::Number { .. } if kind == Kind::Number => json.extend_from_slice(text),
-            Form::Number { way, .. } => number::write(text.trim_ascii(), way, json),
+            Form::Number { reading, .. } => number::write(text.trim_ascii(), reading, json),
             Form::Boolean => json.extend_from_slice(match is_one_of(text, &TRUE_WORDS) {
                 true => b"true",
                 false => b"false",
             }),
-            Form::Date { way, has_times } => {
+            Form::Date { reading, has_times } => {
                 json.push(b'"');
                 if kind == Kind::Date {
                     json.extend_from_slice(text);
@@ -355,7 +358,7 @@ impl Column {
                         json.extend_from_slice(b"T00:00:00");
                     }
                 } else {
-                    date::write(text.trim_ascii(), way, json);
+                    date::write(text.trim_ascii(), reading, json);
                 }
                 json.push(b'"');
             }

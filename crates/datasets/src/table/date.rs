@@ -71,30 +71,33 @@ impl Written {
 pub(super) fn read(text: &[u8]) -> Option<Candidates> {
     let (written, time) = parse(text)?;
     Time::parse(time)?;
-    let mut candidates = Candidates { ways: 0, marks: 0 };
-    for (way, is_day_first) in [(DAY_FIRST, true), (MONTH_FIRST, false)] {
+    let mut candidates = Candidates {
+        readings: 0,
+        marks: 0,
+    };
+    for (reading, is_day_first) in [(DAY_FIRST, true), (MONTH_FIRST, false)] {
         if written.day(is_day_first).exists() {
-            candidates.ways |= way;
+            candidates.readings |= reading;
         }
     }
     if let Written::Unclear { first, second, .. } = written
         && first != second
-        && candidates.ways == DAY_FIRST | MONTH_FIRST
+        && candidates.readings == DAY_FIRST | MONTH_FIRST
     {
         candidates.marks = AMBIGUOUS_DATE;
     }
-    (candidates.ways != 0).then_some(candidates)
+    (candidates.readings != 0).then_some(candidates)
 }
 
-/// Appends `text`, read in this `way`, as an ISO 8601 date or date-time.
-pub(super) fn write(text: &[u8], way: u8, json: &mut Vec<u8>) {
+/// Appends `text`, read in this `reading`, as an ISO 8601 date or date-time.
+pub(super) fn write(text: &[u8], reading: u8, json: &mut Vec<u8>) {
     if let [_, _, _, _, b'-', _, _, b'-', _, _] = text {
         return json.extend_from_slice(text);
     }
     let Some((written, time)) = parse(text) else {
         return;
     };
-    let Day { year, month, day } = written.day(way == DAY_FIRST);
+    let Day { year, month, day } = written.day(reading == DAY_FIRST);
     push(year, 4, json);
     json.push(b'-');
     push(month, 2, json);
@@ -312,7 +315,7 @@ mod tests {
 
     /// Returns `text` as an ISO date in the day-first and in the month-first reading.
     fn both(text: &str) -> (String, String) {
-        crate::table::candidates::in_both_ways(text, [DAY_FIRST, MONTH_FIRST], read, write)
+        crate::table::candidates::in_both_readings(text, [DAY_FIRST, MONTH_FIRST], read, write)
     }
 
     #[test]

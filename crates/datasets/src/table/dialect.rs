@@ -114,7 +114,7 @@ impl Fit {
         Self {
             delimiter,
             rows,
-            alike: usual(widths).map_or(0, |(_, alike)| alike),
+            alike: most_common(widths).map_or(0, |(_, alike)| alike),
             is_sound,
         }
     }
@@ -131,7 +131,7 @@ impl Fit {
 }
 
 /// Returns the most frequent width (the larger one in a tie) and its count.
-pub(super) fn usual(mut widths: Vec<usize>) -> Option<(usize, usize)> {
+pub(super) fn most_common(mut widths: Vec<usize>) -> Option<(usize, usize)> {
     widths.sort_unstable();
     let runs = widths.chunk_by(|one, other| one == other);
     runs.map(|run| (run[0], run.len()))

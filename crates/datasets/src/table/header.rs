@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::classify::classify;
-use super::dialect::usual;
+use super::dialect::most_common;
 use super::row::{Cell, Kind, Row};
 use crate::error::{DatasetError, counted};
 use crate::options::Header;
@@ -45,9 +45,9 @@ impl OwnedRow {
     }
 
     /// Returns a cell's readings other than text, as a bit set.
-    fn ways(&self, column: usize) -> u8 {
+    fn readings(&self, column: usize) -> u8 {
         let cell = self.cells.get(column).filter(|cell| cell.from < cell.to);
-        cell.map_or(0, |cell| classify(self.text(column), cell.kind).ways)
+        cell.map_or(0, |cell| classify(self.text(column), cell.kind).readings)
     }
 
     fn name(&self, column: usize) -> String {
@@ -84,7 +84,7 @@ pub(super) fn find(
     let most = widths.iter().copied().max().unwrap_or_default();
     let width = match has_short_rows {
         true => most,
-        false => usual(widths).map_or(0, |(width, _)| width),
+        false => most_common(widths).map_or(0, |(width, _)| width),
     };
     let mut notes = Vec::new();
     let row = match requested {
@@ -160,7 +160,8 @@ impl Head<'_> {
             }
             // A row with gaps is still the header, unless the next row is all names: then this one holds group titles.
             let has_all = |(_, row): (usize, &OwnedRow)| {
-                filled(row) == columns.len() && columns.iter().all(|column| row.ways(*column) == 0)
+                filled(row) == columns.len()
+                    && columns.iter().all(|column| row.readings(*column) == 0)
             };
             let next = wide().find(|(other, _)| *other > at);
             if names > 1 && 2 * names >= columns.len() && !next.is_some_and(has_all) {
@@ -178,13 +179,13 @@ impl Head<'_> {
             let below = self.rows[at + 1..].iter();
             let below = below.filter(|row| row.is_filled(column));
             let below = below
-                .map(|row| row.ways(column))
+                .map(|row| row.readings(column))
                 .reduce(|one, other| one & other);
-            match (row.ways(column), below) {
+            match (row.readings(column), below) {
                 // Text or an empty cell above typed values indicates a header.
-                (0, Some(ways)) if ways != 0 => return false,
+                (0, Some(readings)) if readings != 0 => return false,
                 (0, _) => {}
-                (ways, Some(below)) if ways & below == 0 => {}
+                (readings, Some(below)) if readings & below == 0 => {}
                 _ => values.push(row.text(column)),
             }
         }
@@ -196,7 +197,7 @@ impl Head<'_> {
         let names = row.cells.len();
         names > 1
             && names + 1 == self.width
-            && (0..names).all(|column| row.is_filled(column) && row.ways(column) == 0)
+            && (0..names).all(|column| row.is_filled(column) && row.readings(column) == 0)
     }
 }
 
@@ -230,10 +231,10 @@ fn named(header: &OwnedRow, width: usize, mut notes: Vec<String>) -> Layout {
     let mut given = Vec::with_capacity(width);
     for (number, name) in (1..).zip(&written) {
         if name.is_empty() {
-            given.push(names.give(&generated_name(number)));
+            given.push(names.allocate(&generated_name(number)));
             continue;
         }
-        let own = names.give(name);
+        let own = names.allocate(name);
         if own != *name {
             notes.push(format!(
                 "Column {number} repeats the name '{name}', and became '{own}'"
@@ -267,7 +268,7 @@ impl<'n> Names<'n> {
     }
 
     /// Returns `name`, with a numeric suffix if an earlier column has it.
-    fn give(&mut self, name: &str) -> String {
+    fn allocate(&mut self, name: &str) -> String {
         let mut own = name.to_owned();
         while !self.given.insert(own.clone()) {
             let number = self.numbers.entry(name.to_owned()).or_insert(1);

@@ -33,7 +33,7 @@ pub(super) fn read(text: &[u8]) -> Option<Candidates> {
     let (whole, rest) = digits(body);
     match rest {
         [] => is_exact_whole(whole).then_some(Candidates {
-            ways: POINT | COMMA,
+            readings: POINT | COMMA,
             marks: LIKE_AMOUNT,
         }),
         [mark @ (b'.' | b','), fraction @ ..] if digits(fraction).1.is_empty() => {
@@ -72,14 +72,14 @@ fn one_mark(body: &[u8], whole: &[u8], mark: u8, fraction: &[u8]) -> Option<Cand
         && (body.len() <= SAFE_DIGITS || is_shortest(body) || is_exact(whole, fraction, 0));
     let is_grouped = fraction.len() == 3 && matches!(whole, [b'1'..=b'9', ..]) && whole.len() < 4;
     let mut candidates = Candidates {
-        ways: 0,
+        readings: 0,
         marks: LIKE_AMOUNT,
     };
     if is_decimal {
-        candidates.ways |= decimal;
+        candidates.readings |= decimal;
     }
     if is_grouped {
-        candidates.ways |= thousands;
+        candidates.readings |= thousands;
     }
     if is_decimal && is_grouped {
         candidates.marks |= two_sizes;
@@ -87,7 +87,7 @@ fn one_mark(body: &[u8], whole: &[u8], mark: u8, fraction: &[u8]) -> Option<Cand
     if mark != b'.' || whole.is_empty() {
         candidates.marks |= NOT_JSON;
     }
-    (candidates.ways != 0).then_some(candidates)
+    (candidates.readings != 0).then_some(candidates)
 }
 
 /// Classifies scientific notation such as `1.5e-07`, with either decimal mark.
@@ -96,7 +96,7 @@ fn scientific(body: &[u8]) -> Option<Candidates> {
     if !is_exact(number.whole, number.fraction, number.exponent) {
         return None;
     }
-    let ways = match number.mark {
+    let readings = match number.mark {
         Some(b',') => COMMA,
         Some(_) => POINT,
         None => POINT | COMMA,
@@ -107,7 +107,7 @@ fn scientific(body: &[u8]) -> Option<Candidates> {
         false => LIKE_CODE,
     };
     Some(Candidates {
-        ways,
+        readings,
         marks: marks | NOT_JSON,
     })
 }
@@ -220,7 +220,7 @@ fn grouped(body: &[u8]) -> Option<Candidates> {
         count += 3;
         rest = after;
     }
-    let (ways, fraction) = match rest {
+    let (readings, fraction) = match rest {
         [] if *mark == b"," => (POINT, rest),
         [] if *mark == b"." => (COMMA, rest),
         [] => (POINT | COMMA, rest),
@@ -237,7 +237,7 @@ fn grouped(body: &[u8]) -> Option<Candidates> {
         false => LIKE_AMOUNT,
     };
     is_number.then_some(Candidates {
-        ways,
+        readings,
         marks: marks | NOT_JSON,
     })
 }
@@ -256,9 +256,9 @@ pub(super) fn unit(text: &[u8]) -> Option<(&[u8], &[u8])> {
     (is_unit && read(text.get(begin..end)?).is_some()).then_some((before, after))
 }
 
-/// Appends `text`, read in this `way`, as a JSON number with the same digits.
-pub(super) fn write(text: &[u8], way: u8, json: &mut Vec<u8>) {
-    let decimal = if way == COMMA { b',' } else { b'.' };
+/// Appends `text`, read in this `reading`, as a JSON number with the same digits.
+pub(super) fn write(text: &[u8], reading: u8, json: &mut Vec<u8>) {
+    let decimal = if reading == COMMA { b',' } else { b'.' };
     let body = text.strip_prefix(b"-").unwrap_or(text);
     if body.len() < text.len() {
         json.push(b'-');
@@ -318,7 +318,7 @@ mod tests {
 
     /// Returns `text` as a JSON number in the decimal-point and in the decimal-comma reading.
     fn both(text: &str) -> (String, String) {
-        crate::table::candidates::in_both_ways(text, [POINT, COMMA], read, write)
+        crate::table::candidates::in_both_readings(text, [POINT, COMMA], read, write)
     }
 
     #[test]

@@ -33,7 +33,7 @@ pub(super) struct Workbook {
     /// Size limit of one row.
     max_bytes: usize,
     /// Maximum number of sheets to probe.
-    most_probed: usize,
+    max_probed: usize,
 }
 
 impl Workbook {
@@ -46,10 +46,10 @@ impl Workbook {
         let mut bytes = Vec::new();
         file.read_to_end(&mut bytes)?;
         let directory = ZipArchive::new(Cursor::new(&bytes))
-            .map_err(broken_zip)?
+            .map_err(zip_error)?
             .central_directory_start();
         align_times(&mut bytes, directory);
-        let mut archive = ZipArchive::new(Cursor::new(bytes)).map_err(broken_zip)?;
+        let mut archive = ZipArchive::new(Cursor::new(bytes)).map_err(zip_error)?;
         if !archive
             .file_names()
             .any(|name| name.is_ok_and(|name| name.ends_with("workbook.xml")))
@@ -61,13 +61,13 @@ impl Workbook {
         }
         let (mut remaining, mut largest) = (MAX_BYTES, 1);
         for part in 0..archive.len() {
-            let mut part = archive.by_index(part).map_err(broken_zip)?;
+            let mut part = archive.by_index(part).map_err(zip_error)?;
             // The declared size may be false, so count the actual bytes.
-            let said = part.size();
-            let bytes = match said > remaining {
-                true => said,
+            let declared = part.size();
+            let bytes = match declared > remaining {
+                true => declared,
                 false => io::copy(&mut part.by_ref().take(remaining + 1), &mut io::sink())
-                    .map_err(|error| broken(XlsxError::Io(error)))?,
+                    .map_err(|error| workbook_error(XlsxError::Io(error)))?,
             };
             largest = largest.max(bytes);
             remaining = remaining
@@ -76,12 +76,12 @@ impl Workbook {
                     limit: "1 GiB unpacked",
                 })?;
         }
-        let book = Xlsx::new(archive.into_inner()).map_err(broken)?;
-        let most_probed = MAX_PROBED.min(MAX_PROBED_BYTES / largest) as usize;
+        let book = Xlsx::new(archive.into_inner()).map_err(workbook_error)?;
+        let max_probed = MAX_PROBED.min(MAX_PROBED_BYTES / largest) as usize;
         Ok(Self {
             book,
             max_bytes,
-            most_probed,
+            max_probed,
         })
     }
 
@@ -95,7 +95,7 @@ impl Workbook {
         let sheets = sheets.filter(|sheet| sheet.typ == SheetType::WorkSheet);
         let is_visible = |visible| visible == SheetVisible::Visible;
         let mut all = sheets.map(|sheet| (sheet.name.clone(), is_visible(sheet.visible)));
-        let mut sheets: Vec<(String, bool)> = all.by_ref().take(self.most_probed).collect();
+        let mut sheets: Vec<(String, bool)> = all.by_ref().take(self.max_probed).collect();
         sheets.extend(all.find(|(name, _)| Some(name.as_str()) == requested));
         let mut filled = Vec::new();
         for (name, is_visible) in sheets {
@@ -197,13 +197,13 @@ impl Source for Sheet<'_> {
         let mut reader = self
             .book
             .worksheet_cells_reader(&self.name)
-            .map_err(broken)?;
+            .map_err(workbook_error)?;
         let mut line = 0;
         let mut remaining = MAX_SHEET_BYTES;
         let mut text = Vec::new();
         let mut cells = Vec::new();
         loop {
-            let next = reader.next_cell().map_err(broken)?;
+            let next = reader.next_cell().map_err(workbook_error)?;
             let next = next.map(|cell| (cell.get_position(), cell));
             let next_line = next.as_ref().map(|((row, _), _)| u64::from(*row) + 1);
             if next_line != Some(line) {
@@ -321,7 +321,7 @@ fn write_time(value: ExcelDateTime, text: &mut Vec<u8>) -> io::Result<Kind> {
 }
 
 /// Maps operating system errors to `Io`, and all others to `Workbook`.
-fn broken(error: XlsxError) -> DatasetError {
+fn workbook_error(error: XlsxError) -> DatasetError {
     if let XlsxError::Io(error) | XlsxError::Zip(ZipError::Io(error)) = error {
         return match error.raw_os_error() {
             Some(_) => DatasetError::Io(error),
@@ -331,6 +331,6 @@ fn broken(error: XlsxError) -> DatasetError {
     DatasetError::Workbook(error.to_string())
 }
 
-fn broken_zip(error: ZipError) -> DatasetError {
-    broken(XlsxError::Zip(error))
+fn zip_error(error: ZipError) -> DatasetError {
+    workbook_error(XlsxError::Zip(error))
 }
