@@ -24,25 +24,25 @@ pub const FOLDER: &str = "folder";
 
 /// Returns the subcommand's definition.
 pub fn command() -> Command {
-    let folder = Arg::new(FOLDER)
+    let directory = Arg::new(FOLDER)
         .value_name("FOLDER")
         .required(true)
         .help("Target directory: ~/.local/share, or /usr/local/share for all users");
     Command::new(NAME)
         .about("Writes man pages, and completions for bash, fish and zsh")
-        .arg(folder)
+        .arg(directory)
 }
 
 /// Writes the man pages and completions of `program` under `share`. Returns a message for the user.
 pub fn write(mut program: Command, share: &Path) -> io::Result<String> {
     let name = program.get_name().to_owned();
-    clap_mangen::generate_to(program.clone(), made(share, MAN_PAGES)?)?;
-    for (shell, folder) in COMPLETIONS {
-        let folder = made(share, folder)?;
-        let file = generate_to(shell, &mut program, &name, &folder)?;
+    clap_mangen::generate_to(program.clone(), create_directory(share, MAN_PAGES)?)?;
+    for (shell, directory) in COMPLETIONS {
+        let directory = create_directory(share, directory)?;
+        let file = generate_to(shell, &mut program, &name, &directory)?;
         if shell == Shell::Bash {
             // bash-completion looks for the program's name without an extension.
-            fs::rename(file, folder.join(&name))?;
+            fs::rename(file, directory.join(&name))?;
         }
     }
     Ok(format!(
@@ -51,11 +51,12 @@ pub fn write(mut program: Command, share: &Path) -> io::Result<String> {
     ))
 }
 
-fn made(share: &Path, folder: &str) -> io::Result<PathBuf> {
-    let folder = share.join(folder);
-    let failed = |error| io::Error::other(format!("cannot create {}: {error}", folder.display()));
-    fs::create_dir_all(&folder).map_err(failed)?;
-    Ok(folder)
+fn create_directory(share: &Path, directory: &str) -> io::Result<PathBuf> {
+    let directory = share.join(directory);
+    let failed =
+        |error| io::Error::other(format!("cannot create {}: {error}", directory.display()));
+    fs::create_dir_all(&directory).map_err(failed)?;
+    Ok(directory)
 }
 
 #[cfg(test)]
