@@ -39,7 +39,7 @@ pub(crate) struct Cluster {
 
 impl Cluster {
     pub(crate) async fn start(setting: &Setting) -> Result<Self> {
-        let data = setting.folder()?;
+        let data = setting.directory()?;
         if let Some(wheels) = &setting.wheels {
             let wheels = wheels
                 .canonicalize()
@@ -77,7 +77,7 @@ impl Cluster {
     }
 
     /// Limits each device to one thread.
-    pub(crate) async fn use_a_thread_each(&self) -> Result<()> {
+    pub(crate) async fn use_one_thread_each(&self) -> Result<()> {
         for device in &self.devices {
             set(&device.tab, "threads", 1).await?;
         }

@@ -26,7 +26,7 @@ type Times = BTreeMap<String, BTreeMap<String, Vec<f64>>>;
 pub(crate) async fn run(setting: &Setting) -> Result<Vec<Figure>> {
     let cluster = Cluster::start(setting).await?;
     cluster.show().await?;
-    cluster.use_a_thread_each().await?;
+    cluster.use_one_thread_each().await?;
     let mut times = tokio::task::block_in_place(|| measure(setting, cluster.server.base()))?;
     cluster.close().await?;
     let mut figures = Vec::new();

@@ -3,7 +3,7 @@
 use anyhow::Result;
 use testkit::native_worker::trivial_kernel;
 
-use crate::cluster::{Cluster, Crew};
+use crate::cluster::{Cluster, WorkerGroup};
 use crate::rates::WORKERS;
 use crate::report::Figure;
 use crate::setting::Setting;
@@ -17,14 +17,14 @@ const RULES: [(&str, &str); 3] = [
 
 /// Runs the same job under each rule, after a warm-up in which the devices earn trust.
 pub(crate) async fn run(setting: &Setting) -> Result<Vec<Figure>> {
-    let folder = setting.folder()?;
-    let server = setting.server(folder.path(), WORKERS)?.start()?;
-    let crew = Crew {
+    let directory = setting.directory()?;
+    let server = setting.server(directory.path(), WORKERS)?.start()?;
+    let group = WorkerGroup {
         count: WORKERS,
         slots: 1,
         kernel: Some(trivial_kernel()),
     };
-    let cluster = Cluster::start(server, &crew).await?;
+    let cluster = Cluster::start(server, &group).await?;
     let shards: u64 = setting.pick(1_000_000, 10_000);
     for (_, rule) in RULES {
         cluster.measure_checked(shards.div_ceil(3), rule).await?;

@@ -11,11 +11,11 @@ use testkit::process::OwnedProcess;
 use crate::report::Figure;
 use crate::setting::Setting;
 
-const LOOK_EVERY: Duration = Duration::from_millis(100);
+const POLL_INTERVAL: Duration = Duration::from_millis(100);
 
 pub(crate) async fn run(setting: &Setting) -> Result<Vec<Figure>> {
-    let folder = setting.folder()?;
-    let clone = folder.path().join("clone");
+    let directory = setting.directory()?;
+    let clone = directory.path().join("clone");
     let mut git = Command::new("git");
     git.args(["clone", "--quiet", "--shared"])
         .arg(root())
@@ -37,7 +37,7 @@ pub(crate) async fn run(setting: &Setting) -> Result<Vec<Figure>> {
         if let Some(status) = build.try_wait()? {
             break status;
         }
-        tokio::time::sleep(LOOK_EVERY).await;
+        tokio::time::sleep(POLL_INTERVAL).await;
     };
     ensure!(
         status.success(),

@@ -32,7 +32,7 @@ pub(crate) struct Cluster {
 
 /// The configuration of a group of native workers.
 #[derive(Clone)]
-pub(crate) struct Crew {
+pub(crate) struct WorkerGroup {
     pub(crate) count: usize,
     pub(crate) slots: u16,
     /// `None` for workers that accept shards but never run them.
@@ -60,18 +60,18 @@ pub(crate) struct Volume {
 
 impl Cluster {
     /// Starts the workers, and waits until all have joined.
-    pub(crate) async fn start(server: ServerProcess, crew: &Crew) -> Result<Self> {
+    pub(crate) async fn start(server: ServerProcess, group: &WorkerGroup) -> Result<Self> {
         let invite = server.api().invite()?["inviteToken"]
             .as_str()
             .context("a token")?
             .to_owned();
-        Self::start_with(server, crew, &invite, "").await
+        Self::start_with(server, group, &invite, "").await
     }
 
     /// Like [`Self::start`], but with an existing invite, and with `names` in the workers' names to keep them unique.
     pub(crate) async fn start_with(
         server: ServerProcess,
-        crew: &Crew,
+        group: &WorkerGroup,
         invite: &str,
         names: &str,
     ) -> Result<Self> {
@@ -82,20 +82,20 @@ impl Cluster {
             workers: JoinSet::new(),
             stop: CancellationToken::new(),
         };
-        for index in 0..crew.count {
+        for index in 0..group.count {
             let options = WorkerOptions {
                 base: cluster.server.base().to_owned(),
                 invite: invite.to_owned(),
                 signing_key: signing_key.clone(),
                 name: format!("native-{names}{index}"),
-                slots: crew.slots,
-                kernel: crew.kernel.clone(),
+                slots: group.slots,
+                kernel: group.kernel.clone(),
             };
             let counters = Arc::<WorkerCounters>::default();
             cluster.counters.push(counters.clone());
             let worker = run_worker(options, counters, cluster.stop.clone());
             cluster.workers.spawn(worker);
-            if (index + 1) % WAVE == 0 || index + 1 == crew.count {
+            if (index + 1) % WAVE == 0 || index + 1 == group.count {
                 cluster.all_joined().await?;
             }
         }
@@ -123,7 +123,7 @@ impl Cluster {
     }
 
     /// Like [`Self::measure`], but calls `begin` with the job's id after submitting it.
-    pub(crate) async fn measure_seen(
+    pub(crate) async fn measure_watched(
         &self,
         shards: u64,
         begin: impl Fn(&str) -> Result<()>,

@@ -8,7 +8,7 @@ use std::path::Path;
 
 use anyhow::{Result, ensure};
 
-use crate::report::{Figure, Report, Wish, median, readable, table};
+use crate::report::{Direction, Figure, Report, median, readable, table};
 
 /// Relative difference between the medians of two runs that counts as noise. It applies even if each run's samples
 /// agree closely, because background load changes slowly.
@@ -16,7 +16,7 @@ const NOISE: f64 = 0.25;
 /// The highest load average of an idle machine.
 const QUIET: f64 = 1.0;
 /// Minimum number of samples to estimate their spread.
-const LEAST_SAMPLES: usize = 3;
+const MIN_SAMPLES: usize = 3;
 
 /// Reads an earlier report, and rejects one from a smoke test.
 pub(crate) fn read(file: &Path) -> Result<Report> {
@@ -65,7 +65,7 @@ impl Findings {
     fn compare(&mut self, section: &str, old: &[Figure], new: &[Figure]) {
         let name = |figure: &Figure| format!("{section}: {}", figure.what);
         for after in new {
-            match old.iter().find(|before| before.is_of_same(after)) {
+            match old.iter().find(|before| before.is_same_quantity(after)) {
                 Some(before) if can_judge(before, after) => {
                     self.judged += 1;
                     if differ(before, after) {
@@ -76,7 +76,7 @@ impl Findings {
                 None => self.alone.push(name(after)),
             }
         }
-        let gone = |before: &&Figure| !new.iter().any(|after| after.is_of_same(before));
+        let gone = |before: &&Figure| !new.iter().any(|after| after.is_same_quantity(before));
         self.alone.extend(old.iter().filter(gone).map(name));
     }
 
@@ -87,7 +87,7 @@ impl Findings {
             let head = ["what", "unit", "before", "after", "change", ""];
             text += &format!("\n{}", table(&head, &self.changed));
         }
-        let few = format!("Not judged, with fewer than {LEAST_SAMPLES} samples");
+        let few = format!("Not judged, with fewer than {MIN_SAMPLES} samples");
         text + &list(&few, &self.not_judged) + &list("Only in one of both reports", &self.alone)
     }
 }
@@ -102,7 +102,7 @@ fn list(heading: &str, names: &[String]) -> String {
 }
 
 fn can_judge(before: &Figure, after: &Figure) -> bool {
-    let has_enough = |figure: &Figure| figure.samples.len() >= LEAST_SAMPLES;
+    let has_enough = |figure: &Figure| figure.samples.len() >= MIN_SAMPLES;
     after.margin.is_some() || has_enough(before) && has_enough(after)
 }
 
@@ -124,10 +124,10 @@ fn deviation(figure: &Figure) -> f64 {
 fn row(name: String, before: &Figure, after: &Figure) -> Vec<String> {
     let [old, new] = [before, after].map(|figure| median(&figure.samples));
     let verdict = match after.wish {
-        Wish::None => "",
-        Wish::High if new > old => "better",
-        Wish::Low if new < old => "better",
-        Wish::High | Wish::Low => "worse",
+        Direction::None => "",
+        Direction::High if new > old => "better",
+        Direction::Low if new < old => "better",
+        Direction::High | Direction::Low => "worse",
     };
     let change = if old == 0.0 {
         String::new()

@@ -14,7 +14,7 @@ use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
 use tokio::task::JoinSet;
 
-use crate::cluster::{Cluster, Crew};
+use crate::cluster::{Cluster, WorkerGroup};
 use crate::job;
 use crate::rates::WORKERS;
 use crate::report::{Figure, grouped, percentile};
@@ -69,22 +69,22 @@ async fn many_open(setting: &Setting) -> Result<Vec<Figure>> {
         shards: setting.pick(5_000_000, 10_000),
         pairs: setting.pick(3, 1),
     };
-    let mut figures = looked_at(setting, busy).await?;
-    figures.extend(looked_at(setting, empty).await?);
+    let mut figures = watched_job(setting, busy).await?;
+    figures.extend(watched_job(setting, empty).await?);
     Ok(figures)
 }
 
 /// Runs the same job alternately without dashboards and with many.
-async fn looked_at(setting: &Setting, load: Load) -> Result<Vec<Figure>> {
+async fn watched_job(setting: &Setting, load: Load) -> Result<Vec<Figure>> {
     let Load {
         name,
         kernel,
         shards,
         pairs,
     } = load;
-    let folder = setting.folder()?;
-    let server = setting.server(folder.path(), WORKERS)?.start()?;
-    let cluster = Cluster::start(server, &crew(WORKERS, kernel)).await?;
+    let directory = setting.directory()?;
+    let server = setting.server(directory.path(), WORKERS)?.start()?;
+    let cluster = Cluster::start(server, &group(WORKERS, kernel)).await?;
     cluster.measure(shards.div_ceil(10)).await?;
     let [mut alone, mut watched, mut left, mut kilobytes] = [const { Vec::new() }; 4];
     let [mut alone_us, mut watched_us] = [const { Vec::new() }; 2];
@@ -93,14 +93,14 @@ async fn looked_at(setting: &Setting, load: Load) -> Result<Vec<Figure>> {
         let rate = run.shards / run.seconds;
         alone.push(rate);
         alone_us.push(1e6 * run.server_cpu / run.shards);
-        let looking = Looking::default();
+        let watchers = Watchers::default();
         let run = cluster
-            .measure_seen(shards, |id| looking.begin(&cluster.server, id))
+            .measure_watched(shards, |id| watchers.begin(&cluster.server, id))
             .await?;
         watched.push(run.shards / run.seconds);
         left.push(100.0 * run.shards / run.seconds / rate);
         watched_us.push(1e6 * run.server_cpu / run.shards);
-        let bytes = looking.bytes.load(Ordering::Relaxed) as f64;
+        let bytes = watchers.bytes.load(Ordering::Relaxed) as f64;
         kilobytes.push(bytes / 1e3 / run.seconds / DASHBOARDS as f64);
     }
     cluster.stop().await?;
@@ -134,12 +134,12 @@ fn busy_kernel() -> Kernel {
 
 /// Clients that read a job page's event streams without rendering anything.
 #[derive(Debug, Default)]
-struct Looking {
+struct Watchers {
     bytes: Arc<AtomicU64>,
     clients: std::sync::Mutex<JoinSet<Result<()>>>,
 }
 
-impl Looking {
+impl Watchers {
     fn begin(&self, server: &ServerProcess, job: &str) -> Result<()> {
         let address = server.address()?;
         let mut clients = self.clients.lock().expect("the lock is not poisoned");
@@ -156,9 +156,9 @@ impl Looking {
             clients.spawn(async move {
                 let mut stream = TcpStream::connect(address).await?;
                 stream.write_all(request.as_bytes()).await?;
-                let mut room = vec![0; 1 << 16];
+                let mut buffer = vec![0; 1 << 16];
                 loop {
-                    let read = stream.read(&mut room).await?;
+                    let read = stream.read(&mut buffer).await?;
                     bytes.fetch_add(read as u64, Ordering::Relaxed);
                     if read == 0 {
                         return Ok(());
@@ -173,9 +173,9 @@ impl Looking {
 // ---- One dashboard with much data --------------------------------------------------------------
 
 async fn large_job(setting: &Setting) -> Result<Vec<Figure>> {
-    let folder = setting.folder()?;
-    let server = setting.server(folder.path(), WORKERS)?.start()?;
-    let cluster = Cluster::start(server, &crew(2, resting_kernel())).await?;
+    let directory = setting.directory()?;
+    let server = setting.server(directory.path(), WORKERS)?.start()?;
+    let cluster = Cluster::start(server, &group(2, resting_kernel())).await?;
     let shards = 10_000_000;
     let id = cluster.api().submit(&job::trivial(shards)?)?;
     let browser = Browser::launch(BrowserKind::Chromium).await?;
@@ -192,11 +192,11 @@ async fn large_job(setting: &Setting) -> Result<Vec<Figure>> {
 }
 
 async fn long_list(setting: &Setting) -> Result<Vec<Figure>> {
-    let folder = setting.folder()?;
+    let directory = setting.directory()?;
     let count = setting.pick(10_000, 100);
-    let server = setting.server(folder.path(), WORKERS)?;
+    let server = setting.server(directory.path(), WORKERS)?;
     let server = server.env("API_RATE_LIMIT_MAX", "1000000").start()?;
-    let cluster = Cluster::start(server, &crew(WORKERS, trivial_kernel())).await?;
+    let cluster = Cluster::start(server, &group(WORKERS, trivial_kernel())).await?;
     submit_many(&cluster.api(), count).await?;
     let browser = Browser::launch(BrowserKind::Chromium).await?;
     let page = open(&browser, &cluster.server, "home").await?;
@@ -245,8 +245,8 @@ async fn submit_many(api: &ApiClient, count: usize) -> Result<()> {
                     "units": 4, "unitsPerShard": 1,
                     "reducer": {"type": "sum", "fields": ["hits", "samples"]},
                 });
-                let answer = api.post("/api/jobs/run", &job)?;
-                ensure!(answer.status == 201, "{answer:?}");
+                let response = api.post("/api/jobs/run", &job)?;
+                ensure!(response.status == 201, "{response:?}");
             }
             Ok(())
         });
@@ -328,8 +328,8 @@ async fn smoothness(
     ])
 }
 
-fn crew(count: usize, kernel: Kernel) -> Crew {
-    Crew {
+fn group(count: usize, kernel: Kernel) -> WorkerGroup {
+    WorkerGroup {
         count,
         slots: 1,
         kernel: Some(kernel),

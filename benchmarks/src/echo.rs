@@ -36,19 +36,19 @@ pub(crate) struct FrameSizes {
 pub(crate) async fn serve(args: &ServerArgs) -> Result<()> {
     let listener = TcpListener::bind("127.0.0.1:0").await?;
     println!("{}", listener.local_addr()?);
-    let answer = Bytes::from(vec![1_u8; args.answer_bytes]);
+    let response = Bytes::from(vec![1_u8; args.answer_bytes]);
     loop {
         let (stream, _) = listener.accept().await?;
         stream.set_nodelay(true)?;
-        tokio::spawn(answer_all(stream, answer.clone()));
+        tokio::spawn(respond_to_all(stream, response.clone()));
     }
 }
 
-async fn answer_all(stream: TcpStream, answer: Bytes) -> Result<()> {
+async fn respond_to_all(stream: TcpStream, response: Bytes) -> Result<()> {
     let mut socket = tokio_tungstenite::accept_async(stream).await?;
     while let Some(Ok(message)) = socket.next().await {
         if message.is_binary() {
-            socket.send(Message::Binary(answer.clone())).await?;
+            socket.send(Message::Binary(response.clone())).await?;
         }
     }
     Ok(())
@@ -66,10 +66,10 @@ pub(crate) async fn round_trips(clients: usize, sizes: FrameSizes, time: Duratio
     let address: SocketAddr = line
         .context("the echo server says where it listens")?
         .parse()?;
-    let everybody = Arc::new(Barrier::new(clients));
+    let barrier = Arc::new(Barrier::new(clients));
     let mut tasks = JoinSet::new();
     for _ in 0..clients {
-        tasks.spawn(client(address, sizes.up, time, Arc::clone(&everybody)));
+        tasks.spawn(client(address, sizes.up, time, Arc::clone(&barrier)));
     }
     let mut total = 0;
     while let Some(count) = tasks.join_next().await {
@@ -84,13 +84,13 @@ async fn client(
     address: SocketAddr,
     bytes: usize,
     time: Duration,
-    everybody: Arc<Barrier>,
+    barrier: Arc<Barrier>,
 ) -> Result<u64> {
     let (mut socket, _) =
         tokio_tungstenite::connect_async_with_config(format!("ws://{address}"), None, true).await?;
     let frame = Bytes::from(vec![1_u8; bytes]);
     let mut count = 0;
-    everybody.wait().await;
+    barrier.wait().await;
     let until = Instant::now() + time;
     while Instant::now() < until {
         socket.send(Message::Binary(frame.clone())).await?;

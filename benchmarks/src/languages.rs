@@ -21,7 +21,7 @@ use crate::setting::Setting;
 
 const JOIN_LIMIT: Duration = Duration::from_secs(30);
 /// An emulated 50 Mbit/s link: round trip in milliseconds, and bytes per second.
-const LINE: (f64, f64) = (20.0, 50e6 / 8.0);
+const LINK: (f64, f64) = (20.0, 50e6 / 8.0);
 
 /// A WASI module that prints `{"n":1}`, with the memory size that compilers give small programs.
 const SMALL: &str = r#"(module
@@ -43,17 +43,17 @@ struct Volunteer {
 
 impl Volunteer {
     async fn start(setting: &Setting) -> Result<Self> {
-        let data = setting.folder()?;
+        let data = setting.directory()?;
         let server = setting.server(data.path(), 1)?.start()?;
         let browser = Browser::launch(BrowserKind::Chromium).await?;
         // Use the default profile: isolated contexts have an in-memory cache, which does not keep large files.
         let page = browser.open("about:blank").await?;
-        let (latency, bytes) = LINE;
+        let (latency, bytes) = LINK;
         page.call("Network.enable", json!({})).await?;
-        let line = json!({
+        let link = json!({
             "offline": false, "latency": latency, "downloadThroughput": bytes, "uploadThroughput": bytes,
         });
-        page.call("Network.emulateNetworkConditions", line).await?;
+        page.call("Network.emulateNetworkConditions", link).await?;
         let tab = WorkerTab::follow(page, &server.api().invite_url()?).await?;
         let volunteer = Self {
             client: data::client(server.base())?,

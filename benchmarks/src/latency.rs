@@ -6,7 +6,7 @@ use anyhow::{Result, ensure};
 use testkit::ApiClient;
 use testkit::native_worker::trivial_kernel;
 
-use crate::cluster::{Cluster, Crew, is_done};
+use crate::cluster::{Cluster, WorkerGroup, is_done};
 use crate::physical::Database;
 use crate::report::{Figure, median, percentile};
 use crate::setting::Setting;
@@ -19,14 +19,14 @@ struct Round {
 
 /// Runs the jobs sequentially, so that there is no queueing or batching.
 pub(crate) async fn run(setting: &Setting) -> Result<Vec<Figure>> {
-    let (folder, baseline) = (setting.folder()?, setting.folder()?);
-    let server = setting.server(folder.path(), 1)?.start()?;
-    let crew = Crew {
+    let (directory, baseline) = (setting.directory()?, setting.directory()?);
+    let server = setting.server(directory.path(), 1)?.start()?;
+    let group = WorkerGroup {
         count: 1,
         slots: 1,
         kernel: Some(trivial_kernel()),
     };
-    let cluster = Cluster::start(server, &crew).await?;
+    let cluster = Cluster::start(server, &group).await?;
     let (rounds, count) = setting.pick((5, 500), (1, 10));
     let (api, database) = (cluster.api(), Database::create(baseline.path())?);
     // Warm up.

@@ -6,7 +6,7 @@ use anyhow::{Context, Result, ensure};
 use testkit::native_worker::trivial_kernel;
 use testkit::{ServerProcess, process_stat};
 
-use crate::cluster::{Cluster, Crew, LIMIT};
+use crate::cluster::{Cluster, LIMIT, WorkerGroup};
 use crate::job;
 use crate::report::{Figure, grouped};
 use crate::setting::{Setting, possible_connections};
@@ -24,17 +24,17 @@ pub(crate) async fn run(setting: &Setting) -> Result<Vec<Figure>> {
 
 async fn idle_workers(setting: &Setting) -> Result<Vec<Figure>> {
     let count = possible_connections(setting.pick(15_000, 50));
-    let folder = setting.folder()?;
-    let server = setting.server(folder.path(), count)?.start()?;
+    let directory = setting.directory()?;
+    let server = setting.server(directory.path(), count)?.start()?;
     // Warm up, to exclude one-time allocations.
     server.api().add(1, 1)?;
     let alone = process_stat::resident_bytes(server.id())? as f64;
-    let crew = Crew {
+    let group = WorkerGroup {
         count,
         slots: 1,
         kernel: Some(trivial_kernel()),
     };
-    let cluster = Cluster::start(server, &crew).await?;
+    let cluster = Cluster::start(server, &group).await?;
     tokio::time::sleep(setting.pick(SETTLE, Duration::ZERO)).await;
     let all = process_stat::resident_bytes(cluster.server.id())? as f64;
     cluster.stop().await?;
@@ -54,15 +54,15 @@ async fn idle_workers(setting: &Setting) -> Result<Vec<Figure>> {
 /// Measures memory per in-flight shard, with workers that accept shards but never run them.
 async fn shards_in_flight(setting: &Setting) -> Result<[Figure; 2]> {
     let count = possible_connections(setting.pick(1_000, 4));
-    let folder = setting.folder()?;
-    let server = setting.server(folder.path(), count)?;
+    let directory = setting.directory()?;
+    let server = setting.server(directory.path(), count)?;
     let server = server.env("WORKER_MAX_CONCURRENT_JOBS", SLOTS.to_string());
-    let crew = Crew {
+    let group = WorkerGroup {
         count,
         slots: SLOTS,
         kernel: None,
     };
-    let cluster = Cluster::start(server.start()?, &crew).await?;
+    let cluster = Cluster::start(server.start()?, &group).await?;
     tokio::time::sleep(setting.pick(SETTLE, Duration::ZERO)).await;
     let before = process_stat::resident_bytes(cluster.server.id())? as f64;
     cluster.api().submit(&job::trivial(100_000_000)?)?;
@@ -82,8 +82,10 @@ async fn held(server: &ServerProcess) -> Result<u64> {
     let deadline = Instant::now() + LIMIT;
     let mut before = 0;
     loop {
-        let answer = server.api().workers()?;
-        let workers = answer["workers"].as_array().context("a list of workers")?;
+        let response = server.api().workers()?;
+        let workers = response["workers"]
+            .as_array()
+            .context("a list of workers")?;
         let counts = workers.iter().filter_map(|it| it["inFlightCount"].as_u64());
         let held = counts.sum();
         if held > 0 && held == before {

@@ -173,9 +173,10 @@ fn reduce(criterion: &mut Criterion) {
 /// Converts Criterion's records into figures, sorted by name.
 fn figures(records: &Path) -> Result<Vec<Figure>> {
     let mut figures = Vec::new();
-    for folder in std::fs::read_dir(records)? {
-        let folder = folder?.path().join("new");
-        let read = |name: &str| std::fs::read(folder.join(name)).context("criterion keeps records");
+    for directory in std::fs::read_dir(records)? {
+        let directory = directory?.path().join("new");
+        let read =
+            |name: &str| std::fs::read(directory.join(name)).context("criterion keeps records");
         let Record { iters, times } = serde_json::from_slice(&read("sample.json")?)?;
         let name: serde_json::Value = serde_json::from_slice(&read("benchmark.json")?)?;
         let name = name["full_id"].as_str().context("a benchmark has a name")?;

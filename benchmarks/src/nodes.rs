@@ -10,7 +10,7 @@ use testkit::native_worker::trivial_kernel;
 use testkit::postgres::Postgres;
 use testkit::process_stat::CpuTime;
 
-use crate::cluster::{Cluster, Crew, LIMIT};
+use crate::cluster::{Cluster, LIMIT, WorkerGroup};
 use crate::job;
 use crate::report::Figure;
 use crate::setting::Setting;
@@ -36,7 +36,7 @@ const HEALED_SECONDS: f64 = 7.0;
 /// Nodes that each have an equal share of the workers.
 struct Nodes {
     clusters: Vec<Cluster>,
-    folders: Vec<TempDir>,
+    directories: Vec<TempDir>,
 }
 
 /// Measurements of one job.
@@ -51,21 +51,21 @@ impl Nodes {
     async fn start(setting: &Setting, database: Option<&str>, count: usize) -> Result<Self> {
         let mut nodes = Self {
             clusters: Vec::new(),
-            folders: Vec::new(),
+            directories: Vec::new(),
         };
         let mut servers = Vec::new();
         for number in 0..count {
-            let folder = setting.folder()?;
-            if let Some(first) = nodes.folders.first() {
+            let directory = setting.directory()?;
+            if let Some(first) = nodes.directories.first() {
                 let secrets = "secrets.env";
-                fs::copy(first.path().join(secrets), folder.path().join(secrets))?;
+                fs::copy(first.path().join(secrets), directory.path().join(secrets))?;
             }
-            let mut setup = setting.server(folder.path(), WORKERS)?;
+            let mut setup = setting.server(directory.path(), WORKERS)?;
             if let Some(url) = database {
                 setup = setup.env("DATABASE_URL", url);
             }
             servers.push(setup.start().with_context(|| format!("server {number}"))?);
-            nodes.folders.push(folder);
+            nodes.directories.push(directory);
         }
         let invite = servers[0].api().invite()?;
         let invite = invite["inviteToken"]
@@ -73,13 +73,13 @@ impl Nodes {
             .context("a token")?
             .to_owned();
         for (server, number) in servers.into_iter().zip(0..) {
-            let crew = Crew {
+            let group = WorkerGroup {
                 count: WORKERS / count,
                 slots: 1,
                 kernel: Some(trivial_kernel()),
             };
             let names = format!("{number}-");
-            let cluster = Cluster::start_with(server, &crew, &invite, &names).await?;
+            let cluster = Cluster::start_with(server, &group, &invite, &names).await?;
             nodes.clusters.push(cluster);
         }
         Ok(nodes)

@@ -14,10 +14,10 @@ use serde_json::json;
 use testkit::native_worker::trivial_kernel;
 use testkit::{ServerProcess, process_stat};
 
-use crate::cluster::{Cluster, Crew};
+use crate::cluster::{Cluster, WorkerGroup};
 use crate::report::{Figure, grouped};
 use crate::setting::{KEY, Setting, possible_connections};
-use bystander::Felt;
+use bystander::Latencies;
 use line::Requests;
 use loads::Load;
 
@@ -60,15 +60,15 @@ fn label(load: Load) -> String {
 
 async fn measure(setting: &Setting, load: Load, time: Duration) -> Result<Vec<Figure>> {
     let what = |what| format!("{}: {what}", label(load));
-    let folder = setting.folder()?;
+    let directory = setting.directory()?;
     // Keep the default limit of 20 sockets per address that wait for their hello.
-    let server = setting.server(folder.path(), 20)?.start()?;
-    let crew = Crew {
+    let server = setting.server(directory.path(), 20)?.start()?;
+    let group = WorkerGroup {
         count: 4,
         slots: 4,
         kernel: Some(trivial_kernel()),
     };
-    let cluster = Cluster::start(server, &crew).await?;
+    let cluster = Cluster::start(server, &group).await?;
     let pid = cluster.server.id();
     let [theirs, own] = clients(&cluster.server)?;
     let quiet = bystander::ask(&own, time / 6).await?;
@@ -81,7 +81,7 @@ async fn measure(setting: &Setting, load: Load, time: Duration) -> Result<Vec<Fi
     )];
     let mut rate = 0.0;
     if let Load::Twice(_) = load {
-        rate = loads::borne(&theirs, time / 12).await?;
+        rate = loads::capacity(&theirs, time / 12).await?;
         figures.push(Figure::baseline(
             what("what it bears"),
             "requests/s",
@@ -89,7 +89,7 @@ async fn measure(setting: &Setting, load: Load, time: Duration) -> Result<Vec<Fi
         ));
     }
 
-    let (done, felt, peaks) = tokio::try_join!(
+    let (done, latencies, peaks) = tokio::try_join!(
         load.put(&theirs, 2.0 * rate, time),
         bystander::ask(&own, time),
         peaks_mib(pid, time),
@@ -108,12 +108,12 @@ async fn measure(setting: &Setting, load: Load, time: Duration) -> Result<Vec<Fi
                 Figure::baseline(what("opened"), "sockets/s", done)
             }
         },
-        Figure::low(what("another client, p50"), "ms", vec![felt.at(0.5)]),
-        Figure::low(what("another client, p99"), "ms", vec![felt.at(0.99)]).goal(GOAL_MS),
+        Figure::low(what("another client, p50"), "ms", vec![latencies.at(0.5)]),
+        Figure::low(what("another client, p99"), "ms", vec![latencies.at(0.99)]).goal(GOAL_MS),
         Figure::low(
             what("another client, failed"),
             "requests",
-            vec![felt.failures as f64],
+            vec![latencies.failures as f64],
         )
         .goal(0.0),
         Figure::low(what("memory that it takes"), "MiB", vec![taken]).margin(FLAT_MIB),
@@ -156,17 +156,17 @@ async fn peaks_mib(pid: u32, time: Duration) -> Result<Vec<f64>> {
 async fn recovery(
     pid: u32,
     own: &Requests,
-    quiet: &Felt,
+    quiet: &Latencies,
     had: usize,
     window: Duration,
 ) -> Result<f64> {
     let began = Instant::now();
     while began.elapsed() < LONGEST_RECOVERY {
-        let felt = bystander::ask(own, window).await?;
-        let is_fast = felt.at(0.5) <= 2.0 * quiet.at(0.5) + 1.0
-            && felt.at(0.9) <= GOAL_MS.max(quiet.at(0.99));
+        let latencies = bystander::ask(own, window).await?;
+        let is_fast = latencies.at(0.5) <= 2.0 * quiet.at(0.5) + 1.0
+            && latencies.at(0.9) <= GOAL_MS.max(quiet.at(0.99));
         // The probe's own last sockets may still be open.
-        if is_fast && felt.failures == 0 && sockets(pid)? <= had + 2 {
+        if is_fast && latencies.failures == 0 && sockets(pid)? <= had + 2 {
             break;
         }
     }

@@ -43,7 +43,7 @@ impl Signer {
 }
 
 /// Measures signatures per second on one CPU core.
-pub(crate) fn signatures_a_second(time: Duration) -> Result<f64> {
+pub(crate) fn signatures_per_second(time: Duration) -> Result<f64> {
     let signer = Signer::new()?;
     let (started, mut count) = (Instant::now(), 0_u32);
     while count == 0 || started.elapsed() < time {
@@ -58,8 +58,8 @@ pub(crate) fn signatures_a_second(time: Duration) -> Result<f64> {
 pub(crate) struct Database(Connection);
 
 impl Database {
-    pub(crate) fn create(folder: &Path) -> Result<Self> {
-        let database = Connection::open(folder.join("baseline.db"))?;
+    pub(crate) fn create(directory: &Path) -> Result<Self> {
+        let database = Connection::open(directory.join("baseline.db"))?;
         database.execute_batch(
             "PRAGMA journal_mode=WAL; PRAGMA synchronous=FULL;
              CREATE TABLE baseline (id INTEGER PRIMARY KEY, text TEXT);",

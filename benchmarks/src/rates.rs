@@ -5,7 +5,7 @@ use std::time::Duration;
 use anyhow::Result;
 use testkit::native_worker::{Kernel, returned, trivial_kernel};
 
-use crate::cluster::{Cluster, Crew, Measured};
+use crate::cluster::{Cluster, Measured, WorkerGroup};
 use crate::echo::{self, FrameSizes};
 use crate::physical;
 use crate::report::{Figure, grouped, median, percentile};
@@ -16,9 +16,9 @@ pub(crate) const WORKERS: usize = 16;
 
 /// Measures jobs of 10⁴ to 10⁷ shards, which should all run at the same rate.
 pub(crate) async fn by_shards(setting: &Setting) -> Result<Vec<Figure>> {
-    let folder = setting.folder()?;
-    let server = setting.server(folder.path(), WORKERS)?.start()?;
-    let cluster = Cluster::start(server, &crew(WORKERS, trivial_kernel())).await?;
+    let directory = setting.directory()?;
+    let server = setting.server(directory.path(), WORKERS)?.start()?;
+    let cluster = Cluster::start(server, &group(WORKERS, trivial_kernel())).await?;
     let mut figures = Vec::new();
     let mut rates = Vec::new();
     let sizes = [(10_000, 150_000.0), (100_000, 400_000.0)];
@@ -54,7 +54,7 @@ pub(crate) async fn by_shards(setting: &Setting) -> Result<Vec<Figure>> {
 /// Measures 1 to 10,000 workers.
 pub(crate) async fn by_workers(setting: &Setting) -> Result<Vec<Figure>> {
     let time = setting.pick(Duration::from_millis(500), Duration::ZERO);
-    let signing = (0..3).map(|_| physical::signatures_a_second(time));
+    let signing = (0..3).map(|_| physical::signatures_per_second(time));
     let signing = signing.collect::<Result<Vec<f64>>>()?;
     let signatures = median(&signing);
     let mut figures = vec![Figure::baseline("one processor", "signatures/s", signing)];
@@ -63,9 +63,9 @@ pub(crate) async fn by_workers(setting: &Setting) -> Result<Vec<Figure>> {
         .take(setting.pick(5, 2))
     {
         let count = possible_connections(count);
-        let folder = setting.folder()?;
-        let server = setting.server(folder.path(), count)?.start()?;
-        let cluster = Cluster::start(server, &crew(count, trivial_kernel())).await?;
+        let directory = setting.directory()?;
+        let server = setting.server(directory.path(), count)?.start()?;
+        let cluster = Cluster::start(server, &group(count, trivial_kernel())).await?;
         let runs = repeat(setting, &cluster, setting.pick(1_000_000, 10_000)).await?;
         let label = format!("{} workers", grouped(count as f64));
         let is_crowd = count > 1_000;
@@ -99,9 +99,9 @@ pub(crate) async fn by_result_size(setting: &Setting) -> Result<Vec<Figure>> {
     let mut figures = Vec::new();
     let sizes = [(1 << 10, 200_000), (16 << 10, 20_000), (128 << 10, 2_000)];
     for (bytes, shards) in sizes.into_iter().take(setting.pick(3, 1)) {
-        let folder = setting.folder()?;
-        let server = setting.server(folder.path(), WORKERS)?.start()?;
-        let cluster = Cluster::start(server, &crew(WORKERS, large_results(bytes))).await?;
+        let directory = setting.directory()?;
+        let server = setting.server(directory.path(), WORKERS)?.start()?;
+        let cluster = Cluster::start(server, &group(WORKERS, large_results(bytes))).await?;
         let runs = repeat(setting, &cluster, setting.pick(shards, 1_000)).await?;
         cluster.stop().await?;
         let label = format!("results of {} KiB", bytes >> 10);
@@ -113,8 +113,8 @@ pub(crate) async fn by_result_size(setting: &Setting) -> Result<Vec<Figure>> {
     Ok(figures)
 }
 
-fn crew(count: usize, kernel: Kernel) -> Crew {
-    Crew {
+fn group(count: usize, kernel: Kernel) -> WorkerGroup {
+    WorkerGroup {
         count,
         slots: 1,
         kernel: Some(kernel),
@@ -184,9 +184,9 @@ pub(crate) async fn without_tabs(
     count: usize,
     shards: u64,
 ) -> Result<[Figure; 2]> {
-    let folder = setting.folder()?;
-    let server = setting.server(folder.path(), count)?.start()?;
-    let cluster = Cluster::start(server, &crew(count, trivial_kernel())).await?;
+    let directory = setting.directory()?;
+    let server = setting.server(directory.path(), count)?.start()?;
+    let cluster = Cluster::start(server, &group(count, trivial_kernel())).await?;
     let runs = repeat(setting, &cluster, shards).await?;
     cluster.stop().await?;
     let mut echoes = Vec::new();
@@ -207,15 +207,15 @@ fn details(label: &str, runs: &[Measured]) -> [Figure; 4] {
         let samples = samples(runs, |run| volume(run) / run.shards);
         Figure::low(format!("{label}: {what}"), "bytes/shard", samples).margin(1.0)
     };
-    let answers = |what, share| {
+    let api_latency = |what, share| {
         let samples = samples(runs, |run| percentile(&run.api_ms, share));
         Figure::low(format!("{label}: the API meanwhile, {what}"), "ms", samples)
     };
     [
         bytes("to the server", |run| run.up.bytes),
         bytes("to workers", |run| run.down.bytes),
-        answers("p50", 0.5),
-        answers("p99", 0.99),
+        api_latency("p50", 0.5),
+        api_latency("p99", 0.99),
     ]
 }
 

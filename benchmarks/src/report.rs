@@ -35,7 +35,7 @@ pub(crate) struct Section {
 pub(crate) struct Figure {
     pub(crate) what: String,
     pub(crate) unit: String,
-    pub(crate) wish: Wish,
+    pub(crate) wish: Direction,
     /// The value that the median must reach or must not exceed, depending on `wish`.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) goal: Option<f64>,
@@ -48,7 +48,7 @@ pub(crate) struct Figure {
 /// The direction in which a figure is better.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
-pub(crate) enum Wish {
+pub(crate) enum Direction {
     High,
     Low,
     /// A baseline, which is neither better nor worse.
@@ -58,20 +58,20 @@ pub(crate) enum Wish {
 impl Figure {
     /// Creates a figure for which higher is better.
     pub(crate) fn high(what: impl Into<String>, unit: &str, samples: Vec<f64>) -> Self {
-        Self::new(what, unit, samples, Wish::High)
+        Self::new(what, unit, samples, Direction::High)
     }
 
     /// Creates a figure for which lower is better.
     pub(crate) fn low(what: impl Into<String>, unit: &str, samples: Vec<f64>) -> Self {
-        Self::new(what, unit, samples, Wish::Low)
+        Self::new(what, unit, samples, Direction::Low)
     }
 
     /// Creates a reference figure for others to be compared with.
     pub(crate) fn baseline(what: impl Into<String>, unit: &str, samples: Vec<f64>) -> Self {
-        Self::new(what, unit, samples, Wish::None)
+        Self::new(what, unit, samples, Direction::None)
     }
 
-    fn new(what: impl Into<String>, unit: &str, samples: Vec<f64>, wish: Wish) -> Self {
+    fn new(what: impl Into<String>, unit: &str, samples: Vec<f64>, wish: Direction) -> Self {
         Self {
             what: what.into(),
             unit: unit.into(),
@@ -93,7 +93,7 @@ impl Figure {
     }
 
     /// Whether two figures measure the same quantity in the same unit.
-    pub(crate) fn is_of_same(&self, other: &Self) -> bool {
+    pub(crate) fn is_same_quantity(&self, other: &Self) -> bool {
         self.what == other.what && self.unit == other.unit
     }
 
@@ -114,9 +114,9 @@ impl Figure {
     fn verdict(&self, median: f64) -> Option<String> {
         let goal = self.goal?;
         let (sign, is_held) = match self.wish {
-            Wish::High => ('≥', median >= goal),
-            Wish::Low => ('≤', median <= goal),
-            Wish::None => return None,
+            Direction::High => ('≥', median >= goal),
+            Direction::Low => ('≤', median <= goal),
+            Direction::None => return None,
         };
         let verdict = match is_held {
             // A negative difference of two times is measurement noise.
@@ -148,8 +148,8 @@ impl Report {
     }
 
     pub(crate) fn write(&self, path: &Path) -> Result<()> {
-        if let Some(folder) = path.parent() {
-            std::fs::create_dir_all(folder)?;
+        if let Some(directory) = path.parent() {
+            std::fs::create_dir_all(directory)?;
         }
         let text = serde_json::to_string_pretty(self)?;
         std::fs::write(path, text).with_context(|| path.display().to_string())

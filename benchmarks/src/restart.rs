@@ -7,7 +7,7 @@ use anyhow::{Context, Result, ensure};
 use testkit::ApiClient;
 use testkit::native_worker::trivial_kernel;
 
-use crate::cluster::{Cluster, Crew, LIMIT};
+use crate::cluster::{Cluster, LIMIT, WorkerGroup};
 use crate::job;
 use crate::rates::WORKERS;
 use crate::report::{Figure, grouped};
@@ -18,14 +18,14 @@ const SUBMITTERS: u64 = 32;
 
 pub(crate) async fn run(setting: &Setting) -> Result<Vec<Figure>> {
     let (ended, completed) = setting.pick((100_000, 10_000_000), (50, 20_000));
-    let folder = setting.folder()?;
-    let crew = Crew {
+    let directory = setting.directory()?;
+    let group = WorkerGroup {
         count: WORKERS,
         slots: 1,
         kernel: Some(trivial_kernel()),
     };
-    let server = setting.server(folder.path(), WORKERS)?.start()?;
-    let mut cluster = Cluster::start(server, &crew).await?;
+    let server = setting.server(directory.path(), WORKERS)?.start()?;
+    let mut cluster = Cluster::start(server, &group).await?;
     let api = cluster.api();
     let rounds = setting.pick(4, 1);
     let mut additions = Vec::new();
@@ -38,17 +38,17 @@ pub(crate) async fn run(setting: &Setting) -> Result<Vec<Figure>> {
     let job = api.submit(&job::trivial(100 * completed)?)?;
     let mut known = wait_for(&api, &job, completed).await?;
     let (mut reading, mut megabytes) = (Vec::new(), Vec::new());
-    let (mut listening, mut answering) = (Vec::new(), Vec::new());
+    let (mut listening, mut responding) = (Vec::new(), Vec::new());
     for _ in 0..setting.pick(5, 1) {
         cluster.server.kill()?;
         let began = Instant::now();
-        megabytes.push(read_database(folder.path())? as f64 / 1e6);
+        megabytes.push(read_database(directory.path())? as f64 / 1e6);
         reading.push(began.elapsed().as_secs_f64());
         let began = Instant::now();
         cluster.server.start_again()?;
         listening.push(began.elapsed().as_secs_f64());
         let after = completed_of(&api, &job)?;
-        answering.push(began.elapsed().as_secs_f64());
+        responding.push(began.elapsed().as_secs_f64());
         ensure!(after >= known, "{after} of {known} are known");
         known = after;
     }
@@ -66,14 +66,14 @@ pub(crate) async fn run(setting: &Setting) -> Result<Vec<Figure>> {
         Figure::high(many, "jobs/s", additions),
         Figure::baseline(format!("{after}: reading the files"), "s", reading),
         Figure::low(format!("{after}: listens"), "s", listening).goal(2.0),
-        Figure::low(format!("{after}: knows them"), "s", answering).goal(2.0),
+        Figure::low(format!("{after}: knows them"), "s", responding).goal(2.0),
         Figure::low(format!("{after}: database"), "MB", megabytes).margin(5.0),
     ])
 }
 
 /// Reads the database files, and returns their total size in bytes.
-fn read_database(folder: &Path) -> Result<usize> {
-    let read = |name| Ok(std::fs::read(folder.join(name))?.len());
+fn read_database(directory: &Path) -> Result<usize> {
+    let read = |name| Ok(std::fs::read(directory.join(name))?.len());
     ["cluster.db", "cluster.db-wal"].into_iter().map(read).sum()
 }
 

@@ -51,13 +51,13 @@ impl Setting {
     }
 
     /// Creates a temporary directory on the disk under test.
-    pub(crate) fn folder(&self) -> Result<TempDir> {
+    pub(crate) fn directory(&self) -> Result<TempDir> {
         tempfile::tempdir_in(&self.disk).with_context(|| self.disk.display().to_string())
     }
 
-    /// Configures a server with its data in `folder`, which admits `workers` workers from one address.
-    pub(crate) fn server(&self, folder: &Path, workers: usize) -> Result<ServerSetup> {
-        let setup = ServerSetup::new(self.server.clone(), folder, KEY)?;
+    /// Configures a server with its data in `directory`, which admits `workers` workers from one address.
+    pub(crate) fn server(&self, directory: &Path, workers: usize) -> Result<ServerSetup> {
+        let setup = ServerSetup::new(self.server.clone(), directory, KEY)?;
         let setup = setup.env("PYTHON_PACKAGES_URL", "off");
         Ok(setup.env("WS_MAX_CONNECTIONS_PER_IP", workers.max(1).to_string()))
     }

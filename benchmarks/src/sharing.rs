@@ -55,7 +55,7 @@ pub(crate) async fn run(setting: &Setting) -> Result<Vec<Figure>> {
     }
     let cluster = Cluster::start(setting).await?;
     cluster.show().await?;
-    cluster.use_a_thread_each().await?;
+    cluster.use_one_thread_each().await?;
     let shards = |seconds| setting.pick(seconds * SHARDS_PER_SECOND, 20);
     let mut figures = Vec::new();
     for (name, program, seconds) in programs {

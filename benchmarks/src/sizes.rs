@@ -46,8 +46,8 @@ pub(crate) fn run(setting: &Setting) -> Result<Vec<Figure>> {
 }
 
 /// Reads all files in `dist/`, keyed by name.
-fn read(folder: &Path) -> Result<BTreeMap<String, Vec<u8>>> {
-    let entries = fs::read_dir(folder).context("dist/ is not there; run `cargo xtask wasm`")?;
+fn read(directory: &Path) -> Result<BTreeMap<String, Vec<u8>>> {
+    let entries = fs::read_dir(directory).context("dist/ is not there; run `cargo xtask wasm`")?;
     let mut files = BTreeMap::new();
     for entry in entries {
         let entry = entry?;

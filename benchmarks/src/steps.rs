@@ -68,7 +68,7 @@ fn steps_us(shards: u64, rule: CheckRule) -> Vec<f64> {
         if counts {
             steps.push(took);
         }
-        queue.extend(effects.into_iter().filter_map(answer));
+        queue.extend(effects.into_iter().filter_map(respond));
     }
     steps.sort_unstable();
     steps.iter().map(|step| step.as_secs_f64() * 1e6).collect()
@@ -120,7 +120,7 @@ fn submit(config: &SchedulerConfig, shards: u64, rule: CheckRule) -> Event {
 }
 
 /// Returns the event with which a worker or the database would respond to an effect.
-fn answer(effect: Effect) -> Option<Event> {
+fn respond(effect: Effect) -> Option<Event> {
     match effect {
         Effect::Assign {
             session,

@@ -5,7 +5,7 @@ use std::path::Path;
 use anyhow::{Context, Result};
 use testkit::native_worker::trivial_kernel;
 
-use crate::cluster::{Cluster, Crew};
+use crate::cluster::{Cluster, WorkerGroup};
 use crate::rates::WORKERS;
 use crate::report::Figure;
 use crate::setting::Setting;
@@ -16,10 +16,10 @@ const MEMORY: &str = "/dev/shm";
 pub(crate) async fn run(setting: &Setting) -> Result<Vec<Figure>> {
     let (mut on_disk, mut in_memory) = (Vec::new(), Vec::new());
     for _ in 0..setting.pick(3, 1) {
-        let folder = tempfile::tempdir_in(MEMORY).context(MEMORY)?;
-        in_memory.push(rate(setting, folder.path()).await?);
-        let folder = setting.folder()?;
-        on_disk.push(rate(setting, folder.path()).await?);
+        let directory = tempfile::tempdir_in(MEMORY).context(MEMORY)?;
+        in_memory.push(rate(setting, directory.path()).await?);
+        let directory = setting.directory()?;
+        on_disk.push(rate(setting, directory.path()).await?);
     }
     let shares = on_disk.iter().zip(&in_memory);
     let shares = shares.map(|(disk, memory)| 100.0 * disk / memory).collect();
@@ -30,14 +30,14 @@ pub(crate) async fn run(setting: &Setting) -> Result<Vec<Figure>> {
     ])
 }
 
-async fn rate(setting: &Setting, folder: &Path) -> Result<f64> {
-    let crew = Crew {
+async fn rate(setting: &Setting, directory: &Path) -> Result<f64> {
+    let group = WorkerGroup {
         count: WORKERS,
         slots: 1,
         kernel: Some(trivial_kernel()),
     };
-    let server = setting.server(folder, WORKERS)?.start()?;
-    let cluster = Cluster::start(server, &crew).await?;
+    let server = setting.server(directory, WORKERS)?.start()?;
+    let cluster = Cluster::start(server, &group).await?;
     let shards = setting.pick(3_000_000, 10_000);
     // Warm up.
     cluster.measure(shards / 10).await?;

@@ -11,7 +11,7 @@ use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::mpsc;
 use tokio::task::JoinSet;
 
-use crate::cluster::{Cluster, Crew};
+use crate::cluster::{Cluster, WorkerGroup};
 use crate::job;
 use crate::rates::WORKERS;
 use crate::report::{Figure, grouped, percentile};
@@ -22,8 +22,8 @@ const BETWEEN: Duration = Duration::from_millis(250);
 const LIMIT: Duration = Duration::from_secs(30);
 
 pub(crate) async fn run(setting: &Setting) -> Result<Vec<Figure>> {
-    let folder = setting.folder()?;
-    let server = setting.server(folder.path(), WORKERS)?.start()?;
+    let directory = setting.directory()?;
+    let server = setting.server(directory.path(), WORKERS)?.start()?;
     let mut figures = Vec::new();
     let (rounds, changes) = setting.pick((3, 40), (1, 2));
     for count in [1, setting.pick(1_000, 10)] {
@@ -41,12 +41,12 @@ pub(crate) async fn run(setting: &Setting) -> Result<Vec<Figure>> {
         ));
         figures.extend(spread(&label, &lags));
     }
-    let crew = Crew {
+    let group = WorkerGroup {
         count: WORKERS,
         slots: 1,
         kernel: Some(trivial_kernel()),
     };
-    let cluster = Cluster::start(server, &crew).await?;
+    let cluster = Cluster::start(server, &group).await?;
     let mut lags = Vec::new();
     for _ in 0..rounds {
         lags.push(lags_ms(&cluster.server, 1, changes).await?);
@@ -70,10 +70,10 @@ fn at(rounds: &[Vec<f64>], share: f64) -> Vec<f64> {
 async fn bare_lags_ms(count: usize, changes: usize) -> Result<Vec<f64>> {
     let listener = TcpListener::bind("127.0.0.1:0").await?;
     let address = listener.local_addr()?;
-    let (told, mut news) = mpsc::unbounded_channel();
+    let (sender, mut updates) = mpsc::unbounded_channel();
     let (mut clients, mut streams) = (JoinSet::new(), Vec::new());
     for _ in 0..count {
-        clients.spawn(follow((address, String::new()), told.clone()));
+        clients.spawn(follow((address, String::new()), sender.clone()));
         streams.push(listener.accept().await?.0);
     }
     let mut lags = Vec::new();
@@ -85,7 +85,7 @@ async fn bare_lags_ms(count: usize, changes: usize) -> Result<Vec<f64>> {
         for stream in &mut streams {
             stream.write_all(line.as_bytes()).await?;
         }
-        let seen = heard(&mut news, count).await?;
+        let seen = receive_all(&mut updates, count).await?;
         lags.extend(seen.iter().map(|seen| (*seen - began).as_secs_f64() * 1e3));
     }
     lags.sort_by(f64::total_cmp);
@@ -96,23 +96,26 @@ async fn bare_lags_ms(count: usize, changes: usize) -> Result<Vec<f64>> {
 async fn lags_ms(server: &ServerProcess, count: usize, changes: usize) -> Result<Vec<f64>> {
     let api = server.api();
     let job = api.submit(&job::trivial(1_000_000_000)?)?;
-    let (told, mut news) = mpsc::unbounded_channel();
+    let (sender, mut updates) = mpsc::unbounded_channel();
     let mut clients = JoinSet::new();
     for _ in 0..count {
-        clients.spawn(follow(request(server, &job)?, told.clone()));
+        clients.spawn(follow(request(server, &job)?, sender.clone()));
     }
-    heard(&mut news, count).await?;
+    receive_all(&mut updates, count).await?;
     let mut lags = Vec::new();
     for change in 0..changes {
         tokio::time::sleep(BETWEEN).await;
-        let order = ["pause", "resume"][change % 2];
-        let path = format!("/api/jobs/{job}/{order}");
-        let (asked, api) = (Instant::now(), api.clone());
-        let answer = tokio::task::spawn_blocking(move || api.post(&path, &json!({})));
-        let seen = heard(&mut news, count).await?;
-        lags.extend(seen.iter().map(|seen| (*seen - asked).as_secs_f64() * 1e3));
-        let answer = answer.await??;
-        ensure!(answer.status == 200, "no {order}: {answer:?}");
+        let action = ["pause", "resume"][change % 2];
+        let path = format!("/api/jobs/{job}/{action}");
+        let (requested, api) = (Instant::now(), api.clone());
+        let response = tokio::task::spawn_blocking(move || api.post(&path, &json!({})));
+        let seen = receive_all(&mut updates, count).await?;
+        lags.extend(
+            seen.iter()
+                .map(|seen| (*seen - requested).as_secs_f64() * 1e3),
+        );
+        let response = response.await??;
+        ensure!(response.status == 200, "no {action}: {response:?}");
     }
     clients.abort_all();
     api.cancel(&job)?;
@@ -121,10 +124,13 @@ async fn lags_ms(server: &ServerProcess, count: usize, changes: usize) -> Result
 }
 
 /// Waits until `count` clients have received an update, and returns the arrival times.
-async fn heard(news: &mut mpsc::UnboundedReceiver<Instant>, count: usize) -> Result<Vec<Instant>> {
+async fn receive_all(
+    updates: &mut mpsc::UnboundedReceiver<Instant>,
+    count: usize,
+) -> Result<Vec<Instant>> {
     let mut seen = Vec::with_capacity(count);
     while seen.len() < count {
-        let next = tokio::time::timeout(LIMIT, news.recv()).await;
+        let next = tokio::time::timeout(LIMIT, updates.recv()).await;
         let next = next.with_context(|| format!("{} of {count} clients know", seen.len()))?;
         seen.push(next.context("all clients are gone")?);
     }
@@ -143,7 +149,7 @@ fn request(server: &ServerProcess, job: &str) -> Result<Request> {
 }
 
 /// Follows a job's stream. Reports the arrival time of the initial state and of each pause or resume.
-async fn follow((address, text): Request, told: mpsc::UnboundedSender<Instant>) -> Result<()> {
+async fn follow((address, text): Request, sender: mpsc::UnboundedSender<Instant>) -> Result<()> {
     let mut stream = TcpStream::connect(address).await?;
     stream.write_all(text.as_bytes()).await?;
     let mut lines = BufReader::new(stream).lines();
@@ -151,11 +157,11 @@ async fn follow((address, text): Request, told: mpsc::UnboundedSender<Instant>) 
     while let Some(line) = lines.next_line().await? {
         let states = [("paused", true), ("running", false)];
         let says = |state: &str| line.contains(&format!(r#""controlState":"{state}""#));
-        let news = states.iter().find(|(state, _)| says(state));
-        if let Some((_, is_paused)) = news
+        let updates = states.iter().find(|(state, _)| says(state));
+        if let Some((_, is_paused)) = updates
             && known.replace(*is_paused) != Some(*is_paused)
         {
-            told.send(Instant::now())?;
+            sender.send(Instant::now())?;
         }
     }
     Ok(())

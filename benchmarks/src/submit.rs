@@ -28,12 +28,12 @@ struct Costs {
 
 /// Interleaves the job sizes, so that background load affects all of them alike.
 pub(crate) async fn run(setting: &Setting) -> Result<Vec<Figure>> {
-    let folder = setting.folder()?;
-    let server = setting.server(folder.path(), 1)?.start()?;
+    let directory = setting.directory()?;
+    let server = setting.server(directory.path(), 1)?.start()?;
     // Warm up.
     server.api().add(1, 1)?;
     let (rounds, count) = setting.pick((5, 20), (1, 2));
-    let baseline = setting.folder()?;
+    let baseline = setting.directory()?;
     let database = Database::create(baseline.path())?;
     let mut sizes = SIZES.map(|shards| (shards, Costs::default()));
     let mut bare = Vec::new();

@@ -26,7 +26,7 @@ const CODE: &str =
 type Counters = [Arc<AtomicU64>; 2];
 
 pub(crate) async fn run(setting: &Setting) -> Result<Vec<Figure>> {
-    let directory = setting.folder()?;
+    let directory = setting.directory()?;
     let server = setting.server(directory.path(), 1)?.start()?;
     let (api, address) = (server.api(), server.address()?);
     let listener = TcpListener::bind("127.0.0.1:0").await?;

@@ -6,16 +6,16 @@ use serde_json::Value;
 
 #[test]
 fn every_benchmark_runs_and_gives_figures() {
-    let folder = tempfile::tempdir().unwrap();
-    let file = folder.path().join("report.json");
+    let directory = tempfile::tempdir().unwrap();
+    let file = directory.path().join("report.json");
     let mut bench = Command::new(env!("CARGO_BIN_EXE_bench"));
     let output = bench
         .args(["--smoke", "--json"])
         .arg(&file)
         .output()
         .unwrap();
-    let said = String::from_utf8_lossy(&output.stderr);
-    assert!(output.status.success(), "{said}");
+    let stderr = String::from_utf8_lossy(&output.stderr);
+    assert!(output.status.success(), "{stderr}");
     let report: Value = serde_json::from_slice(&std::fs::read(file).unwrap()).unwrap();
     let sections = report["sections"].as_array().unwrap();
     assert!(!sections.is_empty());

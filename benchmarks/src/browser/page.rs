@@ -70,8 +70,8 @@ async fn slow_down(page: &Page) -> Result<()> {
     });
     page.call("Network.emulateNetworkConditions", network)
         .await?;
-    let processor = json!({"rate": CPU_SLOWDOWN});
-    page.call("Emulation.setCPUThrottlingRate", processor)
+    let throttling = json!({"rate": CPU_SLOWDOWN});
+    page.call("Emulation.setCPUThrottlingRate", throttling)
         .await?;
     Ok(())
 }
@@ -94,8 +94,8 @@ async fn taps(cluster: &Cluster, count: usize) -> Result<Figure> {
         tokio::time::sleep(BETWEEN_TAPS).await;
     }
     page.wait_until(&format!("taps.length >= {count}")).await?;
-    let answers: Vec<f64> = serde_json::from_value(page.evaluate("taps").await?)?;
+    let latencies: Vec<f64> = serde_json::from_value(page.evaluate("taps").await?)?;
     api.cancel(&id)?;
     let what = "a tap on a page at work is answered and painted";
-    Ok(Figure::low(what, "ms", answers).goal(100.0))
+    Ok(Figure::low(what, "ms", latencies).goal(100.0))
 }

@@ -49,13 +49,13 @@ const KINDS: [(&str, &str, Row, f64); 2] = [
 ];
 
 pub(super) fn run(setting: &Setting) -> Result<Vec<Figure>> {
-    let folder = setting.folder()?;
-    let server = setting.server(folder.path(), 1)?;
+    let directory = setting.directory()?;
+    let server = setting.server(directory.path(), 1)?;
     let server = server.env("STORAGE_MAX_BYTES", "100000mb").start()?;
     let megabytes = setting.pick(200, 1);
     let mut figures = Vec::new();
     for (name, head, row, goal) in KINDS {
-        let file = file(folder.path(), head, row, megabytes << 20)?;
+        let file = file(directory.path(), head, row, megabytes << 20)?;
         let mut rates = Vec::new();
         for _ in 0..setting.pick(3, 1) {
             let cpu = CpuTime::of(server.id())?;
@@ -66,7 +66,7 @@ pub(super) fn run(setting: &Setting) -> Result<Vec<Figure>> {
         let what = format!("{name} becomes items, on one processor");
         figures.push(Figure::high(what, "MB/s", rates).goal(goal));
         if name == "NDJSON" {
-            figures.insert(0, copying(folder.path(), &file, megabytes)?);
+            figures.insert(0, copying(directory.path(), &file, megabytes)?);
         }
     }
     drop(server);
@@ -75,11 +75,11 @@ pub(super) fn run(setting: &Setting) -> Result<Vec<Figure>> {
 }
 
 /// Measures copying and syncing the file, as a baseline for import speed.
-fn copying(folder: &Path, file: &Path, megabytes: u64) -> Result<Figure> {
+fn copying(directory: &Path, file: &Path, megabytes: u64) -> Result<Figure> {
     let mut rates = Vec::new();
     for _ in 0..3 {
         let started = Instant::now();
-        let copy = folder.join("copy");
+        let copy = directory.join("copy");
         std::fs::copy(file, &copy)?;
         File::open(&copy)?.sync_all()?;
         rates.push(megabytes as f64 / started.elapsed().as_secs_f64());
@@ -90,15 +90,15 @@ fn copying(folder: &Path, file: &Path, megabytes: u64) -> Result<Figure> {
 
 /// Measures the server's peak memory growth while it imports a large file.
 fn memory(setting: &Setting) -> Result<Figure> {
-    let folder = setting.folder()?;
-    let server = setting.server(folder.path(), 1)?;
+    let directory = setting.directory()?;
+    let server = setting.server(directory.path(), 1)?;
     let server = server.env("STORAGE_MAX_BYTES", "100000mb");
     let server = server.env("UPLOAD_MAX_BYTES", "100000mb").start()?;
     let (_, head, row, _) = KINDS[0];
     // Warm up, to exclude one-time allocations.
-    upload(&server, &file(folder.path(), head, row, 1 << 20)?)?;
+    upload(&server, &file(directory.path(), head, row, 1 << 20)?)?;
     let gib = setting.pick(setting.gib, 0);
-    let file = file(folder.path(), head, row, (gib << 30).max(1 << 21))?;
+    let file = file(directory.path(), head, row, (gib << 30).max(1 << 21))?;
     let before = process_stat::resident_bytes(server.id())?;
     process_stat::forget_peak(server.id())?;
     upload(&server, &file)?;
@@ -108,8 +108,8 @@ fn memory(setting: &Setting) -> Result<Figure> {
 }
 
 /// Writes a file of about `bytes` bytes.
-fn file(folder: &Path, head: &str, row: Row, bytes: u64) -> Result<std::path::PathBuf> {
-    let path = folder.join("data");
+fn file(directory: &Path, head: &str, row: Row, bytes: u64) -> Result<std::path::PathBuf> {
+    let path = directory.join("data");
     let mut file = File::create(&path)?;
     let mut text = head.to_owned();
     let mut id = 0;
@@ -133,9 +133,9 @@ fn upload(server: &ServerProcess, file: &Path) -> Result<()> {
     let url = format!("{}/api/datasets", server.base());
     let request = agent.post(&url);
     let request = request.header("authorization", &format!("Bearer {KEY}"));
-    let mut answer = request.send(SendBody::from_owned_reader(file))?;
-    let body = answer.body_mut().read_to_string()?;
-    ensure!(answer.status() == 201, "{body}");
+    let mut response = request.send(SendBody::from_owned_reader(file))?;
+    let body = response.body_mut().read_to_string()?;
+    ensure!(response.status() == 201, "{body}");
     let made: Value = serde_json::from_str(&body)?;
     let dataset = made["dataset"].as_str().context("a data set")?;
     server.api().delete(&format!("/api/datasets/{dataset}"))?;

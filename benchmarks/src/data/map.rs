@@ -26,9 +26,9 @@ require('node:readline').createInterface({ input: fs.createReadStream(process.ar
 ";
 
 pub(super) fn run(setting: &Setting, cluster: &Cluster) -> Result<Vec<Figure>> {
-    let folder = setting.folder()?;
+    let directory = setting.directory()?;
     let [input, script, output] =
-        ["items.ndjson", "id.js", "out.ndjson"].map(|name| folder.path().join(name));
+        ["items.ndjson", "id.js", "out.ndjson"].map(|name| directory.path().join(name));
     fs::write(&script, "export default (item) => item.id")?;
     let count = setting.pick(1_000_000, 1_000);
     write_items(&input, count / 10)?;
@@ -90,8 +90,8 @@ fn seconds(command: &mut Command) -> Result<f64> {
     let started = Instant::now();
     let output = tokio::task::block_in_place(|| command.output())?;
     let seconds = started.elapsed().as_secs_f64();
-    let said = String::from_utf8_lossy(&output.stderr);
-    ensure!(output.status.success(), "{command:?}: {said}");
+    let stderr = String::from_utf8_lossy(&output.stderr);
+    ensure!(output.status.success(), "{command:?}: {stderr}");
     Ok(seconds)
 }
 

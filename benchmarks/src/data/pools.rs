@@ -60,7 +60,7 @@ pub(super) async fn run(setting: &Setting, cluster: &Cluster) -> Result<Vec<Figu
     let client = client(cluster.server.base())?;
     cluster.show().await?;
     // With more threads than CPU cores, every item is interrupted, which inflates the normalised rate.
-    cluster.use_a_thread_each().await?;
+    cluster.use_one_thread_each().await?;
     let sides: [Side<'_>; 3] = [
         &|count, steps| pool("python3", &["-c", PYTHON], count, steps),
         &|count, steps| {
@@ -116,14 +116,14 @@ fn pool(program: &str, arguments: &[&str], count: u64, steps: u64) -> Result<Map
     command.args(arguments);
     command.args([count.to_string(), steps.to_string()]);
     let output = tokio::task::block_in_place(|| command.output())?;
-    let said = String::from_utf8_lossy(&output.stderr);
-    ensure!(output.status.success(), "{program}: {said}");
+    let stderr = String::from_utf8_lossy(&output.stderr);
+    ensure!(output.status.success(), "{program}: {stderr}");
     Ok(serde_json::from_slice(&output.stdout)?)
 }
 
 /// Maps on the cluster, timed from before the upload until all results have arrived.
 fn ours(client: &Client, count: u64, steps: u64) -> Result<Mapped> {
-    let patience = PollOptions {
+    let poll_options = PollOptions {
         limit: JOB_LIMIT,
         pause: std::time::Duration::from_millis(50),
         listens: true,
@@ -138,13 +138,14 @@ fn ours(client: &Client, count: u64, steps: u64) -> Result<Mapped> {
     };
     let job = submit(client, &request)?;
     let mut values = Vec::new();
-    let end: ResultsEnd = client.follow_results::<anyhow::Error>(&job, 0, patience, |line| {
-        let line = line.map_err(|error| anyhow::anyhow!("{error}"))?;
-        if let Some(value) = line.result.value {
-            values.push(serde_json::from_str(value.get())?);
-        }
-        Ok(())
-    })?;
+    let end: ResultsEnd =
+        client.follow_results::<anyhow::Error>(&job, 0, poll_options, |line| {
+            let line = line.map_err(|error| anyhow::anyhow!("{error}"))?;
+            if let Some(value) = line.result.value {
+                values.push(serde_json::from_str(value.get())?);
+            }
+            Ok(())
+        })?;
     let seconds = started.elapsed().as_secs_f64();
     ensure!(end.failed == 0 && values.len() as u64 == count, "{end:?}");
     Ok(Mapped {

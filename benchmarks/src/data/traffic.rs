@@ -5,23 +5,23 @@ use shared::api::RunRequest;
 use testkit::native_worker::trivial_kernel;
 
 use super::{ITEM_BYTES, client, dataset, submit, write_items};
-use crate::cluster::{Cluster, Crew, LIMIT};
+use crate::cluster::{Cluster, LIMIT, WorkerGroup};
 use crate::report::Figure;
 use crate::setting::Setting;
 
 const WORKERS: usize = 2;
 
 pub(super) async fn run(setting: &Setting) -> Result<Vec<Figure>> {
-    let folder = setting.folder()?;
-    let server = setting.server(folder.path(), WORKERS)?.start()?;
-    let crew = Crew {
+    let directory = setting.directory()?;
+    let server = setting.server(directory.path(), WORKERS)?.start()?;
+    let group = WorkerGroup {
         count: WORKERS,
         slots: 2,
         kernel: Some(trivial_kernel()),
     };
-    let cluster = Cluster::start(server, &crew).await?;
+    let cluster = Cluster::start(server, &group).await?;
     let count = setting.pick(500_000, 1_000);
-    let file = folder.path().join("items.ndjson");
+    let file = directory.path().join("items.ndjson");
     write_items(&file, count)?;
     let client = client(cluster.server.base())?;
     let request = RunRequest {

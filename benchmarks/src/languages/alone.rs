@@ -84,7 +84,7 @@ pub(super) async fn instances(page: &Page, program: &[u8], count: u64) -> Result
 
 fn printed(command: &mut Command) -> Result<String> {
     let output = tokio::task::block_in_place(|| command.output())?;
-    let said = String::from_utf8_lossy(&output.stderr);
-    ensure!(output.status.success(), "{command:?}: {said}");
+    let stderr = String::from_utf8_lossy(&output.stderr);
+    ensure!(output.status.success(), "{command:?}: {stderr}");
     Ok(String::from_utf8(output.stdout)?)
 }

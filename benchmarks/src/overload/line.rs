@@ -51,12 +51,12 @@ fn post(headers: &str, path: &str, bytes: usize) -> String {
 }
 
 /// A connection that is reset on drop, so that its port can be reused at once.
-pub(super) struct Line {
+pub(super) struct Connection {
     stream: TcpStream,
     received: Vec<u8>,
 }
 
-impl Line {
+impl Connection {
     /// Connects from the loopback address `from`.
     pub(super) async fn open(from: Ipv4Addr, server: SocketAddr) -> Result<Self> {
         ensure!(server.ip().is_loopback(), "{server} is not this machine");

@@ -9,7 +9,7 @@ use anyhow::{Result, ensure};
 use tokio::task::JoinSet;
 use tokio::time::{Instant, MissedTickBehavior, interval_at, sleep, timeout};
 
-use super::line::{Line, Requests};
+use super::line::{Connection, Requests};
 
 /// Interval between two bytes of a slow sender.
 const DRIP: Duration = Duration::from_millis(500);
@@ -79,7 +79,7 @@ impl Load {
 }
 
 /// Measures the server's capacity in requests per second, with each request sent right after the previous response.
-pub(super) async fn borne(requests: &Requests, time: Duration) -> Result<f64> {
+pub(super) async fn capacity(requests: &Requests, time: Duration) -> Result<f64> {
     // A smoke test's time may end before a busy machine has responded at all.
     let time = time.max(Duration::from_secs(1));
     let done = Load::Twice(ENOUGH).put(requests, 0.0, time).await?;
@@ -88,14 +88,14 @@ pub(super) async fn borne(requests: &Requests, time: Duration) -> Result<f64> {
 
 impl Peer {
     /// Connects from one of 256 loopback addresses, each in its own /24 network.
-    async fn open(&self) -> Result<Line> {
+    async fn open(&self) -> Result<Connection> {
         let from = Ipv4Addr::new(
             127,
             1 + (self.number % 16) as u8,
             (self.number / 16 % 16) as u8,
             1,
         );
-        Line::open(from, self.requests.server).await
+        Connection::open(from, self.requests.server).await
     }
 
     fn count(&self) {
@@ -108,21 +108,21 @@ impl Peer {
             1 => self.requests.post("/api/jobs", 100_000),
             _ => self.requests.post("/api/files", 100_000),
         };
-        let mut line = self.open().await?;
-        line.send(&beginning).await?;
+        let mut connection = self.open().await?;
+        connection.send(&beginning).await?;
         self.count();
-        while timeout(DRIP, line.closed()).await.is_err() {
-            line.send(" ").await?;
+        while timeout(DRIP, connection.closed()).await.is_err() {
+            connection.send(" ").await?;
         }
         Ok(())
     }
 
     async fn fall_silent(&self) -> Result<()> {
-        let mut line = self.open().await?;
-        let said = ["", "GET /health HTTP/1.1\r\n", &self.requests.handshake];
-        line.send(said[self.number % 3]).await?;
+        let mut connection = self.open().await?;
+        let prefixes = ["", "GET /health HTTP/1.1\r\n", &self.requests.handshake];
+        connection.send(prefixes[self.number % 3]).await?;
         self.count();
-        line.closed().await;
+        connection.closed().await;
         Ok(())
     }
 
@@ -135,24 +135,24 @@ impl Peer {
     /// Sends a request at each interval `every`, or back to back if that is `None`. The `all` peers are staggered
     /// evenly.
     async fn ask(&self, every: Option<Duration>, all: usize) -> Result<()> {
-        let mut line = self.open().await?;
-        let mut turns = every.map(|every| {
+        let mut connection = self.open().await?;
+        let mut ticks = every.map(|every| {
             let first = Instant::now() + every.mul_f64(self.number as f64 / all as f64);
-            let mut turns = interval_at(first, every);
-            turns.set_missed_tick_behavior(MissedTickBehavior::Skip);
-            turns
+            let mut ticks = interval_at(first, every);
+            ticks.set_missed_tick_behavior(MissedTickBehavior::Skip);
+            ticks
         });
         let mut turn = self.number;
         loop {
-            if let Some(turns) = &mut turns {
-                turns.tick().await;
+            if let Some(ticks) = &mut ticks {
+                ticks.tick().await;
             }
             turn += 1;
             let request = match turn % SUBMITS {
                 0 => &self.requests.submit,
                 _ => &self.requests.state,
             };
-            if line.ask(request).await? {
+            if connection.ask(request).await? {
                 self.count();
             }
         }
