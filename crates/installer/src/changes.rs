@@ -228,8 +228,8 @@ impl Changes {
         JournalPosition(self.undo_steps.len())
     }
 
-    /// Like [`Self::on_undo`], but inserted at `position`: for a command that must run after some changes are undone, yet
-    /// only became necessary after them.
+    /// Like [`Self::on_undo`], but inserted at `position`: for a command that must run after a change is undone, yet
+    /// only became necessary after that change.
     pub fn on_undo_since(&mut self, position: JournalPosition, what: String, command: Run) {
         if !self.is_dry {
             let undo_step = UndoStep::Command(what, command);

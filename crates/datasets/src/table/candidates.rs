@@ -1,6 +1,6 @@
 //! The set of types that a cell or column can be read as.
 
-/// Bit sets of the possible readings of a cell or column (`readings`), and of hints for choosing between them (`marks`).
+/// Bit sets of the possible `readings` of a cell or column, and of hints (`marks`) for choosing between them.
 ///
 /// A column has the readings that all its cells share, and the hints of any cell ([`Candidates::and`]).
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
