@@ -29,18 +29,18 @@ const HABITS: [(&str, Habit, &str); 4] = [
     ("one in 50, covered", Habit::Together, "#7d3c98"),
 ];
 
-/// The picture's size, and where its scales begin.
+/// The chart's size, and the origin of its axes.
 const WIDTH: f64 = 720.0;
 const HEIGHT: f64 = 420.0;
 const LEFT: f64 = 60.0;
 const BOTTOM: f64 = 370.0;
 
-/// Means of a rule and a habit.
+/// Averages over the trials of one check rule and one kind of liar.
 struct Mean {
     wrong: f64,
     work: f64,
     seconds: f64,
-    /// As the jobs themselves judge it: on average, at most, and the share of jobs in which no more were wrong.
+    /// The jobs' own estimate of wrong results: expected value, upper bound, and how often the bound held.
     judged: [f64; 3],
     framed: f64,
 }
@@ -73,7 +73,7 @@ fn across(work: f64) -> f64 {
     LEFT + (work - 1.0) / 2.1 * (WIDTH - LEFT - 30.0)
 }
 
-/// None at all is drawn as a tenth.
+/// Returns the y coordinate. The scale is logarithmic, so zero is drawn as 0.1.
 fn up(wrong: f64) -> f64 {
     BOTTOM - (wrong.max(0.1).log10() + 1.0) / 4.3 * (BOTTOM - 40.0)
 }
@@ -81,7 +81,7 @@ fn up(wrong: f64) -> f64 {
 #[expect(
     clippy::print_stdout,
     clippy::print_stderr,
-    reason = "this is what it is for"
+    reason = "the example prints a table and a chart"
 )]
 fn main() -> std::fmt::Result {
     let mut picture = format!(

@@ -17,7 +17,7 @@ const LAST: SessionId = SessionId::from_bytes([u8::MAX; 16]);
 pub(crate) struct IdleIndex(BTreeSet<(Environment, u64, SessionId)>);
 
 impl IdleIndex {
-    /// The most recently idle come first, so that consecutive calls stay on one device.
+    /// Returns the workers for `key`, most recently idle first, so that consecutive calls stay on one device.
     pub(crate) fn get(&self, key: Environment) -> impl Iterator<Item = SessionId> {
         let found = self.0.range((key, 0, FIRST)..=(key, u64::MAX, LAST));
         found.rev().map(|(_, _, id)| *id)
@@ -69,7 +69,7 @@ impl Affinity {
         self.move_idle(id, status, idle, None);
     }
 
-    /// Follows a worker's move in the queue of idle workers.
+    /// Updates the indexes after a worker moved in the queue of idle workers.
     pub(crate) fn move_idle(
         &mut self,
         id: SessionId,

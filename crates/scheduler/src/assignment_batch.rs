@@ -14,7 +14,7 @@ use shared::wire::{Disposition, Stage};
 pub(crate) struct Second(NonZeroU32);
 
 impl Second {
-    /// The first one after `now`; none is beyond 136 years.
+    /// Returns the first whole second after `now`, saturating at 136 years.
     pub(crate) fn after(now: Millis) -> Self {
         let seconds = u32::try_from(now.0 / 1_000).unwrap_or(u32::MAX);
         Self(NonZeroU32::MIN.saturating_add(seconds))
@@ -30,20 +30,20 @@ impl Second {
 pub(crate) enum SlotState {
     /// Held by the worker, with the time at which it was first reported as running.
     Held { running_since: Option<Second> },
-    /// Its result is here, its disposition waits for a commit.
+    /// The result has arrived, and its disposition waits for a commit.
     Received,
-    /// Its result was disposed of, and the shard is stored.
+    /// The result has its disposition, and the shard is stored.
     Disposed,
     /// Revoked, but its result still counts if it arrives first.
     Taken,
     /// Like `Taken`, after a timeout. Listing it in a heartbeat does not restore it.
     Late,
-    /// Nothing is expected of it.
+    /// No result is expected any more.
     Over,
 }
 
 impl SlotState {
-    /// The state after a result got this disposition.
+    /// Returns the state of an attempt whose result got this disposition.
     pub(crate) const fn answered(disposition: Disposition) -> Self {
         match disposition {
             Disposition::Durable | Disposition::Duplicate => Self::Disposed,
@@ -59,7 +59,7 @@ pub(crate) struct Slot {
     /// The attempt is revoked unless renewed before this time.
     pub(crate) lease: Millis,
     pub(crate) state: SlotState,
-    /// The job keeps an entry of its own for the shard (`pending_shards`).
+    /// Whether the shard has its own entry in `pending_shards`.
     pub(crate) is_tracked: bool,
 }
 
@@ -68,7 +68,7 @@ impl Slot {
         matches!(self.state, SlotState::Held { .. })
     }
 
-    /// Whether it is held by the only worker that was ever given its shard.
+    /// Whether the attempt is held by the only worker that was ever given its shard.
     pub(crate) const fn is_plain(&self) -> bool {
         self.is_held() && !self.is_tracked
     }
@@ -77,7 +77,7 @@ impl Slot {
         matches!(self.state, SlotState::Taken | SlotState::Late)
     }
 
-    /// Since when it runs, as its worker said.
+    /// Returns the time at which the worker first reported the attempt as running.
     pub(crate) fn running_since(&self) -> Option<Millis> {
         match self.state {
             SlotState::Held { running_since } => running_since.map(Second::at),
@@ -102,7 +102,8 @@ pub(crate) struct AssignmentBatch {
     /// Orders batches by age.
     pub(crate) serial: u64,
     pub(crate) sent: Millis,
-    /// It was sent to a worker that held nothing, and no result of it has come.
+    /// Whether the next result measures latency: the worker held nothing when the batch was sent, and no result has
+    /// arrived yet.
     pub(crate) tells_latency: bool,
     segments: Vec<Segment>,
     slots: Vec<Slot>,
@@ -129,7 +130,7 @@ impl AssignmentBatch {
         }
     }
 
-    /// Appends an attempt of `job`; attempts of one job come one after another.
+    /// Appends an attempt of `job`. Consecutive attempts of one job share a segment.
     pub(crate) fn push(&mut self, job: JobId, slot: Slot) {
         *self.count(slot.state) += 1;
         self.slots.push(slot);
@@ -152,7 +153,7 @@ impl AssignmentBatch {
         (0..self.len()).zip(self.slots.iter().copied())
     }
 
-    /// The job of an attempt, and all attempts of it in this leaf.
+    /// Returns the job of the attempt at `index`, and the index range of its segment.
     pub(crate) fn segment(&self, index: u32) -> Option<(JobId, Range<u32>)> {
         let place = self
             .segments
@@ -164,7 +165,7 @@ impl AssignmentBatch {
         Some((segment.job, start..segment.end))
     }
 
-    /// Attempts of `job`; more than one range where it was interrupted by another job.
+    /// Returns the index ranges of the attempts of `job`: several if another job's attempts lie between them.
     pub(crate) fn segments_of(&self, job: JobId) -> Vec<Range<u32>> {
         let mut start = 0;
         let mut ranges = Vec::new();
@@ -177,7 +178,6 @@ impl AssignmentBatch {
         ranges
     }
 
-    /// Changes the state of an attempt.
     pub(crate) fn set(&mut self, index: u32, state: SlotState) {
         let slot = &mut self.slots[index as usize];
         let old = std::mem::replace(&mut slot.state, state);
@@ -185,7 +185,7 @@ impl AssignmentBatch {
         *self.count(state) += 1;
     }
 
-    /// Changes those of `indices` whose results wait for their disposition, and gives them.
+    /// Sets `state` on the `Received` attempts among `indices`, and returns their ranges.
     pub(crate) fn settle(&mut self, indices: Range<u32>, state: SlotState) -> Vec<Range<u32>> {
         let mut runs: Vec<Range<u32>> = Vec::new();
         for index in indices {
@@ -213,7 +213,7 @@ impl AssignmentBatch {
         self.held
     }
 
-    /// Results that wait for their disposition.
+    /// Returns the number of results that wait for their disposition.
     pub(crate) const fn received(&self) -> u32 {
         self.received
     }
@@ -222,12 +222,12 @@ impl AssignmentBatch {
         self.taken
     }
 
-    /// Every shard is stored.
+    /// Whether every shard of the batch is stored.
     pub(crate) fn is_settled(&self) -> bool {
         self.disposed == self.len()
     }
 
-    /// Nothing that the worker may still do with it changes anything.
+    /// Whether no attempt is held, awaits a disposition, or may still return a result that counts.
     pub(crate) const fn is_over(&self) -> bool {
         self.held == 0 && self.received == 0 && self.taken == 0
     }
@@ -243,12 +243,10 @@ impl AssignmentBatch {
     }
 }
 
-/// The attempt at `index` of the leaf `nonce`.
 pub(crate) const fn attempt(nonce: Nonce, index: u32) -> AttemptId {
     AttemptId { nonce, index }
 }
 
-/// Whether a worker that is at `stage` has begun.
 pub(crate) const fn has_begun(stage: Stage) -> bool {
     match stage {
         Stage::Queued => false,

@@ -34,11 +34,11 @@ impl Limits {
 #[derive(Debug, Default)]
 pub(crate) struct Active {
     workers: BTreeMap<WorkerId, (VoterId, Limits)>,
-    /// How many there are in each network.
+    /// Number of workers per network.
     networks: BTreeMap<Network, usize>,
-    /// How many there are with the same resources.
+    /// Number of workers per set of resources.
     groups: BTreeMap<Resources, usize>,
-    /// How many have a data limit, and the bytes that they have left.
+    /// Number of workers with a data limit, and the bytes that they have left.
     limited: usize,
     data_left: u128,
     /// Workers that are inactive because they have reached their data limit.
@@ -104,11 +104,11 @@ pub(crate) fn decrement<K: Ord>(counts: &mut BTreeMap<K, usize>, key: K) {
 /// The workers that must not be given a job.
 #[derive(Debug, Default)]
 pub(crate) struct Exclusions {
-    /// Workers that refuse it, by their volunteer's choice or after too many executor crashes.
+    /// Workers that refuse the job, by their volunteer's choice or after too many executor crashes.
     refusers: BTreeSet<WorkerId>,
     /// Other workers, whose data limit does not allow it. Each has a session, which bounds their number.
     lacking_data: BTreeSet<WorkerId>,
-    /// Workers without these are excluded too.
+    /// Resources that a worker needs for the job.
     pub(crate) required: Resources,
 }
 
@@ -153,12 +153,12 @@ impl Exclusions {
 }
 
 impl VoterId {
-    /// Whether `others` are other devices.
+    /// Whether this device is none of `others`.
     pub(crate) fn is_new_to(self, others: &[Self]) -> bool {
         others.iter().all(|other| other.profile != self.profile)
     }
 
-    /// Whether `others` are in other networks.
+    /// Whether this device shares its network with none of `others`.
     pub(crate) fn is_apart_from(self, others: &[Self]) -> bool {
         others.iter().all(|other| other.network != self.network)
     }
@@ -172,7 +172,7 @@ pub(crate) struct Candidates<'a> {
 }
 
 impl<'a> Candidates<'a> {
-    /// Whether there is one that is not among `tried`, however busy.
+    /// Whether any candidate, however busy, is not in `tried`.
     pub(crate) fn has_other(self, tried: &[WorkerId]) -> bool {
         let Self { active, exclusions } = self;
         let (refusers, lacking_data) = (&exclusions.refusers, &exclusions.lacking_data);
@@ -194,7 +194,7 @@ impl<'a> Candidates<'a> {
         let named = |workers: &BTreeSet<WorkerId>, required| {
             workers.iter().filter(|it| active.has(it, required)).count()
         };
-        // Those that do not refuse, and have so much. Each requirement below includes the one before.
+        // Counts workers that accept the job and have these resources. Each requirement below includes the one before.
         let willing = |memory_mb, features| {
             let required = Resources {
                 memory_mb,
@@ -268,7 +268,7 @@ impl<'a> Candidates<'a> {
         networks.len() >= MAX_SHARD_ATTEMPTS || !self.willing().any(is_worth_asking)
     }
 
-    /// Whether there is one that has neither `tried` a shard nor is among its `voters`.
+    /// Whether any candidate is neither in `tried` nor among `voters`.
     pub(crate) fn has_untried(self, tried: &[WorkerId], voters: &[VoterId]) -> bool {
         match voters.is_empty() {
             true => self.has_other(tried),
@@ -286,7 +286,7 @@ impl<'a> Candidates<'a> {
         self.willing().any(|(_, voter)| voter.is_new_to(others))
     }
 
-    /// How many devices they are.
+    /// Returns the number of distinct devices among the candidates.
     pub(crate) fn devices(self) -> usize {
         let profiles = self.willing().map(|(_, voter)| voter.profile);
         profiles.collect::<BTreeSet<_>>().len()

@@ -82,7 +82,7 @@ pub(crate) enum Decision {
     Ask { is_kept: bool },
     /// The device has already voted on this shard.
     Repeated,
-    /// It is accepted, along with the results that waited for it.
+    /// The result is accepted, along with the results that waited for it.
     Counts(ShardResult, Box<Confirmed>),
     /// Too many results disagree, and the shard fails with this result.
     Hung(ShardResult, Box<Confirmed>),
@@ -141,7 +141,7 @@ pub(crate) struct Checks {
 }
 
 impl Checks {
-    /// `None` where nothing is to be checked.
+    /// Returns `None` if the job has no check rule.
     pub(crate) fn new(
         wanted: Redundancy,
         known: &[KnownResult],
@@ -212,7 +212,7 @@ impl Checks {
         }
     }
 
-    /// Sets the typical shard run time.
+    /// Sets the typical shard run time, in microseconds.
     pub(crate) const fn note_pace(&mut self, shard_us: Option<u64>) {
         self.shard_us = shard_us;
     }
@@ -339,7 +339,7 @@ impl Checks {
             Some(value) if self.wanted.digits == 0 => Sha256::digest(value),
             Some(value) => Sha256::digest(self.wanted.comparable(value)),
         };
-        let (digest, _) = hash.split_first_chunk().expect("a SHA-256 has more bytes");
+        let (digest, _) = hash.split_first_chunk().expect("a SHA-256 has 32 bytes");
         *digest
     }
 

@@ -37,8 +37,8 @@ impl Default for SchedulerConfig {
 }
 
 impl SchedulerConfig {
-    /// The high-water mark that belongs into the row of a job just submitted, so that its first
-    /// shards can be handed out without waiting for a delta.
+    /// Returns the high-water mark to store with a new job, so that its first shards can be assigned without waiting
+    /// for a commit.
     pub fn first_high_water(&self, total_shards: u64) -> u64 {
         total_shards.min(self.reserve_block)
     }

@@ -97,7 +97,7 @@ mod tests {
         stats.accepted(5_000);
         let clean = stats.estimate(2);
         assert_eq!(clean.expected, JsNumber(0.0));
-        // Three of a hundred, of five thousand; and three of a hundred devices for three answers.
+        // 3 % of the 5,000 unchecked results, plus 3 % of three outvoted ones for collusion.
         assert!((145.0..152.0).contains(&clean.at_most.0), "{clean:?}");
         stats.refuted(Profile(0), true);
         let found = stats.estimate(2);

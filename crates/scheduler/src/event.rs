@@ -23,9 +23,9 @@ pub enum Event {
         session: SessionId,
         worker: WorkerId,
         voter: VoterId,
-        /// Number of shards that it can run concurrently, at least 1.
+        /// Number of shards that the worker can run concurrently, at least 1.
         slots: u16,
-        /// Maximum number of attempts that it is willing to hold.
+        /// Maximum number of attempts that the worker is willing to hold.
         credit: u32,
     },
     /// The session's socket closed; the grace period begins.
@@ -136,7 +136,7 @@ pub enum Event {
         ending: Ending,
         /// Shards completed.
         completed: u64,
-        /// Those of them that failed.
+        /// Completed shards that failed.
         failed: u64,
     },
     /// An operator pardoned a device: its strikes are cleared.
@@ -205,7 +205,7 @@ impl Owner {
         let first = digest
             .as_bytes()
             .first_chunk()
-            .expect("a SHA-256 has more bytes");
+            .expect("a SHA-256 has 32 bytes");
         Self(u64::from_le_bytes(*first))
     }
 }
@@ -297,7 +297,7 @@ pub struct RemoteState {
     pub has_servers: bool,
     /// Workers connected to other nodes.
     pub workers: u64,
-    /// Their cross-check statistics.
+    /// Cross-check statistics of the other nodes.
     pub checked: Option<Checked>,
     /// Shards that no node owns.
     pub free: u64,
@@ -307,9 +307,9 @@ pub struct RemoteState {
     pub wanted: RangeSetBlaze<u64>,
     /// Shards that other nodes completed.
     pub completed: u64,
-    /// Those of them that failed.
+    /// Failed shards among `completed`.
     pub failed: u64,
-    /// The reducer state of those shards.
+    /// The reducer state of the shards that other nodes completed.
     pub reducer_state: ReducerState,
     /// The owner's latest pause setting.
     pub is_paused: bool,
@@ -370,7 +370,7 @@ pub enum Effect {
         job: JobId,
         /// Shards completed.
         completed: u64,
-        /// Those of them that failed.
+        /// Completed shards that failed.
         failed: u64,
         ending: Ending,
     },
@@ -405,17 +405,17 @@ pub struct Delta {
     pub seq: u64,
     /// Shards that this delta completes.
     pub completed: RangeSetBlaze<u64>,
-    /// Those of them that failed and were left out.
+    /// Completed shards that failed and were left out of the reduction.
     pub skipped: RangeSetBlaze<u64>,
-    /// Their results, if the reducer keeps them: one row per shard, unordered.
+    /// Results of the completed shards, if the reducer keeps them: one row per shard, unordered.
     pub rows: ShardResults,
-    /// After this delta.
+    /// The job's total of failed shards after this delta.
     pub failed_shards: u64,
-    /// After this delta; `None` where it did not change.
+    /// The reducer state after this delta; `None` if unchanged.
     pub reducer_state: Option<ReducerState>,
     /// Shards below this index may be assigned once this delta is committed.
     pub high_water: u64,
-    /// After this delta.
+    /// Whether the job is paused after this delta.
     pub is_paused: bool,
     /// Cross-check statistics: set in the last delta of a checked job, or in every delta if the job is
     /// multi-node.
@@ -445,22 +445,22 @@ pub struct Granted {
 /// A node's request to acquire or release shards of a multi-node job. The response is `Granted`.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Claim {
-    /// Number of additional shards wanted; it may get fewer.
+    /// Number of additional shards wanted; the node may get fewer.
     pub wanted: u64,
-    /// Shards that its workers brought along. It claims these too, now or once other nodes release them.
+    /// Shards that the node's workers brought from other nodes. They are claimed too, now or once released.
     pub held: RangeSetBlaze<u64>,
-    /// Shards that it releases, such as those that workers took to another node.
+    /// Shards that the node releases, such as those that workers took to another node.
     pub gives: RangeSetBlaze<u64>,
     /// Released shards with their votes, for devices on other nodes to confirm.
     pub shard_votes: ShardVotes,
-    /// It releases all its incomplete shards.
+    /// Whether the node releases all its incomplete shards.
     pub leaves: bool,
     /// This delta's `is_paused` is a command from the owner, not just this node's last known value.
     pub is_switched: bool,
 }
 
 impl Claim {
-    /// Whether it changes shard ownership, and so gets a response.
+    /// Whether the claim changes shard ownership, and so gets a response.
     pub fn asks(&self) -> bool {
         self.wanted > 0 || self.leaves || !self.held.is_empty() || !self.gives.is_empty()
     }
@@ -473,9 +473,8 @@ pub enum JobEnd {
     Single(ShardResult),
     /// A sharded job: the reducer state of the same delta (or the last one that had one).
     Reduced,
-    /// With the error text that clients see.
+    /// A failure, with the error text that clients see.
     Failed(String),
-    /// Its owner ended it.
     Cancelled,
 }
 
@@ -489,7 +488,7 @@ pub struct Contribution {
     pub failed: u64,
     /// Units of the completed shards; 0 for single runs and `add`.
     pub units: u64,
-    /// Run time of the completed shards, as the worker says, in microseconds.
+    /// Run time of the completed shards as reported by the worker, in microseconds.
     pub run_us: u64,
 }
 
@@ -508,9 +507,9 @@ impl Contribution {
 /// The outcome of a job, without its result.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Ending {
-    /// With a result.
+    /// The job has a result.
     Done,
-    /// With an error.
+    /// The job ended with an error.
     Failed,
     /// Cancelled by its owner.
     Cancelled,
@@ -560,9 +559,9 @@ pub enum BlockedReason {
     Unfit {
         devices: usize,
         data_limit: usize,
-        /// Those that offer no GPU.
+        /// Devices that offer no GPU.
         gpu: usize,
-        /// Those that lack a WebAssembly feature.
+        /// Devices that lack a WebAssembly feature.
         features: usize,
         memory: usize,
         refused: usize,
@@ -597,7 +596,7 @@ pub struct RunningShard {
     pub worker: WorkerId,
     /// Lower bound on its run time so far, in milliseconds.
     pub run_ms: u64,
-    /// It is a straggler, and a second worker runs a speculative copy.
+    /// Whether the shard is a straggler that was given a speculative copy.
     pub is_speculated: bool,
     /// The progress that it has reported, up to [`FULL_PROGRESS`](shared::wire::FULL_PROGRESS).
     pub progress: Option<u16>,
@@ -633,6 +632,6 @@ pub struct WorkerView {
     pub confirmed: u32,
     /// Its memory and features, once it has reported them.
     pub resources: Option<Resources>,
-    /// It has used up its daily data limit.
+    /// Whether the worker has used up its daily data limit.
     pub is_out_of_data: bool,
 }

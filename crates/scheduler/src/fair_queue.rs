@@ -52,13 +52,13 @@ impl<T: Copy + Ord> Queue<T> {
         let place = match queue_entry.place {
             _ if !has_work => None,
             None => {
-                // One step on, of so many in a turn: who comes first is first.
+                // Advancing the clock by one tick keeps new entries of equal weight in order of arrival.
                 self.now += 1;
                 let again = queue_entry.earliest.map(|earliest| earliest.max(self.now));
                 Some(again.unwrap_or(self.now + stride))
             }
             Some(place) if !cause.was_served => Some(place),
-            // Turns that nobody could take are not saved up.
+            // An entry that no worker could serve saves up at most one `STRIDE` of virtual time.
             Some(place) => Some(place.max(self.now.saturating_sub(STRIDE)) + stride),
         };
         move_place(&mut self.places, who, queue_entry.place, place);
@@ -79,9 +79,9 @@ pub(crate) struct FairQueue {
 struct Account {
     queue_entry: QueuePosition,
     jobs: Queue<JobId>,
-    /// Weight of its last served job, or of the first that had work.
+    /// Weight of the owner's last served job, or of the first that had work.
     weight: u64,
-    /// Slots that its jobs keep busy, in millionths.
+    /// Slots that the owner's jobs keep busy, in millionths.
     load: u64,
 }
 

@@ -67,7 +67,7 @@ pub(crate) struct Job {
     pub(crate) speed: Speed,
     /// Run times of completed shards.
     run_times: RunTimes,
-    /// Sessions that were given attempts of it.
+    /// Sessions that were given attempts of this job.
     pub(crate) members: BTreeSet<SessionId>,
     pub(crate) owner: Owner,
     /// Position among its owner's jobs that have work.
@@ -83,9 +83,9 @@ pub(crate) struct Job {
     checks: Option<Box<Checks>>,
     /// Executor crashes per worker.
     deaths: BTreeMap<WorkerId, u32>,
-    /// The first devices that failed to compile it, and one from each further network.
+    /// The first devices that reported a compile error, and one from each further network.
     uncompiled: Vec<VoterId>,
-    /// The compile error from the first of them.
+    /// The first compile error reported.
     compile_error: Option<String>,
     /// Some device has returned a value, whether or not that counts.
     has_returned: bool,
@@ -110,9 +110,9 @@ pub(crate) struct Job {
     is_leaving: bool,
     was_started: bool,
     is_paused: bool,
-    /// Its last delta is in flight: nothing more is assigned or folded.
+    /// The last delta is in flight: nothing more is assigned or folded.
     is_ending: bool,
-    /// It is ending because what it computed cannot be stored.
+    /// The job is ending because the store rejected its results.
     is_given_up: bool,
     batch: Batch,
     shown: Shown,
@@ -271,7 +271,7 @@ impl Job {
             let voters = self
                 .missing_voters(candidates, false)
                 .map(BlockedReason::Voters);
-            // Of the workers of other servers only the number is known.
+            // Only the number of other nodes' workers is known, so a multi-node job does not report these reasons.
             let reason = candidates.unfit().unwrap_or(BlockedReason::NoWorkers);
             voters.or((!self.is_shared()).then_some(reason))
         } else if !candidates.has_other(&[]) {
@@ -309,12 +309,12 @@ impl Job {
         self.is_open() && self.pending_shards.has_work()
     }
 
-    /// Whether it has suspect shards, which must run alone.
+    /// Whether the job has suspect shards to assign, which must run alone.
     pub(crate) fn has_suspects(&self) -> bool {
         self.is_open() && self.pending_shards.has_suspects()
     }
 
-    /// The worker is not given the job again, not in another session either.
+    /// Excludes the worker from this job, in later sessions too.
     pub(crate) fn refused_by(&mut self, worker: &WorkerId) {
         self.exclusions.add_refuser(worker);
     }
@@ -336,7 +336,7 @@ impl Job {
         checks.map_or_else(Vec::new, |checks| checks.strike(is_over, trust))
     }
 
-    /// Whether its results are compared.
+    /// Whether the job's results are cross-checked.
     pub(crate) const fn is_checked(&self) -> bool {
         self.checks.is_some()
     }
@@ -399,7 +399,7 @@ impl Job {
         self.exclusions.required.features.has_gpu()
     }
 
-    /// Its environment, if starting an executor for it is costly.
+    /// Returns the job's environment if starting an executor for it is costly.
     pub(crate) fn costly_environment(&self) -> Option<Environment> {
         self.start.is_costly().then_some(self.environment)
     }
@@ -417,12 +417,12 @@ impl Job {
         }
     }
 
-    /// Its weight in the fair queue.
+    /// Returns the job's weight in the fair queue.
     pub(crate) const fn weight(&self) -> u64 {
         self.policy.priority.weight() as u64
     }
 
-    /// Whether the storage quota blocks it. Results that scripts collect have their own limit, so scripts are
+    /// Whether the storage quota blocks the job. Results that scripts collect have their own limit, so scripts are
     /// blocked only by their owner's share.
     pub(crate) fn is_held_back_by(&self, quota_exceeded: &QuotaExceeded) -> bool {
         let has_none = match quota_exceeded {
@@ -563,7 +563,7 @@ impl Job {
         self.shown.completed += u64::try_from(delta.completed.len()).unwrap_or(u64::MAX);
         self.shown.failed = delta.failed_shards;
         let is_shared = delta.claim.is_some();
-        // What other servers were told of a job that is shared is not in its deltas.
+        // In a multi-node job, `is_paused` may be outdated unless this node received the owner's command.
         let is_wish = delta.claim.as_ref().is_none_or(|claim| claim.is_switched);
         let is_switched = is_wish && self.shown.is_paused != delta.is_paused;
         if is_wish {
@@ -607,7 +607,7 @@ fn below(end: u64) -> RangeSetBlaze<u64> {
 
 #[cfg(test)]
 impl Job {
-    /// Panics where the shards of the job do not add up; `held` are the attempts with workers.
+    /// Panics if the job's shard counts are inconsistent. `held` are the attempts that workers hold.
     pub(crate) fn check(
         &self,
         held: &std::collections::BTreeMap<u64, Vec<(Holder, crate::assignment_batch::Slot)>>,

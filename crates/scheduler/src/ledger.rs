@@ -40,7 +40,7 @@ impl Verdict {
 /// The effects that a delta's commit releases.
 #[derive(Debug, Default)]
 pub(crate) struct Consequences {
-    /// Dispositions that may be told.
+    /// Dispositions to send to workers.
     pub(crate) verdicts: Vec<Verdict>,
     /// Attempts of completed shards that are still with a worker.
     pub(crate) pointless: Vec<Holder>,
@@ -58,7 +58,7 @@ pub(crate) struct Pending {
     since: Millis,
     bytes: usize,
     is_committed: bool,
-    /// Number of its commits that await a response.
+    /// Number of commits of this delta that await a response.
     under_way: u32,
 }
 
@@ -67,7 +67,7 @@ pub(crate) struct Pending {
 pub(crate) enum Rejection {
     /// An earlier delta may be missing.
     Early,
-    /// It was resubmitted meanwhile, and that response will decide.
+    /// The delta was resubmitted meanwhile, and that response will decide.
     Resubmitted,
     /// All earlier deltas are committed, so this one never will be.
     Final,
@@ -92,7 +92,7 @@ impl Pending {
 }
 
 impl Ledger {
-    /// Goes on after the stored `seq`.
+    /// Creates a ledger that continues after the stored `seq`.
     pub(crate) const fn new(seq: u64) -> Self {
         Self {
             next_seq: seq + 1,
@@ -108,8 +108,8 @@ impl Ledger {
         self.next_seq
     }
 
-    /// Appends a delta that carries `next_seq`, with an estimate of the memory it takes. Gives what
-    /// is to be persisted at once: nothing while earlier ones wait to be persisted again.
+    /// Appends a delta that carries `next_seq`, with its estimated size in memory. Returns the delta to persist now;
+    /// `None` while earlier ones wait for a retry.
     pub(crate) fn append(
         &mut self,
         delta: Delta,
@@ -131,8 +131,8 @@ impl Ledger {
         to_persist
     }
 
-    /// Makes verdicts, which take `bytes` of memory, wait for everything that is pending; gives them
-    /// back where nothing is.
+    /// Holds back verdicts, which take `bytes` of memory, until all pending deltas are committed. Returns them at once
+    /// if no delta is pending.
     pub(crate) fn defer(&mut self, verdicts: Vec<Verdict>, bytes: usize) -> Vec<Verdict> {
         match self.pending.back_mut() {
             Some(last) => {
@@ -209,7 +209,7 @@ impl Ledger {
         Rejection::Final
     }
 
-    /// Gives up all that is pending. The next delta has the seq of the first of them.
+    /// Removes all pending deltas. The next delta reuses the seq of the first of them.
     pub(crate) fn abandon(&mut self) -> VecDeque<Pending> {
         let abandoned = std::mem::take(&mut self.pending);
         let first = abandoned.front().map(|front| front.delta.seq);
@@ -276,12 +276,12 @@ impl Uncommitted {
         result
     }
 
-    /// Memory of all that is not committed, in bytes.
+    /// Returns the estimated memory of all uncommitted deltas, in bytes.
     pub(crate) const fn bytes(&self) -> usize {
         self.bytes
     }
 
-    /// A job of which the store refuses even its end.
+    /// Returns a job whose last delta, its end, the store rejects.
     pub(crate) fn stuck_job(&self) -> Option<JobId> {
         self.stuck.first().copied()
     }

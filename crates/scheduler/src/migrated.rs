@@ -24,13 +24,13 @@ const MAX_BYTES: u64 = 64 << 20;
 pub(crate) struct MigratedAttempt {
     pub(crate) holder: Holder,
     pub(crate) stage: Stage,
-    /// Of the attempt, as its ticket says.
+    /// The attempt number from the ticket.
     pub(crate) number: u32,
     pub(crate) since: Millis,
     pub(crate) result: Option<ShardResult>,
 }
 
-/// Those of one job, by their shards.
+/// The migrated attempts of one job, by shard.
 #[derive(Debug, Default)]
 pub(crate) struct MigratedAttempts {
     waiting: BTreeMap<u64, MigratedAttempt>,
@@ -60,7 +60,7 @@ impl MigratedAttempts {
         self.has(shard, holder) && self.bytes + result.row_bytes() <= MAX_BYTES
     }
 
-    /// Keeps one for which that holds.
+    /// Buffers a result that [`MigratedAttempts::would_keep`] has approved.
     pub(crate) fn keep(&mut self, shard: u64, result: ShardResult) {
         if let Some(migrated_attempt) = self.waiting.get_mut(&shard) {
             self.bytes += result.row_bytes();
@@ -78,7 +78,7 @@ impl MigratedAttempts {
         self.is_due && !self.waiting.is_empty()
     }
 
-    /// The shards that the store is asked for now.
+    /// Returns the shards to claim from the store, and marks the claim as sent.
     pub(crate) fn ask(&mut self) -> RangeSetBlaze<u64> {
         self.is_due = false;
         self.asked_for = self.waiting.keys().collect();
@@ -104,14 +104,14 @@ impl MigratedAttempts {
         self.take(|_, _| true)
     }
 
-    /// The worker has given an attempt back.
+    /// Drops an attempt that its worker gave back.
     pub(crate) fn forget(&mut self, shard: u64, holder: Holder) {
         if self.has(shard, holder) {
             self.waiting.remove(&shard);
         }
     }
 
-    /// Forgets those of a session; where it `goes_on`, not those whose results are here.
+    /// Drops a session's attempts. If the session `goes_on`, those with a buffered result are kept.
     pub(crate) fn forget_session(&mut self, session: SessionId, goes_on: bool) {
         self.take(|_, migrated_attempt| {
             migrated_attempt.holder.session == session
@@ -119,7 +119,7 @@ impl MigratedAttempts {
         });
     }
 
-    /// Whether the attempt waits, and has no result yet.
+    /// Whether the attempt is parked and has no result yet.
     fn has(&self, shard: u64, holder: Holder) -> bool {
         let migrated_attempt = self.waiting.get(&shard);
         migrated_attempt.is_some_and(|migrated_attempt| {

@@ -24,7 +24,7 @@ use world::World;
 /// Random schedules that are run besides the kept ones.
 const SCHEDULES: u64 = 3_000;
 
-/// Each of so many schedules is run twice.
+/// Interval between the seeds that the determinism test runs twice.
 const REPEAT_EVERY: u64 = 50;
 
 const KEPT_SEEDS: &str = include_str!("../tests/seeds.txt");
@@ -88,7 +88,7 @@ fn has_failed(seed: u64) -> bool {
     catch_unwind(AssertUnwindSafe(|| run(seed))).is_err()
 }
 
-/// Runs a schedule to its end. Gives a digest of all that the scheduler said.
+/// Runs a schedule to its end. Returns a digest of all effects.
 fn run(seed: u64) -> [u8; 32] {
     run_with(seed, true)
 }

@@ -19,12 +19,12 @@ impl Nonces {
         }
     }
 
-    /// The next nonce, and its number, which orders leaves by age.
+    /// Returns the next nonce and its serial number, which orders assignment batches by age.
     pub(crate) const fn peek(&self) -> (Nonce, u64) {
         (self.upcoming, self.serial)
     }
 
-    /// The nonce that [`Nonces::peek`] shows is used.
+    /// Consumes the nonce that [`Nonces::peek`] returns.
     pub(crate) fn advance(&mut self) {
         self.serial += 1;
         self.upcoming = derive(&self.seed, self.serial);

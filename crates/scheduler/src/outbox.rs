@@ -16,7 +16,7 @@ pub(crate) struct Outbox {
     revocations: BTreeMap<SessionId, Vec<AttemptRange>>,
     assignments: Vec<Effect>,
     deltas: Vec<Delta>,
-    /// What happened to jobs, in order.
+    /// `Contributed`, `JobSwitched` and `Struck` effects, in order.
     history: Vec<Effect>,
     changed_jobs: BTreeSet<JobId>,
     ended_jobs: Vec<(JobId, JobProgress, Ending)>,
@@ -109,7 +109,7 @@ impl Outbox {
         self.ended_jobs.push((job, progress, ending));
     }
 
-    /// Everything gathered, in the order in which it shall happen.
+    /// Takes all collected effects, in the order in which they must be performed.
     pub(crate) fn take(&mut self) -> Vec<Effect> {
         let Self {
             ended_sessions,

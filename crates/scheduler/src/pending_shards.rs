@@ -35,7 +35,7 @@ const COPY_FACTOR: u64 = 4;
 const MIN_COPY_MS: u64 = 5_000;
 const MAX_COPY_DOUBLINGS: u32 = 6;
 
-/// An attempt and who holds it.
+/// An attempt and the session that holds it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct Holder {
     pub(crate) session: SessionId,
@@ -61,11 +61,11 @@ pub(crate) struct Issued {
 /// The state of a shard when a worker returns with an attempt of it.
 #[derive(Debug, PartialEq, Eq)]
 pub(crate) enum Claim {
-    /// No worker holds it, so the returning worker gets it.
+    /// No worker holds the shard, so the returning worker gets it.
     Free,
-    /// Other workers hold it.
+    /// Other workers hold the shard.
     With(Vec<Holder>),
-    /// It is completed, or not a shard that this attempt can have been given.
+    /// The shard is completed, or this attempt cannot have been given it.
     Closed,
 }
 
@@ -73,18 +73,18 @@ pub(crate) enum Claim {
 pub(crate) struct PendingShards {
     /// Granted shards that this process has never assigned.
     fresh: VecDeque<Range<u64>>,
-    /// How many they are.
+    /// Number of shards in `fresh`.
     fresh_count: u64,
     /// Shards not yet granted to this process.
     ungranted: u64,
-    /// No shard at or above it was handed out by this process.
+    /// This process has assigned no shard at or above this index.
     cursor: u64,
     /// Incomplete shards below the pre-restart high-water mark that no worker has brought back.
     withheld: RangeSetBlaze<u64>,
     is_withholding: bool,
     /// Shards to try again.
     requeued: Retries,
-    /// Shards to try again alone.
+    /// Shards to retry in isolation, because a worker was lost while running them.
     suspects: Retries,
     /// Shards with a result that other devices must confirm.
     questions: Retries<VoterId>,
@@ -133,7 +133,7 @@ impl PendingShards {
         }
     }
 
-    /// Something can be handed out together with other shards, at least to some worker.
+    /// Whether any shard other than a suspect one can be assigned, at least to some worker.
     pub(crate) fn has_work(&self) -> bool {
         (self.fresh_count > 0 && self.questions.len() < MAX_QUESTIONS)
             || !self.requeued.is_empty()
@@ -141,7 +141,7 @@ impl PendingShards {
             || (!self.is_withholding && !self.withheld.is_empty())
     }
 
-    /// Something can be handed out alone, at least to some worker.
+    /// Whether any suspect shard waits to be run alone.
     pub(crate) fn has_suspects(&self) -> bool {
         !self.suspects.is_empty()
     }
@@ -179,17 +179,17 @@ impl PendingShards {
         self.is_exhausted() || self.questions.len() >= MAX_QUESTIONS
     }
 
-    /// Shards that are with a worker.
+    /// Returns the number of shards that workers hold.
     pub(crate) const fn in_flight(&self) -> u64 {
         self.in_flight
     }
 
-    /// No shard at or above it was handed out by this process.
+    /// Returns the index at and above which this process has assigned no shard.
     pub(crate) const fn cursor(&self) -> u64 {
         self.cursor
     }
 
-    /// Shards that may be handed out and never were.
+    /// Returns the number of granted shards that were never assigned.
     pub(crate) const fn fresh(&self) -> u64 {
         self.fresh_count
     }
@@ -207,7 +207,7 @@ impl PendingShards {
         }
     }
 
-    /// These shards may be handed out from here on.
+    /// Makes these shards available for assignment.
     pub(crate) fn grant(&mut self, shards: Range<u64>) {
         let count = shards.end.saturating_sub(shards.start);
         if count == 0 {
@@ -234,8 +234,8 @@ impl PendingShards {
         self.is_withholding = false;
     }
 
-    /// Assigns at most one shard to each position in `places` of a batch for `worker`, retries first.
-    /// `holder` gives the attempt at a position.
+    /// Assigns at most one shard to each of the `positions` of a batch for `worker`, retries first. `holder` gives the
+    /// attempt at a position.
     pub(crate) fn issue(
         &mut self,
         places: Range<u32>,
@@ -296,7 +296,7 @@ impl PendingShards {
         }
     }
 
-    /// Hands out a shard that is to be tried alone to `worker`; `None` where there is none for it.
+    /// Assigns a suspect shard to `worker`; `None` if it may run none of them.
     pub(crate) fn issue_suspect(
         &mut self,
         (worker, voter): (&WorkerId, VoterId),
@@ -318,7 +318,7 @@ impl PendingShards {
         Some(self.issue_tracked(shard, holder))
     }
 
-    /// Whether `worker` would get a shard that is to be tried alone.
+    /// Whether [`PendingShards::issue_suspect`] would give `worker` a shard.
     pub(crate) fn has_suspect_for(
         &self,
         worker: (&WorkerId, VoterId),
@@ -379,7 +379,7 @@ impl PendingShards {
         overdue.map(|(_, copied)| copied.holder).collect()
     }
 
-    /// Whether a shard that a worker has may be given to a second one.
+    /// Whether a held shard may get a speculative copy: it has only one holder.
     pub(crate) fn may_double(&self, shard: u64, is_tracked: bool) -> bool {
         match self.tracked.get(&shard) {
             Some(it) => it.holders.len() == 1,
@@ -392,7 +392,7 @@ impl PendingShards {
         self.copies.len() as u64
     }
 
-    /// How often the shard was given to a second worker.
+    /// Returns the number of speculative copies ever made of the shard.
     pub(crate) fn copies_of(&self, shard: u64) -> u32 {
         self.tracked.get(&shard).map_or(0, |entry| entry.copies)
     }
@@ -402,7 +402,7 @@ impl PendingShards {
         self.tracked.get(&shard).is_some_and(Tracked::is_suspect)
     }
 
-    /// Takes a shard that may have been handed out before the restart.
+    /// Takes a shard that may have been assigned before the restart, once the reclaim period is over.
     fn pop_withheld(&mut self) -> Option<u64> {
         if self.is_withholding {
             return None;
@@ -501,7 +501,7 @@ impl PendingShards {
         self.tracked.get(&shard).map_or(1, |entry| entry.attempts)
     }
 
-    /// How often the shard has failed, with `attempt` of `worker`, and who has tried it then.
+    /// Returns the shard's failure counts and the workers that tried it, as if `attempt` had failed on `worker` too.
     pub(crate) fn failures_with(
         &self,
         shard: u64,
@@ -610,7 +610,7 @@ impl PendingShards {
         self.blamed.range(all).map(|(_, shard)| *shard)
     }
 
-    /// Keeps an entry for a shard that a worker has, from which it will be taken.
+    /// Creates the entry of a held shard that is about to be revoked, unless it `is_tracked` already.
     pub(crate) fn track(&mut self, shard: u64, is_tracked: bool, holder: Holder) {
         if !is_tracked {
             self.track_plain(shard, holder);
@@ -631,14 +631,14 @@ impl PendingShards {
         }
     }
 
-    /// Starts to keep an entry for a shard that so far only `holder` was given.
+    /// Creates the entry of a shard that so far only `holder` was given.
     fn track_plain(&mut self, shard: u64, holder: Holder) {
         self.tracked
             .entry(shard)
             .or_insert_with(|| Tracked::first(holder));
     }
 
-    /// Releases a shard and notes what came of it, also where it waits in a queue.
+    /// Releases an attempt and applies `note` to the shard's entry, requeueing the shard if it was queued.
     fn release_noting<T>(
         &mut self,
         shard: u64,
@@ -791,7 +791,7 @@ impl PendingShards {
 
 #[cfg(test)]
 impl PendingShards {
-    /// Panics where shards do not add up: `granted` were, `completed` are, and `open` are with workers.
+    /// Panics unless the `granted` shards are all accounted for. `open` are those that workers hold.
     pub(crate) fn check<'a>(
         &self,
         (granted, completed): (u64, u64),

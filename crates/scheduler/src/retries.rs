@@ -4,8 +4,8 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use shared::ids::WorkerId;
 
-/// Shards that wait, by who has tried them: few workers fail shards, so there are few groups, whereas
-/// one broken device may fail very many shards.
+/// Waiting shards, grouped by who has tried them. One broken device may fail very many shards, but few workers fail
+/// any, so there are few groups.
 #[derive(Debug)]
 pub(crate) struct Retries<W = WorkerId> {
     groups: BTreeMap<Vec<W>, BTreeSet<u64>>,
@@ -22,7 +22,7 @@ impl<W> Default for Retries<W> {
 }
 
 impl<W: Clone + Ord> Retries<W> {
-    /// Adds a shard that `tried`, in order, have tried.
+    /// Adds a shard to the group `tried`, which must be sorted.
     pub(crate) fn insert(&mut self, shard: u64, tried: &[W]) {
         let is_new = match self.groups.get_mut(tried) {
             Some(group) => group.insert(shard),
@@ -34,7 +34,7 @@ impl<W: Clone + Ord> Retries<W> {
         self.len += usize::from(is_new);
     }
 
-    /// Takes a shard out that was added with `tried`; whether it was there.
+    /// Removes a shard from the group `tried`. Returns whether it was there.
     pub(crate) fn remove(&mut self, shard: u64, tried: &[W]) -> bool {
         let Some(group) = self.groups.get_mut(tried) else {
             return false;
@@ -55,8 +55,7 @@ impl<W: Clone + Ord> Retries<W> {
         self.len
     }
 
-    /// Takes up to `count` shards that are due and that the worker `may_run`, by who has tried them;
-    /// those that others have tried first.
+    /// Takes up to `count` due shards from the groups that `may_run` accepts. Shards that nobody has tried come last.
     pub(crate) fn take(
         &mut self,
         count: usize,
@@ -89,7 +88,7 @@ impl<W: Clone + Ord> Retries<W> {
         taken
     }
 
-    /// Whether there is any that [`Retries::take`] would give.
+    /// Whether [`Retries::take`] would return any shard.
     pub(crate) fn has_any(
         &self,
         may_run: impl Fn(&[W]) -> bool,

@@ -2,12 +2,12 @@
 
 /// Buckets for each doubling.
 const PER_DOUBLING: u32 = 2;
-/// Up to 2⁴⁰ µs, twelve days; what took longer counts as that.
+/// Buckets cover up to 2⁴⁰ µs, twelve days. Longer times go into the last one.
 const BUCKETS: usize = 40 * PER_DOUBLING as usize;
-/// Shards from which a share of them says something.
+/// Minimum number of samples for a percentile.
 const MIN_SHARDS: u64 = 5;
 
-/// Run times of shards. A bucket is at most a half longer than the one before it.
+/// A histogram of run times. Each bucket ends at most 1.5 times as late as the one before.
 #[derive(Debug)]
 pub(crate) struct RunTimes {
     counts: [u32; BUCKETS],
@@ -24,20 +24,18 @@ impl Default for RunTimes {
 }
 
 impl RunTimes {
-    /// Takes in one shard.
     pub(crate) fn note(&mut self, run_us: u64) {
         let count = &mut self.counts[bucket(run_us)];
         *count = count.saturating_add(1);
         self.total += 1;
     }
 
-    /// Time within which 95 of 100 shards were done, in microseconds, rounded up to the end of a
-    /// bucket; `None` after fewer than five.
+    /// Returns the 95th percentile in microseconds, rounded up to the end of a bucket; `None` with too few samples.
     pub(crate) fn p95_us(&self) -> Option<u64> {
         self.exceeded_by_one_in(20)
     }
 
-    /// The same for half of them: what a few devices say of themselves cannot move it.
+    /// Returns the median, rounded like `p95_us`. False reports from a few devices cannot move it.
     pub(crate) fn median_us(&self) -> Option<u64> {
         self.exceeded_by_one_in(2)
     }
@@ -55,7 +53,7 @@ impl RunTimes {
     }
 }
 
-/// Two for each power of two: below and above its one and a half.
+/// Returns the bucket index. Each power of two has two buckets, split at 1.5 times its value.
 fn bucket(run_us: u64) -> usize {
     let us = run_us.max(2);
     let power = us.ilog2();
@@ -64,7 +62,7 @@ fn bucket(run_us: u64) -> usize {
     (index as usize).min(BUCKETS - 1)
 }
 
-/// The first time that is beyond the bucket, in microseconds.
+/// Returns the exclusive upper bound of a bucket, in microseconds.
 const fn end_us(bucket: usize) -> u64 {
     let power = bucket as u32 / PER_DOUBLING + 1;
     match bucket as u32 % PER_DOUBLING {

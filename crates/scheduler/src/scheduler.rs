@@ -100,8 +100,8 @@ pub struct Scheduler {
 }
 
 impl Scheduler {
-    /// `seed` makes the nonces: SHA-256(seed ‖ counter)[..16]. It must be secret and random, or
-    /// workers could guess nonces; in tests it is fixed.
+    /// Creates a scheduler. Nonces derive from `seed`, which must be secret and random, or workers could guess them.
+    /// Tests use a fixed one.
     pub fn new(seed: [u8; 32], config: SchedulerConfig) -> Self {
         Self {
             config,
@@ -244,7 +244,7 @@ impl Scheduler {
         }
     }
 
-    /// Memory of all changes that are not committed, in bytes.
+    /// Returns the estimated memory of all uncommitted deltas, in bytes.
     pub const fn uncommitted_bytes(&self) -> usize {
         self.uncommitted.bytes()
     }
@@ -255,7 +255,7 @@ impl Scheduler {
         jobs.map(|(id, job)| (*id, job.progress(&self.queues.active, self.loading(job))))
     }
 
-    /// A worker that holds an attempt of the job; the only one there is, for a job of one shard.
+    /// Returns a worker that holds an attempt of the job. Meant for jobs of one shard.
     pub fn holder(&self, job: JobId) -> Option<&WorkerId> {
         let members = self.jobs.get(&job)?.members.iter();
         let mut sessions = members.filter_map(|id| self.sessions.get(id));

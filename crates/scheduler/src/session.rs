@@ -45,14 +45,14 @@ pub(crate) struct Share {
     /// Attempts that the worker holds.
     pub(crate) held: u32,
     pub(crate) speed: Speed,
-    /// Attempts that it should hold at most, were this its only job; at least 1 once it holds any.
+    /// Maximum attempts that the worker should hold if this were its only job; at least 1 once it holds any.
     pub(crate) capacity: u32,
     /// The last time at which the worker stopped loading or uploading for the job.
     pub(crate) excused_until: Millis,
 }
 
 impl Share {
-    /// How much of the worker's capacity it takes, in millionths.
+    /// Returns the part of the worker's capacity that the job takes, in millionths.
     fn fill(&self) -> u64 {
         u64::from(self.held) * FULL / u64::from(self.capacity.max(1))
     }
@@ -68,13 +68,13 @@ pub(crate) struct Run {
     pub(crate) run_ms: u64,
 }
 
-/// What a worker has reported of a running attempt.
+/// A worker's reports on a running attempt.
 #[derive(Debug, Clone, Copy, Default)]
 pub(crate) struct Reported {
-    /// Its highest progress, and when that was reached.
+    /// The highest progress, and when it was reached.
     pub(crate) progress: Option<(u16, Millis)>,
     pub(crate) has_checkpoint: bool,
-    /// The number of its lines that have been passed on.
+    /// Number of output lines already forwarded.
     pub(crate) printed: u32,
 }
 
@@ -83,7 +83,7 @@ pub(crate) struct Reported {
 pub(crate) struct Closed {
     nonce: Nonce,
     attempts: u32,
-    /// All its shards are stored.
+    /// Whether all shards of the batch are stored.
     is_settled: bool,
 }
 
@@ -104,7 +104,7 @@ impl Closed {
 #[derive(Debug, Default)]
 pub(crate) struct Unproved {
     pub(crate) leaves: BTreeMap<Nonce, Vec<Held>>,
-    /// Their number, as reported by the worker.
+    /// Number of unfinished attempts, as reported by the worker.
     pub(crate) attempts: u32,
     /// Heartbeats since the worker was asked for its tickets.
     pub(crate) beats: u32,
@@ -119,14 +119,14 @@ pub(crate) struct QueuePositions {
     pub(crate) free: Option<u64>,
     pub(crate) away: Option<u64>,
     pub(crate) is_reserved: bool,
-    /// Slots counted in the cluster's total; 0 while it gets no work.
+    /// Slots counted in the cluster's total; 0 while the worker is inactive.
     pub(crate) counted_slots: u32,
-    /// Its limits in the list of active workers; `None` while it gets no work.
+    /// The limits listed in `Active`; `None` while the worker is inactive.
     pub(crate) limits: Option<Limits>,
     pub(crate) is_out_of_data: bool,
-    /// The home that its busy slots are charged to, and their number.
+    /// The usage key that the worker's busy slots are charged to, and their number.
     pub(crate) home: Option<(Home, u32)>,
-    /// Its entries in the index of starting workers.
+    /// The worker's entries in the index of starting workers.
     pub(crate) starting: Vec<Environment>,
     /// The load charged to each owner.
     pub(crate) loads: Vec<(Owner, u64)>,
@@ -140,27 +140,29 @@ pub(crate) struct Session {
     /// Attempts that the worker is willing to hold.
     pub(crate) limit: u32,
     pub(crate) is_connected: bool,
-    /// It may vanish through no fault of its shards.
+    /// The worker may vanish through no fault of its shards.
     pub(crate) is_suspended: bool,
     /// Backed off after too many refusals.
     pub(crate) is_paused: bool,
-    /// Gets nothing until it holds nothing.
+    /// The worker gets no new work until it is free for a suspect shard.
     pub(crate) is_clearing: bool,
-    /// Gets nothing more, and ends when it holds nothing.
+    /// The worker gets no new work, and its session ends once it holds nothing.
     pub(crate) is_draining: bool,
-    /// Its latest assignment must run alone.
+    /// The latest assignment is a suspect shard, which must run alone.
     pub(crate) is_alone: bool,
     pub(crate) leaves: BTreeMap<Nonce, AssignmentBatch>,
     pub(crate) shares: BTreeMap<JobId, Share>,
     pub(crate) unproved: Unproved,
     pub(crate) latency: Latency,
     pub(crate) status: Status,
-    /// The last reports of its long attempts. Those that it no longer holds are dropped with the next update.
+    /// The last reports on long attempts. Attempts that are no longer held are dropped with the next update.
     pub(crate) updates: BTreeMap<AttemptId, Reported>,
-    /// The costly environment that it works in, and that one's start time in milliseconds.
+    /// The costly environment that the worker keeps to (see `scheduler/switching`), and its average start time in
+    /// milliseconds.
     pub(crate) home: Option<Home>,
     pub(crate) home_start_ms: u64,
-    /// The environment that it last switched to, and the time before which it does not switch again.
+    /// The environment that the worker last switched to, and the time until which it does not switch again while that
+    /// environment has work.
     pub(crate) stay: Option<(Environment, Millis)>,
     /// Start of its current work: the last result, or the first assignment after being idle.
     pub(crate) busy_since: Millis,
@@ -225,7 +227,6 @@ impl Session {
         }
     }
 
-    /// Its worker ID and voter ID.
     pub(crate) const fn identity(&self) -> (&WorkerId, VoterId) {
         (&self.worker, self.voter)
     }
@@ -235,7 +236,7 @@ impl Session {
         self.held
     }
 
-    /// May be given work at all.
+    /// Whether the worker may be given work at all.
     pub(crate) const fn is_active(&self) -> bool {
         self.is_connected && !self.is_paused && !self.is_draining && self.limit > 0
     }
@@ -276,7 +277,7 @@ impl Session {
             .filter(|(environment, _)| self.status.lacks(*environment))
     }
 
-    /// Forgets a job that has ended, and the home if no other job is in it.
+    /// Forgets a job that has ended, and the primary environment if no other job of the session uses it.
     pub(crate) fn remove_share(&mut self, job: JobId) {
         self.shares.remove(&job);
         let mut shares = self.shares.values();
@@ -284,7 +285,7 @@ impl Session {
             .take_if(|home| shares.all(|it| it.environment != Some(home.environment)));
     }
 
-    /// The job of which it holds the most.
+    /// Returns the job of which the worker holds the most attempts.
     pub(crate) fn main_job(&self) -> Option<JobId> {
         let held = self.shares.iter().filter(|(_, share)| share.held > 0);
         held.max_by_key(|(_, share)| share.held)
@@ -305,7 +306,7 @@ impl Session {
             && self.leaves.values().all(|leaf| leaf.received() == 0)
     }
 
-    /// Runs a suspect shard alone, or is to do so next.
+    /// Whether the worker runs a suspect shard alone, or is being cleared for one.
     pub(crate) const fn is_reserved(&self) -> bool {
         self.is_active() && (self.is_clearing || (self.is_alone && self.held > 0))
     }
@@ -315,7 +316,7 @@ impl Session {
         self.is_active() && self.held == 0 && self.unproved.attempts == 0
     }
 
-    /// Has a slot without an attempt.
+    /// Whether the worker has an idle slot and may be given an attempt for it.
     pub(crate) const fn is_idle(&self) -> bool {
         self.is_active()
             && !self.is_reserved()
@@ -337,7 +338,6 @@ impl Session {
         self.held.saturating_sub(self.slots)
     }
 
-    /// Slots that run something.
     pub(crate) const fn busy_slots(&self) -> u32 {
         if self.held < self.slots {
             self.held
@@ -385,7 +385,7 @@ impl Session {
         now.since(at_latest.min(said))
     }
 
-    /// How much of its capacity is taken, in millionths; jobs add up.
+    /// Returns the part of the worker's capacity that all its jobs take, in millionths.
     pub(crate) fn fill(&self) -> u64 {
         self.shares.values().map(Share::fill).sum()
     }
@@ -402,8 +402,8 @@ impl Session {
         })
     }
 
-    /// How long its queue will keep it busy, in microseconds; `None` while it works at a job whose
-    /// pace is unknown.
+    /// Returns how long the queued attempts will keep the worker busy, in microseconds; `None` while it holds a job
+    /// whose run time is unknown.
     pub(crate) fn queue_us(&self) -> Option<u64> {
         let mut total = 0_u64;
         for share in self.shares.values().filter(|share| share.held > 0) {
@@ -449,7 +449,6 @@ impl Session {
         self.forget_oldest_taken();
     }
 
-    /// Changes the state of an attempt.
     pub(crate) fn set_state(&mut self, attempt: AttemptId, state: SlotState) {
         let Some(mut leaf) = self.take_leaf(attempt.nonce) else {
             return;

@@ -5,10 +5,10 @@
 
 use shared::limits::{BATCH_TARGET_MS, MAX_ATTEMPTS_PER_LEAF, MAX_QUEUED_SHARD_MS};
 
-/// Shards that an average remembers; a larger batch replaces it all the sooner.
+/// Maximum weight of the old average, in shards. A large batch therefore replaces it almost entirely.
 const MEMORY_SHARDS: u64 = 8;
 
-/// No reported or measured time counts for more than this (a day), in microseconds.
+/// Upper limit on a shard's run time (a day), in microseconds.
 const MAX_SHARD_US: u64 = 86_400_000_000;
 
 /// Minimum batch duration near the end of a job, in microseconds.
@@ -27,7 +27,7 @@ pub(crate) struct Speed {
 }
 
 impl Speed {
-    /// Takes in `count` shards of `shard_us` each.
+    /// Adds `count` samples of `shard_us` each.
     pub(crate) fn note(&mut self, shard_us: u64, count: u64) {
         let sample = shard_us.min(MAX_SHARD_US);
         let count = count.min(1 << 16);
@@ -39,7 +39,7 @@ impl Speed {
         self.weight = total.min(MEMORY_SHARDS);
     }
 
-    /// Microseconds a shard, at least 1; `None` before the first result.
+    /// Returns microseconds per shard, at least 1; `None` before the first result.
     pub(crate) fn shard_us(self) -> Option<u64> {
         (self.weight > 0).then_some(self.shard_us.max(1))
     }
@@ -56,16 +56,16 @@ impl Latency {
         self.0 = Some(self.0.map_or(sample, |old| (3 * old + sample) / 4));
     }
 
-    /// How long one assignment should keep a worker busy, in microseconds: never less than two
-    /// round trips, or a far worker would be judged by its distance and get less and less.
+    /// Returns how long one assignment should keep a worker busy, in microseconds. At least two round trips, or a
+    /// distant worker would look slow and get ever smaller batches.
     pub(crate) fn target_us(self) -> u64 {
         1000 * BATCH_TARGET_MS.max(2 * self.0.unwrap_or(0))
     }
 }
 
-/// How many shards of a job a worker holds at most: two assignments, each of `target_us`.
+/// Returns the maximum shards of a job that a worker holds: two assignments of `target_us` each.
 ///
-/// `own_us` is what a shard takes this worker, `job_us` what it takes on average anywhere.
+/// `own_us` is the shard run time on this worker, `job_us` the average across all workers.
 pub(crate) fn capacity(
     slots: u32,
     target_us: u64,

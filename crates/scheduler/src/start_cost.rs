@@ -1,9 +1,9 @@
 //! The time that an executor needs before it can run a job's shards.
 
-/// An estimate from which a start is costly, in milliseconds.
+/// Estimated start time from which a start is costly, in milliseconds.
 const COSTLY_ESTIMATE_MS: u64 = 100;
 
-/// The same for a measurement. It is higher, because a busy device is slow to start anything.
+/// Measured start time from which a start is costly. Higher, because a busy device is slow to start anything.
 const COSTLY_MEASURED_MS: u64 = 500;
 
 /// Upper limits on estimates and on workers' measurements, in milliseconds.

@@ -10,9 +10,9 @@ use shared::time::Millis;
 /// The purpose of a deadline.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Timer {
-    /// Deltas that were not stored are persisted again.
+    /// Uncommitted deltas are persisted again.
     Retry(JobId),
-    /// Shards that a worker might have brought back are withheld no longer.
+    /// The reclaim period after a restart ends, and withheld shards may be assigned.
     Reclaim(JobId),
     /// A suspect shard's backoff ends.
     Rest(JobId),
@@ -20,7 +20,7 @@ pub(crate) enum Timer {
     Doubt(JobId),
     /// Check for stragglers.
     Speculate(JobId),
-    /// A session without socket ends.
+    /// A disconnected session's grace period ends.
     Grace(SessionId),
     /// A lease may have run out.
     Lease(SessionId),
@@ -31,7 +31,7 @@ pub(crate) enum Timer {
 }
 
 impl Timer {
-    /// Whether it fires because a worker was silent for too long.
+    /// Whether the timer fires because a worker was silent for too long.
     pub(crate) const fn is_of_silence(self) -> bool {
         match self {
             Self::Grace(_) | Self::Lease(_) => true,
@@ -74,7 +74,7 @@ impl Timers {
         self.queue.first().map(|(at, _)| *at)
     }
 
-    /// Takes out the earliest timer that is due at `now`.
+    /// Removes the earliest timer that is due at `now`.
     pub(crate) fn pop_due(&mut self, now: Millis) -> Option<Timer> {
         let (at, timer) = *self.queue.first()?;
         if at > now {

@@ -34,7 +34,6 @@ pub(crate) const ALL: u32 = 10_000;
 /// The scope of trust. Trust in one scope says nothing about another.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub struct TrustScope {
-    /// The device.
     pub profile: Profile,
     /// Its numeric class ([`crate::VoterId::class`]).
     pub class: u64,
@@ -45,7 +44,6 @@ pub struct TrustScope {
 /// Evidence of trust in one scope: consecutive confirmed results.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub struct TrustEvidence {
-    /// Number of results.
     pub answers: u32,
     /// Sum of the typical run times of those shards, in microseconds.
     pub work_us: u64,
@@ -54,11 +52,11 @@ pub struct TrustEvidence {
 /// A device's strikes.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Strikes {
-    /// Jobs in which it was outvoted.
+    /// Jobs in which the device was outvoted.
     pub count: u32,
     /// Confirmed results since the last strike.
     pub confirmed: u32,
-    /// The worker ID under which it was last outvoted; `None` only if there is no strike.
+    /// The worker ID under which the device was last outvoted; `None` only if there is no strike.
     pub worker: Option<WorkerId>,
 }
 
@@ -79,7 +77,6 @@ pub struct Reputation {
 }
 
 impl Reputation {
-    /// Nothing is known, or nothing has changed.
     pub fn is_empty(&self) -> bool {
         self.proofs.is_empty() && self.strikes.is_empty()
     }
@@ -168,7 +165,7 @@ impl Trust {
             return None;
         }
         let checked = f64::from((ALL / confirmed).max(share.into())) / f64::from(ALL);
-        // A geometric distribution; where nothing is checked, a number without end.
+        // A geometric distribution. A check rate of 0 gives `u64::MAX`.
         let uniform = (f64::from(self.draw()) + 0.5) / 2_f64.powi(32);
         Some((uniform.ln() / (-checked).ln_1p()) as u64)
     }
@@ -348,7 +345,7 @@ mod tests {
         }
     }
 
-    /// Checks of ten thousand answers, which come in messages of a hundred.
+    /// Counts the checks among ten thousand results, which arrive in messages of a hundred.
     fn rate(trust: &mut Trust, trust_scope: TrustScope, shard_us: u64) -> u64 {
         let mut checks = 0;
         for _ in 0..100 {

@@ -1,9 +1,9 @@
 //! Slot time used by owners and their costly environments, and the rule for moving a worker between them.
 //!
-//! The fair queue alternates between jobs several times a second, which is too often if each change starts an
-//! executor. So a worker stays with one costly environment, its *home*, and fairness is restored by moving
-//! workers: at once if that brings the slots closer to the fair shares, and otherwise (with more environments
-//! than workers, say) when the other side has fallen behind by several start times.
+//! The fair queue alternates between jobs several times a second, which is too often if each change starts an executor.
+//! So a worker keeps to one costly environment, its *primary*, and fairness is restored by moving workers: at once if
+//! that brings the slots closer to the fair shares, and otherwise (with more environments than workers, say) when the
+//! other side has fallen behind by several start times.
 
 use std::collections::BTreeMap;
 
@@ -26,7 +26,7 @@ const MAX_LAG_STARTS: u64 = 35;
 /// equal slot time is only fair if everyone gets each device in turn.
 const ROTATION_STARTS: u64 = 30;
 
-/// A costly environment, with the weight of the job that is run in it.
+/// The owner and environment that slot time is charged to, with the job's weight.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct Home {
     pub(crate) owner: Owner,
@@ -46,7 +46,7 @@ pub(crate) struct Move {
     pub(crate) from: Home,
     pub(crate) to: Home,
     pub(crate) slots: u32,
-    /// Those of its slots that are now charged to `from`.
+    /// The worker's slots that are now charged to `from`.
     pub(crate) charged_slots: u32,
     pub(crate) cluster_slots: u64,
     /// The cost of the move on an average worker, and on this one.
@@ -96,7 +96,7 @@ impl Usage {
         self.change(home, |meter| meter.jobs -= 1);
     }
 
-    /// Replaces the home that a worker's busy slots are charged to.
+    /// Moves the charge for a worker's busy slots from one key to another.
     pub(crate) fn replace(&mut self, old: Option<(Home, u32)>, new: Option<(Home, u32)>) {
         if old == new {
             return;
@@ -117,8 +117,8 @@ impl Usage {
         meter.map_or(0, |meter| (meter.rate * home.weight).div_ceil(SCALE))
     }
 
-    /// If fairness requires the move: how far its target is behind. Owners are compared if they differ, else
-    /// the environments.
+    /// Returns how far the move's target lags in weighted slot time, if fairness requires the move. Owners are compared
+    /// if they differ, else the environments.
     pub(crate) fn lag_if_due(&mut self, it: Move) -> Option<i128> {
         let is_same_owner = it.from.owner == it.to.owner;
         let key = |home: Home| (home.owner, is_same_owner.then_some(home.environment));

@@ -15,7 +15,7 @@ type Stored = (WorkerId, u128, u128, u64, [u8; 16], String, u64);
 #[derive(Debug)]
 pub(crate) struct Referred {
     pub(crate) vote_set: Vec<u8>,
-    /// Whether one of them was cast on this node.
+    /// Whether one of the votes was cast on this node.
     pub(crate) has_own: bool,
     /// Holders that await a disposition.
     pub(crate) waiting: Vec<Holder>,

@@ -49,7 +49,7 @@ impl Checks {
         })
     }
 
-    /// Records that the device's result at `place` was sampled.
+    /// Records that the device's result at `position` was sampled.
     pub(super) fn expect(&mut self, profile: Profile, place: u64) {
         self.samples.insert((profile, place), false);
         self.cover(profile, place);
@@ -94,14 +94,14 @@ impl Checks {
         dropped.iter().skip(before).map(|it| it.count as u64).sum()
     }
 
-    /// Marks a device's waiting results before `place` as covered by a pending sample; 0 uncovers them.
+    /// Marks a device's waiting results before `position` as covered by a pending sample; 0 uncovers them.
     fn cover(&mut self, profile: Profile, place: u64) {
         for (_, line) in self.lines.range_mut(sessions_of(profile)) {
             line.covered_to = place;
         }
     }
 
-    /// Releases a device's waiting results before `place`.
+    /// Releases a device's waiting results before `position`.
     pub(super) fn accept(&mut self, profile: Profile, place: u64, taken: &mut Vec<Waited>) {
         for (key, line) in self.lines.range_mut(sessions_of(profile)) {
             let count = line.rule(place);
@@ -189,7 +189,7 @@ impl Checks {
     }
 }
 
-/// The samples of a device.
+/// Returns the key range of a device's samples.
 const fn places_of(profile: Profile) -> RangeInclusive<(Profile, u64)> {
     (profile, 0)..=(profile, u64::MAX)
 }

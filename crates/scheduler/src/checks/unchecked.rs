@@ -134,7 +134,7 @@ impl UncheckedQueue {
             .count()
     }
 
-    /// Releases the results before `place`, and returns how many are newly released.
+    /// Releases the results before `position`, and returns how many are newly released.
     pub(super) fn rule(&mut self, place: u64) -> usize {
         let answers = self.answers.iter().skip(self.ruled);
         let count = answers.take_while(|answer| answer.place < place).count();
@@ -167,7 +167,7 @@ pub(crate) struct UncheckedResults<'a> {
     pub(super) line: &'a mut UncheckedQueue,
     pub(super) known: &'a BTreeMap<u64, KnownResult>,
     pub(super) places: &'a mut u64,
-    /// Of the whole job.
+    /// Total size of the job's unchecked results.
     pub(super) bytes: &'a mut u64,
     /// Number of results that the worker keeps.
     pub(super) kept: &'a mut u32,

@@ -65,7 +65,8 @@ impl Checks {
                 self.expelled.insert(profile);
                 self.shown.undone += self.discard(profile, &mut follows.dropped);
             } else if agreed.is_some() {
-                // It may calculate differently, as it says; but a liar would say so, too.
+                // The device reports another numeric class, so it gets no blame. A liar could report that too, so it
+                // loses its trust in this scope.
                 trust.doubt(trust_scope);
                 self.discard(profile, &mut follows.dropped);
             } else {
@@ -75,11 +76,12 @@ impl Checks {
         let accepted = follows.accepted.iter().map(|it| it.count);
         self.stats.accepted(accepted.sum());
         let answers = vote_set.len();
-        // The last one is answered by who has asked.
+        // The caller sends the disposition for the last vote.
         vote_set.pop();
         let to_settle = vote_set.iter().filter_map(|vote| self.release(vote));
         follows.to_settle = to_settle.collect();
-        // Later on, a few devices could otherwise end the checks of a job that has proved repeatable.
+        // Only early disagreement stops the checks. Otherwise a few devices could stop them for a job that has proved
+        // deterministic.
         let is_early = self.shown.checked <= FIRST_CHECKS;
         let is_odd = agreed.is_none()
             || (self.shown.differing > MAX_DIFFERING && self.dissent.is_widespread);
@@ -148,7 +150,7 @@ impl Checks {
             trust.take_back_strike(profile);
         }
         follows.refuted.clear();
-        // Their results are not here: the next answer to each counts, whoever gives it.
+        // Votes hold only digests, not results, so the next result of each undecided shard counts, from any device.
         self.disputed.clear();
         for (shard, vote_set) in std::mem::take(&mut self.shard_votes) {
             for vote in vote_set {

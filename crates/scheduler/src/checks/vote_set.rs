@@ -23,8 +23,8 @@ pub(super) struct Vote {
     /// Position among all results of the job.
     pub(super) place: u64,
     pub(super) run_us: u64,
-    /// Its device was trusted and could not know that it would be checked, so its earlier waiting results
-    /// count with it.
+    /// The device was trusted and could not know that this result would be checked, so confirming it also accepts the
+    /// device's earlier waiting results.
     pub(super) is_sample: bool,
     /// Cast on another node, which alone knows the device's reputation.
     pub(super) is_foreign: bool,
@@ -69,8 +69,8 @@ pub(super) fn is_exhausted(
         *votes += 1;
         networks.insert(vote.voter.network);
     }
-    // It is the last answer that counts then: not where as many from more networks have given another, and more
-    // can be asked.
+    // If voting ends now, the last result counts. So the limit is doubled if another result has at least as many votes
+    // from more networks, and more devices can be asked.
     let (own, from) = &equal[&last.digest];
     let mut all = equal.values();
     let is_outweighed =

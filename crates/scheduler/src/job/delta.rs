@@ -13,7 +13,7 @@ use crate::event::{Claim, Contribution, Delta, JobEnd, ShardResults};
 use crate::ledger::{Consequences, Uncommitted, Verdict};
 use crate::pending_shards::Holder;
 
-/// Memory that a delta takes beside its parts, in bytes.
+/// Estimated fixed memory overhead of a delta, in bytes.
 const DELTA_BYTES: usize = 512;
 /// Memory that a range of shards takes, in bytes.
 const RANGE_BYTES: usize = 48;
@@ -22,15 +22,15 @@ const RANGE_BYTES: usize = 48;
 #[derive(Debug, Default)]
 pub(super) struct Batch {
     pub(super) completed: Vec<u64>,
-    /// Those of them that failed and were left out.
+    /// Completed shards that failed and were left out of the reduction.
     pub(super) skipped: Vec<u64>,
     pub(super) verdicts: Vec<Verdict>,
     pub(super) pointless: Vec<Holder>,
-    /// Paused or resumed.
+    /// Whether the job was paused or resumed.
     pub(super) is_switched: bool,
-    /// Who did what, one after the other; a worker may be there more than once.
+    /// Contributions in order of arrival; a worker may appear more than once.
     pub(super) contributions: Vec<Contribution>,
-    /// What came of it, in the same order: as many as each completed, in a sharded job.
+    /// A sharded job's results, in the order of `contributions`: one per completed shard.
     pub(super) results: Vec<(ShardIndex, ShardResult)>,
     pub(super) end: Option<JobEnd>,
 }
@@ -38,17 +38,17 @@ pub(super) struct Batch {
 /// The output of closing a batch.
 #[derive(Debug, Default)]
 pub(crate) struct Closed {
-    /// To be stored.
+    /// The delta to persist now, if any.
     pub(crate) delta: Option<Delta>,
-    /// Dispositions that wait for nothing.
+    /// Dispositions that need no commit.
     pub(crate) verdicts: Vec<Verdict>,
-    /// Those that rest on nothing durable.
+    /// Contributions that need no commit.
     pub(crate) contributions: Vec<Contribution>,
 }
 
 impl Job {
-    /// Turns what has changed since the last call into a delta. Shards are reserved in blocks; the workers have so
-    /// many `slots`.
+    /// Turns the changes since the last call into a delta. Shards are reserved `block` at a time, and `slots` is the
+    /// total of this node's active workers.
     pub(crate) fn close_batch(
         &mut self,
         (block, slots): (u64, u64),
@@ -150,7 +150,7 @@ impl Job {
     }
 }
 
-/// As few ranges as neighbours allow.
+/// Merges consecutive shard indices into ranges.
 fn to_ranges(shards: &[u64]) -> RangeSetBlaze<u64> {
     let mut set = RangeSetBlaze::new();
     for run in shards.chunk_by(|a, b| a + 1 == *b) {

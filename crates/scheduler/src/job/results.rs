@@ -19,7 +19,7 @@ use crate::outbox::continues;
 use crate::pending_shards::Holder;
 use crate::trust::Trust;
 
-/// Failures of a shard after which no further witness is waited for.
+/// Failed attempts after which a checked shard's failure is accepted without asking further devices.
 const MAX_WITNESSES: usize = 32;
 
 /// The timing of a disposition.
@@ -38,7 +38,7 @@ pub(crate) struct Delivery<'a> {
     pub(crate) attempt: AttemptId,
     pub(crate) slot: Slot,
     pub(crate) result: ShardResult,
-    /// Attempts of the job that its worker has, this one included.
+    /// Attempts of the job that the worker holds, including this one.
     pub(crate) held: u32,
 }
 
@@ -144,7 +144,7 @@ impl Job {
         };
         let exclusions = &self.exclusions;
         let candidates = Candidates { active, exclusions };
-        // Whoever had the shard before it had an answer may still give one.
+        // A worker that was given the shard before its first vote may not be independent enough to vote now.
         if self
             .pending_shards
             .is_too_near(shard, from.voter, candidates)
@@ -204,7 +204,7 @@ impl Job {
         for source in to_dismiss {
             self.answer(source.session, source.attempt, Disposition::Stale);
         }
-        // Nothing that is done with their answers concerns them.
+        // `checks` can be moved out for the borrow: handling the released results does not use it.
         let Some(mut checks) = self.checks.take() else {
             return;
         };
@@ -290,8 +290,9 @@ impl Job {
         Reply::Pending
     }
 
-    /// A shard has failed for good once so many workers say so, or once it was tried as often and there is no other
-    /// worker to ask. The result of a single run is its result, whatever it is. Where results are checked, so are failures.
+    /// Whether a failed attempt is retried. A shard fails permanently once `MAX_SHARD_ATTEMPTS` workers failed it, or
+    /// after that many attempts if no other worker is left. A single run is not retried, except that in a cross-checked
+    /// job a failure needs confirmation too.
     fn shall_retry(
         &self,
         slot: Slot,
@@ -334,13 +335,13 @@ impl Job {
         if is_news {
             self.uncompiled.push(voter);
         }
-        // A device that pauses, or has lost its socket, may be running it all the same.
+        // A paused or disconnected device is no candidate, but may still be running the program.
         let is_awaited = self.uncompiled.len() < MAX_SHARD_ATTEMPTS
             && self.pending_shards.in_flight() > u64::from(held);
         !is_awaited && self.candidates(active).believe(&self.uncompiled, &[])
     }
 
-    /// Whether some say that the code does not compile, and none has shown that it does.
+    /// Whether a compile error was reported and no device has yet shown that the program compiles.
     pub(crate) fn may_not_compile(&self) -> bool {
         self.compile_error.is_some() && !self.is_ending && !self.compiles()
     }
@@ -363,7 +364,7 @@ impl Job {
         }
     }
 
-    /// Notes in what is kept of a shard that failed for good how often it was tried.
+    /// Adds the number of attempts to the stored result of a permanently failed shard.
     fn with_attempts(
         &self,
         slot: Slot,
@@ -384,8 +385,8 @@ impl Job {
         result
     }
 
-    /// Counts an executor that the job killed. Its run time is not known and so 0; other results with
-    /// this exit code, such as one that is too large, have one.
+    /// Counts an executor crash, which is recognised by its run time of 0. Other results with the same status, such as
+    /// oversized ones, have a run time.
     fn note_death(&mut self, worker: &WorkerId, result: &ShardResult) {
         let has_died = result.status == ResultStatus::ExecutorFailed && result.duration_us == 0;
         let is_known = self.deaths.contains_key(worker);
@@ -440,13 +441,13 @@ impl Job {
         self.end_if_complete();
     }
 
-    /// Leaves a shard out that failed for good.
+    /// Completes a permanently failed shard without folding its result.
     fn skip(&mut self, worker: &WorkerId, shard: u64, result: ShardResult) {
         self.batch.skipped.push(shard);
         self.complete_shard(worker, shard, result);
     }
 
-    /// Ends the job for a shard that failed for good.
+    /// Fails the job because a shard failed permanently.
     fn fail_for(&mut self, worker: &WorkerId, shard: u64, result: &ShardResult) {
         self.contribution(worker).failed += 1;
         let cause = result.error_message().unwrap_or("no message");
@@ -459,7 +460,7 @@ impl Job {
         if all.last().is_none_or(|last| last.worker != *worker) {
             all.push(Contribution::none(worker.clone()));
         }
-        all.last_mut().expect("there is one")
+        all.last_mut().expect("an entry exists or was just pushed")
     }
 
     fn complete(&mut self, worker: &WorkerId, shard: u64, result: &ShardResult) {

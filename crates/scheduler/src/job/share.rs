@@ -34,7 +34,8 @@ pub(super) struct Shared {
     /// Released shards that are not in a delta yet.
     giving: RangeSetBlaze<u64>,
     shard_votes: ShardVotes,
-    /// Shards that all had completed when answers of others went on from here without a further one.
+    /// The job's completed count, across all nodes, when this node last passed on other nodes' votes without adding
+    /// one. While that count stays the same, the job lacks devices.
     passed_on_at: Option<u64>,
     /// The check statistics in the last delta, and whether newer ones are due.
     pub(super) told: Option<Box<Checked>>,
@@ -85,7 +86,7 @@ impl Shared {
         if let Some(reducer) = reducer
             && reducer.merge(&mut whole, others).is_err()
         {
-            // Together they exceed a bound, for which the job will fail.
+            // The merged state exceeds a limit, which will fail the job.
             whole.clone_from(own);
         }
         whole
@@ -117,7 +118,7 @@ impl Job {
         self.shared.is_some()
     }
 
-    /// Whether more of its shards are wanted for workers with so many slots.
+    /// Whether this node should claim more shards for workers with `slots` in total.
     pub(crate) fn wants_shards(&self, slots: u64) -> bool {
         let Some(shared) = &self.shared else {
             return false;
@@ -128,7 +129,7 @@ impl Job {
             && self.pending_shards.fresh() <= self.claim(slots.max(1)) / 2
     }
 
-    /// How many shards such workers want at a time.
+    /// Returns the number of shards to claim at a time for `slots`.
     fn claim(&self, slots: u64) -> u64 {
         let shard_us = self.speed.shard_us();
         let in_time = shard_us.map_or(0, |us| slots.saturating_mul(CLAIM_MS * 1_000) / us);
@@ -249,7 +250,8 @@ impl Job {
         verdicts
     }
 
-    /// How many devices are missing, in all servers together, to confirm what is left. `is_stuck`: none here can.
+    /// Returns how many more devices, across all nodes, are needed to confirm the remaining shards. `is_stuck` means
+    /// that no local device may vote on them.
     pub(super) fn missing_voters(
         &self,
         candidates: Candidates<'_>,
@@ -275,7 +277,7 @@ impl Job {
         let Some(shared) = &mut self.shared else {
             return false;
         };
-        // Answers that wait are in no delta.
+        // Waiting results create no delta, so one is forced to publish changed check statistics.
         let is_told = shared.told.as_deref() == checked.as_ref();
         shared.has_more_to_tell = elsewhere.has_servers && !is_told && !self.is_ending;
         if shared.asked.is_none() {

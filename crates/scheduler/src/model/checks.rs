@@ -12,7 +12,7 @@ use super::jobs::lost_shard;
 use super::store::Store;
 use crate::{Command, Delta, Effect, Event, JobAssignment, Network, Scheduler, SchedulerConfig};
 
-/// A leaf that was sent.
+/// An assignment batch that was sent.
 #[derive(Debug)]
 struct Sent {
     session: SessionId,
@@ -22,23 +22,23 @@ struct Sent {
 #[derive(Debug, Default)]
 pub(super) struct Checks {
     started_at: Millis,
-    /// High-water marks of the jobs that this process found.
+    /// High-water marks of the jobs that this process loaded at start.
     found_marks: BTreeMap<JobId, u64>,
-    /// Completed shards of the same.
+    /// Completed shard counts of the jobs that this process loaded at start.
     found_completed: BTreeMap<JobId, u64>,
     /// Shards of each job that workers were given credit for by this process.
     credited: BTreeMap<JobId, u64>,
     /// Shards below the marks that a worker brought back.
     brought_back: BTreeSet<(JobId, u64)>,
-    /// Leaves of all processes.
+    /// Assignment batches sent by any process.
     sent: BTreeMap<Nonce, Sent>,
-    /// Leaves of this process, and those whose tickets it saw.
+    /// Batches that this process sent or saw a ticket for.
     known: BTreeSet<Nonce>,
-    /// Attempts that are rightly with a worker, as far as can be told from outside.
+    /// Attempts that workers validly hold, judging by events and effects alone.
     live: BTreeMap<(JobId, u64), BTreeSet<AttemptId>>,
     /// Results that wait for their disposition.
     owed: BTreeSet<(SessionId, AttemptId)>,
-    /// The same, but the connection was lost since: the worker sends them again anyway.
+    /// Results whose disposition is optional: the connection was lost, so the worker resends them.
     excused: BTreeSet<(SessionId, AttemptId)>,
     /// Workers of all processes that a shard was given to.
     given_to: BTreeMap<(JobId, u64), BTreeSet<WorkerId>>,
@@ -47,15 +47,14 @@ pub(super) struct Checks {
     credits: BTreeMap<SessionId, u32>,
     workers: BTreeMap<WorkerId, SessionId>,
     networks: BTreeMap<WorkerId, Network>,
-    /// Sessions that shall get nothing more.
     draining: BTreeSet<SessionId>,
-    /// Jobs whose owners want no shard of them handed out, or no more of them at all.
+    /// Jobs that must get no assignments because their owners paused or cancelled them.
     paused: BTreeSet<JobId>,
     cancelled: BTreeSet<JobId>,
 }
 
 impl Checks {
-    /// The server died and starts again.
+    /// Resets the per-process state after a server crash.
     pub(super) fn restart(&mut self, now: Millis, store: &Store) {
         self.started_at = now;
         self.found_marks = store
@@ -80,7 +79,7 @@ impl Checks {
         self.cancelled.clear();
     }
 
-    /// Takes note of what is about to happen.
+    /// Records an event before the scheduler handles it.
     pub(super) fn before(&mut self, event: &Event) {
         match event {
             Event::WorkerJoined {
@@ -187,7 +186,7 @@ impl Checks {
         }
     }
 
-    /// Checks what was said in answer.
+    /// Checks the effects of a step.
     pub(super) fn after(
         &mut self,
         now: Millis,
@@ -260,7 +259,7 @@ impl Checks {
         }
     }
 
-    /// Every result that was received has had its disposition.
+    /// Asserts that every received result got a disposition.
     pub(super) fn check_nothing_is_owed(&self) {
         assert!(self.owed.is_empty(), "no disposition for {:?}", self.owed);
     }
@@ -275,13 +274,22 @@ impl Checks {
         config: &SchedulerConfig,
     ) {
         assert!(self.credits.contains_key(&session), "it is connected");
-        assert!(!self.draining.contains(&session), "it is draining");
+        assert!(
+            !self.draining.contains(&session),
+            "a draining session gets no work"
+        );
         let mut shards = Vec::new();
         for job in jobs {
             let row = &store.rows[&job.job];
             assert!(row.end.is_none(), "the job runs");
-            assert!(!self.paused.contains(&job.job), "it is paused");
-            assert!(!self.cancelled.contains(&job.job), "it is cancelled");
+            assert!(
+                !self.paused.contains(&job.job),
+                "a paused job is not assigned"
+            );
+            assert!(
+                !self.cancelled.contains(&job.job),
+                "a cancelled job is not assigned"
+            );
             for (shard, number) in &job.shards {
                 let key = (job.job, shard.0);
                 assert!(*number >= 1);
@@ -311,7 +319,7 @@ impl Checks {
         self.known.insert(nonce);
     }
 
-    /// A shard that a worker has is given to one other at most, and alone.
+    /// Asserts that a held shard is copied to at most one other worker, in a batch of its own.
     fn check_double(
         &mut self,
         key: (JobId, u64),
@@ -336,8 +344,8 @@ impl Checks {
         self.given_to.entry(key).or_default().insert(worker);
     }
 
-    /// A job is not given up for a shard that workers of fewer networks had. There are too few of them
-    /// for one network to do.
+    /// Asserts that a shard fails its job for lost workers only after `MAX_SHARD_ATTEMPTS` networks were given it. The
+    /// model has too few workers to reach the limit for a single network.
     fn check_end(&self, delta: &Delta) {
         if let Some(shard) = delta.end.as_ref().and_then(lost_shard) {
             let workers = self.given_to[&(delta.job, shard)].iter();
@@ -346,7 +354,7 @@ impl Checks {
         }
     }
 
-    /// Every shard that this process completed is to the credit of one worker.
+    /// Asserts that every shard that this process completed is credited to exactly one worker.
     fn check_credit_for(&self, job: JobId, completed: u64) {
         let found = self.found_completed.get(&job).copied().unwrap_or(0);
         let credited = self.credited.get(&job).copied().unwrap_or(0);
@@ -375,7 +383,7 @@ impl Checks {
                 let row = &store.rows[job];
                 row.completed.contains(*shard) || row.end.is_some()
             });
-            // What is compared with others is computed again, after a restart in the worst case.
+            // A cross-checked result may be dropped, because it is recomputed, at worst after a restart.
             let is_refused = sent.is_some_and(|(job, _)| {
                 let row = &store.rows[job];
                 row.refusal.is_some() || row.spec.redundancy != Redundancy::default()

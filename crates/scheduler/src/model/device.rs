@@ -19,7 +19,7 @@ const NOBODY: VoterId = VoterId {
     class: 0,
 };
 
-/// What reaches a device.
+/// A message from the server.
 #[derive(Debug)]
 pub(super) enum Inbound {
     Welcome {
@@ -47,13 +47,13 @@ struct AssignmentBatch {
     attempts: Vec<(JobId, u64, Attempt)>,
 }
 
-/// What devices know of the work.
+/// World state that a device needs to run shards.
 pub(super) struct Work<'a> {
     pub(super) now: Millis,
     pub(super) specs: &'a BTreeMap<JobId, Spec>,
     /// Flaky shards that have failed.
     pub(super) failed_once: &'a mut BTreeSet<(JobId, u64)>,
-    /// How often deadly shards have killed.
+    /// Number of devices that each deadly shard has killed.
     pub(super) kills: &'a mut BTreeMap<(JobId, u64), u32>,
 }
 
@@ -71,26 +71,26 @@ impl Work<'_> {
 pub(super) struct Device {
     pub(super) worker: WorkerId,
     pub(super) voter: VoterId,
-    /// Nobody looks at its page.
+    /// The tab is hidden.
     pub(super) is_hidden: bool,
     pub(super) slots: u16,
     pub(super) credit: u32,
     pub(super) session: Option<SessionId>,
     pub(super) is_connected: bool,
-    /// It was welcomed on this connection; before that it says nothing.
+    /// The device was welcomed on this connection. It sends nothing before that.
     pub(super) is_joined: bool,
-    /// It neither works nor says anything.
+    /// The device neither works nor sends messages.
     pub(super) is_frozen: bool,
-    /// It beats, and never answers what it runs.
+    /// The device sends heartbeats but never results.
     pub(super) is_mute: bool,
-    /// What it returns of jobs whose answers are compared is wrong.
+    /// The device returns wrong results in cross-checked jobs.
     pub(super) is_lying: bool,
     /// Jobs that its volunteer does not want.
     pub(super) unwanted: BTreeSet<JobId>,
     pub(super) inbox: VecDeque<Inbound>,
     pub(super) outbox: VecDeque<Event>,
     leaves: BTreeMap<Nonce, AssignmentBatch>,
-    /// Leaves in the order in which they came.
+    /// Assignment batches in order of arrival.
     order: Vec<Nonce>,
 }
 
@@ -116,7 +116,7 @@ impl Device {
         }
     }
 
-    /// The connection is gone, with all that was under way on it.
+    /// Drops the connection and all messages in transit.
     pub(super) fn lose_connection(&mut self) {
         self.is_connected = false;
         self.is_joined = false;
@@ -124,7 +124,7 @@ impl Device {
         self.outbox.clear();
     }
 
-    /// The page was loaded anew: nothing is left.
+    /// Reloads the page, losing all state.
     pub(super) fn reload(&mut self) {
         self.lose_connection();
         self.session = None;
@@ -177,7 +177,7 @@ impl Device {
         self.refuse_unwanted();
     }
 
-    /// Refuses what it holds of jobs that its volunteer does not want.
+    /// Refuses the unfinished attempts of unwanted jobs.
     pub(super) fn refuse_unwanted(&mut self) {
         let Some(session) = self.session.filter(|_| self.is_joined) else {
             return;
@@ -201,7 +201,7 @@ impl Device {
         }
     }
 
-    /// Its volunteer does not want a job of which it holds something.
+    /// Marks the job of some waiting attempt as unwanted.
     pub(super) fn turn_against_some_job(&mut self) {
         let held = self.leaves.values().flat_map(|leaf| &leaf.attempts);
         let waiting = held.filter(|(_, _, it)| matches!(it, Attempt::Waiting));
@@ -229,8 +229,8 @@ impl Device {
         }
     }
 
-    /// Finishes at most `most` runs that have lasted long enough, starts others, reports. False where
-    /// a shard that it began killed it.
+    /// Finishes up to `most` due runs, sends their results and starts others. Returns false if a shard killed the
+    /// device.
     pub(super) fn work(&mut self, work: &mut Work<'_>, most: usize) -> bool {
         if !self.start_waiting(work) {
             return false;
@@ -243,7 +243,7 @@ impl Device {
         self.start_waiting(work)
     }
 
-    /// Shards that take no time need no slot.
+    /// Starts waiting attempts; instant shards need no slot. Returns false if a shard killed the device.
     fn start_waiting(&mut self, work: &mut Work<'_>) -> bool {
         let since = work.now;
         let mut running = 0;
@@ -342,7 +342,7 @@ impl Device {
         self.attempts(|it| matches!(it, Attempt::Finished(_)))
     }
 
-    /// Takes out up to `most` attempts that wait, to be refused.
+    /// Removes up to `most` waiting attempts, for the caller to refuse.
     pub(super) fn drop_waiting(&mut self, most: usize) -> Vec<AttemptRange> {
         let mut waiting = self.attempts(|it| matches!(it, Attempt::Waiting));
         waiting.truncate(most);

@@ -11,7 +11,7 @@ use shared::wire::{ResultStatus, ShardResult};
 use super::rng::{Rng, mix};
 use crate::{Environment, JobEnd, JobKind, JobOutline, SchedulerConfig};
 
-/// Shards of a job where a device is mute: each may wait for it.
+/// Maximum shards of a job in a cluster with a mute device, since each shard may time out on it.
 const MUTE_SHARDS: u64 = 40;
 
 pub(super) const ENVIRONMENTS: u64 = 3;
@@ -46,12 +46,12 @@ pub(super) struct Spec {
     pub(super) kills: u32,
     pub(super) policy: Policy,
     pub(super) redundancy: Redundancy,
-    /// Run time after which a device is said to answer no more, in milliseconds; 0 for never.
+    /// Time limit of a shard in milliseconds; 0 for none.
     pub(super) timeout_ms: u64,
     salt: u64,
 }
 
-/// The shard with which too many workers were lost, where a job ended so.
+/// Returns the shard that failed the job by losing too many workers, if that is how it ended.
 pub(crate) fn lost_shard(end: &JobEnd) -> Option<u64> {
     let JobEnd::Failed(text) = end else {
         return None;
@@ -113,14 +113,14 @@ impl Spec {
         }
     }
 
-    /// A job that a cluster with a mute device brings to its end, and soon.
+    /// Limits the job's size and shard time, so that it ends soon despite a mute device.
     pub(super) fn limited(mut self) -> Self {
         self.shards = self.shards.min(MUTE_SHARDS);
         self.timeout_ms = self.run_ms + 1_000;
         self
     }
 
-    /// The same with its answers compared; additions need no proof.
+    /// Adds a random check rule, except to `add` jobs.
     pub(super) fn checked(mut self, rng: &mut Rng) -> Self {
         if self.nature != Nature::Add {
             let rule = rng.pick(&[
@@ -134,7 +134,7 @@ impl Spec {
         self
     }
 
-    /// Devices that have to want the job: enough for it, beside one that lies.
+    /// Returns the number of willing devices that the job needs if one of them lies.
     pub(super) fn devices(&self) -> usize {
         match self.redundancy.rule {
             CheckRule::None => 1,
@@ -170,29 +170,29 @@ impl Spec {
         }
     }
 
-    /// Fails wherever it runs.
+    /// Whether the shard fails on every attempt.
     pub(super) fn is_broken(&self, shard: u64) -> bool {
         mix(self.salt ^ shard) % 1_000 < self.broken_permille
     }
 
-    /// Fails the first time it is run.
+    /// Whether the shard fails on its first attempt only.
     pub(super) fn is_flaky(&self, shard: u64) -> bool {
         !self.is_broken(shard) && mix(self.salt ^ !shard) % 1_000 < self.flaky_permille
     }
 
-    /// Kills the device that begins it. Additions do not.
+    /// Whether the shard kills the device that starts it.
     pub(super) fn is_deadly(&self, shard: u64) -> bool {
         self.nature != Nature::Add
             && mix(self.salt.rotate_left(7) ^ shard) % 1_000 < self.deadly_permille
     }
 
-    /// Devices that the job kills at most.
+    /// Returns the maximum number of devices that the job kills.
     pub(super) fn deaths(&self) -> u64 {
         let deadly = (0..self.shards).filter(|shard| self.is_deadly(*shard));
         deadly.count() as u64 * u64::from(self.kills)
     }
 
-    /// What the shard adds to the sum.
+    /// Returns the shard's contribution to the sum.
     pub(super) fn hits(&self, shard: u64) -> u64 {
         mix(self.salt.wrapping_add(shard)) % 1_000_000
     }
@@ -210,7 +210,7 @@ impl Spec {
         }
     }
 
-    /// Whether a job that nobody cancelled may end so.
+    /// Whether `end` is a valid outcome if the job was not cancelled.
     pub(super) fn may_end(&self, end: &JobEnd) -> bool {
         if lost_shard(end).is_some() {
             return self.nature != Nature::Add;
@@ -248,7 +248,7 @@ impl Spec {
         }
     }
 
-    /// One of a few, so that jobs share them.
+    /// Returns one of a few environments, so that jobs share them.
     pub(super) fn environment(&self) -> Environment {
         Environment((self.salt % ENVIRONMENTS).into())
     }

@@ -20,11 +20,11 @@ use crate::{
     JobProgress, Network, Profile, RemoteState, Scheduler, SchedulerConfig, Share, VoterId,
 };
 
-/// Between two looks of a server at what others have stored, in milliseconds.
+/// Interval at which a node polls the store, in milliseconds.
 const BEAT_MS: u64 = 500;
-/// For so long shards are kept for a server that has asked for them, in milliseconds.
+/// Time for which shards are reserved for a node that claimed them, in milliseconds.
 const WANTED_MS: u64 = 5_000;
-/// A job has ended after that, in milliseconds.
+/// Time within which every job must end, in milliseconds.
 const TIME_LIMIT_MS: u64 = 3_600_000;
 
 /// A job as all servers see it.
@@ -38,7 +38,7 @@ struct Row {
     end: Option<JobEnd>,
 }
 
-/// What one server has done of it.
+/// One node's part of a job.
 #[derive(Debug, Default)]
 struct Part {
     seq: u64,
@@ -47,7 +47,7 @@ struct Part {
     failed: u64,
     state: ReducerState,
     claimed: (u64, RangeSetBlaze<u64>),
-    /// Shards of others that its workers hold, and until when that counts.
+    /// Other nodes' shards that this node's workers hold, and when that claim expires.
     wanted: (RangeSetBlaze<u64>, Millis),
 }
 
@@ -55,7 +55,7 @@ struct Part {
 struct Server {
     number: u32,
     scheduler: Scheduler,
-    /// Deltas on their way to the store, and its answers.
+    /// Deltas on their way to the store, and the store's responses.
     deltas: VecDeque<Delta>,
     answers: VecDeque<Event>,
     next_beat: Millis,
@@ -68,7 +68,7 @@ struct Worker {
     session: SessionId,
     /// Attempts that it has, each with its job and shard.
     held: VecDeque<(Nonce, u32, JobId, u64)>,
-    /// Those of which it has sent the results, and has no word yet.
+    /// Attempts whose results were sent and have no disposition yet.
     sent: Vec<(Nonce, u32, JobId, u64)>,
     tickets: BTreeMap<Nonce, Vec<JobAssignment>>,
 }
@@ -128,7 +128,7 @@ impl Cluster {
         }
     }
 
-    /// Lives roughly for a while, then quietly until all jobs have ended.
+    /// Runs with faults for a while, then without until all jobs have ended.
     pub(super) fn run(mut self) {
         let mut to_submit: Vec<Spec> = (0..self.rng.in_range(1, 4))
             .map(|_| Spec::random(&mut self.rng))
@@ -262,7 +262,7 @@ impl Cluster {
         self.step(place, Event::JobReady(Box::new(outline)));
     }
 
-    /// Every server looks at what the others have done, when it is time to.
+    /// Fires due timers, and lets each node poll the store when its interval is over.
     fn beat(&mut self) {
         for place in 0..self.servers.len() {
             if self.servers[place]
@@ -299,7 +299,7 @@ impl Cluster {
         }
     }
 
-    /// The store takes a delta of some server, or the server hears what came of one.
+    /// Applies one delta of a random node, or delivers one store response to it.
     fn some_server_goes_on(&mut self, mishaps: u64) {
         let place = self.rng.below(self.servers.len() as u64) as usize;
         if self.rng.percent(50)
@@ -322,7 +322,7 @@ impl Cluster {
         self.servers[place].answers.extend(answers);
     }
 
-    /// What it had is given back, and another server comes in its place.
+    /// Replaces a random node by a new one, and frees its shards.
     fn some_server_dies(&mut self) {
         let place = self.rng.below(self.servers.len() as u64) as usize;
         let dead = self.servers[place].number;
@@ -351,7 +351,7 @@ impl Cluster {
         }
     }
 
-    /// A worker goes on with its session at some server, or begins anew.
+    /// Resumes a worker's session on a random node, or opens a new session.
     fn come_back(&mut self, worker: usize) {
         if self.rng.percent(20) {
             return self.join(worker);
@@ -530,7 +530,7 @@ impl Row {
         }
     }
 
-    /// Applies a delta unless that was done; false where an earlier one is missing.
+    /// Applies a delta idempotently. Returns false if an earlier one is missing.
     fn apply(&mut self, number: u32, delta: Delta, now: Millis) -> bool {
         let reserved = self.wanted_by_others(number, now);
         let others = self.parts.iter().filter(|(it, _)| **it != number);
@@ -617,7 +617,7 @@ impl Row {
         }
     }
 
-    /// Whether the end is one that a naive program could have come to.
+    /// Asserts that the job's end matches the naive reference.
     fn check(&self, end: &JobEnd) {
         let is_cancelled = self.is_cancelled && *end == JobEnd::Cancelled;
         assert!(

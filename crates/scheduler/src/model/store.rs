@@ -11,7 +11,7 @@ use super::jobs::{Nature, Spec};
 use super::rng::Rng;
 use crate::{Delta, Event, JobEnd, JobOutline, SchedulerConfig};
 
-/// How a job ends of which something is refused.
+/// The error text of a job whose delta was rejected.
 const GIVEN_UP: &str = "The server could not store what the job had computed: refused.";
 
 /// A job's row, and what a naive program would have computed.
@@ -22,7 +22,7 @@ pub(super) struct Row {
     pub(super) completed: RangeSetBlaze<u64>,
     pub(super) high_water: u64,
     pub(super) end: Option<JobEnd>,
-    /// Its owner has tried to end it.
+    /// The owner has sent a cancellation.
     pub(super) is_cancelled: bool,
     pub(super) refusal: Option<Rejection>,
     is_paused: bool,
@@ -33,23 +33,23 @@ pub(super) struct Row {
     naive_skipped: u64,
 }
 
-/// What of a job can never be stored.
+/// The deltas of a job that the store rejects.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Rejection {
-    /// Anything but its end without a result.
+    /// All except an end without a result.
     Results,
-    /// Anything at all, until somebody mends it.
+    /// All, until the store is repaired.
     Everything,
-    /// Nothing any more; something was.
+    /// None any more: the store was repaired.
     Mended,
 }
 
 #[derive(Debug, Default)]
 pub(super) struct Store {
     pub(super) rows: BTreeMap<JobId, Row>,
-    /// Deltas that were handed over and not looked at.
+    /// Deltas that are not processed yet.
     queue: VecDeque<Delta>,
-    /// Answers on their way to the scheduler.
+    /// Responses on their way to the scheduler.
     answers: VecDeque<Event>,
 }
 
@@ -81,13 +81,13 @@ impl Store {
         row.is_cancelled = true;
     }
 
-    /// From here on some job's results are refused.
+    /// Makes the store reject the job's deltas from now on.
     pub(super) fn begin_to_refuse(&mut self, job: JobId, refusal: Rejection) {
         let row = self.rows.get_mut(&job).expect("a known job");
         row.refusal = Some(refusal);
     }
 
-    /// Somebody mends what can be mended.
+    /// Repairs the jobs of which every delta was rejected.
     pub(super) fn mend(&mut self) {
         for refusal in self
             .rows
@@ -113,7 +113,7 @@ impl Store {
         running.map(|row| row.spec.job).collect()
     }
 
-    /// Works on one delta: well, or with a mishap in `mishaps` percent of all cases.
+    /// Processes one delta, reporting a failed commit in `mishaps` percent of all cases.
     pub(super) fn work(&mut self, rng: &mut Rng, mishaps: u64) {
         let Some(delta) = self.queue.pop_front() else {
             return;
@@ -137,7 +137,7 @@ impl Store {
         }
     }
 
-    /// The next answer; with mischief, in any order and perhaps again later.
+    /// Returns the next response. With `has_mischief`, responses are reordered and may be repeated.
     pub(super) fn answer(&mut self, rng: &mut Rng, has_mischief: bool) -> Option<Event> {
         if self.answers.is_empty() {
             return None;
@@ -153,7 +153,7 @@ impl Store {
         Some(answer)
     }
 
-    /// The server dies: some of what was under way is stored, the rest is lost.
+    /// Simulates a server crash: a prefix of the queued deltas is stored, the rest is lost.
     pub(super) fn crash(&mut self, rng: &mut Rng) {
         let survivors = rng.below(self.queue.len() as u64 + 1);
         for delta in self.queue.drain(..).take(survivors as usize) {
@@ -186,7 +186,7 @@ impl Row {
             }
     }
 
-    /// Applies a delta unless it is applied already; false where an earlier one is missing.
+    /// Applies a delta idempotently. Returns false if an earlier one is missing.
     fn apply(&mut self, delta: Delta) -> bool {
         if delta.seq <= self.seq {
             return true;
@@ -229,7 +229,7 @@ impl Row {
         true
     }
 
-    /// Each completed shard has one row with its result, where results are kept.
+    /// Asserts that there is one row per completed, unskipped shard if results are kept, and none otherwise.
     fn check_rows(&self, delta: &Delta) {
         let shards: Vec<u64> = delta.rows.iter().map(|(shard, _)| shard.0).collect();
         if self.spec.nature == Nature::Collect {

@@ -20,19 +20,19 @@ use crate::{
     VoterId, WorkerStatus,
 };
 
-/// Steps between two looks into the machine.
+/// Steps between two checks of the scheduler's invariants.
 const LOOK_EVERY: u64 = 16;
 
-/// Time within which everything ends that is not held up by running shards, in milliseconds.
+/// Time allowed for jobs to end beyond their shards' run time, in milliseconds.
 const SLACK_MS: u64 = 600_000;
 
-/// What the death of a device may take from a job at most, in milliseconds.
+/// Maximum delay that a killed device adds to a job, in milliseconds.
 const DEATH_MS: u64 = 45_000;
 
-/// What a mute device may take from a shard at most, beside its run time, in milliseconds.
+/// Maximum delay that a mute device adds to a shard, in milliseconds.
 const MUTE_MS: u64 = 90_000;
 
-/// How rough life is, in percent of all chances.
+/// Fault rates, in percent.
 #[derive(Debug)]
 struct Weather {
     store_mishaps: u64,
@@ -46,9 +46,9 @@ struct Weather {
 #[derive(Debug)]
 pub(super) struct World {
     rng: Rng,
-    /// Chances of what kept schedules do not know of.
+    /// Separate generator for store rejections, so that saved seeds keep their schedules.
     fate: Rng,
-    /// Chance that a job is refused by the store from a step on, in percent.
+    /// Chance per step that the store starts to reject a job, in percent.
     refusals: u64,
     /// Source of status reports, and the chance of one per step in percent.
     reports: Rng,
@@ -63,7 +63,7 @@ pub(super) struct World {
     to_submit: Vec<Spec>,
     failed_once: BTreeSet<(JobId, u64)>,
     kills: BTreeMap<(JobId, u64), u32>,
-    /// Sessions that an operator has drain; this outlives the server.
+    /// Sessions that an operator is draining. This survives restarts.
     draining: BTreeSet<SessionId>,
     checks: Checks,
     steps: u64,
@@ -81,7 +81,7 @@ impl World {
             reclaim_ms: rng.pick(&[0, 500, 15_000]),
             reserve_block: rng.pick(&[2, 16, 100, 1 << 18]),
             looks: rng.pick(&[1, 2, 64]),
-            // Not drawn: the schedules of seeds that are kept stay as they were.
+            // Derived from the seed without `rng`, so that saved seeds keep their schedules.
             max_away: if seed % 8 == 7 { 1 } else { 32 },
         };
         let weather = Weather {
@@ -100,7 +100,7 @@ impl World {
             Device::new(format!("worker-{index}").parse().unwrap(), slots, credit)
         });
         let mut devices: Vec<Device> = devices.collect();
-        // Drawn apart, for the same reason.
+        // A separate generator, for the same reason.
         let mut whereabouts = Rng::new(seed.rotate_left(32));
         for (device, place) in devices.iter_mut().zip(0..) {
             device.voter = VoterId {
@@ -147,7 +147,7 @@ impl World {
         }
     }
 
-    /// Anything may happen.
+    /// Runs random steps with faults.
     pub(super) fn live(&mut self) {
         for _ in 0..self.rng.in_range(100, 600) {
             self.let_time_pass();
@@ -171,7 +171,7 @@ impl World {
         }
     }
 
-    /// No more losses and mishaps: every job has to end, and nothing may be left of it.
+    /// Runs without faults, and asserts that every job ends and leaves no state behind.
     pub(super) fn settle_down(&mut self) {
         let has_mute = self.devices.iter().any(|device| device.is_mute);
         let mute_ms = if has_mute { MUTE_MS } else { 0 };
@@ -283,7 +283,7 @@ impl World {
         }
     }
 
-    /// The page is told that its session is over, and begins anew.
+    /// Ends a drained session and reloads its page.
     fn dismiss_drained(&mut self, session: SessionId) {
         assert!(self.draining.remove(&session), "it was to be drained");
         let mut devices = self.devices.iter_mut();
@@ -337,7 +337,7 @@ impl World {
     }
 
     fn deliver_answer(&mut self, has_mischief: bool) -> bool {
-        // Refusals come once and in order.
+        // A store that rejects deltas responds exactly once to each, in order.
         let has_mischief = has_mischief && self.refusals == 0;
         match self.store.answer(&mut self.rng, has_mischief) {
             Some(answer) => {
@@ -415,7 +415,7 @@ impl World {
         }
     }
 
-    /// Executors and files that have nothing to do with what the device runs, and no limits.
+    /// Returns a status with arbitrary executors and files, and no limits.
     fn random_status(&mut self) -> Box<WorkerStatus> {
         let start_ms = self.reports.pick(&[0, 900, u32::MAX]);
         let warm = self.some_environments().into_iter();
@@ -608,7 +608,7 @@ impl World {
             .push_back(Event::Results { session, batches });
     }
 
-    /// Says that it cannot run what it has, or that it does not want a job.
+    /// Refuses some waiting attempts, or a whole job.
     fn refuse(&mut self, index: usize, session: SessionId) {
         let reason = match self.rng.below(4) {
             0 => return self.devices[index].turn_against_some_job(),
@@ -652,7 +652,7 @@ impl World {
         }
     }
 
-    /// A shard kills the page, and the server learns that only the connection is gone.
+    /// Crashes the page. The server sees only the lost connection.
     fn die(&mut self, index: usize) {
         let session = self.devices[index].session;
         self.devices[index].reload();
@@ -717,7 +717,7 @@ impl World {
         }
     }
 
-    /// Whether anything did.
+    /// Delivers all messages and commits, and runs the devices. Returns whether anything was delivered or committed.
     fn everything_moves(&mut self) -> bool {
         let mut has_moved = false;
         for index in 0..self.devices.len() {

@@ -13,7 +13,7 @@ use super::Holder;
 use crate::candidates::Candidates;
 use crate::event::{Network, VoterId};
 
-/// Workers that took too long with a shard and that are remembered for it.
+/// Size of `ever_tried` from which late workers are no longer added to it.
 const MAX_TRIED: usize = 32;
 
 /// Initial and maximum backoff, in milliseconds, before a shard is retried on a device that was lost with it
@@ -33,7 +33,7 @@ const ODD_LOSSES: u32 = 3;
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Lost<'a> {
     pub(crate) worker: &'a WorkerId,
-    /// Its network; `None` where it probably just went to sleep.
+    /// The worker's network; `None` if the worker was probably just suspended, so that the shard is not blamed.
     pub(crate) blamed_in: Option<Network>,
 }
 
@@ -41,11 +41,11 @@ pub(crate) struct Lost<'a> {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct Failures {
     pub(crate) attempts: usize,
-    /// On how many workers.
+    /// Number of distinct workers on which the shard failed.
     pub(crate) workers: usize,
 }
 
-/// A shard that was, or may have been, handed out more than once.
+/// A shard that was, or may have been, assigned more than once.
 #[derive(Debug, Default)]
 pub(super) struct Tracked {
     /// Number of the last attempt.
@@ -53,32 +53,32 @@ pub(super) struct Tracked {
     /// Attempts that failed, each once: their results may come again, even after their session
     /// was forgotten and a ticket brought them back.
     failed: Vec<AttemptId>,
-    /// Their number when its latest checkpoint was stored.
+    /// Length of `failed` when the latest checkpoint was stored.
     failed_before_checkpoint: usize,
-    /// Workers on which it failed.
+    /// Workers on which the shard failed.
     failed_on: Vec<WorkerId>,
-    /// Their devices.
+    /// Devices on which the shard failed.
     pub(super) witnesses: Vec<VoterId>,
-    /// Workers that were lost while they ran it, and their networks. It is suspect: it may be what
-    /// killed them.
+    /// Workers that were lost while running the shard, with their networks. The shard may be the cause, so it is
+    /// suspect.
     lost_on: Vec<(WorkerId, Network)>,
     /// Total losses, and the end of the backoff for workers that have tried it.
     losses: u32,
     pub(super) rests_until: Millis,
-    /// Workers that have tried it without success, sorted.
+    /// Workers that have tried the shard without success, sorted.
     ever_tried: Vec<WorkerId>,
-    /// Those of them in the current round of retries. Other workers go first.
+    /// The part of `ever_tried` that belongs to the current round of retries. Other workers go first.
     pub(super) tried: Vec<WorkerId>,
     /// Number of speculative copies made.
     pub(super) copies: u32,
-    /// Devices that have voted on it, sorted.
+    /// Devices that have voted on the shard, sorted.
     pub(super) voters: Vec<VoterId>,
-    /// Attempts that are with a worker; while there are any the shard is in no queue.
+    /// Attempts that workers hold. While there are any, the shard is in no queue.
     pub(super) holders: Vec<Holder>,
 }
 
 impl Tracked {
-    /// So far only `holder` was given it.
+    /// Creates the entry of a shard that so far only `holder` was given.
     pub(super) fn first(holder: Holder) -> Self {
         Self {
             attempts: 1,
@@ -105,20 +105,21 @@ impl Tracked {
         !self.lost_on.is_empty() || self.losses >= ODD_LOSSES
     }
 
-    /// Whether it can hardly be chance that workers were lost with it.
+    /// Whether so many workers were lost while running the shard that it must be the cause.
     pub(super) fn is_deadly(&self, candidates: Candidates<'_>) -> bool {
         let networks: BTreeSet<Network> = self.lost_on.iter().map(|(_, it)| *it).collect();
         networks.len() >= DEADLY_NETWORKS
             || (self.lost_on.len() >= DEADLY_WORKERS && !self.is_kept_for_others(candidates))
     }
 
-    /// Whether only a device in another network is still to try it, and there is one.
+    /// Whether the shard is reserved for a device on a network without losses, and such a device is available.
     fn is_kept_for_others(&self, candidates: Candidates<'_>) -> bool {
         let may_try = |it: VoterId| self.is_last_resort(it);
         self.lost_on.len() >= DEADLY_WORKERS && candidates.untried(&self.tried).any(may_try)
     }
 
-    /// Whether very many were lost with it, none of them in the network of this device, and that has not answered it.
+    /// Whether the shard has taken down `DEADLY_WORKERS` workers, none on this device's network, and the device has not
+    /// voted on it.
     fn is_last_resort(&self, voter: VoterId) -> bool {
         self.lost_on.len() >= DEADLY_WORKERS
             && self.lost_on.iter().all(|(_, it)| *it != voter.network)
@@ -132,17 +133,17 @@ impl Tracked {
         candidates.is_too_near(voter, (&self.tried, &self.voters), is_wanted)
     }
 
-    /// Workers whose loss it is blamed for.
+    /// Returns the workers whose loss is blamed on the shard.
     pub(super) fn lost_on(&self) -> impl Iterator<Item = &WorkerId> {
         self.lost_on.iter().map(|(worker, _)| worker)
     }
 
-    /// Whether it may be given to a worker together with others.
+    /// Whether the worker may get this shard in an ordinary batch.
     pub(super) fn is_for(&self, worker: (&WorkerId, VoterId), candidates: Candidates<'_>) -> bool {
         candidates.may_get(worker, &self.tried, &self.voters)
     }
 
-    /// Whether it may be given to a worker alone.
+    /// Whether the worker may get this suspect shard to run alone.
     pub(super) fn may_be_tried_by(
         &self,
         worker: (&WorkerId, VoterId),
@@ -170,7 +171,7 @@ impl Tracked {
         }
     }
 
-    /// How often it has failed, with `attempt` of `worker`, and who has tried it then.
+    /// Returns the failure counts and the workers that tried the shard, as if `attempt` had failed on `worker` too.
     pub(super) fn failures_with(
         &self,
         attempt: AttemptId,
@@ -224,13 +225,13 @@ impl Tracked {
         self.losses = self.losses.saturating_add(1);
     }
 
-    /// `worker` was not lost after all.
+    /// Undoes the loss of `worker`, which has come back.
     pub(super) fn forgive(&mut self, worker: &WorkerId) {
         self.lost_on.retain(|(it, _)| it != worker);
         self.losses = self.losses.saturating_sub(1);
     }
 
-    /// Returns the workers whose loss it was blamed for.
+    /// Clears the losses after a checkpoint. Returns the workers whose loss was blamed on the shard.
     pub(super) fn note_checkpoint(&mut self) -> impl Iterator<Item = WorkerId> {
         self.failed_before_checkpoint = self.failed.len();
         self.losses = 0;

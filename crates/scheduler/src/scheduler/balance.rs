@@ -19,7 +19,7 @@ use crate::timers::Timer;
 /// Attempts that would start within this time are not stolen, in milliseconds.
 const MIN_STEAL_WAIT_MS: u64 = BATCH_TARGET_MS;
 
-/// Workers that are looked at in one step, on either side.
+/// Maximum backlogged workers examined per step, and idle workers for each of them.
 const MAX_LOOKED_AT: usize = 8;
 
 impl Scheduler {
@@ -92,8 +92,8 @@ impl Scheduler {
         !moved.is_empty()
     }
 
-    /// Of the attempts that `giver` has not come to, up to `count` that one of `takers` may run and that
-    /// are not just on their way; last ones first.
+    /// Returns up to `count` queued attempts of `giver`, newest first, that one of `takers` may run. Attempts that were
+    /// only just sent are left out.
     fn last_queued(
         &self,
         id: SessionId,
@@ -124,8 +124,7 @@ impl Scheduler {
             .collect()
     }
 
-    /// Whether one of the idle workers may run a shard that another one has, and could start it within
-    /// `waits_ms`.
+    /// Whether one of `takers` may run a shard that another worker holds, and could start it within `waits_ms`.
     fn may_any_take(&self, takers: &[&Session], job: JobId, shard: u64, waits_ms: u64) -> bool {
         self.jobs.get(&job).is_some_and(|job| {
             let is_sooner = |taker: &Session| {
@@ -138,7 +137,7 @@ impl Scheduler {
         })
     }
 
-    /// Whether a worker may run a shard that another one has.
+    /// Whether `taker` may run a shard that another worker holds.
     pub(super) fn may_take(&self, taker: &Session, job: &Job, shard: u64) -> bool {
         let voters = job.pending_shards.voters(shard);
         let candidates = job.candidates(&self.queues.active);

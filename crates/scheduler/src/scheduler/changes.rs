@@ -54,7 +54,7 @@ impl Scheduler {
         }
     }
 
-    /// Says which sessions that are draining hold nothing any more.
+    /// Emits `Drained` for draining sessions that have nothing outstanding.
     pub(super) fn tell_drained(&mut self) {
         while let Some(id) = self.draining.pop_first() {
             if self.sessions.get(&id).is_some_and(Session::is_drained) {

@@ -115,7 +115,7 @@ impl Scheduler {
         }
     }
 
-    /// Takes an attempt away for good if it is still with its worker.
+    /// Revokes an attempt permanently, if its worker still holds it.
     fn withdraw(&mut self, holder: Holder) {
         if !self.is_held(holder) {
             return;
@@ -126,7 +126,7 @@ impl Scheduler {
         }
     }
 
-    /// Forgets a job whose end is stored, and takes back what workers still hold of it.
+    /// Forgets a job whose end is stored, and revokes its remaining attempts.
     pub(super) fn end_job(&mut self, id: JobId, ending: Ending) {
         let Some(mut job) = self.jobs.remove(id) else {
             return;

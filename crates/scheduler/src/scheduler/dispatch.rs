@@ -17,8 +17,7 @@ use crate::assignment_batch::{AssignmentBatch, attempt};
 use crate::pending_shards::Holder;
 use crate::rounds::JobsRound;
 
-/// Of the idle workers for which there was nothing, after which no more are tried in this step, one in
-/// so many of those that have enough to do.
+/// Divisor of `config.looks` for the cheaper scans: refilling busy workers, and jobs with requirements.
 const WANTING_PART: usize = 8;
 
 /// Maximum assignment batches that one worker gets at once.
@@ -141,7 +140,7 @@ impl Scheduler {
         self.outbox.assign(id, nonce, filling.jobs);
     }
 
-    /// Shards of a job were issued to a session.
+    /// Records that a session was given shards of a job.
     pub(super) fn note_handed_out(&mut self, id: SessionId, job_id: JobId) {
         if let Some(job) = self.jobs.change(job_id) {
             job.mark_started();

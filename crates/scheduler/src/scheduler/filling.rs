@@ -21,7 +21,7 @@ pub(super) struct Filling {
     pub(super) jobs: Vec<JobAssignment>,
     pub(super) capacities: Vec<u32>,
     pub(super) uses_gpu: bool,
-    /// In millionths of the worker's capacity.
+    /// The worker's load including this batch, in millionths of its capacity.
     fill: u64,
 }
 
@@ -91,7 +91,7 @@ pub(super) fn guided(session: &Session, job: &Job, remaining: u64, all_slots: u6
     )
 }
 
-/// How many more attempts of the job the worker should get into the leaf that is being filled.
+/// Returns how many attempts of the job to add to the batch that is being filled.
 pub(super) fn wanted(
     session: &Session,
     job: &Job,

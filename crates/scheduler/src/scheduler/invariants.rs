@@ -12,7 +12,7 @@ use crate::session::{FULL, Session};
 use crate::timers::Timer;
 
 impl Scheduler {
-    /// Panics where two parts of the state contradict each other.
+    /// Panics if two parts of the state contradict each other.
     pub(crate) fn check_invariants(&self) {
         for (id, session) in self.sessions.iter() {
             assert_eq!(self.workers.get(&session.worker), Some(id));
@@ -44,12 +44,12 @@ impl Scheduler {
         assert_eq!(self.uncommitted.bytes(), bytes);
     }
 
-    /// Attempts that the session holds.
+    /// Returns the number of attempts that the session holds.
     pub(crate) fn held_by_session(&self, session: SessionId) -> u32 {
         self.sessions[&session].held()
     }
 
-    /// Nothing is kept of jobs that are over, and little of sessions.
+    /// Panics if any state of an ended job remains.
     pub(crate) fn check_nothing_is_left(&self) {
         assert!(self.jobs.is_empty());
         assert!(self.queues.usage.is_empty(), "{:?}", self.queues.usage);

@@ -16,8 +16,8 @@ use crate::pending_shards::{Claim, Holder};
 use crate::session::Run;
 use crate::timers::Timer;
 
-/// Attempts that one message may list at most; the rest of it is ignored. Far above what a worker
-/// can hold, it bounds the time that a message costs.
+/// Maximum attempts processed per message, which bounds its cost; the rest are ignored. Far more than a worker can
+/// hold.
 const MAX_LISTED: usize = 1 << 16;
 
 impl Scheduler {
@@ -55,7 +55,7 @@ impl Scheduler {
         }
     }
 
-    /// Takes an attempt from a worker that took too long. Others are tried next.
+    /// Revokes an attempt that took too long. The retry prefers other workers.
     pub(super) fn take_from_late(&mut self, holder: Holder) {
         if let Some((job, shard)) = self.release(holder, SlotState::Late)
             && let Some(job) = self.jobs.change(job)
@@ -67,7 +67,7 @@ impl Scheduler {
         self.revoke(holder);
     }
 
-    /// Renews what is listed, and lets the worker keep or give up what was taken from it.
+    /// Renews the leases of the listed attempts. Listed attempts that were revoked are restored or revoked again.
     pub(super) fn renew(&mut self, id: SessionId, held: &[Held]) {
         let lease = self.now.plus(LEASE_MS);
         let Some(session) = self.sessions.change(id) else {
@@ -111,7 +111,7 @@ impl Scheduler {
         }
     }
 
-    /// Revokes what the worker lists of leaves that are over or that it was never given.
+    /// Revokes listed attempts of batches that are finished or were never given to this worker.
     pub(super) fn revoke_unknown(&mut self, id: SessionId, held: &[Held]) {
         let Some(session) = self.sessions.get(&id).filter(|it| it.is_connected) else {
             return;
@@ -186,7 +186,7 @@ impl Scheduler {
         self.take_back(holder);
     }
 
-    /// Takes back what was not renewed in time.
+    /// Revokes attempts whose leases have expired.
     pub(super) fn expire_leases(&mut self, id: SessionId) {
         let Some(session) = self.sessions.get(&id) else {
             return;
@@ -226,8 +226,7 @@ impl Scheduler {
         }
     }
 
-    /// Takes an attempt from the one who holds it, for someone else. If its result comes after all
-    /// and before another one, it counts.
+    /// Requeues a held attempt's shard without blame. The attempt's result still counts if it arrives first.
     pub(super) fn take_back(&mut self, holder: Holder) {
         if let Some((job, shard)) = self.release(holder, SlotState::Taken)
             && let Some(job) = self.jobs.change(job)
@@ -236,7 +235,8 @@ impl Scheduler {
         }
     }
 
-    /// The same from a worker that was lost, with blame for the shard that it ran.
+    /// Like `take_back` for a lost worker. The shard is blamed if it `was_running` and the attempt stored no
+    /// checkpoint.
     pub(super) fn take_from_lost(&mut self, holder: Holder, was_running: bool) {
         if !was_running || self.has_checkpoint(holder) {
             return self.take_back(holder);
@@ -250,7 +250,7 @@ impl Scheduler {
         }
     }
 
-    /// A worker that seemed lost has resumed, so none of its shards is to blame.
+    /// Clears the blame on all shards for the loss of `worker`, which has come back.
     pub(super) fn forgive(&mut self, worker: &WorkerId) {
         let blame = |(id, job): (&JobId, &Job)| job.pending_shards.blames(worker).then_some(*id);
         let blaming: Vec<JobId> = self.jobs.iter().filter_map(blame).collect();
@@ -261,7 +261,7 @@ impl Scheduler {
         }
     }
 
-    /// Ends a worker's hold of an attempt, which is taken back next.
+    /// Moves a held attempt to `state` and tracks its shard. Returns the job and shard, for the caller to requeue.
     fn release(&mut self, holder: Holder, state: SlotState) -> Option<(JobId, u64)> {
         let Holder {
             session: id,
@@ -316,7 +316,7 @@ impl Scheduler {
         true
     }
 
-    /// Nothing is wanted of an attempt that a worker has.
+    /// Handles an attempt that is no longer needed: a finished one awaits its disposition, others are revoked.
     pub(super) fn do_without(&mut self, holder: Holder, stage: Stage) {
         match stage {
             Stage::Finished => self.expect_result(holder),
@@ -324,8 +324,8 @@ impl Scheduler {
         }
     }
 
-    /// A result is on its way, for its job to answer. Where that is over nothing is waited for: the
-    /// result may never come.
+    /// Keeps a finished attempt so that its result gets a disposition. If the job has ended, the attempt is dropped,
+    /// because the result may never arrive.
     fn expect_result(&mut self, holder: Holder) {
         let is_over = self
             .find(holder)

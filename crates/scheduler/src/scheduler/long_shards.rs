@@ -17,8 +17,8 @@ const PROGRESS_GRACE_MS: u64 = 60_000;
 /// A worker's rights to the checkpoint of a shard.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct CheckpointAccess {
-    /// The device whose checkpoint it writes and reads; `None` for the one that all devices share. In a cross-checked job
-    /// each device has its own, or one forged checkpoint would make honest devices agree on a wrong result.
+    /// The device whose checkpoint the worker reads and writes; `None` for the shared one. In a cross-checked job each
+    /// device has its own, or one forged checkpoint would make honest devices agree on a wrong result.
     pub device: Option<Profile>,
     /// False once an attempt has failed without getting beyond the checkpoint, which may be the cause.
     pub may_resume: bool,
@@ -58,14 +58,15 @@ impl Scheduler {
         progress.is_some_and(|(_, at)| self.now.since(at) <= straggler_ms.max(PROGRESS_GRACE_MS))
     }
 
-    /// Whether an attempt has stored a checkpoint. Its shard gets on, so it is not blamed if the worker is lost.
+    /// Whether an attempt has stored a checkpoint. Such a shard makes progress, so it is not blamed if the worker is
+    /// lost.
     pub(super) fn has_checkpoint(&self, holder: Holder) -> bool {
         let session = self.sessions.get(&holder.session);
         let reported = session.and_then(|it| it.updates.get(&holder.attempt));
         reported.is_some_and(|it| it.has_checkpoint)
     }
 
-    /// The job and shard of a held attempt, and the number of its lines that earlier updates have passed on.
+    /// Returns the job and shard of a held attempt, and the number of its output lines already forwarded.
     pub fn printed(&self, session: SessionId, attempt: AttemptId) -> Option<(JobId, u64, u32)> {
         let session = self.sessions.get(&session)?;
         let (job, shard) = session.held_shard(attempt)?;
@@ -93,7 +94,7 @@ impl Scheduler {
         jobs
     }
 
-    /// `None` unless the session holds an attempt of this shard of a program.
+    /// Returns the worker's checkpoint rights; `None` unless it holds this shard of a `Program` job.
     pub fn checkpoint_access(
         &self,
         id: SessionId,

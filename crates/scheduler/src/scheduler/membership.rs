@@ -18,7 +18,7 @@ use crate::timers::Timer;
 pub(super) enum SessionEnd {
     /// The worker left cleanly.
     Orderly,
-    /// It vanished, or came back without its state. Its running shards may be the cause.
+    /// The worker vanished, or came back without its state. Its running shards may be the cause.
     Vanished,
 }
 
@@ -98,7 +98,7 @@ impl Scheduler {
         }
     }
 
-    /// Hands out nothing more to a worker, and takes back what it has not begun.
+    /// Stops assigning to a worker, and revokes the attempts that it has not started.
     pub(super) fn on_draining(&mut self, id: SessionId) {
         let Some(session) = self.sessions.change(id) else {
             return;
@@ -117,7 +117,7 @@ impl Scheduler {
         }
     }
 
-    /// Takes everything back from a session that is over, and says so.
+    /// Requeues a session's attempts, removes it and emits `SessionEnded`.
     pub(super) fn end_session(&mut self, id: SessionId, session_end: SessionEnd) {
         if self.discard_session(id, session_end) {
             self.outbox.end_session(id);
@@ -140,7 +140,7 @@ impl Scheduler {
         self.sessions.insert(id, session);
     }
 
-    /// Forgets a session; whether there was one.
+    /// Requeues a session's attempts and removes it. Returns whether it existed.
     fn discard_session(&mut self, id: SessionId, session_end: SessionEnd) -> bool {
         let running = match (session_end, self.sessions.get(&id)) {
             (SessionEnd::Vanished, Some(session)) => session.running(),

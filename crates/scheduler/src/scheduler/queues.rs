@@ -16,11 +16,11 @@ use crate::usage::Usage;
 #[derive(Debug, Default)]
 pub(crate) struct Queues {
     pub(super) stamps: u64,
-    /// Jobs that have something to hand out.
+    /// Jobs with shards to assign.
     pub(super) jobs: FairQueue,
-    /// Sessions with a slot without an attempt.
+    /// Sessions with an idle slot.
     pub(super) idle: BTreeSet<(u64, SessionId)>,
-    /// Sessions that keep busy but should hold more.
+    /// Busy sessions that are due for a refill.
     pub(super) wanting: BTreeSet<(u64, SessionId)>,
     /// Sessions with attempts that wait for a slot, by the time until the last of them is started,
     /// in microseconds.
@@ -29,19 +29,19 @@ pub(crate) struct Queues {
     pub(super) free: BTreeSet<(u64, SessionId)>,
     /// Sessions without a connection.
     pub(super) away: BTreeSet<(u64, SessionId)>,
-    /// Jobs with shards that may only be handed out alone.
+    /// Jobs with suspect shards, which must run alone.
     pub(super) suspected: BTreeSet<JobId>,
     /// Jobs with work that only some workers can run.
     pub(super) demanding: BTreeSet<JobId>,
     /// Jobs of which this node may claim more shards.
     pub(super) claimable: BTreeSet<JobId>,
-    /// The session that gets nothing until it is free for such a shard.
+    /// The session that gets no new work until it is free for a suspect shard.
     pub(super) clearing: Option<SessionId>,
-    /// Sessions that run such a shard, or will next.
+    /// Number of sessions that run a suspect shard, or will next.
     pub(super) reserved: usize,
     /// Slots of all workers that may be given work.
     pub(super) slots: u64,
-    /// These workers.
+    /// The workers that may be given work.
     pub(super) active: Active,
     pub(super) affinity: Affinity,
     pub(super) usage: Usage,

@@ -50,14 +50,14 @@ impl Scheduler {
     }
 }
 
-/// What came in of one job.
+/// Totals of one job's results in a message.
 #[derive(Debug, Default)]
 struct JobResults {
     rows: u64,
     run_us: u64,
 }
 
-/// One message of results on its way in.
+/// State for processing one message of results.
 struct IncomingResults<'a> {
     id: SessionId,
     now: Millis,
@@ -93,7 +93,7 @@ impl IncomingResults<'_> {
         self.session.put_leaf(nonce, leaf);
     }
 
-    /// Nothing is left of the leaf, or it was never given to this session.
+    /// Sends dispositions for a batch that is finished or was never given to this session.
     fn answer_closed(&mut self, batch: &ResultBatch) {
         let closed = self.session.closed(batch.nonce);
         for row in &batch.rows {

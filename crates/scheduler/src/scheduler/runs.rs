@@ -38,7 +38,7 @@ impl Scheduler {
         running
     }
 
-    /// No shard of the job at or above it was given to anybody; `None` for a job that has ended.
+    /// Returns the index at and above which this process has assigned no shard of the job; `None` once it has ended.
     pub fn handed_out(&self, job: JobId) -> Option<u64> {
         self.jobs.get(&job).map(|job| job.pending_shards.cursor())
     }

@@ -7,7 +7,7 @@ use super::Scheduler;
 use crate::event::{Ending, Granted, RemoteState};
 
 impl Scheduler {
-    /// Has jobs ask for more shards while workers have nothing to do.
+    /// Marks claimable jobs as changed while workers are idle, so that their next delta claims more shards.
     pub(super) fn look_for_shards(&mut self) {
         if self.queues.claimable.is_empty() || self.queues.idle.is_empty() {
             return;

@@ -18,13 +18,13 @@ use crate::pending_shards::Holder;
 use crate::session::Session;
 use crate::timers::{Timer, Timers};
 
-/// Stragglers are looked for this often, in milliseconds.
+/// Interval between checks for stragglers, in milliseconds.
 const CHECK_MS: u64 = BATCH_TARGET_MS;
 
 /// At most one slot in this many runs a speculative attempt.
 const SPECULATIVE_PART: u64 = 10;
 
-/// A shard that runs, and since when at the latest.
+/// A running shard, with a lower bound on its run time.
 #[derive(Debug, Clone, Copy)]
 struct Straggler {
     shard: u64,
@@ -89,7 +89,7 @@ impl Scheduler {
         extra >= (self.queues.slots / SPECULATIVE_PART).max(1)
     }
 
-    /// Those that may get an extra attempt: those that had the fewest, and of these the slowest, first.
+    /// Returns the stragglers that may get a copy: those with the fewest copies first, then the slowest.
     fn stragglers(&self, id: JobId) -> Vec<Straggler> {
         let Some(job) = self.jobs.get(&id) else {
             return Vec::new();
@@ -113,7 +113,7 @@ impl Scheduler {
         found
     }
 
-    /// Shards of a job that a worker runs.
+    /// Returns the shards of a job that a worker is running.
     fn running_of(&self, job: JobId, id: SessionId, session: &Session) -> Vec<Straggler> {
         let runs = self.timed_runs(session).into_iter();
         let of_job = runs.filter(|run| run.job == job).map(|run| Straggler {
@@ -128,9 +128,9 @@ impl Scheduler {
         of_job.collect()
     }
 
-    /// One of `idle` that still is, for the shard: none that has it, and of the others rather one that
-    /// has not tried it. A suspect one runs alone there too. Warm workers come first, and a cold one only once
-    /// the shard has run for longer than a start takes.
+    /// Picks a worker from `idle` to run a copy of the straggler, preferably one that has not tried it. A suspect shard
+    /// needs a free worker. Warm workers come first, and a cold one only once the shard has run for longer than a start
+    /// takes.
     fn taker_for(
         &self,
         id: JobId,

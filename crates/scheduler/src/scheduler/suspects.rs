@@ -11,10 +11,10 @@ use super::filling::{Filling, capacity};
 use crate::assignment_batch::{AssignmentBatch, attempt};
 use crate::pending_shards::Holder;
 
-/// Of the usual looks, one in so many: each job is looked at with each worker.
+/// Divisor of `config.looks` for suspect shards, because each job is tested against each worker.
 const LOOKS_PART: usize = 8;
 
-/// Of the workers, one in so many is kept for suspect shards at most.
+/// At most one worker in this many is reserved for suspect shards while there is other work.
 const RESERVED_PART: usize = 4;
 
 impl Scheduler {
@@ -48,8 +48,8 @@ impl Scheduler {
         !self.queues.has_work() || self.queues.reserved < most
     }
 
-    /// Ends the wait of a worker that waits in vain, and lets another one begin: for one of `jobs`, for
-    /// which no free worker was found.
+    /// Releases the worker that is being cleared if it no longer needs to wait, and then picks a busy worker to clear
+    /// for one of `jobs`, which found no free worker.
     fn keep_clearing(&mut self, jobs: &[JobId], looks: usize) {
         if let Some(id) = self.queues.clearing {
             let is_waiting = self
@@ -65,7 +65,7 @@ impl Scheduler {
             return;
         }
         let idle = self.clearing_round.look(&self.queues.idle, looks);
-        // Who has sent results in this step is the last in line.
+        // Workers that have just sent results are at the back of the queue, and are known to respond.
         let wanting = self.queues.wanting.iter().rev().take(looks).copied();
         let mut line = idle.into_iter().chain(wanting).map(|(_, id)| id);
         let busy = line.find(|id| jobs.iter().any(|job| self.may_be_cleared(*id, *job)));

@@ -1,4 +1,8 @@
-//! Selection of the costly jobs that a worker may be given, so that it rarely starts another executor.
+//! Selection of the jobs that a worker is given, so that it rarely starts another executor.
+//!
+//! A job is *costly* if its executor is slow to start, and *cold* on a worker that would have to begin that start. A
+//! worker keeps to one costly environment, its *primary*, and gets cold jobs only to fill idle slots or when `usage`
+//! finds that fairness requires a switch. After a switch it is *pinned* to the new environment for a while.
 
 use std::cmp::Reverse;
 
@@ -11,16 +15,16 @@ use crate::job::Job;
 use crate::session::Session;
 use crate::usage::Move;
 
-/// A worker that has switched stays for this many start times while the new environment has work. This limits
-/// switching to a twentieth of its time.
+/// Time for which a worker is pinned after a switch, in multiples of its start time and on top of the start itself.
+/// This limits switching to about a twentieth of the worker's time.
 const STAY_STARTS: u64 = 20;
 
-/// The most by which a worker is believed to start faster or slower than the average.
+/// Maximum factor by which a worker's start time is believed to differ from the average.
 const MAX_SPEED_RATIO: u64 = 4;
 
 impl Scheduler {
-    /// Fills a batch from `jobs`, which are in the fair queue's order. Jobs that would need a costly start
-    /// are skipped while the worker has others, unless a switch is due or slots would stay idle.
+    /// Fills a batch from `jobs`, which are in the fair queue's order. While the worker is ready for a costly job, cold
+    /// jobs are skipped, unless a switch is due or slots would stay idle.
     pub(super) fn fill(&mut self, id: SessionId, jobs: &[JobId], filling: &mut Filling) {
         let ready = self.find_home(id, jobs);
         let has_home = !ready.is_empty();
@@ -44,13 +48,14 @@ impl Scheduler {
         }
     }
 
+    /// Whether the session and the job both exist and pass `test`.
     fn with(&self, id: SessionId, job: JobId, test: impl FnOnce(&Session, &Job) -> bool) -> bool {
         let found = self.sessions.get(&id).zip(self.jobs.get(&job));
         found.is_some_and(|(session, job)| test(session, job))
     }
 
-    /// Sets the worker's home to one of the costly `jobs` that it needs no start for, preferably the current
-    /// one. Returns the environments of all these jobs.
+    /// Returns the environments of the costly `jobs` that are not cold on this worker, and makes one of them its
+    /// primary, preferably the current one. Empty for a worker that has not reported its status.
     fn find_home(&mut self, id: SessionId, jobs: &[JobId]) -> Vec<Environment> {
         let mut ready = Vec::new();
         let Some(session) = self
@@ -76,8 +81,8 @@ impl Scheduler {
         ready
     }
 
-    /// Gives the worker shards of a cold job that fairness requires it to switch to: the one furthest behind.
-    /// It `is_mixed` if it serves several environments already.
+    /// Gives the worker shards of the cold job that lags most among those due for a switch, and pins the worker to its
+    /// environment. `is_mixed` means that the worker is ready for several costly environments already.
     fn switch_if_due(
         &mut self,
         id: SessionId,
@@ -94,6 +99,7 @@ impl Scheduler {
             if self.fill_unless_starting(id, job, filling)
                 && let Some(session) = self.sessions.unnoted(id)
             {
+                // Assigning the shards has made the job's environment the primary.
                 let until = self.now.plus((STAY_STARTS + 1) * start_ms);
                 session.stay = session.home.map(|home| (home.environment, until));
                 return;
@@ -101,7 +107,8 @@ impl Scheduler {
         }
     }
 
-    /// If the worker's switch to the job is due: the job's lag, and the cost in milliseconds.
+    /// Returns the job's lag in slot time and the worker's estimated start time in milliseconds, if fairness requires
+    /// the worker to switch to the job.
     fn due_switch(&mut self, id: SessionId, job: JobId, is_mixed: bool) -> Option<(i128, u64)> {
         let (session, job) = (self.sessions.get(&id)?, self.jobs.get(&job)?);
         let from = session.home?;
@@ -114,11 +121,14 @@ impl Scheduler {
             .shard_us()
             .map(|us| us.saturating_mul(job.pending_shards.remaining()) / 1000);
         let slots = usage.slots(job.home());
+        // The slots that already run the job would finish it before a new executor has started.
         if slots > 0 && work_ms.is_some_and(|ms| ms / slots < job.start.ms()) {
             return None;
         }
         let charged = session.places.home.filter(|(home, _)| *home == from);
+        // The worker may have to switch back, so the slower of the two starts is the cost.
         let start_ms = job.start.ms().max(session.home_start_ms);
+        // Scaled by how fast this worker started its primary environment, relative to the average.
         let own_start_ms = session
             .status
             .start_ms(from.environment)
@@ -140,8 +150,9 @@ impl Scheduler {
         Some((lag, own_start_ms))
     }
 
-    /// Adds shards of a job, unless all the worker's slots are about to start another costly environment:
-    /// that might evict the job's executors. Returns whether any were added.
+    /// Adds shards of a job to the batch, and returns whether there were any. A costly job is skipped if the worker is
+    /// still loading it while other workers are warm, or if all its slots are about to start other costly environments,
+    /// which might evict the job's executors.
     fn fill_unless_starting(&mut self, id: SessionId, job: JobId, filling: &mut Filling) -> bool {
         let is_blocked = self.with(id, job, |session, job| {
             job.start.is_costly()
@@ -154,7 +165,7 @@ impl Scheduler {
         !is_blocked && self.fill_from(id, job, filling)
     }
 
-    /// Attempts, held or in the batch, that wait for the start of an environment other than the job's.
+    /// Counts the attempts, held or in the batch, that wait for the start of an environment other than the job's.
     fn starting_elsewhere(&self, session: &Session, job: &Job, filling: &Filling) -> u32 {
         let added = filling.jobs.iter().filter_map(|it| {
             let environment = self.jobs.get(&it.job)?.costly_environment()?;

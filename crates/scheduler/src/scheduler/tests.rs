@@ -41,14 +41,14 @@ mod strangers;
 mod suspects;
 mod time_limits;
 
-/// A scheduler with a clock, and what its last step said.
+/// A scheduler with a clock, and the effects of its last step.
 struct Bench {
     scheduler: Scheduler,
     now: u64,
     effects: Vec<Effect>,
     /// Every assignment so far.
     assigned: Vec<(SessionId, Vec<Given>)>,
-    /// What workers say a shard took, in microseconds.
+    /// The run time that workers report per shard, in microseconds.
     run_us: u64,
     job: Option<JobId>,
 }
@@ -93,7 +93,7 @@ impl Bench {
         }
     }
 
-    /// Lets time pass and fires what is due, when it is due.
+    /// Advances the clock, firing each timer at its deadline.
     fn wait(&mut self, ms: u64) {
         let until = self.now + ms;
         let mut effects = Vec::new();
@@ -157,7 +157,7 @@ impl Bench {
         self.answer(session, given, ResultStatus::Returned);
     }
 
-    /// Delivers results and commits what follows. Gives what the session is given in return.
+    /// Delivers results and commits the deltas. Returns the session's new attempts.
     fn work(&mut self, session: SessionId, given: &[Given]) -> Vec<Given> {
         self.results(session, given);
         let mut next = self.given(session);
@@ -209,7 +209,7 @@ impl Bench {
         self.step(Event::Refused { session, refusals });
     }
 
-    /// Shows the ticket of a leaf with attempts of the last job.
+    /// Presents the ticket of a batch with attempts of the last job.
     fn prove(&mut self, session: SessionId, leaf: &[Given]) {
         let jobs = self.ticket(leaf);
         self.step(Event::TicketProved {
@@ -254,13 +254,13 @@ impl Bench {
             .collect()
     }
 
-    /// Everything that the session was ever given.
+    /// Returns all attempts that the session was ever given.
     fn given_ever(&self, session: SessionId) -> Vec<Given> {
         let own = self.assigned.iter().filter(|(to, _)| *to == session);
         own.flat_map(|(_, given)| given.clone()).collect()
     }
 
-    /// What the session was given and has neither answered nor lost, the oldest first.
+    /// Returns the attempts that the session still holds, oldest first.
     fn held(&self, session: SessionId) -> Vec<Given> {
         assert!(self.scheduler.sessions.contains_key(&session));
         let is_held = |it: &Given| {
@@ -271,7 +271,7 @@ impl Bench {
         given.filter(is_held).collect()
     }
 
-    /// What the last step gave to the session.
+    /// Returns the attempts that the last step assigned to the session.
     fn given(&self, session: SessionId) -> Vec<Given> {
         self.effects
             .iter()
@@ -416,7 +416,7 @@ fn worker(name: u8) -> WorkerId {
     format!("worker-{name}").parse().unwrap()
 }
 
-/// Every worker has its own, unless a test says otherwise.
+/// Returns a separate network for each worker.
 fn network(name: u8) -> Network {
     Network(name.into())
 }

@@ -97,7 +97,7 @@ impl Scheduler {
     }
 }
 
-/// Fills a leaf from its ticket, nothing of it held. Gives the number of each attempt too.
+/// Rebuilds a batch from its ticket, with every attempt `Taken`. Also returns the attempt numbers.
 fn read_ticket(mut leaf: AssignmentBatch, jobs: &[JobAssignment]) -> (AssignmentBatch, Vec<u32>) {
     let mut numbers = Vec::new();
     let shards = jobs
@@ -116,7 +116,7 @@ fn read_ticket(mut leaf: AssignmentBatch, jobs: &[JobAssignment]) -> (Assignment
     (leaf, numbers)
 }
 
-/// How far the worker says each attempt of a leaf of `len` is.
+/// Returns the reported stage of each listed attempt of a batch of length `len`.
 fn stages(held: &[Held], len: u32) -> BTreeMap<u32, Stage> {
     held.iter()
         .flat_map(|entry| {

@@ -7,7 +7,7 @@ pub(crate) const GOAL: f64 = 1.15;
 
 const DEVICES: usize = 30;
 const SHARDS: u64 = 10_000;
-/// On the median device, in seconds.
+/// Shard run time on the median device, in seconds.
 const RUN: f64 = 1.0;
 const START: f64 = 5.0;
 const ROUND_TRIP: f64 = 0.05;

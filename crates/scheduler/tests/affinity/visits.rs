@@ -31,7 +31,7 @@ struct Visit {
     leaves_at: u64,
     /// Seconds until it computes again.
     delay: u64,
-    /// Attempts with their shards. The first has `done` seconds behind it, once it has begun.
+    /// Attempts with their shards. Once the first has started, `done` is its progress in seconds.
     queue: VecDeque<(AttemptId, u64)>,
     done: Option<u64>,
 }
@@ -42,7 +42,7 @@ struct World {
     random: ShardRandom,
     visits: Vec<Visit>,
     joined: u128,
-    /// The seconds that each shard has behind it; `None` without checkpoints.
+    /// Checkpointed progress of each shard, in seconds; `None` without checkpoints.
     checkpoints: Option<BTreeMap<u64, u64>>,
     completed: Option<u64>,
 }

@@ -23,7 +23,7 @@ const RECLAIM_MS: u64 = 15_000;
 
 pub(crate) type Conn = u64;
 
-/// What the server wants done by the world.
+/// An action for the simulation to perform.
 #[derive(Debug)]
 pub(crate) enum Output {
     Send(Conn, ToWorker),
@@ -35,7 +35,7 @@ pub(crate) struct Server {
     keys: Keys,
     scheduler: Scheduler,
     started: u64,
-    /// The session that speaks over a connection, once it said hello.
+    /// The session of each connection that has sent its hello.
     sessions: BTreeMap<Conn, SessionId>,
     conns: BTreeMap<SessionId, Conn>,
     workers: BTreeMap<SessionId, WorkerId>,

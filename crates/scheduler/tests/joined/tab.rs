@@ -12,7 +12,7 @@ use crate::keys::Keys;
 use crate::random::Random;
 use crate::server::Conn;
 
-/// What a profile keeps across reloads; its tabs share it.
+/// Profile state that survives reloads and is shared by tabs.
 #[derive(Debug, Clone)]
 pub(crate) struct Profile {
     pub(crate) worker: String,
@@ -108,7 +108,7 @@ impl Tab {
         self.wall_offset = random.within(0, 4_000_000_000_000);
     }
 
-    /// When the session wants to be called, in the world's time.
+    /// Returns the session's next deadline, in simulation time.
     pub(crate) fn deadline(&self) -> Option<u64> {
         self.session.next_deadline().map(|at| at.0 + self.slept)
     }
@@ -132,7 +132,7 @@ impl Tab {
         actions
     }
 
-    /// Starts runs on free slots; gives each run's attempts.
+    /// Starts runs on free slots, and returns each run's attempts.
     pub(crate) fn start(&mut self, now: u64, random: &mut Random) -> Vec<Vec<AttemptId>> {
         let mut runs = Vec::new();
         while self.busy < self.slots {
@@ -148,7 +148,7 @@ impl Tab {
         runs
     }
 
-    /// A run is over; what of it was not stopped has a result.
+    /// Ends a run, and returns the attempts that were not stopped.
     pub(crate) fn finish(&mut self, attempts: &[AttemptId]) -> Vec<AttemptId> {
         self.busy -= 1;
         attempts

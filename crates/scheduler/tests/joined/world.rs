@@ -23,7 +23,7 @@ const PATIENCE_MS: u64 = 900_000;
 const PROFILES: usize = 3;
 const TABS: usize = 4;
 
-/// What happened in a schedule, and a digest of all of it.
+/// Event counts of a schedule, and a digest of its trace.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct Outcome {
     pub(crate) trace: u64,
@@ -65,7 +65,7 @@ enum Happening {
     Fetched(usize, u64, shared::ids::Digest32),
     TabTick(usize, u64),
     ServerTick,
-    /// A commit ends: of the server of this number, stored or not, reported well or not.
+    /// The end of a commit by server start number `server`. `is_reported` means that it is reported as committed.
     CommitEnds {
         server: u64,
         ticket: u64,
@@ -99,7 +99,7 @@ pub(crate) struct World {
     commit_clock: u64,
     /// I4: every attempt that was ever started.
     started: BTreeSet<AttemptId>,
-    /// What the schedules' results are: which attempt was of which shard.
+    /// The job and shard of every attempt.
     assigned: BTreeMap<AttemptId, (JobId, shared::ids::ShardIndex)>,
     outcome: Outcome,
     trace: DefaultHasher,
@@ -164,7 +164,10 @@ impl World {
         }
         self.at(1, Happening::Fault);
         while self.now < FAULTS_MS || !self.store.unfinished().is_empty() {
-            let ((now, _), happening) = self.queue.pop_first().expect("someone always waits");
+            let ((now, _), happening) = self
+                .queue
+                .pop_first()
+                .expect("an event is always scheduled");
             assert!(
                 now < PATIENCE_MS,
                 "I5: jobs {:?} do not end",
@@ -356,7 +359,7 @@ impl World {
         self.drive_tab(tab, Some(Input::Frame(frame)));
     }
 
-    /// I2: what a worker may forget as durable is stored.
+    /// Checks I2: a result reported as durable is stored.
     fn check_disposition(&mut self, entry: wire::Disposed) {
         match entry.disposition {
             Disposition::Durable => {
@@ -457,7 +460,7 @@ impl World {
         self.drive_tab(tab, Some(Input::Finished(results)));
     }
 
-    /// What a shard returns depends on job and shard alone; some fail on their first try.
+    /// Returns a value that depends only on the job and shard. Some attempts throw.
     fn result_of(&self, attempt: AttemptId) -> ShardResult {
         let (job, shard) = self.assigned[&attempt];
         let is_bad = shard.0 % 97 == 13 && attempt.nonce.as_bytes()[0].is_multiple_of(2);
@@ -490,7 +493,7 @@ impl World {
                 let load = self.tabs[index].load;
                 self.after(1, 200, Happening::Fetched(index, load, hash));
             }
-            // What came in sleep, or waited for the time to be known, may be too old by then.
+            // An assignment may expire while the tab sleeps or waits for the server's time.
             Action::Notice(Notice::Refused {
                 reason: RefusalReason::Expired,
                 ..
@@ -534,8 +537,8 @@ impl World {
         self.at(arrives, Happening::ToServer(conn, frame));
     }
 
-    /// Both ends learn of it when they learn of it; what is under way is lost for the server, and
-    /// may still reach the tab.
+    /// Breaks a connection, which each end notices after its own delay. Frames in transit to the server are lost; those
+    /// to the tab may still arrive.
     fn break_link(&mut self, conn: Conn) {
         let Some(link) = self.links.get_mut(&conn).filter(|link| !link.is_broken) else {
             return;
@@ -609,7 +612,7 @@ impl World {
             return;
         }
         self.outcome.restarts += 1;
-        // Of the commits under way some were stored: a prefix, for there is one writer.
+        // A prefix of the pending commits was stored, since there is one writer.
         let survivors = self.random.within(0, self.commits.len() as u64 + 1);
         let pending: Vec<Delta> = self.commits.values().cloned().collect();
         for delta in pending

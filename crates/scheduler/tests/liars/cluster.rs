@@ -21,21 +21,21 @@ use shared::wire::{
 pub(crate) const SHARDS: u64 = 10_000;
 const DEVICES: u8 = 100;
 pub(crate) const LIARS: u8 = 10;
-/// What a shard takes on the fastest device, in milliseconds, and of how many times that on the slowest.
+/// Shard run time on the fastest device in milliseconds, and the slowest device's multiple of it.
 const RUN_MS: u64 = 1_000;
 const SPREAD: u64 = 3;
 
-/// When those that lie do so. All of them tell the same lie.
+/// The strategy of the lying devices. All of them return the same wrong result.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Habit {
     Always,
-    /// After twenty honest answers.
+    /// Lies after twenty honest results.
     OnceTrusted,
-    /// About one shard in fifty.
+    /// Lies on one shard in fifty.
     Rarely,
-    /// The same, and only the first who is asked: the others are honest, unless one of them has lied.
+    /// Like `Rarely`, but only on a shard's first attempt. Later attempts lie only to back up another liar.
     Together,
-    /// Never in a result. They store a forged checkpoint of every tenth shard, and hand it back.
+    /// Returns no wrong result, but forges a checkpoint of every tenth shard and gives the attempt back.
     ForgesCheckpoints,
 }
 
@@ -43,13 +43,13 @@ pub(crate) enum Habit {
 pub(crate) struct Outcome {
     /// Results that count and are wrong.
     pub(crate) wrong: u64,
-    /// Shards that were run, of those of the job.
+    /// Attempts run per shard of the job.
     pub(crate) work: f64,
     /// Time that the job took, in seconds.
     pub(crate) seconds: f64,
-    /// Wrong results as the job itself judges them; `None` where nothing is compared.
+    /// The job's own estimate of its wrong results; `None` without checks.
     pub(crate) judged: Option<WrongResults>,
-    /// Honest devices that were called liars.
+    /// Strikes given to honest devices.
     pub(crate) framed: u64,
 }
 
@@ -62,7 +62,7 @@ struct Run {
     number: u32,
 }
 
-/// They are as fast as others.
+/// Spreads the liars evenly over the range of device speeds.
 const fn is_liar(device: u8) -> bool {
     device % (DEVICES / LIARS) == 3
 }
@@ -72,9 +72,9 @@ struct Cluster {
     now: Millis,
     habit: Habit,
     random: ShardRandom,
-    /// What devices are about to return, by when.
+    /// Assigned attempts, by finish time.
     running: BTreeMap<(Millis, u32), Run>,
-    /// When each device has done all it was given.
+    /// The time at which each device finishes its queue.
     free_at: [Millis; DEVICES as usize],
     answers: [u64; DEVICES as usize],
     lied_of: BTreeSet<u64>,
@@ -146,7 +146,7 @@ fn job(redundancy: Redundancy) -> JobOutline {
         language: Language::Javascript,
         plan: Plan::Sharded(Sharding::new(SHARDS, 1).expect("a plan")),
         reducer: Some(reducer),
-        // Extra attempts for the slow would count as work for the checks.
+        // Speculative copies would count as checking overhead.
         policy: Policy {
             speculation: false,
             ..Policy::default()
@@ -181,7 +181,7 @@ impl Cluster {
             self.now = self.now.max(tick);
             return self.step(Event::Tick);
         }
-        let ((at, _), finished) = self.running.pop_first().expect("there is one");
+        let ((at, _), finished) = self.running.pop_first().expect("an attempt is running");
         let Run {
             device, attempt, ..
         } = finished;
@@ -225,7 +225,7 @@ impl Cluster {
         });
     }
 
-    /// The shard's number where a device is honest.
+    /// Returns the device's value for the shard: the shard index, unless it lies.
     fn answer(&mut self, run: Run) -> u64 {
         let Run {
             device,
@@ -292,7 +292,7 @@ impl Cluster {
         }
     }
 
-    /// Devices run what they are given one after another, each at its own pace.
+    /// Queues an assignment. Each device runs its attempts in order, at its own speed.
     fn begin(&mut self, session: SessionId, nonce: Nonce, jobs: &[JobAssignment]) {
         let device = session.as_bytes()[0];
         let pace_ms = RUN_MS + RUN_MS * (SPREAD - 1) * u64::from(device) / u64::from(DEVICES);

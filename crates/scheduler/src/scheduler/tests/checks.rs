@@ -15,8 +15,8 @@ pub(super) fn checked(rule: CheckRule) -> impl Fn(&mut JobOutline) {
 }
 
 impl Bench {
-    /// The workers answer one shard after another until the job has ended. Gives what was said of its checks at last, and
-    /// who was struck.
+    /// Lets the workers return one shard after another until the job ends. Returns the final check statistics and the
+    /// strikes.
     fn run_checked(
         &mut self,
         job: JobId,
@@ -119,7 +119,7 @@ fn three_devices_find_out_that_a_program_cannot_be_repeated() {
     assert!(checks.is_unrepeatable && checks.difference.is_some());
 }
 
-/// One that others have confirmed so often that no lot meets it.
+/// Returns a reputation so high that the device is practically never sampled.
 pub(super) fn trusted(name: u8, class: u64) -> Reputation {
     let trust_scope = TrustScope {
         profile: voter(name).profile,
@@ -143,7 +143,7 @@ fn so_many_answers_of_a_device_wait_and_the_next_ones_are_checked() {
     bench.scheduler.remember(trusted(1, 0));
     let job = bench.submit_with(1, 3_000, checked(CheckRule::Adaptive(0)));
     let worker = bench.join(1, 1);
-    // What a shard usually takes is known after the first.
+    // The typical run time is known after the first results.
     let first = bench.held(worker);
     let mut next = bench.work(worker, &first);
     let mut answered = first.len() as u64;
@@ -161,7 +161,7 @@ fn so_many_answers_of_a_device_wait_and_the_next_ones_are_checked() {
     assert!(asked.iter().all(is_asked), "{:?}", shards(&asked));
 }
 
-/// How often each of 60 shards was run, of which the first ten have a known result, and what was said of the checks.
+/// Runs 60 shards, of which the first ten have a known result. Returns each shard's run count and the check statistics.
 fn run_with_known(
     known: impl Fn(u64) -> u64,
     answer: impl Fn(u8, u64) -> u64,

@@ -1,7 +1,7 @@
 use super::*;
 
 impl Bench {
-    /// Who did what, as the last step says.
+    /// Returns the contributions of the last step.
     fn contributions(&self) -> Vec<Contribution> {
         self.effects
             .iter()

@@ -44,7 +44,11 @@ fn a_view_tells_which_orders_it_shows() {
     order(&mut bench, job, Command::Resume);
     let resumed = bench.delta();
     assert!(!bench.scheduler.job(job).unwrap().progress.is_paused);
-    assert_eq!(seqs(&bench), (before, resumed.seq), "that is of before");
+    assert_eq!(
+        seqs(&bench),
+        (before, resumed.seq),
+        "neither command is committed"
+    );
     bench.commit(&paused);
     assert_eq!(seqs(&bench), (paused.seq, resumed.seq));
     bench.commit(&resumed);

@@ -1,6 +1,6 @@
 use super::*;
 
-/// Alice with two slots, and what she holds of a job of ten shards.
+/// Returns a worker with two slots, and its attempts of a job of ten shards.
 fn busy() -> (Bench, SessionId, Vec<Given>) {
     let mut bench = Bench::new();
     bench.submit(1, 10);
@@ -14,7 +14,7 @@ fn is_drained(bench: &Bench, session: SessionId) -> bool {
     bench.effects.contains(&Effect::Drained { session })
 }
 
-/// How many attempts are revoked.
+/// Returns the number of attempts that the last step revoked.
 fn revoked(bench: &Bench, session: SessionId) -> usize {
     let ranges = bench.revoked(session);
     ranges.iter().map(|range| range.count as usize).sum()

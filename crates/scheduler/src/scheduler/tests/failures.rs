@@ -103,7 +103,7 @@ fn a_failed_shard_does_not_wait_for_workers_that_refuse_its_job() {
     assert_eq!(bench.delta().failed_shards, 1, "after three attempts");
 }
 
-/// Three workers do what they are given, and one throws at once whatever it is given.
+/// Three workers are healthy, and one throws at once on every shard.
 #[test]
 fn a_broken_device_fails_no_shard_for_good_while_others_are_there() {
     let shards = 3_000;

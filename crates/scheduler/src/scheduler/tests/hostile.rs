@@ -12,16 +12,16 @@ const SEEDS: u64 = 300;
 const STEPS: u64 = 250;
 const NAMES: u64 = 4;
 const JOBS: u64 = 3;
-/// A year, so that whatever waits is due.
+/// A year, so that every timer is due.
 const LONG_MS: u64 = 31_536_000_000;
 
-/// A schedule that is made up as it goes.
+/// A random schedule of arbitrary worker messages.
 struct Riot {
     bench: Bench,
     rng: Rng,
-    /// Every assignment: a ticket is one of these, for nobody can sign another.
+    /// Every assignment so far. Only these can be tickets, because workers cannot forge signatures.
     tickets: Vec<(SessionId, Nonce, Vec<JobAssignment>)>,
-    /// Deltas that are under way, in order.
+    /// Uncommitted deltas, in order.
     pending: Vec<Delta>,
     ends: BTreeMap<JobId, Delta>,
 }
@@ -109,7 +109,7 @@ impl Riot {
             .collect()
     }
 
-    /// An honest value, for a lie about it cannot be told from the truth; everything else is made up.
+    /// Returns a row with a correct value, since a wrong one is undetectable here. All other fields are arbitrary.
     fn row(&mut self, nonce: Nonce) -> ResultRow {
         let index = self.rng.pick(&[0, 1, 2, 3, 4, 5, 6, 7, 1_023, u32::MAX]);
         let ticket = self.tickets.iter().find(|(_, of, _)| *of == nonce);
@@ -157,7 +157,7 @@ impl Riot {
             .collect()
     }
 
-    /// Settles the oldest delta that is under way.
+    /// Commits or fails the oldest uncommitted delta.
     fn commit(&mut self) {
         if self.pending.is_empty() {
             return;
@@ -229,7 +229,7 @@ impl Riot {
                     JobId::from_random([self.rng.below(JOBS) as u8 + 1; 16]),
                     self.rng.below(5),
                 );
-                // One that nobody waits for.
+                // A commit of an unknown delta.
                 if self.pending.iter().all(|it| it.job != delta.0) {
                     self.step(Event::Committed {
                         job: delta.0,
@@ -259,7 +259,7 @@ impl Riot {
         });
     }
 
-    /// One honest worker does what is left.
+    /// Lets one honest worker finish the jobs.
     fn finish(&mut self, jobs: usize) {
         for name in 1..=NAMES as u8 {
             self.step(Event::WorkerLeft {
@@ -327,7 +327,7 @@ fn nothing_that_a_worker_says_breaks_the_state_or_a_sum() {
         for (job, shards) in jobs {
             let delta = &riot.ends[&job];
             if lost_shard(delta.end.as_ref().unwrap()).is_some() {
-                // Whoever takes a shard and vanishes, three times under three names, ends its job.
+                // Three workers that vanish with the same shard fail its job.
                 continue;
             }
             reduced += 1;

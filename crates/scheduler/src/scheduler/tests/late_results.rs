@@ -417,8 +417,7 @@ fn a_failure_that_is_brought_again_by_a_ticket_counts_once() {
     }
 }
 
-/// The server stands still for as long as a lease lasts. What the worker said meanwhile is read after
-/// whatever came first.
+/// The server stalls for a whole lease period. The worker's heartbeat is read only after another event.
 #[test]
 fn a_server_that_stood_still_hears_its_workers_before_it_takes_anything() {
     let mut bench = Bench::new();

@@ -10,7 +10,7 @@ fn with(on_shard_error: OnShardError) -> Policy {
     }
 }
 
-/// Three workers fail shard 1 of 2; shard 0 returns. Gives the last delta.
+/// Lets shard 0 succeed and three workers fail shard 1. Returns the last delta.
 fn fail_one(bench: &mut Bench, policy: Policy, change: impl FnOnce(&mut JobOutline)) -> Delta {
     bench.submit_with(1, 2, |outline| {
         outline.policy = policy;
@@ -134,7 +134,7 @@ fn nothing_is_kept_of_a_shard_that_was_left_out() {
     assert_eq!(delta.rows.len(), 0);
 }
 
-/// Joins with room for one attempt at a time.
+/// Joins with a credit of one attempt.
 pub(super) fn join_narrow(bench: &mut Bench, name: u8) -> SessionId {
     let session = session(name);
     bench.step(Event::WorkerJoined {
@@ -147,7 +147,7 @@ pub(super) fn join_narrow(bench: &mut Bench, name: u8) -> SessionId {
     session
 }
 
-/// Delivers and commits what the session holds; what it is given next, and of which job.
+/// Delivers and commits the held attempts. Returns the next attempt and its job.
 fn next_turn(bench: &mut Bench, session: SessionId, held: &[Given]) -> (Vec<Given>, JobId) {
     bench.results(session, held);
     let mut jobs = bench.assigned_jobs();

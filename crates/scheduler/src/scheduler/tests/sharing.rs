@@ -228,7 +228,7 @@ fn idle_workers_cost_nothing_while_there_is_no_work() {
     assert_eq!(bench.scheduler.job(job).unwrap().progress.in_flight, 1);
 }
 
-/// A hundred jobs that the only worker refuses stand before one that it takes.
+/// A hundred jobs that the only worker refuses are queued before one that it accepts.
 #[test]
 fn jobs_that_nobody_takes_hold_no_other_job_up() {
     let mut bench = Bench::new();

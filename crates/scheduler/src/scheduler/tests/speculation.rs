@@ -148,7 +148,7 @@ fn a_copy_that_is_gone_makes_room_for_another() {
     assert_eq!(shards(&bench.held(carol)), [19]);
 }
 
-/// Two workers have the last shard, beat, and never answer. There is one more idle worker.
+/// Two workers hold the last shard and send only heartbeats. A third is idle.
 #[test]
 fn a_copy_that_is_not_answered_is_tried_on_the_next_worker() {
     let (mut bench, alice, held, bob) = straggling();
@@ -170,7 +170,7 @@ fn a_copy_that_is_not_answered_is_tried_on_the_next_worker() {
     assert_eq!(bench.delta().end, Some(JobEnd::Reduced), "the first result");
 }
 
-/// Of the slots only one may run extra attempts, and what runs there hangs.
+/// Only one slot may run speculative copies, and the copy there hangs.
 #[test]
 fn a_copy_that_hangs_does_not_keep_other_jobs_from_theirs() {
     let (mut bench, alice, held, bob) = straggling();

@@ -22,7 +22,7 @@ impl Bench {
         session
     }
 
-    /// A name of the stranger comes back, knows of nothing, and takes nothing.
+    /// Rejoins an attacker's worker with a new session and no credit, so that its old session counts as lost.
     fn forget(&mut self, name: u8) {
         self.step(Event::WorkerJoined {
             session: session(100 + name),
@@ -43,7 +43,7 @@ impl Bench {
         deltas
     }
 
-    /// Answers the attempt of a shard that a worker holds.
+    /// Returns `result` for the worker's attempt of `shard`.
     fn say_of(&mut self, session: SessionId, shard: u64, result: ShardResult) -> Vec<Delta> {
         let given = self.held(session).into_iter().find(|it| it.shard == shard);
         self.say(session, given.expect("it holds the shard"), result)
@@ -67,7 +67,7 @@ impl Bench {
     }
 }
 
-/// Another device of the stranger.
+/// Returns another device on the attacker's network.
 fn at_home(name: u8) -> VoterId {
     VoterId {
         network: network(STRANGER),
@@ -328,8 +328,8 @@ fn a_shard_that_was_handed_on_makes_no_quorum_at_one_address() {
     assert_eq!(bench.checks().checked, 0);
 }
 
-/// A trusted stranger that calculates as `class`, alone with an adaptive job of which shards 5 and 8 are drawn, as their
-/// results are known. It has answered shards 2 to 4, which wait.
+/// Sets up a trusted attacker of numeric `class`, alone with an adaptive job. Shards 5 and 8 will be sampled, because
+/// their results are known. Its wrong results for shards 2 to 4 wait unchecked.
 fn with_waiting_lies(class: u64) -> (Bench, SessionId) {
     let mut bench = Bench::new();
     bench.scheduler.remember(trusted(STRANGER, class));
@@ -362,7 +362,7 @@ fn with_waiting_lies(class: u64) -> (Bench, SessionId) {
     (bench, stranger)
 }
 
-/// An honest device comes, and answers shard 5.
+/// Lets an honest device join and return shard 5.
 fn outvote(bench: &mut Bench) {
     let session = bench.join(1, 1);
     bench.say_of(session, 5, honest(5));

@@ -157,7 +157,7 @@ fn who_comes_back_was_not_lost() {
     assert!(matches!(bench.delta().end, Some(JobEnd::Failed(_))));
 }
 
-/// Its socket is open all the time, as browsers leave it to pages that they freeze.
+/// The socket stays open, as it does when a browser freezes a page.
 #[test]
 fn a_page_that_was_frozen_and_goes_on_was_not_lost() {
     let mut bench = Bench::new();
@@ -213,7 +213,7 @@ fn one_device_that_is_lost_again_and_again_ends_nothing() {
     assert_eq!(shards(&bench.given(session)), [0], "another one at once");
 }
 
-/// More free workers refuse the job than are looked at in a step; the one that does not is busy with another.
+/// More free workers refuse the job than one step examines. The one that accepts it is busy with another job.
 #[test]
 fn a_suspect_shard_is_not_kept_from_its_worker_by_those_that_refuse_its_job() {
     let mut bench = Bench::new();

@@ -75,7 +75,7 @@ fn without_a_time_limit_nobody_is_late() {
     assert_eq!(bench.held(alice), given);
 }
 
-/// Both have tried it: `alice` beats and never answers, `bob` was asleep for once.
+/// Both workers have timed out on the shard: `alice` never returns a result, and `bob` was suspended once.
 #[test]
 fn who_never_answers_does_not_keep_a_shard_from_those_that_were_late_too() {
     let (mut bench, alice, given, bob) = limited(|_| {});
