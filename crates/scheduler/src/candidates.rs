@@ -332,7 +332,7 @@ mod tests {
     }
 
     #[test]
-    fn a_worker_tries_again_only_where_no_other_accepts_the_job() {
+    fn retry_on_same_worker_only_without_alternative() {
         let (active, mut exclusions) = (active("a b c"), Exclusions::default());
         exclusions.refusers = workers("c d");
         let candidates = Candidates {
@@ -349,7 +349,7 @@ mod tests {
     }
 
     #[test]
-    fn answers_are_confirmed_by_other_devices_and_from_elsewhere_where_there_is_an_elsewhere() {
+    fn votes_need_another_device_and_prefer_another_network() {
         let (mut active, exclusions) = (active("a b"), Exclusions::default());
         let may_vote = |active: &Active, it: VoterId| {
             let candidates = Candidates {

@@ -81,7 +81,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn bounds_are_those_of_the_tables() {
+    fn poisson_bounds_match_published_tables() {
         for (found, expected) in [(0.0, 2.996), (1.0, 4.744), (5.0, 10.513), (20.0, 29.062)] {
             let bound = at_most(found);
             assert!((bound / expected - 1.0).abs() < 0.01, "{found}: {bound}");
@@ -89,7 +89,7 @@ mod tests {
     }
 
     #[test]
-    fn what_a_sample_shows_holds_for_what_nobody_has_compared() {
+    fn sample_error_rate_extrapolates_to_unchecked_results() {
         let mut stats = CheckStats::default();
         for device in 0..100 {
             stats.confirmed(Profile(device), true);

@@ -30,7 +30,7 @@ const REPEAT_EVERY: u64 = 50;
 const KEPT_SEEDS: &str = include_str!("../tests/seeds.txt");
 
 #[test]
-fn kept_schedules_hold() {
+fn regression_seeds_keep_invariants() {
     let seeds = KEPT_SEEDS
         .lines()
         .filter(|line| !line.is_empty() && !line.starts_with('#'));
@@ -42,7 +42,7 @@ fn kept_schedules_hold() {
 }
 
 #[test]
-fn random_schedules_hold() {
+fn random_schedules_keep_invariants() {
     let first = setting("MODEL_FIRST_SEED", 1);
     let seeds = first..first + setting("MODEL_SCHEDULES", SCHEDULES);
     let threads = std::thread::available_parallelism().map_or(1, usize::from);

@@ -115,7 +115,7 @@ mod tests {
     }
 
     #[test]
-    fn a_worker_takes_what_others_have_tried_first() {
+    fn previously_tried_shards_are_retried_first() {
         let mut retries = Retries::default();
         let (ann, bob) = (tried("ann"), tried("bob"));
         retries.insert(1, &[]);
@@ -130,7 +130,7 @@ mod tests {
     }
 
     #[test]
-    fn only_who_was_added_with_its_triers_is_taken_out() {
+    fn remove_needs_the_matching_group() {
         let mut retries = Retries::default();
         let (ann, bob) = (tried("ann"), tried("bob"));
         retries.insert(1, &ann);

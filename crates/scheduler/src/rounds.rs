@@ -66,7 +66,7 @@ mod tests {
 
     /// A scheduler step examines a bounded number of candidates, and later steps reach the rest.
     #[test]
-    fn looks_go_round_even_where_the_last_one_seen_has_left() {
+    fn scan_wraps_around_after_cursor_entry_is_removed() {
         let mut line: BTreeSet<u32> = (0..5).collect();
         let mut round = Round::default();
         assert_eq!(round.look(&line, 2), [0, 1]);
@@ -78,7 +78,7 @@ mod tests {
     }
 
     #[test]
-    fn looks_go_round_backwards() {
+    fn reverse_scan_wraps_around() {
         let line: BTreeSet<u32> = (0..5).collect();
         let mut round = Round::default();
         assert_eq!(round.look_back(&line, 2), [4, 3]);
@@ -87,7 +87,7 @@ mod tests {
     }
 
     #[test]
-    fn a_short_line_is_seen_whole_and_in_order() {
+    fn short_queue_is_scanned_whole_and_in_order() {
         let line: BTreeSet<u32> = (0..3).collect();
         let mut round = Round::default();
         for _ in 0..3 {

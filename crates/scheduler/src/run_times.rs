@@ -76,7 +76,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_time_lies_in_its_bucket() {
+    fn run_time_falls_within_its_bucket() {
         for us in [0, 1, 2, 3, 4, 5, 6, 7, 8, 11, 12, 1_000_000, 1 << 39] {
             let bucket = bucket(us);
             assert!(us < end_us(bucket), "{us}");
@@ -86,7 +86,7 @@ mod tests {
     }
 
     #[test]
-    fn few_slow_shards_do_not_move_it() {
+    fn p95_ignores_a_few_slow_shards() {
         let mut times = RunTimes::default();
         for _ in 0..4 {
             times.note(1_000);

@@ -107,18 +107,18 @@ mod tests {
     const TARGET: u64 = 300_000;
 
     #[test]
-    fn an_unknown_job_starts_with_two_a_slot() {
+    fn unknown_run_time_gives_two_shards_per_slot() {
         assert_eq!(capacity(4, TARGET, None, None), 8);
     }
 
     #[test]
-    fn short_shards_fill_two_frames_at_most() {
+    fn short_shards_fill_at_most_two_batches() {
         assert_eq!(capacity(4, TARGET, Some(1), None), 2048);
         assert_eq!(capacity(2, TARGET, Some(1_000), None), 1200);
     }
 
     #[test]
-    fn long_shards_queue_one_a_slot() {
+    fn long_shards_queue_one_per_slot() {
         assert_eq!(capacity(4, TARGET, Some(2_000_000), None), 8);
     }
 
@@ -130,7 +130,7 @@ mod tests {
     }
 
     #[test]
-    fn pieces_shrink_with_what_is_left() {
+    fn batches_shrink_with_remaining_work() {
         assert_eq!(guided(10_000, (1, 16), None, Latency::default()), 313);
         assert_eq!(guided(100, (2, 16), None, Latency::default()), 8);
         assert_eq!(guided(1, (4, 64), None, Latency::default()), 4);

@@ -90,7 +90,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_timer_set_again_moves() {
+    fn setting_a_timer_again_moves_its_deadline() {
         let mut timers = Timers::default();
         let session = SessionId::from_bytes([1; 16]);
         timers.set(Timer::Grace(session), Millis(5));

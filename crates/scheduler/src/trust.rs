@@ -367,7 +367,7 @@ mod tests {
     }
 
     #[test]
-    fn a_device_is_checked_ever_more_rarely_until_it_is_refuted() {
+    fn check_rate_falls_with_trust_until_outvoted() {
         let mut trust = Trust::new([1; 32]);
         for _ in 0..ENOUGH {
             assert_eq!(rate(&mut trust, trust_scope(1), SHARD_US), 10_000);
@@ -382,7 +382,7 @@ mod tests {
     }
 
     #[test]
-    fn answers_speak_for_others_of_their_kind_and_length() {
+    fn trust_is_limited_to_scope_and_shard_length() {
         let mut trust = Trust::new([1; 32]);
         confirm(&mut trust, 20);
         assert!(rate(&mut trust, trust_scope(1), SHARD_US) < 1_000);
@@ -393,7 +393,7 @@ mod tests {
     }
 
     #[test]
-    fn strikes_last_until_amends_are_made_or_an_operator_pardons() {
+    fn confirmed_results_or_a_pardon_clear_strikes() {
         let (mut trust, profile) = (Trust::new([1; 32]), Profile(1));
         let worker: WorkerId = "worker-a".parse().unwrap();
         assert_eq!(trust.strike(profile, &worker), 1);
@@ -417,7 +417,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_stored_is_what_another_process_goes_on_with() {
+    fn persisted_reputation_loads_in_another_process() {
         let mut trust = Trust::new([1; 32]);
         confirm(&mut trust, 20);
         trust.strike(Profile(2), &"worker-b".parse().unwrap());
@@ -439,7 +439,7 @@ mod tests {
     }
 
     #[test]
-    fn of_too_many_devices_those_are_forgotten_of_which_least_is_known() {
+    fn reputation_overflow_evicts_least_known_devices() {
         let mut trust = Trust::new([1; 32]);
         confirm(&mut trust, 8);
         let worker: WorkerId = "worker-a".parse().unwrap();

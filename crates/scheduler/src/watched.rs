@@ -88,7 +88,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_change_is_noted_until_it_is_dealt_with() {
+    fn entry_stays_marked_until_popped_or_settled() {
         let mut watched = Watched::default();
         watched.insert(1, 'a');
         watched.insert(2, 'b');
@@ -108,7 +108,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_gone_is_not_waited_for() {
+    fn removed_entry_is_not_reported_as_changed() {
         let mut watched = Watched::default();
         watched.insert(1, 'a');
         assert_eq!(watched.remove(1), Some('a'));

@@ -27,7 +27,7 @@ pub(crate) fn run(args: &Args) -> Result<()> {
         test(&["--test=joined"], "JOINED_SCHEDULES", schedules)
     })?;
     soak("model schedules", args.model_schedules, |schedules| {
-        let model = ["--lib", "model::random_schedules_hold"];
+        let model = ["--lib", "model::random_schedules_keep_invariants"];
         test(&model, "MODEL_SCHEDULES", schedules)
     })?;
     soak("server crashes", args.kills, |kills| {

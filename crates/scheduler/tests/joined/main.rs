@@ -31,7 +31,7 @@ fn schedules() -> u64 {
 }
 
 #[test]
-fn every_job_ends_exactly_whatever_happens_on_the_way() {
+fn jobs_end_with_exact_sums_despite_faults() {
     let keys = Keys::insecure();
     let mut total = Outcome::default();
     for seed in 0..schedules() {
@@ -47,7 +47,7 @@ fn every_job_ends_exactly_whatever_happens_on_the_way() {
 }
 
 #[test]
-fn seeds_that_failed_before_hold() {
+fn regression_seeds_keep_invariants() {
     for seed in KEPT_SEEDS
         .lines()
         .filter_map(|line| line.trim().parse().ok())
@@ -65,7 +65,7 @@ fn the_same_seed_gives_the_same_trace() {
 }
 
 #[test]
-fn schedules_hold_with_real_signatures() {
+fn invariants_hold_with_rsa_signatures() {
     let keys = Keys::rsa();
     for seed in 0..20 {
         run(1_000_000 + seed, &keys);

@@ -10,7 +10,7 @@ fn checked(rule: CheckRule) -> Redundancy {
 }
 
 #[test]
-fn ten_who_always_lie_change_next_to_nothing() {
+fn ten_constant_liars_cause_few_wrong_results() {
     let trials = 1..=5;
     let (mut adaptive, mut work) = (0, 0.0);
     for seed in trials.clone() {
@@ -27,7 +27,7 @@ fn ten_who_always_lie_change_next_to_nothing() {
 }
 
 #[test]
-fn a_job_knows_how_many_wrong_results_it_may_have() {
+fn wrong_result_bound_holds_in_most_jobs() {
     let rules = [
         CheckRule::USUAL,
         CheckRule::Adaptive(2_000),
@@ -57,7 +57,7 @@ fn a_job_knows_how_many_wrong_results_it_may_have() {
 }
 
 #[test]
-fn who_lies_once_trusted_loses_what_was_not_confirmed() {
+fn trusted_liar_loses_its_unchecked_results() {
     let unchecked = run(Redundancy::default(), Habit::OnceTrusted, 1);
     let adaptive = run(checked(CheckRule::Adaptive(100)), Habit::OnceTrusted, 1);
     assert!(adaptive.wrong * 20 < unchecked.wrong, "{adaptive:?}");
@@ -65,7 +65,7 @@ fn who_lies_once_trusted_loses_what_was_not_confirmed() {
 }
 
 #[test]
-fn liars_who_cover_for_each_other_need_a_majority() {
+fn colluding_liars_need_a_majority() {
     for habit in [Habit::Rarely, Habit::Together] {
         let two = run(checked(CheckRule::Quorum(2)), habit, 1);
         let three = run(checked(CheckRule::Quorum(3)), habit, 1);

@@ -35,7 +35,7 @@ fn consecutive_calls_stay_on_one_warm_worker() {
 }
 
 #[test]
-fn executors_rank_before_files_and_files_before_nothing() {
+fn warm_executors_rank_above_cached_files() {
     let mut bench = Bench::new();
     let workers = cold_workers(&mut bench, 4);
     let files = Environment(7);

@@ -58,7 +58,7 @@ impl Bench {
 }
 
 #[test]
-fn who_was_refuted_gets_one_shard_at_a_time_until_it_has_proved_itself() {
+fn outvoted_device_gets_single_shards_during_probation() {
     let mut bench = Bench::new();
     let workers = [1, 2, 3, LIAR, 5].map(|name| bench.join(name, 4));
     let held = |bench: &Bench| workers.map(|worker| bench.held(worker).len());
@@ -80,7 +80,7 @@ fn who_was_refuted_gets_one_shard_at_a_time_until_it_has_proved_itself() {
 }
 
 #[test]
-fn a_program_that_gives_another_result_each_time_is_nobodys_fault() {
+fn nondeterministic_program_causes_no_strikes() {
     let mut bench = Bench::new();
     for name in 1..=5 {
         bench.join(name, 1);
@@ -94,7 +94,7 @@ fn a_program_that_gives_another_result_each_time_is_nobodys_fault() {
 }
 
 #[test]
-fn a_late_shard_on_which_all_differ_ends_no_checks() {
+fn late_disagreement_does_not_stop_checks() {
     let mut bench = Bench::new();
     for name in 1..=5 {
         bench.join(name, 1);
@@ -109,7 +109,7 @@ fn a_late_shard_on_which_all_differ_ends_no_checks() {
 }
 
 #[test]
-fn three_devices_find_out_that_a_program_cannot_be_repeated() {
+fn three_devices_detect_a_nondeterministic_program() {
     let mut bench = Bench::new();
     for name in 1..=3 {
         bench.join(name, 1);
@@ -137,7 +137,7 @@ pub(super) fn trusted(name: u8, class: u64) -> Reputation {
 }
 
 #[test]
-fn so_many_answers_of_a_device_wait_and_the_next_ones_are_checked() {
+fn results_beyond_the_unchecked_limit_are_sampled() {
     const WAITING: u64 = 1_000;
     let mut bench = Bench::new();
     bench.scheduler.remember(trusted(1, 0));
@@ -188,7 +188,7 @@ fn run_with_known(
 }
 
 #[test]
-fn a_known_result_takes_the_place_of_other_devices() {
+fn known_result_needs_no_second_device() {
     let (runs, checks) = run_with_known(|shard| shard, |_, shard| shard);
     assert_eq!(runs[..10], [1; 10]);
     assert_eq!(runs[10..], [2; 50]);
@@ -200,7 +200,7 @@ fn a_known_result_takes_the_place_of_other_devices() {
 }
 
 #[test]
-fn a_known_result_that_no_device_can_repeat_is_nobodys_fault() {
+fn wrong_known_result_outvotes_no_device() {
     let (_, checks) = run_with_known(|_| 1_000, |_, shard| shard);
     assert_eq!((checks.checked, checks.refuted), (60, 0));
 }

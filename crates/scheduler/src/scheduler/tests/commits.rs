@@ -2,7 +2,7 @@ use super::*;
 use shared::limits::{MAX_UNCOMMITTED_BYTES, MAX_UNCOMMITTED_MS};
 
 #[test]
-fn nothing_follows_from_a_delta_before_it_is_committed() {
+fn dispositions_and_progress_wait_for_the_commit() {
     let mut bench = Bench::new();
     let alice = bench.join(1, 4);
     let job = bench.submit(1, 3);
@@ -17,7 +17,7 @@ fn nothing_follows_from_a_delta_before_it_is_committed() {
 }
 
 #[test]
-fn deltas_that_are_not_known_to_be_stored_are_persisted_again_in_order() {
+fn failed_commits_are_retried_in_order() {
     let mut bench = Bench::new();
     let alice = bench.join(1, 4);
     let job = bench.submit(1, 3);
@@ -40,7 +40,7 @@ fn deltas_that_are_not_known_to_be_stored_are_persisted_again_in_order() {
 }
 
 #[test]
-fn failing_commits_are_retried_ever_more_slowly_up_to_a_limit() {
+fn commit_retries_back_off_up_to_a_limit() {
     let mut bench = Bench::new();
     let alice = bench.join(1, 1);
     let job = bench.submit(1, 1);
@@ -84,7 +84,7 @@ fn commits_in_any_order_and_repeated_settle_each_delta_once() {
 }
 
 #[test]
-fn nothing_is_handed_out_while_old_deltas_are_uncommitted() {
+fn old_uncommitted_deltas_block_assignment() {
     let mut bench = Bench::new();
     let alice = bench.join(1, 1);
     bench.submit(1, 100);
@@ -99,7 +99,7 @@ fn nothing_is_handed_out_while_old_deltas_are_uncommitted() {
 }
 
 #[test]
-fn nothing_is_handed_out_while_large_deltas_are_uncommitted() {
+fn large_uncommitted_deltas_block_assignment() {
     let mut bench = Bench::new();
     let alice = bench.join(1, 1);
     let mut deltas = Vec::new();
@@ -175,7 +175,7 @@ fn a_single_run_ends_with_its_result_whatever_it_is() {
 }
 
 #[test]
-fn a_job_found_complete_without_end_ends() {
+fn loaded_job_with_all_shards_complete_ends() {
     let mut bench = Bench::new();
     bench.submit_with(1, 3, |outline| {
         outline.seq = 7;
@@ -187,7 +187,7 @@ fn a_job_found_complete_without_end_ends() {
 }
 
 #[test]
-fn a_commit_ends_the_slowing_down() {
+fn successful_commit_resets_the_backoff() {
     let mut bench = Bench::new();
     let alice = bench.join(1, 4);
     let job = bench.submit(1, 4);
@@ -206,7 +206,7 @@ fn a_commit_ends_the_slowing_down() {
 }
 
 #[test]
-fn it_is_said_when_too_much_is_uncommitted_to_take_more_in() {
+fn too_many_uncommitted_bytes_signal_congestion() {
     const LARGE: usize = 1 << 20;
     let mut bench = Bench::new();
     let alice = bench.join(1, 100);
@@ -231,7 +231,7 @@ fn it_is_said_when_too_much_is_uncommitted_to_take_more_in() {
 }
 
 #[test]
-fn answers_that_wait_for_a_commit_count_as_uncommitted() {
+fn deferred_dispositions_count_as_uncommitted_bytes() {
     let mut bench = Bench::new();
     let alice = bench.join(1, 256);
     bench.submit_with(1, 100_000, |outline| {
@@ -265,7 +265,7 @@ fn refused(job: JobId, seq: u64) -> Event {
 }
 
 #[test]
-fn a_job_whose_delta_is_refused_ends_with_what_is_stored_and_its_workers_forget_the_rest() {
+fn rejected_delta_fails_job_with_committed_state() {
     let mut bench = Bench::new();
     let alice = bench.join(1, 4);
     let job = bench.submit(1, 4);
@@ -308,7 +308,7 @@ fn a_job_whose_delta_is_refused_ends_with_what_is_stored_and_its_workers_forget_
 }
 
 #[test]
-fn a_job_whose_end_is_refused_says_so_and_holds_no_other_up() {
+fn rejected_job_end_blocks_only_that_job() {
     let mut bench = Bench::new();
     let alice = bench.join(1, 1);
     let job = bench.submit(1, 1);
@@ -342,7 +342,7 @@ fn a_job_whose_end_is_refused_says_so_and_holds_no_other_up() {
 }
 
 #[test]
-fn a_job_that_its_owner_ended_stays_so_when_what_came_before_is_refused() {
+fn cancellation_survives_rejection_of_an_earlier_delta() {
     let mut bench = Bench::new();
     let alice = bench.join(1, 1);
     let job = bench.submit(1, 2);
@@ -358,7 +358,7 @@ fn a_job_that_its_owner_ended_stays_so_when_what_came_before_is_refused() {
 }
 
 #[test]
-fn a_delta_that_waits_for_another_is_persisted_again_when_it_is_refused() {
+fn delta_rejected_after_a_failed_commit_is_retried() {
     let mut bench = Bench::new();
     let alice = bench.join(1, 4);
     let job = bench.submit(1, 3);

@@ -27,7 +27,7 @@ fn did(name: u8, completed: u64, failed: u64, units: u64) -> Contribution {
 }
 
 #[test]
-fn a_shard_is_credited_when_its_result_is_stored_and_not_before() {
+fn shard_is_credited_only_after_commit() {
     let mut bench = Bench::new();
     let alice = bench.join(1, 4);
     bench.submit(1, 3);
@@ -42,7 +42,7 @@ fn a_shard_is_credited_when_its_result_is_stored_and_not_before() {
 }
 
 #[test]
-fn units_are_those_of_the_shards_and_a_single_run_has_none() {
+fn contributions_count_units_except_for_single_runs() {
     let mut bench = Bench::new();
     let alice = bench.join(1, 4);
     bench.submit_with(1, 3, |job| {
@@ -65,7 +65,7 @@ fn units_are_those_of_the_shards_and_a_single_run_has_none() {
 }
 
 #[test]
-fn of_two_workers_with_the_same_shard_only_the_first_is_credited() {
+fn only_the_first_result_is_credited() {
     let mut bench = Bench::new();
     let alice = bench.join(1, 1);
     bench.submit(1, 1);
@@ -94,7 +94,7 @@ fn a_failed_attempt_counts_once_and_at_once() {
 }
 
 #[test]
-fn an_end_says_how_and_how_far() {
+fn job_ended_reports_outcome_and_shard_counts() {
     let mut bench = Bench::new();
     let alice = bench.join(1, 1);
     let job = bench.submit(1, 1);
@@ -117,7 +117,7 @@ fn an_end_says_how_and_how_far() {
 }
 
 #[test]
-fn what_a_worker_holds_can_be_looked_at_without_listing_all_of_it() {
+fn held_shards_lists_a_bounded_number_of_attempts() {
     let mut bench = Bench::new();
     let alice = bench.join(1, 4);
     let job = bench.submit(1, 100);

@@ -5,7 +5,7 @@ fn order(bench: &mut Bench, job: JobId, command: Command) {
 }
 
 #[test]
-fn a_paused_job_hands_out_nothing_and_what_is_out_counts() {
+fn paused_job_assigns_nothing_but_accepts_results() {
     let mut bench = Bench::new();
     let alice = bench.join(1, 1);
     let job = bench.submit(1, 2);
@@ -31,7 +31,7 @@ fn a_paused_job_hands_out_nothing_and_what_is_out_counts() {
 }
 
 #[test]
-fn a_view_tells_which_orders_it_shows() {
+fn stored_seq_tracks_committed_pause_and_resume() {
     let mut bench = Bench::new();
     let job = bench.submit(1, 2);
     let seqs = |bench: &Bench| {
@@ -75,7 +75,7 @@ fn a_cancelled_job_folds_nothing_more_and_is_taken_from_its_workers() {
 }
 
 #[test]
-fn a_job_says_so_where_all_workers_have_paused() {
+fn job_reports_no_workers_when_all_are_paused() {
     let mut bench = Bench::new();
     let session = bench.join(1, 1);
     bench.step(Event::Credit { session, limit: 0 });

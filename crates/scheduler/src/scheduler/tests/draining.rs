@@ -21,7 +21,7 @@ fn revoked(bench: &Bench, session: SessionId) -> usize {
 }
 
 #[test]
-fn what_a_draining_worker_has_not_begun_goes_to_another_at_once() {
+fn draining_reassigns_unstarted_attempts_at_once() {
     let (mut bench, alice, given) = busy();
     bench.step(Event::WorkerDraining { session: alice });
     assert_eq!(revoked(&bench, alice), given.len() - 2);
@@ -53,7 +53,7 @@ fn a_draining_worker_gets_nothing_more() {
 }
 
 #[test]
-fn a_worker_is_drained_when_its_last_result_is_disposed_of_and_not_before() {
+fn drain_completes_after_the_last_disposition() {
     let (mut bench, alice, given) = busy();
     bench.step(Event::WorkerDraining { session: alice });
     bench.results(alice, &given[..2]);
@@ -71,7 +71,7 @@ fn a_worker_is_drained_when_its_last_result_is_disposed_of_and_not_before() {
 }
 
 #[test]
-fn a_worker_without_anything_is_drained_at_once() {
+fn idle_worker_is_drained_at_once() {
     let mut bench = Bench::new();
     let alice = bench.join(1, 2);
     bench.step(Event::WorkerDraining { session: alice });
@@ -81,7 +81,7 @@ fn a_worker_without_anything_is_drained_at_once() {
 }
 
 #[test]
-fn a_draining_worker_that_returns_keeps_what_it_has_begun_and_no_more() {
+fn resumed_draining_worker_keeps_only_started_attempts() {
     let (mut bench, alice, given) = busy();
     bench.step(Event::WorkerDetached { session: alice });
     bench.step(Event::WorkerDraining { session: alice });
@@ -94,7 +94,7 @@ fn a_draining_worker_that_returns_keeps_what_it_has_begun_and_no_more() {
 }
 
 #[test]
-fn after_a_restart_a_draining_worker_brings_back_what_it_runs() {
+fn draining_worker_restores_running_attempts_after_restart() {
     let mut bench = Bench::new();
     bench.submit_with(1, 10, |outline| {
         outline.seq = 5;

@@ -105,7 +105,7 @@ fn a_failed_shard_does_not_wait_for_workers_that_refuse_its_job() {
 
 /// Three workers are healthy, and one throws at once on every shard.
 #[test]
-fn a_broken_device_fails_no_shard_for_good_while_others_are_there() {
+fn broken_device_fails_no_shard_permanently() {
     let shards = 3_000;
     let mut bench = Bench::new();
     let sick = bench.join(1, 1);
@@ -148,7 +148,7 @@ fn next_unanswered(bench: &mut Bench, session: SessionId, count: &mut usize) -> 
 }
 
 #[test]
-fn a_worker_of_which_a_job_killed_three_executors_is_not_given_it_again() {
+fn three_executor_crashes_exclude_worker_from_job() {
     let mut bench = Bench::new();
     bench.run_us = 0;
     let alice = bench.join(1, 1);
@@ -171,7 +171,7 @@ fn a_worker_of_which_a_job_killed_three_executors_is_not_given_it_again() {
 }
 
 #[test]
-fn results_that_are_too_large_are_no_deaths() {
+fn oversized_results_do_not_count_as_crashes() {
     let mut bench = Bench::new();
     let alice = bench.join(1, 1);
     bench.submit(1, 10);
@@ -195,7 +195,7 @@ fn refused_attempts_are_given_again_without_blame() {
 }
 
 #[test]
-fn what_another_worker_was_given_cannot_be_refused() {
+fn refusing_another_workers_attempt_is_ignored() {
     let mut bench = Bench::new();
     let alice = bench.join(1, 1);
     bench.submit(1, 1);
@@ -207,7 +207,7 @@ fn what_another_worker_was_given_cannot_be_refused() {
 }
 
 #[test]
-fn a_worker_that_refuses_everything_is_left_alone_for_ever_longer() {
+fn repeated_refusals_cause_exponential_backoff() {
     let mut bench = Bench::new();
     let alice = bench.join(1, 1);
     bench.submit(1, 1);
@@ -227,7 +227,7 @@ fn a_worker_that_refuses_everything_is_left_alone_for_ever_longer() {
 }
 
 #[test]
-fn a_refusal_of_nothing_readable_costs_nobody_anything() {
+fn refusal_without_a_range_has_no_effect() {
     let mut bench = Bench::new();
     let alice = bench.join(1, 1);
     bench.submit(1, 1);
@@ -261,7 +261,7 @@ fn a_worker_is_not_given_a_job_that_it_refused() {
 }
 
 #[test]
-fn a_result_makes_up_for_refusals() {
+fn result_resets_the_refusal_count() {
     let mut bench = Bench::new();
     let alice = bench.join(1, 1);
     bench.submit(1, 100);
@@ -277,7 +277,7 @@ fn a_result_makes_up_for_refusals() {
 }
 
 #[test]
-fn of_very_many_workers_that_refuse_a_job_the_last_are_asked_again() {
+fn refusers_beyond_the_limit_are_not_excluded() {
     let mut job = Job::new(sharded(1, 1));
     let name = |number: usize| -> WorkerId { format!("worker-{number}").parse().unwrap() };
     for number in 0..=MAX_REFUSERS {

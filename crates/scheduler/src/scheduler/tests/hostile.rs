@@ -306,7 +306,7 @@ impl Riot {
 }
 
 #[test]
-fn nothing_that_a_worker_says_breaks_the_state_or_a_sum() {
+fn arbitrary_worker_messages_keep_state_and_sums_correct() {
     let mut reduced = 0;
     for seed in 0..SEEDS {
         let mut riot = Riot::new(seed);

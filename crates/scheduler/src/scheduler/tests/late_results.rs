@@ -4,7 +4,7 @@ use shared::limits::{LEASE_MS, RESUME_GRACE_MS};
 use shared::wire::Held;
 
 #[test]
-fn an_expired_lease_gives_the_shard_to_another_and_is_revoked() {
+fn expired_lease_is_revoked_and_reassigned() {
     let mut bench = Bench::new();
     let alice = bench.join(1, 1);
     bench.submit(1, 1);
@@ -17,7 +17,7 @@ fn an_expired_lease_gives_the_shard_to_another_and_is_revoked() {
 }
 
 #[test]
-fn a_beat_renews_what_it_lists_and_nothing_else() {
+fn heartbeat_renews_only_listed_attempts() {
     let mut bench = Bench::new();
     let alice = bench.join(1, 2);
     bench.submit(1, 2);
@@ -59,7 +59,7 @@ fn the_first_result_wins_whoever_it_is_from() {
 }
 
 #[test]
-fn a_duplicate_is_told_so_only_once_the_first_is_stored() {
+fn duplicate_disposition_waits_for_the_first_commit() {
     let mut bench = Bench::new();
     let alice = bench.join(1, 2);
     bench.submit(1, 2);
@@ -80,7 +80,7 @@ fn a_duplicate_is_told_so_only_once_the_first_is_stored() {
 }
 
 #[test]
-fn a_late_result_spares_the_shard_that_waits_to_be_tried_again() {
+fn late_result_cancels_the_pending_retry() {
     let mut bench = Bench::new();
     let alice = bench.join(1, 1);
     let job = bench.submit(1, 1);
@@ -100,7 +100,7 @@ fn a_late_result_spares_the_shard_that_waits_to_be_tried_again() {
 }
 
 #[test]
-fn what_was_never_given_is_refused() {
+fn result_of_unassigned_attempt_is_refused() {
     let mut bench = Bench::new();
     let alice = bench.join(1, 1);
     bench.submit(1, 1);
@@ -127,7 +127,7 @@ fn what_was_never_given_is_refused() {
 }
 
 #[test]
-fn a_repeated_result_is_answered_once_while_it_waits() {
+fn repeated_uncommitted_result_gets_one_disposition() {
     let mut bench = Bench::new();
     let alice = bench.join(1, 2);
     bench.submit(1, 2);
@@ -150,7 +150,7 @@ fn a_repeated_result_is_answered_once_while_it_waits() {
 }
 
 #[test]
-fn a_lost_connection_costs_nothing_within_the_grace() {
+fn reconnect_within_grace_period_keeps_attempts() {
     let mut bench = Bench::new();
     let alice = bench.join(1, 2);
     bench.submit(1, 2);
@@ -171,7 +171,7 @@ fn a_lost_connection_costs_nothing_within_the_grace() {
 }
 
 #[test]
-fn of_too_many_that_are_away_the_first_is_not_waited_for_and_comes_back_as_after_a_restart() {
+fn too_many_disconnected_sessions_end_the_oldest() {
     let mut bench = Bench::with(SchedulerConfig {
         max_away: 2,
         ..SchedulerConfig::default()
@@ -196,7 +196,7 @@ fn of_too_many_that_are_away_the_first_is_not_waited_for_and_comes_back_as_after
 }
 
 #[test]
-fn after_the_grace_others_get_the_shards() {
+fn shards_are_reassigned_after_the_grace_period() {
     let mut bench = Bench::new();
     let alice = bench.join(1, 2);
     bench.submit(1, 2);
@@ -213,7 +213,7 @@ fn after_the_grace_others_get_the_shards() {
 }
 
 #[test]
-fn what_a_returning_worker_does_not_list_is_given_to_others() {
+fn attempts_unlisted_on_resume_are_reassigned() {
     let mut bench = Bench::new();
     let alice = bench.join(1, 2);
     bench.submit(1, 2);
@@ -226,7 +226,7 @@ fn what_a_returning_worker_does_not_list_is_given_to_others() {
 }
 
 #[test]
-fn a_new_session_of_a_worker_returns_what_the_old_one_held_at_once() {
+fn new_session_requeues_attempts_of_the_old_one() {
     let mut bench = Bench::new();
     let alice = bench.join(1, 2);
     bench.submit(1, 2);
@@ -252,7 +252,7 @@ fn a_new_session_of_a_worker_returns_what_the_old_one_held_at_once() {
 }
 
 #[test]
-fn a_worker_that_leaves_returns_everything() {
+fn leaving_worker_has_its_shards_reassigned() {
     let mut bench = Bench::new();
     let alice = bench.join(1, 2);
     bench.submit(1, 2);
@@ -267,7 +267,7 @@ fn a_worker_that_leaves_returns_everything() {
 }
 
 #[test]
-fn a_returning_worker_keeps_its_run_and_a_replacement_that_has_not_begun_is_revoked() {
+fn resumed_running_attempt_revokes_unstarted_replacement() {
     let mut bench = Bench::new();
     let alice = bench.join(1, 1);
     bench.submit(1, 1);
@@ -298,7 +298,7 @@ fn a_returning_worker_keeps_its_run_and_a_replacement_that_has_not_begun_is_revo
 }
 
 #[test]
-fn a_returning_worker_gives_up_what_it_has_not_begun_and_another_has() {
+fn expired_attempt_with_replacement_is_restored_only_if_started() {
     let mut bench = Bench::new();
     let alice = bench.join(1, 1);
     bench.submit(1, 1);
@@ -315,7 +315,7 @@ fn a_returning_worker_gives_up_what_it_has_not_begun_and_another_has() {
 }
 
 #[test]
-fn attempts_that_are_not_the_workers_own_are_revoked() {
+fn unknown_attempts_in_a_heartbeat_are_revoked() {
     let mut bench = Bench::new();
     let alice = bench.join(1, 1);
     let held = Held {
@@ -338,7 +338,7 @@ fn attempts_that_are_not_the_workers_own_are_revoked() {
 }
 
 #[test]
-fn a_returning_worker_is_told_to_stop_what_ended_without_it() {
+fn attempts_of_ended_job_are_revoked_on_resume() {
     let mut bench = Bench::new();
     let alice = bench.join(1, 2);
     let job = bench.submit(1, 2);
@@ -356,7 +356,7 @@ fn a_returning_worker_is_told_to_stop_what_ended_without_it() {
 }
 
 #[test]
-fn only_so_many_attempts_that_were_taken_away_are_remembered() {
+fn remembered_revoked_attempts_are_bounded() {
     let mut bench = Bench::new();
     bench.run_us = 1;
     let alice = bench.join(1, 1);
@@ -381,7 +381,7 @@ fn only_so_many_attempts_that_were_taken_away_are_remembered() {
 }
 
 #[test]
-fn only_so_many_leaves_of_which_nothing_is_left_are_recognised() {
+fn remembered_finished_batches_are_bounded() {
     let mut bench = Bench::new();
     let alice = bench.join(1, 1);
     bench.submit(1, 1_000_000);
@@ -401,7 +401,7 @@ fn only_so_many_leaves_of_which_nothing_is_left_are_recognised() {
 }
 
 #[test]
-fn a_failure_that_is_brought_again_by_a_ticket_counts_once() {
+fn failure_resent_with_a_ticket_counts_once() {
     let mut bench = Bench::new();
     let alice = bench.join(1, 1);
     bench.submit(1, 1);
@@ -419,7 +419,7 @@ fn a_failure_that_is_brought_again_by_a_ticket_counts_once() {
 
 /// The server stalls for a whole lease period. The worker's heartbeat is read only after another event.
 #[test]
-fn a_server_that_stood_still_hears_its_workers_before_it_takes_anything() {
+fn server_stall_defers_lease_expiry() {
     let mut bench = Bench::new();
     let alice = bench.join(1, 1);
     bench.submit(1, 1);
@@ -442,7 +442,7 @@ fn a_server_that_stood_still_hears_its_workers_before_it_takes_anything() {
 }
 
 #[test]
-fn a_server_that_stood_still_gives_workers_time_to_come_back() {
+fn server_stall_extends_the_grace_period() {
     let mut bench = Bench::new();
     let alice = bench.join(1, 1);
     bench.submit(1, 1);

@@ -67,7 +67,7 @@ fn a_shard_that_stores_checkpoints_outlives_any_number_of_devices() {
 }
 
 #[test]
-fn only_holders_reach_a_checkpoint_and_the_last_attempt_starts_afresh() {
+fn only_holders_access_checkpoints_and_last_attempt_restarts() {
     let mut bench = Bench::new();
     let (alice, bob) = (bench.join(1, 1), bench.join(2, 1));
     let job = program(&mut bench, CheckRule::None);
@@ -97,7 +97,7 @@ fn each_device_has_its_own_checkpoint_in_a_checked_job() {
 }
 
 #[test]
-fn attempts_that_time_out_after_a_new_checkpoint_continue_each_other() {
+fn timed_out_attempt_with_new_checkpoint_may_resume() {
     let mut bench = Bench::new();
     let alice = bench.join(1, 1);
     let job = program(&mut bench, CheckRule::None);

@@ -32,7 +32,7 @@ fn fail_one(bench: &mut Bench, policy: Policy, change: impl FnOnce(&mut JobOutli
 }
 
 #[test]
-fn code_that_does_not_compile_ends_its_job_at_the_first_try() {
+fn compile_error_fails_job_on_first_attempt() {
     for (kind, message) in [
         (JobKind::Program, "SyntaxError: Unexpected"),
         (JobKind::RunJs, "compile: SyntaxError: Unexpected"),
@@ -51,7 +51,7 @@ fn code_that_does_not_compile_ends_its_job_at_the_first_try() {
 }
 
 #[test]
-fn without_room_for_results_a_program_waits_and_others_go_on() {
+fn storage_quota_blocks_only_jobs_that_store_results() {
     let mut bench = Bench::new();
     bench.step(Event::ResultsFull(QuotaExceeded::Total));
     bench.submit_with(1, 1, |outline| {
@@ -77,7 +77,7 @@ fn without_room_for_results_a_program_waits_and_others_go_on() {
 }
 
 #[test]
-fn a_key_that_has_had_its_share_of_the_room_collects_nothing_by_scripts_either() {
+fn only_the_per_key_quota_blocks_collecting_scripts() {
     for (quota_exceeded, in_flight) in [
         (QuotaExceeded::For(vec![Owner(0)]), 0),
         (QuotaExceeded::Total, 1),
@@ -94,7 +94,7 @@ fn a_key_that_has_had_its_share_of_the_room_collects_nothing_by_scripts_either()
 }
 
 #[test]
-fn a_shard_that_fails_for_good_can_fail_the_job() {
+fn fail_policy_ends_job_on_permanent_shard_failure() {
     let mut bench = Bench::new();
     let delta = fail_one(&mut bench, with(OnShardError::Fail), |_| {});
     let Some(JobEnd::Failed(text)) = &delta.end else {
@@ -108,7 +108,7 @@ fn a_shard_that_fails_for_good_can_fail_the_job() {
 }
 
 #[test]
-fn a_shard_that_fails_for_good_can_be_left_out() {
+fn skip_policy_leaves_out_the_failed_shard() {
     let mut bench = Bench::new();
     let delta = fail_one(&mut bench, with(OnShardError::Skip), |_| {});
     assert_eq!(delta.end, Some(JobEnd::Reduced));
@@ -123,7 +123,7 @@ fn a_shard_that_fails_for_good_can_be_left_out() {
 }
 
 #[test]
-fn nothing_is_kept_of_a_shard_that_was_left_out() {
+fn skipped_shard_stores_no_row() {
     let mut bench = Bench::new();
     let delta = fail_one(&mut bench, with(OnShardError::Skip), |outline| {
         outline.reducer = Some(Reducer::Collect(Collect {
@@ -162,7 +162,7 @@ fn next_turn(bench: &mut Bench, session: SessionId, held: &[Given]) -> (Vec<Give
 }
 
 #[test]
-fn jobs_get_turns_in_proportion_to_their_priority() {
+fn jobs_are_served_in_proportion_to_priority() {
     let mut bench = Bench::new();
     let jobs = [(1, 1), (2, 3)].map(|(name, weight)| {
         bench.submit_with(name, 1_000, |outline| {
@@ -181,7 +181,7 @@ fn jobs_get_turns_in_proportion_to_their_priority() {
 }
 
 #[test]
-fn a_key_with_many_jobs_gets_no_more_turns_than_one_with_a_single_job() {
+fn submitting_more_jobs_gains_no_larger_share() {
     for shards in [1, 1_000] {
         let mut bench = Bench::new();
         for name in 1..=200 {
@@ -217,7 +217,7 @@ fn a_key_with_long_shards_gets_no_more_slots_than_one_with_short_ones() {
 }
 
 #[test]
-fn a_job_that_comes_late_has_nothing_to_catch_up() {
+fn new_job_enters_at_current_virtual_time() {
     let mut bench = Bench::new();
     let old = bench.submit(1, 1_000);
     let alice = join_narrow(&mut bench, 1);
@@ -236,7 +236,7 @@ fn a_job_that_comes_late_has_nothing_to_catch_up() {
 }
 
 #[test]
-fn of_jobs_that_come_together_the_first_is_first() {
+fn equal_jobs_are_served_in_submission_order() {
     let mut bench = Bench::new();
     let jobs = [9, 3, 7].map(|name| bench.submit(name, 1));
     let alice = join_narrow(&mut bench, 1);

@@ -22,7 +22,7 @@ fn old_leaf(shards: std::ops::Range<u64>) -> Vec<Given> {
 }
 
 #[test]
-fn shards_that_may_be_with_a_worker_are_withheld_and_others_are_not() {
+fn restart_withholds_only_shards_below_high_water_mark() {
     let mut bench = Bench::new();
     bench.submit_with(1, 10, found);
     let raise = bench.delta();
@@ -73,7 +73,7 @@ fn a_ticket_brings_running_attempts_back() {
 }
 
 #[test]
-fn what_the_ticket_proves_is_revoked_where_it_is_done() {
+fn ticket_attempts_of_completed_shards_are_revoked() {
     let mut bench = Bench::new();
     bench.submit_with(1, 10, found);
     let old = old_leaf(0..3);
@@ -89,7 +89,7 @@ fn what_the_ticket_proves_is_revoked_where_it_is_done() {
 }
 
 #[test]
-fn results_of_what_is_done_or_over_are_answered_after_a_restart() {
+fn results_after_restart_are_duplicate_or_durable() {
     let mut bench = Bench::new();
     bench.submit_with(1, 10, found);
     let old = old_leaf(1..3);
@@ -117,7 +117,7 @@ fn results_of_what_is_done_or_over_are_answered_after_a_restart() {
 }
 
 #[test]
-fn nobody_waits_for_results_of_a_job_that_is_over_but_they_are_answered() {
+fn ticket_of_ended_job_leaves_no_state() {
     let mut bench = Bench::new();
     let old = old_leaf(1..3);
     let held = bench.listed(&old, Stage::Finished);
@@ -149,7 +149,7 @@ fn results_without_ticket_are_refused() {
 }
 
 #[test]
-fn a_ticket_that_nobody_asked_for_is_ignored() {
+fn unrequested_ticket_is_ignored() {
     let mut bench = Bench::new();
     bench.submit_with(1, 10, found);
     let alice = bench.join(1, 1);

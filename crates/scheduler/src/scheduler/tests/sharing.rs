@@ -30,7 +30,7 @@ fn no_worker_gets_more_than_its_credit() {
 }
 
 #[test]
-fn an_unknown_job_starts_small_and_grows_to_full_leaves() {
+fn batches_start_small_and_grow_to_the_maximum() {
     let mut bench = Bench::new();
     bench.run_us = 1;
     let alice = bench.join(1, 2);
@@ -47,7 +47,7 @@ fn an_unknown_job_starts_small_and_grows_to_full_leaves() {
 }
 
 #[test]
-fn leaves_are_large_not_many() {
+fn refills_come_in_few_large_batches() {
     let mut bench = Bench::new();
     bench.run_us = 1_000;
     let alice = bench.join(1, 2);
@@ -72,7 +72,7 @@ fn leaves_are_large_not_many() {
 }
 
 #[test]
-fn long_shards_queue_one_a_slot() {
+fn long_shards_queue_one_per_slot() {
     let mut bench = Bench::new();
     bench.run_us = 2_000_000;
     let alice = bench.join(1, 2);
@@ -106,7 +106,7 @@ fn very_long_shards_are_not_queued() {
 }
 
 #[test]
-fn jobs_take_turns() {
+fn equal_jobs_alternate_between_workers() {
     let mut bench = Bench::new();
     bench.submit(1, 1_000);
     bench.submit(2, 1_000);
@@ -120,7 +120,7 @@ fn jobs_take_turns() {
 }
 
 #[test]
-fn many_small_jobs_share_a_leaf() {
+fn many_small_jobs_share_a_batch() {
     let mut bench = Bench::new();
     for name in 1..=40 {
         bench.submit_with(name, 1, |outline| {
@@ -134,7 +134,7 @@ fn many_small_jobs_share_a_leaf() {
 }
 
 #[test]
-fn shards_are_handed_out_only_below_the_stored_mark() {
+fn shards_are_assigned_only_below_committed_high_water() {
     let config = SchedulerConfig {
         reserve_block: 4,
         ..SchedulerConfig::default()
@@ -150,7 +150,7 @@ fn shards_are_handed_out_only_below_the_stored_mark() {
 }
 
 #[test]
-fn an_idle_worker_takes_over_what_waits_elsewhere() {
+fn idle_worker_steals_queued_attempts() {
     let mut bench = Bench::new();
     let alice = bench.join(1, 2);
     bench.submit(1, 8);
@@ -166,7 +166,7 @@ fn an_idle_worker_takes_over_what_waits_elsewhere() {
 }
 
 #[test]
-fn what_was_sent_just_now_is_not_moved() {
+fn just_sent_attempts_are_not_stolen() {
     let mut bench = Bench::new();
     let alice = bench.join(1, 2);
     bench.submit(1, 8);
@@ -178,7 +178,7 @@ fn what_was_sent_just_now_is_not_moved() {
 }
 
 #[test]
-fn what_begins_soon_is_not_moved() {
+fn attempts_about_to_start_are_not_stolen() {
     let mut bench = Bench::new();
     let alice = bench.join(1, 2);
     bench.submit(1, 40);
@@ -194,7 +194,7 @@ fn what_begins_soon_is_not_moved() {
 }
 
 #[test]
-fn a_job_near_its_end_is_not_dribbled_out() {
+fn job_tail_avoids_tiny_batches() {
     let mut bench = Bench::new();
     let alice = bench.join(1, 1);
     let bob = bench.join(2, 1);
@@ -230,7 +230,7 @@ fn idle_workers_cost_nothing_while_there_is_no_work() {
 
 /// A hundred jobs that the only worker refuses are queued before one that it accepts.
 #[test]
-fn jobs_that_nobody_takes_hold_no_other_job_up() {
+fn refused_jobs_do_not_starve_other_jobs() {
     let mut bench = Bench::new();
     let alice = bench.join(1, 1);
     for name in 1..=100 {
@@ -249,7 +249,7 @@ fn jobs_that_nobody_takes_hold_no_other_job_up() {
 }
 
 #[test]
-fn turns_that_nobody_could_take_are_not_saved_up() {
+fn unserved_job_does_not_save_up_virtual_time() {
     let mut bench = Bench::new();
     let alice = bench.join(1, 1);
     let refused = bench.submit(1, 1_000);
@@ -276,7 +276,7 @@ fn turns_that_nobody_could_take_are_not_saved_up() {
 }
 
 #[test]
-fn a_single_job_of_high_priority_is_not_behind_those_that_came_before() {
+fn high_priority_job_overtakes_earlier_jobs() {
     let mut bench = Bench::new();
     let submit = |bench: &mut Bench, name, priority| {
         bench.submit_with(name, 1, |outline| {
@@ -298,7 +298,7 @@ fn a_single_job_of_high_priority_is_not_behind_those_that_came_before() {
 
 /// Nobody takes the second job. The first one's queue is at one worker while another one is idle.
 #[test]
-fn work_that_nobody_takes_does_not_keep_idle_workers_from_what_waits_elsewhere() {
+fn refused_job_does_not_prevent_work_stealing() {
     let mut bench = Bench::new();
     let alice = bench.join(1, 2);
     bench.submit(1, 8);
@@ -321,7 +321,7 @@ fn work_that_nobody_takes_does_not_keep_idle_workers_from_what_waits_elsewhere()
 
 /// The idle worker that has waited longest refuses the job.
 #[test]
-fn an_idle_worker_that_refuses_does_not_stand_before_one_that_takes_over() {
+fn refusing_idle_workers_do_not_prevent_work_stealing() {
     let mut bench = Bench::new();
     let alice = bench.join(1, 2);
     bench.submit(1, 8);

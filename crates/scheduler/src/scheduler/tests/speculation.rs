@@ -47,7 +47,7 @@ fn a_straggler_gets_one_extra_attempt_and_the_first_result_counts() {
 }
 
 #[test]
-fn the_first_worker_may_still_win() {
+fn original_attempt_can_beat_its_speculative_copy() {
     let (mut bench, alice, held, bob) = straggling();
     bench.wait(600);
     let extra = bench.given(bob);
@@ -58,7 +58,7 @@ fn the_first_worker_may_still_win() {
 }
 
 #[test]
-fn a_failure_of_one_leaves_the_other_to_it() {
+fn failed_original_waits_for_its_speculative_copy() {
     let (mut bench, alice, held, bob) = straggling();
     bench.wait(600);
     let extra = bench.given(bob);
@@ -69,7 +69,7 @@ fn a_failure_of_one_leaves_the_other_to_it() {
 }
 
 #[test]
-fn nothing_is_tried_twice_while_the_job_is_paused() {
+fn paused_job_gets_no_speculative_copies() {
     let (mut bench, _, _, bob) = straggling();
     let job = bench.job.unwrap();
     let command = Command::Pause;
@@ -87,7 +87,7 @@ fn nothing_is_tried_twice_while_the_job_is_paused() {
 }
 
 #[test]
-fn after_fewer_than_five_shards_nothing_is_known() {
+fn speculation_needs_five_completed_shards() {
     let mut bench = Bench::new();
     bench.submit(1, 5);
     let alice = bench.join(1, 1);
@@ -104,7 +104,7 @@ fn after_fewer_than_five_shards_nothing_is_known() {
 }
 
 #[test]
-fn one_slot_in_ten_runs_extra_attempts_at_most() {
+fn speculation_uses_at_most_a_tenth_of_slots() {
     let mut bench = Bench::new();
     bench.submit(1, 40);
     let alice = bench.join(1, 8);
@@ -126,7 +126,7 @@ fn one_slot_in_ten_runs_extra_attempts_at_most() {
 }
 
 #[test]
-fn a_job_may_do_without() {
+fn speculation_can_be_disabled() {
     let (mut bench, _, _, bob) = straggling_with(Policy {
         speculation: false,
         ..Policy::default()
@@ -138,7 +138,7 @@ fn a_job_may_do_without() {
 }
 
 #[test]
-fn a_copy_that_is_gone_makes_room_for_another() {
+fn lost_speculative_copy_is_replaced() {
     let (mut bench, _, _, bob) = straggling();
     bench.wait(600);
     assert_eq!(shards(&bench.held(bob)), [19]);
@@ -150,7 +150,7 @@ fn a_copy_that_is_gone_makes_room_for_another() {
 
 /// Two workers hold the last shard and send only heartbeats. A third is idle.
 #[test]
-fn a_copy_that_is_not_answered_is_tried_on_the_next_worker() {
+fn timed_out_copy_moves_to_the_next_worker() {
     let (mut bench, alice, held, bob) = straggling();
     bench.wait(600);
     let extra = bench.given(bob);
@@ -172,7 +172,7 @@ fn a_copy_that_is_not_answered_is_tried_on_the_next_worker() {
 
 /// Only one slot may run speculative copies, and the copy there hangs.
 #[test]
-fn a_copy_that_hangs_does_not_keep_other_jobs_from_theirs() {
+fn hanging_copy_does_not_block_other_jobs_speculation() {
     let (mut bench, alice, held, bob) = straggling();
     bench.wait(600);
     let extra = bench.given(bob);

@@ -91,7 +91,7 @@ fn uncompiled() -> ShardResult {
 }
 
 #[test]
-fn a_compile_error_is_believed_once_devices_elsewhere_have_it_too() {
+fn compile_error_needs_confirmation_from_another_network() {
     let mut bench = Bench::new();
     bench.submit(1, 100);
     let near = [11, 12, 13, 14].map(|name| bench.join_as(name, at_home(name)));
@@ -105,7 +105,7 @@ fn a_compile_error_is_believed_once_devices_elsewhere_have_it_too() {
 }
 
 #[test]
-fn a_compile_error_is_believed_once_the_others_have_left_without_a_word() {
+fn compile_error_is_accepted_after_other_devices_leave() {
     let mut bench = Bench::new();
     bench.submit(1, 100);
     let [first, silent] = [1, 2].map(|name| join_narrow(&mut bench, name));
@@ -119,7 +119,7 @@ fn a_compile_error_is_believed_once_the_others_have_left_without_a_word() {
 }
 
 #[test]
-fn devices_at_one_address_that_are_outvoted_end_no_checks() {
+fn outvoted_devices_on_one_network_cannot_stop_checks() {
     let mut bench = Bench::new();
     let near = [11, 12, 13, 14, 15].map(|name| bench.join_as(name, at_home(name)));
     let far = [1, 2, 3, 4].map(|name| join_narrow(&mut bench, name));
@@ -136,7 +136,7 @@ fn devices_at_one_address_that_are_outvoted_end_no_checks() {
 }
 
 #[test]
-fn many_names_at_one_address_end_no_job_while_a_device_elsewhere_could_try() {
+fn sybil_losses_cannot_fail_job_while_other_networks_remain() {
     let mut bench = Bench::new();
     let far = join_narrow(&mut bench, 1);
     bench.submit(1, 1);
@@ -154,7 +154,7 @@ fn many_names_at_one_address_end_no_job_while_a_device_elsewhere_could_try() {
 }
 
 #[test]
-fn a_compile_error_is_not_believed_while_a_device_runs_the_code_or_after_one_has() {
+fn compile_error_is_ignored_if_another_device_runs_the_program() {
     let mut bench = Bench::new();
     bench.submit_with(1, 100, checked(CheckRule::Quorum(2)));
     let [old, modern] = [1, 2].map(|name| join_narrow(&mut bench, name));
@@ -170,7 +170,7 @@ fn a_compile_error_is_not_believed_while_a_device_runs_the_code_or_after_one_has
 }
 
 #[test]
-fn a_neighbour_confirms_what_many_names_elsewhere_were_lost_with() {
+fn same_network_device_confirms_after_sybil_losses() {
     let mut bench = Bench::new();
     let in_class = |name| VoterId {
         network: network(1),
@@ -191,7 +191,7 @@ fn a_neighbour_confirms_what_many_names_elsewhere_were_lost_with() {
 }
 
 #[test]
-fn one_address_has_no_more_votes_than_another_that_could_have_them() {
+fn votes_are_balanced_across_networks() {
     let mut bench = Bench::new();
     let near = [11, 12, 13, 14, 15].map(|name| bench.join_as(name, at_home(name)));
     let far = [1, 2, 3, 4, 5, 6, 7, 8, 21, 22].map(|name| {
@@ -221,7 +221,7 @@ fn one_address_has_no_more_votes_than_another_that_could_have_them() {
 }
 
 #[test]
-fn the_last_vote_of_one_address_does_not_beat_as_many_of_two() {
+fn one_network_cannot_win_a_tie_against_two() {
     let mut bench = Bench::new();
     let near = [11, 12, 13, 14].map(|name| bench.join_as(name, at_home(name)));
     let class = [1, 2, 3, 4, 5, 6, 7, 8, 21, 22].map(|name| {
@@ -252,7 +252,7 @@ fn the_last_vote_of_one_address_does_not_beat_as_many_of_two() {
 }
 
 #[test]
-fn one_device_is_not_believed_that_code_does_not_compile_which_a_paused_one_runs() {
+fn compile_error_waits_for_a_paused_holder() {
     let mut bench = Bench::new();
     bench.submit(1, 100);
     let [old, session] = [1, 2].map(|name| bench.join(name, 1));
@@ -263,7 +263,7 @@ fn one_device_is_not_believed_that_code_does_not_compile_which_a_paused_one_runs
 }
 
 #[test]
-fn a_dispute_ends_with_the_last_device_that_can_be_asked() {
+fn dispute_ends_when_no_device_is_left() {
     let mut bench = Bench::new();
     let all = [1, 2, 3, 4, 5, 6, 7, 8].map(|name| bench.join(name, 1));
     bench.submit_with(1, 1, checked(CheckRule::Quorum(2)));
@@ -275,7 +275,7 @@ fn a_dispute_ends_with_the_last_device_that_can_be_asked() {
 }
 
 #[test]
-fn code_of_which_a_shard_has_returned_compiles() {
+fn compile_error_after_a_success_does_not_end_job() {
     let mut bench = Bench::new();
     bench.submit(1, 100);
     let only = bench.join(1, 1);
@@ -284,7 +284,7 @@ fn code_of_which_a_shard_has_returned_compiles() {
 }
 
 #[test]
-fn devices_at_one_address_fail_no_checked_shard_while_another_could_run_it() {
+fn checked_failure_needs_confirmation_from_another_network() {
     for is_single in [false, true] {
         let mut bench = Bench::new();
         let near = [11, 12, 13].map(|name| bench.join_as(name, at_home(name)));
@@ -311,7 +311,7 @@ fn devices_at_one_address_fail_no_checked_shard_while_another_could_run_it() {
 }
 
 #[test]
-fn a_shard_that_was_handed_on_makes_no_quorum_at_one_address() {
+fn reassigned_shard_forms_no_quorum_on_one_network() {
     let mut bench = Bench::new();
     let first = bench.join_as(11, at_home(11));
     bench.submit_with(1, 1, checked(CheckRule::Quorum(2)));
@@ -369,7 +369,7 @@ fn outvote(bench: &mut Bench) {
 }
 
 #[test]
-fn nothing_counts_past_a_drawn_answer_that_is_not_decided() {
+fn undecided_sample_holds_back_unchecked_results() {
     let (mut bench, stranger) = with_waiting_lies(0);
     bench.say_of(stranger, 5, lie());
     bench.say_of(stranger, 8, honest(8));
@@ -379,7 +379,7 @@ fn nothing_counts_past_a_drawn_answer_that_is_not_decided() {
 }
 
 #[test]
-fn who_says_that_it_calculates_differently_is_not_blamed_and_not_believed() {
+fn other_numeric_class_loses_trust_without_blame() {
     let (mut bench, stranger) = with_waiting_lies(7);
     bench.say_of(stranger, 5, lie());
     outvote(&mut bench);
@@ -389,7 +389,7 @@ fn who_says_that_it_calculates_differently_is_not_blamed_and_not_believed() {
 }
 
 #[test]
-fn who_was_refuted_is_not_heard_under_another_name_and_keeps_no_trust() {
+fn outvoted_device_stays_excluded_under_new_worker_id() {
     let (mut bench, stranger) = with_waiting_lies(0);
     bench.scheduler.remember(trusted(STRANGER, 7));
     bench.say_of(stranger, 5, lie());
@@ -405,7 +405,7 @@ fn who_was_refuted_is_not_heard_under_another_name_and_keeps_no_trust() {
 }
 
 #[test]
-fn a_device_that_cannot_run_what_another_can_does_not_try_for_ever() {
+fn failing_confirmation_attempts_are_bounded() {
     for failure in [uncompiled(), result(0, ResultStatus::Threw)] {
         let mut bench = Bench::new();
         let modern = bench.join(1, 1);
@@ -422,7 +422,7 @@ fn a_device_that_cannot_run_what_another_can_does_not_try_for_ever() {
 }
 
 #[test]
-fn a_neighbour_confirms_an_answer_where_the_device_elsewhere_hangs() {
+fn same_network_device_confirms_when_other_network_hangs() {
     let mut bench = Bench::new();
     let first = bench.join_as(11, at_home(11));
     bench.submit_with(1, 30, checked(CheckRule::Quorum(2)));
@@ -442,7 +442,7 @@ fn a_neighbour_confirms_an_answer_where_the_device_elsewhere_hangs() {
 }
 
 #[test]
-fn nothing_counts_unchecked_behind_a_dispute_that_was_not_decided() {
+fn undecided_dispute_blocks_unchecked_results() {
     let (mut bench, stranger) = with_waiting_lies(0);
     bench.say_of(stranger, 5, lie());
     let other = bench.join(1, 1);

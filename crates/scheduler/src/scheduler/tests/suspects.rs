@@ -9,7 +9,7 @@ pub(super) fn vanish(bench: &mut Bench, session: SessionId) {
 }
 
 #[test]
-fn a_shard_that_a_worker_was_lost_with_runs_alone() {
+fn shard_of_lost_worker_is_retried_alone() {
     let mut bench = Bench::new();
     let alice = bench.join(1, 2);
     bench.submit(1, 100);
@@ -99,7 +99,7 @@ fn lose(bench: &mut Bench, name: u8, network: Network, is_suspended: bool) {
 }
 
 #[test]
-fn devices_that_went_to_sleep_end_no_job() {
+fn losing_suspended_workers_never_fails_a_job() {
     let mut bench = Bench::new();
     bench.submit(1, 1);
     for name in 1..=40 {
@@ -113,7 +113,7 @@ fn devices_that_went_to_sleep_end_no_job() {
 }
 
 #[test]
-fn a_device_that_went_to_sleep_makes_no_shard_suspect() {
+fn losing_a_suspended_worker_makes_no_shard_suspect() {
     let mut bench = Bench::new();
     let phone = bench.join(1, 1);
     bench.submit(1, 100);
@@ -129,7 +129,7 @@ fn a_device_that_went_to_sleep_makes_no_shard_suspect() {
 }
 
 #[test]
-fn a_stranger_under_a_few_names_ends_no_job() {
+fn one_network_needs_ten_losses_to_fail_a_job() {
     let mut bench = Bench::new();
     bench.submit(1, 1);
     for name in 1..=9 {
@@ -141,7 +141,7 @@ fn a_stranger_under_a_few_names_ends_no_job() {
 }
 
 #[test]
-fn who_comes_back_was_not_lost() {
+fn resumed_worker_no_longer_counts_as_lost() {
     let mut bench = Bench::new();
     bench.submit(1, 1);
     for name in [1, 2] {
@@ -159,7 +159,7 @@ fn who_comes_back_was_not_lost() {
 
 /// The socket stays open, as it does when a browser freezes a page.
 #[test]
-fn a_page_that_was_frozen_and_goes_on_was_not_lost() {
+fn unfrozen_page_no_longer_counts_as_lost() {
     let mut bench = Bench::new();
     let alice = bench.join(1, 1);
     bench.submit(1, 1);
@@ -177,7 +177,7 @@ fn a_page_that_was_frozen_and_goes_on_was_not_lost() {
 }
 
 #[test]
-fn a_single_job_says_only_why() {
+fn single_run_loss_error_names_no_shard() {
     let mut bench = Bench::new();
     bench.submit_with(1, 1, |outline| {
         outline.plan = Plan::Single;
@@ -193,7 +193,7 @@ fn a_single_job_says_only_why() {
 }
 
 #[test]
-fn one_device_that_is_lost_again_and_again_ends_nothing() {
+fn repeated_loss_of_one_device_only_backs_off() {
     let mut bench = Bench::new();
     bench.submit(1, 1);
     for rest_ms in [0, 0, 5_000, 10_000, 20_000, 40_000, 80_000] {
@@ -215,7 +215,7 @@ fn one_device_that_is_lost_again_and_again_ends_nothing() {
 
 /// More free workers refuse the job than one step examines. The one that accepts it is busy with another job.
 #[test]
-fn a_suspect_shard_is_not_kept_from_its_worker_by_those_that_refuse_its_job() {
+fn refusing_workers_do_not_starve_a_suspect_shard() {
     let mut bench = Bench::new();
     let names: Vec<u8> = (1..=130).collect();
     let job = bench.submit(200, 1);
@@ -258,7 +258,7 @@ fn a_worker_that_leaves_properly_is_no_loss() {
 }
 
 #[test]
-fn an_addition_is_never_to_blame() {
+fn add_job_is_never_blamed_for_lost_workers() {
     let mut bench = Bench::new();
     bench.submit_with(1, 1, |outline| {
         outline.kind = JobKind::Add;
@@ -273,7 +273,7 @@ fn an_addition_is_never_to_blame() {
 }
 
 #[test]
-fn a_run_that_beats_no_longer_list_is_a_loss() {
+fn attempt_missing_from_heartbeats_counts_as_lost() {
     let mut bench = Bench::new();
     let alice = bench.join(1, 1);
     bench.submit(1, 100);

@@ -49,7 +49,7 @@ fn a_single_run_beyond_its_time_limit_is_tried_elsewhere() {
 }
 
 #[test]
-fn a_long_limit_is_exceeded_at_twice_its_length() {
+fn attempt_is_late_at_twice_a_long_time_limit() {
     let (mut bench, alice, given, bob) = limited(|outline| outline.timeout_ms = 60_000);
     beat_for(&mut bench, alice, &given, 120_000);
     assert_eq!(bench.held(bob), []);
@@ -58,7 +58,7 @@ fn a_long_limit_is_exceeded_at_twice_its_length() {
 }
 
 #[test]
-fn a_worker_that_never_begins_what_it_was_given_is_late_too() {
+fn never_started_attempt_times_out_too() {
     let (mut bench, alice, given, bob) = limited(|_| {});
     for _ in 0..32 {
         bench.wait(1_000);
@@ -68,7 +68,7 @@ fn a_worker_that_never_begins_what_it_was_given_is_late_too() {
 }
 
 #[test]
-fn without_a_time_limit_nobody_is_late() {
+fn attempts_without_time_limit_are_never_late() {
     let (mut bench, alice, given, bob) = limited(|outline| outline.timeout_ms = 0);
     beat_for(&mut bench, alice, &given, 600_000);
     assert_eq!(bench.held(bob), []);
@@ -77,7 +77,7 @@ fn without_a_time_limit_nobody_is_late() {
 
 /// Both workers have timed out on the shard: `alice` never returns a result, and `bob` was suspended once.
 #[test]
-fn who_never_answers_does_not_keep_a_shard_from_those_that_were_late_too() {
+fn shard_rotates_among_workers_that_all_timed_out() {
     let (mut bench, alice, given, bob) = limited(|_| {});
     beat_for(&mut bench, alice, &given, 32_000);
     let of_bob = bench.held(bob);
