@@ -44,7 +44,7 @@ pub(crate) enum SlotState {
 
 impl SlotState {
     /// Returns the state of an attempt whose result got this disposition.
-    pub(crate) const fn answered(disposition: Disposition) -> Self {
+    pub(crate) const fn after_disposition(disposition: Disposition) -> Self {
         match disposition {
             Disposition::Durable | Disposition::Duplicate => Self::Disposed,
             Disposition::Stale | Disposition::Refused => Self::Over,
@@ -104,7 +104,7 @@ pub(crate) struct AssignmentBatch {
     pub(crate) sent: Millis,
     /// Whether the next result measures latency: the worker held nothing when the batch was sent, and no result has
     /// arrived yet.
-    pub(crate) tells_latency: bool,
+    pub(crate) measures_latency: bool,
     segments: Vec<Segment>,
     slots: Vec<Slot>,
     held: u32,
@@ -115,11 +115,11 @@ pub(crate) struct AssignmentBatch {
 }
 
 impl AssignmentBatch {
-    pub(crate) const fn new(serial: u64, sent: Millis, tells_latency: bool) -> Self {
+    pub(crate) const fn new(serial: u64, sent: Millis, measures_latency: bool) -> Self {
         Self {
             serial,
             sent,
-            tells_latency,
+            measures_latency,
             segments: Vec::new(),
             slots: Vec::new(),
             held: 0,
@@ -155,11 +155,11 @@ impl AssignmentBatch {
 
     /// Returns the job of the attempt at `index`, and the index range of its segment.
     pub(crate) fn segment(&self, index: u32) -> Option<(JobId, Range<u32>)> {
-        let place = self
+        let position = self
             .segments
             .partition_point(|segment| segment.end <= index);
-        let segment = self.segments.get(place)?;
-        let start = place
+        let segment = self.segments.get(position)?;
+        let start = position
             .checked_sub(1)
             .map_or(0, |before| self.segments[before].end);
         Some((segment.job, start..segment.end))

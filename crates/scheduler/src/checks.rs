@@ -119,8 +119,8 @@ pub(crate) struct Checks {
     shard_votes: BTreeMap<u64, Vec<Vote>>,
     /// Shards on which devices of the same numeric class disagree.
     disputed: BTreeSet<u64>,
-    lines: BTreeMap<(Profile, SessionId), UncheckedQueue>,
-    places: u64,
+    queues: BTreeMap<(Profile, SessionId), UncheckedQueue>,
+    last_position: u64,
     /// Each device's sampled results by position, and whether each is confirmed. Its waiting results are
     /// accepted up to the first unconfirmed sample.
     samples: BTreeMap<(Profile, u64), bool>,
@@ -155,8 +155,8 @@ impl Checks {
                 shard_us: None,
                 shard_votes: BTreeMap::new(),
                 disputed: BTreeSet::new(),
-                lines: BTreeMap::new(),
-                places: 0,
+                queues: BTreeMap::new(),
+                last_position: 0,
                 samples: BTreeMap::new(),
                 outvoted: BTreeSet::new(),
                 expelled: BTreeSet::new(),
@@ -175,7 +175,7 @@ impl Checks {
 
     /// The client-visible statistics.
     pub(crate) fn view(&self) -> Checked {
-        let waiting: usize = self.lines.values().map(|line| line.answers.len()).sum();
+        let waiting: usize = self.queues.values().map(|queue| queue.results.len()).sum();
         Checked {
             waiting: (waiting + self.shard_votes.len()) as u64,
             refuted_workers: {
@@ -234,7 +234,7 @@ impl Checks {
             };
             return Decision::Counts(result, Box::new(follows));
         }
-        self.places += 1;
+        self.last_position += 1;
         let is_sample = match (self.wanted.rule, self.shard_us) {
             (CheckRule::Adaptive(_), Some(shard_us)) if is_plain => {
                 trust.trusts(self.trust_scope(from.voter), shard_us)
@@ -276,13 +276,13 @@ impl Checks {
             keeper: None,
             digest,
             excerpt: excerpt(&result),
-            place: self.places,
+            position: self.last_position,
             run_us: result.duration_us,
             is_sample,
             is_foreign: false,
         };
         if is_sample {
-            self.expect(profile, vote.place);
+            self.expect(profile, vote.position);
         }
         let is_odd = equal == 1 && is_contradictory(&vote_set) && self.agree_on_nothing();
         if is_clear || is_exhausted(&vote_set, &vote, needed, || has_others(&voters)) || is_odd {
@@ -292,9 +292,9 @@ impl Checks {
         }
         let session = from.session;
         let kept = self.kept.entry(session).or_default();
-        let line = self.lines.get(&(profile, session));
+        let queue = self.queues.get(&(profile, session));
         let is_kept = from.may_wait
-            && line.is_none_or(UncheckedQueue::is_worth_keeping)
+            && queue.is_none_or(UncheckedQueue::is_worth_keeping)
             && may_keep(kept, result.row_bytes());
         vote.keeper = is_kept.then_some(Holder { session, attempt });
         vote_set.push(vote);
@@ -307,7 +307,7 @@ impl Checks {
     }
 
     /// Whether the device is excluded from this job under any worker ID, so that its results are ignored.
-    pub(crate) fn turns_away(&mut self, from: ResultSource<'_>) -> bool {
+    pub(crate) fn rejects_expelled(&mut self, from: ResultSource<'_>) -> bool {
         let is_expelled = self.expelled.contains(&from.voter.profile);
         if is_expelled && self.aliases.len() < MAX_REFUSERS {
             self.aliases.insert(from.worker.clone());
@@ -349,9 +349,9 @@ impl Checks {
     }
 
     /// Reduces the count of undecided results that a session keeps.
-    fn forget_kept(&mut self, session: SessionId, answers: u32) {
-        if let Some(count) = self.kept.get_mut(&session).filter(|_| answers > 0) {
-            *count -= answers;
+    fn forget_kept(&mut self, session: SessionId, results: u32) {
+        if let Some(count) = self.kept.get_mut(&session).filter(|_| results > 0) {
+            *count -= results;
             if *count == 0 {
                 self.kept.remove(&session);
             }
@@ -378,10 +378,14 @@ impl Checks {
         for vote in self.shard_votes.values_mut().flatten() {
             holders.extend(vote.keeper.take_if(|it| is_meant(it.session)));
         }
-        for ((_, session), line) in &mut self.lines {
+        for ((_, session), queue) in &mut self.queues {
             let session = *session;
-            for answer in line.answers.iter_mut().filter(|_| is_meant(session)) {
-                holders.extend(answer.let_go().map(|attempt| Holder { session, attempt }));
+            for waiting_result in queue.results.iter_mut().filter(|_| is_meant(session)) {
+                holders.extend(
+                    waiting_result
+                        .let_go()
+                        .map(|attempt| Holder { session, attempt }),
+                );
             }
         }
         match session {

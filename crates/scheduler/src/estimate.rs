@@ -44,8 +44,8 @@ impl CheckStats {
     }
 
     /// Counts results accepted without a check.
-    pub(crate) const fn accepted(&mut self, answers: usize) {
-        self.unchecked += answers as u64;
+    pub(crate) const fn accepted(&mut self, results: usize) {
+        self.unchecked += results as u64;
     }
 
     /// The estimate for a job whose shards need `needed` matching results.

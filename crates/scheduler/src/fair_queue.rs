@@ -24,14 +24,14 @@ const STRIDE: u64 = 1 << 20;
 struct Queue<T> {
     /// Current virtual time: the position served last.
     now: u64,
-    places: BTreeSet<(u64, T)>,
+    positions: BTreeSet<(u64, T)>,
 }
 
 impl<T> Default for Queue<T> {
     fn default() -> Self {
         Self {
             now: 0,
-            places: BTreeSet::new(),
+            positions: BTreeSet::new(),
         }
     }
 }
@@ -44,12 +44,12 @@ struct Cause {
 }
 
 impl<T: Copy + Ord> Queue<T> {
-    fn place(&mut self, who: T, queue_entry: &mut QueuePosition, has_work: bool, cause: Cause) {
-        if let Some(place) = queue_entry.place.filter(|_| cause.was_served) {
-            self.now = self.now.max(place);
+    fn reposition(&mut self, id: T, queue_entry: &mut QueuePosition, has_work: bool, cause: Cause) {
+        if let Some(position) = queue_entry.position.filter(|_| cause.was_served) {
+            self.now = self.now.max(position);
         }
         let stride = STRIDE / cause.weight;
-        let place = match queue_entry.place {
+        let position = match queue_entry.position {
             _ if !has_work => None,
             None => {
                 // Advancing the clock by one tick keeps new entries of equal weight in order of arrival.
@@ -57,13 +57,13 @@ impl<T: Copy + Ord> Queue<T> {
                 let again = queue_entry.earliest.map(|earliest| earliest.max(self.now));
                 Some(again.unwrap_or(self.now + stride))
             }
-            Some(place) if !cause.was_served => Some(place),
+            Some(position) if !cause.was_served => Some(position),
             // An entry that no worker could serve saves up at most one `STRIDE` of virtual time.
-            Some(place) => Some(place.max(self.now.saturating_sub(STRIDE)) + stride),
+            Some(position) => Some(position.max(self.now.saturating_sub(STRIDE)) + stride),
         };
-        move_place(&mut self.places, who, queue_entry.place, place);
-        queue_entry.place = place;
-        queue_entry.earliest = place.or(queue_entry.earliest);
+        move_entry(&mut self.positions, id, queue_entry.position, position);
+        queue_entry.position = position;
+        queue_entry.earliest = position.or(queue_entry.earliest);
     }
 }
 
@@ -87,23 +87,23 @@ struct Account {
 
 impl FairQueue {
     pub(crate) fn is_empty(&self) -> bool {
-        self.owners.places.is_empty()
+        self.owners.positions.is_empty()
     }
 
     /// Repositions a job. If it `was_served`, it and its owner move back.
-    pub(crate) fn place(&mut self, job: &mut Job, was_served: bool) {
+    pub(crate) fn reposition(&mut self, job: &mut Job, was_served: bool) {
         let (weight, has_work) = (job.weight(), job.has_work());
         let cause = Cause { weight, was_served };
         let account = self.accounts.entry(job.owner).or_default();
-        if was_served || account.jobs.places.is_empty() {
+        if was_served || account.jobs.positions.is_empty() {
             account.weight = weight;
         }
         account
             .jobs
-            .place(job.id, &mut job.queue_entry, has_work, cause);
-        let has_work = !account.jobs.places.is_empty();
+            .reposition(job.id, &mut job.queue_entry, has_work, cause);
+        let has_work = !account.jobs.positions.is_empty();
         self.owners
-            .place(job.owner, &mut account.queue_entry, has_work, cause);
+            .reposition(job.owner, &mut account.queue_entry, has_work, cause);
     }
 
     pub(crate) fn remove(&mut self, job: &Job) {
@@ -113,12 +113,12 @@ impl FairQueue {
         else {
             return;
         };
-        move_place(&mut jobs.places, job.id, job.queue_entry.place, None);
-        if jobs.places.is_empty() {
-            move_place(
-                &mut self.owners.places,
+        move_entry(&mut jobs.positions, job.id, job.queue_entry.position, None);
+        if jobs.positions.is_empty() {
+            move_entry(
+                &mut self.owners.positions,
                 job.owner,
-                queue_entry.place.take(),
+                queue_entry.position.take(),
                 None,
             );
         }
@@ -136,23 +136,23 @@ impl FairQueue {
 
     /// About `most` jobs in queue order, continuing from `round`. `slots` is the cluster's total.
     pub(crate) fn look(&self, round: &mut JobsRound, most: usize, slots: u64) -> Vec<JobId> {
-        let owners = round.owners.look(&self.owners.places, most).into_iter();
+        let owners = round.owners.look(&self.owners.positions, most).into_iter();
         let mut owners: Vec<_> = owners.map(|(_, it)| (it, &self.accounts[&it])).collect();
         let weights: u64 = owners.iter().map(|(_, it)| it.weight).sum();
         owners.sort_by_key(|(_, it)| it.load * weights >= slots * FULL * it.weight);
         let each = most.div_ceil(owners.len().max(1));
         let jobs = owners.into_iter().flat_map(|(owner, account)| {
             let round = round.jobs.entry(owner).or_default();
-            round.look(&account.jobs.places, each)
+            round.look(&account.jobs.positions, each)
         });
         jobs.map(|(_, job)| job).collect()
     }
 }
 
 /// Inserts, moves or removes a queue entry.
-pub(crate) fn move_place<T: Copy + Ord>(
-    line: &mut BTreeSet<(u64, T)>,
-    who: T,
+pub(crate) fn move_entry<T: Copy + Ord>(
+    queue: &mut BTreeSet<(u64, T)>,
+    id: T,
     old: Option<u64>,
     new: Option<u64>,
 ) {
@@ -160,9 +160,9 @@ pub(crate) fn move_place<T: Copy + Ord>(
         return;
     }
     if let Some(old) = old {
-        line.remove(&(old, who));
+        queue.remove(&(old, id));
     }
     if let Some(new) = new {
-        line.insert((new, who));
+        queue.insert((new, id));
     }
 }

@@ -40,7 +40,7 @@ use crate::session::Session;
 use crate::speed::Speed;
 use crate::start_cost::StartCost;
 use crate::trust::Trust;
-use crate::usage::Home;
+use crate::usage::UsageKey;
 use delta::Batch;
 use results::given_up;
 use share::Shared;
@@ -246,7 +246,7 @@ impl Job {
             completed: self.shown.completed + completed,
             failed: self.shown.failed + failed,
             in_flight: self.pending_shards.in_flight() + open,
-            waiting: self.pending_shards.remaining() + self.pending_shards.answered(),
+            waiting: self.pending_shards.remaining() + self.pending_shards.unchecked(),
             withheld: self.pending_shards.withheld(),
             is_paused: self.shown.is_paused,
             started: self.was_started || completed + open > 0,
@@ -359,7 +359,7 @@ impl Job {
     /// See [`PendingShards::issue`].
     pub(crate) fn issue(
         &mut self,
-        places: Range<u32>,
+        positions: Range<u32>,
         worker: (&WorkerId, VoterId),
         active: &Active,
         holder: impl Fn(u32) -> Holder,
@@ -367,7 +367,7 @@ impl Job {
         let exclusions = &self.exclusions;
         let candidates = Candidates { active, exclusions };
         self.pending_shards
-            .issue(places, worker, candidates, holder)
+            .issue(positions, worker, candidates, holder)
     }
 
     /// See [`PendingShards::issue_suspect`].
@@ -409,8 +409,8 @@ impl Job {
         self.start.is_costly() && session.status.lacks(self.environment)
     }
 
-    pub(crate) const fn home(&self) -> Home {
-        Home {
+    pub(crate) const fn usage_key(&self) -> UsageKey {
+        UsageKey {
             owner: self.owner,
             environment: self.environment,
             weight: self.weight(),
@@ -564,9 +564,9 @@ impl Job {
         self.shown.failed = delta.failed_shards;
         let is_shared = delta.claim.is_some();
         // In a multi-node job, `is_paused` may be outdated unless this node received the owner's command.
-        let is_wish = delta.claim.as_ref().is_none_or(|claim| claim.is_switched);
-        let is_switched = is_wish && self.shown.is_paused != delta.is_paused;
-        if is_wish {
+        let is_command = delta.claim.as_ref().is_none_or(|claim| claim.is_switched);
+        let is_switched = is_command && self.shown.is_paused != delta.is_paused;
+        if is_command {
             self.shown.is_paused = delta.is_paused;
             self.note_switched(delta.seq, now);
         }

@@ -43,7 +43,7 @@ pub(crate) struct Consequences {
     /// Dispositions to send to workers.
     pub(crate) verdicts: Vec<Verdict>,
     /// Attempts of completed shards that are still with a worker.
-    pub(crate) pointless: Vec<Holder>,
+    pub(crate) redundant: Vec<Holder>,
     /// Per-worker contributions.
     pub(crate) contributions: Vec<Contribution>,
     /// The results of those contributions.
@@ -86,7 +86,7 @@ pub(crate) struct Ledger {
 }
 
 impl Pending {
-    const fn note_answer(&mut self) {
+    const fn note_response(&mut self) {
         self.under_way = self.under_way.saturating_sub(1);
     }
 }
@@ -152,7 +152,7 @@ impl Ledger {
             return Vec::new();
         };
         pending.is_committed = true;
-        pending.note_answer();
+        pending.note_response();
         self.failures = 0;
         self.is_stuck = false;
         let mut settled = Vec::new();
@@ -167,7 +167,7 @@ impl Ledger {
     /// is already scheduled or the delta is committed after all.
     pub(crate) fn failed(&mut self, seq: u64) -> Option<u64> {
         let pending = self.find(seq)?;
-        pending.note_answer();
+        pending.note_response();
         if pending.is_committed {
             return None;
         }
@@ -203,7 +203,7 @@ impl Ledger {
             return Rejection::Early;
         };
         if front.under_way > 1 {
-            front.note_answer();
+            front.note_response();
             return Rejection::Resubmitted;
         }
         Rejection::Final
@@ -231,8 +231,8 @@ impl Ledger {
 
     fn find(&mut self, seq: u64) -> Option<&mut Pending> {
         let first = self.pending.front()?.delta.seq;
-        let place = usize::try_from(seq.checked_sub(first)?).ok()?;
-        self.pending.get_mut(place)
+        let position = usize::try_from(seq.checked_sub(first)?).ok()?;
+        self.pending.get_mut(position)
     }
 
     /// Creation time of the oldest pending delta, unless the ledger is stuck.

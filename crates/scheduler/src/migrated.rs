@@ -47,12 +47,12 @@ impl MigratedAttempts {
         if let Some(known) = self.waiting.get(&shard) {
             return known.holder == migrated_attempt.holder;
         }
-        let has_room = self.waiting.len() < MAX_MIGRATED;
-        if has_room {
+        let has_capacity = self.waiting.len() < MAX_MIGRATED;
+        if has_capacity {
             self.waiting.insert(shard, migrated_attempt);
             self.is_due = true;
         }
-        has_room
+        has_capacity
     }
 
     /// Whether a result belongs to a parked attempt and fits the size limit.
@@ -86,7 +86,7 @@ impl MigratedAttempts {
     }
 
     /// Applies the store's response: removes the attempts whose shards are `granted` or will never be.
-    pub(crate) fn answered(
+    pub(crate) fn apply_response(
         &mut self,
         granted: &RangeSetBlaze<u64>,
         pending: &RangeSetBlaze<u64>,

@@ -27,7 +27,7 @@ pub(crate) use tracked::Lost;
 pub(crate) const MAX_WAITING: usize = 512;
 
 /// Once this many shards wait for confirmation, no new ones are started.
-const MAX_QUESTIONS: usize = 1 << 16;
+const MAX_AWAITING_VOTES: usize = 1 << 16;
 
 /// Timeout of a straggler's speculative copy: this multiple of the straggler threshold, at least
 /// `MIN_COPY_MS`, doubled for each further copy up to `MAX_COPY_DOUBLINGS` times.
@@ -87,11 +87,11 @@ pub(crate) struct PendingShards {
     /// Shards to retry in isolation, because a worker was lost while running them.
     suspects: Retries,
     /// Shards with a result that other devices must confirm.
-    questions: Retries<VoterId>,
+    awaiting_votes: Retries<VoterId>,
     /// Number of shards with an unchecked result waiting. Nothing else is kept for them here.
-    answered: u64,
+    unchecked: u64,
     /// Times at which the backoffs of suspect shards end.
-    rests: BTreeSet<Millis>,
+    backoffs: BTreeSet<Millis>,
     tracked: BTreeMap<u64, Tracked>,
     /// Workers that were lost, and the shards that are blamed for it.
     blamed: BTreeSet<(WorkerId, u64)>,
@@ -112,9 +112,9 @@ impl PendingShards {
             is_withholding: false,
             requeued: Retries::default(),
             suspects: Retries::default(),
-            questions: Retries::default(),
-            answered: 0,
-            rests: BTreeSet::new(),
+            awaiting_votes: Retries::default(),
+            unchecked: 0,
+            backoffs: BTreeSet::new(),
             tracked: BTreeMap::new(),
             blamed: BTreeSet::new(),
             copies: BTreeMap::new(),
@@ -135,9 +135,9 @@ impl PendingShards {
 
     /// Whether any shard other than a suspect one can be assigned, at least to some worker.
     pub(crate) fn has_work(&self) -> bool {
-        (self.fresh_count > 0 && self.questions.len() < MAX_QUESTIONS)
+        (self.fresh_count > 0 && self.awaiting_votes.len() < MAX_AWAITING_VOTES)
             || !self.requeued.is_empty()
-            || !self.questions.is_empty()
+            || !self.awaiting_votes.is_empty()
             || (!self.is_withholding && !self.withheld.is_empty())
     }
 
@@ -149,13 +149,13 @@ impl PendingShards {
     /// Unassigned shards, whether or not they can be assigned yet.
     pub(crate) fn remaining(&self) -> u64 {
         let withheld = u64::try_from(self.withheld.len()).unwrap_or(u64::MAX);
-        let queued = self.requeued.len() + self.suspects.len() + self.questions.len();
+        let queued = self.requeued.len() + self.suspects.len() + self.awaiting_votes.len();
         self.fresh_count + self.ungranted + withheld + queued as u64
     }
 
     /// Shards with an unchecked result waiting, for which no check is scheduled.
-    pub(crate) const fn answered(&self) -> u64 {
-        self.answered
+    pub(crate) const fn unchecked(&self) -> u64 {
+        self.unchecked
     }
 
     /// Whether only confirmation attempts are left to assign.
@@ -168,15 +168,15 @@ impl PendingShards {
 
     /// Whether no candidate may vote on any shard that still needs confirmation.
     pub(crate) fn lacks_voters(&self, candidates: Candidates<'_>) -> bool {
-        !self.questions.is_empty()
+        !self.awaiting_votes.is_empty()
             && self.is_exhausted_but_for_limits()
             && !self
-                .questions
+                .awaiting_votes
                 .has_any(|others| candidates.has_voter(others), |_| true)
     }
 
     fn is_exhausted_but_for_limits(&self) -> bool {
-        self.is_exhausted() || self.questions.len() >= MAX_QUESTIONS
+        self.is_exhausted() || self.awaiting_votes.len() >= MAX_AWAITING_VOTES
     }
 
     /// Returns the number of shards that workers hold.
@@ -238,37 +238,37 @@ impl PendingShards {
     /// attempt at a position.
     pub(crate) fn issue(
         &mut self,
-        places: Range<u32>,
+        positions: Range<u32>,
         (worker, voter): (&WorkerId, VoterId),
         candidates: Candidates<'_>,
         holder: impl Fn(u32) -> Holder,
     ) -> Vec<Issued> {
         let mut issued = Vec::new();
-        let mut places = places;
+        let mut positions = positions;
         let may_run = |tried: &[WorkerId]| candidates.may_run(worker, tried);
-        let again = self.requeued.take(places.len(), may_run, |_| true);
-        for (shard, place) in again.into_iter().zip(&mut places) {
+        let again = self.requeued.take(positions.len(), may_run, |_| true);
+        for (shard, position) in again.into_iter().zip(&mut positions) {
             self.entry(shard).note_given(worker);
-            issued.push(self.issue_tracked(shard, holder(place)));
+            issued.push(self.issue_tracked(shard, holder(position)));
         }
         let tracked = &self.tracked;
-        let asked = self.questions.take(
-            places.len(),
+        let asked = self.awaiting_votes.take(
+            positions.len(),
             |others| voter.is_new_to(others),
             |shard| tracked[&shard].is_for((worker, voter), candidates),
         );
-        for (shard, place) in asked.into_iter().zip(&mut places) {
+        for (shard, position) in asked.into_iter().zip(&mut positions) {
             self.entry(shard).note_given(worker);
-            issued.push(self.issue_tracked(shard, holder(place)));
+            issued.push(self.issue_tracked(shard, holder(position)));
         }
-        if self.requeued.len() < MAX_WAITING && self.questions.len() < MAX_QUESTIONS {
-            while !places.is_empty()
+        if self.requeued.len() < MAX_WAITING && self.awaiting_votes.len() < MAX_AWAITING_VOTES {
+            while !positions.is_empty()
                 && let Some(shard) = self.pop_withheld()
-                && let Some(place) = places.next()
+                && let Some(position) = positions.next()
             {
-                issued.push(self.issue_tracked(shard, holder(place)));
+                issued.push(self.issue_tracked(shard, holder(position)));
             }
-            self.issue_fresh(places.len() as u64, &mut issued);
+            self.issue_fresh(positions.len() as u64, &mut issued);
         }
         self.in_flight += issued.len() as u64;
         issued
@@ -335,7 +335,7 @@ impl PendingShards {
     pub(crate) fn is_lost_on_all(&self, candidates: Candidates<'_>) -> bool {
         let is_for_others = |tried: &[WorkerId]| candidates.has_other(tried);
         !self.has_work()
-            && !self.rests.is_empty()
+            && !self.backoffs.is_empty()
             && !self.suspects.has_any(is_for_others, |_| true)
     }
 
@@ -466,8 +466,8 @@ impl PendingShards {
 
     /// Queues a shard for confirmation whose result from `voter` was waiting unchecked.
     pub(crate) fn ask_after_all(&mut self, shard: u64, voter: VoterId) {
-        self.answered -= 1;
-        let entry = self.tracked.entry(shard).or_insert_with(Tracked::answered);
+        self.unchecked -= 1;
+        let entry = self.tracked.entry(shard).or_insert_with(Tracked::unchecked);
         entry.note_vote(voter);
         self.enqueue(shard);
     }
@@ -475,18 +475,18 @@ impl PendingShards {
     /// Moves this many untracked shards from in flight to waiting unchecked.
     pub(crate) const fn wait(&mut self, shards: u64) {
         self.in_flight -= shards;
-        self.answered += shards;
+        self.unchecked += shards;
     }
 
     /// Accepts a result that was waiting unchecked.
     pub(crate) const fn accept(&mut self) {
-        self.answered -= 1;
+        self.unchecked -= 1;
     }
 
     /// Rejects an unchecked result from `worker`, and requeues the shard for another worker.
     pub(crate) fn reject(&mut self, shard: u64, worker: &WorkerId) {
-        self.answered -= 1;
-        let entry = self.tracked.entry(shard).or_insert_with(Tracked::answered);
+        self.unchecked -= 1;
+        let entry = self.tracked.entry(shard).or_insert_with(Tracked::unchecked);
         entry.note_late(worker);
         self.enqueue(shard);
     }
@@ -561,12 +561,12 @@ impl PendingShards {
         if lost.blamed_in.is_some() {
             self.blamed.insert((lost.worker.clone(), shard));
         }
-        let (is_deadly, rests_until) = self.release_noting(shard, by, |entry| {
+        let (is_deadly, backoff_until) = self.release_noting(shard, by, |entry| {
             entry.note_loss(lost, now);
-            (entry.is_deadly(candidates), entry.rests_until)
+            (entry.is_deadly(candidates), entry.backoff_until)
         });
-        if rests_until > now {
-            self.rests.insert(rests_until);
+        if backoff_until > now {
+            self.backoffs.insert(backoff_until);
         }
         is_deadly
     }
@@ -676,7 +676,7 @@ impl PendingShards {
         } else if entry.voters.is_empty() {
             self.requeued.insert(shard, &entry.tried);
         } else {
-            self.questions.insert(shard, &entry.voters);
+            self.awaiting_votes.insert(shard, &entry.voters);
         }
     }
 
@@ -686,7 +686,7 @@ impl PendingShards {
         self.tracked.get(&shard).is_some_and(|entry| {
             self.requeued.remove(shard, &entry.tried)
                 | self.suspects.remove(shard, &entry.tried)
-                | self.questions.remove(shard, &entry.voters)
+                | self.awaiting_votes.remove(shard, &entry.voters)
         })
     }
 
@@ -727,7 +727,7 @@ impl PendingShards {
 
     /// Removes up to `most` shards that await confirmation, selected by `goes` from their voters.
     pub(crate) fn refer(&mut self, most: usize, goes: impl Fn(&[VoterId]) -> bool) -> Vec<u64> {
-        let shards = self.questions.take(most, goes, |_| true);
+        let shards = self.awaiting_votes.take(most, goes, |_| true);
         for shard in &shards {
             self.tracked.remove(shard);
         }
@@ -740,7 +740,7 @@ impl PendingShards {
             return;
         }
         self.cursor = self.cursor.max(shard + 1);
-        let entry = self.tracked.entry(shard).or_insert_with(Tracked::answered);
+        let entry = self.tracked.entry(shard).or_insert_with(Tracked::unchecked);
         for voter in voters {
             entry.note_vote(*voter);
         }
@@ -749,13 +749,13 @@ impl PendingShards {
 
     /// Removes the shard from the fresh ones, and returns whether it was there.
     fn take_fresh(&mut self, shard: u64) -> bool {
-        let Some(place) = self.fresh.iter().position(|it| it.contains(&shard)) else {
+        let Some(position) = self.fresh.iter().position(|it| it.contains(&shard)) else {
             return false;
         };
-        let Range { start, end } = self.fresh.remove(place).unwrap_or_default();
+        let Range { start, end } = self.fresh.remove(position).unwrap_or_default();
         for rest in [shard + 1..end, start..shard] {
             if !rest.is_empty() {
-                self.fresh.insert(place, rest);
+                self.fresh.insert(position, rest);
             }
         }
         self.fresh_count -= 1;
@@ -773,13 +773,13 @@ impl PendingShards {
     }
 
     /// The earliest end of a suspect shard's backoff.
-    pub(crate) fn rest_ends(&self) -> Option<Millis> {
-        self.rests.first().copied()
+    pub(crate) fn next_backoff_end(&self) -> Option<Millis> {
+        self.backoffs.first().copied()
     }
 
     /// Drops expired backoffs.
-    pub(crate) fn end_rests(&mut self, now: Millis) {
-        self.rests = self.rests.split_off(&now.plus(1));
+    pub(crate) fn expire_backoffs(&mut self, now: Millis) {
+        self.backoffs = self.backoffs.split_off(&now.plus(1));
     }
 
     fn entry(&mut self, shard: u64) -> &mut Tracked {
@@ -818,7 +818,7 @@ impl PendingShards {
         for (shard, entry) in &self.tracked {
             let is_queued = self.requeued.contains(*shard)
                 || self.suspects.contains(*shard)
-                || self.questions.contains(*shard);
+                || self.awaiting_votes.contains(*shard);
             assert_eq!(is_queued, entry.holders.is_empty(), "shard {shard}");
             assert!(!self.suspects.contains(*shard) || entry.is_suspect());
             let is_blamed = |worker: &WorkerId| self.blamed.contains(&(worker.clone(), *shard));
@@ -831,7 +831,7 @@ impl PendingShards {
             let holders = &self.tracked[shard].holders;
             assert!(holders.len() > 1 && holders.contains(&copied.holder));
         }
-        let known = completed + self.tracked.len() as u64 + plain + self.answered();
+        let known = completed + self.tracked.len() as u64 + plain + self.unchecked();
         let withheld = u64::try_from(self.withheld.len()).unwrap();
         let fresh: u64 = self.fresh.iter().map(|it| it.end - it.start).sum();
         assert_eq!(self.fresh_count, fresh);

@@ -3,7 +3,7 @@
 #[derive(Debug, Default)]
 pub(crate) struct QueuePosition {
     /// `None` while there is no shard to assign.
-    pub(crate) place: Option<u64>,
+    pub(crate) position: Option<u64>,
     /// The earliest position for re-entry, so that leaving the queue gains nothing.
     pub(crate) earliest: Option<u64>,
 }

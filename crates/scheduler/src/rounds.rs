@@ -25,20 +25,20 @@ impl<T> Default for Round<T> {
 impl<T: Copy + Ord> Round<T> {
     /// Up to `most` entries after the cursor, wrapping around. A queue of at most that length is returned
     /// whole and in order.
-    pub(crate) fn look(&mut self, line: &BTreeSet<T>, most: usize) -> Vec<T> {
-        let last = self.last.filter(|_| line.len() > most);
+    pub(crate) fn look(&mut self, queue: &BTreeSet<T>, most: usize) -> Vec<T> {
+        let last = self.last.filter(|_| queue.len() > most);
         let behind = last.map_or(Bound::Unbounded, Bound::Excluded);
-        let rest = line.range((behind, Bound::Unbounded));
-        let before = last.into_iter().flat_map(|last| line.range(..=last));
+        let rest = queue.range((behind, Bound::Unbounded));
+        let before = last.into_iter().flat_map(|last| queue.range(..=last));
         self.note(rest.chain(before).take(most).copied().collect())
     }
 
     /// Like `look`, from back to front.
-    pub(crate) fn look_back(&mut self, line: &BTreeSet<T>, most: usize) -> Vec<T> {
-        let last = self.last.filter(|_| line.len() > most);
+    pub(crate) fn look_back(&mut self, queue: &BTreeSet<T>, most: usize) -> Vec<T> {
+        let last = self.last.filter(|_| queue.len() > most);
         let before = last.map_or(Bound::Unbounded, Bound::Excluded);
-        let rest = line.range((Bound::Unbounded, before)).rev();
-        let behind = last.into_iter().flat_map(|last| line.range(last..).rev());
+        let rest = queue.range((Bound::Unbounded, before)).rev();
+        let behind = last.into_iter().flat_map(|last| queue.range(last..).rev());
         self.note(rest.chain(behind).take(most).copied().collect())
     }
 
@@ -67,32 +67,32 @@ mod tests {
     /// A scheduler step examines a bounded number of candidates, and later steps reach the rest.
     #[test]
     fn scan_wraps_around_after_cursor_entry_is_removed() {
-        let mut line: BTreeSet<u32> = (0..5).collect();
+        let mut queue: BTreeSet<u32> = (0..5).collect();
         let mut round = Round::default();
-        assert_eq!(round.look(&line, 2), [0, 1]);
-        line.remove(&1);
-        assert_eq!(round.look(&line, 2), [2, 3]);
-        assert_eq!(round.look(&line, 2), [4, 0]);
+        assert_eq!(round.look(&queue, 2), [0, 1]);
+        queue.remove(&1);
+        assert_eq!(round.look(&queue, 2), [2, 3]);
+        assert_eq!(round.look(&queue, 2), [4, 0]);
         round.restart();
-        assert_eq!(round.look(&line, 2), [0, 2]);
+        assert_eq!(round.look(&queue, 2), [0, 2]);
     }
 
     #[test]
     fn reverse_scan_wraps_around() {
-        let line: BTreeSet<u32> = (0..5).collect();
+        let queue: BTreeSet<u32> = (0..5).collect();
         let mut round = Round::default();
-        assert_eq!(round.look_back(&line, 2), [4, 3]);
-        assert_eq!(round.look_back(&line, 2), [2, 1]);
-        assert_eq!(round.look_back(&line, 2), [0, 4]);
+        assert_eq!(round.look_back(&queue, 2), [4, 3]);
+        assert_eq!(round.look_back(&queue, 2), [2, 1]);
+        assert_eq!(round.look_back(&queue, 2), [0, 4]);
     }
 
     #[test]
     fn short_queue_is_scanned_whole_and_in_order() {
-        let line: BTreeSet<u32> = (0..3).collect();
+        let queue: BTreeSet<u32> = (0..3).collect();
         let mut round = Round::default();
         for _ in 0..3 {
-            assert_eq!(round.look(&line, 3), [0, 1, 2]);
-            assert_eq!(round.look_back(&line, 4), [2, 1, 0]);
+            assert_eq!(round.look(&queue, 3), [0, 1, 2]);
+            assert_eq!(round.look_back(&queue, 4), [2, 1, 0]);
         }
     }
 }

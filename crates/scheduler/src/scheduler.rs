@@ -151,7 +151,7 @@ impl Scheduler {
         self.note_stall();
         self.handle(event);
         while let Some(timer) = self.timers.pop_due(self.now) {
-            if timer.is_of_silence() && self.is_deferring_timeouts() {
+            if timer.is_silence_timeout() && self.is_deferring_timeouts() {
                 self.timers.set(timer, self.timeouts_deferred_until);
             } else {
                 self.fire(timer);
@@ -160,7 +160,7 @@ impl Scheduler {
         self.dispatch();
         self.look_for_shards();
         self.persist_changes();
-        self.tell_drained();
+        self.emit_drained();
         self.outbox.take()
     }
 
@@ -268,12 +268,12 @@ impl Scheduler {
         let Some(session) = self.sessions.get(&session) else {
             return Vec::new();
         };
-        let mut leaves: Vec<&AssignmentBatch> = session.leaves.values().collect();
-        leaves.retain(|leaf| leaf.held() > 0);
-        leaves.sort_unstable_by_key(|leaf| leaf.serial);
-        let held = leaves.into_iter().flat_map(|leaf| {
-            let held = leaf.slots().filter(|(_, slot)| slot.is_held());
-            held.filter_map(|(index, slot)| Some((leaf.segment(index)?.0, slot.shard)))
+        let mut batches: Vec<&AssignmentBatch> = session.batches.values().collect();
+        batches.retain(|batch| batch.held() > 0);
+        batches.sort_unstable_by_key(|batch| batch.serial);
+        let held = batches.into_iter().flat_map(|batch| {
+            let held = batch.slots().filter(|(_, slot)| slot.is_held());
+            held.filter_map(|(index, slot)| Some((batch.segment(index)?.0, slot.shard)))
         });
         held.filter_map(|(job, shard)| {
             let attempt = self.jobs.get(&job)?.pending_shards.attempt_number(shard);
@@ -328,7 +328,7 @@ impl Scheduler {
                 }
             }
             Event::NumericClassReported { session, class } => {
-                if let Some(session) = self.sessions.unnoted(session) {
+                if let Some(session) = self.sessions.get_mut_unmarked(session) {
                     session.voter.class = class;
                 }
             }
@@ -372,9 +372,8 @@ impl Scheduler {
         self.quota_exceeded = quota_exceeded;
         let jobs: Vec<JobId> = self.jobs.keys().copied().collect();
         for id in jobs {
-            let is_news =
-                |job: &Job| job.is_over_quota != job.is_held_back_by(&self.quota_exceeded);
-            if self.jobs.get(&id).is_some_and(is_news)
+            let is_new = |job: &Job| job.is_over_quota != job.is_held_back_by(&self.quota_exceeded);
+            if self.jobs.get(&id).is_some_and(is_new)
                 && let Some(job) = self.jobs.change(id)
             {
                 job.is_over_quota = !job.is_over_quota;
@@ -397,12 +396,12 @@ impl Scheduler {
                     it.pending_shards.stop_withholding();
                 }
             }
-            Timer::Rest(job) => {
+            Timer::Backoff(job) => {
                 if let Some(it) = self.jobs.change(job) {
-                    it.pending_shards.end_rests(self.now);
+                    it.pending_shards.expire_backoffs(self.now);
                 }
             }
-            Timer::Doubt(job) => {
+            Timer::CompileError(job) => {
                 if let Some(it) = self.jobs.change(job) {
                     it.reconsider_compile_error(&self.queues.active);
                 }
@@ -434,7 +433,7 @@ impl Scheduler {
             let at = self.now.plus(self.config.reclaim_ms);
             self.timers.set(Timer::Reclaim(id), at);
         }
-        self.queues.usage.add_job(job.home());
+        self.queues.usage.add_job(job.usage_key());
         self.jobs.insert(id, job);
     }
 }

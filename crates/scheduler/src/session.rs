@@ -16,7 +16,7 @@ use crate::pending_shards::Lost;
 use crate::rounds::{JobsRound, Round};
 use crate::speed::{Latency, Speed};
 use crate::status::Status;
-use crate::usage::Home;
+use crate::usage::UsageKey;
 
 /// Maximum revoked attempts whose results may still count; the oldest are dropped first. A worker keeps no
 /// more results than this.
@@ -89,7 +89,7 @@ pub(crate) struct Closed {
 
 impl Closed {
     /// The disposition of a further result for this batch.
-    pub(crate) const fn answer(self, index: u32) -> Disposition {
+    pub(crate) const fn disposition(self, index: u32) -> Disposition {
         if index >= self.attempts {
             Disposition::Refused
         } else if self.is_settled {
@@ -103,7 +103,7 @@ impl Closed {
 /// Attempts that a worker brought from before a restart and has not yet shown tickets for.
 #[derive(Debug, Default)]
 pub(crate) struct Unproved {
-    pub(crate) leaves: BTreeMap<Nonce, Vec<Held>>,
+    pub(crate) batches: BTreeMap<Nonce, Vec<Held>>,
     /// Number of unfinished attempts, as reported by the worker.
     pub(crate) attempts: u32,
     /// Heartbeats since the worker was asked for its tickets.
@@ -125,7 +125,7 @@ pub(crate) struct QueuePositions {
     pub(crate) limits: Option<Limits>,
     pub(crate) is_out_of_data: bool,
     /// The usage key that the worker's busy slots are charged to, and their number.
-    pub(crate) home: Option<(Home, u32)>,
+    pub(crate) charged: Option<(UsageKey, u32)>,
     /// The worker's entries in the index of starting workers.
     pub(crate) starting: Vec<Environment>,
     /// The load charged to each owner.
@@ -150,7 +150,7 @@ pub(crate) struct Session {
     pub(crate) is_draining: bool,
     /// The latest assignment is a suspect shard, which must run alone.
     pub(crate) is_alone: bool,
-    pub(crate) leaves: BTreeMap<Nonce, AssignmentBatch>,
+    pub(crate) batches: BTreeMap<Nonce, AssignmentBatch>,
     pub(crate) shares: BTreeMap<JobId, Share>,
     pub(crate) unproved: Unproved,
     pub(crate) latency: Latency,
@@ -159,14 +159,14 @@ pub(crate) struct Session {
     pub(crate) updates: BTreeMap<AttemptId, Reported>,
     /// The costly environment that the worker keeps to (see `scheduler/switching`), and its average start time in
     /// milliseconds.
-    pub(crate) home: Option<Home>,
-    pub(crate) home_start_ms: u64,
+    pub(crate) primary: Option<UsageKey>,
+    pub(crate) primary_start_ms: u64,
     /// The environment that the worker last switched to, and the time until which it does not switch again while that
     /// environment has work.
-    pub(crate) stay: Option<(Environment, Millis)>,
+    pub(crate) pinned: Option<(Environment, Millis)>,
     /// Start of its current work: the last result, or the first assignment after being idle.
     pub(crate) busy_since: Millis,
-    pub(crate) places: QueuePositions,
+    pub(crate) positions: QueuePositions,
     /// Scan cursors for jobs that it may run, and for idle workers that may steal its attempts.
     pub(crate) jobs_round: JobsRound,
     pub(crate) takers_round: Round<(u64, SessionId)>,
@@ -195,17 +195,17 @@ impl Session {
             is_clearing: false,
             is_draining: false,
             is_alone: false,
-            leaves: BTreeMap::new(),
+            batches: BTreeMap::new(),
             shares: BTreeMap::new(),
             unproved: Unproved::default(),
             latency: Latency::default(),
             status: Status::default(),
             updates: BTreeMap::new(),
-            home: None,
-            home_start_ms: 0,
-            stay: None,
+            primary: None,
+            primary_start_ms: 0,
+            pinned: None,
             busy_since: now,
-            places: QueuePositions::default(),
+            positions: QueuePositions::default(),
             jobs_round: JobsRound::default(),
             takers_round: Round::default(),
             held: 0,
@@ -260,9 +260,9 @@ impl Session {
 
     /// The job and shard of an attempt that it holds.
     pub(crate) fn held_shard(&self, attempt: AttemptId) -> Option<(JobId, u64)> {
-        let leaf = self.leaves.get(&attempt.nonce)?;
-        let slot = leaf.slot(attempt.index).filter(Slot::is_held)?;
-        Some((leaf.segment(attempt.index)?.0, slot.shard))
+        let batch = self.batches.get(&attempt.nonce)?;
+        let slot = batch.slot(attempt.index).filter(Slot::is_held)?;
+        Some((batch.segment(attempt.index)?.0, slot.shard))
     }
 
     /// The progress of an attempt, and when it last rose.
@@ -281,8 +281,8 @@ impl Session {
     pub(crate) fn remove_share(&mut self, job: JobId) {
         self.shares.remove(&job);
         let mut shares = self.shares.values();
-        self.home
-            .take_if(|home| shares.all(|it| it.environment != Some(home.environment)));
+        self.primary
+            .take_if(|primary| shares.all(|it| it.environment != Some(primary.environment)));
     }
 
     /// Returns the job of which the worker holds the most attempts.
@@ -302,8 +302,8 @@ impl Session {
     pub(crate) fn is_drained(&self) -> bool {
         self.is_draining
             && self.held == 0
-            && self.unproved.leaves.is_empty()
-            && self.leaves.values().all(|leaf| leaf.received() == 0)
+            && self.unproved.batches.is_empty()
+            && self.batches.values().all(|batch| batch.received() == 0)
     }
 
     /// Whether the worker runs a suspect shard alone, or is being cleared for one.
@@ -349,10 +349,10 @@ impl Session {
     /// Best estimate of the attempts that are running: those reported as started, then the oldest others.
     /// Heartbeats are too rare to report short ones.
     pub(crate) fn running(&self) -> BTreeSet<AttemptId> {
-        let mut leaves: Vec<_> = self.leaves.iter().collect();
-        leaves.sort_unstable_by_key(|(_, leaf)| leaf.serial);
-        let held = leaves.into_iter().flat_map(|(nonce, leaf)| {
-            let held = leaf.slots().filter(|(_, slot)| slot.is_held());
+        let mut batches: Vec<_> = self.batches.iter().collect();
+        batches.sort_unstable_by_key(|(_, batch)| batch.serial);
+        let held = batches.into_iter().flat_map(|(nonce, batch)| {
+            let held = batch.slots().filter(|(_, slot)| slot.is_held());
             held.map(|(index, slot)| (attempt(*nonce, index), slot))
         });
         let (mut running, waiting): (Vec<_>, Vec<_>) =
@@ -365,13 +365,13 @@ impl Session {
     /// The attempts of [`Session::running`], with their run times.
     pub(crate) fn runs(&self, now: Millis) -> Vec<Run> {
         let runs = self.running().into_iter().filter_map(|attempt| {
-            let leaf = self.leaves.get(&attempt.nonce)?;
-            let slot = leaf.slot(attempt.index)?;
+            let batch = self.batches.get(&attempt.nonce)?;
+            let slot = batch.slot(attempt.index)?;
             Some(Run {
                 attempt,
-                job: leaf.segment(attempt.index)?.0,
+                job: batch.segment(attempt.index)?.0,
                 slot,
-                run_ms: self.run_ms(leaf, slot, now),
+                run_ms: self.run_ms(batch, slot, now),
             })
         });
         runs.collect()
@@ -379,8 +379,8 @@ impl Session {
 
     /// Lower bound on a running attempt's run time, in milliseconds. It started before its worker reported
     /// it; without a report, the later of the last result and the assignment is used.
-    fn run_ms(&self, leaf: &AssignmentBatch, slot: Slot, now: Millis) -> u64 {
-        let at_latest = leaf.sent.max(self.busy_since);
+    fn run_ms(&self, batch: &AssignmentBatch, slot: Slot, now: Millis) -> u64 {
+        let at_latest = batch.sent.max(self.busy_since);
         let said = slot.running_since().unwrap_or(at_latest);
         now.since(at_latest.min(said))
     }
@@ -413,63 +413,63 @@ impl Session {
     }
 
     /// Adds an assignment batch that the worker holds.
-    pub(crate) fn add_leaf(&mut self, nonce: Nonce, leaf: AssignmentBatch, now: Millis) {
+    pub(crate) fn add_batch(&mut self, nonce: Nonce, batch: AssignmentBatch, now: Millis) {
         if self.held == 0 {
             self.busy_since = now;
         }
-        for (index, slot) in leaf.slots() {
+        for (index, slot) in batch.slots() {
             if matches!(slot.state, SlotState::Held { .. })
-                && let Some((job, _)) = leaf.segment(index)
+                && let Some((job, _)) = batch.segment(index)
             {
                 self.shares.entry(job).or_default().held += 1;
             }
         }
-        self.held += leaf.held();
-        self.taken += leaf.taken();
-        self.leaves.insert(nonce, leaf);
+        self.held += batch.held();
+        self.taken += batch.taken();
+        self.batches.insert(nonce, batch);
     }
 
-    /// Removes a batch to change several of its attempts. Follow with [`Session::put_leaf`].
-    pub(crate) fn take_leaf(&mut self, nonce: Nonce) -> Option<AssignmentBatch> {
-        let leaf = self.leaves.remove(&nonce)?;
-        self.held -= leaf.held();
-        self.taken -= leaf.taken();
-        Some(leaf)
+    /// Removes a batch to change several of its attempts. Follow with [`Session::put_batch`].
+    pub(crate) fn take_batch(&mut self, nonce: Nonce) -> Option<AssignmentBatch> {
+        let batch = self.batches.remove(&nonce)?;
+        self.held -= batch.held();
+        self.taken -= batch.taken();
+        Some(batch)
     }
 
     /// Puts a batch back, or closes it if it is finished. The caller must have updated `Share::held`.
-    pub(crate) fn put_leaf(&mut self, nonce: Nonce, leaf: AssignmentBatch) {
-        if leaf.is_over() {
-            self.close(nonce, &leaf);
+    pub(crate) fn put_batch(&mut self, nonce: Nonce, batch: AssignmentBatch) {
+        if batch.is_over() {
+            self.close(nonce, &batch);
             return;
         }
-        self.held += leaf.held();
-        self.taken += leaf.taken();
-        self.leaves.insert(nonce, leaf);
+        self.held += batch.held();
+        self.taken += batch.taken();
+        self.batches.insert(nonce, batch);
         self.forget_oldest_taken();
     }
 
     pub(crate) fn set_state(&mut self, attempt: AttemptId, state: SlotState) {
-        let Some(mut leaf) = self.take_leaf(attempt.nonce) else {
+        let Some(mut batch) = self.take_batch(attempt.nonce) else {
             return;
         };
-        if let Some((job, _)) = leaf.segment(attempt.index) {
-            let before = leaf.held();
-            leaf.set(attempt.index, state);
-            if leaf.held() != before {
+        if let Some((job, _)) = batch.segment(attempt.index) {
+            let before = batch.held();
+            batch.set(attempt.index, state);
+            if batch.held() != before {
                 let share = self.shares.entry(job).or_default();
-                share.held = share.held + leaf.held() - before;
+                share.held = share.held + batch.held() - before;
             }
         }
-        self.put_leaf(attempt.nonce, leaf);
+        self.put_batch(attempt.nonce, batch);
     }
 
     /// Stops accepting a result for a revoked attempt.
     pub(crate) fn give_up(&mut self, attempt: AttemptId) {
         let slot = self
-            .leaves
+            .batches
             .get(&attempt.nonce)
-            .and_then(|leaf| leaf.slot(attempt.index));
+            .and_then(|batch| batch.slot(attempt.index));
         if slot.is_some_and(|slot| slot.state == SlotState::Taken) {
             self.set_state(attempt, SlotState::Over);
         }
@@ -480,39 +480,39 @@ impl Session {
         self.closed.iter().find(|it| it.nonce == nonce).copied()
     }
 
-    fn close(&mut self, nonce: Nonce, leaf: &AssignmentBatch) {
+    fn close(&mut self, nonce: Nonce, batch: &AssignmentBatch) {
         if self.closed.len() == MAX_CLOSED {
             self.closed.pop_front();
         }
         self.closed.push_back(Closed {
             nonce,
-            attempts: leaf.len(),
-            is_settled: leaf.is_settled(),
+            attempts: batch.len(),
+            is_settled: batch.is_settled(),
         });
     }
 
     fn forget_oldest_taken(&mut self) {
         while self.taken > MAX_TAKEN {
             let oldest = self
-                .leaves
+                .batches
                 .iter()
-                .filter(|(_, leaf)| leaf.taken() > 0)
-                .min_by_key(|(_, leaf)| leaf.serial);
+                .filter(|(_, batch)| batch.taken() > 0)
+                .min_by_key(|(_, batch)| batch.serial);
             let Some(nonce) = oldest.map(|(nonce, _)| *nonce) else {
                 return;
             };
-            let Some(mut leaf) = self.take_leaf(nonce) else {
+            let Some(mut batch) = self.take_batch(nonce) else {
                 return;
             };
-            let taken: Vec<u32> = leaf
+            let taken: Vec<u32> = batch
                 .slots()
                 .filter(|(_, slot)| slot.is_taken())
                 .map(|(index, _)| index)
                 .collect();
             for index in taken {
-                leaf.set(index, SlotState::Over);
+                batch.set(index, SlotState::Over);
             }
-            self.put_leaf(nonce, leaf);
+            self.put_batch(nonce, batch);
         }
     }
 

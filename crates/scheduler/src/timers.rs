@@ -15,9 +15,9 @@ pub(crate) enum Timer {
     /// The reclaim period after a restart ends, and withheld shards may be assigned.
     Reclaim(JobId),
     /// A suspect shard's backoff ends.
-    Rest(JobId),
+    Backoff(JobId),
     /// Check whether any device is left that might compile a job that others could not.
-    Doubt(JobId),
+    CompileError(JobId),
     /// Check for stragglers.
     Speculate(JobId),
     /// A disconnected session's grace period ends.
@@ -32,13 +32,13 @@ pub(crate) enum Timer {
 
 impl Timer {
     /// Whether the timer fires because a worker was silent for too long.
-    pub(crate) const fn is_of_silence(self) -> bool {
+    pub(crate) const fn is_silence_timeout(self) -> bool {
         match self {
             Self::Grace(_) | Self::Lease(_) => true,
             Self::Retry(_)
             | Self::Reclaim(_)
-            | Self::Rest(_)
-            | Self::Doubt(_)
+            | Self::Backoff(_)
+            | Self::CompileError(_)
             | Self::Speculate(_)
             | Self::Pause(_)
             | Self::Balance => false,

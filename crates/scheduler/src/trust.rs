@@ -19,13 +19,13 @@ use shared::ids::WorkerId;
 use crate::event::Profile;
 
 /// Consecutive confirmed results after which a device is trusted.
-const ENOUGH: u32 = 10;
+const CONFIRMED_TO_TRUST: u32 = 10;
 /// Checked work vouches for this multiple of itself, because shards of one job vary.
 const WORK_FACTOR: u64 = 2;
 /// Strikes at which a device is banned.
 const LAST_STRIKE: u32 = 3;
 /// This many confirmed results since the last strike remove one, because any hardware errs eventually.
-const AMENDS: u32 = 1_000;
+const CONFIRMED_TO_CLEAR_STRIKE: u32 = 1_000;
 /// Maximum devices remembered. Beyond it, all counts are halved and entries that reach zero are dropped.
 const MAX_KNOWN: usize = 1 << 16;
 /// The denominator of check rates.
@@ -92,8 +92,8 @@ impl Reputation {
         let strikes: BTreeMap<_, _> = std::iter::from_fn(|| self.strikes.pop_first())
             .take(most)
             .collect();
-        let room = most - strikes.len();
-        let proofs = std::iter::from_fn(|| self.proofs.pop_first()).take(room);
+        let remaining = most - strikes.len();
+        let proofs = std::iter::from_fn(|| self.proofs.pop_first()).take(remaining);
         Self {
             proofs: proofs.collect(),
             strikes,
@@ -160,8 +160,8 @@ impl Trust {
         shard_us: u64,
         share: u16,
     ) -> Option<u64> {
-        let confirmed = self.answers_for(trust_scope, shard_us);
-        if confirmed < ENOUGH {
+        let confirmed = self.confirmed_for(trust_scope, shard_us);
+        if confirmed < CONFIRMED_TO_TRUST {
             return None;
         }
         let checked = f64::from((ALL / confirmed).max(share.into())) / f64::from(ALL);
@@ -172,11 +172,11 @@ impl Trust {
 
     /// Whether a device is trusted for shards of this run time.
     pub(crate) fn trusts(&self, trust_scope: TrustScope, shard_us: u64) -> bool {
-        self.answers_for(trust_scope, shard_us) >= ENOUGH
+        self.confirmed_for(trust_scope, shard_us) >= CONFIRMED_TO_TRUST
     }
 
     /// Confirmed results that count towards trust for shards of `shard_us`.
-    fn answers_for(&self, trust_scope: TrustScope, shard_us: u64) -> u32 {
+    fn confirmed_for(&self, trust_scope: TrustScope, shard_us: u64) -> u32 {
         let Some(proof) = self.known.proofs.get(&trust_scope) else {
             return 0;
         };
@@ -194,7 +194,7 @@ impl Trust {
         if let Some(strikes) = self.known.strikes.get_mut(&trust_scope.profile) {
             strikes.confirmed += 1;
             self.changed_strikes.insert(trust_scope.profile);
-            if strikes.confirmed.is_multiple_of(AMENDS) {
+            if strikes.confirmed.is_multiple_of(CONFIRMED_TO_CLEAR_STRIKE) {
                 self.take_back_strike(trust_scope.profile);
             }
         }
@@ -290,7 +290,7 @@ impl Trust {
     /// Whether a device has a strike and has not earned trust again since.
     pub(crate) fn is_on_probation(&self, profile: Profile) -> bool {
         let strikes = self.known.strikes.get(&profile);
-        strikes.is_some_and(|strikes| strikes.confirmed < ENOUGH)
+        strikes.is_some_and(|strikes| strikes.confirmed < CONFIRMED_TO_TRUST)
     }
 
     fn forget_proofs(&mut self) {
@@ -369,7 +369,7 @@ mod tests {
     #[test]
     fn check_rate_falls_with_trust_until_outvoted() {
         let mut trust = Trust::new([1; 32]);
-        for _ in 0..ENOUGH {
+        for _ in 0..CONFIRMED_TO_TRUST {
             assert_eq!(rate(&mut trust, trust_scope(1), SHARD_US), 10_000);
             confirm(&mut trust, 1);
         }
@@ -398,10 +398,10 @@ mod tests {
         let worker: WorkerId = "worker-a".parse().unwrap();
         assert_eq!(trust.strike(profile, &worker), 1);
         assert!(trust.is_on_probation(profile));
-        confirm(&mut trust, ENOUGH);
+        confirm(&mut trust, CONFIRMED_TO_TRUST);
         assert!(!trust.is_on_probation(profile));
         assert_eq!(trust.strikes(profile), 1);
-        confirm(&mut trust, AMENDS - ENOUGH);
+        confirm(&mut trust, CONFIRMED_TO_CLEAR_STRIKE - CONFIRMED_TO_TRUST);
         assert_eq!(trust.strikes(profile), 0);
 
         let counts = [(); 3].map(|()| trust.strike(profile, &worker));

@@ -28,13 +28,13 @@ const ROTATION_STARTS: u64 = 30;
 
 /// The owner and environment that slot time is charged to, with the job's weight.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) struct Home {
+pub(crate) struct UsageKey {
     pub(crate) owner: Owner,
     pub(crate) environment: Environment,
     pub(crate) weight: u64,
 }
 
-impl Home {
+impl UsageKey {
     const fn rate(self, slots: u32) -> u64 {
         slots as u64 * SCALE / self.weight
     }
@@ -43,8 +43,8 @@ impl Home {
 /// A worker that could move to another environment.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Move {
-    pub(crate) from: Home,
-    pub(crate) to: Home,
+    pub(crate) from: UsageKey,
+    pub(crate) to: UsageKey,
     pub(crate) slots: u32,
     /// The worker's slots that are now charged to `from`.
     pub(crate) charged_slots: u32,
@@ -88,49 +88,49 @@ impl Usage {
         self.now = now;
     }
 
-    pub(crate) fn add_job(&mut self, home: Home) {
-        self.change(home, |meter| meter.jobs += 1);
+    pub(crate) fn add_job(&mut self, key: UsageKey) {
+        self.change(key, |meter| meter.jobs += 1);
     }
 
-    pub(crate) fn remove_job(&mut self, home: Home) {
-        self.change(home, |meter| meter.jobs -= 1);
+    pub(crate) fn remove_job(&mut self, key: UsageKey) {
+        self.change(key, |meter| meter.jobs -= 1);
     }
 
     /// Moves the charge for a worker's busy slots from one key to another.
-    pub(crate) fn replace(&mut self, old: Option<(Home, u32)>, new: Option<(Home, u32)>) {
+    pub(crate) fn replace(&mut self, old: Option<(UsageKey, u32)>, new: Option<(UsageKey, u32)>) {
         if old == new {
             return;
         }
-        if let Some((home, slots)) = new {
-            self.meter((home.owner, None)).rate += home.rate(slots);
-            self.change(home, |meter| meter.rate += home.rate(slots));
+        if let Some((key, slots)) = new {
+            self.meter((key.owner, None)).rate += key.rate(slots);
+            self.change(key, |meter| meter.rate += key.rate(slots));
         }
-        if let Some((home, slots)) = old {
-            self.meter((home.owner, None)).rate -= home.rate(slots);
-            self.change(home, |meter| meter.rate -= home.rate(slots));
+        if let Some((key, slots)) = old {
+            self.meter((key.owner, None)).rate -= key.rate(slots);
+            self.change(key, |meter| meter.rate -= key.rate(slots));
         }
     }
 
     /// The approximate number of slots that work in an environment.
-    pub(crate) fn slots(&self, home: Home) -> u64 {
-        let meter = self.meters.get(&(home.owner, Some(home.environment)));
-        meter.map_or(0, |meter| (meter.rate * home.weight).div_ceil(SCALE))
+    pub(crate) fn slots(&self, key: UsageKey) -> u64 {
+        let meter = self.meters.get(&(key.owner, Some(key.environment)));
+        meter.map_or(0, |meter| (meter.rate * key.weight).div_ceil(SCALE))
     }
 
     /// Returns how far the move's target lags in weighted slot time, if fairness requires the move. Owners are compared
     /// if they differ, else the environments.
     pub(crate) fn lag_if_due(&mut self, it: Move) -> Option<i128> {
         let is_same_owner = it.from.owner == it.to.owner;
-        let key = |home: Home| (home.owner, is_same_owner.then_some(home.environment));
+        let meter_key = |key: UsageKey| (key.owner, is_same_owner.then_some(key.environment));
         let weight = it.from.weight.min(it.to.weight);
         let used = |ms: u64, slots: u64| i128::from(ms * SCALE / weight) * i128::from(slots);
         let max_lag = used(MAX_LAG_STARTS * it.start_ms, it.cluster_slots);
         let ahead = self
-            .meter(key(it.from))
+            .meter(meter_key(it.from))
             .used
-            .max(self.meter(key(it.to)).used);
-        let [from, to] = [it.from, it.to].map(|home| {
-            let meter = self.meter(key(home));
+            .max(self.meter(meter_key(it.to)).used);
+        let [from, to] = [it.from, it.to].map(|key| {
+            let meter = self.meter(meter_key(key));
             meter.used = meter.used.max(ahead - max_lag);
             *meter
         });
@@ -149,16 +149,16 @@ impl Usage {
         (is_fairer || is_behind || is_rotation).then_some(lag)
     }
 
-    fn meter(&mut self, key: (Owner, Option<Environment>)) -> &mut Meter {
-        self.meters.entry(key).or_default().advance(self.now)
+    fn meter(&mut self, meter_key: (Owner, Option<Environment>)) -> &mut Meter {
+        self.meters.entry(meter_key).or_default().advance(self.now)
     }
 
-    fn change(&mut self, home: Home, change: impl FnOnce(&mut Meter)) {
-        let key = (home.owner, Some(home.environment));
-        let meter = self.meter(key);
+    fn change(&mut self, key: UsageKey, change: impl FnOnce(&mut Meter)) {
+        let meter_key = (key.owner, Some(key.environment));
+        let meter = self.meter(meter_key);
         change(meter);
         if meter.jobs == 0 && meter.rate == 0 {
-            self.meters.remove(&key);
+            self.meters.remove(&meter_key);
         }
     }
 }

@@ -41,7 +41,7 @@ impl<K: Copy + Ord, V> Watched<K, V> {
     }
 
     /// Mutable access without marking, for bookkeeping that affects neither queue position nor stored state.
-    pub(crate) fn unnoted(&mut self, id: K) -> Option<&mut V> {
+    pub(crate) fn get_mut_unmarked(&mut self, id: K) -> Option<&mut V> {
         self.all.get_mut(&id)
     }
 
@@ -96,7 +96,7 @@ mod tests {
         assert_eq!(watched.settle(2), Some(&mut 'b'));
         assert_eq!(watched.pop_changed(), None);
 
-        *watched.unnoted(1).unwrap() = 'c';
+        *watched.get_mut_unmarked(1).unwrap() = 'c';
         assert_eq!(watched.get(&1), Some(&'c'));
         assert_eq!(watched.pop_changed(), None, "bookkeeping is no change");
 

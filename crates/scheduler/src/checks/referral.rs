@@ -60,7 +60,7 @@ impl Checks {
             keeper: None,
             digest,
             excerpt,
-            place: 0,
+            position: 0,
             run_us,
             is_sample: false,
             is_foreign: true,

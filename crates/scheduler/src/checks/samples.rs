@@ -34,14 +34,14 @@ impl Checks {
         }
         let trust_scope = self.trust_scope(from.voter);
         let spared = trust.spared(trust_scope, shard_us, share)?;
-        let line = self.lines.entry((from.voter.profile, from.session));
-        let line = line.or_insert_with(|| UncheckedQueue::new(from.worker.clone(), from.voter));
-        line.voter = from.voter;
-        let most = MAX_UNCOVERED.saturating_sub(line.uncovered());
+        let queue = self.queues.entry((from.voter.profile, from.session));
+        let queue = queue.or_insert_with(|| UncheckedQueue::new(from.worker.clone(), from.voter));
+        queue.voter = from.voter;
+        let most = MAX_UNCOVERED.saturating_sub(queue.uncovered());
         Some(UncheckedResults {
-            line,
+            queue,
             known: &self.known,
-            places: &mut self.places,
+            last_position: &mut self.last_position,
             bytes: &mut self.bytes,
             kept: self.kept.entry(from.session).or_default(),
             may_wait: from.may_wait,
@@ -50,23 +50,23 @@ impl Checks {
     }
 
     /// Records that the device's result at `position` was sampled.
-    pub(super) fn expect(&mut self, profile: Profile, place: u64) {
-        self.samples.insert((profile, place), false);
-        self.cover(profile, place);
+    pub(super) fn expect(&mut self, profile: Profile, position: u64) {
+        self.samples.insert((profile, position), false);
+        self.cover(profile, position);
     }
 
     /// Records that a sample was confirmed. An earlier unconfirmed sample holds back everything after it.
-    pub(super) fn vouch(&mut self, profile: Profile, place: u64, taken: &mut Vec<Waited>) {
-        if let Some(is_confirmed) = self.samples.get_mut(&(profile, place)) {
+    pub(super) fn vouch(&mut self, profile: Profile, position: u64, taken: &mut Vec<Waited>) {
+        if let Some(is_confirmed) = self.samples.get_mut(&(profile, position)) {
             *is_confirmed = true;
         }
         let mut vouched = None;
-        while let Some((&first, true)) = self.samples.range(places_of(profile)).next() {
+        while let Some((&first, true)) = self.samples.range(samples_of(profile)).next() {
             self.samples.remove(&first);
             vouched = Some(first.1);
         }
-        if let Some(place) = vouched.filter(|_| !self.outvoted.contains(&profile)) {
-            self.accept(profile, place, taken);
+        if let Some(position) = vouched.filter(|_| !self.outvoted.contains(&profile)) {
+            self.accept(profile, position, taken);
         }
     }
 
@@ -74,10 +74,10 @@ impl Checks {
     /// all checked if it `is_disputed`.
     pub(super) fn leave_open(&mut self, vote: &Vote, is_disputed: bool) {
         let profile = vote.voter.profile;
-        if self.samples.remove(&(profile, vote.place)).is_some() {
+        if self.samples.remove(&(profile, vote.position)).is_some() {
             let confirmed = self
                 .samples
-                .extract_if(places_of(profile), |_, is_confirmed| *is_confirmed);
+                .extract_if(samples_of(profile), |_, is_confirmed| *is_confirmed);
             confirmed.for_each(drop);
             self.cover(profile, 0);
             self.outvoted.extend(is_disputed.then_some(profile));
@@ -95,18 +95,18 @@ impl Checks {
     }
 
     /// Marks a device's waiting results before `position` as covered by a pending sample; 0 uncovers them.
-    fn cover(&mut self, profile: Profile, place: u64) {
-        for (_, line) in self.lines.range_mut(sessions_of(profile)) {
-            line.covered_to = place;
+    fn cover(&mut self, profile: Profile, position: u64) {
+        for (_, queue) in self.queues.range_mut(sessions_of(profile)) {
+            queue.covered_to = position;
         }
     }
 
     /// Releases a device's waiting results before `position`.
-    pub(super) fn accept(&mut self, profile: Profile, place: u64, taken: &mut Vec<Waited>) {
-        for (key, line) in self.lines.range_mut(sessions_of(profile)) {
-            let count = line.rule(place);
+    pub(super) fn accept(&mut self, profile: Profile, position: u64, taken: &mut Vec<Waited>) {
+        for (key, queue) in self.queues.range_mut(sessions_of(profile)) {
+            let count = queue.rule(position);
             if count > 0 {
-                taken.push(Waited { line: *key, count });
+                taken.push(Waited { queue: *key, count });
             }
         }
     }
@@ -118,15 +118,15 @@ impl Checks {
         waited: &Waited,
         mut each: impl FnMut(&WorkerId, SessionId, Waiting),
     ) {
-        let Some(line) = self.lines.get_mut(&waited.line) else {
+        let Some(queue) = self.queues.get_mut(&waited.queue) else {
             return;
         };
-        let (session, bytes, mut kept) = (waited.line.1, line.bytes, 0);
-        line.take(waited.count, |worker, answer| {
-            kept += u32::from(answer.kept.is_some());
-            each(worker, session, answer);
+        let (session, bytes, mut kept) = (waited.queue.1, queue.bytes, 0);
+        queue.take(waited.count, |worker, waiting_result| {
+            kept += u32::from(waiting_result.kept.is_some());
+            each(worker, session, waiting_result);
         });
-        self.bytes -= bytes - line.bytes;
+        self.bytes -= bytes - queue.bytes;
         self.forget_kept(session, kept);
     }
 
@@ -134,18 +134,18 @@ impl Checks {
     /// Returns the shards with their voters.
     pub(crate) fn close(&mut self) -> Vec<(u64, VoterId)> {
         let outvoted = self.outvoted.clone();
-        self.ask_after_all(|line| match outvoted.contains(&line.voter.profile) {
-            true => line.answers.len(),
-            false => line.uncovered().min(1),
+        self.ask_after_all(|queue| match outvoted.contains(&queue.voter.profile) {
+            true => queue.results.len(),
+            false => queue.uncovered().min(1),
         })
     }
 
     /// Samples every waiting result of devices that are alone on this node, because no check would come back
     /// to cover them.
     pub(crate) fn close_for(&mut self, is_alone: impl Fn(VoterId) -> bool) -> Vec<(u64, VoterId)> {
-        self.ask_after_all(|line| {
-            if is_alone(line.voter) {
-                line.answers.len()
+        self.ask_after_all(|queue| {
+            if is_alone(queue.voter) {
+                queue.results.len()
             } else {
                 0
             }
@@ -155,27 +155,27 @@ impl Checks {
     /// Samples the newest `count` results of each queue.
     fn ask_after_all(&mut self, count: impl Fn(&UncheckedQueue) -> usize) -> Vec<(u64, VoterId)> {
         let mut taken = Vec::new();
-        for ((_, session), line) in &mut self.lines {
-            for _ in 0..count(line) {
-                let Some((place, last)) = line.pop() else {
+        for ((_, session), queue) in &mut self.queues {
+            for _ in 0..count(queue) {
+                let Some((position, last)) = queue.pop() else {
                     break;
                 };
                 self.bytes -= last.result.row_bytes();
-                line.covered_to = place;
-                self.samples.insert((line.voter.profile, place), false);
-                taken.push((place, last, *session, line.worker.clone(), line.voter));
+                queue.covered_to = position;
+                self.samples.insert((queue.voter.profile, position), false);
+                taken.push((position, last, *session, queue.worker.clone(), queue.voter));
             }
         }
         let asked = taken
             .into_iter()
-            .map(|(place, last, session, worker, voter)| {
+            .map(|(position, last, session, worker, voter)| {
                 let vote = Vote {
                     worker,
                     voter,
                     keeper: last.kept.map(|attempt| Holder { session, attempt }),
                     digest: self.digest(&last.result),
                     excerpt: excerpt(&last.result),
-                    place,
+                    position,
                     run_us: last.result.duration_us,
                     is_sample: true,
                     is_foreign: false,
@@ -184,13 +184,13 @@ impl Checks {
                 (last.shard, voter)
             });
         let asked = asked.collect();
-        self.lines.retain(|_, line| !line.answers.is_empty());
+        self.queues.retain(|_, queue| !queue.results.is_empty());
         asked
     }
 }
 
 /// Returns the key range of a device's samples.
-const fn places_of(profile: Profile) -> RangeInclusive<(Profile, u64)> {
+const fn samples_of(profile: Profile) -> RangeInclusive<(Profile, u64)> {
     (profile, 0)..=(profile, u64::MAX)
 }
 

@@ -26,7 +26,7 @@ pub(crate) struct Waiting {
 /// Compact form of a waiting result. With instant shards thousands wait, so the size matters for CPU caches.
 #[derive(Debug)]
 pub(super) struct Packed {
-    pub(super) place: u64,
+    pub(super) position: u64,
     form: Form,
 }
 
@@ -42,25 +42,25 @@ enum Form {
 }
 
 impl Packed {
-    fn new(place: u64, mut answer: Waiting) -> Self {
-        let is_plain = answer.kept.is_none() && answer.result.details.is_none();
-        let form = if let Ok(duration_us) = u32::try_from(answer.result.duration_us)
-            && let Some(value) = answer.result.value.take_if(|_| is_plain)
+    fn new(position: u64, mut waiting_result: Waiting) -> Self {
+        let is_plain = waiting_result.kept.is_none() && waiting_result.result.details.is_none();
+        let form = if let Ok(duration_us) = u32::try_from(waiting_result.result.duration_us)
+            && let Some(value) = waiting_result.result.value.take_if(|_| is_plain)
         {
             Form::Plain {
-                shard: answer.shard,
+                shard: waiting_result.shard,
                 duration_us,
                 value: value.into(),
             }
         } else {
-            Form::Whole(Box::new(answer))
+            Form::Whole(Box::new(waiting_result))
         };
-        Self { place, form }
+        Self { position, form }
     }
 
     fn unpack(self) -> Waiting {
         match self.form {
-            Form::Whole(answer) => *answer,
+            Form::Whole(waiting_result) => *waiting_result,
             Form::Plain {
                 shard,
                 duration_us,
@@ -81,7 +81,7 @@ impl Packed {
     /// Lets the worker drop the result. Returns its attempt, if it was kept.
     pub(super) fn let_go(&mut self) -> Option<AttemptId> {
         match &mut self.form {
-            Form::Whole(answer) => answer.kept.take(),
+            Form::Whole(waiting_result) => waiting_result.kept.take(),
             Form::Plain { .. } => None,
         }
     }
@@ -91,7 +91,7 @@ impl Packed {
 /// copying.
 #[derive(Debug)]
 pub(crate) struct Waited {
-    pub(super) line: (Profile, SessionId),
+    pub(super) queue: (Profile, SessionId),
     pub(super) count: usize,
 }
 
@@ -100,9 +100,9 @@ pub(crate) struct Waited {
 pub(super) struct UncheckedQueue {
     pub(super) worker: WorkerId,
     pub(super) voter: VoterId,
-    pub(super) answers: VecDeque<Packed>,
+    pub(super) results: VecDeque<Packed>,
     /// Number of results that are released and about to be taken.
-    ruled: usize,
+    released: usize,
     pub(super) bytes: u64,
     /// Position of the device's latest pending sample.
     pub(super) covered_to: u64,
@@ -113,8 +113,8 @@ impl UncheckedQueue {
         Self {
             worker,
             voter,
-            answers: VecDeque::new(),
-            ruled: 0,
+            results: VecDeque::new(),
+            released: 0,
             bytes: 0,
             covered_to: 0,
         }
@@ -123,50 +123,52 @@ impl UncheckedQueue {
     /// Whether the worker should keep further results. If it is far ahead of its checks, a restart loses most
     /// of them anyway, and each kept result costs a later message.
     pub(super) fn is_worth_keeping(&self) -> bool {
-        self.answers.len() < 2 * MAX_KEPT as usize
+        self.results.len() < 2 * MAX_KEPT as usize
     }
 
     /// Number of waiting results after the latest pending sample.
     pub(super) fn uncovered(&self) -> usize {
-        let newest_first = self.answers.iter().rev();
+        let newest_first = self.results.iter().rev();
         newest_first
-            .take_while(|answer| answer.place > self.covered_to)
+            .take_while(|waiting_result| waiting_result.position > self.covered_to)
             .count()
     }
 
     /// Releases the results before `position`, and returns how many are newly released.
-    pub(super) fn rule(&mut self, place: u64) -> usize {
-        let answers = self.answers.iter().skip(self.ruled);
-        let count = answers.take_while(|answer| answer.place < place).count();
-        self.ruled += count;
+    pub(super) fn rule(&mut self, position: u64) -> usize {
+        let results = self.results.iter().skip(self.released);
+        let count = results
+            .take_while(|waiting_result| waiting_result.position < position)
+            .count();
+        self.released += count;
         count
     }
 
     /// Passes `count` released results to `each`.
     pub(super) fn take(&mut self, count: usize, mut each: impl FnMut(&WorkerId, Waiting)) {
-        for answer in self.answers.drain(..count).map(Packed::unpack) {
-            self.bytes -= answer.result.row_bytes();
-            each(&self.worker, answer);
+        for waiting_result in self.results.drain(..count).map(Packed::unpack) {
+            self.bytes -= waiting_result.result.row_bytes();
+            each(&self.worker, waiting_result);
         }
-        self.ruled -= count;
+        self.released -= count;
     }
 
     /// Removes the newest result, with its position.
     pub(super) fn pop(&mut self) -> Option<(u64, Waiting)> {
-        let packed = self.answers.pop_back()?;
-        let place = packed.place;
-        let answer = packed.unpack();
-        self.bytes -= answer.result.row_bytes();
-        Some((place, answer))
+        let packed = self.results.pop_back()?;
+        let position = packed.position;
+        let waiting_result = packed.unpack();
+        self.bytes -= waiting_result.result.row_bytes();
+        Some((position, waiting_result))
     }
 }
 
 /// Accepts one session's results as unchecked, until the next one is sampled.
 #[derive(Debug)]
 pub(crate) struct UncheckedResults<'a> {
-    pub(super) line: &'a mut UncheckedQueue,
+    pub(super) queue: &'a mut UncheckedQueue,
     pub(super) known: &'a BTreeMap<u64, KnownResult>,
-    pub(super) places: &'a mut u64,
+    pub(super) last_position: &'a mut u64,
     /// Total size of the job's unchecked results.
     pub(super) bytes: &'a mut u64,
     /// Number of results that the worker keeps.
@@ -180,7 +182,7 @@ impl UncheckedResults<'_> {
     /// Whether a result for this shard may wait unchecked.
     pub(crate) fn may_stay_unchecked(&self, shard: u64) -> bool {
         self.left > 0
-            && self.line.bytes <= MAX_WAITING_BYTES
+            && self.queue.bytes <= MAX_WAITING_BYTES
             && *self.bytes <= MAX_JOB_BYTES
             && !self.known.contains_key(&shard)
     }
@@ -189,20 +191,20 @@ impl UncheckedResults<'_> {
     /// disposition.
     pub(crate) fn take(&mut self, shard: u64, attempt: AttemptId, result: ShardResult) -> bool {
         let bytes = result.row_bytes();
-        let is_kept = self.may_wait && self.line.is_worth_keeping() && may_keep(self.kept, bytes);
+        let is_kept = self.may_wait && self.queue.is_worth_keeping() && may_keep(self.kept, bytes);
         self.left -= 1;
-        self.line.bytes += bytes;
+        self.queue.bytes += bytes;
         *self.bytes += bytes;
-        *self.places += 1;
+        *self.last_position += 1;
         let kept = is_kept.then_some(attempt);
-        let answer = Waiting {
+        let waiting_result = Waiting {
             shard,
             result,
             kept,
         };
-        self.line
-            .answers
-            .push_back(Packed::new(*self.places, answer));
+        self.queue
+            .results
+            .push_back(Packed::new(*self.last_position, waiting_result));
         is_kept
     }
 }

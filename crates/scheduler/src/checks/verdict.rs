@@ -37,7 +37,7 @@ impl Checks {
             self.dissent.note(&vote_set, is_right);
         }
         let networks = || vote_set.iter().map(|it| it.voter.network);
-        let has_neighbour = |(place, own)| networks().take(place).any(|it| it == own);
+        let has_neighbour = |(position, own)| networks().take(position).any(|it| it == own);
         self.shown.in_one_network += u64::from(networks().enumerate().any(has_neighbour));
         for vote in &vote_set {
             let VoterId { profile, class, .. } = vote.voter;
@@ -48,7 +48,7 @@ impl Checks {
                 }
                 self.stats.confirmed(profile, vote.is_sample);
                 if vote.is_sample {
-                    self.vouch(profile, vote.place, &mut follows.accepted);
+                    self.vouch(profile, vote.position, &mut follows.accepted);
                 }
             } else if is_clear && is_like_right(class) {
                 let worker = vote.worker.clone();
@@ -75,7 +75,7 @@ impl Checks {
         }
         let accepted = follows.accepted.iter().map(|it| it.count);
         self.stats.accepted(accepted.sum());
-        let answers = vote_set.len();
+        let vote_count = vote_set.len();
         // The caller sends the disposition for the last vote.
         vote_set.pop();
         let to_settle = vote_set.iter().filter_map(|vote| self.release(vote));
@@ -88,7 +88,7 @@ impl Checks {
         match (agreed, self.wanted.rule) {
             (None, CheckRule::Quorum(_) | CheckRule::None) => {
                 let such = difference.map_or_else(String::new, |it| format!(", such as {it}"));
-                let why = format!("no quorum after {answers} results{such}");
+                let why = format!("no quorum after {vote_count} results{such}");
                 let failed = ShardResult::failed(ResultStatus::Threw, result.duration_us, why);
                 return Decision::Hung(failed, Box::new(follows));
             }
@@ -158,7 +158,7 @@ impl Checks {
                 follows.to_dismiss.extend(self.release(&vote));
             }
         }
-        let profiles: BTreeSet<Profile> = self.lines.keys().map(|(profile, _)| *profile).collect();
+        let profiles: BTreeSet<Profile> = self.queues.keys().map(|(profile, _)| *profile).collect();
         for profile in profiles {
             self.accept(profile, u64::MAX, &mut follows.accepted);
         }

@@ -21,7 +21,7 @@ pub(super) struct Vote {
     pub(super) digest: [u8; 16],
     pub(super) excerpt: String,
     /// Position among all results of the job.
-    pub(super) place: u64,
+    pub(super) position: u64,
     pub(super) run_us: u64,
     /// The device was trusted and could not know that this result would be checked, so confirming it also accepts the
     /// device's earlier waiting results.
@@ -59,8 +59,8 @@ pub(super) fn is_exhausted(
     needed: usize,
     has_others: impl FnOnce() -> bool,
 ) -> bool {
-    let answers = vote_set.len() + 1;
-    if answers <= 2 * needed {
+    let vote_count = vote_set.len() + 1;
+    if vote_count <= 2 * needed {
         return false;
     }
     let mut equal: BTreeMap<[u8; 16], (usize, BTreeSet<Network>)> = BTreeMap::new();
@@ -76,7 +76,7 @@ pub(super) fn is_exhausted(
     let is_outweighed =
         all.any(|(votes, networks)| *votes >= needed.max(*own) && networks.len() > from.len());
     let most = (needed + PLENTY) << usize::from(is_outweighed && has_others());
-    answers > most || equal.values().all(|(votes, _)| *votes < needed)
+    vote_count > most || equal.values().all(|(votes, _)| *votes < needed)
 }
 
 /// Whether all votes match.

@@ -25,7 +25,7 @@ pub(super) struct Batch {
     /// Completed shards that failed and were left out of the reduction.
     pub(super) skipped: Vec<u64>,
     pub(super) verdicts: Vec<Verdict>,
-    pub(super) pointless: Vec<Holder>,
+    pub(super) redundant: Vec<Holder>,
     /// Whether the job was paused or resumed.
     pub(super) is_switched: bool,
     /// Contributions in order of arrival; a worker may appear more than once.
@@ -69,9 +69,10 @@ impl Job {
         let claim = self.is_shared().then(|| self.ask(slots, block, seq));
         let batch = std::mem::take(&mut self.batch);
         let shared = self.shared.as_mut();
-        let has_more_to_tell = shared.is_some_and(|it| std::mem::take(&mut it.has_more_to_tell));
+        let has_unpublished_stats =
+            shared.is_some_and(|it| std::mem::take(&mut it.has_unpublished_stats));
         let is_changed = batch.is_switched
-            || has_more_to_tell
+            || has_unpublished_stats
             || batch.end.is_some()
             || is_raised
             || claim.as_ref().is_some_and(Claim::asks);
@@ -120,12 +121,12 @@ impl Job {
             end: batch.end,
         };
         if let Some(shared) = &mut self.shared {
-            shared.told.clone_from(&delta.checked);
+            shared.published.clone_from(&delta.checked);
         }
         let bytes = estimate_bytes(&delta, &results, &batch.verdicts);
         let consequences = Consequences {
             verdicts: batch.verdicts,
-            pointless: batch.pointless,
+            redundant: batch.redundant,
             contributions: batch.contributions,
             results,
         };

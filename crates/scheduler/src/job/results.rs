@@ -75,13 +75,17 @@ impl Job {
             return Reply::AtOnce(Disposition::Stale);
         }
         if self.is_ending {
-            return self.answer(session, attempt, Disposition::Stale);
+            return self.defer_disposition(session, attempt, Disposition::Stale);
         }
         if slot.is_tracked && !self.pending_shards.is_open(slot.shard) {
-            return self.answer(session, attempt, Disposition::Duplicate);
+            return self.defer_disposition(session, attempt, Disposition::Duplicate);
         }
         let by = Holder { session, attempt };
-        if self.checks.as_mut().is_some_and(|it| it.turns_away(from)) {
+        if self
+            .checks
+            .as_mut()
+            .is_some_and(|it| it.rejects_expelled(from))
+        {
             self.refused_by(worker);
             self.pending_shards.track(slot.shard, slot.is_tracked, by);
             self.pending_shards.take_back(slot.shard, by);
@@ -106,18 +110,18 @@ impl Job {
         let given = (slot.shard, !slot.is_tracked);
         let result = match self.confirm(given, (from, attempt), result, (active, trust)) {
             Ok(result) => result,
-            Err(answer) => return answer,
+            Err(reply) => return reply,
         };
         let result = self.with_attempts(slot, attempt, result, worker);
-        let pointless = self.pending_shards.complete(slot.shard, by);
-        self.batch.pointless.extend(pointless);
+        let redundant = self.pending_shards.complete(slot.shard, by);
+        self.batch.redundant.extend(redundant);
         if let Some(error) = compile_error {
             self.contribution(worker).failed += 1;
             self.end(JobEnd::Failed(error));
         } else {
             self.fold(worker, slot.shard, result);
         }
-        self.answer(session, attempt, Disposition::Durable)
+        self.defer_disposition(session, attempt, Disposition::Durable)
     }
 
     /// Submits a result for cross-checking if the job requires it; `Err` while it does not count. `is_plain`
@@ -134,7 +138,7 @@ impl Job {
         };
         if !result.has_returned() {
             for to_settle in checks.forget(shard) {
-                self.answer(to_settle.session, to_settle.attempt, Disposition::Durable);
+                self.defer_disposition(to_settle.session, to_settle.attempt, Disposition::Durable);
             }
             return Ok(result);
         }
@@ -160,7 +164,7 @@ impl Job {
                     self.pending_shards.ask_others(shard, by, from.voter);
                     return Err(match is_kept {
                         true => Reply::Pending,
-                        false => self.answer(by.session, by.attempt, Disposition::Stale),
+                        false => self.defer_disposition(by.session, by.attempt, Disposition::Stale),
                     });
                 }
                 Decision::Repeated => {
@@ -173,7 +177,7 @@ impl Job {
             };
         self.follow(*follows);
         if self.is_ending {
-            return Err(self.answer(by.session, by.attempt, Disposition::Stale));
+            return Err(self.defer_disposition(by.session, by.attempt, Disposition::Stale));
         }
         Ok(result)
     }
@@ -196,37 +200,37 @@ impl Job {
             self.exclusions.remove_refuser(worker);
         }
         for source in to_settle {
-            self.answer(source.session, source.attempt, Disposition::Durable);
+            self.defer_disposition(source.session, source.attempt, Disposition::Durable);
         }
         for (shard, voter) in retracted {
             self.pending_shards.retract(shard, voter);
         }
         for source in to_dismiss {
-            self.answer(source.session, source.attempt, Disposition::Stale);
+            self.defer_disposition(source.session, source.attempt, Disposition::Stale);
         }
         // `checks` can be moved out for the borrow: handling the released results does not use it.
         let Some(mut checks) = self.checks.take() else {
             return;
         };
         for waited in &dropped {
-            checks.take(waited, |worker, session, answer| {
-                self.pending_shards.reject(answer.shard, worker);
-                if let Some(attempt) = answer.kept {
-                    self.answer(session, attempt, Disposition::Stale);
+            checks.take(waited, |worker, session, waiting| {
+                self.pending_shards.reject(waiting.shard, worker);
+                if let Some(attempt) = waiting.kept {
+                    self.defer_disposition(session, attempt, Disposition::Stale);
                 }
             });
         }
         for waited in &accepted {
-            checks.take(waited, |worker, session, answer| {
+            checks.take(waited, |worker, session, waiting| {
                 let disposition = if self.is_ending {
                     Disposition::Stale
                 } else {
                     self.pending_shards.accept();
-                    self.fold(worker, answer.shard, answer.result);
+                    self.fold(worker, waiting.shard, waiting.result);
                     Disposition::Durable
                 };
-                if let Some(attempt) = answer.kept {
-                    self.answer(session, attempt, disposition);
+                if let Some(attempt) = waiting.kept {
+                    self.defer_disposition(session, attempt, disposition);
                 }
             });
         }
@@ -235,7 +239,7 @@ impl Job {
 
     /// Marks results as stale. The worker is told with the next commit, in the same message as its other
     /// dispositions.
-    pub(crate) fn answer_stale(&mut self, session: SessionId, ranges: Vec<AttemptRange>) {
+    pub(crate) fn dispose_stale(&mut self, session: SessionId, ranges: Vec<AttemptRange>) {
         let disposition = Disposition::Stale;
         let verdicts = ranges.into_iter().map(|range| Verdict {
             session,
@@ -246,7 +250,7 @@ impl Job {
     }
 
     /// Disposes of a repeated result for an attempt that is already settled or over.
-    pub(crate) fn answer_again(
+    pub(crate) fn dispose_repeated(
         &mut self,
         session: SessionId,
         attempt: AttemptId,
@@ -255,9 +259,9 @@ impl Job {
         if self.is_given_up {
             Reply::AtOnce(Disposition::Stale)
         } else if self.is_completed(slot.shard) {
-            self.answer(session, attempt, Disposition::Duplicate)
+            self.defer_disposition(session, attempt, Disposition::Duplicate)
         } else if self.is_ending {
-            self.answer(session, attempt, Disposition::Stale)
+            self.defer_disposition(session, attempt, Disposition::Stale)
         } else {
             Reply::AtOnce(Disposition::Stale)
         }
@@ -267,7 +271,7 @@ impl Job {
         self.completed.contains(shard) || self.batch.completed.contains(&shard)
     }
 
-    fn answer(
+    fn defer_disposition(
         &mut self,
         session: SessionId,
         attempt: AttemptId,
@@ -330,9 +334,9 @@ impl Job {
         self.refused_by(worker);
         self.compile_error.get_or_insert_with(|| error.to_owned());
         let known = &self.uncompiled;
-        let is_news = voter.is_apart_from(known)
+        let is_new = voter.is_apart_from(known)
             || (known.len() < MAX_SHARD_ATTEMPTS && voter.is_new_to(known));
-        if is_news {
+        if is_new {
             self.uncompiled.push(voter);
         }
         // A paused or disconnected device is no candidate, but may still be running the program.
@@ -349,7 +353,7 @@ impl Job {
     fn compiles(&self) -> bool {
         self.has_returned
             || self.completed_count > self.failed_shards
-            || self.pending_shards.answered() > 0
+            || self.pending_shards.unchecked() > 0
     }
 
     /// Accepts the compile error after all if the remaining devices have left or refuse the job.
@@ -498,11 +502,11 @@ pub(super) fn given_up(shard: u64, cause: &str) -> String {
 /// Details about the shard's result, appended to a reducer error.
 fn why_it_failed(error: &ReduceError, shard: u64, result: &ShardResult) -> String {
     if result.has_returned() {
-        let is_its_fault = matches!(
+        let is_bad_value = matches!(
             error,
             ReduceError::NotNumeric { .. } | ReduceError::Value(_)
         );
-        return match is_its_fault {
+        return match is_bad_value {
             true => format!(
                 " Shard {shard} returned {}. The job's `reducer` names the fields that count.",
                 result.in_short()

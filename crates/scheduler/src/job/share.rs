@@ -38,11 +38,11 @@ pub(super) struct Shared {
     /// one. While that count stays the same, the job lacks devices.
     passed_on_at: Option<u64>,
     /// The check statistics in the last delta, and whether newer ones are due.
-    pub(super) told: Option<Box<Checked>>,
-    pub(super) has_more_to_tell: bool,
+    pub(super) published: Option<Box<Checked>>,
+    pub(super) has_unpublished_stats: bool,
     /// The last uncommitted delta with an owner's command received by this node, and the time of the last
     /// such commit.
-    wish: Option<u64>,
+    pending_command: Option<u64>,
     switched_at: Millis,
     /// Settings for restarting the checks.
     redundancy: Redundancy,
@@ -60,9 +60,9 @@ impl Shared {
             giving: RangeSetBlaze::new(),
             shard_votes: ShardVotes::new(),
             passed_on_at: None,
-            told: None,
-            has_more_to_tell: false,
-            wish: None,
+            published: None,
+            has_unpublished_stats: false,
+            pending_command: None,
             switched_at: Millis::default(),
             redundancy: outline.redundancy,
             known: outline.known.clone(),
@@ -163,7 +163,7 @@ impl Job {
             shared.asked = Some(seq);
         }
         if claim.is_switched {
-            shared.wish = Some(seq);
+            shared.pending_command = Some(seq);
         }
         claim
     }
@@ -192,7 +192,7 @@ impl Job {
         }
         self.granted += u64::try_from(shards.len()).unwrap_or(u64::MAX);
         self.pending_shards.set_ungranted(*free);
-        self.migrated.answered(shards, pending)
+        self.migrated.apply_response(shards, pending)
     }
 
     /// Whether a shard that is unavailable here may belong to another node.
@@ -278,8 +278,8 @@ impl Job {
             return false;
         };
         // Waiting results create no delta, so one is forced to publish changed check statistics.
-        let is_told = shared.told.as_deref() == checked.as_ref();
-        shared.has_more_to_tell = elsewhere.has_servers && !is_told && !self.is_ending;
+        let is_published = shared.published.as_deref() == checked.as_ref();
+        shared.has_unpublished_stats = elsewhere.has_servers && !is_published && !self.is_ending;
         if shared.asked.is_none() {
             self.pending_shards.set_ungranted(elsewhere.free);
         }
@@ -291,20 +291,22 @@ impl Job {
             },
             ..elsewhere
         };
-        let is_later = shared.wish.is_none() && seen > shared.switched_at;
-        let is_news = is_paused != self.is_paused && is_later;
-        if is_news && !self.is_ending {
+        let is_later = shared.pending_command.is_none() && seen > shared.switched_at;
+        let is_new = is_paused != self.is_paused && is_later;
+        if is_new && !self.is_ending {
             self.is_paused = is_paused;
             self.shown.is_paused = is_paused;
         }
-        is_news
+        is_new
     }
 
     /// Records that the owner's command in delta `seq` is committed.
     pub(super) fn note_switched(&mut self, seq: u64, now: Millis) {
         if let Some(shared) = &mut self.shared {
             shared.switched_at = now;
-            shared.wish.take_if(|wish| *wish <= seq);
+            shared
+                .pending_command
+                .take_if(|pending_command| *pending_command <= seq);
         }
     }
 

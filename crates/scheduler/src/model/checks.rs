@@ -386,7 +386,7 @@ impl Checks {
             // A cross-checked result may be dropped, because it is recomputed, at worst after a restart.
             let is_refused = sent.is_some_and(|(job, _)| {
                 let row = &store.rows[job];
-                row.refusal.is_some() || row.spec.redundancy != Redundancy::default()
+                row.rejection.is_some() || row.spec.redundancy != Redundancy::default()
             });
             match entry.disposition {
                 Disposition::Durable | Disposition::Duplicate => {

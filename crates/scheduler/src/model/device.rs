@@ -89,7 +89,7 @@ pub(super) struct Device {
     pub(super) unwanted: BTreeSet<JobId>,
     pub(super) inbox: VecDeque<Inbound>,
     pub(super) outbox: VecDeque<Event>,
-    leaves: BTreeMap<Nonce, AssignmentBatch>,
+    batches: BTreeMap<Nonce, AssignmentBatch>,
     /// Assignment batches in order of arrival.
     order: Vec<Nonce>,
 }
@@ -111,7 +111,7 @@ impl Device {
             unwanted: BTreeSet::new(),
             inbox: VecDeque::new(),
             outbox: VecDeque::new(),
-            leaves: BTreeMap::new(),
+            batches: BTreeMap::new(),
             order: Vec::new(),
         }
     }
@@ -128,7 +128,7 @@ impl Device {
     pub(super) fn reload(&mut self) {
         self.lose_connection();
         self.session = None;
-        self.leaves.clear();
+        self.batches.clear();
         self.order.clear();
     }
 
@@ -153,11 +153,11 @@ impl Device {
         self.is_joined = true;
         let session = self.session.expect("welcomed after hello");
         for nonce in unknown {
-            if let Some(leaf) = self.leaves.get(nonce) {
+            if let Some(batch) = self.batches.get(nonce) {
                 self.outbox.push_back(Event::TicketProved {
                     session,
                     nonce: *nonce,
-                    jobs: leaf.ticket.clone(),
+                    jobs: batch.ticket.clone(),
                 });
             }
         }
@@ -171,7 +171,7 @@ impl Device {
             .flat_map(|job| job.shards.iter().map(|(shard, _)| (job.job, shard.0)))
             .map(|(job, shard)| (job, shard, Attempt::Waiting))
             .collect();
-        self.leaves
+        self.batches
             .insert(nonce, AssignmentBatch { ticket, attempts });
         self.order.push(nonce);
         self.refuse_unwanted();
@@ -203,7 +203,7 @@ impl Device {
 
     /// Marks the job of some waiting attempt as unwanted.
     pub(super) fn turn_against_some_job(&mut self) {
-        let held = self.leaves.values().flat_map(|leaf| &leaf.attempts);
+        let held = self.batches.values().flat_map(|batch| &batch.attempts);
         let waiting = held.filter(|(_, _, it)| matches!(it, Attempt::Waiting));
         let job = waiting.map(|(job, _, _)| *job).next();
         self.unwanted.extend(job);
@@ -211,20 +211,20 @@ impl Device {
     }
 
     fn forget(&mut self, range: AttemptRange) {
-        let Some(leaf) = self.leaves.get_mut(&range.nonce) else {
+        let Some(batch) = self.batches.get_mut(&range.nonce) else {
             return;
         };
         for index in range.indices() {
-            if let Some((_, _, attempt)) = leaf.attempts.get_mut(index as usize) {
+            if let Some((_, _, attempt)) = batch.attempts.get_mut(index as usize) {
                 *attempt = Attempt::Gone;
             }
         }
-        let is_over = leaf
+        let is_over = batch
             .attempts
             .iter()
             .all(|(_, _, attempt)| matches!(attempt, Attempt::Gone));
         if is_over {
-            self.leaves.remove(&range.nonce);
+            self.batches.remove(&range.nonce);
             self.order.retain(|nonce| *nonce != range.nonce);
         }
     }
@@ -247,16 +247,19 @@ impl Device {
     fn start_waiting(&mut self, work: &mut Work<'_>) -> bool {
         let since = work.now;
         let mut running = 0;
-        for (job, _, attempt) in self.leaves.values().flat_map(|leaf| &leaf.attempts) {
+        for (job, _, attempt) in self.batches.values().flat_map(|batch| &batch.attempts) {
             let is_running = matches!(attempt, Attempt::Running { .. });
             running += usize::from(is_running && work.specs[job].run_ms > 0);
         }
         for nonce in &self.order {
-            let leaf = self.leaves.get_mut(nonce).expect("ordered leaves are held");
-            for (job, shard, attempt) in &mut leaf.attempts {
+            let batch = self
+                .batches
+                .get_mut(nonce)
+                .expect("ordered leaves are held");
+            for (job, shard, attempt) in &mut batch.attempts {
                 let takes_slot = work.specs[job].run_ms > 0;
-                let has_room = !takes_slot || running < usize::from(self.slots);
-                if has_room && matches!(attempt, Attempt::Waiting) {
+                let has_capacity = !takes_slot || running < usize::from(self.slots);
+                if has_capacity && matches!(attempt, Attempt::Waiting) {
                     if work.kills(*job, *shard) {
                         return false;
                     }
@@ -271,8 +274,11 @@ impl Device {
     fn finish_running(&mut self, work: &mut Work<'_>, most: usize) -> Vec<AttemptId> {
         let mut finished = Vec::new();
         for nonce in &self.order {
-            let leaf = self.leaves.get_mut(nonce).expect("ordered leaves are held");
-            for ((job, shard, attempt), index) in leaf.attempts.iter_mut().zip(0..) {
+            let batch = self
+                .batches
+                .get_mut(nonce)
+                .expect("ordered leaves are held");
+            for ((job, shard, attempt), index) in batch.attempts.iter_mut().zip(0..) {
                 let Attempt::Running { since } = *attempt else {
                     continue;
                 };
@@ -301,7 +307,7 @@ impl Device {
         if self.is_mute {
             return None;
         }
-        let attempts = self.leaves.values().flat_map(|leaf| &leaf.attempts);
+        let attempts = self.batches.values().flat_map(|batch| &batch.attempts);
         attempts
             .filter_map(|(job, _, attempt)| match attempt {
                 Attempt::Running { since } => Some(since.plus(specs[job].run_ms)),
@@ -316,9 +322,9 @@ impl Device {
         };
         let batches: Vec<ResultBatch> = attempts
             .chunk_by(|a, b| a.nonce == b.nonce)
-            .map(|of_leaf| ResultBatch {
-                nonce: of_leaf[0].nonce,
-                rows: of_leaf.iter().filter_map(|it| self.row(*it)).collect(),
+            .map(|of_batch| ResultBatch {
+                nonce: of_batch[0].nonce,
+                rows: of_batch.iter().filter_map(|it| self.row(*it)).collect(),
             })
             .collect();
         if !batches.is_empty() {
@@ -327,8 +333,8 @@ impl Device {
     }
 
     fn row(&self, attempt: AttemptId) -> Option<ResultRow> {
-        let leaf = self.leaves.get(&attempt.nonce)?;
-        match &leaf.attempts.get(attempt.index as usize)?.2 {
+        let batch = self.batches.get(&attempt.nonce)?;
+        match &batch.attempts.get(attempt.index as usize)?.2 {
             Attempt::Finished(result) => Some(ResultRow {
                 index: attempt.index,
                 result: result.clone(),
@@ -376,7 +382,7 @@ impl Device {
     }
 
     pub(super) fn holds_nothing(&self) -> bool {
-        self.leaves.is_empty()
+        self.batches.is_empty()
     }
 
     fn attempts(&self, filter: impl Fn(&Attempt) -> bool) -> Vec<AttemptId> {
@@ -385,8 +391,8 @@ impl Device {
 
     fn attempts_of(&self, filter: impl Fn(JobId, &Attempt) -> bool) -> Vec<AttemptId> {
         let mut found = Vec::new();
-        for (nonce, leaf) in &self.leaves {
-            for ((job, _, attempt), index) in leaf.attempts.iter().zip(0..) {
+        for (nonce, batch) in &self.batches {
+            for ((job, _, attempt), index) in batch.attempts.iter().zip(0..) {
                 if filter(*job, attempt) {
                     found.push(AttemptId {
                         nonce: *nonce,

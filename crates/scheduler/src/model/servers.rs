@@ -57,7 +57,7 @@ struct Server {
     scheduler: Scheduler,
     /// Deltas on their way to the store, and the store's responses.
     deltas: VecDeque<Delta>,
-    answers: VecDeque<Event>,
+    responses: VecDeque<Event>,
     next_beat: Millis,
 }
 
@@ -123,7 +123,7 @@ impl Cluster {
             number: self.servers_ever,
             scheduler: Scheduler::new(seed, config),
             deltas: VecDeque::new(),
-            answers: VecDeque::new(),
+            responses: VecDeque::new(),
             next_beat: self.now,
         }
     }
@@ -152,7 +152,7 @@ impl Cluster {
             for server in &mut self.servers {
                 let (job, command) = (*job, Command::Resume);
                 let event = Event::Control { job, command };
-                server.answers.push_back(event);
+                server.responses.push_back(event);
             }
         }
         while self.rows.values().any(|row| row.end.is_none()) {
@@ -167,7 +167,7 @@ impl Cluster {
         while self
             .servers
             .iter()
-            .any(|it| !it.deltas.is_empty() || !it.answers.is_empty())
+            .any(|it| !it.deltas.is_empty() || !it.responses.is_empty())
         {
             self.some_server_goes_on(0);
         }
@@ -194,12 +194,12 @@ impl Cluster {
         rows.map(|(job, row)| (row, views(job))).collect()
     }
 
-    fn step(&mut self, place: usize, event: Event) {
-        let effects = self.servers[place].scheduler.step(self.now, event);
-        self.servers[place].scheduler.check_invariants();
+    fn step(&mut self, node: usize, event: Event) {
+        let effects = self.servers[node].scheduler.step(self.now, event);
+        self.servers[node].scheduler.check_invariants();
         for effect in effects {
             match effect {
-                Effect::Persist(delta) => self.servers[place].deltas.push_back(*delta),
+                Effect::Persist(delta) => self.servers[node].deltas.push_back(*delta),
                 Effect::Assign {
                     session,
                     nonce,
@@ -241,7 +241,7 @@ impl Cluster {
     }
 
     fn submit(&mut self, spec: Spec) {
-        let place = self.rng.below(self.servers.len() as u64) as usize;
+        let node = self.rng.below(self.servers.len() as u64) as usize;
         let first = self.rng.pick(&[0, 1, 7]).min(spec.shards);
         let mut row = Row {
             free: (first..spec.shards).collect(),
@@ -255,31 +255,31 @@ impl Cluster {
             open: (0..first).collect(),
             ..Part::default()
         };
-        let number = self.servers[place].number;
+        let number = self.servers[node].number;
         row.parts.insert(number, part);
         let outline = row.outline(number, false);
         self.rows.insert(outline.job, row);
-        self.step(place, Event::JobReady(Box::new(outline)));
+        self.step(node, Event::JobReady(Box::new(outline)));
     }
 
     /// Fires due timers, and lets each node poll the store when its interval is over.
     fn beat(&mut self) {
-        for place in 0..self.servers.len() {
-            if self.servers[place]
+        for node in 0..self.servers.len() {
+            if self.servers[node]
                 .scheduler
                 .next_deadline()
                 .is_some_and(|at| at <= self.now)
             {
-                self.step(place, Event::Tick);
+                self.step(node, Event::Tick);
             }
-            if self.servers[place].next_beat > self.now {
+            if self.servers[node].next_beat > self.now {
                 continue;
             }
-            self.servers[place].next_beat = self.now.plus(BEAT_MS);
-            let number = self.servers[place].number;
+            self.servers[node].next_beat = self.now.plus(BEAT_MS);
+            let number = self.servers[node].number;
             let jobs: Vec<JobId> = self.rows.keys().copied().collect();
             for job in jobs {
-                let is_known = self.servers[place].scheduler.job(job).is_some();
+                let is_known = self.servers[node].scheduler.job(job).is_some();
                 let row = &self.rows[&job];
                 let event = match (&row.end, is_known) {
                     (None, false) => Event::JobReady(Box::new(row.outline(number, false))),
@@ -294,46 +294,46 @@ impl Cluster {
                     (Some(end), true) => row.over(end),
                     (Some(_), false) => continue,
                 };
-                self.step(place, event);
+                self.step(node, event);
             }
         }
     }
 
     /// Applies one delta of a random node, or delivers one store response to it.
     fn some_server_goes_on(&mut self, mishaps: u64) {
-        let place = self.rng.below(self.servers.len() as u64) as usize;
+        let node = self.rng.below(self.servers.len() as u64) as usize;
         if self.rng.percent(50)
-            && let Some(event) = self.servers[place].answers.pop_front()
+            && let Some(event) = self.servers[node].responses.pop_front()
         {
-            return self.step(place, event);
+            return self.step(node, event);
         }
-        let Some(delta) = self.servers[place].deltas.pop_front() else {
+        let Some(delta) = self.servers[node].deltas.pop_front() else {
             return;
         };
         let (job, seq) = (delta.job, delta.seq);
         let is_lost = self.rng.percent(mishaps);
-        let number = self.servers[place].number;
+        let number = self.servers[node].number;
         let row = self.rows.get_mut(&job).unwrap();
         let is_stored = (!is_lost || self.rng.percent(50)) && row.apply(number, delta, self.now);
-        let answers = match is_stored && !is_lost {
-            true => row.answers(number, seq),
+        let responses = match is_stored && !is_lost {
+            true => row.responses(number, seq),
             false => vec![Event::CommitFailed { job, seq }],
         };
-        self.servers[place].answers.extend(answers);
+        self.servers[node].responses.extend(responses);
     }
 
     /// Replaces a random node by a new one, and frees its shards.
     fn some_server_dies(&mut self) {
-        let place = self.rng.below(self.servers.len() as u64) as usize;
-        let dead = self.servers[place].number;
+        let node = self.rng.below(self.servers.len() as u64) as usize;
+        let dead = self.servers[node].number;
         for row in self.rows.values_mut() {
             if let Some(part) = row.parts.get_mut(&dead) {
                 row.free |= std::mem::take(&mut part.open);
             }
         }
-        self.servers[place] = self.new_server();
+        self.servers[node] = self.new_server();
         for worker in 0..self.workers.len() {
-            if self.workers[worker].server == place {
+            if self.workers[worker].server == node {
                 self.come_back(worker);
             }
         }
@@ -341,12 +341,12 @@ impl Cluster {
 
     fn some_worker_moves(&mut self) {
         let worker = self.rng.below(self.workers.len() as u64) as usize;
-        let (place, session) = (self.workers[worker].server, self.workers[worker].session);
+        let (node, session) = (self.workers[worker].server, self.workers[worker].session);
         if self.rng.percent(70) {
-            self.step(place, Event::WorkerDetached { session });
+            self.step(node, Event::WorkerDetached { session });
             self.come_back(worker);
         } else {
-            self.step(place, Event::WorkerLeft { session });
+            self.step(node, Event::WorkerLeft { session });
             self.join(worker);
         }
     }
@@ -356,9 +356,9 @@ impl Cluster {
         if self.rng.percent(20) {
             return self.join(worker);
         }
-        let place = self.rng.below(self.servers.len() as u64) as usize;
+        let node = self.rng.below(self.servers.len() as u64) as usize;
         let it = &mut self.workers[worker];
-        it.server = place;
+        it.server = node;
         let (session, sent) = (it.session, it.sent.clone());
         let stages = [
             (Stage::Finished, sent.clone()),
@@ -383,10 +383,10 @@ impl Cluster {
             credit: 4_096,
             held,
         };
-        self.step(place, event);
+        self.step(node, event);
         for (nonce, jobs) in tickets {
             self.step(
-                place,
+                node,
                 Event::TicketProved {
                     session,
                     nonce,
@@ -398,10 +398,10 @@ impl Cluster {
     }
 
     fn join(&mut self, worker: usize) {
-        let place = self.rng.below(self.servers.len() as u64) as usize;
+        let node = self.rng.below(self.servers.len() as u64) as usize;
         let session = SessionId::from_bytes(self.rng.bytes16());
         let it = &mut self.workers[worker];
-        (it.server, it.session) = (place, session);
+        (it.server, it.session) = (node, session);
         it.held.clear();
         it.sent.clear();
         let event = Event::WorkerJoined {
@@ -411,7 +411,7 @@ impl Cluster {
             slots: 2,
             credit: 4_096,
         };
-        self.step(place, event);
+        self.step(node, event);
     }
 
     fn some_worker_works(&mut self) {
@@ -424,7 +424,7 @@ impl Cluster {
     }
 
     fn send_results(&mut self, worker: usize, done: &[(Nonce, u32, JobId, u64)]) {
-        let (place, session) = (self.workers[worker].server, self.workers[worker].session);
+        let (node, session) = (self.workers[worker].server, self.workers[worker].session);
         let batches = done.chunk_by(|a, b| a.0 == b.0).map(|batch| {
             let rows = batch.iter().map(|(_, index, job, shard)| {
                 let spec = &self.rows[job].spec;
@@ -441,7 +441,7 @@ impl Cluster {
         });
         let batches: Vec<_> = batches.collect();
         if !batches.is_empty() {
-            self.step(place, Event::Results { session, batches });
+            self.step(node, Event::Results { session, batches });
         }
     }
 
@@ -457,11 +457,11 @@ impl Cluster {
             Command::Resume,
             Command::Cancel,
         ]);
-        let place = self.rng.below(self.servers.len() as u64) as usize;
+        let node = self.rng.below(self.servers.len() as u64) as usize;
         if command == Command::Cancel {
             self.rows.get_mut(&job).unwrap().is_cancelled = true;
         }
-        self.step(place, Event::Control { job, command });
+        self.step(node, Event::Control { job, command });
     }
 }
 
@@ -590,9 +590,9 @@ impl Row {
         true
     }
 
-    fn answers(&self, number: u32, seq: u64) -> Vec<Event> {
+    fn responses(&self, number: u32, seq: u64) -> Vec<Event> {
         let job = self.spec.job;
-        let mut answers = vec![Event::Committed { job, seq }];
+        let mut responses = vec![Event::Committed { job, seq }];
         let (claim, shards) = &self.parts[&number].claimed;
         if *claim == seq {
             let granted = Box::new(Granted {
@@ -601,10 +601,10 @@ impl Row {
                 free: self.free.len() as u64,
                 shard_votes: Vec::new(),
             });
-            answers.push(Event::Granted { job, seq, granted });
+            responses.push(Event::Granted { job, seq, granted });
         }
-        answers.extend(self.end.as_ref().map(|end| self.over(end)));
-        answers
+        responses.extend(self.end.as_ref().map(|end| self.over(end)));
+        responses
     }
 
     fn over(&self, end: &JobEnd) -> Event {

@@ -24,7 +24,7 @@ pub(super) struct Row {
     pub(super) end: Option<JobEnd>,
     /// The owner has sent a cancellation.
     pub(super) is_cancelled: bool,
-    pub(super) refusal: Option<Rejection>,
+    pub(super) rejection: Option<Rejection>,
     is_paused: bool,
     failed_shards: u64,
     pub(super) reducer_state: ReducerState,
@@ -50,7 +50,7 @@ pub(super) struct Store {
     /// Deltas that are not processed yet.
     queue: VecDeque<Delta>,
     /// Responses on their way to the scheduler.
-    answers: VecDeque<Event>,
+    responses: VecDeque<Event>,
 }
 
 impl Store {
@@ -64,7 +64,7 @@ impl Store {
                 high_water: outline.high_water,
                 end: None,
                 is_cancelled: false,
-                refusal: None,
+                rejection: None,
                 is_paused: false,
                 failed_shards: 0,
                 reducer_state: ReducerState::default(),
@@ -82,20 +82,20 @@ impl Store {
     }
 
     /// Makes the store reject the job's deltas from now on.
-    pub(super) fn begin_to_refuse(&mut self, job: JobId, refusal: Rejection) {
+    pub(super) fn begin_to_refuse(&mut self, job: JobId, rejection: Rejection) {
         let row = self.rows.get_mut(&job).expect("a known job");
-        row.refusal = Some(refusal);
+        row.rejection = Some(rejection);
     }
 
     /// Repairs the jobs of which every delta was rejected.
     pub(super) fn mend(&mut self) {
-        for refusal in self
+        for rejection in self
             .rows
             .values_mut()
-            .filter_map(|row| row.refusal.as_mut())
+            .filter_map(|row| row.rejection.as_mut())
         {
-            if *refusal == Rejection::Everything {
-                *refusal = Rejection::Mended;
+            if *rejection == Rejection::Everything {
+                *rejection = Rejection::Mended;
             }
         }
     }
@@ -105,7 +105,7 @@ impl Store {
     }
 
     pub(super) fn is_busy(&self) -> bool {
-        !self.queue.is_empty() || !self.answers.is_empty()
+        !self.queue.is_empty() || !self.responses.is_empty()
     }
 
     pub(super) fn unfinished(&self) -> Vec<JobId> {
@@ -126,31 +126,31 @@ impl Store {
         if row.refuses(&delta) {
             let why = "refused".into();
             let refused = Event::CommitRefused { job, seq, why };
-            return self.answers.push_back(refused);
+            return self.responses.push_back(refused);
         }
         let is_mishap = rng.percent(mishaps);
         let is_applied = (!is_mishap || rng.percent(50)) && row.apply(delta);
         if is_applied && !is_mishap {
-            self.answers.push_back(Event::Committed { job, seq });
+            self.responses.push_back(Event::Committed { job, seq });
         } else {
-            self.answers.push_back(Event::CommitFailed { job, seq });
+            self.responses.push_back(Event::CommitFailed { job, seq });
         }
     }
 
     /// Returns the next response. With `has_mischief`, responses are reordered and may be repeated.
-    pub(super) fn answer(&mut self, rng: &mut Rng, has_mischief: bool) -> Option<Event> {
-        if self.answers.is_empty() {
+    pub(super) fn response(&mut self, rng: &mut Rng, has_mischief: bool) -> Option<Event> {
+        if self.responses.is_empty() {
             return None;
         }
         if !has_mischief {
-            return self.answers.pop_front();
+            return self.responses.pop_front();
         }
-        let place = rng.below(self.answers.len() as u64) as usize;
-        let answer = self.answers.remove(place)?;
+        let place = rng.below(self.responses.len() as u64) as usize;
+        let response = self.responses.remove(place)?;
         if rng.percent(5) {
-            self.answers.push_back(answer.clone());
+            self.responses.push_back(response.clone());
         }
-        Some(answer)
+        Some(response)
     }
 
     /// Simulates a server crash: a prefix of the queued deltas is stored, the rest is lost.
@@ -162,7 +162,7 @@ impl Store {
                 row.apply(delta);
             }
         }
-        self.answers.clear();
+        self.responses.clear();
     }
 
     /// The unfinished jobs as a server loads them.
@@ -176,7 +176,7 @@ impl Row {
     fn refuses(&self, delta: &Delta) -> bool {
         let is_next = delta.seq == self.seq + 1;
         is_next
-            && match self.refusal {
+            && match self.rejection {
                 Some(Rejection::Results) => {
                     !matches!(delta.end, Some(JobEnd::Failed(_) | JobEnd::Cancelled))
                         || !delta.completed.is_empty()
@@ -271,7 +271,7 @@ impl Row {
         }
         if let Some(end) = &self.end {
             let is_cancelled = self.is_cancelled && *end == JobEnd::Cancelled;
-            let is_given_up = self.refusal.is_some() && *end == JobEnd::Failed(GIVEN_UP.into());
+            let is_given_up = self.rejection.is_some() && *end == JobEnd::Failed(GIVEN_UP.into());
             let may_end = is_cancelled || is_given_up || self.spec.may_end(end);
             assert!(may_end, "{:?} ended as {end:?}", self.spec);
             let is_failed = matches!(end, JobEnd::Failed(_) | JobEnd::Cancelled);

@@ -34,7 +34,7 @@ const MUTE_MS: u64 = 90_000;
 
 /// Fault rates, in percent.
 #[derive(Debug)]
-struct Weather {
+struct FaultRates {
     store_mishaps: u64,
     losses: u64,
     lies: u64,
@@ -47,7 +47,7 @@ struct Weather {
 pub(super) struct World {
     rng: Rng,
     /// Separate generator for store rejections, so that saved seeds keep their schedules.
-    fate: Rng,
+    rejection_rng: Rng,
     /// Chance per step that the store starts to reject a job, in percent.
     refusals: u64,
     /// Source of status reports, and the chance of one per step in percent.
@@ -55,7 +55,7 @@ pub(super) struct World {
     reporting: u64,
     now: Millis,
     config: SchedulerConfig,
-    weather: Weather,
+    fault_rates: FaultRates,
     scheduler: Scheduler,
     store: Store,
     devices: Vec<Device>,
@@ -68,7 +68,7 @@ pub(super) struct World {
     checks: Checks,
     steps: u64,
     /// Prints events and effects.
-    is_talking: bool,
+    is_logging: bool,
     trace: Sha256,
 }
 
@@ -76,7 +76,7 @@ impl World {
     /// Kept schedules run without `has_reports` too, as they did when they failed.
     pub(super) fn new(seed: u64, has_reports: bool) -> Self {
         let mut rng = Rng::new(seed);
-        let mut fate = Rng::new(!seed);
+        let mut rejection_rng = Rng::new(!seed);
         let config = SchedulerConfig {
             reclaim_ms: rng.pick(&[0, 500, 15_000]),
             reserve_block: rng.pick(&[2, 16, 100, 1 << 18]),
@@ -84,7 +84,7 @@ impl World {
             // Derived from the seed without `rng`, so that saved seeds keep their schedules.
             max_away: if seed % 8 == 7 { 1 } else { 32 },
         };
-        let weather = Weather {
+        let fault_rates = FaultRates {
             store_mishaps: rng.pick(&[0, 5, 40]),
             losses: rng.pick(&[0, 2, 10]),
             lies: rng.pick(&[0, 3]),
@@ -101,19 +101,19 @@ impl World {
         });
         let mut devices: Vec<Device> = devices.collect();
         // A separate generator, for the same reason.
-        let mut whereabouts = Rng::new(seed.rotate_left(32));
+        let mut topology_rng = Rng::new(seed.rotate_left(32));
         for (device, place) in devices.iter_mut().zip(0..) {
             device.voter = VoterId {
                 profile: Profile(place),
-                network: Network(place * u128::from(whereabouts.below(2))),
+                network: Network(place * u128::from(topology_rng.below(2))),
                 class: 0,
             };
-            device.is_hidden = whereabouts.percent(20);
+            device.is_hidden = topology_rng.percent(20);
         }
-        if devices.len() > 3 && whereabouts.percent(50) {
-            devices[3].is_lying = whereabouts.percent(50);
+        if devices.len() > 3 && topology_rng.percent(50) {
+            devices[3].is_lying = topology_rng.percent(50);
             let specs = to_submit.into_iter();
-            to_submit = specs.map(|spec| spec.checked(&mut whereabouts)).collect();
+            to_submit = specs.map(|spec| spec.checked(&mut topology_rng)).collect();
         }
         if devices.len() > 1 && rng.percent(10) {
             devices[0].is_mute = true;
@@ -121,8 +121,8 @@ impl World {
         }
         Self {
             devices,
-            refusals: fate.pick(&[0, 0, 0, 1]),
-            fate,
+            refusals: rejection_rng.pick(&[0, 0, 0, 1]),
+            rejection_rng,
             reports: Rng::new(seed.rotate_left(16)),
             reporting: if has_reports && seed.is_multiple_of(2) {
                 10
@@ -132,7 +132,7 @@ impl World {
             now: Millis(1),
             scheduler: Scheduler::new([0; 32], config),
             config,
-            weather,
+            fault_rates,
             store: Store::default(),
             specs: BTreeMap::new(),
             to_submit,
@@ -141,7 +141,7 @@ impl World {
             draining: BTreeSet::new(),
             checks: Checks::default(),
             steps: 0,
-            is_talking: std::env::var_os("MODEL_LOG").is_some(),
+            is_logging: std::env::var_os("MODEL_LOG").is_some(),
             trace: Sha256::new(),
             rng,
         }
@@ -151,7 +151,7 @@ impl World {
     pub(super) fn live(&mut self) {
         for _ in 0..self.rng.in_range(100, 600) {
             self.let_time_pass();
-            if self.fate.percent(self.refusals) {
+            if self.rejection_rng.percent(self.refusals) {
                 self.some_job_is_refused();
             }
             if self.reports.percent(self.reporting) {
@@ -159,13 +159,15 @@ impl World {
             }
             match self.rng.below(100) {
                 0..5 => self.submit(),
-                5..25 => self.store.work(&mut self.rng, self.weather.store_mishaps),
+                5..25 => self
+                    .store
+                    .work(&mut self.rng, self.fault_rates.store_mishaps),
                 25..45 => {
-                    self.deliver_answer(true);
+                    self.deliver_response(true);
                 }
-                45..47 if self.rng.percent(self.weather.restarts * 10) => self.restart(),
-                47..49 if self.rng.percent(self.weather.whims * 10) => self.some_owner_acts(),
-                49 if self.rng.percent(self.weather.whims * 10) => self.drain_some_device(),
+                45..47 if self.rng.percent(self.fault_rates.restarts * 10) => self.restart(),
+                47..49 if self.rng.percent(self.fault_rates.whims * 10) => self.some_owner_acts(),
+                49 if self.rng.percent(self.fault_rates.whims * 10) => self.drain_some_device(),
                 _ => self.some_device_acts(),
             }
         }
@@ -224,11 +226,11 @@ impl World {
 
     fn step(&mut self, event: Event) {
         self.checks.before(&event);
-        if self.is_talking {
+        if self.is_logging {
             println!("{:>8} {event:?}", self.now.0);
         }
         let effects = self.scheduler.step(self.now, event);
-        if self.is_talking {
+        if self.is_logging {
             effects
                 .iter()
                 .for_each(|effect| println!("         -> {effect:?}"));
@@ -305,7 +307,7 @@ impl World {
     }
 
     fn let_time_pass(&mut self) {
-        let ms = if self.rng.percent(self.weather.long_waits) {
+        let ms = if self.rng.percent(self.fault_rates.long_waits) {
             self.rng.below(40_000)
         } else {
             self.rng.pick(&[0, 0, 1, 5, 50, 400])
@@ -336,12 +338,12 @@ impl World {
         self.step(Event::JobReady(Box::new(outline)));
     }
 
-    fn deliver_answer(&mut self, has_mischief: bool) -> bool {
+    fn deliver_response(&mut self, has_mischief: bool) -> bool {
         // A store that rejects deltas responds exactly once to each, in order.
         let has_mischief = has_mischief && self.refusals == 0;
-        match self.store.answer(&mut self.rng, has_mischief) {
-            Some(answer) => {
-                self.step(answer);
+        match self.store.response(&mut self.rng, has_mischief) {
+            Some(response) => {
+                self.step(response);
                 true
             }
             None => false,
@@ -365,9 +367,11 @@ impl World {
     fn some_job_is_refused(&mut self) {
         let jobs: Vec<JobId> = self.specs.keys().copied().collect();
         if !jobs.is_empty() {
-            let job = self.fate.pick(&jobs);
-            let refusal = self.fate.pick(&[Rejection::Results, Rejection::Everything]);
-            self.store.begin_to_refuse(job, refusal);
+            let job = self.rejection_rng.pick(&jobs);
+            let rejection = self
+                .rejection_rng
+                .pick(&[Rejection::Results, Rejection::Everything]);
+            self.store.begin_to_refuse(job, rejection);
         }
     }
 
@@ -470,7 +474,7 @@ impl World {
         let Some(session) = device.session.filter(|_| device.is_connected) else {
             return self.connect(index);
         };
-        if self.rng.percent(self.weather.losses) {
+        if self.rng.percent(self.fault_rates.losses) {
             return self.misfortune(index, session);
         }
         if device.is_frozen {
@@ -498,8 +502,8 @@ impl World {
                 let held = device.held();
                 device.outbox.push_back(Event::Beat { session, held });
             }
-            94..97 if self.rng.percent(self.weather.lies * 10) => self.lie(index, session),
-            97..99 if self.rng.percent(self.weather.lies * 10) => self.refuse(index, session),
+            94..97 if self.rng.percent(self.fault_rates.lies * 10) => self.lie(index, session),
+            97..99 if self.rng.percent(self.fault_rates.lies * 10) => self.refuse(index, session),
             _ => {}
         }
     }
@@ -732,7 +736,7 @@ impl World {
         }
         while self.store.is_busy() {
             self.store.work(&mut self.rng, 0);
-            self.deliver_answer(false);
+            self.deliver_response(false);
             has_moved = true;
         }
         has_moved

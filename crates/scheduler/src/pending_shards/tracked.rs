@@ -18,7 +18,7 @@ const MAX_TRIED: usize = 32;
 
 /// Initial and maximum backoff, in milliseconds, before a shard is retried on a device that was lost with it
 /// twice, if there is no other. Each loss doubles it.
-const REST_MS: (u64, u64) = (5_000, 600_000);
+const BACKOFF_MS: (u64, u64) = (5_000, 600_000);
 
 /// A shard is deadly once it has taken down workers on `DEADLY_NETWORKS` networks, or `DEADLY_WORKERS`
 /// workers with no other network left to try. One person's devices can all fail at once, and an attacker can
@@ -64,7 +64,7 @@ pub(super) struct Tracked {
     lost_on: Vec<(WorkerId, Network)>,
     /// Total losses, and the end of the backoff for workers that have tried it.
     losses: u32,
-    pub(super) rests_until: Millis,
+    pub(super) backoff_until: Millis,
     /// Workers that have tried the shard without success, sorted.
     ever_tried: Vec<WorkerId>,
     /// The part of `ever_tried` that belongs to the current round of retries. Other workers go first.
@@ -88,7 +88,7 @@ impl Tracked {
     }
 
     /// The entry for a shard whose single attempt has returned a result.
-    pub(super) fn answered() -> Self {
+    pub(super) fn unchecked() -> Self {
         Self {
             attempts: 1,
             ..Self::default()
@@ -96,8 +96,8 @@ impl Tracked {
     }
 
     pub(super) fn note_vote(&mut self, voter: VoterId) {
-        if let Err(place) = self.voters.binary_search(&voter) {
-            self.voters.insert(place, voter);
+        if let Err(position) = self.voters.binary_search(&voter) {
+            self.voters.insert(position, voter);
         }
     }
 
@@ -150,9 +150,9 @@ impl Tracked {
         candidates: Candidates<'_>,
         now: Millis,
     ) -> bool {
-        let has_rested =
-            self.rests_until <= now || self.ever_tried.binary_search(worker.0).is_err();
-        has_rested
+        let is_backoff_over =
+            self.backoff_until <= now || self.ever_tried.binary_search(worker.0).is_err();
+        is_backoff_over
             && match self.is_kept_for_others(candidates) {
                 true => {
                     self.is_last_resort(worker.1)
@@ -192,14 +192,14 @@ impl Tracked {
         attempt: AttemptId,
         (worker, voter): (&WorkerId, VoterId),
     ) -> bool {
-        let is_news = !self.failed.contains(&attempt);
-        if is_news {
+        let is_new = !self.failed.contains(&attempt);
+        if is_new {
             self.failed.push(attempt);
         }
         note(&mut self.failed_on, worker);
         note(&mut self.witnesses, &voter);
         self.note_tried(worker);
-        is_news
+        is_new
     }
 
     pub(super) fn note_late(&mut self, worker: &WorkerId) {
@@ -219,8 +219,8 @@ impl Tracked {
             None => self.note_late(worker),
         }
         if let Some(doublings) = self.losses.checked_sub(1) {
-            let rest_ms = REST_MS.0 << doublings.min(16);
-            self.rests_until = now.plus(rest_ms.min(REST_MS.1));
+            let backoff_ms = BACKOFF_MS.0 << doublings.min(16);
+            self.backoff_until = now.plus(backoff_ms.min(BACKOFF_MS.1));
         }
         self.losses = self.losses.saturating_add(1);
     }
@@ -243,9 +243,9 @@ impl Tracked {
     }
 
     fn note_tried(&mut self, worker: &WorkerId) {
-        for line in [&mut self.tried, &mut self.ever_tried] {
-            if let Err(place) = line.binary_search(worker) {
-                line.insert(place, worker.clone());
+        for list in [&mut self.tried, &mut self.ever_tried] {
+            if let Err(position) = list.binary_search(worker) {
+                list.insert(position, worker.clone());
             }
         }
     }

@@ -59,7 +59,7 @@ impl Scheduler {
 
     /// Moves part of a worker's backlog to idle workers. Returns whether anything moved.
     fn relieve(&mut self, id: SessionId) -> bool {
-        let Some(giver) = self.sessions.unnoted(id) else {
+        let Some(giver) = self.sessions.get_mut_unmarked(id) else {
             return false;
         };
         let idle = giver.takers_round.look(&self.queues.idle, MAX_LOOKED_AT);
@@ -87,7 +87,7 @@ impl Scheduler {
             self.take_back(*holder);
             self.revoke(*holder);
         }
-        self.place_changed();
+        self.reposition_changed();
         self.serve_idle();
         !moved.is_empty()
     }
@@ -102,17 +102,17 @@ impl Scheduler {
         count: usize,
         waits_ms: u64,
     ) -> Vec<Holder> {
-        let mut leaves: Vec<_> = giver.leaves.iter().collect();
-        leaves.sort_unstable_by_key(|(_, leaf)| Reverse(leaf.serial));
-        leaves
+        let mut batches: Vec<_> = giver.batches.iter().collect();
+        batches.sort_unstable_by_key(|(_, batch)| Reverse(batch.serial));
+        batches
             .into_iter()
-            .flat_map(|(nonce, leaf)| leaf.slots().rev().map(move |slot| (nonce, leaf, slot)))
+            .flat_map(|(nonce, batch)| batch.slots().rev().map(move |slot| (nonce, batch, slot)))
             .filter(|(_, _, (_, slot))| slot.is_held())
             .take(giver.queued() as usize)
-            .filter(|(_, leaf, (index, slot))| {
+            .filter(|(_, batch, (index, slot))| {
                 slot.running_since().is_none()
-                    && self.now.since(leaf.sent) >= MIN_STEAL_WAIT_MS
-                    && leaf.segment(*index).is_some_and(|(job, _)| {
+                    && self.now.since(batch.sent) >= MIN_STEAL_WAIT_MS
+                    && batch.segment(*index).is_some_and(|(job, _)| {
                         self.may_any_take(takers, job, slot.shard, waits_ms)
                     })
             })

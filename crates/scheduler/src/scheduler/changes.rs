@@ -7,18 +7,18 @@ use crate::session::Session;
 use crate::timers::Timer;
 
 /// Interval for re-examining an unconfirmed compile error, in milliseconds.
-const DOUBT_MS: u64 = 5_000;
+const COMPILE_RECHECK_MS: u64 = 5_000;
 
 impl Scheduler {
     /// Requeues changed jobs and sessions. Jobs stay marked until they are persisted.
-    pub(super) fn place_changed(&mut self) {
+    pub(super) fn reposition_changed(&mut self) {
         self.jobs.for_each_changed(|job| {
             job.close_checks();
-            self.queues.place_job(job, false);
+            self.queues.reposition_job(job, false);
             expect_stragglers(job, &mut self.timers, self.now);
         });
         while let Some((id, session)) = self.sessions.pop_changed() {
-            self.queues.place_session(id, session, false);
+            self.queues.reposition_session(id, session, false);
             if session.is_draining {
                 self.draining.insert(id);
             }
@@ -36,26 +36,27 @@ impl Scheduler {
             } else {
                 self.queues.slots
             };
-            let room = (self.config.reserve_block, slots);
-            let closed = job.close_batch(room, &mut self.uncommitted, self.now);
-            match job.pending_shards.rest_ends() {
-                Some(at) => self.timers.set(Timer::Rest(id), at),
-                None => self.timers.cancel(Timer::Rest(id)),
+            let sizing = (self.config.reserve_block, slots);
+            let closed = job.close_batch(sizing, &mut self.uncommitted, self.now);
+            match job.pending_shards.next_backoff_end() {
+                Some(at) => self.timers.set(Timer::Backoff(id), at),
+                None => self.timers.cancel(Timer::Backoff(id)),
             }
-            if job.may_not_compile() && !self.timers.is_set(Timer::Doubt(id)) {
-                self.timers.set(Timer::Doubt(id), self.now.plus(DOUBT_MS));
+            if job.may_not_compile() && !self.timers.is_set(Timer::CompileError(id)) {
+                self.timers
+                    .set(Timer::CompileError(id), self.now.plus(COMPILE_RECHECK_MS));
             }
             if let Some(delta) = closed.delta {
                 self.outbox.persist(delta);
             }
             self.outbox
                 .contributed(id, closed.contributions, ShardResults::default());
-            self.pronounce(&closed.verdicts);
+            self.send_dispositions(&closed.verdicts);
         }
     }
 
     /// Emits `Drained` for draining sessions that have nothing outstanding.
-    pub(super) fn tell_drained(&mut self) {
+    pub(super) fn emit_drained(&mut self) {
         while let Some(id) = self.draining.pop_first() {
             if self.sessions.get(&id).is_some_and(Session::is_drained) {
                 self.outbox.drained(id);

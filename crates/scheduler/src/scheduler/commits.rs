@@ -12,7 +12,7 @@ use crate::timers::Timer;
 
 impl Scheduler {
     pub(super) fn on_committed(&mut self, id: JobId, seq: u64) {
-        let Some(job) = self.jobs.unnoted(id) else {
+        let Some(job) = self.jobs.get_mut_unmarked(id) else {
             return;
         };
         let settled = self
@@ -24,7 +24,7 @@ impl Scheduler {
     }
 
     pub(super) fn on_commit_failed(&mut self, id: JobId, seq: u64) {
-        let Some(job) = self.jobs.unnoted(id) else {
+        let Some(job) = self.jobs.get_mut_unmarked(id) else {
             return;
         };
         if let Some(wait_ms) = job.ledger.failed(seq) {
@@ -50,11 +50,11 @@ impl Scheduler {
             return self.on_commit_failed(id, seq);
         }
         let verdicts = job.give_up(why, &mut self.uncommitted);
-        self.pronounce(&verdicts);
+        self.send_dispositions(&verdicts);
     }
 
     pub(super) fn persist_again(&mut self, id: JobId) {
-        if let Some(job) = self.jobs.unnoted(id) {
+        if let Some(job) = self.jobs.get_mut_unmarked(id) {
             for delta in job.ledger.retry() {
                 self.outbox.persist(delta);
             }
@@ -68,7 +68,7 @@ impl Scheduler {
         let is_switched = job.apply(&mut pending, self.now);
         let Consequences {
             verdicts,
-            pointless,
+            redundant,
             contributions,
             results,
         } = pending.consequences;
@@ -76,8 +76,8 @@ impl Scheduler {
         if is_switched {
             self.outbox.job_switched(id, pending.delta.is_paused);
         }
-        self.pronounce(&verdicts);
-        for holder in pointless {
+        self.send_dispositions(&verdicts);
+        for holder in redundant {
             self.withdraw(holder);
         }
         match &pending.delta.end {
@@ -88,18 +88,18 @@ impl Scheduler {
 
     /// Sends dispositions to workers. A session that ended meanwhile resends its results when it returns, and
     /// gets them then.
-    pub(super) fn pronounce(&mut self, verdicts: &[Verdict]) {
+    pub(super) fn send_dispositions(&mut self, verdicts: &[Verdict]) {
         for verdict in verdicts {
-            let Some(session) = self.sessions.unnoted(verdict.session) else {
+            let Some(session) = self.sessions.get_mut_unmarked(verdict.session) else {
                 continue;
             };
             let nonce = verdict.range.nonce;
-            let Some(mut leaf) = session.take_leaf(nonce) else {
+            let Some(mut batch) = session.take_batch(nonce) else {
                 continue;
             };
-            let answered = SlotState::answered(verdict.disposition);
-            let told = leaf.settle(verdict.range.indices(), answered);
-            session.put_leaf(nonce, leaf);
+            let state = SlotState::after_disposition(verdict.disposition);
+            let told = batch.settle(verdict.range.indices(), state);
+            session.put_batch(nonce, batch);
             if session.is_draining {
                 self.draining.insert(verdict.session);
             }
@@ -131,12 +131,12 @@ impl Scheduler {
         let Some(mut job) = self.jobs.remove(id) else {
             return;
         };
-        self.send_away(job.migrated.take_all());
+        self.dismiss_migrated(job.migrated.take_all());
         for timer in [
             Timer::Retry(id),
             Timer::Reclaim(id),
-            Timer::Rest(id),
-            Timer::Doubt(id),
+            Timer::Backoff(id),
+            Timer::CompileError(id),
             Timer::Speculate(id),
         ] {
             self.timers.cancel(timer);
@@ -154,23 +154,23 @@ impl Scheduler {
         let Some(session) = self.sessions.change(id) else {
             return;
         };
-        let nonces: Vec<_> = session.leaves.keys().copied().collect();
+        let nonces: Vec<_> = session.batches.keys().copied().collect();
         let mut held = Vec::new();
         for nonce in nonces {
-            let Some(mut leaf) = session.take_leaf(nonce) else {
+            let Some(mut batch) = session.take_batch(nonce) else {
                 continue;
             };
-            for index in leaf.segments_of(job).into_iter().flatten() {
-                match leaf.slot(index).map(|slot| slot.state) {
+            for index in batch.segments_of(job).into_iter().flatten() {
+                match batch.slot(index).map(|slot| slot.state) {
                     Some(SlotState::Held { .. }) => held.push(attempt(nonce, index)),
                     Some(SlotState::Taken | SlotState::Late) => {}
                     Some(SlotState::Received | SlotState::Disposed | SlotState::Over) | None => {
                         continue;
                     }
                 }
-                leaf.set(index, SlotState::Over);
+                batch.set(index, SlotState::Over);
             }
-            session.put_leaf(nonce, leaf);
+            session.put_batch(nonce, batch);
         }
         session.remove_share(job);
         for attempt in held {

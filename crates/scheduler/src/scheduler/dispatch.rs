@@ -21,12 +21,12 @@ use crate::rounds::JobsRound;
 const WANTING_PART: usize = 8;
 
 /// Maximum assignment batches that one worker gets at once.
-const MAX_LEAVES: usize = 3;
+const MAX_BATCHES: usize = 3;
 
 impl Scheduler {
     /// Assigns available work to the workers that can take it.
     pub(super) fn dispatch(&mut self) {
-        self.place_changed();
+        self.reposition_changed();
         if !self.uncommitted.is_too_much(self.now) {
             self.serve_suspects();
             self.serve_idle();
@@ -70,16 +70,16 @@ impl Scheduler {
     }
 
     /// Serves a queue from the front, each session at most once.
-    fn serve(&mut self, line: impl Fn(&Queues) -> &BTreeSet<(u64, SessionId)>, max_misses: usize) {
+    fn serve(&mut self, queue: impl Fn(&Queues) -> &BTreeSet<(u64, SessionId)>, max_misses: usize) {
         let (mut last, mut misses) = (Bound::Unbounded, 0);
         let end = self.queues.stamps;
         while self.queues.has_work() && misses < max_misses {
-            let next = line(&self.queues).range((last, Bound::Unbounded)).next();
-            let Some(place) = next.copied().filter(|(stamp, _)| *stamp <= end) else {
+            let next = queue(&self.queues).range((last, Bound::Unbounded)).next();
+            let Some(position) = next.copied().filter(|(stamp, _)| *stamp <= end) else {
                 return;
             };
-            last = Bound::Excluded(place);
-            if self.serve_session(place.1) {
+            last = Bound::Excluded(position);
+            if self.serve_session(position.1) {
                 misses = 0;
             } else {
                 misses += 1;
@@ -89,26 +89,26 @@ impl Scheduler {
 
     /// Gives a worker as many batches as it should get. Returns whether it got any.
     pub(super) fn serve_session(&mut self, id: SessionId) -> bool {
-        let mut leaves = 0;
-        while leaves < MAX_LEAVES && self.assign_leaf(id) {
-            leaves += 1;
+        let mut batches = 0;
+        while batches < MAX_BATCHES && self.assign_batch(id) {
+            batches += 1;
         }
         if let Some(session) = self.sessions.settle(id) {
-            self.queues.place_session(id, session, true);
+            self.queues.reposition_session(id, session, true);
         }
-        leaves > 0
+        batches > 0
     }
 
-    fn assign_leaf(&mut self, id: SessionId) -> bool {
+    fn assign_batch(&mut self, id: SessionId) -> bool {
         let (_, serial) = self.nonces.peek();
-        let Some(session) = self.sessions.unnoted(id) else {
+        let Some(session) = self.sessions.get_mut_unmarked(id) else {
             return false;
         };
         if !session.is_idle() && !session.is_wanting() {
             return false;
         }
-        let leaf = AssignmentBatch::new(serial, self.now, session.held() == 0);
-        let mut filling = Filling::new(leaf, session.fill());
+        let batch = AssignmentBatch::new(serial, self.now, session.held() == 0);
+        let mut filling = Filling::new(batch, session.fill());
         let Queues { jobs, slots, .. } = &self.queues;
         let jobs = jobs.look(&mut session.jobs_round, self.config.looks, *slots);
         self.fill(id, &jobs, &mut filling);
@@ -124,7 +124,7 @@ impl Scheduler {
         let (nonce, _) = self.nonces.peek();
         self.nonces.advance();
         if let Some(session) = self.sessions.change(id) {
-            session.add_leaf(nonce, filling.leaf, self.now);
+            session.add_batch(nonce, filling.batch, self.now);
             session.is_alone = false;
             session.jobs_round = JobsRound::default();
             for (assignment, capacity) in filling.jobs.iter().zip(filling.capacities) {
@@ -141,14 +141,14 @@ impl Scheduler {
     }
 
     /// Records that a session was given shards of a job.
-    pub(super) fn note_handed_out(&mut self, id: SessionId, job_id: JobId) {
+    pub(super) fn note_assigned(&mut self, id: SessionId, job_id: JobId) {
         if let Some(job) = self.jobs.change(job_id) {
             job.mark_started();
             job.members.insert(id);
             if job.start.is_costly()
                 && let Some(session) = self.sessions.change(id)
             {
-                session.home = Some(job.home());
+                session.primary = Some(job.usage_key());
             }
             self.outbox.job_changed(job_id);
         }
@@ -177,16 +177,16 @@ impl Scheduler {
             session: id,
             attempt: attempt(nonce, index),
         };
-        let first = filling.leaf.len();
-        let places = first..first + count;
-        let issued = job.issue(places, session.identity(), &self.queues.active, holder);
+        let first = filling.batch.len();
+        let positions = first..first + count;
+        let issued = job.issue(positions, session.identity(), &self.queues.active, holder);
         if issued.is_empty() {
             return false;
         }
-        self.queues.place_job(job, true);
+        self.queues.reposition_job(job, true);
         filling.add(job_id, capacity, &issued, self.now);
         filling.uses_gpu |= job.needs_gpu();
-        self.note_handed_out(id, job_id);
+        self.note_assigned(id, job_id);
         true
     }
 }

@@ -17,7 +17,7 @@ const ADD_CAPACITY: u32 = 2 * MAX_JOBS_PER_LEAF as u32;
 
 /// An assignment batch being filled, and its worker's resulting load.
 pub(super) struct Filling {
-    pub(super) leaf: AssignmentBatch,
+    pub(super) batch: AssignmentBatch,
     pub(super) jobs: Vec<JobAssignment>,
     pub(super) capacities: Vec<u32>,
     pub(super) uses_gpu: bool,
@@ -26,9 +26,9 @@ pub(super) struct Filling {
 }
 
 impl Filling {
-    pub(super) const fn new(leaf: AssignmentBatch, fill: u64) -> Self {
+    pub(super) const fn new(batch: AssignmentBatch, fill: u64) -> Self {
         Self {
-            leaf,
+            batch,
             jobs: Vec::new(),
             capacities: Vec::new(),
             uses_gpu: false,
@@ -47,7 +47,7 @@ impl Filling {
                 },
                 is_tracked: shard.is_tracked,
             };
-            self.leaf.push(job, slot);
+            self.batch.push(job, slot);
         }
         self.fill += issued.len() as u64 * FULL / u64::from(capacity);
         self.capacities.push(capacity);
@@ -103,7 +103,7 @@ pub(super) fn wanted(
     if job.excludes(session) || (job.needs_gpu() && (filling.uses_gpu || session.uses_gpu())) {
         return 0;
     }
-    let added = filling.leaf.len();
+    let added = filling.batch.len();
     let held = share.map_or(0, |share| share.held);
     let remaining = job.pending_shards.remaining();
     let most = capacity.min(guided(session, job, remaining, all_slots));

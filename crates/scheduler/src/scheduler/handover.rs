@@ -35,7 +35,7 @@ impl Scheduler {
     }
 
     /// Unparks attempts: workers keep those whose shards are now local, and buffered results are processed.
-    pub(super) fn take_up(&mut self, migrated: Vec<MigratedAttempt>) {
+    pub(super) fn unpark_migrated(&mut self, migrated: Vec<MigratedAttempt>) {
         let mut results: Vec<(SessionId, ResultBatch)> = Vec::new();
         for migrated_attempt in migrated {
             let Holder { session, attempt } = migrated_attempt.holder;
@@ -53,7 +53,7 @@ impl Scheduler {
                 migrated_attempt.stage,
                 migrated_attempt.number,
             ) {
-                self.do_without(migrated_attempt.holder, migrated_attempt.stage);
+                self.discard_unneeded(migrated_attempt.holder, migrated_attempt.stage);
             }
             let Some(result) = migrated_attempt.result else {
                 continue;
@@ -79,10 +79,10 @@ impl Scheduler {
     }
 
     /// Dismisses parked attempts whose job has ended.
-    pub(super) fn send_away(&mut self, migrated: Vec<MigratedAttempt>) {
+    pub(super) fn dismiss_migrated(&mut self, migrated: Vec<MigratedAttempt>) {
         for migrated_attempt in migrated {
             match migrated_attempt.result {
-                Some(_) => self.pronounce(&[Verdict::stale(&migrated_attempt.holder)]),
+                Some(_) => self.send_dispositions(&[Verdict::stale(&migrated_attempt.holder)]),
                 None => self.refuse_return(migrated_attempt.holder),
             }
         }
@@ -94,7 +94,7 @@ impl Scheduler {
             return;
         };
         for job in session.shares.keys() {
-            if let Some(job) = self.jobs.unnoted(*job) {
+            if let Some(job) = self.jobs.get_mut_unmarked(*job) {
                 job.migrated.forget_session(id, goes_on);
             }
         }
@@ -108,10 +108,10 @@ impl Scheduler {
         };
         let has_moved = |session: &SessionId| {
             let away = self.sessions.get(session).filter(|it| !it.is_connected);
-            let mut leaves = away.into_iter().flat_map(|it| it.leaves.values());
-            leaves.any(|leaf| {
-                let indices = leaf.segments_of(id).into_iter().flatten();
-                let mut slots = indices.filter_map(|index| leaf.slot(index));
+            let mut batches = away.into_iter().flat_map(|it| it.batches.values());
+            batches.any(|batch| {
+                let indices = batch.segments_of(id).into_iter().flatten();
+                let mut slots = indices.filter_map(|index| batch.slot(index));
                 slots.any(|slot| slot.is_held() && wanted.contains(slot.shard))
             })
         };

@@ -55,7 +55,7 @@ impl Scheduler {
         assert!(self.queues.usage.is_empty(), "{:?}", self.queues.usage);
         assert_eq!(self.uncommitted.bytes(), 0);
         for session in self.sessions.values() {
-            assert!(session.leaves.is_empty(), "{:?}", session.leaves);
+            assert!(session.batches.is_empty(), "{:?}", session.batches);
             assert!(session.shares.is_empty());
             assert_eq!(session.held(), 0);
         }
@@ -71,9 +71,9 @@ impl Scheduler {
         let mut held: BTreeMap<_, BTreeMap<_, Vec<_>>> = BTreeMap::new();
         let mut taken: BTreeMap<_, Vec<_>> = BTreeMap::new();
         for (id, session) in self.sessions.iter() {
-            for (nonce, leaf) in &session.leaves {
-                for (index, slot) in leaf.slots() {
-                    let (job, _) = leaf.segment(index).unwrap();
+            for (nonce, batch) in &session.batches {
+                for (index, slot) in batch.slots() {
+                    let (job, _) = batch.segment(index).unwrap();
                     let holder = Holder {
                         session: *id,
                         attempt: attempt(*nonce, index),
@@ -99,7 +99,7 @@ impl Scheduler {
     fn check_affinity(&self) {
         let mut expected = Affinity::default();
         for (id, session) in self.sessions.iter() {
-            expected.add_report(*id, &session.status, session.places.idle);
+            expected.add_report(*id, &session.status, session.positions.idle);
             let starting: Vec<_> = session.starting().map(|(it, _)| it).collect();
             expected.move_starting(*id, &[], &starting);
         }
@@ -121,7 +121,7 @@ impl Scheduler {
         assert!(idle.len() <= self.sessions.len());
         for job in self.jobs.values() {
             assert_eq!(
-                job.queue_entry.place.is_some(),
+                job.queue_entry.position.is_some(),
                 job.has_work(),
                 "jobs with work wait"
             );
@@ -133,13 +133,13 @@ impl Session {
     fn check_counts(&self) {
         let mut by_job: BTreeMap<JobId, u32> = BTreeMap::new();
         let (mut held, mut taken) = (0, 0);
-        for leaf in self.leaves.values() {
-            assert!(!leaf.is_over(), "leaves that are over are forgotten");
-            for (index, slot) in leaf.slots() {
+        for batch in self.batches.values() {
+            assert!(!batch.is_over(), "leaves that are over are forgotten");
+            for (index, slot) in batch.slots() {
                 match slot.state {
                     SlotState::Held { .. } => {
                         held += 1;
-                        *by_job.entry(leaf.segment(index).unwrap().0).or_default() += 1;
+                        *by_job.entry(batch.segment(index).unwrap().0).or_default() += 1;
                     }
                     SlotState::Taken | SlotState::Late => taken += 1,
                     SlotState::Received | SlotState::Disposed | SlotState::Over => {}

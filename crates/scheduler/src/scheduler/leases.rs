@@ -77,17 +77,17 @@ impl Scheduler {
         let mut budget = MAX_LISTED;
         for entry in held {
             let nonce = entry.range.nonce;
-            let Some(leaf) = session.leaves.get_mut(&nonce) else {
+            let Some(batch) = session.batches.get_mut(&nonce) else {
                 continue;
             };
-            for index in entry.range.indices().take(budget.min(leaf.len() as usize)) {
+            for index in entry.range.indices().take(budget.min(batch.len() as usize)) {
                 budget -= 1;
-                match leaf.slot(index).map(|slot| slot.state) {
+                match batch.slot(index).map(|slot| slot.state) {
                     Some(SlotState::Held { running_since }) => {
                         let begun = has_begun(entry.stage).then(|| Second::after(self.now));
                         let running_since = running_since.or(begun);
-                        leaf.set(index, SlotState::Held { running_since });
-                        leaf.renew(index, lease);
+                        batch.set(index, SlotState::Held { running_since });
+                        batch.renew(index, lease);
                     }
                     Some(
                         SlotState::Taken | SlotState::Late | SlotState::Over | SlotState::Disposed,
@@ -118,8 +118,8 @@ impl Scheduler {
         };
         for Held { range, stage } in held {
             let nonce = range.nonce;
-            let is_known =
-                session.leaves.contains_key(&nonce) || session.unproved.leaves.contains_key(&nonce);
+            let is_known = session.batches.contains_key(&nonce)
+                || session.unproved.batches.contains_key(&nonce);
             if !is_known && *stage != Stage::Finished {
                 let count = range.count.min(MAX_ATTEMPTS_PER_LEAF as u32);
                 self.outbox.revoke(id, AttemptRange { count, ..*range });
@@ -165,7 +165,7 @@ impl Scheduler {
         };
         if !self.is_held(holder) {
             if let Some((job, slot)) = self.find(holder)
-                && let Some(job) = self.jobs.unnoted(job)
+                && let Some(job) = self.jobs.get_mut_unmarked(job)
             {
                 job.migrated.forget(slot.shard, holder);
             }
@@ -173,8 +173,8 @@ impl Scheduler {
         }
         if matches!(reason, RefusalReason::JobRefused | RefusalReason::DataLimit)
             && let Some(session) = self.sessions.get(&id)
-            && let Some(leaf) = session.leaves.get(&attempt.nonce)
-            && let Some((job, _)) = leaf.segment(attempt.index)
+            && let Some(batch) = session.batches.get(&attempt.nonce)
+            && let Some((job, _)) = batch.segment(attempt.index)
             && let Some(job) = self.jobs.change(job)
         {
             if reason == RefusalReason::DataLimit {
@@ -193,8 +193,8 @@ impl Scheduler {
         };
         let mut expired = Vec::new();
         let mut next = None;
-        for (nonce, leaf) in &session.leaves {
-            for (index, slot) in leaf.slots().filter(|(_, slot)| slot.is_held()) {
+        for (nonce, batch) in &session.batches {
+            for (index, slot) in batch.slots().filter(|(_, slot)| slot.is_held()) {
                 if slot.lease <= self.now {
                     expired.push(attempt(*nonce, index));
                 } else {
@@ -268,10 +268,10 @@ impl Scheduler {
             attempt,
         } = holder;
         let session = self.sessions.change(id)?;
-        let leaf = session.leaves.get_mut(&attempt.nonce)?;
-        let slot = leaf.slot(attempt.index).filter(Slot::is_held)?;
-        let (job, _) = leaf.segment(attempt.index)?;
-        leaf.track(attempt.index);
+        let batch = session.batches.get_mut(&attempt.nonce)?;
+        let slot = batch.slot(attempt.index).filter(Slot::is_held)?;
+        let (job, _) = batch.segment(attempt.index)?;
+        batch.track(attempt.index);
         session.set_state(attempt, state);
         if let Some(job) = self.jobs.change(job) {
             job.pending_shards
@@ -293,7 +293,7 @@ impl Scheduler {
             return self.refuse_return(holder);
         }
         if !self.take_again(holder, stage, number) && !self.await_shard(holder, stage, number) {
-            self.do_without(holder, stage);
+            self.discard_unneeded(holder, stage);
         }
     }
 
@@ -317,7 +317,7 @@ impl Scheduler {
     }
 
     /// Handles an attempt that is no longer needed: a finished one awaits its disposition, others are revoked.
-    pub(super) fn do_without(&mut self, holder: Holder, stage: Stage) {
+    pub(super) fn discard_unneeded(&mut self, holder: Holder, stage: Stage) {
         match stage {
             Stage::Finished => self.expect_result(holder),
             Stage::Queued | Stage::Running => self.refuse_return(holder),
@@ -369,8 +369,8 @@ impl Scheduler {
             job.members.insert(id);
             let running_since = has_begun(stage).then(|| Second::after(self.now));
             session.set_state(attempt, SlotState::Held { running_since });
-            if let Some(leaf) = session.leaves.get_mut(&attempt.nonce) {
-                leaf.renew(attempt.index, self.now.plus(LEASE_MS));
+            if let Some(batch) = session.batches.get_mut(&attempt.nonce) {
+                batch.renew(attempt.index, self.now.plus(LEASE_MS));
             }
             self.outbox.job_changed(job_id);
             self.watch_leases(id);
@@ -399,13 +399,13 @@ impl Scheduler {
     }
 
     pub(super) fn find(&self, holder: Holder) -> Option<(JobId, Slot)> {
-        let leaf = self
+        let batch = self
             .sessions
             .get(&holder.session)?
-            .leaves
+            .batches
             .get(&holder.attempt.nonce)?;
-        let (job, _) = leaf.segment(holder.attempt.index)?;
-        Some((job, leaf.slot(holder.attempt.index)?))
+        let (job, _) = batch.segment(holder.attempt.index)?;
+        Some((job, batch.slot(holder.attempt.index)?))
     }
 
     /// Requeues attempts that a worker does not list: it returned them, and the message was lost with the
@@ -415,10 +415,11 @@ impl Scheduler {
             return;
         };
         let mut missing: BTreeSet<AttemptId> = session
-            .leaves
+            .batches
             .iter()
-            .flat_map(|(nonce, leaf)| {
-                leaf.slots()
+            .flat_map(|(nonce, batch)| {
+                batch
+                    .slots()
                     .filter(|(_, slot)| slot.is_held())
                     .map(|(index, _)| attempt(*nonce, index))
             })

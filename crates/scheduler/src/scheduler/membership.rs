@@ -107,8 +107,8 @@ impl Scheduler {
         let running = session.running();
         let jobs: Vec<JobId> = session.shares.keys().copied().collect();
         for job in jobs {
-            let verdicts = self.jobs.unnoted(job).map(|job| job.let_go(id));
-            self.pronounce(&verdicts.unwrap_or_default());
+            let verdicts = self.jobs.get_mut_unmarked(job).map(|job| job.let_go(id));
+            self.send_dispositions(&verdicts.unwrap_or_default());
         }
         let held = self.held_by(id);
         for holder in held.into_iter().filter(|it| !running.contains(&it.attempt)) {
@@ -173,8 +173,8 @@ impl Scheduler {
             return Vec::new();
         };
         let mut held = Vec::new();
-        for (nonce, leaf) in &session.leaves {
-            for (index, slot) in leaf.slots() {
+        for (nonce, batch) in &session.batches {
+            for (index, slot) in batch.slots() {
                 if slot.is_held() {
                     held.push(Holder {
                         session: id,

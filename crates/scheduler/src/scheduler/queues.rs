@@ -6,7 +6,7 @@ use shared::ids::{JobId, SessionId};
 
 use crate::affinity::Affinity;
 use crate::candidates::Active;
-use crate::fair_queue::{FairQueue, move_place};
+use crate::fair_queue::{FairQueue, move_entry};
 use crate::job::Job;
 use crate::resources::Resources;
 use crate::session::{QueuePositions, Session};
@@ -63,32 +63,32 @@ impl Queues {
         self.demanding.remove(&job.id);
         self.claimable.remove(&job.id);
         self.jobs.remove(job);
-        self.usage.remove_job(job.home());
+        self.usage.remove_job(job.usage_key());
     }
 
     pub(super) fn remove_session(&mut self, id: SessionId, session: &Session) {
-        let places = &session.places;
-        move_place(&mut self.idle, id, places.idle, None);
-        move_place(&mut self.wanting, id, places.wanting, None);
-        move_place(&mut self.backlog, id, places.backlog, None);
-        move_place(&mut self.free, id, places.free, None);
-        move_place(&mut self.away, id, places.away, None);
+        let positions = &session.positions;
+        move_entry(&mut self.idle, id, positions.idle, None);
+        move_entry(&mut self.wanting, id, positions.wanting, None);
+        move_entry(&mut self.backlog, id, positions.backlog, None);
+        move_entry(&mut self.free, id, positions.free, None);
+        move_entry(&mut self.away, id, positions.away, None);
         self.note_clearing(id, false);
-        self.jobs.replace_loads(&places.loads, &[]);
-        self.reserved -= usize::from(places.is_reserved);
-        self.slots -= u64::from(places.counted_slots);
-        if places.limits.is_some() {
+        self.jobs.replace_loads(&positions.loads, &[]);
+        self.reserved -= usize::from(positions.is_reserved);
+        self.slots -= u64::from(positions.counted_slots);
+        if positions.limits.is_some() {
             self.active.remove(&session.worker);
         }
-        self.active.out_of_data -= usize::from(places.is_out_of_data);
+        self.active.out_of_data -= usize::from(positions.is_out_of_data);
         self.affinity
-            .remove_report(id, &session.status, places.idle);
-        self.affinity.move_starting(id, &places.starting, &[]);
-        self.usage.replace(places.home, None);
+            .remove_report(id, &session.status, positions.idle);
+        self.affinity.move_starting(id, &positions.starting, &[]);
+        self.usage.replace(positions.charged, None);
     }
 
     /// Repositions a job, moving it back if it `was_served`.
-    pub(super) fn place_job(&mut self, job: &mut Job, was_served: bool) {
+    pub(super) fn reposition_job(&mut self, job: &mut Job, was_served: bool) {
         if job.has_suspects() {
             self.suspected.insert(job.id);
         } else {
@@ -105,14 +105,19 @@ impl Queues {
         } else if job.is_shared() {
             self.claimable.remove(&job.id);
         }
-        self.jobs.place(job, was_served);
+        self.jobs.reposition(job, was_served);
     }
 
     /// Repositions a session, moving it to the back if it `was_served`.
-    pub(super) fn place_session(&mut self, id: SessionId, session: &mut Session, was_served: bool) {
+    pub(super) fn reposition_session(
+        &mut self,
+        id: SessionId,
+        session: &mut Session,
+        was_served: bool,
+    ) {
         let stamp = self.stamp();
-        let old = std::mem::take(&mut session.places);
-        let keep = |place: Option<u64>| place.filter(|_| !was_served).unwrap_or(stamp);
+        let old = std::mem::take(&mut session.positions);
+        let keep = |position: Option<u64>| position.filter(|_| !was_served).unwrap_or(stamp);
         let is_backlogged = session.is_connected && session.queued() > 0;
         let new = QueuePositions {
             idle: session.is_idle().then(|| keep(old.idle)),
@@ -128,24 +133,24 @@ impl Queues {
             },
             limits: session.is_active().then(|| session.status.limits()),
             is_out_of_data: session.is_out_of_data(),
-            home: session
-                .home
+            charged: session
+                .primary
                 .filter(|_| session.is_connected && session.held() > 0)
-                .map(|home| (home, session.busy_slots())),
+                .map(|primary| (primary, session.busy_slots())),
             starting: session.starting().map(|(it, _)| it).collect(),
             loads: session.loads().collect(),
         };
         self.jobs.replace_loads(&old.loads, &new.loads);
-        self.usage.replace(old.home, new.home);
+        self.usage.replace(old.charged, new.charged);
         self.affinity
             .move_starting(id, &old.starting, &new.starting);
         self.affinity
             .move_idle(id, &session.status, old.idle, new.idle);
-        move_place(&mut self.idle, id, old.idle, new.idle);
-        move_place(&mut self.wanting, id, old.wanting, new.wanting);
-        move_place(&mut self.backlog, id, old.backlog, new.backlog);
-        move_place(&mut self.free, id, old.free, new.free);
-        move_place(&mut self.away, id, old.away, new.away);
+        move_entry(&mut self.idle, id, old.idle, new.idle);
+        move_entry(&mut self.wanting, id, old.wanting, new.wanting);
+        move_entry(&mut self.backlog, id, old.backlog, new.backlog);
+        move_entry(&mut self.free, id, old.free, new.free);
+        move_entry(&mut self.away, id, old.away, new.away);
         self.note_clearing(id, session.is_clearing);
         self.reserved += usize::from(new.is_reserved);
         self.reserved -= usize::from(old.is_reserved);
@@ -159,7 +164,7 @@ impl Queues {
         }
         self.active.out_of_data += usize::from(new.is_out_of_data);
         self.active.out_of_data -= usize::from(old.is_out_of_data);
-        session.places = new;
+        session.positions = new;
     }
 
     fn note_clearing(&mut self, id: SessionId, is_clearing: bool) {

@@ -34,11 +34,11 @@ impl Scheduler {
             }
         }
         let previous = session.status.replace(report, self.now);
-        let (affinity, idle) = (&mut self.queues.affinity, session.places.idle);
+        let (affinity, idle) = (&mut self.queues.affinity, session.positions.idle);
         affinity.remove_report(id, &previous, idle);
         affinity.add_report(id, &session.status, idle);
         for job in session.shares.keys() {
-            if let Some(job) = self.jobs.unnoted(*job)
+            if let Some(job) = self.jobs.get_mut_unmarked(*job)
                 && previous.start_ms(job.environment).is_none()
                 && let Some(ms) = session.status.start_ms(job.environment)
             {

@@ -27,7 +27,7 @@ const SHORT_BYTES: u64 = 32 * 1024;
 const ROUND_TRIP_PARTS: u64 = 4;
 
 impl Scheduler {
-    pub(super) fn on_results(&mut self, id: SessionId, batches: Vec<ResultBatch>) {
+    pub(super) fn on_results(&mut self, id: SessionId, result_batches: Vec<ResultBatch>) {
         let Some(session) = self.sessions.change(id) else {
             return;
         };
@@ -43,8 +43,8 @@ impl Scheduler {
             stats_by_job: BTreeMap::new(),
             is_round_trip: false,
         };
-        for batch in batches {
-            intake.take_batch(batch);
+        for results in result_batches {
+            intake.take_results(results);
         }
         intake.note_pace();
     }
@@ -73,58 +73,59 @@ struct IncomingResults<'a> {
 }
 
 impl IncomingResults<'_> {
-    fn take_batch(&mut self, batch: ResultBatch) {
-        let nonce = batch.nonce;
-        let Some(mut leaf) = self.session.take_leaf(nonce) else {
-            return self.answer_closed(&batch);
+    fn take_results(&mut self, results: ResultBatch) {
+        let nonce = results.nonce;
+        let Some(mut batch) = self.session.take_batch(nonce) else {
+            return self.dispose_closed(&results);
         };
-        self.note_latency(&mut leaf, &batch);
-        let mut rows = batch.rows.into_iter().peekable();
+        self.note_latency(&mut batch, &results);
+        let mut rows = results.rows.into_iter().peekable();
         while let Some(row) = rows.peek() {
-            let Some((job, indices)) = leaf.segment(row.index) else {
+            let Some((job, indices)) = batch.segment(row.index) else {
                 let stray = AttemptRange::one(attempt(nonce, row.index));
                 self.dispose(stray, Disposition::Refused);
                 rows.next();
                 continue;
             };
             let of_job = std::iter::from_fn(|| rows.next_if(|row| indices.contains(&row.index)));
-            self.take_rows(&mut leaf, nonce, job, of_job);
+            self.take_rows(&mut batch, nonce, job, of_job);
         }
-        self.session.put_leaf(nonce, leaf);
+        self.session.put_batch(nonce, batch);
     }
 
     /// Sends dispositions for a batch that is finished or was never given to this session.
-    fn answer_closed(&mut self, batch: &ResultBatch) {
-        let closed = self.session.closed(batch.nonce);
-        for row in &batch.rows {
-            let range = AttemptRange::one(attempt(batch.nonce, row.index));
-            let answer = closed.map_or(Disposition::Refused, |leaf| leaf.answer(row.index));
-            self.dispose(range, answer);
+    fn dispose_closed(&mut self, results: &ResultBatch) {
+        let closed = self.session.closed(results.nonce);
+        for row in &results.rows {
+            let range = AttemptRange::one(attempt(results.nonce, row.index));
+            let disposition =
+                closed.map_or(Disposition::Refused, |batch| batch.disposition(row.index));
+            self.dispose(range, disposition);
         }
     }
 
     fn take_rows(
         &mut self,
-        leaf: &mut AssignmentBatch,
+        batch: &mut AssignmentBatch,
         nonce: Nonce,
         job_id: JobId,
         rows: impl Iterator<Item = ResultRow>,
     ) {
-        let held_before = leaf.held();
+        let held_before = batch.held();
         let of_job = self.session.shares.get(&job_id).map_or(0, |it| it.held);
         let mut stats = JobResults::default();
         let mut job = self.jobs.change(job_id);
         let mut rows = rows.peekable();
         loop {
             if let Some(job) = job.as_deref_mut().filter(|job| job.is_checked()) {
-                let from = (giver(self.id, self.session), &mut *self.trust);
-                let given = (&mut *leaf, nonce);
+                let from = (result_source(self.id, self.session), &mut *self.trust);
+                let given = (&mut *batch, nonce);
                 take_spared(from, job, given, &mut rows, &mut stats);
             }
             let Some(row) = rows.next() else {
                 break;
             };
-            let Some(slot) = leaf.slot(row.index) else {
+            let Some(slot) = batch.slot(row.index) else {
                 continue;
             };
             let attempt = attempt(nonce, row.index);
@@ -132,11 +133,11 @@ impl IncomingResults<'_> {
                 session: self.id,
                 attempt,
             };
-            let answer = match (slot.state, &mut job) {
+            let reply = match (slot.state, &mut job) {
                 (SlotState::Received, _) => continue,
                 (_, None) => Reply::AtOnce(Disposition::Stale),
                 (SlotState::Disposed | SlotState::Over, Some(job)) => {
-                    job.answer_again(self.id, attempt, slot)
+                    job.dispose_repeated(self.id, attempt, slot)
                 }
                 (SlotState::Taken, Some(job))
                     if job.migrated.would_keep(slot.shard, holder, &row.result) =>
@@ -147,19 +148,19 @@ impl IncomingResults<'_> {
                 (SlotState::Held { .. } | SlotState::Taken | SlotState::Late, Some(job)) => {
                     stats.add(row.result.duration_us);
                     let delivery = Delivery {
-                        from: giver(self.id, self.session),
+                        from: result_source(self.id, self.session),
                         attempt,
                         slot,
                         result: row.result,
-                        held: of_job + leaf.held() - held_before,
+                        held: of_job + batch.held() - held_before,
                     };
                     job.deliver(delivery, self.active, self.trust)
                 }
             };
-            match answer {
-                Reply::Pending => leaf.set(row.index, SlotState::Received),
+            match reply {
+                Reply::Pending => batch.set(row.index, SlotState::Received),
                 Reply::AtOnce(disposition) => {
-                    leaf.set(row.index, SlotState::answered(disposition));
+                    batch.set(row.index, SlotState::after_disposition(disposition));
                     if self.session.is_connected {
                         let range = AttemptRange::one(attempt);
                         self.outbox.dispose(self.id, range, disposition);
@@ -167,7 +168,7 @@ impl IncomingResults<'_> {
                 }
             }
         }
-        self.note_taken(job_id, held_before - leaf.held(), stats);
+        self.note_taken(job_id, held_before - batch.held(), stats);
     }
 
     fn note_taken(&mut self, job: JobId, no_longer_held: u32, stats: JobResults) {
@@ -186,17 +187,17 @@ impl IncomingResults<'_> {
     }
 
     /// Measures latency from the first result of a batch that was sent to an idle worker.
-    fn note_latency(&mut self, leaf: &mut AssignmentBatch, batch: &ResultBatch) {
-        let Some(row) = batch.rows.first() else {
+    fn note_latency(&mut self, batch: &mut AssignmentBatch, results: &ResultBatch) {
+        let Some(row) = results.rows.first() else {
             return;
         };
-        let has_loaded = self.session.status.last_loading(self.now) >= Some(leaf.sent);
-        if std::mem::take(&mut leaf.tells_latency) && !has_loaded {
+        let has_loaded = self.session.status.last_loading(self.now) >= Some(batch.sent);
+        if std::mem::take(&mut batch.measures_latency) && !has_loaded {
             let run_ms = row.result.duration_us / 1000;
-            let ms = self.now.since(leaf.sent).saturating_sub(run_ms);
+            let ms = self.now.since(batch.sent).saturating_sub(run_ms);
             self.session.latency.note(ms);
-            let bytes: u64 = batch.rows.iter().map(|row| row.result.row_bytes()).sum();
-            self.is_round_trip = batch.rows.len() == leaf.len() as usize && bytes <= SHORT_BYTES;
+            let bytes: u64 = results.rows.iter().map(|row| row.result.row_bytes()).sum();
+            self.is_round_trip = results.rows.len() == batch.len() as usize && bytes <= SHORT_BYTES;
         }
     }
 
@@ -239,11 +240,11 @@ impl IncomingResults<'_> {
 fn take_spared(
     (from, trust): (ResultSource<'_>, &mut Trust),
     job: &mut Job,
-    (leaf, nonce): (&mut AssignmentBatch, Nonce),
+    (batch, nonce): (&mut AssignmentBatch, Nonce),
     rows: &mut Peekable<impl Iterator<Item = ResultRow>>,
     stats: &mut JobResults,
 ) {
-    let next = rows.peek().and_then(|row| leaf.slot(row.index));
+    let next = rows.peek().and_then(|row| batch.slot(row.index));
     let spared = next
         .filter(Slot::is_plain)
         .and_then(|_| job.spare(from, trust));
@@ -252,7 +253,7 @@ fn take_spared(
     };
     let (mut shards, mut over) = (0, Vec::new());
     while let Some(row) = rows.peek()
-        && let Some(slot) = leaf.slot(row.index).filter(Slot::is_plain)
+        && let Some(slot) = batch.slot(row.index).filter(Slot::is_plain)
         && row.result.has_returned()
         && spared.may_stay_unchecked(slot.shard)
         && let Some(row) = rows.next()
@@ -260,7 +261,7 @@ fn take_spared(
         shards += 1;
         stats.add(row.result.duration_us);
         let attempt = attempt(nonce, row.index);
-        leaf.set(row.index, SlotState::Received);
+        batch.set(row.index, SlotState::Received);
         if spared.take(slot.shard, attempt, row.result) {
             continue;
         }
@@ -271,10 +272,10 @@ fn take_spared(
         }
     }
     job.pending_shards.wait(shards);
-    job.answer_stale(from.session, over);
+    job.dispose_stale(from.session, over);
 }
 
-const fn giver(id: SessionId, session: &Session) -> ResultSource<'_> {
+const fn result_source(id: SessionId, session: &Session) -> ResultSource<'_> {
     ResultSource {
         session: id,
         worker: &session.worker,

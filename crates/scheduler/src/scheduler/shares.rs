@@ -23,7 +23,7 @@ impl Scheduler {
     pub(super) fn on_granted(&mut self, id: JobId, seq: u64, granted: &Granted) {
         if let Some(job) = self.jobs.change(id) {
             let migrated = job.take_granted(seq, granted);
-            self.take_up(migrated);
+            self.unpark_migrated(migrated);
         }
     }
 
@@ -44,8 +44,8 @@ impl Scheduler {
         job.migrated.note_remote_change();
         let overdue = job.migrated.overdue(self.now);
         self.outbox.job_changed(id);
-        self.pronounce(&verdicts);
-        self.take_up(overdue);
+        self.send_dispositions(&verdicts);
+        self.unpark_migrated(overdue);
     }
 
     pub(super) fn on_job_over(&mut self, id: JobId, ending: Ending, shards: (u64, u64)) {
@@ -53,7 +53,7 @@ impl Scheduler {
             return;
         };
         let verdicts = job.end_by_store(shards, &mut self.uncommitted);
-        self.pronounce(&verdicts);
+        self.send_dispositions(&verdicts);
         self.end_job(id, ending);
     }
 }

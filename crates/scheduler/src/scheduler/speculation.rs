@@ -45,7 +45,7 @@ impl Scheduler {
     /// Copies a job's stragglers to idle workers, and sets the next check. Timed-out copies are revoked
     /// first, which frees slots for other jobs too; their shards get a new copy next time.
     pub(super) fn speculate(&mut self, id: JobId) {
-        self.place_changed();
+        self.reposition_changed();
         if let Some(job) = self.jobs.get(&id) {
             expect_stragglers(job, &mut self.timers, self.now);
         }
@@ -54,7 +54,7 @@ impl Scheduler {
         }
         let stragglers = self.stragglers(id);
         self.take_overdue_copies(id);
-        let Some(job) = self.jobs.unnoted(id) else {
+        let Some(job) = self.jobs.get_mut_unmarked(id) else {
             return;
         };
         let idle = job.idle_round.look(&self.queues.idle, self.config.looks);
@@ -80,7 +80,7 @@ impl Scheduler {
         for holder in overdue.unwrap_or_default() {
             self.take_from_late(holder);
         }
-        self.place_changed();
+        self.reposition_changed();
     }
 
     fn has_speculated_enough(&self) -> bool {
@@ -168,8 +168,8 @@ impl Scheduler {
         else {
             return;
         };
-        if let Some(leaf) = first.leaves.get_mut(&holder.attempt.nonce) {
-            leaf.track(holder.attempt.index);
+        if let Some(batch) = first.batches.get_mut(&holder.attempt.nonce) {
+            batch.track(holder.attempt.index);
         }
         let late = first.worker.clone();
         let second = Holder {
@@ -191,11 +191,11 @@ impl Scheduler {
             session.fill(),
         );
         filling.add(id, capacity, &[issued], self.now);
-        self.note_handed_out(taker, id);
+        self.note_assigned(taker, id);
         self.send(taker, filling);
         if let Some(session) = self.sessions.settle(taker) {
             session.is_alone = is_suspect;
-            self.queues.place_session(taker, session, true);
+            self.queues.reposition_session(taker, session, true);
         }
     }
 }

@@ -32,7 +32,7 @@ impl Scheduler {
     }
 
     fn serve_suspects_of(&mut self, id: JobId, looks: usize) {
-        let Some(job) = self.jobs.unnoted(id) else {
+        let Some(job) = self.jobs.get_mut_unmarked(id) else {
             return;
         };
         for (_, session) in job.free_round.look(&self.queues.free, looks) {
@@ -67,8 +67,8 @@ impl Scheduler {
         let idle = self.clearing_round.look(&self.queues.idle, looks);
         // Workers that have just sent results are at the back of the queue, and are known to respond.
         let wanting = self.queues.wanting.iter().rev().take(looks).copied();
-        let mut line = idle.into_iter().chain(wanting).map(|(_, id)| id);
-        let busy = line.find(|id| jobs.iter().any(|job| self.may_be_cleared(*id, *job)));
+        let mut queue = idle.into_iter().chain(wanting).map(|(_, id)| id);
+        let busy = queue.find(|id| jobs.iter().any(|job| self.may_be_cleared(*id, *job)));
         if let Some(id) = busy {
             self.set_clearing(id, true);
         }
@@ -90,7 +90,7 @@ impl Scheduler {
     fn set_clearing(&mut self, id: SessionId, is_clearing: bool) {
         if let Some(session) = self.sessions.settle(id) {
             session.is_clearing = is_clearing;
-            self.queues.place_session(id, session, false);
+            self.queues.reposition_session(id, session, false);
         }
     }
 
@@ -118,12 +118,12 @@ impl Scheduler {
             &[issued],
             self.now,
         );
-        self.note_handed_out(id, job_id);
+        self.note_assigned(id, job_id);
         self.send(id, filling);
         if let Some(session) = self.sessions.settle(id) {
             session.is_clearing = false;
             session.is_alone = true;
-            self.queues.place_session(id, session, true);
+            self.queues.reposition_session(id, session, true);
         }
     }
 }

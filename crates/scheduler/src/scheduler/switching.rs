@@ -17,7 +17,7 @@ use crate::usage::Move;
 
 /// Time for which a worker is pinned after a switch, in multiples of its start time and on top of the start itself.
 /// This limits switching to about a twentieth of the worker's time.
-const STAY_STARTS: u64 = 20;
+const PINNED_STARTS: u64 = 20;
 
 /// Maximum factor by which a worker's start time is believed to differ from the average.
 const MAX_SPEED_RATIO: u64 = 4;
@@ -26,59 +26,67 @@ impl Scheduler {
     /// Fills a batch from `jobs`, which are in the fair queue's order. While the worker is ready for a costly job, cold
     /// jobs are skipped, unless a switch is due or slots would stay idle.
     pub(super) fn fill(&mut self, id: SessionId, jobs: &[JobId], filling: &mut Filling) {
-        let ready = self.find_home(id, jobs);
-        let has_home = !ready.is_empty();
-        let is_staying = |(environment, until)| self.now < until && ready.contains(&environment);
-        if has_home && !self.sessions[&id].stay.is_some_and(is_staying) {
-            self.switch_if_due(id, jobs, ready.len() > 1, filling);
+        let ready_environments = self.choose_primary(id, jobs);
+        let has_primary = !ready_environments.is_empty();
+        let is_pinned =
+            |(environment, until)| self.now < until && ready_environments.contains(&environment);
+        if has_primary && !self.sessions[&id].pinned.is_some_and(is_pinned) {
+            self.switch_if_due(id, jobs, ready_environments.len() > 1, filling);
         }
         let mut skipped = Vec::new();
         for job in jobs {
-            if has_home && self.with(id, *job, is_cold) {
+            if has_primary && self.session_and_job_satisfy(id, *job, is_cold) {
                 skipped.push(*job);
             } else {
                 self.fill_unless_starting(id, *job, filling);
             }
         }
         for job in skipped {
-            let added = filling.leaf.len();
-            if self.with(id, job, |session, _| session.held() + added < session.slots) {
+            let added = filling.batch.len();
+            if self.session_and_job_satisfy(id, job, |session, _| {
+                session.held() + added < session.slots
+            }) {
                 self.fill_unless_starting(id, job, filling);
             }
         }
     }
 
     /// Whether the session and the job both exist and pass `test`.
-    fn with(&self, id: SessionId, job: JobId, test: impl FnOnce(&Session, &Job) -> bool) -> bool {
+    fn session_and_job_satisfy(
+        &self,
+        id: SessionId,
+        job: JobId,
+        test: impl FnOnce(&Session, &Job) -> bool,
+    ) -> bool {
         let found = self.sessions.get(&id).zip(self.jobs.get(&job));
         found.is_some_and(|(session, job)| test(session, job))
     }
 
     /// Returns the environments of the costly `jobs` that are not cold on this worker, and makes one of them its
     /// primary, preferably the current one. Empty for a worker that has not reported its status.
-    fn find_home(&mut self, id: SessionId, jobs: &[JobId]) -> Vec<Environment> {
-        let mut ready = Vec::new();
+    fn choose_primary(&mut self, id: SessionId, jobs: &[JobId]) -> Vec<Environment> {
+        let mut ready_environments = Vec::new();
         let Some(session) = self
             .sessions
-            .unnoted(id)
+            .get_mut_unmarked(id)
             .filter(|it| it.status.is_reported())
         else {
-            return ready;
+            return ready_environments;
         };
-        let current = session.home.map(|home| home.environment);
+        let current = session.primary.map(|primary| primary.environment);
         for job in jobs.iter().filter_map(|job| self.jobs.get(job)) {
             let is_ready =
                 job.start.is_costly() && !is_cold(session, job) && !job.excludes(session);
-            if !is_ready || ready.contains(&job.environment) {
+            if !is_ready || ready_environments.contains(&job.environment) {
                 continue;
             }
-            if ready.is_empty() || Some(job.environment) == current {
-                session.home = Some(job.home());
-                session.home_start_ms = job.start.ms();
+            if ready_environments.is_empty() || Some(job.environment) == current {
+                session.primary = Some(job.usage_key());
+                session.primary_start_ms = job.start.ms();
             }
-            ready.push(job.environment);
+            ready_environments.push(job.environment);
         }
-        ready
+        ready_environments
     }
 
     /// Gives the worker shards of the cold job that lags most among those due for a switch, and pins the worker to its
@@ -92,16 +100,16 @@ impl Scheduler {
     ) {
         let due = jobs
             .iter()
-            .filter_map(|job| Some((*job, self.due_switch(id, *job, is_mixed)?)));
+            .filter_map(|job| Some((*job, self.evaluate_switch(id, *job, is_mixed)?)));
         let mut due: Vec<_> = due.collect();
         due.sort_by_key(|(_, (lag, _))| Reverse(*lag));
         for (job, (_, start_ms)) in due {
             if self.fill_unless_starting(id, job, filling)
-                && let Some(session) = self.sessions.unnoted(id)
+                && let Some(session) = self.sessions.get_mut_unmarked(id)
             {
                 // Assigning the shards has made the job's environment the primary.
-                let until = self.now.plus((STAY_STARTS + 1) * start_ms);
-                session.stay = session.home.map(|home| (home.environment, until));
+                let until = self.now.plus((PINNED_STARTS + 1) * start_ms);
+                session.pinned = session.primary.map(|primary| (primary.environment, until));
                 return;
             }
         }
@@ -109,9 +117,14 @@ impl Scheduler {
 
     /// Returns the job's lag in slot time and the worker's estimated start time in milliseconds, if fairness requires
     /// the worker to switch to the job.
-    fn due_switch(&mut self, id: SessionId, job: JobId, is_mixed: bool) -> Option<(i128, u64)> {
+    fn evaluate_switch(
+        &mut self,
+        id: SessionId,
+        job: JobId,
+        is_mixed: bool,
+    ) -> Option<(i128, u64)> {
         let (session, job) = (self.sessions.get(&id)?, self.jobs.get(&job)?);
-        let from = session.home?;
+        let from = session.primary?;
         if !is_cold(session, job) || job.excludes(session) {
             return None;
         }
@@ -120,26 +133,29 @@ impl Scheduler {
             .speed
             .shard_us()
             .map(|us| us.saturating_mul(job.pending_shards.remaining()) / 1000);
-        let slots = usage.slots(job.home());
+        let slots = usage.slots(job.usage_key());
         // The slots that already run the job would finish it before a new executor has started.
         if slots > 0 && work_ms.is_some_and(|ms| ms / slots < job.start.ms()) {
             return None;
         }
-        let charged = session.places.home.filter(|(home, _)| *home == from);
+        let charged = session
+            .positions
+            .charged
+            .filter(|(primary, _)| *primary == from);
         // The worker may have to switch back, so the slower of the two starts is the cost.
-        let start_ms = job.start.ms().max(session.home_start_ms);
+        let start_ms = job.start.ms().max(session.primary_start_ms);
         // Scaled by how fast this worker started its primary environment, relative to the average.
         let own_start_ms = session
             .status
             .start_ms(from.environment)
             .map_or(start_ms, |measured| {
-                let scaled = start_ms * u64::from(measured) / session.home_start_ms.max(1);
+                let scaled = start_ms * u64::from(measured) / session.primary_start_ms.max(1);
                 scaled.clamp(start_ms / MAX_SPEED_RATIO, start_ms * MAX_SPEED_RATIO)
             });
         let last_loading = session.status.last_loading(self.now).filter(|_| !is_mixed);
         let lag = usage.lag_if_due(Move {
             from,
-            to: job.home(),
+            to: job.usage_key(),
             slots: session.slots,
             charged_slots: charged.map_or(0, |(_, slots)| slots),
             cluster_slots: self.queues.slots,
@@ -154,19 +170,24 @@ impl Scheduler {
     /// still loading it while other workers are warm, or if all its slots are about to start other costly environments,
     /// which might evict the job's executors.
     fn fill_unless_starting(&mut self, id: SessionId, job: JobId, filling: &mut Filling) -> bool {
-        let is_blocked = self.with(id, job, |session, job| {
+        let is_blocked = self.session_and_job_satisfy(id, job, |session, job| {
             job.start.is_costly()
                 && (self
                     .queues
                     .affinity
                     .defers(&session.status, job.environment)
-                    || self.starting_elsewhere(session, job, filling) >= session.slots)
+                    || self.attempts_awaiting_other_starts(session, job, filling) >= session.slots)
         });
         !is_blocked && self.fill_from(id, job, filling)
     }
 
     /// Counts the attempts, held or in the batch, that wait for the start of an environment other than the job's.
-    fn starting_elsewhere(&self, session: &Session, job: &Job, filling: &Filling) -> u32 {
+    fn attempts_awaiting_other_starts(
+        &self,
+        session: &Session,
+        job: &Job,
+        filling: &Filling,
+    ) -> u32 {
         let added = filling.jobs.iter().filter_map(|it| {
             let environment = self.jobs.get(&it.job)?.costly_environment()?;
             let is_starting = session.status.lacks(environment);

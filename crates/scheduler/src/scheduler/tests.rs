@@ -154,7 +154,7 @@ impl Bench {
     }
 
     fn results(&mut self, session: SessionId, given: &[Given]) {
-        self.answer(session, given, ResultStatus::Returned);
+        self.results_with_status(session, given, ResultStatus::Returned);
     }
 
     /// Delivers results and commits the deltas. Returns the session's new attempts.
@@ -168,7 +168,7 @@ impl Bench {
         next
     }
 
-    fn answer(&mut self, session: SessionId, given: &[Given], status: ResultStatus) {
+    fn results_with_status(&mut self, session: SessionId, given: &[Given], status: ResultStatus) {
         let batches = given
             .chunk_by(|a, b| a.nonce == b.nonce)
             .map(|rows| ResultBatch {
@@ -210,19 +210,19 @@ impl Bench {
     }
 
     /// Presents the ticket of a batch with attempts of the last job.
-    fn prove(&mut self, session: SessionId, leaf: &[Given]) {
-        let jobs = self.ticket(leaf);
+    fn prove(&mut self, session: SessionId, batch: &[Given]) {
+        let jobs = self.ticket(batch);
         self.step(Event::TicketProved {
             session,
-            nonce: leaf[0].nonce,
+            nonce: batch[0].nonce,
             jobs,
         });
     }
 
-    fn ticket(&self, leaf: &[Given]) -> Vec<JobAssignment> {
+    fn ticket(&self, batch: &[Given]) -> Vec<JobAssignment> {
         vec![JobAssignment {
             job: self.job.unwrap_or(sharded(1, 1).job),
-            shards: leaf
+            shards: batch
                 .iter()
                 .map(|given| (ShardIndex(given.shard), given.number))
                 .collect(),

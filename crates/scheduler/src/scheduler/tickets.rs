@@ -31,22 +31,22 @@ impl Scheduler {
         let Some(session) = self.sessions.change(id) else {
             return Vec::new();
         };
-        let mut leaves: BTreeMap<Nonce, Vec<Held>> = BTreeMap::new();
+        let mut batches: BTreeMap<Nonce, Vec<Held>> = BTreeMap::new();
         let mut attempts = 0_u32;
         for entry in held.iter().take(MAX_RANGES_PER_MESSAGE) {
             let nonce = entry.range.nonce;
-            if session.leaves.contains_key(&nonce) || session.closed(nonce).is_some() {
+            if session.batches.contains_key(&nonce) || session.closed(nonce).is_some() {
                 continue;
             }
             if entry.stage != Stage::Finished {
                 let count = entry.range.count.min(MAX_ATTEMPTS_PER_LEAF as u32);
                 attempts = attempts.saturating_add(count);
             }
-            leaves.entry(nonce).or_default().push(*entry);
+            batches.entry(nonce).or_default().push(*entry);
         }
-        let unknown = leaves.keys().copied().collect();
+        let unknown = batches.keys().copied().collect();
         session.unproved = Unproved {
-            leaves,
+            batches,
             attempts,
             beats: 0,
         };
@@ -58,20 +58,20 @@ impl Scheduler {
         let Some(session) = self.sessions.change(id) else {
             return;
         };
-        let Some(held) = session.unproved.leaves.remove(&nonce) else {
+        let Some(held) = session.unproved.batches.remove(&nonce) else {
             return;
         };
         let (_, serial) = self.nonces.peek();
         self.nonces.advance();
-        let (leaf, numbers) = read_ticket(AssignmentBatch::new(serial, self.now, false), jobs);
-        let stages = stages(&held, leaf.len());
+        let (batch, numbers) = read_ticket(AssignmentBatch::new(serial, self.now, false), jobs);
+        let stages = stages(&held, batch.len());
         let claimed: u32 = held
             .iter()
             .filter(|entry| entry.stage != Stage::Finished)
             .map(|entry| entry.range.count.min(MAX_ATTEMPTS_PER_LEAF as u32))
             .fold(0, u32::saturating_add);
         session.unproved.attempts = session.unproved.attempts.saturating_sub(claimed);
-        session.add_leaf(nonce, leaf, self.now);
+        session.add_batch(nonce, batch, self.now);
         for JobAssignment { job, .. } in jobs {
             if let Some(it) = self.jobs.change(*job) {
                 session.shares.entry(*job).or_default().owner = it.owner;
@@ -98,7 +98,7 @@ impl Scheduler {
 }
 
 /// Rebuilds a batch from its ticket, with every attempt `Taken`. Also returns the attempt numbers.
-fn read_ticket(mut leaf: AssignmentBatch, jobs: &[JobAssignment]) -> (AssignmentBatch, Vec<u32>) {
+fn read_ticket(mut batch: AssignmentBatch, jobs: &[JobAssignment]) -> (AssignmentBatch, Vec<u32>) {
     let mut numbers = Vec::new();
     let shards = jobs
         .iter()
@@ -110,10 +110,10 @@ fn read_ticket(mut leaf: AssignmentBatch, jobs: &[JobAssignment]) -> (Assignment
             state: SlotState::Taken,
             is_tracked: true,
         };
-        leaf.push(job, slot);
+        batch.push(job, slot);
         numbers.push(number);
     }
-    (leaf, numbers)
+    (batch, numbers)
 }
 
 /// Returns the reported stage of each listed attempt of a batch of length `len`.

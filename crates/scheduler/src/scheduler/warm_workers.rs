@@ -75,7 +75,7 @@ impl Scheduler {
                     self.revoke(*holder);
                 }
                 if !moved.is_empty() {
-                    self.place_changed();
+                    self.reposition_changed();
                     self.serve_session(taker);
                 }
             }
@@ -109,13 +109,13 @@ impl Scheduler {
     /// The attempts that a session holds, with their jobs and shards. Those of this step are left out: their
     /// revocation would be sent before their assignment.
     fn held_with_jobs(&self, session: SessionId) -> impl Iterator<Item = (Holder, &Job, u64)> {
-        let leaves = self.sessions[&session].leaves.iter();
-        let sent = leaves.filter(|(_, leaf)| leaf.serial < self.first_serial);
-        sent.flat_map(move |(nonce, leaf)| {
-            let held = leaf.slots().filter(|(_, slot)| slot.is_held());
+        let batches = self.sessions[&session].batches.iter();
+        let sent = batches.filter(|(_, batch)| batch.serial < self.first_serial);
+        sent.flat_map(move |(nonce, batch)| {
+            let held = batch.slots().filter(|(_, slot)| slot.is_held());
             held.filter_map(move |(index, slot)| {
                 let attempt = attempt(*nonce, index);
-                let job = self.jobs.get(&leaf.segment(index)?.0)?;
+                let job = self.jobs.get(&batch.segment(index)?.0)?;
                 Some((Holder { session, attempt }, job, slot.shard))
             })
         })

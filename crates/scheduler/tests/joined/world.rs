@@ -19,7 +19,7 @@ use crate::tab::{Profile, Tab};
 /// Faults stop after this time, in milliseconds.
 const FAULTS_MS: u64 = 60_000;
 /// By then every job must have ended (I5), in milliseconds.
-const PATIENCE_MS: u64 = 900_000;
+const TIMEOUT_MS: u64 = 900_000;
 const PROFILES: usize = 3;
 const TABS: usize = 4;
 
@@ -169,7 +169,7 @@ impl World {
                 .pop_first()
                 .expect("an event is always scheduled");
             assert!(
-                now < PATIENCE_MS,
+                now < TIMEOUT_MS,
                 "I5: jobs {:?} do not end",
                 self.store.unfinished()
             );

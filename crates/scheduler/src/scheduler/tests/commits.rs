@@ -166,7 +166,7 @@ fn a_single_run_ends_with_its_result_whatever_it_is() {
         outline.reducer = None;
     });
     let given = bench.given(alice);
-    bench.answer(alice, &given, ResultStatus::Threw);
+    bench.results_with_status(alice, &given, ResultStatus::Threw);
     let delta = bench.delta();
     let thrown = result(0, ResultStatus::Threw);
     assert_eq!(delta.end, Some(JobEnd::Single(thrown)));

@@ -87,9 +87,9 @@ fn a_failed_attempt_counts_once_and_at_once() {
     let alice = bench.join(1, 1);
     bench.submit(1, 1);
     let given = bench.given(alice);
-    bench.answer(alice, &given, ResultStatus::Threw);
+    bench.results_with_status(alice, &given, ResultStatus::Threw);
     assert_eq!(bench.contributions(), [did(1, 0, 1, 0)]);
-    bench.answer(alice, &given, ResultStatus::Threw);
+    bench.results_with_status(alice, &given, ResultStatus::Threw);
     assert_eq!(bench.contributions(), []);
 }
 
@@ -132,7 +132,7 @@ fn held_shards_lists_a_bounded_number_of_attempts() {
     let (_, progress) = bench.scheduler.progress().next().unwrap();
     assert_eq!(progress.in_flight + progress.waiting, 100);
     let given = bench.given_ever(alice);
-    bench.answer(alice, &given[..1], ResultStatus::Threw);
+    bench.results_with_status(alice, &given[..1], ResultStatus::Threw);
     let bob = bench.join(2, 1);
     let again = HeldShard {
         attempt: 2,

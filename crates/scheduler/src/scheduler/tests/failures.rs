@@ -23,7 +23,7 @@ fn a_failed_shard_is_tried_on_three_workers_and_then_folded_as_failed() {
             .unwrap();
         assert_eq!(given[0].number, number);
         tried.push(worker);
-        bench.answer(worker, &given, ResultStatus::Threw);
+        bench.results_with_status(worker, &given, ResultStatus::Threw);
         if number < 3 {
             assert_eq!(
                 bench.disposed(worker),
@@ -49,7 +49,7 @@ fn a_lone_worker_gets_its_failed_shard_again() {
     let alice = bench.join(1, 1);
     bench.submit(1, 1);
     let first = bench.given(alice);
-    bench.answer(alice, &first, ResultStatus::TimedOut);
+    bench.results_with_status(alice, &first, ResultStatus::TimedOut);
     let second = bench.given(alice);
     assert_eq!((second[0].shard, second[0].number), (0, 2));
 }
@@ -67,7 +67,7 @@ fn a_failed_shard_waits_for_a_busy_worker_that_has_not_tried_it() {
         session: bob,
         limit: 1,
     });
-    bench.answer(alice, &first, ResultStatus::Threw);
+    bench.results_with_status(alice, &first, ResultStatus::Threw);
     for _ in 0..40 {
         let held = bench.held(bob);
         bench.beat(bob, &held, Stage::Running);
@@ -95,11 +95,11 @@ fn a_failed_shard_does_not_wait_for_workers_that_refuse_its_job() {
     let bob = bench.join(2, 1);
     for _ in 0..2 {
         let given = bench.given(bob);
-        bench.answer(bob, &given, ResultStatus::Threw);
+        bench.results_with_status(bob, &given, ResultStatus::Threw);
     }
     let last = bench.given(bob);
     assert_eq!(last[0].number, 4);
-    bench.answer(bob, &last, ResultStatus::Threw);
+    bench.results_with_status(bob, &last, ResultStatus::Threw);
     assert_eq!(bench.delta().failed_shards, 1, "after three attempts");
 }
 
@@ -113,7 +113,7 @@ fn broken_device_fails_no_shard_permanently() {
     bench.submit(1, shards);
     let mut thrown = 0;
     while let Some(given) = next_unanswered(&mut bench, sick, &mut thrown) {
-        bench.answer(sick, &[given], ResultStatus::Threw);
+        bench.results_with_status(sick, &[given], ResultStatus::Threw);
     }
     assert!(
         (MAX_WAITING..=2 * MAX_WAITING).contains(&thrown),
@@ -123,7 +123,7 @@ fn broken_device_fails_no_shard_permanently() {
     while last.is_none() {
         bench.now += 1;
         while let Some(given) = next_unanswered(&mut bench, sick, &mut thrown) {
-            bench.answer(sick, &[given], ResultStatus::Threw);
+            bench.results_with_status(sick, &[given], ResultStatus::Threw);
         }
         for session in healthy {
             let held = bench.held(session);
@@ -155,7 +155,7 @@ fn three_executor_crashes_exclude_worker_from_job() {
     let job = bench.submit(1, 10);
     for _ in 0..3 {
         let given = bench.held(alice);
-        bench.answer(alice, &given[..1], ResultStatus::ExecutorFailed);
+        bench.results_with_status(alice, &given[..1], ResultStatus::ExecutorFailed);
     }
     let rest = bench.held(alice);
     bench.refuse(alice, &rest, RefusalReason::ExpiredInQueue);
@@ -177,7 +177,7 @@ fn oversized_results_do_not_count_as_crashes() {
     bench.submit(1, 10);
     for _ in 0..5 {
         let given = bench.held(alice);
-        bench.answer(alice, &given[..1], ResultStatus::ExecutorFailed);
+        bench.results_with_status(alice, &given[..1], ResultStatus::ExecutorFailed);
     }
     assert_ne!(bench.held(alice), []);
 }

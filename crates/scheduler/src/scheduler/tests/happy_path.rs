@@ -52,7 +52,7 @@ fn ten_thousand_trivial_shards_take_a_few_round_trips() {
                 outstanding.push((worker, given));
                 continue;
             }
-            bench.answer(worker, &given, ResultStatus::Returned);
+            bench.results_with_status(worker, &given, ResultStatus::Returned);
             let delta = bench.delta();
             let next = bench.given(worker);
             outstanding.push((worker, next));

@@ -16,7 +16,7 @@ const JOBS: u64 = 3;
 const LONG_MS: u64 = 31_536_000_000;
 
 /// A random schedule of arbitrary worker messages.
-struct Riot {
+struct Fuzzer {
     bench: Bench,
     rng: Rng,
     /// Every assignment so far. Only these can be tickets, because workers cannot forge signatures.
@@ -26,7 +26,7 @@ struct Riot {
     ends: BTreeMap<JobId, Delta>,
 }
 
-impl Riot {
+impl Fuzzer {
     fn new(seed: u64) -> Self {
         Self {
             bench: Bench::with(SchedulerConfig {
@@ -309,23 +309,23 @@ impl Riot {
 fn arbitrary_worker_messages_keep_state_and_sums_correct() {
     let mut reduced = 0;
     for seed in 0..SEEDS {
-        let mut riot = Riot::new(seed);
+        let mut fuzzer = Fuzzer::new(seed);
         let jobs: Vec<(JobId, u64)> = (1..=JOBS)
             .map(|name| {
-                let shards = riot.rng.in_range(1, 60);
+                let shards = fuzzer.rng.in_range(1, 60);
                 let mut outline = sharded(name as u8, shards);
                 outline.high_water = shards.min(16);
                 let job = outline.job;
-                riot.step(Event::JobReady(Box::new(outline)));
+                fuzzer.step(Event::JobReady(Box::new(outline)));
                 (job, shards)
             })
             .collect();
         for _ in 0..STEPS {
-            riot.anything();
+            fuzzer.anything();
         }
-        riot.finish(jobs.len());
+        fuzzer.finish(jobs.len());
         for (job, shards) in jobs {
-            let delta = &riot.ends[&job];
+            let delta = &fuzzer.ends[&job];
             if lost_shard(delta.end.as_ref().unwrap()).is_some() {
                 // Three workers that vanish with the same shard fail its job.
                 continue;

@@ -406,13 +406,13 @@ fn failure_resent_with_a_ticket_counts_once() {
     let alice = bench.join(1, 1);
     bench.submit(1, 1);
     let failed = bench.given(alice);
-    bench.answer(alice, &failed, ResultStatus::Threw);
+    bench.results_with_status(alice, &failed, ResultStatus::Threw);
     for _ in 0..3 {
         bench.step(Event::WorkerDetached { session: alice });
         bench.wait(LEASE_MS);
         bench.resume(1, &failed, Stage::Finished);
         bench.prove(alice, &failed);
-        bench.answer(alice, &failed, ResultStatus::Threw);
+        bench.results_with_status(alice, &failed, ResultStatus::Threw);
         assert_eq!(bench.deltas(), [], "it was tried once");
     }
 }

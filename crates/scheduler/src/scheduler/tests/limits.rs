@@ -60,7 +60,7 @@ fn a_retry_does_not_wait_for_a_worker_that_cannot_run_it() {
     bench.report(small, |it| it.memory_mb = 500);
     bench.submit_with(1, 1, |it| it.memory_mb = 600);
     let given = bench.given(large);
-    bench.answer(large, &given, ResultStatus::Threw);
+    bench.results_with_status(large, &given, ResultStatus::Threw);
     assert_eq!(shards(&bench.given(large)), [0]);
 }
 

@@ -82,7 +82,7 @@ fn only_holders_access_checkpoints_and_last_attempt_restarts() {
         assert_eq!(bench.scheduler.checkpoint_access(holder, job, 1), None);
         let access = bench.scheduler.checkpoint_access(holder, job, 0).unwrap();
         resumes.push((access.device, access.may_resume));
-        bench.answer(holder, &bench.held(holder), ResultStatus::Threw);
+        bench.results_with_status(holder, &bench.held(holder), ResultStatus::Threw);
     }
     assert_eq!(resumes, [(None, true), (None, true), (None, false)]);
 }
@@ -104,7 +104,7 @@ fn timed_out_attempt_with_new_checkpoint_may_resume() {
     for _ in 0..2 {
         let held = bench.held(alice);
         update(&mut bench, alice, held[0], 1, true);
-        bench.answer(alice, &held, ResultStatus::TimedOut);
+        bench.results_with_status(alice, &held, ResultStatus::TimedOut);
         let access = bench.scheduler.checkpoint_access(alice, job, 0);
         assert!(access.unwrap().may_resume);
     }

@@ -21,12 +21,12 @@ fn fail_one(bench: &mut Bench, policy: Policy, change: impl FnOnce(&mut JobOutli
     bench.results(workers[0], &given[..1]);
     let first = bench.delta();
     bench.commit(&first);
-    bench.answer(workers[0], &given[1..], ResultStatus::Threw);
+    bench.results_with_status(workers[0], &given[1..], ResultStatus::Threw);
     for _ in 2..=3 {
         let given = workers.map(|worker| (worker, bench.given(worker)));
         let (worker, given) = given.into_iter().find(|(_, it)| !it.is_empty()).unwrap();
         assert_eq!(shards(&given), [1]);
-        bench.answer(worker, &given, ResultStatus::Threw);
+        bench.results_with_status(worker, &given, ResultStatus::Threw);
     }
     bench.delta()
 }

@@ -9,7 +9,7 @@ fn found(outline: &mut JobOutline) {
     outline.reclaim = true;
 }
 
-fn old_leaf(shards: std::ops::Range<u64>) -> Vec<Given> {
+fn old_batch(shards: std::ops::Range<u64>) -> Vec<Given> {
     shards
         .zip(0..)
         .map(|(shard, index)| Given {
@@ -44,7 +44,7 @@ fn a_ticket_brings_running_attempts_back() {
     bench.submit_with(1, 10, found);
     let raise = bench.delta();
     bench.commit(&raise);
-    let old = old_leaf(2..5);
+    let old = old_batch(2..5);
     let held = bench.listed(&old[1..], Stage::Running);
     bench.step(resumed(1, held));
     let alice = session(1);
@@ -76,7 +76,7 @@ fn a_ticket_brings_running_attempts_back() {
 fn ticket_attempts_of_completed_shards_are_revoked() {
     let mut bench = Bench::new();
     bench.submit_with(1, 10, found);
-    let old = old_leaf(0..3);
+    let old = old_batch(0..3);
     let held = bench.listed(&old, Stage::Queued);
     bench.step(resumed(1, held));
     let alice = session(1);
@@ -92,7 +92,7 @@ fn ticket_attempts_of_completed_shards_are_revoked() {
 fn results_after_restart_are_duplicate_or_durable() {
     let mut bench = Bench::new();
     bench.submit_with(1, 10, found);
-    let old = old_leaf(1..3);
+    let old = old_batch(1..3);
     let held = bench.listed(&old, Stage::Finished);
     bench.step(resumed(1, held));
     let alice = session(1);
@@ -119,7 +119,7 @@ fn results_after_restart_are_duplicate_or_durable() {
 #[test]
 fn ticket_of_ended_job_leaves_no_state() {
     let mut bench = Bench::new();
-    let old = old_leaf(1..3);
+    let old = old_batch(1..3);
     let held = bench.listed(&old, Stage::Finished);
     bench.step(resumed(1, held));
     let alice = session(1);
@@ -138,7 +138,7 @@ fn ticket_of_ended_job_leaves_no_state() {
 fn results_without_ticket_are_refused() {
     let mut bench = Bench::new();
     bench.submit_with(1, 10, found);
-    let old = old_leaf(2..3);
+    let old = old_batch(2..3);
     let held = bench.listed(&old, Stage::Finished);
     bench.step(resumed(1, held));
     bench.results(session(1), &old);
@@ -153,7 +153,7 @@ fn unrequested_ticket_is_ignored() {
     let mut bench = Bench::new();
     bench.submit_with(1, 10, found);
     let alice = bench.join(1, 1);
-    let old = old_leaf(2..3);
+    let old = old_batch(2..3);
     bench.prove(alice, &old);
     bench.results(alice, &old);
     assert_eq!(
@@ -165,7 +165,7 @@ fn unrequested_ticket_is_ignored() {
 #[test]
 fn results_of_a_job_that_ended_before_the_restart_are_stale() {
     let mut bench = Bench::new();
-    let old = old_leaf(0..2);
+    let old = old_batch(0..2);
     let held = bench.listed(&old, Stage::Finished);
     bench.step(resumed(1, held));
     let alice = session(1);
@@ -188,7 +188,7 @@ fn attempts_that_are_not_proved_yet_count_against_the_credit() {
     });
     let raise = bench.delta();
     bench.commit(&raise);
-    let old = old_leaf(0..4);
+    let old = old_batch(0..4);
     let held = bench.listed(&old, Stage::Queued);
     let alice = session(1);
     bench.step(Event::WorkerResumed {
@@ -218,7 +218,7 @@ fn a_worker_that_returns_after_the_reclaim_time_still_counts() {
     bench.wait(15_000);
     let replacements = bench.given(bob);
     assert_eq!(shards(&replacements), [2, 3, 4, 5, 6, 7]);
-    let old = old_leaf(2..3);
+    let old = old_batch(2..3);
     let held = bench.listed(&old, Stage::Finished);
     bench.step(resumed(1, held));
     let alice = session(1);

@@ -58,17 +58,17 @@ fn refills_come_in_few_large_batches() {
         let some: Vec<_> = held.drain(..held.len().min(10)).collect();
         held.extend(bench.work(alice, &some));
     }
-    let mut leaves = Vec::new();
+    let mut batches = Vec::new();
     for _ in 0..200 {
         bench.now += 5;
         let some: Vec<_> = held.drain(..10).collect();
         let given = bench.work(alice, &some);
-        leaves.extend((!given.is_empty()).then_some(given.len()));
+        batches.extend((!given.is_empty()).then_some(given.len()));
         held.extend(given);
         assert!(held.len() <= 2 * 600 + 10, "two leaves of 300 ms at most");
     }
-    assert!(leaves.iter().all(|size| *size >= 300), "{leaves:?}");
-    assert!(!leaves.is_empty());
+    assert!(batches.iter().all(|size| *size >= 300), "{batches:?}");
+    assert!(!batches.is_empty());
 }
 
 #[test]
@@ -207,8 +207,8 @@ fn job_tail_avoids_tiny_batches() {
             given.extend(bench.work(*worker, &done));
         }
     }
-    let leaves = bench.assigned.len();
-    assert!(leaves < 60, "{leaves} leaves");
+    let batches = bench.assigned.len();
+    assert!(batches < 60, "{batches} leaves");
 }
 
 #[test]

@@ -62,7 +62,7 @@ fn failed_original_waits_for_its_speculative_copy() {
     let (mut bench, alice, held, bob) = straggling();
     bench.wait(600);
     let extra = bench.given(bob);
-    bench.answer(alice, &held, ResultStatus::Threw);
+    bench.results_with_status(alice, &held, ResultStatus::Threw);
     assert_eq!(bench.given(alice), [], "bob has it");
     bench.results(bob, &extra);
     assert_eq!(bench.delta().failed_shards, 0);

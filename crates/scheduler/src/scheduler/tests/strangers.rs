@@ -7,7 +7,7 @@ use super::checks::{checked, trusted};
 use super::policy::join_narrow;
 use super::*;
 
-const STRANGER: u8 = 9;
+const ATTACKER: u8 = 9;
 
 impl Bench {
     fn join_as(&mut self, name: u8, voter: VoterId) -> SessionId {
@@ -27,13 +27,18 @@ impl Bench {
         self.step(Event::WorkerJoined {
             session: session(100 + name),
             worker: worker(name),
-            voter: at_home(name),
+            voter: attacker_device(name),
             slots: 1,
             credit: 0,
         });
     }
 
-    fn say(&mut self, session: SessionId, given: Given, result: ShardResult) -> Vec<Delta> {
+    fn submit_result(
+        &mut self,
+        session: SessionId,
+        given: Given,
+        result: ShardResult,
+    ) -> Vec<Delta> {
         self.now += 1;
         self.step(results_of(session, given, result));
         let deltas = self.deltas();
@@ -44,9 +49,9 @@ impl Bench {
     }
 
     /// Returns `result` for the worker's attempt of `shard`.
-    fn say_of(&mut self, session: SessionId, shard: u64, result: ShardResult) -> Vec<Delta> {
+    fn return_shard(&mut self, session: SessionId, shard: u64, result: ShardResult) -> Vec<Delta> {
         let given = self.held(session).into_iter().find(|it| it.shard == shard);
-        self.say(session, given.expect("it holds the shard"), result)
+        self.submit_result(session, given.expect("it holds the shard"), result)
     }
 
     fn checks(&self) -> Checked {
@@ -68,9 +73,9 @@ impl Bench {
 }
 
 /// Returns another device on the attacker's network.
-fn at_home(name: u8) -> VoterId {
+fn attacker_device(name: u8) -> VoterId {
     VoterId {
-        network: network(STRANGER),
+        network: network(ATTACKER),
         ..voter(name)
     }
 }
@@ -94,13 +99,13 @@ fn uncompiled() -> ShardResult {
 fn compile_error_needs_confirmation_from_another_network() {
     let mut bench = Bench::new();
     bench.submit(1, 100);
-    let near = [11, 12, 13, 14].map(|name| bench.join_as(name, at_home(name)));
+    let near = [11, 12, 13, 14].map(|name| bench.join_as(name, attacker_device(name)));
     let far = bench.join(1, 1);
     for session in near {
-        let deltas = bench.say(session, bench.held(session)[0], uncompiled());
+        let deltas = bench.submit_result(session, bench.held(session)[0], uncompiled());
         assert!(deltas.iter().all(|it| it.end.is_none()));
     }
-    let deltas = bench.say(far, bench.held(far)[0], uncompiled());
+    let deltas = bench.submit_result(far, bench.held(far)[0], uncompiled());
     assert!(matches!(deltas[0].end, Some(JobEnd::Failed(_))));
 }
 
@@ -109,7 +114,7 @@ fn compile_error_is_accepted_after_other_devices_leave() {
     let mut bench = Bench::new();
     bench.submit(1, 100);
     let [first, silent] = [1, 2].map(|name| join_narrow(&mut bench, name));
-    assert_eq!(bench.say_of(first, 0, uncompiled()), []);
+    assert_eq!(bench.return_shard(first, 0, uncompiled()), []);
     bench.wait(6_000);
     assert_eq!(bench.deltas(), []);
     bench.step(Event::WorkerLeft { session: silent });
@@ -121,15 +126,15 @@ fn compile_error_is_accepted_after_other_devices_leave() {
 #[test]
 fn outvoted_devices_on_one_network_cannot_stop_checks() {
     let mut bench = Bench::new();
-    let near = [11, 12, 13, 14, 15].map(|name| bench.join_as(name, at_home(name)));
+    let near = [11, 12, 13, 14, 15].map(|name| bench.join_as(name, attacker_device(name)));
     let far = [1, 2, 3, 4].map(|name| join_narrow(&mut bench, name));
     bench.submit_with(1, 1_000, checked(CheckRule::Adaptive(200)));
     for session in near {
-        bench.say(session, bench.held(session)[0], lie());
+        bench.submit_result(session, bench.held(session)[0], lie());
     }
     for session in far.repeat(20) {
         let given = bench.held(session)[0];
-        bench.say(session, given, honest(given.shard));
+        bench.submit_result(session, given, honest(given.shard));
     }
     let checks = bench.checks();
     assert_eq!((checks.is_unrepeatable, checks.refuted), (false, 5));
@@ -144,7 +149,7 @@ fn sybil_losses_cannot_fail_job_while_other_networks_remain() {
     bench.submit(2, 1);
     let mut lost = 0;
     for name in 11..30 {
-        let near = bench.join_as(name, at_home(name));
+        let near = bench.join_as(name, attacker_device(name));
         lost += bench.held(near).len();
         bench.forget(name);
         assert_eq!(bench.deltas(), []);
@@ -158,12 +163,12 @@ fn compile_error_is_ignored_if_another_device_runs_the_program() {
     let mut bench = Bench::new();
     bench.submit_with(1, 100, checked(CheckRule::Quorum(2)));
     let [old, modern] = [1, 2].map(|name| join_narrow(&mut bench, name));
-    bench.say(old, bench.held(old)[0], uncompiled());
+    bench.submit_result(old, bench.held(old)[0], uncompiled());
     let (session, limit) = (modern, 0);
     bench.step(Event::Credit { session, limit });
     bench.wait(6_000);
     assert_eq!(bench.deltas(), []);
-    bench.say_of(modern, 1, honest(1));
+    bench.return_shard(modern, 1, honest(1));
     bench.step(Event::WorkerLeft { session });
     bench.wait(6_000);
     assert_eq!(bench.deltas(), []);
@@ -178,22 +183,22 @@ fn same_network_device_confirms_after_sybil_losses() {
     };
     let first = bench.join_as(1, in_class(1));
     bench.submit_with(1, 1, checked(CheckRule::Quorum(2)));
-    let mut near = bench.join_as(11, at_home(11));
+    let mut near = bench.join_as(11, attacker_device(11));
     let second = bench.join_as(2, in_class(2));
-    bench.say_of(first, 0, honest(0));
+    bench.return_shard(first, 0, honest(0));
     for name in 11..21 {
         assert_eq!(shards(&bench.held(near)), [0]);
-        near = bench.join_as(name + 1, at_home(name + 1));
+        near = bench.join_as(name + 1, attacker_device(name + 1));
         bench.forget(name);
     }
-    let deltas = bench.say_of(second, 0, honest(0));
+    let deltas = bench.return_shard(second, 0, honest(0));
     assert_eq!(deltas[0].end, Some(JobEnd::Reduced));
 }
 
 #[test]
 fn votes_are_balanced_across_networks() {
     let mut bench = Bench::new();
-    let near = [11, 12, 13, 14, 15].map(|name| bench.join_as(name, at_home(name)));
+    let near = [11, 12, 13, 14, 15].map(|name| bench.join_as(name, attacker_device(name)));
     let far = [1, 2, 3, 4, 5, 6, 7, 8, 21, 22].map(|name| {
         let network = network(name % 2);
         bench.join_as(
@@ -213,7 +218,7 @@ fn votes_are_balanced_across_networks() {
         } else {
             honest(0)
         };
-        if let Some(last) = bench.say_of(asked, 0, answer).pop() {
+        if let Some(last) = bench.return_shard(asked, 0, answer).pop() {
             break last.checked.unwrap().refuted_workers;
         }
     };
@@ -223,7 +228,7 @@ fn votes_are_balanced_across_networks() {
 #[test]
 fn one_network_cannot_win_a_tie_against_two() {
     let mut bench = Bench::new();
-    let near = [11, 12, 13, 14].map(|name| bench.join_as(name, at_home(name)));
+    let near = [11, 12, 13, 14].map(|name| bench.join_as(name, attacker_device(name)));
     let class = [1, 2, 3, 4, 5, 6, 7, 8, 21, 22].map(|name| {
         let network = network(1);
         bench.join_as(
@@ -244,7 +249,7 @@ fn one_network_cannot_win_a_tie_against_two() {
         } else {
             honest(0)
         };
-        if !bench.say_of(asked, 0, answer).is_empty() {
+        if !bench.return_shard(asked, 0, answer).is_empty() {
             break asked;
         }
     };
@@ -258,7 +263,7 @@ fn compile_error_waits_for_a_paused_holder() {
     let [old, session] = [1, 2].map(|name| bench.join(name, 1));
     bench.step(Event::Credit { session, limit: 0 });
     for given in bench.held(old) {
-        assert_eq!(bench.say(old, given, uncompiled()), []);
+        assert_eq!(bench.submit_result(old, given, uncompiled()), []);
     }
 }
 
@@ -269,7 +274,9 @@ fn dispute_ends_when_no_device_is_left() {
     bench.submit_with(1, 1, checked(CheckRule::Quorum(2)));
     let ends = [1, 2, 1, 3, 4, 5, 6, 7].map(|value| {
         let asked = all.into_iter().find(|it| !bench.held(*it).is_empty());
-        !bench.say_of(asked.unwrap(), 0, honest(value)).is_empty()
+        !bench
+            .return_shard(asked.unwrap(), 0, honest(value))
+            .is_empty()
     });
     assert_eq!(ends.iter().position(|has_ended| *has_ended), Some(7));
 }
@@ -279,15 +286,15 @@ fn compile_error_after_a_success_does_not_end_job() {
     let mut bench = Bench::new();
     bench.submit(1, 100);
     let only = bench.join(1, 1);
-    bench.say_of(only, 0, honest(0));
-    assert!(bench.say_of(only, 1, uncompiled()).is_empty());
+    bench.return_shard(only, 0, honest(0));
+    assert!(bench.return_shard(only, 1, uncompiled()).is_empty());
 }
 
 #[test]
 fn checked_failure_needs_confirmation_from_another_network() {
     for is_single in [false, true] {
         let mut bench = Bench::new();
-        let near = [11, 12, 13].map(|name| bench.join_as(name, at_home(name)));
+        let near = [11, 12, 13].map(|name| bench.join_as(name, attacker_device(name)));
         bench.submit_with(1, 1, |outline: &mut JobOutline| {
             checked(CheckRule::Quorum(2))(outline);
             if is_single {
@@ -299,13 +306,13 @@ fn checked_failure_needs_confirmation_from_another_network() {
         while let Some(session) = near.into_iter().find(|it| !bench.held(*it).is_empty()) {
             assert!(
                 bench
-                    .say_of(session, 0, result(0, ResultStatus::Threw))
+                    .return_shard(session, 0, result(0, ResultStatus::Threw))
                     .is_empty()
             );
             failures += 1;
         }
         assert_eq!(failures, 3);
-        let deltas = bench.say_of(far, 0, result(0, ResultStatus::Threw));
+        let deltas = bench.return_shard(far, 0, result(0, ResultStatus::Threw));
         assert!(deltas[0].end.is_some(), "nobody else is there");
     }
 }
@@ -313,18 +320,18 @@ fn checked_failure_needs_confirmation_from_another_network() {
 #[test]
 fn reassigned_shard_forms_no_quorum_on_one_network() {
     let mut bench = Bench::new();
-    let first = bench.join_as(11, at_home(11));
+    let first = bench.join_as(11, attacker_device(11));
     bench.submit_with(1, 1, checked(CheckRule::Quorum(2)));
     let given = bench.held(first);
-    let second = bench.join_as(12, at_home(12));
+    let second = bench.join_as(12, attacker_device(12));
     bench.step(Event::Credit {
         session: first,
         limit: 0,
     });
     bench.refuse(first, &given, RefusalReason::Stopped);
     bench.join(1, 1);
-    bench.say_of(second, 0, lie());
-    assert!(bench.say(first, given[0], lie()).is_empty());
+    bench.return_shard(second, 0, lie());
+    assert!(bench.submit_result(first, given[0], lie()).is_empty());
     assert_eq!(bench.checks().checked, 0);
 }
 
@@ -332,7 +339,7 @@ fn reassigned_shard_forms_no_quorum_on_one_network() {
 /// their results are known. Its wrong results for shards 2 to 4 wait unchecked.
 fn with_waiting_lies(class: u64) -> (Bench, SessionId) {
     let mut bench = Bench::new();
-    bench.scheduler.remember(trusted(STRANGER, class));
+    bench.scheduler.remember(trusted(ATTACKER, class));
     bench.submit_with(1, 30, |outline: &mut JobOutline| {
         checked(CheckRule::Adaptive(0))(outline);
         outline.policy.on_shard_error = shared::job::OnShardError::Skip;
@@ -344,35 +351,35 @@ fn with_waiting_lies(class: u64) -> (Bench, SessionId) {
         };
         outline.known = [0, 1, 5, 8].map(known).into();
     });
-    let stranger = bench.join_as(
-        STRANGER,
+    let attacker = bench.join_as(
+        ATTACKER,
         VoterId {
             class,
-            ..voter(STRANGER)
+            ..voter(ATTACKER)
         },
     );
     for shard in 0..5 {
-        bench.say_of(
-            stranger,
+        bench.return_shard(
+            attacker,
             shard,
             if shard < 2 { honest(shard) } else { lie() },
         );
     }
     assert_eq!((bench.completed(), bench.checks().waiting), (2, 3));
-    (bench, stranger)
+    (bench, attacker)
 }
 
 /// Lets an honest device join and return shard 5.
 fn outvote(bench: &mut Bench) {
     let session = bench.join(1, 1);
-    bench.say_of(session, 5, honest(5));
+    bench.return_shard(session, 5, honest(5));
 }
 
 #[test]
 fn undecided_sample_holds_back_unchecked_results() {
-    let (mut bench, stranger) = with_waiting_lies(0);
-    bench.say_of(stranger, 5, lie());
-    bench.say_of(stranger, 8, honest(8));
+    let (mut bench, attacker) = with_waiting_lies(0);
+    bench.return_shard(attacker, 5, lie());
+    bench.return_shard(attacker, 8, honest(8));
     assert_eq!(bench.completed(), 3);
     outvote(&mut bench);
     assert_eq!((bench.completed(), bench.checks().undone), (4, 3));
@@ -380,25 +387,25 @@ fn undecided_sample_holds_back_unchecked_results() {
 
 #[test]
 fn other_numeric_class_loses_trust_without_blame() {
-    let (mut bench, stranger) = with_waiting_lies(7);
-    bench.say_of(stranger, 5, lie());
+    let (mut bench, attacker) = with_waiting_lies(7);
+    bench.return_shard(attacker, 5, lie());
     outvote(&mut bench);
-    bench.say_of(stranger, 8, honest(8));
+    bench.return_shard(attacker, 8, honest(8));
     assert_eq!((bench.completed(), bench.checks().refuted), (4, 0));
-    assert_eq!(bench.scheduler.trust.confirmed(voter(STRANGER).profile), 1);
+    assert_eq!(bench.scheduler.trust.confirmed(voter(ATTACKER).profile), 1);
 }
 
 #[test]
 fn outvoted_device_stays_excluded_under_new_worker_id() {
-    let (mut bench, stranger) = with_waiting_lies(0);
-    bench.scheduler.remember(trusted(STRANGER, 7));
-    bench.say_of(stranger, 5, lie());
+    let (mut bench, attacker) = with_waiting_lies(0);
+    bench.scheduler.remember(trusted(ATTACKER, 7));
+    bench.return_shard(attacker, 5, lie());
     outvote(&mut bench);
-    assert_eq!(bench.scheduler.trust.confirmed(voter(STRANGER).profile), 0);
-    let again = bench.join_as(10, voter(STRANGER));
+    assert_eq!(bench.scheduler.trust.confirmed(voter(ATTACKER).profile), 0);
+    let again = bench.join_as(10, voter(ATTACKER));
     let waiting = bench.checks().waiting;
     for given in bench.held(again) {
-        bench.say(again, given, lie());
+        bench.submit_result(again, given, lie());
     }
     assert!(!bench.given_ever(again).is_empty() && bench.held(again).is_empty());
     assert_eq!(bench.checks().waiting, waiting);
@@ -411,10 +418,10 @@ fn failing_confirmation_attempts_are_bounded() {
         let modern = bench.join(1, 1);
         bench.submit_with(1, 1, checked(CheckRule::Quorum(2)));
         let old = bench.join(2, 1);
-        bench.say_of(modern, 0, honest(0));
+        bench.return_shard(modern, 0, honest(0));
         let mut tries = 0;
         while !bench.held(old).is_empty() {
-            bench.say_of(old, 0, failure.clone());
+            bench.return_shard(old, 0, failure.clone());
             tries += 1;
             assert!(tries <= 3, "{failure:?}");
         }
@@ -424,33 +431,33 @@ fn failing_confirmation_attempts_are_bounded() {
 #[test]
 fn same_network_device_confirms_when_other_network_hangs() {
     let mut bench = Bench::new();
-    let first = bench.join_as(11, at_home(11));
+    let first = bench.join_as(11, attacker_device(11));
     bench.submit_with(1, 30, checked(CheckRule::Quorum(2)));
     for shard in 0..30 {
-        bench.say_of(first, shard, honest(shard));
+        bench.return_shard(first, shard, honest(shard));
     }
     let far = bench.join(1, 1);
     for _ in 0..29 {
         let given = bench.held(far)[0];
-        bench.say(far, given, honest(given.shard));
+        bench.submit_result(far, given, honest(given.shard));
     }
-    let second = bench.join_as(12, at_home(12));
+    let second = bench.join_as(12, attacker_device(12));
     bench.wait(2_000);
     let copy = bench.held(second)[0];
-    let deltas = bench.say(second, copy, honest(copy.shard));
+    let deltas = bench.submit_result(second, copy, honest(copy.shard));
     assert_eq!(deltas[0].end, Some(JobEnd::Reduced));
 }
 
 #[test]
 fn undecided_dispute_blocks_unchecked_results() {
-    let (mut bench, stranger) = with_waiting_lies(0);
-    bench.say_of(stranger, 5, lie());
+    let (mut bench, attacker) = with_waiting_lies(0);
+    bench.return_shard(attacker, 5, lie());
     let other = bench.join(1, 1);
-    bench.say_of(other, 5, honest(7));
+    bench.return_shard(other, 5, honest(7));
     let third = bench.join(2, 1);
     while bench.completed() == 2 {
-        bench.say_of(third, 5, result(5, ResultStatus::Threw));
+        bench.return_shard(third, 5, result(5, ResultStatus::Threw));
     }
-    bench.say_of(stranger, 8, honest(8));
+    bench.return_shard(attacker, 8, honest(8));
     assert_eq!(bench.completed(), 4);
 }

@@ -196,10 +196,10 @@ fn single_run_loss_error_names_no_shard() {
 fn repeated_loss_of_one_device_only_backs_off() {
     let mut bench = Bench::new();
     bench.submit(1, 1);
-    for rest_ms in [0, 0, 5_000, 10_000, 20_000, 40_000, 80_000] {
+    for backoff_ms in [0, 0, 5_000, 10_000, 20_000, 40_000, 80_000] {
         let session = bench.join(1, 1);
-        if rest_ms > 0 {
-            bench.wait(rest_ms - 1);
+        if backoff_ms > 0 {
+            bench.wait(backoff_ms - 1);
             assert_eq!(bench.given(session), []);
             let progress = bench.scheduler.progress().next().unwrap().1;
             assert_eq!(progress.blocked_reason, Some(BlockedReason::Losses));
