@@ -4,8 +4,6 @@
 //! worker's state machine. It uses no sockets, files, clocks or random sources. Time and randomness are
 //! arguments, so everything runs identically natively and as wasm32, and can be replayed.
 
-#![warn(missing_docs)]
-
 pub mod api;
 pub mod ellipsis;
 pub mod env_file;
