@@ -3,7 +3,10 @@
 #[path = "../src/envelope/test_signers.rs"]
 mod test_signers;
 
-#[expect(clippy::print_stdout, reason = "its output is the file")]
+#[expect(
+    clippy::print_stdout,
+    reason = "the generated file goes to standard output"
+)]
 fn main() {
     test_signers::with(|signers| {
         print!("{}", shared::envelope::vectors::generate(signers).to_json())

@@ -10,7 +10,7 @@ use std::collections::BTreeMap;
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 #[error("line {line} is not of the form NAME=value")]
 pub struct Malformed {
-    /// Counted from 1.
+    /// Line number, from 1.
     line: usize,
 }
 
@@ -33,13 +33,10 @@ pub fn text(bytes: &[u8]) -> Cow<'_, str> {
     }
 }
 
-/// The pairs in their order, each name once, names and values as they are meant: without quotes and comments. Empty
-/// lines and those that begin with `#` are skipped.
-///
-/// # Errors
-/// [`Malformed`]: the first line that is neither.
+/// Returns the name-value pairs in file order, each name once, without quotes and comments. Skips empty lines and lines
+/// that start with `#`.
 pub fn parse(text: &str) -> Result<Vec<(&str, &str)>, Malformed> {
-    // Old editors of Macs end a line with a carriage return alone.
+    // Classic Mac OS ends a line with a carriage return alone.
     let end = if text.contains('\n') { '\n' } else { '\r' };
     let lines = text.trim_start_matches('\u{feff}').split(end).zip(1..);
     let lines = lines
@@ -62,11 +59,11 @@ pub fn parse(text: &str) -> Result<Vec<(&str, &str)>, Malformed> {
 /// Similarity from which a name counts as a typo of another; 1 is identical.
 const ALIKE: f64 = 0.76;
 
-/// The known name that an unknown one was probably meant to be, if there is one.
+/// Returns the known name of which `name` is probably a typo.
 pub fn probably_meant<'k>(name: &str, known: impl IntoIterator<Item = &'k str>) -> Option<&'k str> {
     let name = name.to_ascii_uppercase();
     let likeness = |known: &str| strsim::normalized_damerau_levenshtein(&name, known);
-    // No name is like one of quite another length, and what a comparison takes grows with both.
+    // Skip names whose length alone rules out a match: edit distance costs the product of both lengths.
     let length = name.chars().count();
     let may_be_alike = |known: &&str| {
         let other = known.chars().count();
@@ -98,7 +95,7 @@ pub fn without_quotes(value: &str) -> &str {
     inner.filter(is_whole).unwrap_or(value)
 }
 
-/// A value without its quotes, or without the comment after it; `None` for quotes that do not end.
+/// Strips a value's quotes and trailing comment. Returns `None` if a quote is unclosed or followed by other text.
 fn unquoted(value: &str) -> Option<&str> {
     let Some(quote) = value.chars().next().filter(|c| matches!(c, '"' | '\'')) else {
         let end = value.find(" #").unwrap_or(value.len());

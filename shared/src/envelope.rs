@@ -41,58 +41,38 @@ use crate::wire::{AttemptRange, ProtocolVersion, RefusalReason, SignedLeaf};
 /// The reason for rejecting an envelope.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum EnvelopeError {
-    /// The leaf is longer than any leaf may be.
     #[error("leaf of {0} bytes exceeds the limit of {MAX_LEAF_BYTES}")]
     LeafTooLong(usize),
-    /// The root signature is invalid or of the wrong type.
     #[error(transparent)]
     Root(#[from] JwsError),
-    /// The leaf is not in the signed tree at its claimed index.
     #[error("leaf is not in the signed tree")]
     NotInTree,
-    /// What was signed is not a leaf.
     #[error(transparent)]
     Leaf(#[from] LeafError),
-    /// The leaf's times lie outside those of the signature.
     #[error("leaf is valid outside the lifetime of its signature")]
     OutsideSignature,
-    /// A leaf of the other kind was expected.
     #[error("not the kind of leaf that was expected")]
     WrongKind,
-    /// Another protocol version.
     #[error("protocol version {0:?} is not supported")]
     WrongVersion(ProtocolVersion),
-    /// Meant for another worker.
     #[error("assigned to another worker")]
     ForeignWorker,
-    /// Meant for another session.
     #[error("assigned to another session")]
     ForeignSession,
-    /// Signed later than any tolerated clock error explains.
     #[error("signed {ahead_ms} ms in the future")]
-    FromTheFuture {
-        /// How far ahead.
-        ahead_ms: u64,
-    },
-    /// It has expired.
+    FromTheFuture { ahead_ms: u64 },
     #[error("expired {late_ms} ms ago")]
-    Expired {
-        /// How late.
-        late_ms: u64,
-    },
-    /// Its lifetime exceeds the maximum.
+    Expired { late_ms: u64 },
     #[error("valid for {0} ms, longer than allowed")]
     LifetimeTooLong(u64),
-    /// Its nonce was seen before.
     #[error("seen before")]
     Replayed,
-    /// The nonce cache is full.
     #[error("the nonce cache is full")]
     NonceCacheFull,
 }
 
 impl EnvelopeError {
-    /// The reason as a worker reports it.
+    /// Returns the reason as a worker reports it.
     pub fn reason(&self) -> RefusalReason {
         match self {
             Self::Root(error) => error.reason(),
@@ -135,7 +115,6 @@ pub struct Fresh {
 }
 
 impl Envelope<Unverified> {
-    /// Wraps what was received.
     pub const fn new(signed: SignedLeaf) -> Self {
         Self {
             signed,
@@ -143,7 +122,7 @@ impl Envelope<Unverified> {
         }
     }
 
-    /// The attempts that the leaf claims to assign. Proves nothing; for reports about a refusal.
+    /// Returns the attempts that the unverified leaf claims to assign. Use them only to report a rejection.
     pub fn claimed_attempts(&self) -> Option<AttemptRange> {
         match Leaf::decode(&self.signed.leaf) {
             Ok(Leaf::Assign(leaf)) => Some(AttemptRange {
@@ -157,9 +136,6 @@ impl Envelope<Unverified> {
 
     /// Checks the root signature, the inclusion path, and that the leaf is well formed. One RSA
     /// verification and at most 13 hashes.
-    ///
-    /// # Errors
-    /// [`EnvelopeError`] says which check failed.
     pub fn verify(self, keys: &KeyRing) -> Result<Envelope<Verified>, EnvelopeError> {
         let SignedLeaf {
             leaf,
@@ -195,10 +171,7 @@ impl Envelope<Unverified> {
 }
 
 impl Envelope<Verified> {
-    /// The signed assignment, for a server that checks a ticket. It cannot be run from here.
-    ///
-    /// # Errors
-    /// [`EnvelopeError::WrongKind`] for a time leaf.
+    /// Returns the signed assignment, for a server that checks a ticket. It cannot be run from here.
     pub fn ticket(&self) -> Result<&AssignLeaf, EnvelopeError> {
         match &self.state.leaf {
             Leaf::Assign(leaf) => Ok(leaf),
@@ -206,10 +179,7 @@ impl Envelope<Verified> {
         }
     }
 
-    /// The signed server time, with the challenge that it responds to.
-    ///
-    /// # Errors
-    /// [`EnvelopeError::WrongKind`] for an assignment.
+    /// Returns the signed server time, with the challenge that it responds to.
     pub fn time(&self) -> Result<TimeLeaf, EnvelopeError> {
         match &self.state.leaf {
             Leaf::Time(leaf) => Ok(*leaf),
@@ -219,8 +189,7 @@ impl Envelope<Verified> {
 
     /// Checks that the assignment is for `me`, unexpired at `now` and not a replay, and records its nonce.
     ///
-    /// # Errors
-    /// [`EnvelopeError`] says which check failed. The nonce is remembered only on success.
+    /// The nonce is recorded only if all checks pass.
     pub fn check_fresh(
         self,
         now: UnixMillis,
@@ -240,7 +209,6 @@ impl Envelope<Verified> {
 }
 
 impl Envelope<Fresh> {
-    /// Converts the verified envelope into an assignment.
     pub fn into_assignment(self) -> Assignment {
         Assignment::new(self.state.leaf, self.signed)
     }

@@ -24,7 +24,7 @@ pub enum Feature {
 }
 
 impl Feature {
-    /// All of them. Their order is stored as bit positions, so add new ones at the end.
+    /// All features. Their order is stored as bit positions, so add new ones at the end.
     pub const ALL: [Self; 7] = [
         Self::Simd,
         Self::RelaxedSimd,
@@ -41,28 +41,23 @@ impl Feature {
 pub struct FeatureSet(pub u16);
 
 impl FeatureSet {
-    /// The empty set.
     pub const NONE: Self = Self(0);
-    /// The GPU alone.
     pub const GPU: Self = Self(1);
 
-    /// The set of these features.
     pub fn new(has_gpu: bool, features: impl IntoIterator<Item = Feature>) -> Self {
         let bits = features.into_iter().map(|it| 2 << it as u16);
         Self(bits.fold(has_gpu.into(), |all, bit| all | bit))
     }
 
-    /// Whether it has all of `other`.
     pub const fn contains(self, other: Self) -> bool {
         self.0 & other.0 == other.0
     }
 
-    /// Whether it has the GPU.
     pub const fn has_gpu(self) -> bool {
         self.contains(Self::GPU)
     }
 
-    /// Its WebAssembly features.
+    /// Returns the WebAssembly features in the set.
     pub fn wasm(self) -> impl Iterator<Item = Feature> {
         let all = Feature::ALL.into_iter();
         all.filter(move |it| self.contains(Self::new(false, [*it])))

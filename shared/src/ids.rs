@@ -14,7 +14,7 @@ use sha2::{Digest, Sha256};
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("not a valid {what}")]
 pub struct IdError {
-    /// The kind of identity that was expected.
+    /// The kind of ID that was expected.
     pub what: &'static str,
 }
 
@@ -25,12 +25,10 @@ macro_rules! byte_id {
         pub struct $name(#[serde(with = "serde_bytes")] [u8; $len]);
 
         impl $name {
-            /// Takes the bytes as they are.
             pub const fn from_bytes(bytes: [u8; $len]) -> Self {
                 Self(bytes)
             }
 
-            /// The bytes.
             pub const fn as_bytes(&self) -> &[u8; $len] {
                 &self.0
             }
@@ -116,7 +114,7 @@ impl FromStr for JobId {
 }
 
 impl Digest32 {
-    /// SHA-256 of `bytes`.
+    /// Computes the SHA-256 of `bytes`.
     pub fn of(bytes: &[u8]) -> Self {
         Self(Sha256::digest(bytes).into())
     }
@@ -143,7 +141,6 @@ fn hex_bytes<const N: usize>(text: &str) -> Option<[u8; N]> {
 pub struct WorkerId(Arc<str>);
 
 impl WorkerId {
-    /// The text.
     pub fn as_str(&self) -> &str {
         &self.0
     }
@@ -187,12 +184,12 @@ impl FromStr for WorkerId {
 pub struct WorkerSecret(#[serde(with = "serde_bytes")] [u8; 16]);
 
 impl WorkerSecret {
-    /// Takes sixteen random bytes.
+    /// Wraps sixteen bytes, which must be random.
     pub const fn from_bytes(bytes: [u8; 16]) -> Self {
         Self(bytes)
     }
 
-    /// The digest that the server stores.
+    /// Returns the digest that the server stores.
     pub fn digest(&self) -> Digest32 {
         Digest32::of(&self.0)
     }

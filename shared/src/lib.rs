@@ -1,8 +1,8 @@
 //! Types and rules shared by the server, workers and clients.
 //!
-//! It holds IDs, protocol limits, job validation, reducers, the signed envelope, the worker protocol and the
-//! worker's state machine. It uses no sockets, files, clocks or random sources. Time and randomness are
-//! arguments, so everything runs identically natively and as wasm32, and can be replayed.
+//! The crate holds IDs, protocol limits, job validation, reducers, the signed envelope, the worker protocol and the
+//! worker's state machine. It uses no sockets, files, clocks or random sources. Time and randomness are arguments, so
+//! everything runs identically natively and as wasm32, and can be replayed.
 
 pub mod api;
 pub mod ellipsis;

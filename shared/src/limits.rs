@@ -2,7 +2,7 @@
 //!
 //! Operator settings are in the server's configuration.
 
-/// Largest integer that JSON numbers of a browser carry exactly: 2^53 - 1.
+/// JavaScript's `Number.MAX_SAFE_INTEGER`: 2^53 - 1.
 pub const MAX_SAFE_INTEGER: u64 = 9_007_199_254_740_991;
 
 /// Largest magnitude of an `add` operand.
@@ -11,16 +11,16 @@ pub const MAX_ADD_OPERAND: i64 = 1_000_000_000;
 /// Maximum attempts in one assignment frame, so that a frame stays near 8 KiB.
 pub const MAX_ATTEMPTS_PER_LEAF: usize = 1024;
 
-/// Different jobs in one assignment at most.
+/// Maximum jobs in one assignment.
 pub const MAX_JOBS_PER_LEAF: usize = 16;
 
-/// Bytes of an encoded leaf at most: 1,024 pairs of two ten-byte varints, 16 job headers, slack.
+/// Maximum size of an encoded leaf: 1,024 pairs of ten-byte varints, 16 job headers, and some slack.
 pub const MAX_LEAF_BYTES: usize = 32 * 1024;
 
-/// Leaves under one signature at most; bounds the path to 12 hashes.
+/// Maximum leaves under one signature, which bounds an inclusion path to 12 hashes.
 pub const MAX_LEAVES_PER_TREE: usize = 4096;
 
-/// Bytes of a root signature (JWS text) at most: RSA 8192 leaves 1,366 characters of signature.
+/// Maximum size of a JWS. An RSA-8192 signature takes 1,366 characters of it.
 pub const MAX_JWS_BYTES: usize = 4096;
 
 /// Smallest RSA modulus that is accepted, in bits.
@@ -88,21 +88,20 @@ pub const MAX_SHARD_ATTEMPTS: usize = 3;
 /// Maximum slots per worker, whatever it reports.
 pub const MAX_SLOTS: u16 = 256;
 
-/// Refusals or ranges in one message at most.
+/// Maximum rejections or attempt ranges in one message.
 pub const MAX_RANGES_PER_MESSAGE: usize = 8192;
 
-/// Attempts that one message may list, or bring results of: twice what a worker holds at most, so
-/// that walking a message is cheap whatever its ranges say.
+/// Maximum attempts that one message may list or carry results for: twice what a worker can hold. The limit keeps
+/// iterating over a message cheap, whatever its ranges claim.
 pub const MAX_ATTEMPTS_PER_MESSAGE: usize = 16_384;
 
 /// Minimum frame size that every receiver accepts, in bytes. It fits any worker message except results, such
 /// as [`MAX_TICKETS_PER_FRAME`] of the longest tickets.
 pub const MIN_FRAME_BYTES: usize = 640 * 1024;
 
-/// Entries in each list of a worker's status at most.
+/// Maximum entries in each list of a worker's status.
 pub const MAX_STATUS_ENTRIES: usize = 64;
 
-/// Tickets in one frame at most.
 pub const MAX_TICKETS_PER_FRAME: usize = 16;
 
 /// Uncommitted deltas beyond which no credit is granted, in bytes.
@@ -111,13 +110,13 @@ pub const MAX_UNCOMMITTED_BYTES: usize = 64 * 1024 * 1024;
 /// Age of the oldest uncommitted delta beyond which no credit is granted, in milliseconds.
 pub const MAX_UNCOMMITTED_MS: u64 = 2_000;
 
-/// Keys of a reducer's state at most; more end the job with `reducer_error`.
+/// Maximum keys in a reducer's state; more end the job with `reducer_error`.
 pub const MAX_REDUCER_KEYS: usize = 4096;
 
-/// Bytes of a reducer's encoded state at most; more end the job with `reducer_error`.
+/// Maximum size of a reducer's encoded state; a larger one ends the job with `reducer_error`.
 pub const MAX_REDUCER_STATE_BYTES: usize = 256 * 1024;
 
-/// Nesting of a result's JSON at most.
+/// Maximum nesting depth of a result's JSON.
 pub const MAX_RESULT_DEPTH: usize = 128;
 
 /// Console lines that a result keeps (the last ones).
@@ -126,13 +125,13 @@ pub const MAX_LOG_LINES: usize = 160;
 /// Characters of one console line.
 pub const MAX_LOG_LINE_CHARS: usize = 280;
 
-/// Characters of `output.text`.
+/// Maximum length of `output.text`, in UTF-16 code units.
 pub const MAX_OUTPUT_CHARS: usize = 28 * 1024;
 
 /// Characters of an error's message that are kept.
 pub const MAX_ERROR_CHARS: usize = 4096;
 
-/// First reconnect delay and its ceiling, in milliseconds; each is drawn with full jitter.
+/// Initial and maximum reconnect backoff, in milliseconds. Full jitter is applied to each delay.
 pub const RECONNECT_MS: (u64, u64) = (500, 10_000);
 
 /// Size of a checkpoint as it is stored, in bytes: 16 MiB and the sandbox's header.

@@ -12,18 +12,15 @@ use crate::limits::MAX_LEAVES_PER_TREE;
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct Hash(#[serde(with = "serde_bytes")] pub [u8; 32]);
 
-/// Why a tree cannot be built.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub enum TreeError {
-    /// There is nothing to sign.
     #[error("a tree needs at least one leaf")]
     Empty,
-    /// More leaves than one signature may cover.
     #[error("{0} leaves, at most {MAX_LEAVES_PER_TREE} fit under one root")]
     TooLarge(usize),
 }
 
-/// Hash of a leaf: SHA-256(0x00 ‖ leaf) (RFC 6962, section 2.1).
+/// Computes SHA-256(0x00 ‖ leaf) (RFC 6962, section 2.1).
 pub fn leaf_hash(leaf: &[u8]) -> Hash {
     Hash(
         Sha256::new()
@@ -49,9 +46,6 @@ pub struct Tree {
 
 impl Tree {
     /// Builds the tree over `leaves`, 1 to [`MAX_LEAVES_PER_TREE`] of them. O(n) hashes.
-    ///
-    /// # Errors
-    /// [`TreeError::Empty`] for no leaves, [`TreeError::TooLarge`] for too many.
     pub fn build(leaves: Vec<Hash>) -> Result<Self, TreeError> {
         if leaves.is_empty() {
             return Err(TreeError::Empty);
@@ -66,17 +60,16 @@ impl Tree {
         Ok(Self { levels })
     }
 
-    /// The hash that stands for all leaves.
     pub fn root(&self) -> Hash {
         self.levels[self.levels.len() - 1][0]
     }
 
-    /// Number of leaves.
+    /// Returns the number of leaves.
     pub fn size(&self) -> usize {
         self.levels[0].len()
     }
 
-    /// The siblings on the way from leaf `index` to the root, lowest first (RFC 6962, 2.1.1).
+    /// Returns the siblings on the way from leaf `index` to the root, lowest first (RFC 6962, 2.1.1).
     pub fn path(&self, index: usize) -> Vec<Hash> {
         self.levels[..self.levels.len() - 1]
             .iter()
@@ -94,8 +87,8 @@ fn parent(pair: &[Hash]) -> Hash {
     }
 }
 
-/// The root that leaf `index` of `size` has by `path`; `None` where the path has the wrong length
-/// for that place or the place does not exist.
+/// Computes the root from the inclusion path of leaf `index` in a tree of `size` leaves. Returns `None` if the index is
+/// out of range or the path has the wrong length.
 pub fn root_from_path(leaf: Hash, index: u32, size: u32, path: &[Hash]) -> Option<Hash> {
     if index >= size {
         return None;
@@ -123,7 +116,7 @@ mod tests {
         (leaves.clone(), Tree::build(leaves).unwrap())
     }
 
-    /// The recursive definition of RFC 6962, section 2.1.
+    /// Computes the root by the recursive definition of RFC 6962, section 2.1.
     fn reference_root(leaves: &[Hash]) -> Hash {
         match leaves {
             [single] => *single,

@@ -9,7 +9,7 @@ use bip39::{Language, Mnemonic};
 use sha2::{Digest, Sha256};
 use subtle::ConstantTimeEq;
 
-/// Characters of a mistyped word that count; the list's longest word has eight.
+/// Length of the prefix of a mistyped word that is compared. The list's longest word has eight letters.
 const MAX_COMPARED_CHARS: usize = 12;
 
 /// Words of the shortest mnemonic.
@@ -21,31 +21,26 @@ const MAX_PHRASE_BYTES: usize = 1024;
 /// An error in converting between a key and its mnemonic.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum MnemonicError {
-    /// Not hex and not canonical unpadded base64url.
     #[error("the key is neither hex nor base64url text")]
     NotBytes,
-    /// Only some lengths have words.
     #[error("the key has {0} bytes; only 16, 20, 24, 28 or 32 bytes have a mnemonic")]
     KeyLength(usize),
-    /// Not 12, 15, 18, 21 or 24 words.
     #[error("{0} words; a mnemonic has 12, 15, 18, 21 or 24")]
     WordCount(usize),
-    /// A word that is not in the list.
     #[error("word {position} ('{word}') is not in the list; did you mean '{suggestion}'?")]
     UnknownWord {
-        /// From 1.
+        /// Word number, from 1.
         position: usize,
-        /// As it was given, in lower case.
+        /// The given word, in lower case.
         word: String,
         /// The nearest word of the list.
         suggestion: &'static str,
     },
-    /// All words are in the list, but the checksum is wrong.
     #[error("the words do not fit together: one is wrong or they are in another order")]
     Checksum,
 }
 
-/// The bytes of a key's text: hex if it is hex of even length, else canonical unpadded base64url.
+/// Decodes a key as hex if it is hex of even length, and otherwise as canonical unpadded base64url.
 pub fn key_bytes(text: &str) -> Option<Vec<u8>> {
     let is_hex = !text.is_empty()
         && text.len().is_multiple_of(2)
@@ -60,15 +55,12 @@ pub fn key_bytes(text: &str) -> Option<Vec<u8>> {
         .filter(|bytes| !bytes.is_empty())
 }
 
-/// The BIP-39 English words, in their order.
+/// Returns the BIP-39 English words, in their order.
 pub fn word_list() -> &'static [&'static str; 2048] {
     Language::English.word_list()
 }
 
-/// The words of a key, separated by single spaces.
-///
-/// # Errors
-/// [`MnemonicError::NotBytes`] or [`MnemonicError::KeyLength`].
+/// Returns the words of a key, separated by single spaces.
 pub fn to_words(key: &str) -> Result<String, MnemonicError> {
     let bytes = key_bytes(key).ok_or(MnemonicError::NotBytes)?;
     let mnemonic =
@@ -76,10 +68,7 @@ pub fn to_words(key: &str) -> Result<String, MnemonicError> {
     Ok(mnemonic.to_string())
 }
 
-/// The bytes of a mnemonic; letter case and white space do not matter.
-///
-/// # Errors
-/// [`MnemonicError`] says what is wrong, for a wrong word by its position.
+/// Decodes a mnemonic, ignoring case and extra whitespace.
 pub fn from_words(phrase: &str) -> Result<Vec<u8>, MnemonicError> {
     let words: Vec<String> = phrase.split_whitespace().map(str::to_lowercase).collect();
     if !matches!(words.len(), 12 | 15 | 18 | 21 | 24) {
@@ -99,7 +88,7 @@ pub fn from_words(phrase: &str) -> Result<Vec<u8>, MnemonicError> {
     entropy(&words.join(" ")).ok_or(MnemonicError::Checksum)
 }
 
-/// The error in a phrase that is nearly a valid mnemonic. Other phrases are treated as literal keys.
+/// Returns the error in a phrase that is nearly a valid mnemonic. Other phrases are treated as literal keys.
 pub fn slip(phrase: &str) -> Option<MnemonicError> {
     const MOST_SLIPS: usize = 2;
     let error = from_words(phrase).err()?;
@@ -110,14 +99,14 @@ pub fn slip(phrase: &str) -> Option<MnemonicError> {
     (is_near && has_length).then_some(error)
 }
 
-/// The bytes of a mnemonic in lower case with single spaces.
+/// Decodes a mnemonic that is in lower case with single spaces.
 fn entropy(phrase: &str) -> Option<Vec<u8>> {
     Mnemonic::parse_in_normalized(Language::English, phrase)
         .ok()
         .map(|mnemonic| mnemonic.to_entropy())
 }
 
-/// The list word with the smallest edit distance. Only a fixed-length prefix is compared, which bounds the
+/// Returns the list word with the smallest edit distance. Only a fixed-length prefix is compared, which bounds the
 /// cost.
 fn nearest(word: &str, list: &'static [&'static str; 2048]) -> &'static str {
     let word: String = word.chars().take(MAX_COMPARED_CHARS).collect();
@@ -126,7 +115,7 @@ fn nearest(word: &str, list: &'static [&'static str; 2048]) -> &'static str {
         .expect("the list has 2,048 words")
 }
 
-/// Bytes as unpadded base64url, the form in which keys are made.
+/// Encodes bytes as unpadded base64url, the format of generated keys.
 pub fn to_base64url(bytes: &[u8]) -> String {
     BASE64URL.encode(bytes)
 }
@@ -139,7 +128,7 @@ pub struct ClientKey {
 }
 
 impl ClientKey {
-    /// Keeps what is needed to recognise the key, not the key.
+    /// Keeps only digests of the key, not the key itself.
     pub fn new(text: &str) -> Self {
         Self {
             text: digest(text.as_bytes()),
@@ -147,19 +136,19 @@ impl ClientKey {
         }
     }
 
-    /// The SHA-256 of its text.
+    /// Returns the SHA-256 of the key's text.
     pub const fn digest(&self) -> [u8; 32] {
         self.text
     }
 
-    /// Digests that identify the key without revealing it, provided that it is random.
+    /// Serialises the digests, which identify the key without revealing it, provided that it is random.
     pub fn to_digests(&self) -> String {
         let digests = [Some(self.text), self.bytes].into_iter().flatten();
         let texts: Vec<String> = digests.map(|digest| BASE64URL.encode(digest)).collect();
         texts.join(".")
     }
 
-    /// The key that [`Self::to_digests`] stands for; `None` if the text is none of those.
+    /// Parses the output of [`Self::to_digests`].
     pub fn from_digests(text: &str) -> Option<Self> {
         let digest = |text: &str| <[u8; 32]>::try_from(BASE64URL.decode(text).ok()?).ok();
         let (text, bytes) = match text.split_once('.') {
@@ -170,12 +159,12 @@ impl ClientKey {
         Some(Self { text, bytes })
     }
 
-    /// Whether `given` is this key in any of its forms, compared in constant time.
+    /// Returns whether `given` is this key in any of its forms, compared in constant time.
     pub fn accepts(&self, given: &str) -> bool {
         self.is(&PresentedKey::new(given))
     }
 
-    /// Like `accepts`, for a presented key that is compared with many.
+    /// Works like [`Self::accepts`], but lets the caller decode a presented key once and compare it with many.
     pub fn is(&self, shown: &PresentedKey) -> bool {
         let bytes = self.bytes.unwrap_or_default();
         let [spelt, in_words] = shown.bytes.map(|digest| digest.ct_eq(&bytes));
@@ -190,7 +179,7 @@ pub struct PresentedKey {
 }
 
 impl PresentedKey {
-    /// Reads it as text, as bytes and as words.
+    /// Hashes `given` as plain text, as encoded bytes and as a mnemonic.
     pub fn new(given: &str) -> Self {
         let bytes = [key_bytes(given), bytes_of_words(given)];
         Self {
@@ -206,7 +195,7 @@ impl fmt::Debug for PresentedKey {
     }
 }
 
-/// Like [`from_words`], for unauthenticated callers: no work is spent on diagnostics.
+/// Works like [`from_words`], but spends no time on diagnostics, because the caller is unauthenticated.
 fn bytes_of_words(phrase: &str) -> Option<Vec<u8>> {
     if phrase.len() > MAX_PHRASE_BYTES {
         return None;
@@ -323,7 +312,7 @@ mod tests {
             Err(MnemonicError::UnknownWord { suggestion, .. }) => suggestion,
             other => panic!("{other:?}"),
         };
-        // Compared as a whole it would take minutes.
+        // Comparing the whole word would take minutes.
         assert_eq!(
             suggestion("liar".repeat(1_000_000)),
             suggestion("liar".repeat(3))

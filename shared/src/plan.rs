@@ -15,7 +15,7 @@ pub enum Plan {
 }
 
 impl Plan {
-    /// Number of shards; 1 for a single run.
+    /// Returns 1 for a single run.
     pub const fn total_shards(self) -> u64 {
         match self {
             Self::Single => 1,
@@ -23,7 +23,6 @@ impl Plan {
         }
     }
 
-    /// The sharding; `None` for a single run.
     pub const fn sharding(self) -> Option<Sharding> {
         match self {
             Self::Single => None,
@@ -39,7 +38,7 @@ pub enum RandomMode {
     /// A generator seeded by job and shard, so that every attempt draws the same numbers.
     #[default]
     Seeded,
-    /// The browser's own.
+    /// The browser's own generator.
     System,
     /// Like `Seeded`, and the script's clock depends only on its own actions. The API calls this
     /// `deterministic`.
@@ -47,7 +46,7 @@ pub enum RandomMode {
 }
 
 impl RandomMode {
-    /// The API form: the `random` value and the `deterministic` flag.
+    /// Returns the API form: the `random` value and the `deterministic` flag.
     pub const fn told(self) -> (Self, bool) {
         match self {
             Self::Seeded => (Self::Seeded, false),
@@ -60,15 +59,13 @@ impl RandomMode {
 /// An invalid sharding.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub enum PlanError {
-    /// `totalUnits` is zero or beyond 2^53 - 1.
     #[error("totalUnits is {0}, must be between 1 and {MAX_SAFE_INTEGER}")]
     TotalUnits(u64),
-    /// `unitsPerShard` is zero or beyond 2^53 - 1.
     #[error("unitsPerShard is {0}, must be between 1 and {MAX_SAFE_INTEGER}")]
     UnitsPerShard(u64),
 }
 
-/// `total_units` cut into pieces of `units_per_shard`; both are in 1..=2^53 - 1.
+/// A division of `total_units` into shards of `units_per_shard`. Both are in 1..=2^53 - 1.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", try_from = "RawSharding")]
 pub struct Sharding {
@@ -96,15 +93,11 @@ impl TryFrom<RawSharding> for Sharding {
 pub struct ShardUnits {
     /// Units before this shard.
     pub offset: u64,
-    /// Units in it; only the last shard may have fewer than `units_per_shard`.
+    /// Units in this shard; only the last shard may have fewer than `units_per_shard`.
     pub units: u64,
 }
 
 impl Sharding {
-    /// Checks both numbers.
-    ///
-    /// # Errors
-    /// [`PlanError`] names the number that is out of range.
     pub const fn new(total_units: u64, units_per_shard: u64) -> Result<Self, PlanError> {
         if total_units == 0 || total_units > MAX_SAFE_INTEGER {
             return Err(PlanError::TotalUnits(total_units));
@@ -118,22 +111,21 @@ impl Sharding {
         })
     }
 
-    /// Units in all shards together.
     pub const fn total_units(self) -> u64 {
         self.total_units
     }
 
-    /// Units in every shard but perhaps the last.
+    /// Returns the size of every shard except possibly the last.
     pub const fn units_per_shard(self) -> u64 {
         self.units_per_shard
     }
 
-    /// Number of shards, at least 1.
+    /// Returns the number of shards, at least 1.
     pub const fn total_shards(self) -> u64 {
         self.total_units.div_ceil(self.units_per_shard)
     }
 
-    /// The units of `shard`; `None` where the plan has no such shard.
+    /// Returns the units of `shard`; `None` where the plan has no such shard.
     pub fn units_of(self, shard: ShardIndex) -> Option<ShardUnits> {
         if shard.0 >= self.total_shards() {
             return None;

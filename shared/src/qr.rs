@@ -10,9 +10,9 @@ use qrcode::{Color, EcLevel, QrCode};
 
 /// Width and height of the picture, in pixels.
 const PICTURE_WIDTH: usize = 320;
-/// Light modules around the code at least, as the standard asks for: without them cameras look for long.
+/// Minimum quiet zone in modules, as the standard requires. Cameras are slow to find a code without one.
 const MARGIN: usize = 4;
-/// Black on white whatever the colours of the terminal are, for scanners that take no other.
+/// The ANSI colours that override the terminal's theme, because some scanners cannot read an inverted code.
 const BLACK_ON_WHITE: &str = "\x1b[38;5;16;48;5;231m";
 const PLAIN: &str = "\x1b[0m";
 
@@ -20,14 +20,10 @@ const PLAIN: &str = "\x1b[0m";
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 #[error("{bytes} bytes are too many for a QR code")]
 pub struct TooLong {
-    /// Of the text.
     pub bytes: usize,
 }
 
-/// A PNG picture of 320 by 320 pixels.
-///
-/// # Errors
-/// [`TooLong`] from about 2,300 bytes on.
+/// Renders a PNG of 320 by 320 pixels. Fails above about 2,300 bytes of text.
 pub fn png(text: &str) -> Result<Vec<u8>, TooLong> {
     let code = code(text)?;
     let mut bytes = Vec::new();
@@ -38,22 +34,16 @@ pub fn png(text: &str) -> Result<Vec<u8>, TooLong> {
     encoder
         .write_header()
         .and_then(|mut writer| writer.write_image_data(&pixels(&code)))
-        .expect("memory takes a picture of this size");
+        .expect("writing a PNG to memory cannot fail");
     Ok(bytes)
 }
 
-/// [`png`] as a `data:` URL.
-///
-/// # Errors
-/// As [`png`].
+/// Renders [`png`] as a `data:` URL.
 pub fn data_url(text: &str) -> Result<String, TooLong> {
     png(text).map(|bytes| format!("data:image/png;base64,{}", BASE64.encode(bytes)))
 }
 
-/// Lines for a terminal that knows colours, without a line break at the end.
-///
-/// # Errors
-/// As [`png`].
+/// Renders the code with block characters and ANSI colours, without a trailing newline.
 pub fn terminal(text: &str) -> Result<String, TooLong> {
     let blocks = code(text)?.render::<Dense1x2>().build();
     let lines: Vec<String> = blocks
@@ -67,7 +57,7 @@ fn code(text: &str) -> Result<QrCode, TooLong> {
     QrCode::with_error_correction_level(text, EcLevel::M).map_err(|_| TooLong { bytes: text.len() })
 }
 
-/// One bit a pixel, rows of whole bytes; 1 is white.
+/// Returns the bitmap at one bit per pixel, row by row; 1 is white.
 fn pixels(code: &QrCode) -> Vec<u8> {
     let modules = code.width();
     let scale = PICTURE_WIDTH / (modules + 2 * MARGIN);
@@ -96,7 +86,7 @@ mod tests {
     const LINK: &str =
         "https://grid.example/cluster/p/lamp-river-abandon-zoo-lamp-river-abandon-zoo";
 
-    /// What a scanner reads of a picture that is light where `is_light`.
+    /// Decodes the QR code in the picture that `is_light` describes.
     fn scanned(width: usize, height: usize, is_light: impl Fn(usize, usize) -> bool) -> String {
         let grey = |x, y| if is_light(x, y) { 255 } else { 0 };
         let mut picture = rqrr::PreparedImage::prepare_from_greyscale(width, height, grey);
@@ -107,7 +97,7 @@ mod tests {
         text
     }
 
-    /// Width, height, and one byte a pixel.
+    /// Returns width, height, and one byte per pixel.
     fn decoded(png: &[u8]) -> (usize, usize, Vec<u8>) {
         let mut decoder = png::Decoder::new(std::io::Cursor::new(png));
         decoder.set_transformations(png::Transformations::EXPAND);
@@ -162,7 +152,7 @@ mod tests {
             '\u{2584}' => y.is_multiple_of(2),
             other => panic!("{other:?}"),
         };
-        // A scanner wants more than one pixel a module.
+        // The scanner needs more than one pixel per module.
         let is_light = |x, y| is_light(x / 4, y / 4);
         assert_eq!(scanned(rows[0].len() * 4, rows.len() * 8, is_light), LINK);
     }

@@ -6,9 +6,8 @@
 
 use sha2::{Digest, Sha256};
 
-/// The 128 bits that the generator of one shard starts from: the first 16 bytes of
-/// SHA-256(`cluster-rng-v1` ‖ seed ‖ shard), both as 8 bytes little-endian, read as four
-/// little-endian words. Single runs are shard 0.
+/// Returns the 128 bits that the generator of one shard starts from: the first 16 bytes of SHA-256(`cluster-rng-v1` ‖
+/// seed ‖ shard), both as 8 bytes little-endian, read as four little-endian words. Single runs are shard 0.
 pub fn shard_state(seed: u64, shard: u64) -> [u32; 4] {
     let digest = Sha256::new()
         .chain_update(b"cluster-rng-v1")
@@ -22,7 +21,7 @@ pub fn shard_state(seed: u64, shard: u64) -> [u32; 4] {
     words
 }
 
-/// The generator.
+/// A xoshiro128** generator.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ShardRandom {
     state: [u32; 4],
@@ -34,7 +33,6 @@ impl ShardRandom {
         Self { state }
     }
 
-    /// The next 32 bits.
     pub const fn next_u32(&mut self) -> u32 {
         let [mut a, mut b, mut c, mut d] = self.state;
         let drawn = b.wrapping_mul(5).rotate_left(7).wrapping_mul(9);
@@ -49,7 +47,7 @@ impl ShardRandom {
         drawn
     }
 
-    /// The next number in 0..1: 53 bits, the upper 27 of one draw and the upper 26 of the next.
+    /// Returns the next number in 0..1: 53 bits, the upper 27 of one draw and the upper 26 of the next.
     pub fn next_f64(&mut self) -> f64 {
         let high = u64::from(self.next_u32() >> 5);
         let low = u64::from(self.next_u32() >> 6);

@@ -15,13 +15,13 @@ use crate::{env_file, mnemonic};
 
 /// Name of the client key in an env file.
 pub const CLIENT_KEY: &str = "CLIENT_API_KEY";
-/// Name of the client key's words, for people; nothing reads it.
+/// Name of the client key's mnemonic, which is written for people to read.
 pub const CLIENT_KEY_MNEMONIC: &str = "CLIENT_API_KEY_MNEMONIC";
 /// Name of the invites' HMAC secret.
 pub const INVITE_SECRET: &str = "WORKER_INVITE_SECRET";
 /// Name of the private half of the signing key.
 pub const PRIVATE_KEY: &str = "JOB_SIGNING_PRIVATE_KEY_B64";
-/// Name of its public half.
+/// Name of the public half of the signing key.
 pub const PUBLIC_KEY: &str = "JOB_SIGNING_PUBLIC_KEY_B64";
 
 /// Prefixes that people paste along with a client key, in lower case.
@@ -53,19 +53,18 @@ pub fn typed_key(text: &str) -> String {
     if is_of_words { words } else { key.to_owned() }
 }
 
-/// Bits of a signing key that is made here.
+/// Size of a generated signing key.
 const KEY_BITS: usize = 2048;
 
 /// The secrets of a server.
 #[derive(Clone, PartialEq, Eq)]
 pub struct Secrets {
-    /// Key of the clients.
     pub client_api_key: String,
     /// HMAC secret of invites.
     pub worker_invite_secret: String,
     /// RSA key: PKCS#8 DER, base64.
     pub private_key_b64: String,
-    /// Its public half: SPKI DER, base64.
+    /// The public key: SPKI DER, base64.
     pub public_key_b64: String,
 }
 
@@ -76,13 +75,14 @@ impl fmt::Debug for Secrets {
 }
 
 impl Secrets {
-    /// Fresh ones: a client key of 32 bytes, an invite secret of 48, an RSA key of 2,048 bits, which
-    /// takes some tenths of a second. `fill` must fill what it is given with unpredictable bytes.
+    /// Generates a 32-byte client key, a 48-byte invite secret and an RSA-2048 key, which takes a few tenths of a
+    /// second. `fill` must supply cryptographically secure random bytes.
     pub fn generate(fill: &mut dyn FnMut(&mut [u8])) -> Self {
         let (mut client_key, mut invite_secret) = ([0; 32], [0; 48]);
         fill(&mut client_key);
         fill(&mut invite_secret);
-        let key = PrivateKey::new(&mut Source(fill), KEY_BITS).expect("RSA-2048 keys exist");
+        let key = PrivateKey::new(&mut Source(fill), KEY_BITS)
+            .expect("2048 bits is a valid RSA key size");
         let private = key.to_pkcs8_der().expect("a fresh key can be encoded");
         let public = key.to_public_key().to_public_key_der();
         let public = public.expect("a fresh key can be encoded");
@@ -94,7 +94,7 @@ impl Secrets {
         }
     }
 
-    /// The five lines of an env file.
+    /// Returns the five lines of an env file.
     pub fn to_lines(&self) -> String {
         let words = self.client_key_mnemonic().unwrap_or_default();
         [
@@ -109,13 +109,13 @@ impl Secrets {
         .collect()
     }
 
-    /// The client key in words, if it has that form.
+    /// Returns the client key in words, if it has that form.
     pub fn client_key_mnemonic(&self) -> Option<String> {
         mnemonic::to_words(&self.client_api_key).ok()
     }
 }
 
-/// Random bytes as the `rsa` crate takes them.
+/// An adapter from a byte-filling function to the `rsa` crate's RNG traits.
 struct Source<'f>(&'f mut dyn FnMut(&mut [u8]));
 
 impl TryRng for Source<'_> {

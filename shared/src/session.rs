@@ -42,13 +42,13 @@ use crate::wire::{
 
 /// Timeout for the server's response to hello, in milliseconds.
 const HELLO_TIMEOUT_MS: u64 = 15_000;
-/// Jobs that this device refuses are remembered up to this number, the oldest forgotten first.
+/// Maximum blocked jobs that this device remembers; the oldest is dropped first.
 const MAX_REFUSED_JOBS: usize = 64;
 /// Maximum size of a frame from the server, in bytes. The server's own limit applies to what it receives; its
 /// largest frame is an assignment with inlined contents, about 200 KiB.
 const MAX_FRAME_BYTES: usize = 2 * 1024 * 1024;
 
-/// A worker's session: see the module.
+/// A worker's protocol state. The module documentation explains how to drive it.
 #[derive(Debug)]
 pub struct Session {
     config: SessionConfig,
@@ -86,7 +86,7 @@ pub struct Session {
 }
 
 impl Session {
-    /// A session that connects at once.
+    /// Creates a session whose first action is [`Action::Connect`].
     pub fn new(config: SessionConfig, keys: KeyRing) -> Self {
         Self {
             link: Link::new(),
@@ -118,12 +118,11 @@ impl Session {
         }
     }
 
-    /// The next action to perform. Call it until it returns `None` after every other call.
+    /// Returns the next action to perform. Call it until it returns `None` after every other call.
     pub fn next_action(&mut self) -> Option<Action> {
         self.actions.pop_front()
     }
 
-    /// Handles one input.
     pub fn handle(&mut self, now: Reading, input: Input, entropy: &mut dyn Entropy) {
         match input {
             Input::Opened => self.say_hello(now, entropy),
@@ -161,8 +160,8 @@ impl Session {
         self.housekeeping(now, entropy);
     }
 
-    /// Work for a free slot: at most `most` attempts, all of one job. They count as running until
-    /// they are reported as finished or interrupted, or an [`Action::Stop`] names them.
+    /// Takes up to `most` attempts of one job for a free slot. They count as running until they are reported as
+    /// finished or interrupted, or an [`Action::Stop`] names them.
     pub fn take_run(&mut self, now: Reading, most: usize) -> Option<Run> {
         let time = self.clock.now(now).filter(|_| !self.is_paused)?;
         loop {
@@ -178,23 +177,23 @@ impl Session {
         }
     }
 
-    /// The job that [`Session::take_run`] would take attempts of, if it gave out any, and which ones.
+    /// Returns the job that [`Session::take_run`] would start next, and whether its attempts are first tries.
     pub fn next_job(&mut self) -> Option<(&LeafJob, Tries)> {
         self.batches.next_job(&self.contents)
     }
 
-    /// Attempts that wait to be started.
+    /// Returns the number of attempts that wait to start.
     pub const fn queued(&self) -> usize {
         self.batches.counts().queued
     }
 
-    /// Whether a queued job lists this file as its own, rather than as an item's.
+    /// Returns whether a queued job lists this file as its own, rather than as an item's.
     pub fn is_job_file(&self, hash: Digest32) -> bool {
         let mut files = self.batches.job_files(self.contents.known());
         files.any(|(_, files)| files.contains(&hash))
     }
 
-    /// The queued jobs whose own files are being downloaded.
+    /// Returns the queued jobs whose own files are being downloaded.
     pub fn downloading(&self) -> Vec<&LeafJob> {
         if !self.contents.wants_files() {
             return Vec::new();
@@ -204,7 +203,7 @@ impl Session {
         lacking.map(|(job, _)| job).collect()
     }
 
-    /// When [`Input::Tick`] is due.
+    /// Returns when the next [`Input::Tick`] is due.
     pub fn next_deadline(&self) -> Option<Millis> {
         let beat = self.link.is_joined().then_some(self.next_beat);
         [
@@ -218,7 +217,7 @@ impl Session {
         .min()
     }
 
-    /// The token that opens this session again, and authorises the fetching of contents.
+    /// Returns the session token, which resumes this session and authorises content downloads.
     pub fn token(&self) -> Option<&str> {
         match &self.config.credential {
             Credential::Session { token, .. } => Some(token),
@@ -226,17 +225,17 @@ impl Session {
         }
     }
 
-    /// The key that assignments have to be signed with.
+    /// Returns the key that assignments have to be signed with.
     pub fn signing_key(&self) -> &VerifyingKey {
         self.keys.first()
     }
 
-    /// Limits that the server has set; `None` before the first welcome.
+    /// Returns the server's limits; `None` before the first welcome.
     pub const fn limits(&self) -> Option<WorkerLimits> {
         self.limits
     }
 
-    /// The current status, for display.
+    /// Returns the current status, for display.
     pub fn status(&self, now: Reading) -> Status {
         let counts = self.batches.counts();
         Status {
@@ -313,7 +312,7 @@ impl Session {
                 }
             }
             Ok(ToWorker::Revoke(ranges)) => self.revoked(&ranges),
-            // It says nothing to who has the new key already.
+            // The error is ignored: a worker that already has the new key cannot verify the announcement.
             Ok(ToWorker::Key(announcement)) => drop(self.keys.accept(&announcement)),
             Ok(ToWorker::Renewed(renewed)) => {
                 self.keep_token(renewed.token);
@@ -366,7 +365,7 @@ impl Session {
         self.batches.resend_finished();
     }
 
-    /// From here on the session is opened by `token`.
+    /// Makes `token` the credential for later reconnects.
     fn keep_token(&mut self, token: String) {
         self.config.credential = Credential::Session {
             token,

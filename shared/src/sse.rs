@@ -5,12 +5,11 @@
 
 const BYTE_ORDER_MARK: &[u8] = b"\xef\xbb\xbf";
 
-/// One event.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Message {
-    /// Its name; `message` where it has none.
+    /// The event name; `message` by default.
     pub event: String,
-    /// Its data; lines are joined by line feeds.
+    /// The `data` lines, joined by line feeds.
     pub data: String,
 }
 
@@ -25,7 +24,7 @@ pub struct Parser {
 }
 
 impl Parser {
-    /// The events that `chunk` completes. O(n) in the chunk.
+    /// Returns the events that `chunk` completes. O(n) in the chunk.
     pub fn push(&mut self, chunk: &[u8]) -> Vec<Message> {
         let mut messages = Vec::new();
         for &byte in chunk {
@@ -74,7 +73,7 @@ impl Parser {
         }
     }
 
-    /// An event without data is none.
+    /// Completes the current event, or drops it if it has no data.
     fn dispatch(&mut self) -> Option<Message> {
         let event = std::mem::take(&mut self.event);
         let data = self.data.take().filter(|data| !data.is_empty())?;

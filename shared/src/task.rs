@@ -41,12 +41,7 @@ pub enum JobSpec {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Task {
     /// Add two integers of at most ±10^9 each.
-    Add {
-        /// First operand.
-        a: i64,
-        /// Second operand.
-        b: i64,
-    },
+    Add { a: i64, b: i64 },
     /// Run a script.
     RunJs(RunJsTask),
     /// Run a program with its data.
@@ -60,7 +55,6 @@ pub struct RunJsTask {
     pub code: Digest32,
     /// SHA-256 of the args' JSON text.
     pub args: Digest32,
-    /// The sharding plan.
     pub plan: Plan,
     /// Time limit of one shard in milliseconds; 0 for none.
     pub timeout_ms: u64,
@@ -75,7 +69,6 @@ pub struct RunJsTask {
 pub struct ProgramTask {
     /// The fields common to all scripts.
     pub script: RunJsTask,
-    /// The program's language.
     pub language: Language,
     /// SHA-256 of these shards' items, in order: one JSON value per line, without a trailing newline. `None`
     /// if the job has no dataset.
@@ -86,11 +79,11 @@ pub struct ProgramTask {
     pub session: Option<Digest32>,
     /// The memory that one executor is expected to take, in MB.
     pub memory_mb: u32,
-    /// The most that one result may upload as files, in bytes; 0 if the job keeps no results.
+    /// Maximum total size of the files that one result may upload; 0 if the job keeps no results.
     pub max_output_bytes: u64,
-    /// The program gets WebGPU.
+    /// Whether the program gets WebGPU.
     pub needs_gpu: bool,
-    /// Some of these shards have a checkpoint, which the worker fetches before it starts one.
+    /// Whether some of these shards have a checkpoint, which the worker fetches before it starts one.
     pub resumes: bool,
 }
 
@@ -99,18 +92,19 @@ pub struct ProgramTask {
 pub struct TaskContext<'a> {
     /// The server's runtime bundles.
     pub runtimes: &'a Runtimes,
-    /// The name of the key that submitted it.
+    /// The name of the API key that submitted the job.
     pub owner: &'a str,
     /// `RESULT_MAX_BYTES`.
     pub max_output_bytes: u64,
 }
 
-/// The number by which worker and scheduler refer to the executors of a session, or of a job without one.
+/// Returns the ID by which worker and scheduler refer to a group of warm executors: those of `session`, or else of the
+/// job.
 pub fn environment_id(job: JobId, session: Option<Digest32>) -> u128 {
     session.map_or(u128::from_le_bytes(*job.as_bytes()), file_list_id)
 }
 
-/// The number by which they refer to the file list with this hash.
+/// Returns the ID by which worker and scheduler refer to the file list with this hash.
 pub fn file_list_id(hash: Digest32) -> u128 {
     u128::from_le_bytes(
         *hash
@@ -123,22 +117,16 @@ pub fn file_list_id(hash: Digest32) -> u128 {
 /// A runnable task: the signed task with the contents that it references.
 #[derive(Debug, Clone)]
 pub enum RunKind {
-    /// Add two integers; the runtime does that itself.
-    Add {
-        /// First operand.
-        a: i64,
-        /// Second operand.
-        b: i64,
-    },
+    /// Add two integers; the runtime does this without an executor.
+    Add { a: i64, b: i64 },
     /// A script for the sandbox.
     RunJs {
-        /// The signed task.
         task: RunJsTask,
         /// The code with the hash `task.code`.
         code: Arc<str>,
         /// JSON text with the hash `task.args`.
         args: Arc<str>,
-        /// `None` for scripts that know nothing of items and files.
+        /// `None` for a `run-js` script, which has no items or files.
         data: Option<Box<ProgramData>>,
     },
 }
@@ -146,9 +134,8 @@ pub enum RunKind {
 /// A program's inputs other than its args.
 #[derive(Debug, Clone)]
 pub struct ProgramData {
-    /// The program's language.
     pub language: Language,
-    /// The items of all shards of the assignment, a line each.
+    /// The items of all shards of the assignment, one per line.
     pub items: Option<Arc<str>>,
     /// The list of files.
     pub files: Option<Arc<str>>,
@@ -163,38 +150,35 @@ pub struct ProgramData {
 }
 
 impl JobSpec {
-    /// The sharding plan.
     pub fn plan(&self) -> Plan {
         self.script().map_or(Plan::Single, |run| run.plan)
     }
 
-    /// The scheduling policy.
     pub fn policy(&self) -> Policy {
         self.script().map_or_else(Policy::default, |run| run.policy)
     }
 
-    /// The cross-checking settings.
     pub fn redundancy(&self) -> Redundancy {
         self.program()
             .map_or_else(Redundancy::default, |program| program.redundancy)
     }
 
-    /// Known-answer results supplied by the owner.
+    /// Returns the known-answer results supplied by the owner.
     pub fn known(&self) -> &[KnownResult] {
         self.program().map_or(&[], |program| &program.known)
     }
 
-    /// How its results are folded; `None` for `add` and single runs.
+    /// Returns `None` for `add` and single runs.
     pub fn reducer(&self) -> Option<&Reducer> {
         self.script()?.reducer.as_ref()
     }
 
-    /// Time limit of one run in milliseconds; 0 for none.
+    /// Returns the time limit of one run; 0 for none.
     pub fn timeout_ms(&self) -> u64 {
         self.script().map_or(0, |run| run.timeout_ms)
     }
 
-    /// The script, for jobs that run one.
+    /// Returns the script, for jobs that run one.
     pub fn script(&self) -> Option<&RunJs> {
         match self {
             Self::Add(_) => None,
@@ -203,7 +187,7 @@ impl JobSpec {
         }
     }
 
-    /// The program, for jobs that have files, data or a name.
+    /// Returns the program, unless the job is `add` or `run-js`.
     pub fn program(&self) -> Option<&Program> {
         match self {
             Self::Add(_) | Self::RunJs(_) => None,
@@ -211,7 +195,7 @@ impl JobSpec {
         }
     }
 
-    /// The size of its code, args and inline items, in bytes.
+    /// Returns the total size of the code, args and inline items.
     pub fn text_bytes(&self) -> usize {
         let items = self.program().and_then(|it| it.inline_items.as_ref());
         self.script()
@@ -219,19 +203,19 @@ impl JobSpec {
             + items.map_or(0, |it| it.0.len())
     }
 
-    /// Whether it came from `POST /api/calls`.
+    /// Returns whether the job came from `POST /api/calls`.
     pub fn is_calls(&self) -> bool {
         self.program()
             .is_some_and(|program| program.inline_items.is_some())
     }
 
-    /// Whether workers may upload parts of its results as files. A reducer would see only their hashes.
+    /// Returns whether workers may upload parts of its results as files. A reducer would see only their hashes.
     pub fn has_result_files(&self) -> bool {
         self.program()
             .is_some_and(|it| it.run.reducer.is_none() || it.run.keeps_rows())
     }
 
-    /// The script, to be fitted to the cluster before the job is stored.
+    /// Returns the script, so that it can be adjusted to the cluster before the job is stored.
     pub fn script_mut(&mut self) -> Option<&mut RunJs> {
         match self {
             Self::Add(_) => None,
@@ -240,7 +224,7 @@ impl JobSpec {
         }
     }
 
-    /// The job as it is signed, without the items, which differ per leaf. `keep` makes each content available
+    /// Returns the job as it is signed, without the items, which differ per leaf. `keep` makes each content available
     /// to workers and returns its hash.
     pub fn task(
         &mut self,
@@ -288,7 +272,6 @@ fn script_task(run: &mut RunJs, mut keep: impl FnMut(&mut SharedText) -> Digest3
 }
 
 impl Task {
-    /// Number of shards.
     pub const fn total_shards(&self) -> u64 {
         match self {
             Self::Add { .. } => 1,
@@ -297,7 +280,7 @@ impl Task {
         }
     }
 
-    /// Whether the job rules allow its numbers.
+    /// Returns whether the operands or the timeout are within the limits for a request.
     pub(crate) fn is_in_range(&self) -> bool {
         match self {
             Self::Add { a, b } => {
@@ -308,7 +291,7 @@ impl Task {
         }
     }
 
-    /// The hashes of the contents that it needs, once per use.
+    /// Returns the hashes of the contents that the task needs. A hash may repeat.
     pub fn texts(&self) -> impl Iterator<Item = Digest32> + use<> {
         let texts = match self {
             Self::Add { .. } => [None; 4],
@@ -321,7 +304,6 @@ impl Task {
         texts.into_iter().flatten()
     }
 
-    /// The language of its program.
     pub const fn language(&self) -> Language {
         match self {
             Self::Add { .. } | Self::RunJs(_) => Language::Javascript,
@@ -329,7 +311,7 @@ impl Task {
         }
     }
 
-    /// The digest under which it shares executors with other jobs.
+    /// Returns the digest under which the task shares executors with other jobs.
     pub const fn session(&self) -> Option<Digest32> {
         match self {
             Self::Add { .. } | Self::RunJs(_) => None,
@@ -337,7 +319,7 @@ impl Task {
         }
     }
 
-    /// The hash of its file list.
+    /// Returns the hash of the file list.
     pub const fn file_list(&self) -> Option<Digest32> {
         match self {
             Self::Add { .. } | Self::RunJs(_) => None,
@@ -345,7 +327,7 @@ impl Task {
         }
     }
 
-    /// The memory that one executor is expected to take, in MB.
+    /// Returns the memory that one executor is expected to take, in MB.
     pub const fn memory_mb(&self) -> u32 {
         match self {
             Self::Add { .. } | Self::RunJs(_) => SCRIPT_MEMORY_MB,
@@ -353,17 +335,16 @@ impl Task {
         }
     }
 
-    /// Whether its program gets WebGPU.
     pub const fn needs_gpu(&self) -> bool {
         matches!(self, Self::Program(task) if task.needs_gpu)
     }
 
-    /// Whether some of the shards in its leaf have a checkpoint.
+    /// Returns whether some of the shards in its leaf have a checkpoint.
     pub const fn resumes(&self) -> bool {
         matches!(self, Self::Program(task) if task.resumes)
     }
 
-    /// Whether an executor must run it, or the runtime itself knows the result.
+    /// Returns false if the runtime computes the result itself.
     pub const fn needs_executor(&self) -> bool {
         match self {
             Self::Add { .. } => false,
@@ -371,10 +352,7 @@ impl Task {
         }
     }
 
-    /// Resolves the task's contents through `text`.
-    ///
-    /// # Errors
-    /// The hash of a content that is not found.
+    /// Resolves the task's contents through `text`. The error is the hash of a missing content.
     pub(crate) fn run_kind(
         self,
         text: impl Fn(Digest32) -> Option<Arc<str>>,
@@ -407,7 +385,7 @@ impl Task {
 }
 
 impl RunKind {
-    /// The signed task, code and args; `None` if there is no script.
+    /// Returns the signed task, code and args; `None` if there is no script.
     pub const fn script(&self) -> Option<(&RunJsTask, &Arc<str>, &Arc<str>)> {
         match self {
             Self::Add { .. } => None,
@@ -417,7 +395,7 @@ impl RunKind {
         }
     }
 
-    /// A program's inputs other than its args; `None` for every other kind.
+    /// Returns a program's inputs other than its args; `None` for every other kind.
     pub fn data(&self) -> Option<&ProgramData> {
         match self {
             Self::Add { .. } => None,
@@ -425,7 +403,7 @@ impl RunKind {
         }
     }
 
-    /// The result of every shard, where it takes no executor to know it.
+    /// Returns the result of a task that needs no executor.
     pub fn computed(&self) -> Option<ShardResult> {
         match self {
             Self::Add { a, b } => Some(ShardResult {

@@ -11,12 +11,12 @@ use serde::{Deserialize, Serialize};
 pub struct UnixMillis(pub u64);
 
 impl UnixMillis {
-    /// This instant moved forward; saturates.
+    /// Adds milliseconds, saturating.
     pub const fn plus(self, ms: u64) -> Self {
         Self(self.0.saturating_add(ms))
     }
 
-    /// Milliseconds since `earlier`; 0 where `earlier` is later.
+    /// Returns the milliseconds since `earlier`, or 0 if it is later.
     pub const fn since(self, earlier: Self) -> u64 {
         self.0.saturating_sub(earlier.0)
     }
@@ -29,12 +29,12 @@ impl UnixMillis {
 pub struct Millis(pub u64);
 
 impl Millis {
-    /// This instant moved forward; saturates.
+    /// Adds milliseconds, saturating.
     pub const fn plus(self, ms: u64) -> Self {
         Self(self.0.saturating_add(ms))
     }
 
-    /// Milliseconds since `earlier`; 0 where `earlier` is later.
+    /// Returns the milliseconds since `earlier`, or 0 if it is later.
     pub const fn since(self, earlier: Self) -> u64 {
         self.0.saturating_sub(earlier.0)
     }
@@ -45,12 +45,12 @@ impl Millis {
 pub struct Reading {
     /// The device's wall clock, which may be years off.
     pub wall: UnixMillis,
-    /// Its monotonic clock, which may stop during sleep.
+    /// The device's monotonic clock, which may stop during sleep.
     pub mono: Millis,
 }
 
 impl Reading {
-    /// Milliseconds since `earlier`, by the clock that saw more of them.
+    /// Returns the milliseconds since `earlier`, by whichever clock advanced more.
     pub fn since(self, earlier: Self) -> u64 {
         let (mono, wall) = (self.mono, self.wall);
         mono.since(earlier.mono).max(wall.since(earlier.wall))

@@ -47,7 +47,6 @@ pub struct AttemptRange {
 }
 
 impl AttemptRange {
-    /// The range of a single attempt.
     pub const fn one(attempt: AttemptId) -> Self {
         Self {
             nonce: attempt.nonce,
@@ -56,12 +55,11 @@ impl AttemptRange {
         }
     }
 
-    /// Positions in the leaf; empty where `first + count` overflows.
+    /// Returns the positions in the leaf; empty if `first + count` overflows.
     pub fn indices(self) -> std::ops::Range<u32> {
         self.first..self.first.checked_add(self.count).unwrap_or(self.first)
     }
 
-    /// The attempts in order.
     pub fn attempts(self) -> impl Iterator<Item = AttemptId> {
         self.indices().map(move |index| AttemptId {
             nonce: self.nonce,
@@ -89,9 +87,7 @@ pub fn to_ranges(attempts: impl IntoIterator<Item = AttemptId>) -> Vec<AttemptRa
 /// An attempt range that a worker holds, and whether it has begun to run it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Held {
-    /// The attempts.
     pub range: AttemptRange,
-    /// Their stage.
     pub stage: Stage,
 }
 
@@ -109,14 +105,8 @@ pub enum Stage {
 /// An error in decoding a frame.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub enum WireError {
-    /// Longer than the receiver's limit.
     #[error("frame of {got} bytes exceeds the limit of {max}")]
-    TooLong {
-        /// Bytes in the frame.
-        got: usize,
-        /// Bytes allowed.
-        max: usize,
-    },
+    TooLong { got: usize, max: usize },
     /// Not an encoding of the expected message, or followed by more bytes.
     #[error("frame is not a message of this protocol")]
     Malformed,
@@ -125,15 +115,11 @@ pub enum WireError {
     OutOfOrder,
 }
 
-/// Encodes a message.
 pub fn encode<T: Serialize>(message: &T) -> Vec<u8> {
     postcard::to_stdvec(message).expect("messages have no unserialisable part")
 }
 
 /// Decodes one whole message of at most `max` bytes.
-///
-/// # Errors
-/// [`WireError`] for a frame that is too long, malformed, or has trailing bytes.
 pub fn decode<T: DeserializeOwned>(frame: &[u8], max: usize) -> Result<T, WireError> {
     if frame.len() > max {
         return Err(WireError::TooLong {

@@ -25,11 +25,10 @@ pub struct CallsRequest {
 /// The state of a followed job.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub struct CallsProgress {
-    /// Items that are finished or with a device.
+    /// Items that are finished or assigned to a device.
     pub started: u64,
-    /// Items that are finished.
     pub completed: u64,
-    /// The reason why it makes no progress.
+    /// The reason why the job is blocked.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub waiting: Option<String>,
     /// Devices that are loading the job, while none runs it.

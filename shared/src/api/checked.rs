@@ -47,7 +47,7 @@ pub struct WrongResults {
 }
 
 impl WrongResults {
-    /// Rounded to hundredths, the limit of the estimate's precision.
+    /// Rounds both numbers to hundredths, the limit of the estimate's precision.
     pub fn about(expected: f64, at_most: f64) -> Self {
         let [expected, at_most] =
             [expected, at_most].map(|it| JsNumber((it * 100.0).round() / 100.0));
@@ -56,7 +56,7 @@ impl WrongResults {
 }
 
 impl Checked {
-    /// Adds what came of other checks of the same job.
+    /// Adds the statistics of other checks of the same job.
     pub fn merge(&mut self, other: Self) {
         self.checked += other.checked;
         self.differing += other.differing;

@@ -1,11 +1,11 @@
 //! Named enum variants, for JSON and user input.
 
-/// The text is none of the names of a choice.
+/// A string that names no variant. The field lists the valid names.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("must be one of: {0}")]
 pub struct UnknownChoice(pub &'static str);
 
-/// The names of a choice, each for its variant.
+/// Implements `Display` and a case-insensitive `FromStr` for an enum, from the name of each variant.
 macro_rules! names {
     ($choice:ident, $all:literal, $($variant:ident = $name:literal),*) => {
         impl std::fmt::Display for $choice {

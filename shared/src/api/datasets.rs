@@ -120,7 +120,7 @@ pub struct Understood {
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(rename_all = "camelCase")]
 pub struct DatasetView {
-    /// Its id.
+    /// The dataset's id.
     #[serde(with = "super::text")]
     #[cfg_attr(feature = "schema", schemars(with = "String"))]
     pub dataset: DatasetId,
@@ -148,9 +148,9 @@ pub struct DatasetView {
     /// As in [`Understood`].
     #[serde(default)]
     pub notes: Vec<String>,
-    /// When it was stored.
+    /// Creation time.
     pub created_at: IsoTime,
-    /// When it is deleted if nothing uses it; `None` while an unfinished job needs it.
+    /// Time at which the dataset is deleted if unused; `None` while an unfinished job needs it.
     pub expires_at: Option<IsoTime>,
     /// Unfinished jobs that need it.
     pub jobs: u64,
@@ -162,7 +162,7 @@ pub struct DatasetView {
 pub struct DatasetList {
     /// The datasets.
     pub datasets: Vec<DatasetView>,
-    /// Where the next page begins (`after`); `None` on the last one.
+    /// Cursor for the next page (`after`); `None` on the last page.
     pub next: Option<String>,
 }
 
@@ -172,6 +172,6 @@ pub struct DatasetList {
 pub struct DatasetItems {
     /// The items.
     pub items: Vec<Box<RawValue>>,
-    /// The index after them; `None` at the end.
+    /// Index of the next page's first item; `None` on the last page.
     pub next: Option<u64>,
 }

@@ -52,7 +52,8 @@ pub struct ScriptError {
     pub stack: Option<String>,
 }
 
-/// Workers send an error's name before its message. Only errors have a stack; that of a compile error is its place.
+/// Splits a worker's `Name: message` into its parts. A thrown value without a stack is not an `Error`, and has no name.
+/// The stack of a compile error is its source position, which is appended to the message.
 impl From<ErrorText> for ScriptError {
     fn from(ErrorText { message, stack }: ErrorText) -> Self {
         let is_of_names = |it: char| it.is_alphanumeric() || matches!(it, '_' | '$');
@@ -78,7 +79,6 @@ impl From<ErrorText> for ScriptError {
     }
 }
 
-/// Name and message, as people read them.
 impl fmt::Display for ScriptError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         if let Some(name) = &self.name {
@@ -112,8 +112,7 @@ pub struct RunStats {
 }
 
 impl RunEnvelope {
-    /// The envelope of a result. `args` is the JSON text that the script was given, `timeout_ms` its
-    /// limit. O(n) in the result.
+    /// Builds the envelope of a result. `args` is the script's input as JSON text, and `timeout_ms` its time limit.
     pub fn new(result: &ShardResult, args: &str, timeout_ms: u64) -> Self {
         let nothing = ResultDetails::default();
         let details = result.details.as_deref().unwrap_or(&nothing);
@@ -168,8 +167,8 @@ fn stats(status: ResultStatus, value: Option<&str>, details: &ResultDetails) -> 
     }
 }
 
-/// Whether a value is a placeholder for one that was too large or not representable in JSON. Job code may return the
-/// same value itself, but then there is no note from the device.
+/// Returns whether a value is a placeholder for one that was too large or not representable in JSON. Job code may
+/// return the same value itself, but then there is no note from the device.
 pub fn is_preview(value: &str, notes: &[String]) -> bool {
     let begins = |what: &str| {
         let rest = value
@@ -180,7 +179,7 @@ pub fn is_preview(value: &str, notes: &[String]) -> bool {
     !notes.is_empty() && (begins("truncated") || begins("nonSerializable"))
 }
 
-/// The type of a JSON text: `null`, `array`, or what `typeof` says of its value.
+/// Returns the type of a JSON text: `null`, `array`, or what `typeof` says of its value.
 pub fn json_type(text: &str) -> &'static str {
     match text.trim_ascii_start().as_bytes().first() {
         Some(b'{') => "object",
@@ -206,7 +205,7 @@ impl Output {
     }
 }
 
-/// Where the first `units` UTF-16 units of `text` end, without cutting a character.
+/// Returns the byte length of the longest prefix that has at most `units` UTF-16 code units and splits no character.
 fn end_of_units(text: &str, units: usize) -> usize {
     let mut seen = 0;
     text.char_indices()

@@ -50,6 +50,6 @@ pub struct FileList {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct MissingFiles {
-    /// Their hashes.
+    /// The hashes of the missing files.
     pub missing: Vec<String>,
 }

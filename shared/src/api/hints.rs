@@ -7,7 +7,7 @@ use crate::spec::adjust::RAN_AS_A_WHOLE;
 use crate::spec::language::Language;
 use crate::task::JobSpec;
 
-/// Sentences for the notes of a single run.
+/// Returns the hints to add to the notes of a single run.
 pub fn hints(spec: &JobSpec, run: &RunEnvelope) -> Vec<String> {
     let script = match spec {
         JobSpec::RunJs(script) => script,
@@ -39,7 +39,7 @@ pub fn hints(spec: &JobSpec, run: &RunEnvelope) -> Vec<String> {
     hint.into_iter().collect()
 }
 
-/// Whether the error comes from `__BRAIN__`, which some engines do not name.
+/// Returns whether an error comes from the missing `__BRAIN__`. Some engines' messages do not name the variable.
 fn lacks_brain(code: &str, message: &str) -> bool {
     let takes_it_for_granted = code.contains("__BRAIN__") && !code.contains("__BRAIN__ ?");
     message.contains("__BRAIN__") || (takes_it_for_granted && message.contains("undefined"))
@@ -53,7 +53,7 @@ fn nothing_returned(code: &str, has_printed: bool) -> Option<String> {
             "{name} is defined, but never called: end with `return {name}(args)`."
         ));
     }
-    // Something was calculated, and got lost.
+    // A declaration or a `return` suggests that the script computed a value and meant to return it.
     let mut words = words(code);
     let is_lost = words.any(|word| matches!(word, "return" | "const" | "let" | "var"));
     (is_lost && !has_printed).then(|| {
@@ -66,7 +66,7 @@ fn words(code: &str) -> impl Iterator<Item = &str> {
     code.split(|it: char| !(it.is_alphanumeric() || matches!(it, '_' | '$')))
 }
 
-/// The name of the function that a line defines at the top of a script.
+/// Returns the name of the function that an unindented line defines.
 fn defined_function(line: &str) -> Option<&str> {
     let is_of_names = |it: char| it.is_alphanumeric() || matches!(it, '_' | '$');
     let name_of = |text: &'_ str| text.find(|it| !is_of_names(it)).filter(|end| *end > 0);

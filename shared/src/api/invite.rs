@@ -54,7 +54,7 @@ pub struct InviteCreated {
     /// Links for other devices on the network, if the caller reached the server by a loopback name such as `localhost`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub network: Option<NetworkLinks>,
-    /// The same for any other networks of the server's machine.
+    /// Links for any other networks of the server's machine.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub other_networks: Vec<NetworkLinks>,
 }
@@ -94,9 +94,9 @@ impl std::fmt::Debug for InviteCreated {
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(rename_all = "camelCase")]
 pub struct InviteList {
-    /// One row each.
+    /// The invites.
     pub invites: Vec<InviteRow>,
-    /// Lifetime in seconds of an invite that is created without `ttlSec` (addition).
+    /// Lifetime in seconds of an invite that is created without `ttlSec`.
     #[serde(default)]
     pub default_ttl_sec: u64,
 }
@@ -124,7 +124,7 @@ pub enum InviteState {
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(rename_all = "camelCase")]
 pub struct InviteRow {
-    /// Its id, which is not a credential.
+    /// The invite's id, which is not a credential.
     pub jti: String,
     /// The label given at creation.
     pub label: Option<String>,
@@ -136,9 +136,9 @@ pub struct InviteRow {
     pub max_uses: Option<u32>,
     /// Workers that have joined with it.
     pub uses: u64,
-    /// It is revoked, also for the workers that joined with it.
+    /// Whether the invite is revoked, also for the workers that joined with it.
     pub revoked: bool,
-    /// It is the newest invite.
+    /// Whether this is the newest invite.
     pub latest: bool,
     /// Whether it admits new workers.
     pub state: InviteState,

@@ -33,7 +33,7 @@ pub enum JobStatus {
 }
 
 impl JobStatus {
-    /// Of a job that has not ended; `is_running` says whether it is with a worker.
+    /// Returns the status of a job that has not ended. `is_running` is true if it is assigned to a worker.
     pub const fn unfinished(plan: Plan, is_running: bool) -> Self {
         match plan {
             Plan::Single if !is_running => Self::Queued,
@@ -41,7 +41,6 @@ impl JobStatus {
         }
     }
 
-    /// Whether it will not change any more.
     pub const fn is_final(self) -> bool {
         match self {
             Self::Queued | Self::Running => false,
@@ -184,17 +183,16 @@ pub struct JobList {
 }
 
 impl JobState {
-    /// Whether it runs in shards.
     pub fn is_sharded(&self) -> bool {
         self.execution_model == ExecutionModel::Sharded
     }
 
-    /// The result of a single run that is done.
+    /// Returns the result of a single run that is done.
     pub fn envelope(&self) -> Option<RunEnvelope> {
         serde_json::from_str(self.result.as_ref()?.get()).ok()
     }
 
-    /// The result of a sharded job that is done.
+    /// Returns the result of a sharded job that is done.
     pub fn reduced(&self) -> Option<ReducedResult> {
         serde_json::from_str(self.result.as_ref()?.get()).ok()
     }
@@ -228,8 +226,8 @@ pub enum TaskView {
     RunJs(Box<RunJsTask>),
 }
 
-/// The member `op` has to come first, as it is written. Derived code, which takes it anywhere, carries a second
-/// deserialiser, which costs a page kilobytes.
+/// Requires `op` to be the first field, as it is when serialised. A derived implementation would accept any order, but
+/// needs a second deserialiser that adds kilobytes to a page's WebAssembly.
 impl<'de> Deserialize<'de> for TaskView {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
         deserializer.deserialize_map(TaskMembers)
@@ -367,7 +365,7 @@ pub struct ShardCounts {
 }
 
 impl TaskView {
-    /// The client view of a job. `completed` and `failed` count its shards.
+    /// Returns the client view of a job. `completed` and `failed` count its shards.
     pub fn new(spec: &JobSpec, control_state: ControlState, completed: u64, failed: u64) -> Self {
         match spec {
             JobSpec::Add(operands) => Self::Add {

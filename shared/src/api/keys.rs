@@ -33,7 +33,7 @@ names!(
 pub struct KeyRow {
     /// The key's name.
     pub name: String,
-    /// Its role.
+    /// The key's role.
     pub role: KeyRole,
     /// Creation time.
     pub created_at: IsoTime,
@@ -62,7 +62,7 @@ pub struct KeyList {
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct KeyCreated {
-    /// As it is listed.
+    /// The key's name, role and creation time.
     #[serde(flatten)]
     pub row: KeyRow,
     /// The key.

@@ -14,24 +14,21 @@ pub const SNAPSHOT_EVENT: &str = "snapshot";
 /// Name of the events that carry the fields changed since the previous event.
 pub const CHANGE_EVENT: &str = "change";
 
-/// Members of a JSON object, each with its whole value as the text it came as.
+/// The fields of a JSON object, each with its value as verbatim JSON text.
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(transparent)]
 pub struct Members(BTreeMap<String, Box<RawValue>>);
 
 impl Members {
-    /// The members of `value`, which must be an object in JSON.
-    ///
-    /// # Panics
-    /// `value` is not an object.
+    /// Splits `value` into its fields. Panics unless it serialises as a JSON object.
     pub fn of(value: &impl Serialize) -> Self {
         let text = to_raw_value(value).expect("a body of the API has no unserialisable part");
         serde_json::from_str(text.get()).expect("a body of the API is an object")
     }
 
-    /// What has changed since `before`: new values whole, `null` for members that are gone. `None`
-    /// where nothing has.
+    /// Returns the fields that differ from `before`, each with its whole new value, or `null` if it was removed.
+    /// Returns `None` if nothing changed.
     pub fn since(&self, before: &Self) -> Option<Self> {
         let gone = before.0.keys().filter(|name| !self.0.contains_key(*name));
         let changes: BTreeMap<_, _> = self
@@ -47,15 +44,12 @@ impl Members {
         (!changes.is_empty()).then_some(Self(changes))
     }
 
-    /// Puts changed members in place of the old ones.
+    /// Overwrites the fields that `changes` contains.
     pub fn apply(&mut self, changes: Self) {
         self.0.extend(changes.0);
     }
 
-    /// The object that the members make.
-    ///
-    /// # Errors
-    /// They are not those of a `T`.
+    /// Deserialises the fields as a `T`.
     pub fn read<T: DeserializeOwned>(&self) -> serde_json::Result<T> {
         serde_json::from_str(to_raw_value(self)?.get())
     }

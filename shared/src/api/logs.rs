@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct LogLine {
-    /// Its number in the job's log, from 1. A gap means that lines were dropped.
+    /// The line's number in the job's log, from 1. A gap means that lines were dropped.
     pub seq: u64,
     /// The shard that printed it.
     pub shard: u64,

@@ -69,7 +69,7 @@ pub enum WorkerPresence {
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(rename_all = "camelCase")]
 pub struct WorkerMetrics {
-    /// Its id.
+    /// The worker's id.
     pub worker_id: WorkerId,
     /// Whether it is connected.
     pub connected: bool,
@@ -96,12 +96,12 @@ pub struct WorkerMetrics {
     pub throughput_units_per_sec: JsNumber,
     /// Number of reconnects.
     pub reconnects: u64,
-    /// Its completed work.
+    /// The worker's completed work.
     #[serde(flatten)]
     pub work: WorkCounts,
     /// Mean duration of its completed runs, in milliseconds.
     pub avg_duration_ms: JsNumber,
-    /// Its device; null if unknown or withheld.
+    /// The worker's device; null if unknown or withheld.
     pub capabilities: Option<Capabilities>,
     /// Time at which it first joined.
     pub first_seen_at: IsoTime,
@@ -140,7 +140,7 @@ pub struct WorkCounts {
 pub struct WorkerTotals {
     /// Workers with statistics.
     pub workers_tracked: usize,
-    /// Those of them that are connected.
+    /// Tracked workers that are connected.
     pub workers_connected: usize,
     /// Slots of the connected workers.
     #[serde(default)]
@@ -193,7 +193,7 @@ pub struct Capabilities {
 }
 
 impl Capabilities {
-    /// What was said at `updated_at`; `None` for nothing.
+    /// Converts a device report made at `updated_at`. Returns `None` if the report has none of these properties.
     pub fn new(device: &DeviceFacts, updated_at: IsoTime) -> Option<Self> {
         let known = Self {
             hardware_concurrency: device.hardware_concurrency,
@@ -292,10 +292,10 @@ pub struct JobMetrics {
     pub created_at: IsoTime,
     /// Time of the last change.
     pub updated_at: IsoTime,
-    /// Why it cannot make progress, as in the job's state; left out otherwise (addition).
+    /// The reason why the job is blocked; omitted if it is not.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub waiting: Option<String>,
-    /// How far its shards are; only of sharded jobs.
+    /// Shard progress; sharded jobs only.
     #[serde(flatten)]
     pub shards: Option<ShardProgress>,
 }
@@ -354,15 +354,15 @@ pub struct ShardProgress {
 pub struct ActiveShard {
     /// A name for the shard.
     pub job_id: String,
-    /// Its job.
+    /// The shard's job.
     #[serde(with = "super::text")]
     #[cfg_attr(feature = "schema", schemars(with = "String"))]
     pub parent_job_id: JobId,
-    /// From 0.
+    /// Shard index, from 0.
     pub shard_index: u64,
     /// Shards of the job.
     pub total_shards: u64,
-    /// From 1.
+    /// Attempt number, from 1.
     pub attempt: u32,
     /// The context passed to its script.
     pub context: ShardContext,
@@ -377,7 +377,7 @@ pub struct ShardContext {
     #[serde(with = "super::text")]
     #[cfg_attr(feature = "schema", schemars(with = "String"))]
     pub parent_job_id: JobId,
-    /// From 0.
+    /// Shard index, from 0.
     pub shard_id: u64,
     /// Shards of the job.
     pub total_shards: u64,
@@ -390,7 +390,7 @@ pub struct ShardContext {
 }
 
 impl ShardContext {
-    /// Which part of `job` the shard is; `None` where the job has no such shard.
+    /// Returns `None` if the job has no such shard.
     pub fn new(job: JobId, sharding: Sharding, shard: ShardIndex) -> Option<Self> {
         let ShardUnits { units, offset } = sharding.units_of(shard)?;
         Some(Self {

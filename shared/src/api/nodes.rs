@@ -18,13 +18,13 @@ pub struct NodeList {
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(rename_all = "camelCase")]
 pub struct NodeRow {
-    /// Its id, which changes at every start.
+    /// The node's id, which changes at every start.
     pub id: String,
-    /// Its host name.
+    /// Host name.
     pub name: String,
-    /// Its listening URL; behind a proxy, the public one may differ.
+    /// The listening URL; behind a proxy, the public one may differ.
     pub url: String,
-    /// Its server version.
+    /// Server version.
     pub version: String,
     /// Workers that are connected to it.
     pub workers: u64,
@@ -34,7 +34,7 @@ pub struct NodeRow {
     pub started_at: IsoTime,
     /// Milliseconds since its last heartbeat; after 5,000, other nodes take over its work.
     pub silent_ms: u64,
-    /// It is handing its workers and shards to other nodes before it exits; omitted if false.
+    /// Whether the node is handing its workers and shards to other nodes before it exits; omitted if false.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub draining: bool,
 }

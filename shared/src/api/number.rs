@@ -4,8 +4,8 @@ use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
 use crate::limits::MAX_SAFE_INTEGER;
 
-/// An f64 as `JSON.stringify` writes it: `1`, not `1.0`; `1e+21`, not `1e21`; `null` where it is not
-/// finite, and back. Only for JSON.
+/// An f64 that serialises as `JSON.stringify` writes it: `1`, not `1.0`; `1e+21`, not `1e21`. A non-finite value
+/// becomes `null`, which is read back as NaN. For JSON only.
 #[derive(Debug, Clone, Copy, PartialEq, PartialOrd)]
 pub struct JsNumber(pub f64);
 
@@ -30,8 +30,8 @@ fn fraction<S: Serializer>(value: f64, serializer: S) -> Result<S::Ok, S::Error>
         .serialize(serializer)
 }
 
-/// Pages send numbers to the server alone, which reads every way to write one. The tables for this one would
-/// cost them 10 kB.
+/// Uses serde's own float format: `ryu_js` would add 10 kB to a page, and pages send numbers only to the server, which
+/// accepts any format.
 #[cfg(target_family = "wasm")]
 fn fraction<S: Serializer>(value: f64, serializer: S) -> Result<S::Ok, S::Error> {
     serializer.serialize_f64(value)
@@ -43,7 +43,8 @@ impl<'de> Deserialize<'de> for JsNumber {
     }
 }
 
-/// The first whole number of a JSON text that JavaScript, and whatever reads numbers as it does, may round.
+/// Returns the digits of the first integer in a JSON text whose magnitude exceeds 2⁵³, and which JavaScript may
+/// therefore round.
 pub fn long_integer(json: &[u8]) -> Option<&str> {
     /// 2⁵³.
     const EXACT: &[u8] = b"9007199254740992";

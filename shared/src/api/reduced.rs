@@ -15,14 +15,14 @@ use crate::reduce::{Aggregate, Derived, Parameter, Reducer, ReducerState};
 /// A reducer in normalised form, as in requests and responses.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ReducerView {
-    /// Its name: the field `type`.
+    /// The field `type`.
     pub name: String,
     /// The other fields.
     pub parameters: AggregateObject<Parameter>,
 }
 
 impl ReducerView {
-    /// The reducer `name` without parameters.
+    /// Creates a reducer without parameters.
     pub fn new(name: impl Into<String>) -> Self {
         Self {
             name: name.into(),
@@ -30,14 +30,14 @@ impl ReducerView {
         }
     }
 
-    /// The same with one parameter more, such as `field`.
+    /// Adds a parameter, such as `field`.
     #[must_use]
     pub fn with(mut self, name: &str, parameter: Parameter) -> Self {
         self.parameters.0.push((name.to_owned(), parameter));
         self
     }
 
-    /// The parameter with this name, if it is a text.
+    /// Returns the parameter with this name, if it is a string.
     pub fn text(&self, name: &str) -> Option<&str> {
         match self.parameters.get(name)? {
             Parameter::Text(text) => Some(text),
@@ -71,8 +71,7 @@ impl Serialize for ReducerView {
     }
 }
 
-/// Derived code that flattens carries a second deserialiser, which costs a page
-/// kilobytes.
+/// Hand-written, because `#[serde(flatten)]` needs a second deserialiser that adds kilobytes to a page's WebAssembly.
 impl<'de> Deserialize<'de> for ReducerView {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
         let AggregateObject(mut members) = AggregateObject::deserialize(deserializer)?;
@@ -160,7 +159,7 @@ pub struct ReducedResult {
     pub skipped_count: Option<u64>,
 }
 
-/// Shards that were left out are listed up to this number.
+/// Maximum length of `skipped_shards`.
 const MAX_LISTED_SHARDS: usize = 1_000;
 
 /// Ratios of a sum of `hits` and `samples`.
@@ -175,8 +174,8 @@ pub struct DerivedRatios {
 }
 
 impl ReducedResult {
-    /// What `state`, which `reducer` made, amounts to. The rows of `collect` are not in a state: they
-    /// are left out.
+    /// Builds the result from a `state` of `reducer`. The rows of `collect` are not part of a state, so they stay
+    /// empty.
     pub fn new(
         reducer: &Reducer,
         state: &ReducerState,
@@ -219,7 +218,7 @@ impl ReducedResult {
         }
     }
 
-    /// The same of a job that left `count` of its completed shards out.
+    /// Moves `count` shards from the completed to the skipped ones, and lists the first of `shards`.
     pub fn leaving_out(self, shards: impl IntoIterator<Item = u64>, count: u64) -> Self {
         Self {
             completed_shards: self.completed_shards - count,
@@ -239,7 +238,7 @@ impl From<Derived> for DerivedRatios {
     }
 }
 
-/// A missing number, as JSON knows it.
+/// Maps `None` to NaN, which serialises as `null`.
 fn or_null(number: Option<f64>) -> JsNumber {
     JsNumber(number.unwrap_or(f64::NAN))
 }
@@ -256,7 +255,6 @@ pub enum AggregateView {
 }
 
 impl AggregateView {
-    /// The number with this name.
     pub fn number(&self, name: &str) -> Option<f64> {
         match self {
             Self::Numbers(numbers) => match numbers.get(name)? {
@@ -272,13 +270,13 @@ impl AggregateView {
 #[derive(Debug, Clone, PartialEq, Serialize)]
 #[serde(untagged)]
 pub enum AggregateValue {
-    /// Such as a sum.
+    /// A single number, such as a sum.
     Number(JsNumber),
-    /// Such as those of a histogram's bins.
+    /// A list of counts, such as a histogram's bins.
     Counts(Vec<u64>),
 }
 
-/// By hand for the reason that [`AggregateView`] has, and the page's size.
+/// Hand-written, because `#[serde(untagged)]` buffers its input and adds to the size of a page's WebAssembly.
 impl<'de> Deserialize<'de> for AggregateValue {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
         deserializer.deserialize_any(AnyAggregateValue)
@@ -315,7 +313,7 @@ impl<'de> Visitor<'de> for AnyAggregateValue {
     }
 }
 
-/// Derived code would read it into memory as another form first, which raw texts do not survive.
+/// Hand-written, because `#[serde(untagged)]` buffers its input in a form from which `RawValue` cannot be read.
 impl<'de> Deserialize<'de> for AggregateView {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
         deserializer.deserialize_any(AnyAggregate)
@@ -346,7 +344,6 @@ impl<'de> Visitor<'de> for AnyAggregate {
 pub struct AggregateObject<T>(pub Vec<(String, T)>);
 
 impl<T> AggregateObject<T> {
-    /// The member with this name.
     pub fn get(&self, name: &str) -> Option<&T> {
         self.0
             .iter()
@@ -354,7 +351,6 @@ impl<T> AggregateObject<T> {
             .map(|(_, value)| value)
     }
 
-    /// Whether there are no members.
     pub const fn is_empty(&self) -> bool {
         self.0.is_empty()
     }

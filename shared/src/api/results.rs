@@ -45,10 +45,10 @@ pub struct ItemError {
     pub kind: String,
     /// The message, without the class.
     pub message: String,
-    /// From 1.
+    /// Line number, from 1.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub line: Option<u32>,
-    /// From 1.
+    /// Column number, from 1.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub column: Option<u32>,
     /// The stack trace, if the engine provides one.
@@ -59,11 +59,11 @@ pub struct ItemError {
     pub attempts: Option<u32>,
 }
 
-/// The names under which engines and runtimes know the user's code.
+/// The file names that stack traces use for the user's code.
 const JOB_FILES: [&str; 3] = ["job.js:", "job.py:", "job.wasm:"];
 
 impl ItemError {
-    /// Why a run gave no value; `None` where it returned.
+    /// Returns the error of a run, or `None` if the run returned.
     pub fn of(result: &ShardResult) -> Option<Self> {
         let details = result.details.as_ref();
         let stack = details.and_then(|details| details.error.as_ref()?.stack.as_deref());
@@ -81,12 +81,12 @@ impl ItemError {
         })
     }
 
-    /// Whether the code could not even be compiled: no other device can, either.
+    /// Returns whether the code failed to compile, in which case a retry on another device would fail too.
     pub fn is_of_compiler(&self) -> bool {
         self.stack.as_deref().and_then(behind_file).is_some()
     }
 
-    /// A one-line description, with the source position.
+    /// Returns a one-line description, with the source position.
     pub fn in_a_line(&self) -> String {
         let place = place(self.line, self.column);
         let place = place.map_or_else(String::new, |place| format!(" in {place}"));
@@ -104,12 +104,13 @@ impl ItemError {
         }
     }
 
-    /// Devices send the class before the message, and a stack with errors only: who throws a text has neither.
+    /// Parses a thrown value. Devices send `Class: message` and a stack for an `Error`, and neither class nor stack for
+    /// a thrown string.
     fn thrown(message: &str, stack: Option<&str>) -> Self {
         let Some(stack) = stack else {
             return Self::plain("Error", message);
         };
-        // Scripts have always been told so.
+        // Scripts' compile errors keep this prefix for compatibility; item errors omit it.
         let message = match behind_file(stack) {
             Some(_) => message.strip_prefix(OF_COMPILER).unwrap_or(message),
             None => message,
@@ -118,13 +119,13 @@ impl ItemError {
         let named = message.split_once(": ");
         let named = named.filter(|(name, _)| !name.is_empty() && name.chars().all(is_of_names));
         let (kind, text) = named.unwrap_or(("Error", message));
-        // Chromium begins a stack with the message, which may name places, too.
+        // Chromium starts a stack with the message, which may itself contain source positions.
         let frames = stack.strip_prefix(message).unwrap_or(stack);
         let places = JOB_FILES.iter().filter_map(|file| frames.split_once(file));
         let place = places.map(|(_, place)| place).next().unwrap_or_default();
         let (line, column) = numbers(place);
         let mut own: Vec<&str> = stack.lines().filter(|line| !is_of_sandbox(line)).collect();
-        // Runtimes end a stack with the place, which its lines do not tell in the same way.
+        // The Python and WASI runtimes append the source position as a last line, which is not a frame.
         if own.len() > 1
             && JOB_FILES[1..]
                 .iter()
@@ -141,15 +142,15 @@ impl ItemError {
     }
 }
 
-/// What a script's compile error begins with.
+/// The prefix of a script's compile error message.
 pub(super) const OF_COMPILER: &str = "compile: ";
 
-/// What follows the name of the user's file where a stack begins with that, as it does for compile errors alone.
+/// Returns the rest of a stack that starts with the user's file name. Only the stack of a compile error does.
 fn behind_file(stack: &str) -> Option<&str> {
     JOB_FILES.iter().find_map(|file| stack.strip_prefix(file))
 }
 
-/// The place of a compile error, in words.
+/// Formats the source position of a compile error, such as `line 2, column 8`.
 pub(super) fn place_of_compiler(stack: &str) -> Option<String> {
     let (line, column) = numbers(behind_file(stack)?);
     place(line, column)
@@ -163,7 +164,7 @@ fn place(line: Option<u32>, column: Option<u32>) -> Option<String> {
     })
 }
 
-/// Line and column at the beginning of a text.
+/// Parses `LINE:COLUMN` at the start of `text`.
 fn numbers(text: &str) -> (Option<u32>, Option<u32>) {
     let mut numbers = text
         .split(|it: char| !it.is_ascii_digit())
@@ -171,7 +172,7 @@ fn numbers(text: &str) -> (Option<u32>, Option<u32>) {
     (numbers.next().flatten(), numbers.next().flatten())
 }
 
-/// Whether a line of a stack is about what runs the user's code.
+/// Returns whether a stack frame belongs to the sandbox rather than the user's code.
 fn is_of_sandbox(line: &str) -> bool {
     let is_of_place = |it: char| it.is_ascii_digit() || matches!(it, ':' | ')');
     line.trim_end_matches(is_of_place).ends_with("sandbox")
@@ -185,7 +186,7 @@ pub struct ResultsEnd {
     pub status: String,
     /// Items or shards of the job.
     pub items: u64,
-    /// Those that failed.
+    /// Items or shards that failed.
     pub failed: u64,
 }
 
@@ -195,7 +196,7 @@ pub struct ResultsEnd {
 pub struct ItemsResult {
     /// Items of the job.
     pub items: u64,
-    /// Those that failed.
+    /// Items that failed.
     pub failed: u64,
     /// Path of the results, relative to the server's URL.
     pub results: String,

@@ -9,7 +9,7 @@ use crate::ids::{DatasetId, Digest32, JobId, WorkerId};
 use crate::plan::{RandomMode, Sharding};
 use crate::spec::policy::{OnShardError, Priority};
 
-/// A schema that says all by itself, and stands where it is used.
+/// Implements `JsonSchema` with a literal schema, which is inlined wherever the type is used.
 macro_rules! plain {
     ($($kind:ty: $name:literal = $schema:tt),+ $(,)?) => {
         $(impl JsonSchema for $kind {

@@ -39,7 +39,7 @@ pub struct AuthCheck {
 pub struct PublicConfig {
     /// The public key that signs work: SPKI DER, standard base64.
     pub job_signing_public_key_spki_b64: String,
-    /// Its SHA-256.
+    /// SHA-256 of that public key.
     #[serde(with = "super::text")]
     #[cfg_attr(feature = "schema", schemars(with = "String"))]
     pub job_signing_key_id: Digest32,

@@ -33,15 +33,15 @@ pub struct JobShards {
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(rename_all = "camelCase")]
 pub struct ShardRun {
-    /// From 0.
+    /// Shard index, from 0.
     pub shard: u64,
-    /// From 1.
+    /// Attempt number, from 1.
     pub attempt: u32,
     /// The worker that runs it.
     pub worker_id: WorkerId,
     /// Lower bound of its run time so far, in milliseconds.
     pub run_ms: u64,
-    /// It is a straggler, and was also assigned to a second worker.
+    /// Whether the shard is a straggler that was also assigned to a second worker.
     pub doubled: bool,
     /// The progress that it has reported, from 0 to 1.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -76,9 +76,9 @@ pub struct ShardMap {
     pub shards_per_cell: u64,
     /// Completed shards of each cell.
     pub done: Vec<u32>,
-    /// Those of them that failed.
+    /// Completed shards of each cell that failed.
     pub failed: Vec<u32>,
-    /// Their mean run time in milliseconds.
+    /// Mean run time of each cell's completed shards, in milliseconds.
     pub run_ms: Vec<u32>,
     /// The worker that completed each shard, as a 1-based index into `workers`, or 0 if unknown; only with one shard
     /// per cell.
@@ -98,7 +98,7 @@ pub struct ShardWorker {
     pub failed: u64,
     /// Units of the completed shards.
     pub units: u64,
-    /// Their run time in milliseconds.
+    /// Total run time of the completed shards, in milliseconds.
     pub run_ms: u64,
     /// Total slot time available to the job, in milliseconds: from the worker's first shard to its last result,
     /// excluding gaps over 30 seconds. The difference from `run_ms` was spent in transit, waiting, or on other jobs.
@@ -137,7 +137,7 @@ pub struct ShardHistory {
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(rename_all = "camelCase")]
 pub struct ShardPoint {
-    /// Milliseconds since it was accepted.
+    /// Milliseconds since the job was accepted.
     pub at_ms: u64,
     /// Completed shards.
     pub completed: u64,

@@ -69,7 +69,7 @@ pub struct RunJsRequest<R = ReducerView> {
 }
 
 impl RunJsRequest {
-    /// Asks for nothing but `code` to be run.
+    /// Creates a request with no optional fields.
     pub fn new(code: impl Into<String>) -> Self {
         Self {
             code: code.into(),
@@ -87,29 +87,24 @@ impl RunJsRequest {
     }
 }
 
-/// One JSON value as text, so that numbers arrive digit by digit as they were written.
+/// One JSON value, kept as text so that numbers keep all their digits.
 #[derive(Clone, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(transparent)]
 pub struct Args(Box<RawValue>);
 
 impl Args {
-    /// Takes over `text` as it is, white space around it aside.
-    ///
-    /// # Errors
-    /// It is not one JSON value; the error has line and column.
+    /// Checks that `text` is one JSON value, and keeps it verbatim apart from surrounding whitespace.
     pub fn from_text(text: &str) -> serde_json::Result<Self> {
         serde_json::from_str(text).map(Self)
     }
 
-    /// The text.
     pub fn text(&self) -> &str {
         self.0.get()
     }
 }
 
 impl From<&Value> for Args {
-    /// In compact form.
     fn from(value: &Value) -> Self {
         Self(to_raw_value(value).expect("a JSON value can be written"))
     }
@@ -171,7 +166,7 @@ fn plan_members<S: Serializer>(plan: &Option<Plan>, serializer: S) -> Result<S::
     members.serialize(serializer)
 }
 
-/// JSON numbers do not carry every seed.
+/// Serialises a seed as a string, because JavaScript rounds JSON numbers above 2^53.
 fn decimal_text<S: Serializer>(number: &Option<u64>, serializer: S) -> Result<S::Ok, S::Error> {
     number
         .map(|number| number.to_string())

@@ -9,12 +9,12 @@ use crate::time::UnixMillis;
 
 const DAY_MS: u64 = 86_400_000;
 
-/// A time whose text is ISO 8601 in UTC with milliseconds: `2026-01-01T00:00:00.000Z`.
+/// A time that serialises as ISO 8601 in UTC with milliseconds: `2026-01-01T00:00:00.000Z`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(into = "String", try_from = "String")]
 pub struct IsoTime(pub UnixMillis);
 
-/// The text is no time of this form between the years 1970 and 9999.
+/// A string that is not an [`IsoTime`] between the years 1970 and 9999.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 #[error("not a time like 2026-01-01T00:00:00.000Z")]
 pub struct NotIsoTime;
@@ -44,7 +44,7 @@ impl FromStr for IsoTime {
         let seconds = (number(11..13)? * 60 + number(14..16)?) * 60 + number(17..19)?;
         let ms = days.ok_or(NotIsoTime)? * DAY_MS + seconds * 1000 + number(20..23)?;
         let time = Self(UnixMillis(ms));
-        // Whatever was misread above is printed otherwise.
+        // The round trip rejects what the parsing above lets through, such as wrong separators or 30 February.
         (time.to_string() == text).then_some(time).ok_or(NotIsoTime)
     }
 }
@@ -63,8 +63,7 @@ impl TryFrom<String> for IsoTime {
     }
 }
 
-/// Year, month and day of a day counted from 1970-01-01 (H. Hinnant, "chrono-compatible low-level
-/// date algorithms", `civil_from_days`).
+/// Converts days since 1970-01-01 to year, month and day (H. Hinnant, "chrono-compatible low-level date algorithms").
 const fn civil_from_days(days: u64) -> (u64, u64, u64) {
     let shifted = days + 719_468;
     let era = shifted / 146_097;
@@ -79,7 +78,7 @@ const fn civil_from_days(days: u64) -> (u64, u64, u64) {
     (year, month, day)
 }
 
-/// The inverse (`days_from_civil`); `None` before 1970.
+/// Inverts [`civil_from_days`]. Returns `None` before 1970.
 fn days_from_civil(year: u64, month: u64, day: u64) -> Option<u64> {
     let year = if month <= 2 {
         year.checked_sub(1)?

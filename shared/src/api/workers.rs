@@ -16,7 +16,7 @@ pub struct WorkerList {
     pub count: usize,
     /// Total slots of these workers.
     pub total_slots: u64,
-    /// One row each.
+    /// The connected workers.
     pub workers: Vec<WorkerRow>,
     /// Banned devices, most recently banned first.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
@@ -28,7 +28,7 @@ pub struct WorkerList {
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(rename_all = "camelCase")]
 pub struct BannedWorker {
-    /// Its last worker id.
+    /// The device's last worker id.
     pub worker_id: WorkerId,
     /// Time of the ban.
     pub banned_at: IsoTime,
@@ -68,7 +68,7 @@ pub enum WorkerActivity {
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(rename_all = "camelCase")]
 pub struct WorkerStanding {
-    /// It gets no new shards.
+    /// Whether the worker gets no new shards.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub draining: bool,
     /// The job of which it holds the most shards.
@@ -95,7 +95,7 @@ pub struct WorkerStanding {
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(rename_all = "camelCase")]
 pub struct WorkerRow {
-    /// Its id.
+    /// The worker's id.
     pub worker_id: WorkerId,
     /// Whether a slot is free.
     pub state: WorkerActivity,
@@ -124,19 +124,19 @@ pub struct WorkerRow {
     /// The most memory that a job may require of it, in MB.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub memory_mb: Option<u32>,
-    /// Its volunteer offers the GPU.
+    /// Whether the volunteer offers the GPU.
     #[serde(default)]
     pub gpu: bool,
-    /// Its WebAssembly features.
+    /// Supported WebAssembly features.
     #[serde(default)]
     pub features: Vec<Feature>,
-    /// It has used up its daily data limit.
+    /// Whether the device has used up its daily data limit.
     #[serde(default)]
     pub data_limit_reached: bool,
 }
 
 impl WorkerRow {
-    /// The row of a worker with `slots`, which holds `in_flight` attempts without result.
+    /// Builds the row of a worker that holds `in_flight` attempts without a result.
     pub fn new(
         worker_id: WorkerId,
         last_seen_ms: u64,
@@ -196,7 +196,7 @@ pub struct WorkerOrdered {
     pub ok: bool,
     /// The worker's id.
     pub worker_id: WorkerId,
-    /// Its new state.
+    /// The worker's new state.
     pub state: WorkerState,
 }
 

@@ -28,7 +28,7 @@ pub struct Contents {
 }
 
 impl Contents {
-    /// Keeps `text` under its hash, which is returned.
+    /// Stores `text` and returns its hash.
     pub fn insert(&mut self, text: &str) -> Digest32 {
         let hash = Digest32::of(text.as_bytes());
         if self.texts.insert(hash, text.into()).is_none() {
@@ -37,12 +37,11 @@ impl Contents {
         hash
     }
 
-    /// The text with this hash.
     pub fn get(&self, hash: Digest32) -> Option<Arc<str>> {
         self.texts.get(&hash).cloned()
     }
 
-    /// Bytes of all texts.
+    /// Returns the total size of the stored texts.
     pub const fn bytes(&self) -> usize {
         self.bytes
     }
@@ -57,13 +56,10 @@ impl Contents {
 /// The reason why an attempt cannot start.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum StartError {
-    /// It expired while queued.
     #[error(transparent)]
     TooLate(#[from] EnvelopeError),
-    /// Its code or args are not known yet.
     #[error("content {0} is missing")]
     Missing(Digest32),
-    /// Nothing is left to start.
     #[error("nothing is left to start")]
     Empty,
 }
@@ -84,7 +80,7 @@ impl Tries {
     }
 }
 
-/// A stored file, and the attempts that read it.
+/// A range of attempt indices, and the hash of a stored file that these attempts read.
 pub type NamedFile = (Range<u32>, Digest32);
 
 /// A verified assignment. Some of its attempts may have been started or returned.
@@ -92,9 +88,9 @@ pub type NamedFile = (Range<u32>, Digest32);
 pub struct Assignment {
     leaf: AssignLeaf,
     ticket: SignedLeaf,
-    /// For each attempt whether it is still here.
+    /// For each attempt, whether it is still waiting: neither started nor withdrawn.
     here: Vec<bool>,
-    /// No attempt before this one is here.
+    /// Index of the first waiting attempt.
     front: usize,
 }
 
@@ -109,37 +105,35 @@ impl Assignment {
         }
     }
 
-    /// The nonce that names this batch.
     pub const fn nonce(&self) -> Nonce {
         self.leaf.nonce
     }
 
-    /// The signed leaf, which proves the attempts to the server after a restart.
+    /// Returns the signed leaf, which proves the attempts to the server after a restart.
     pub const fn ticket(&self) -> &SignedLeaf {
         &self.ticket
     }
 
-    /// The time after which nothing may start.
+    /// Returns the time after which nothing may start.
     pub const fn expires_at(&self) -> UnixMillis {
         self.leaf.expires_at
     }
 
-    /// Milliseconds from signing to expiry.
+    /// Returns the time from signing to expiry.
     pub const fn lifetime_ms(&self) -> u64 {
         self.leaf.expires_at.since(self.leaf.issued_at)
     }
 
-    /// The jobs in it.
     pub fn jobs(&self) -> &[LeafJob] {
         &self.leaf.jobs
     }
 
-    /// Every content that the batch needs.
+    /// Returns the hashes of the code, args, items and file lists that the batch needs.
     pub fn contents(&self) -> impl Iterator<Item = Digest32> {
         self.leaf.jobs.iter().flat_map(|job| job.task.texts())
     }
 
-    /// The stored files that attempts read, each with those attempts. `None` while a text is missing.
+    /// Returns the stored files that the attempts read, or `None` until `contents` has all of the batch's texts.
     pub fn files(&self, contents: &Contents) -> Option<Vec<NamedFile>> {
         let mut files = Vec::new();
         let mut first = 0;
@@ -162,7 +156,7 @@ impl Assignment {
         Some(files)
     }
 
-    /// Attempts that were neither started nor given back, in order.
+    /// Returns the attempts that were neither started nor withdrawn, in order.
     pub fn waiting(&self) -> impl Iterator<Item = AttemptId> {
         let nonce = self.leaf.nonce;
         (self.front..self.here.len())
@@ -173,25 +167,24 @@ impl Assignment {
             })
     }
 
-    /// As [`Self::waiting`], each with its job.
+    /// Returns the waiting attempts, each with its job.
     pub fn waiting_jobs(&self) -> impl Iterator<Item = (AttemptId, JobId)> {
         self.waiting()
             .filter_map(|attempt| self.job_of(attempt.index).map(|job| (attempt, job)))
     }
 
-    /// Whether no attempt is left.
     pub fn is_empty(&self) -> bool {
         self.front == self.here.len()
     }
 
-    /// The job of the next attempt, and whether that is the first of its shard.
+    /// Returns the job of the next attempt, and whether that is the first of its shard.
     pub fn next_job(&self) -> Option<(&LeafJob, Tries)> {
         let (job, first) = self.job_at(self.front)?;
         let (_, number) = job.shards.get(self.front - first)?;
         Some((job, Tries::of(*number)))
     }
 
-    /// The job of an attempt, wherever that is; `None` where the leaf has no such attempt.
+    /// Returns the job of an attempt, waiting or not; `None` if the index is out of range.
     pub fn job_of(&self, index: u32) -> Option<JobId> {
         self.job_at(index as usize).map(|(job, _)| job.job)
     }
@@ -209,8 +202,7 @@ impl Assignment {
     /// Removes and starts up to `most` (at least 1) attempts of one job, never mixing first attempts with
     /// repeats.
     ///
-    /// # Errors
-    /// [`StartError`]; nothing is taken out then.
+    /// On an error, no attempt is removed.
     pub fn start(
         &mut self,
         most: usize,
@@ -274,7 +266,7 @@ impl Assignment {
         Ok(run)
     }
 
-    /// The job of the attempt at index `place`, and the index of that job's first attempt.
+    /// Returns the job of the attempt at index `place`, and the index of that job's first attempt.
     fn job_at(&self, place: usize) -> Option<(&LeafJob, usize)> {
         let mut first = 0;
         self.leaf.jobs.iter().find_map(|job| {
@@ -304,11 +296,9 @@ pub struct Run {
 /// One attempt of a [`Run`].
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct ShardRun {
-    /// Its identity.
     pub attempt: AttemptId,
-    /// Its shard.
     pub shard: ShardIndex,
-    /// Its number among the attempts of that shard, from 1.
+    /// Attempt number for this shard, from 1.
     pub number: u32,
 }
 
@@ -316,57 +306,52 @@ pub struct ShardRun {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub struct Brain {
-    /// The job.
     pub parent_job_id: String,
-    /// From 0.
+    /// Shard index, from 0.
     pub shard_id: u64,
-    /// In the whole job.
     pub total_shards: u64,
-    /// In this shard.
+    /// Units in this shard.
     pub units: u64,
-    /// In the whole job.
     pub total_units: u64,
-    /// Before this shard.
+    /// Units before this shard.
     pub offset: u64,
-    /// From 1.
+    /// Attempt number, from 1.
     pub attempt: u32,
     /// The lowest 53 bits of the job's seed.
     pub seed: u64,
 }
 
 impl Run {
-    /// The job.
     pub const fn job(&self) -> JobId {
         self.job
     }
 
-    /// What to run.
     pub const fn kind(&self) -> &RunKind {
         &self.kind
     }
 
-    /// The attempts, at least one.
+    /// Returns the attempts, at least one.
     pub fn shards(&self) -> &[ShardRun] {
         &self.shards
     }
 
-    /// Whether others were given its shards before.
+    /// Returns whether the run's shards were assigned before.
     pub fn tries(&self) -> Tries {
         let first = self.shards.first();
         first.map_or(Tries::First, |shard| Tries::of(shard.number))
     }
 
-    /// Whether it is one attempt that came by itself.
+    /// Returns whether the run's assignment consisted of a single attempt.
     pub const fn is_alone(&self) -> bool {
         self.is_alone
     }
 
-    /// The attempts' items in order, one JSON value per line. `None` if the job has no dataset.
+    /// Returns the attempts' items in order, one JSON value per line. `None` if the job has no dataset.
     pub const fn items(&self) -> Option<&Arc<str>> {
         self.items.as_ref()
     }
 
-    /// The script's `__BRAIN__` for `shard`; `None` in single runs and for `add`.
+    /// Returns the script's `__BRAIN__` for `shard`; `None` in single runs and for `add`.
     pub fn brain(&self, shard: &ShardRun) -> Option<Brain> {
         let (task, ..) = self.kind.script()?;
         let Plan::Sharded(plan) = task.plan else {
@@ -385,7 +370,7 @@ impl Run {
         })
     }
 
-    /// Seed of `Math.random` for this run's shards; `None` where the browser's own is used.
+    /// Returns the seed of `Math.random`, or `None` if the browser's own generator is used.
     pub fn random_seed(&self) -> Option<u64> {
         let (task, ..) = self.kind.script()?;
         match task.random {
@@ -394,7 +379,7 @@ impl Run {
         }
     }
 
-    /// Whether the real time is hidden from the script.
+    /// Returns whether the real time is hidden from the script.
     pub fn hides_time(&self) -> bool {
         let script = self.kind.script();
         script.is_some_and(|(task, ..)| task.random == RandomMode::Deterministic)

@@ -9,16 +9,13 @@ use crate::ids::Nonce;
 use crate::limits::{MAX_CLOCK_DRIFT_MS, MAX_TIME_ROUND_TRIP_MS, TIME_RESYNC_MS};
 use crate::time::{Reading, UnixMillis};
 
-/// Why a time answer is void.
+/// The reason for rejecting a time response.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum TimeError {
-    /// Not a time leaf.
     #[error(transparent)]
     Envelope(#[from] EnvelopeError),
-    /// No request is pending, or it had another challenge.
     #[error("does not match a pending time request")]
     Unsolicited,
-    /// The round trip took too long, so the time may be stale.
     #[error("took {0} ms, longer than {MAX_TIME_ROUND_TRIP_MS}")]
     TooSlow(u64),
 }
@@ -46,8 +43,7 @@ impl TrustedClock {
 
     /// Accepts the server's response.
     ///
-    /// # Errors
-    /// [`TimeError`] if it is not a time leaf, was not requested, or came too late. The time stays unknown.
+    /// On an error, the clock is unchanged.
     pub fn answer(
         &mut self,
         envelope: &Envelope<Verified>,
@@ -70,14 +66,14 @@ impl TrustedClock {
         Ok(())
     }
 
-    /// The server's time; `None` while it is unknown.
+    /// Returns the server's time; `None` while it is unknown.
     pub fn now(&self, reading: Reading) -> Option<UnixMillis> {
         let anchor = self.anchor.filter(|_| self.question.is_none())?;
         let steady = drift(anchor.asked, reading) <= MAX_CLOCK_DRIFT_MS;
         steady.then(|| anchor.server.plus(reading.mono.since(anchor.asked.mono)))
     }
 
-    /// Whether to request the time: it is unknown or stale, and no request is pending within its timeout.
+    /// Returns whether to request the time: it is unknown or stale, and no request is pending within its timeout.
     pub fn wants_answer(&self, reading: Reading) -> bool {
         match (self.question, self.anchor) {
             (Some((_, asked)), _) => reading.since(asked) > MAX_TIME_ROUND_TRIP_MS,

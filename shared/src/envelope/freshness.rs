@@ -12,9 +12,7 @@ use crate::wire::ProtocolVersion;
 /// The identity that a leaf must be addressed to.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Identity {
-    /// Its worker id.
     pub worker: WorkerId,
-    /// Its session.
     pub session: SessionId,
 }
 
@@ -61,16 +59,15 @@ const FIRST_SWEEP: usize = 64;
 pub struct NonceCache {
     capacity: usize,
     expiry_of: BTreeMap<Nonce, UnixMillis>,
-    /// With how many nonces the expired ones are looked for: so seldom that a nonce costs the same
-    /// however many there are.
+    /// Cache size that triggers the next sweep for expired nonces. Doubling it keeps the amortised cost per nonce
+    /// constant.
     sweep_at: usize,
-    /// Everything that expires up to here may have been forgotten, so it counts as expired even if
-    /// the clock is set back.
+    /// The latest expiry among evicted nonces. A leaf that expires no later counts as expired, so setting the clock
+    /// back cannot enable a replay.
     forgotten_until: UnixMillis,
 }
 
 impl NonceCache {
-    /// An empty cache for at most `capacity` nonces.
     pub fn new(capacity: usize) -> Self {
         Self {
             capacity,
@@ -80,21 +77,17 @@ impl NonceCache {
         }
     }
 
-    /// Number of nonces remembered, of which some may have expired.
+    /// Returns the number of cached nonces, including expired ones that await a sweep.
     pub fn len(&self) -> usize {
         self.expiry_of.len()
     }
 
-    /// Whether nothing is remembered.
     pub fn is_empty(&self) -> bool {
         self.expiry_of.is_empty()
     }
 
-    /// Remembers `nonce` until `expires_at` at least.
-    ///
-    /// # Errors
-    /// [`EnvelopeError::Replayed`], [`EnvelopeError::NonceCacheFull`], or
-    /// [`EnvelopeError::Expired`] for what may have been forgotten already.
+    /// Records `nonce` until at least `expires_at`. Fails if the nonce is a replay, if it may already have been
+    /// evicted, or if the cache is full.
     pub fn remember(
         &mut self,
         nonce: Nonce,

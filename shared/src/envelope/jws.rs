@@ -12,25 +12,19 @@ use super::keys::{KeyRing, VerifyingKey};
 use crate::ids::Digest32;
 use crate::wire::RefusalReason;
 
-/// The one algorithm.
 const ALGORITHM: &str = "RS256";
 
 /// The reason for rejecting a token.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum JwsError {
-    /// Not three parts of base64url, not JSON, or too long.
     #[error("signature token is malformed")]
     Malformed,
-    /// An algorithm other than RS256.
     #[error("signature algorithm is not RS256")]
     WrongAlgorithm,
-    /// A token of the wrong type.
     #[error("signature token has the wrong type")]
     WrongType,
-    /// Signed by a key that is not known.
     #[error("signed by an unknown key")]
     UnknownKey,
-    /// The signature is invalid.
     #[error("signature is invalid")]
     BadSignature,
 }
@@ -74,8 +68,8 @@ fn parse_claims<T: Serialize + DeserializeOwned>(json: &[u8]) -> Option<T> {
     (json.iter().all(is_plain) && to_json(&claims) == json).then_some(claims)
 }
 
-/// Signs `claims` as a token of purpose `typ`. `sign` is RSASSA-PKCS1-v1_5 with SHA-256 over the
-/// bytes it is given, by the key whose id is `kid`.
+/// Signs `claims` as a token of type `typ`. `sign` must compute RSASSA-PKCS1-v1_5 with SHA-256, using the key whose ID
+/// is `kid`.
 pub(super) fn sign<E>(
     typ: &str,
     kid: Digest32,
@@ -91,7 +85,7 @@ pub(super) fn sign<E>(
     Ok(token)
 }
 
-/// Checks a token of purpose `typ` and reads its claims.
+/// Verifies a token of type `typ` and returns its claims.
 pub(super) fn open<T: Serialize + DeserializeOwned>(
     token: &str,
     typ: &str,

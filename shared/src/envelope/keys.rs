@@ -11,13 +11,11 @@ use crate::limits::{MAX_RSA_BITS, MIN_RSA_BITS};
 /// The reason for rejecting a public key.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub enum KeyError {
-    /// Not standard base64.
     #[error("public key is not base64")]
     Base64,
-    /// Not an RSA key in SPKI DER.
     #[error("public key is not an RSA key in SPKI DER form")]
     Spki,
-    /// Too short to be safe, or too long to be cheap.
+    /// A modulus that is too short to be safe, or too long to verify cheaply.
     #[error("public key has {0} bits, must have {MIN_RSA_BITS} to {MAX_RSA_BITS}")]
     Bits(usize),
 }
@@ -39,20 +37,14 @@ enum Key {
 
 impl VerifyingKey {
     /// Reads SPKI DER in standard base64, as `/api/public-config` publishes it.
-    ///
-    /// # Errors
-    /// [`KeyError`] says what is wrong with it.
     pub fn from_spki_b64(text: &str) -> Result<Self, KeyError> {
         let spki = BASE64.decode(text.trim()).map_err(|_| KeyError::Base64)?;
         Self::from_spki_der(&spki)
     }
 
     /// Reads SPKI DER.
-    ///
-    /// # Errors
-    /// [`KeyError`] says what is wrong with it.
     pub fn from_spki_der(spki: &[u8]) -> Result<Self, KeyError> {
-        // Making a key takes time by the square of its length.
+        // Check the length first: building a key takes quadratic time.
         if spki.len() > MAX_RSA_BITS / 4 {
             return Err(KeyError::Spki);
         }
@@ -68,17 +60,17 @@ impl VerifyingKey {
         })
     }
 
-    /// SHA-256 of the SPKI DER.
+    /// Returns the key ID: the SHA-256 of the SPKI DER.
     pub const fn kid(&self) -> Digest32 {
         self.kid
     }
 
-    /// SPKI DER in standard base64.
+    /// Encodes the key as SPKI DER in standard base64.
     pub fn to_spki_b64(&self) -> String {
         BASE64.encode(&self.spki)
     }
 
-    /// Whether `signature` is this key's over `message` (RSASSA-PKCS1-v1_5, SHA-256).
+    /// Verifies an RSASSA-PKCS1-v1_5 signature with SHA-256.
     pub(super) fn verifies(&self, message: &[u8], signature: &[u8]) -> bool {
         match &self.key {
             Key::Rsa(key) => key.verifies(&Digest32::of(message), signature),
@@ -87,7 +79,7 @@ impl VerifyingKey {
         }
     }
 
-    /// A key that anyone can sign for, so that simulations need not wait for RSA.
+    /// Returns a key that anyone can sign for, so that simulations need not wait for RSA.
     #[cfg(feature = "insecure-test-keys")]
     pub fn insecure_for_tests() -> Self {
         let spki = b"insecure test key".to_vec();
@@ -99,7 +91,7 @@ impl VerifyingKey {
     }
 }
 
-/// The signature that [`VerifyingKey::insecure_for_tests`] accepts: a mere digest.
+/// Returns the signature that [`VerifyingKey::insecure_for_tests`] accepts: a mere digest.
 #[cfg(feature = "insecure-test-keys")]
 pub fn insecure_test_signature(message: &[u8]) -> Vec<u8> {
     Digest32::of(message).as_bytes().to_vec()
@@ -125,7 +117,7 @@ impl KeyRing {
         self
     }
 
-    /// The initial key, or its replacement after rotation.
+    /// Returns the initial key, or its replacement after rotation.
     pub fn first(&self) -> &VerifyingKey {
         &self.keys[0]
     }

@@ -11,21 +11,14 @@ use crate::wire::ProtocolVersion;
 /// An error in decoding or validating a leaf.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub enum LeafError {
-    /// Not an encoding of a leaf, or followed by more bytes.
     #[error("leaf is malformed")]
     Malformed,
-    /// A leaf without work, or with more than one may carry.
+    /// A leaf without work, or with too many jobs or attempts.
     #[error("leaf has {jobs} jobs and {attempts} attempts")]
-    Amount {
-        /// Jobs in it.
-        jobs: usize,
-        /// Attempts in it.
-        attempts: usize,
-    },
+    Amount { jobs: usize, attempts: usize },
     /// A shard that the job's plan does not have, or an attempt number of 0.
     #[error("leaf names a shard that its plan does not have")]
     Shard,
-    /// A number beyond what job rules allow.
     #[error("leaf holds a number out of range")]
     Number,
 }
@@ -39,33 +32,27 @@ pub enum Leaf {
     Time(TimeLeaf),
 }
 
-/// Work for one worker: everything that changes a result is in here.
+/// An assignment batch for one worker. It covers every input that affects a result.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct AssignLeaf {
-    /// Protocol version.
     pub version: ProtocolVersion,
-    /// The worker that it is assigned to.
     pub worker: WorkerId,
-    /// In which session.
     pub session: SessionId,
     /// The unique ID of this batch.
     pub nonce: Nonce,
-    /// When it was signed.
     pub issued_at: UnixMillis,
     /// The time after which nothing in it may start.
     pub expires_at: UnixMillis,
-    /// At least one.
+    /// Never empty.
     pub jobs: Vec<LeafJob>,
 }
 
 /// Attempts of one job.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct LeafJob {
-    /// Which job.
     pub job: JobId,
-    /// What to do.
     pub task: Task,
-    /// Which shards, each with its attempt number from 1.
+    /// The shards, each with its attempt number from 1.
     pub shards: Vec<(ShardIndex, u32)>,
 }
 
@@ -79,15 +66,12 @@ pub struct TimeLeaf {
 }
 
 impl Leaf {
-    /// The bytes that are hashed, signed and sent.
+    /// Returns the bytes that are hashed, signed and sent.
     pub fn encode(&self) -> Vec<u8> {
         postcard::to_stdvec(self).expect("leaves have no unserialisable part")
     }
 
     /// Decodes and checks a whole leaf.
-    ///
-    /// # Errors
-    /// [`LeafError`] for anything that `encode` does not make of a valid leaf.
     pub fn decode(bytes: &[u8]) -> Result<Self, LeafError> {
         if bytes.len() > MAX_LEAF_BYTES {
             return Err(LeafError::Malformed);
@@ -103,7 +87,7 @@ impl Leaf {
         Ok(leaf)
     }
 
-    /// First and last instant at which the leaf means anything.
+    /// Returns the start and end of the leaf's validity.
     pub(super) const fn lifetime(&self) -> (UnixMillis, UnixMillis) {
         match self {
             Self::Assign(leaf) => (leaf.issued_at, leaf.expires_at),
@@ -113,7 +97,7 @@ impl Leaf {
 }
 
 impl AssignLeaf {
-    /// Number of attempts in all jobs.
+    /// Counts the attempts of all jobs.
     pub fn attempts(&self) -> usize {
         self.jobs.iter().map(|job| job.shards.len()).sum()
     }

@@ -6,31 +6,31 @@
 
 use crate::ids::Digest32;
 
-/// The largest exponent, as others have it: a larger one would only make verification slow.
+/// The largest accepted exponent, as in other RSA libraries. A larger one would only slow verification.
 const MAX_EXPONENT: u64 = (1 << 33) - 1;
 
-/// What stands before a SHA-256 digest: its algorithm and length (RFC 8017, section 9.2, note 1).
+/// The DER `DigestInfo` prefix of a SHA-256 digest (RFC 8017, section 9.2, note 1).
 const SHA_256: [u8; 19] = [
     0x30, 0x31, 0x30, 0x0d, 0x06, 0x09, 0x60, 0x86, 0x48, 0x01, 0x65, 0x03, 0x04, 0x02, 0x01, 0x05,
     0x00, 0x04, 0x20,
 ];
 
-/// Digits of 32 bits, the lowest first: WebAssembly multiplies no larger ones in one step.
+/// A big integer as 32-bit digits, least significant first. WebAssembly has no wider multiplication with a full result.
 type Digits = Vec<u32>;
 
-/// Modulus and exponent, with what each multiplication needs.
+/// An RSA public key, with precomputed constants for Montgomery multiplication.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) struct PublicKey {
     modulus: Digits,
     exponent: u64,
-    /// What, times the modulus, ends in 32 ones: the negative inverse of its lowest digit.
+    /// `-1 / modulus`, modulo 2³².
     inverse: u32,
-    /// `R²` modulo the modulus, where `R` is 2 to the power of all its bits (Montgomery's form).
+    /// `R²` modulo the modulus, where `R` is `2^(32 * digits)`. Multiplying by it converts to Montgomery form.
     square: Digits,
 }
 
 impl PublicKey {
-    /// Of numbers whose highest byte comes first, and is not 0. `None` if they make no key.
+    /// Builds a key from big-endian integers without leading zeros. Returns `None` if they are not a valid key.
     pub(super) fn new(modulus: &[u8], exponent: &[u8]) -> Option<Self> {
         let modulus = digits(modulus);
         let high = exponent.len().saturating_sub(8);
@@ -43,7 +43,7 @@ impl PublicKey {
         if !is_key {
             return None;
         }
-        // Each step doubles the number of right bits.
+        // Newton's iteration: each step doubles the number of correct bits.
         let lowest = modulus[0];
         let inverse = (0..5).fold(1_u32, |known, _| {
             known.wrapping_mul(2_u32.wrapping_sub(lowest.wrapping_mul(known)))
@@ -61,13 +61,13 @@ impl PublicKey {
         })
     }
 
-    /// Bits of the modulus.
+    /// Returns the bit length of the modulus.
     pub(super) fn bits(&self) -> usize {
         let highest = self.modulus.last().map_or(0, |digit| digit.leading_zeros());
         32 * self.modulus.len() - highest as usize
     }
 
-    /// Whether `signature` is one of a message with this digest (RSASSA-PKCS1-v1_5, SHA-256).
+    /// Verifies an RSASSA-PKCS1-v1_5 signature of a SHA-256 digest.
     pub(super) fn verifies(&self, digest: &Digest32, signature: &[u8]) -> bool {
         let length = self.bits().div_ceil(8);
         let Some(padding) = length.checked_sub(3 + SHA_256.len() + 32) else {
@@ -86,7 +86,7 @@ impl PublicKey {
             && self.power(&signed) == digits(&expected)
     }
 
-    /// A number to the power of the exponent.
+    /// Raises `number` to the public exponent, modulo the modulus.
     fn power(&self, number: &[u32]) -> Digits {
         let base = self.multiply(number, &self.square);
         let bits = 63 - self.exponent.leading_zeros();
@@ -102,7 +102,8 @@ impl PublicKey {
         self.multiply(&power, &one)
     }
 
-    /// The product of two numbers, divided by `R`: for each digit so many moduli are added that it can be cut off.
+    /// Computes the Montgomery product `a * b / R`. Each round adds the multiple of the modulus that zeroes the lowest
+    /// digit, then drops that digit.
     fn multiply(&self, a: &[u32], b: &[u32]) -> Digits {
         let size = self.modulus.len();
         let mut sum = vec![0; size];
@@ -133,7 +134,7 @@ impl PublicKey {
     }
 }
 
-/// Twice a number, modulo `modulus`.
+/// Doubles `number`, modulo `modulus`.
 fn double(number: &mut [u32], modulus: &[u32]) {
     let mut carry = 0;
     for digit in &mut *number {
@@ -146,12 +147,12 @@ fn double(number: &mut [u32], modulus: &[u32]) {
     }
 }
 
-/// Whether `a` is less than `b`, which has as many digits.
+/// Returns whether `a` is less than `b`, which has as many digits.
 fn is_less(a: &[u32], b: &[u32]) -> bool {
     a.iter().rev().lt(b.iter().rev())
 }
 
-/// `a - b` without what is beyond its digits.
+/// Subtracts `b` from `a` in place, wrapping on underflow.
 fn subtract(a: &mut [u32], b: &[u32]) {
     let mut borrow = false;
     for (a, b) in a.iter_mut().zip(b) {
@@ -183,7 +184,7 @@ mod tests {
     }
 
     proptest! {
-        /// Of bytes that are often at their ends, where carries are.
+        /// The bytes are biased towards 0 and 0xff, to exercise carries.
         #[test]
         fn powers_are_those_of_another_library(
             mut modulus in prop::collection::vec(prop_oneof![Just(0_u8), Just(0xff), any::<u8>()], 12..80),

@@ -16,10 +16,7 @@ struct KeyClaims {
     spki: String,
 }
 
-/// Vouches for `new` with the key `kid`, whose raw signature `sign` makes.
-///
-/// # Errors
-/// What `sign` returns.
+/// Creates a token in which the key `kid` endorses the key `new`. `sign` computes the raw signature.
 pub fn announce_key<E>(
     new: &VerifyingKey,
     kid: Digest32,
@@ -35,9 +32,6 @@ pub fn announce_key<E>(
 impl KeyRing {
     /// Replaces the trusted keys with the one that an announcement names, if one of them signed it. Returns
     /// the new key's ID.
-    ///
-    /// # Errors
-    /// [`JwsError`] if the announcement is invalid or names an unacceptable key.
     pub fn accept(&mut self, announcement: &str) -> Result<Digest32, JwsError> {
         if announcement.len() > MAX_JWS_BYTES {
             return Err(JwsError::Malformed);

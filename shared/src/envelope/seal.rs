@@ -17,15 +17,13 @@ const VERSION: u64 = 1;
 /// An error in signing leaves.
 #[derive(Debug, thiserror::Error)]
 pub enum SealError<E: std::error::Error + 'static> {
-    /// No leaves, or too many.
     #[error(transparent)]
     Tree(#[from] TreeError),
-    /// The raw signature failed.
     #[error("cannot sign: {0}")]
     Sign(#[source] E),
 }
 
-/// What the root signature says. Times are whole seconds around those of the leaves.
+/// The claims of a root signature. `iat` and `exp` are Unix seconds, rounded outwards to cover every leaf's lifetime.
 #[derive(Debug, Serialize, Deserialize)]
 pub(super) struct RootClaims {
     v: u64,
@@ -36,7 +34,7 @@ pub(super) struct RootClaims {
 }
 
 impl RootClaims {
-    /// The Merkle root; `None` if it is not a hash in base64url.
+    /// Returns the Merkle root; `None` if it is not a hash in base64url.
     pub(super) fn root(&self) -> Option<Hash> {
         Some(Hash(BASE64URL.decode(&self.root).ok()?.try_into().ok()?))
     }
@@ -52,9 +50,6 @@ impl RootClaims {
 
 /// Signs all `leaves` (1 to [`crate::limits::MAX_LEAVES_PER_TREE`]) with one signature; the results
 /// are in the same order. `sign` is RSASSA-PKCS1-v1_5 with SHA-256 by the key whose id is `kid`.
-///
-/// # Errors
-/// [`SealError`] for a bad number of leaves or a failed signature.
 pub fn seal<E: std::error::Error>(
     leaves: &[Leaf],
     kid: Digest32,

@@ -5,7 +5,7 @@ use rsa::pkcs8::SubjectPublicKeyInfoRef;
 
 use super::public_key::PublicKey;
 
-/// The key; `None` unless `spki` is exactly one RSA key.
+/// Returns `None` unless `spki` is exactly one RSA key.
 pub(super) fn read(spki: &[u8]) -> Option<PublicKey> {
     let info = SubjectPublicKeyInfoRef::try_from(spki).ok();
     let info = info.filter(|info| info.algorithm == ALGORITHM_ID)?;
@@ -31,7 +31,7 @@ mod tests {
         })
     }
 
-    /// The key as the library reads it.
+    /// Parses the key with the `rsa` crate, for comparison.
     fn by_library(spki: &[u8]) -> Option<PublicKey> {
         let key = rsa::PublicKey::from_public_key_der(spki).ok()?;
         PublicKey::new(

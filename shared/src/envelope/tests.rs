@@ -348,7 +348,7 @@ fn time_is_the_servers_whatever_the_device_believes() {
     assert_eq!(
         answer(&mut clock, challenge, reading(205, 1_200)),
         Err(TimeError::Unsolicited),
-        "an answer counts once"
+        "a response is accepted only once"
     );
 }
 
@@ -427,7 +427,7 @@ proptest! {
                 _ => {
                     let mut root = signed.root.clone().into_bytes();
                     let at = at.index(root.len());
-                    // Seven bits, so that it stays text.
+                    // Flip only the low seven bits, so that the token stays ASCII.
                     root[at] ^= 1 << (bit % 7);
                     signed.root = String::from_utf8(root).unwrap();
                 }

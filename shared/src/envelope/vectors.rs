@@ -15,21 +15,19 @@ use crate::plan::{Plan, RandomMode, Sharding};
 use crate::time::UnixMillis;
 use crate::wire::{ProtocolVersion, SignedLeaf};
 
-/// The vectors as they are in the repository.
+/// The checked-in vectors.
 pub const ENVELOPE_JSON: &str = include_str!("../../testdata/envelope.json");
 /// Keys of the tests: `{signer: {pkcs8, spki}, other: {…}}`.
 pub const KEYS_JSON: &str = include_str!("../../testdata/keys.json");
 
-/// Two public keys of the tests with the function that signs for each.
+/// The two test keys, each with its signing function.
 #[allow(missing_debug_implementations, reason = "holds functions")]
 pub struct TestSigners<'s> {
-    /// SPKI of the key that verifiers trust.
+    /// The key that verifiers trust.
     pub trusted: VerifyingKey,
-    /// Signs for it.
     pub sign: &'s dyn Fn(&[u8]) -> Vec<u8>,
-    /// A key that nobody trusts.
+    /// A key that verifiers do not trust.
     pub other: VerifyingKey,
-    /// Signs for it.
     pub sign_other: &'s dyn Fn(&[u8]) -> Vec<u8>,
 }
 
@@ -44,11 +42,11 @@ pub struct Vectors {
     cases: Vec<Case>,
 }
 
-/// One envelope and what must come of it.
+/// One envelope and its expected outcome.
 #[derive(Debug, Serialize, Deserialize)]
 struct Case {
     name: String,
-    /// `fresh`, `time`, or the reason of the refusal.
+    /// `fresh`, `time`, or the name of a `RefusalReason`.
     expect: String,
     leaf: String,
     index: u32,
@@ -65,7 +63,7 @@ fn me() -> Identity {
     }
 }
 
-/// An assignment that is fresh at the vectors' time, for the vectors' worker.
+/// Returns an assignment that is fresh at the vectors' time, for the vectors' worker.
 fn good_leaf(nonce: u8) -> AssignLeaf {
     let plan = Sharding::new(1_000_000, 1_000).expect("a valid plan");
     let script = RunJsTask {
@@ -403,7 +401,7 @@ fn from_hex(text: &str) -> Option<Vec<u8>> {
 }
 
 impl Vectors {
-    /// Who verifies, and with which key.
+    /// Returns the trusted keys and the identity of the verifying worker.
     fn verifier(&self) -> Result<(KeyRing, Identity), String> {
         let key = VerifyingKey::from_spki_b64(&self.spki).map_err(|error| error.to_string())?;
         if key.kid().to_string() != self.kid {
@@ -432,7 +430,7 @@ impl Vectors {
         Ok(())
     }
 
-    /// The vectors as they are written to the repository.
+    /// Serialises the vectors in the format of the checked-in file.
     pub fn to_json(&self) -> String {
         let mut text = serde_json::to_string_pretty(self).expect("vectors are texts and numbers");
         text.push('\n');
@@ -440,10 +438,7 @@ impl Vectors {
     }
 }
 
-/// Checks every case of a file of vectors; returns their number, or the first that failed.
-///
-/// # Errors
-/// A sentence about the case that came out otherwise than it says.
+/// Checks every case in a file of vectors. Returns the number of cases, or a message about the first failure.
 pub fn check(json: &str) -> Result<usize, String> {
     let vectors: Vectors = serde_json::from_str(json).map_err(|error| error.to_string())?;
     let (keys, me) = vectors.verifier()?;
@@ -451,13 +446,10 @@ pub fn check(json: &str) -> Result<usize, String> {
     Ok(vectors.cases.len())
 }
 
-/// How often [`check_often`] checks.
+/// Iterations of [`check_often`].
 pub const OFTEN: u32 = 64;
 
-/// Checks the first case of a file [`OFTEN`] times, as a worker checks a frame, to be timed.
-///
-/// # Errors
-/// A sentence about what is wrong with the file, or how the case came out.
+/// Verifies the first case [`OFTEN`] times, as a worker verifies a frame, for benchmarking.
 pub fn check_often(json: &str) -> Result<(), String> {
     let mut vectors: Vectors = serde_json::from_str(json).map_err(|error| error.to_string())?;
     vectors.cases.truncate(1);

@@ -18,36 +18,24 @@ const NAMES: [&str; 5] = ["argv", "stdin", "env", "okExit", "collect"];
 /// An invalid command field. The message is shown to clients.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum CommandError {
-    /// A command field for JavaScript or Python.
     #[error("{0} requires language 'wasm'; pass values to other programs as 'args'.")]
     Language(&'static str),
-    /// Invalid `argv`.
     #[error("argv must be a list of strings without NUL characters.")]
     Argv,
-    /// Invalid `stdin`, or no items to read.
     #[error("stdin must be 'item', and requires 'items'.")]
     Stdin,
-    /// Invalid `env`.
     #[error(
         "env must be an object that maps names without '=' to strings, all without NUL characters."
     )]
     Env,
-    /// Invalid `okExit`.
     #[error("okExit must be a list of one or more exit codes from 0 to 255.")]
     OkExit,
-    /// Invalid `collect`.
     #[error("collect must be a glob pattern without '..', such as 'out/*.png', or a list of them.")]
     Collect,
-    /// Fields that exceed the limit for code.
     #[error(
         "The command fields have {bytes} bytes as JSON, and the limit is {max}; pass large data as 'files'."
     )]
-    TooLong {
-        /// Their size.
-        bytes: usize,
-        /// The limit.
-        max: usize,
-    },
+    TooLong { bytes: usize, max: usize },
 }
 
 pub(super) fn read(
@@ -102,7 +90,7 @@ fn json_of(command: &CommandFields) -> String {
     serde_json::to_string(command).expect("strings and numbers are JSON")
 }
 
-/// The `code` of a compiled program.
+/// Returns the `code` of a compiled program.
 pub(super) fn code_of(program: Digest32, command: &CommandFields) -> String {
     let title = format!("A compiled program with the SHA-256 {program}\n");
     if *command == CommandFields::default() {
@@ -111,7 +99,7 @@ pub(super) fn code_of(program: Digest32, command: &CommandFields) -> String {
     format!("{title}{}\n", json_of(command))
 }
 
-/// The command fields in the `code` of a compiled program.
+/// Returns the command fields in the `code` of a compiled program.
 pub fn command_in(code: &str) -> CommandFields {
     let json = code.lines().nth(1);
     let command = json.and_then(|json| serde_json::from_str(json).ok());

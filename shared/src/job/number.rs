@@ -4,7 +4,7 @@ use serde_json::{Number, Value};
 
 use crate::limits::MAX_SAFE_INTEGER;
 
-/// A safe integer, given as a number or as text that reads as one (`"12"`, `" 1e3 "`).
+/// Parses a safe integer from a JSON number or a numeric string (`"12"`, `" 1e3 "`).
 pub(super) fn from_number_or_text(value: &Value) -> Option<i64> {
     match value {
         Value::Number(number) => from_number(number),
@@ -13,9 +13,9 @@ pub(super) fn from_number_or_text(value: &Value) -> Option<i64> {
     }
 }
 
-/// A safe integer; `2.0` is one.
+/// Converts a JSON number to a safe integer. `2.0` is accepted.
 pub(super) fn from_number(number: &Number) -> Option<i64> {
-    // Whatever is rounded here is beyond the safe integers before and after.
+    // Converting to f64 rounds only integers that are unsafe both before and after.
     number.as_f64().and_then(to_safe_integer)
 }
 
@@ -34,7 +34,7 @@ pub fn typed_integer(text: &str) -> Option<i64> {
     if is_ambiguous || !whole.ends_with(|it: char| it.is_ascii_digit()) {
         return None;
     }
-    // All digits, and how many of them stand before the point.
+    // Join the digits, and shift the decimal point by the exponent.
     let mut digits = [whole, part].concat();
     let point = whole
         .len()

@@ -66,121 +66,93 @@ const FIELDS: [&str; 33] = [
 const USUAL_QUORUM: f64 = 2.0;
 /// Default number of shards for a job that gives only its units.
 const USUAL_SHARDS: u64 = 1000;
-/// Files that a job may name.
+/// Maximum files, and maximum packages, in a request.
 const MAX_FILES: usize = 1000;
 /// Maximum known-answer results in a request.
 const MAX_KNOWN: usize = 100;
-/// Characters of the name of a file, and of a job.
+/// Maximum characters in a file name and in a job name.
 const MAX_FILE_NAME: usize = 200;
 const MAX_NAME: usize = 120;
-/// Characters of a session's name.
+/// Maximum characters in a session name.
 const MAX_SESSION: usize = 64;
 
-/// Default job name.
 const UNNAMED: &str = "program";
 
 /// A validation error, whose message is shown to clients.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum ProgramRequestError {
-    /// A rule that holds for every job.
     #[error(transparent)]
     Job(#[from] JobRequestError),
-    /// A rule for WASI commands.
     #[error(transparent)]
     Command(#[from] CommandError),
-    /// An unknown field.
     #[error("There is no field '{name}'{}", nearest.map_or_else(|| ".".to_owned(), |it| format!("; did you mean '{it}'?")))]
     UnknownField {
-        /// As it was written.
         name: String,
         /// The most similar known field.
         nearest: Option<&'static str>,
     },
-    /// Neither `code` nor `program`, or both.
     #[error(
         "Give the program in exactly one of 'code' (source text) and 'program' (the hash of an uploaded file)."
     )]
     OneProgram,
-    /// A language that this server does not run.
     #[error("language must be 'javascript', 'python' or 'wasm'.")]
     Language,
-    /// A compiled program as text.
     #[error(
         "A compiled program is not accepted in 'code': upload it with POST /api/files, and pass its hash as 'program'."
     )]
     CompiledText,
-    /// Invalid `packages`, or packages for a language other than Python.
     #[error(
         "packages requires language 'python', and must be a list of names from GET /api/packages or hashes of uploaded wheels."
     )]
     Packages,
-    /// A value that is not a hash.
     #[error("{0} must be the SHA-256 of a stored file: 64 hex digits.")]
     Hash(String),
-    /// Invalid `files`.
     #[error("files must be an object that maps at most {MAX_FILES} file names to hashes.")]
     Files,
-    /// A file name that is not a safe relative path.
     #[error(
         "'{0}' is not a valid file name: use a relative path of letters, digits and . _ - / without '..'."
     )]
     FileName(String),
-    /// `items` is not a dataset ID.
     #[error("items must be a dataset id, as returned by POST /api/datasets.")]
     Items,
-    /// More than one way to shard the job.
     #[error("Give only one of 'items', 'units' and 'shardConfig'.")]
     OnePlan,
-    /// An invalid number of units.
     #[error("{0} must be a positive integer.")]
     Units(&'static str),
-    /// An invalid or overlong name.
     #[error("name must be a string of at most {MAX_NAME} characters.")]
     Name,
-    /// An unknown `redundancy`.
     #[error("redundancy must be 'none', 'quorum' or 'adaptive'.")]
     Redundancy,
-    /// Invalid `quorum`.
     #[error(
         "quorum must be an integer from 2 to 5 (the matching results needed), and requires redundancy 'quorum'."
     )]
     Quorum,
-    /// Invalid `checkRate`.
     #[error("checkRate must be a number from 0 to 1, and requires redundancy 'adaptive'.")]
     CheckRate,
-    /// Invalid `tolerance`.
     #[error("tolerance must be a relative difference from 1e-15 to 0.1, such as 1e-9.")]
     Tolerance,
-    /// `deterministic` is not a boolean, or contradicts `random`.
     #[error("deterministic must be true or false; true requires random 'seeded'.")]
     Deterministic,
-    /// Invalid `knownResults`.
     #[error(
         "knownResults must be a list of up to {MAX_KNOWN} rows such as {{\"index\": 0, \"value\": 42}}, each with a different index."
     )]
     Known,
-    /// A known result for a shard that does not exist.
     #[error(
         "knownResults has index {index}, but the job has {total} items or shards, counted from 0."
     )]
     KnownIndex {
-        /// As it was given.
         index: u64,
-        /// Items or shards.
+        /// The job's number of items or shards.
         total: u64,
     },
-    /// Redundancy with results that other devices could not reproduce.
     #[error(
         "With redundancy, random must be 'seeded': other devices must get the same random numbers."
     )]
     Unrepeatable,
-    /// An invalid `session`.
     #[error("session must be 1 to {MAX_SESSION} characters of A-Z a-z 0-9 . _ -")]
     Session,
-    /// Invalid `requires`.
     #[error(transparent)]
     Requires(#[from] RequiresError),
-    /// An unknown `onShardError`.
     #[error("onShardError must be 'record', 'fold', 'fail' or 'skip'.")]
     OnShardError,
 }
@@ -188,13 +160,13 @@ pub enum ProgramRequestError {
 /// A package for a Python program.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Package {
-    /// One that the server has.
+    /// A package that the server provides, by name or requirement specifier.
     Named(String),
     /// A stored wheel.
     Stored(Digest32),
 }
 
-/// Where the program is.
+/// The location of a program's code.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Source {
     /// In the request.
@@ -206,15 +178,11 @@ pub enum Source {
 /// A request that has passed all validation that needs no lookup.
 #[derive(Debug, Clone)]
 pub struct ProgramRequest {
-    /// The program.
     pub source: Source,
     /// Stored files by the names under which job code sees them.
     pub files: BTreeMap<String, Digest32>,
-    /// Packages that it imports.
     pub packages: Vec<Package>,
-    /// The dataset.
     pub items: Option<DatasetId>,
-    /// The program's language.
     pub language: Language,
     command: CommandFields,
     name: String,
@@ -230,29 +198,23 @@ pub struct ProgramRequest {
 /// The objects that a request references, as looked up by the server.
 #[derive(Debug, Clone, Default)]
 pub struct Found {
-    /// The text of the program, where it is a stored file and not compiled.
+    /// The program's source, if it is a stored file and not WebAssembly.
     pub code: Option<String>,
-    /// Bytes of the files.
+    /// The size of each stored file, in bytes.
     pub files: BTreeMap<Digest32, u64>,
-    /// The wheels of its packages by the names of their files.
+    /// The hashes of the packages' wheels, by file name.
     pub packages: BTreeMap<String, Digest32>,
     /// The dataset's item count and size in bytes.
     pub data: Option<(u64, u64)>,
 }
 
 impl ProgramRequest {
-    /// Reads the body.
-    ///
-    /// # Errors
-    /// [`ProgramRequestError`] for the first rule that is broken.
+    /// Validates a request body.
     pub fn read(body: &Value, limits: &JobLimits) -> Result<Self, ProgramRequestError> {
         Self::read_with_items(body, None, limits)
     }
 
-    /// Reads the body of a job whose items were taken out of it.
-    ///
-    /// # Errors
-    /// As [`Self::read`].
+    /// Validates a request body whose items were extracted into `inline_items`.
     pub fn read_with_items(
         body: &Value,
         inline_items: Option<InlineItems>,
@@ -279,7 +241,7 @@ impl ProgramRequest {
         let mut said = request::read_with(String::new(), fields, limits, |plan| {
             let collect = Value::from_iter([("type", "collect")]);
             let (reducer, max_bytes) = match (has_items, units.map(Plan::Sharded).or(plan)) {
-                // The room for all that people store bounds them, not a number for each job.
+                // The storage quota limits these results, so there is no limit per job.
                 (true, _) => (Some(reducer.unwrap_or(&collect)), u64::MAX),
                 (false, Some(Plan::Sharded(_))) => (reducer, limits.max_collect_bytes),
                 (false, Some(Plan::Single) | None) => return Ok(None),
@@ -292,7 +254,7 @@ impl ProgramRequest {
         }
         said.plan = units.map(Plan::Sharded).or(said.plan);
         said.on_shard_error = on_shard_error.or(has_items.then_some(OnShardError::Record));
-        // Whoever asks here never wants another job than the one asked for.
+        // This route never downgrades a sharded job to a single run.
         said.allow_downgrade = Some(false);
         if request::flag(fields, "deterministic", ProgramRequestError::Deterministic)? == Some(true)
         {
@@ -324,7 +286,7 @@ impl ProgramRequest {
         })
     }
 
-    /// The hashes of all stored files that it names.
+    /// Returns the hashes of all stored files that the request references.
     pub fn hashes(&self) -> BTreeSet<Digest32> {
         let program = match self.source {
             Source::Code(_) => None,
@@ -342,10 +304,7 @@ impl ProgramRequest {
         files.chain(wheels).chain(program).chain(of_items).collect()
     }
 
-    /// The job, with what was found. `seed` is used where the request has none.
-    ///
-    /// # Errors
-    /// [`ProgramRequestError::KnownIndex`]
+    /// Builds the job from the request and the objects in `found`. `seed` is used if the request has none.
     pub fn understood(
         self,
         found: Found,
@@ -582,7 +541,7 @@ fn read_name(fields: &Fields) -> Result<String, ProgramRequestError> {
         .as_str()
         .filter(|name| name.chars().count() <= MAX_NAME);
     let name = name.ok_or(ProgramRequestError::Name)?;
-    // It is shown in lines.
+    // Names are shown on one line, so drop control characters.
     let line: String = name.chars().filter(|char| !char.is_control()).collect();
     Ok(if line.trim().is_empty() {
         UNNAMED.to_owned()

@@ -23,20 +23,17 @@ pub(super) type Fields = Map<String, Value>;
 /// The operator's limits for scripts.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct JobLimits {
-    /// Bytes of code at most (`CUSTOM_JOB_MAX_CODE_BYTES`).
+    /// `CUSTOM_JOB_MAX_CODE_BYTES`.
     pub max_code_bytes: usize,
-    /// Bytes of args as compact JSON at most (`CUSTOM_JOB_MAX_ARGS_BYTES`).
+    /// Maximum size of the args as compact JSON (`CUSTOM_JOB_MAX_ARGS_BYTES`).
     pub max_args_bytes: usize,
-    /// Time limit in milliseconds where the request has none (`CUSTOM_JOB_DEFAULT_TIMEOUT_MS`).
+    /// Time limit for requests that set none (`CUSTOM_JOB_DEFAULT_TIMEOUT_MS`).
     pub default_timeout_ms: u64,
-    /// Bytes of rows that a `collect` job may keep (`JOB_MAX_COLLECT_BYTES`).
+    /// Maximum size of the rows that a `collect` job keeps (`JOB_MAX_COLLECT_BYTES`).
     pub max_collect_bytes: u64,
 }
 
 /// Reads the body of `POST /api/jobs`.
-///
-/// # Errors
-/// [`JobRequestError`], whose text ends with what the operands must be.
 pub fn parse_add(body: &Value) -> Result<JobSpec, JobRequestError> {
     let fields = body.as_object().ok_or(JobRequestError::AddNotAnObject)?;
     let operand = |name| match fields.get(name) {
@@ -52,9 +49,6 @@ pub fn parse_add(body: &Value) -> Result<JobSpec, JobRequestError> {
 }
 
 /// Reads the body of `POST /api/jobs/run-js`. `seed` is used where the request has none.
-///
-/// # Errors
-/// [`JobRequestError`] for the first rule that is broken.
 pub fn parse_run_js(
     body: &Value,
     limits: &JobLimits,
@@ -146,7 +140,7 @@ pub(super) fn understood(
     }
 }
 
-/// A field that is present and not `null`.
+/// Returns a field that is present and not `null`.
 pub(super) fn given<'a>(fields: &'a Fields, name: &str) -> Option<&'a Value> {
     fields.get(name).filter(|value| !value.is_null())
 }
@@ -228,7 +222,7 @@ fn parse_seed(fields: &Fields) -> Result<Option<u64>, JobRequestError> {
 
 fn parse_random(fields: &Fields) -> Result<Option<RandomMode>, JobRequestError> {
     match choice(fields, "random", JobRequestError::Random)? {
-        // Who wants that says so in a field of its own.
+        // This mode is requested with the `deterministic` field, not as a value of `random`.
         Some(RandomMode::Deterministic) => Err(JobRequestError::Random),
         random => Ok(random),
     }
@@ -252,7 +246,7 @@ pub(super) fn flag<E>(fields: &Fields, name: &str, otherwise: E) -> Result<Optio
         .transpose()
 }
 
-/// One of the names that `T` has in JSON, in any letter case.
+/// Parses a field as a variant name of the enum `T`, ignoring case.
 pub(super) fn choice<T: DeserializeOwned, E>(
     fields: &Fields,
     name: &str,
@@ -283,7 +277,7 @@ fn is_text(value: &Value, text: &str) -> bool {
         .is_some_and(|given| given.eq_ignore_ascii_case(text))
 }
 
-/// The field most similar to `name`, if its similarity is at least `likeness`; 1 is identical.
+/// Returns the field most similar to `name`, if its similarity is at least `likeness`; 1 is identical.
 pub(super) fn nearest(name: &str, fields: &[&'static str], likeness: f64) -> Option<&'static str> {
     let scored = fields
         .iter()

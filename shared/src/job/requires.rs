@@ -12,20 +12,16 @@ pub const MAX_MEMORY_MB: u32 = 16_384;
 /// An invalid `requires`.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum RequiresError {
-    /// Not an object, or with an unknown field or a field of the wrong type.
     #[error(
         "requires must be an object such as {{\"memoryMb\": 600, \"gpu\": true, \"features\": [\"simd\"]}}, with no other field."
     )]
     Shape,
-    /// Memory that no device can have.
     #[error(
         "requires.memoryMb must be an integer from 1 to {MAX_MEMORY_MB}: no browser gives a program more. Give each shard less to do."
     )]
     Memory,
-    /// An unknown feature.
     #[error("Each of requires.features {0}.")]
     Feature(UnknownChoice),
-    /// A GPU for a language that cannot use it.
     #[error("requires.gpu is for JavaScript only: other languages cannot reach WebGPU.")]
     Language,
 }

@@ -26,7 +26,7 @@ fn refused(body: Value) -> String {
     parse_run_js(&body, &LIMITS, SEED).unwrap_err().to_string()
 }
 
-/// A sharded request with `more` beside what it must have.
+/// Returns a minimal sharded request with the fields of `more` added.
 fn sharded(more: Value) -> Value {
     let mut body = json!({
         "code": "return 1",
@@ -45,7 +45,7 @@ fn script(more: Value) -> Value {
 
 fn merge(body: &mut Value, more: Value) {
     let Value::Object(more) = more else {
-        panic!("members are given as an object")
+        panic!("extra fields must be an object")
     };
     for (name, value) in more {
         body[name] = value;
@@ -107,7 +107,7 @@ fn code_alone_is_a_single_run_with_the_defaults() {
     );
 }
 
-/// Says everything that can be said, and nothing that holds anyway.
+/// Returns a request that sets every field to a non-default value.
 fn talkative() -> RunJsRequest {
     RunJsRequest {
         code: "return 1".into(),
@@ -163,7 +163,7 @@ fn requests_are_sent_as_documented_and_read_to_the_last_member() {
             Ok(JobSpec::RunJs(run)) => *run != understood,
             Ok(JobSpec::Add(_) | JobSpec::Program(_)) | Err(_) => true,
         };
-        assert!(is_missed, "nobody reads {name}");
+        assert!(is_missed, "the parser ignores {name}");
     }
 }
 

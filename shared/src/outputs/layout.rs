@@ -6,7 +6,7 @@ use super::names::Names;
 use super::template::{NameTemplate, default_name};
 use super::value::{self, Piece, RowCursor, json_pieces};
 
-/// Stored bytes that are read for one result, at most. A result can refer to the same file any number of times.
+/// Maximum stored bytes that are read for one result, which can refer to the same file any number of times.
 pub const MAX_RESULT_BYTES: u64 = 2 << 30;
 const MAX_RESULT_FILES: usize = 100_000;
 
@@ -22,9 +22,8 @@ pub struct OutputFile {
 /// The files of one result.
 #[derive(Debug, Default)]
 pub struct Placement {
-    /// The files.
     pub files: Vec<OutputFile>,
-    /// Whether they are in a directory of their own, under names that the device chose.
+    /// Whether the files are in a directory of their own, under names that the device chose.
     pub is_directory: bool,
     /// A note for each name that had to be changed.
     pub notes: Vec<String>,
@@ -38,7 +37,7 @@ pub struct Layout {
 }
 
 impl Layout {
-    /// `ignores_case` is for file systems on which `a` and `A` are one file.
+    /// Creates an empty layout. Set `ignores_case` for file systems on which `a` and `A` are one file.
     pub const fn new(template: Option<NameTemplate>, ignores_case: bool) -> Self {
         Self {
             template,
@@ -46,7 +45,8 @@ impl Layout {
         }
     }
 
-    /// The name that an item's result should have; empty, and so unusable, if the item lacks a column of the template.
+    /// Returns the name that an item's result should have; empty, and so unusable, if the item lacks a column of the
+    /// template.
     pub fn name(&self, index: u64, item: &Value) -> String {
         match &self.template {
             Some(template) => template.name(index, item).unwrap_or_default(),
@@ -54,10 +54,8 @@ impl Layout {
         }
     }
 
-    /// Places a result under `name`. A `value` that is stored as a JSON file must have been read from it.
-    ///
-    /// # Errors
-    /// A message, if the result has too many files.
+    /// Lays out a result under `name`. If the value is stored as a JSON file, pass that file's content. Fails if the
+    /// result has too many files.
     pub fn place(&mut self, index: u64, name: &str, value: &str) -> Result<Placement, String> {
         if let Some(files) = value::files(value) {
             return self.place_directory(index, name, files);
@@ -78,7 +76,7 @@ impl Layout {
         Ok(self.place_file(index, name, if is_named { "" } else { suffix }, pieces))
     }
 
-    /// Places a text that says why an item has no result.
+    /// Lays out the `.error.txt` file of a failed item.
     pub fn place_error(&mut self, index: u64, name: &str, message: &str) -> Placement {
         let text = Piece::Bytes(format!("{message}\n").into());
         self.place_file(index, name, ".error.txt", vec![text])

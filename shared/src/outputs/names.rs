@@ -8,8 +8,8 @@ const MAX_COMPONENT_BYTES: usize = 255;
 const MAX_PATH_BYTES: usize = 2048;
 const MAX_DEPTH: usize = 32;
 
-/// Whether `name` is a relative path in normal form, also for a system that separates with `\` or has drive letters.
-/// Other forms, such as `a//b`, could be another spelling of a name that is taken.
+/// Returns whether `name` is a relative path in normal form, also for a system that separates with `\` or has drive
+/// letters. Other forms, such as `a//b`, could be another spelling of a name that is taken.
 pub(super) fn is_valid(name: &str) -> bool {
     let is_normal = |part: &str| !matches!(part, "" | "." | "..");
     let has_drive = matches!(name.as_bytes(), [letter, b':', ..] if letter.is_ascii_alphabetic());

@@ -11,10 +11,8 @@ use super::names::{is_valid, split_extension};
 pub struct NameTemplate(String);
 
 impl NameTemplate {
-    /// Parses a template.
-    ///
-    /// # Errors
-    /// A message that continues the option's name, if a brace is unmatched or the path could leave its directory.
+    /// Parses a template. Fails if a brace is unmatched or the path could leave its directory. The error message is
+    /// worded to follow the option's name.
     pub fn new(text: &str) -> Result<Self, String> {
         let template = Self(text.to_owned());
         if !is_valid(&template.expand(|_| Ok("_".to_owned()))?) {
@@ -25,10 +23,8 @@ impl NameTemplate {
         Ok(template)
     }
 
-    /// The name for an item, which is `Null` in a job without a dataset.
-    ///
-    /// # Errors
-    /// A message that continues the option's name, if the item lacks a column.
+    /// Expands the template for an item, which is `Null` in a job without a dataset. Fails if the item lacks a column.
+    /// The error message is worded to follow the option's name.
     pub fn name(&self, index: u64, item: &Value) -> Result<String, String> {
         let name = default_name(index, item);
         self.expand(|placeholder| match placeholder {
@@ -64,7 +60,7 @@ impl fmt::Display for NameTemplate {
     }
 }
 
-/// The item's `name` field, or else its index.
+/// Returns the item's `name` field, or else its index.
 pub(super) fn default_name(index: u64, item: &Value) -> String {
     let name = item.get("name").and_then(Value::as_str);
     name.map_or_else(|| index.to_string(), str::to_owned)

@@ -16,7 +16,7 @@ const HASH_DIGITS: usize = 64;
 /// A part of an output's content.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Piece {
-    /// These bytes.
+    /// Literal bytes.
     Bytes(Vec<u8>),
     /// The bytes of a stored file.
     File(Digest32),
@@ -39,7 +39,7 @@ struct Tagged<'v> {
 }
 
 impl<'v> Tagged<'v> {
-    /// `None` unless `value` is an object with exactly one tag.
+    /// Returns `None` unless `value` is an object with exactly one tag.
     fn of(value: &'v str) -> Option<Self> {
         let first_key = value.trim_start().strip_prefix('{')?.trim_start();
         if !first_key.starts_with("\"$") {
@@ -57,23 +57,23 @@ impl<'v> Tagged<'v> {
     }
 }
 
-/// The JSON array of a generator's result, `{"$rows":[…]}`.
+/// Returns the JSON array of a generator's result, `{"$rows":[…]}`.
 pub fn rows(value: &str) -> Option<&str> {
     let list = Tagged::of(value)?.rows?.get();
     list.starts_with('[').then_some(list)
 }
 
-/// A position in a result of [`rows`]. It borrows nothing, so it can be kept beside the text.
+/// A byte offset into a generator's result. The cursor borrows nothing, so it can be stored beside the text.
 #[derive(Debug, Clone, Copy)]
 pub struct RowCursor(usize);
 
 impl RowCursor {
-    /// The position before the first row; `None` if `value` is not a generator's result.
+    /// Returns the position before the first row; `None` if `value` is not a generator's result.
     pub fn of(value: &str) -> Option<Self> {
         rows(value).and(value.find('[')).map(|at| Self(at + 1))
     }
 
-    /// The next row of the `value` that the cursor was made for.
+    /// Returns the next row of the `value` that the cursor was made for.
     pub fn next_row<'v>(&mut self, value: &'v str) -> Option<&'v str> {
         let rest = value.get(self.0..)?;
         let rest = rest.trim_start_matches([',', ' ', '\t', '\r', '\n']);
@@ -84,13 +84,13 @@ impl RowCursor {
     }
 }
 
-/// The stored file that holds the JSON text of a large value, `{"$file":"HASH","json":true}`.
+/// Returns the stored file that holds the JSON text of a large value, `{"$file":"HASH","json":true}`.
 pub fn json_file(value: &str) -> Option<Digest32> {
     let tagged = Tagged::of(value).filter(|tagged| tagged.json == Some(true))?;
     tagged.file?.parse().ok()
 }
 
-/// The content of a [`json_file`] as a single line; `None` unless it is one JSON value.
+/// Returns the content of a [`json_file`] as a single line; `None` unless it is one JSON value.
 pub fn json_text(mut bytes: Vec<u8>) -> Option<String> {
     serde_json::from_slice::<&RawValue>(&bytes).ok()?;
     for byte in bytes.iter_mut().filter(|it| matches!(it, b'\n' | b'\r')) {
@@ -99,12 +99,12 @@ pub fn json_text(mut bytes: Vec<u8>) -> Option<String> {
     String::from_utf8(bytes).ok()
 }
 
-/// Whether a JSON text refers to stored bytes.
+/// Returns whether a JSON text refers to stored bytes.
 pub fn names_files(json: &str) -> bool {
     references(json).next().is_some()
 }
 
-/// The start, end and hash of each `{"$file":"HASH"}`.
+/// Returns the start, end and hash of each `{"$file":"HASH"}`.
 fn references(json: &str) -> impl Iterator<Item = (usize, usize, Digest32)> {
     json.match_indices(FILE_TAG).filter_map(|(start, _)| {
         let (hash, rest) = json[start + FILE_TAG.len()..].split_at_checked(HASH_DIGITS)?;
@@ -113,7 +113,7 @@ fn references(json: &str) -> impl Iterator<Item = (usize, usize, Digest32)> {
     })
 }
 
-/// A JSON text in which each `{"$file":"HASH"}` becomes `{"$bytes":"BASE64"}`.
+/// Splits a JSON text into pieces, so that each `{"$file":"HASH"}` is written as `{"$bytes":"BASE64"}`.
 pub fn json_pieces(json: &str) -> Vec<Piece> {
     let (mut pieces, mut text, mut copied) = (Vec::new(), String::new(), 0);
     for (start, end, hash) in references(json) {
@@ -128,7 +128,7 @@ pub fn json_pieces(json: &str) -> Vec<Piece> {
     pieces
 }
 
-/// The content of a binary value.
+/// Returns the content of a binary value.
 pub(super) fn bytes(value: &str) -> Option<Piece> {
     let tagged = Tagged::of(value).filter(|tagged| tagged.json.is_none())?;
     match tagged.bytes {
@@ -137,13 +137,13 @@ pub(super) fn bytes(value: &str) -> Option<Piece> {
     }
 }
 
-/// The content of a string.
+/// Returns the content of a string.
 pub(super) fn text(value: &str) -> Option<Piece> {
     let text: String = serde_json::from_str(value).ok()?;
     Some(Piece::Bytes(text.into()))
 }
 
-/// The files of `{"$files":{…}}`, or of an object whose values are all bytes.
+/// Returns the files of `{"$files":{…}}`, or of an object whose values are all bytes.
 pub(super) fn files(value: &str) -> Option<Vec<(String, Piece)>> {
     let tagged = Tagged::of(value).and_then(|tagged| tagged.files);
     let object = tagged.map_or(value, RawValue::get);

@@ -5,7 +5,7 @@ use super::number::Number;
 /// A state as clients see it: first the lists, then the fields, in this order.
 #[derive(Debug, Clone, Default, PartialEq)]
 pub struct Aggregate {
-    /// Counts in a row, with the row's name.
+    /// Named lists of counts, such as a histogram's bins.
     pub lists: Vec<(String, Vec<u64>)>,
     /// One number for each name.
     pub fields: Vec<AggregateField>,
@@ -18,13 +18,13 @@ pub struct Aggregate {
 pub struct AggregateField {
     /// The field's name; `value` for `min` and `max`.
     pub name: String,
-    /// The nearest f64; `None` where there is no value yet, or none that an f64 could hold.
+    /// The nearest f64; `None` if there is no value yet, or it overflows an f64.
     pub nearest: Option<f64>,
-    /// The whole decimal expansion, where `nearest` is not exact.
+    /// The full decimal expansion, if `nearest` is not exact.
     pub exact: Option<String>,
 }
 
-/// Ratios of a sum that has `hits` and `samples`; `None` where an f64 cannot hold it.
+/// Ratios of a sum that has `hits` and `samples`. Each is `None` if it overflows an f64.
 #[derive(Debug, Clone, Copy, PartialEq)]
 pub struct Derived {
     /// `4 * hits / samples`.

@@ -11,12 +11,11 @@ use crate::wire::ShardResult;
 /// Keeps every result.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Collect {
-    /// Bytes of rows at most ([`ShardResult::row_bytes`]), as the operator had set them when the job
-    /// was accepted.
+    /// Maximum total [`ShardResult::row_bytes`], from the operator's setting when the job was accepted.
     pub max_bytes: u64,
 }
 
-/// Bytes of the rows.
+/// Total size of the rows, in bytes.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct Collected(u64);
 

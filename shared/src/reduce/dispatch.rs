@@ -1,12 +1,12 @@
 //! Static dispatch over the list of reducers, which avoids a virtual call per result.
 
-/// Makes `Reducer` and `Folded`, the states, of a list of reducers, each with the type of its state
-/// where no earlier one has named it.
+/// Generates the enums `Reducer` and `Folded` (their states) from a list of reducers. `keeps` names a reducer's state
+/// type; omit it if an earlier entry names the same type.
 macro_rules! reducers {
     ($($name:ident $(keeps $state:ident)?),* $(,)?) => {
-        /// How results are folded, as normalised from the request.
+        /// A reducer with its normalised parameters.
         ///
-        /// It is stored by the names of its variants and fields.
+        /// Variant and field names are stored, so they must not change.
         #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
         pub enum Reducer {
             $(
@@ -41,7 +41,7 @@ macro_rules! reducers {
         impl Reducer {
             const NAMES: &[&str] = &[$($name::NAME),*];
 
-            /// The reducer of this name, if there is one, with the parameters that were asked for.
+            /// Parses the parameters of the reducer called `name`. Returns `None` for an unknown name.
             fn named(name: &str, asked: &Asked<'_>) -> Option<Result<Self, ReducerRequestError>> {
                 match name {
                     $(<$name as Reduce>::NAME => Some($name::read(asked).map(Self::$name)),)*
@@ -49,21 +49,21 @@ macro_rules! reducers {
                 }
             }
 
-            /// As requests name it.
+            /// Returns the name used in requests.
             pub const fn name(&self) -> &'static str {
                 match self {
                     $(Self::$name(_) => $name::NAME,)*
                 }
             }
 
-            /// Its parameters, normalised: whoever asks with them gets the same reducer.
+            /// Returns the normalised parameters, which recreate the same reducer.
             pub fn parameters(&self) -> Vec<(&'static str, Parameter)> {
                 match self {
                     $(Self::$name(reducer) => reducer.parameters(),)*
                 }
             }
 
-            /// Whether the results themselves must be kept beside the state, one a shard.
+            /// Returns whether each shard's result must be stored beside the state.
             pub const fn keeps_rows(&self) -> bool {
                 match self {
                     $(Self::$name(_) => $name::KEEPS_ROWS,)*
@@ -86,9 +86,6 @@ macro_rules! reducers {
             ///
             /// A number counts as what `JSON.parse` makes of it, so an integer beyond 2^53 as the
             /// nearest f64. O(n log n) in the properties of the return value; about 0.2 µs for two.
-            ///
-            /// # Errors
-            /// [`ReduceError`] for a result that this reducer cannot take.
             pub fn fold(
                 &self,
                 state: &mut ReducerState,
@@ -103,9 +100,6 @@ macro_rules! reducers {
 
             /// Folds a whole state into another; the order does not matter. On an error `into` is
             /// unchanged.
-            ///
-            /// # Errors
-            /// [`ReduceError`] where both together exceed a bound, or belong to different reducers.
             pub fn merge(
                 &self,
                 into: &mut ReducerState,
@@ -116,8 +110,7 @@ macro_rules! reducers {
                 }
             }
 
-            /// What `state`, which this reducer made, amounts to; nothing where rows are kept. O(n)
-            /// in what is shown.
+            /// Computes the aggregate of one of this reducer's states. It is empty if the reducer keeps rows.
             pub fn aggregate(&self, ReducerState(folded): &ReducerState) -> Aggregate {
                 match self {
                     $(Self::$name(reducer) => reducer.aggregate(state(reducer, folded)),)*

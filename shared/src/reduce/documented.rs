@@ -8,7 +8,7 @@ use crate::wire::{ResultStatus, ShardResult};
 
 const DOCUMENTED: &str = include_str!("../../../docs/REDUCERS.md");
 
-/// The codes in each cell of a table's row.
+/// Returns the code spans in each cell of a Markdown table row.
 fn cells(row: &str) -> Vec<Vec<&str>> {
     let cells = row.trim_matches('|').split('|');
     cells
@@ -16,7 +16,7 @@ fn cells(row: &str) -> Vec<Vec<&str>> {
         .collect()
 }
 
-/// What the shards that return `values` amount to.
+/// Returns the aggregate of shards that returned `values`.
 fn aggregate(reducer: &Reducer, values: &[&str]) -> Value {
     let mut state = reducer.initial();
     for value in values {
@@ -51,7 +51,7 @@ fn each_reducer_has_an_example_that_holds() {
         let shown: Value = serde_json::from_str(shown[0]).unwrap();
         let made = aggregate(&reducer, values);
         if reducer.keeps_rows() {
-            // The store has them, not the state.
+            // Rows are in the database, not in the state.
             let rows: Vec<_> = shown.as_array().unwrap().iter().collect();
             let returned = rows.iter().map(|row| row["returnValue"].to_string());
             assert_eq!(returned.collect::<Vec<_>>(), *values);

@@ -57,10 +57,10 @@ impl Total for ExactSum {
 }
 
 impl ExactSum {
-    /// Bytes that the integer part takes encoded at most, with the mark whether a wide one follows.
+    /// Maximum encoded size of `integer`, plus the `Option` tag of `wide`.
     const INTEGER_BYTES: usize = 19 + 1;
 
-    /// Wraps rather than panics: only a damaged state can hold so much.
+    /// Wraps instead of panicking: only a corrupt state can overflow.
     fn add_integer(&mut self, integer: i128) {
         self.integer = self.integer.wrapping_add(integer);
     }
@@ -73,18 +73,18 @@ impl ExactSum {
         }
     }
 
-    /// The f64 nearest to the sum.
+    /// Returns the f64 nearest to the sum.
     pub(super) fn nearest(&self) -> Nearest {
         self.total().magnitude().nearest()
     }
 
-    /// The f64 nearest to the sum divided by `count`; `None` for 0.
+    /// Returns the f64 nearest to the sum divided by `count`; `None` for 0.
     pub(super) fn nearest_quotient(&self, count: u64) -> Option<f64> {
         let count = NonZeroU64::new(count)?;
         Some(self.total().magnitude().nearest_quotient(count))
     }
 
-    /// The whole decimal expansion, such as `-0.30000000000000004`; it always ends.
+    /// Returns the full decimal expansion, which always terminates for a binary fraction.
     pub(super) fn to_decimal(&self) -> String {
         let magnitude = self.total().magnitude();
         let units = BigUint::from_bytes_le(&magnitude.to_le_bytes());

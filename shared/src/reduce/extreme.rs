@@ -6,12 +6,14 @@ use super::number::Number;
 use super::reader::Properties;
 use crate::wire::ShardResult;
 
-/// The one kept.
+/// The smallest or largest number so far.
 pub(super) type Extreme = Number;
 
-/// The number of a result, or `neutral` where it has none: who looks for the smallest begins with `Infinity`, which
-/// is `null` in JSON. Devices note what was there. What would count, or is no number, is not passed over: `beyond` is
-/// the infinity on the other side.
+/// Reads `field` from a result, and returns `neutral` if it is `null`: a search for a minimum that finds nothing
+/// returns `Infinity`, which JSON turns into `null`.
+///
+/// It is an error if the device's notes say that NaN or `beyond` became `null`. `beyond` is the infinity that would win
+/// the comparison.
 pub(super) fn read(
     result: &ShardResult,
     field: &str,
@@ -33,7 +35,7 @@ pub(super) fn read(
     }
 }
 
-/// `neutral` is what is kept before there is a number.
+/// Shows no value while the state is still `neutral`.
 pub(super) fn aggregate(kept: Option<&Extreme>, neutral: Extreme) -> Aggregate {
     let kept = kept.filter(|number| **number != neutral);
     let value = AggregateField {

@@ -13,20 +13,20 @@ use super::totals::{Total, Totals};
 use crate::limits::MAX_REDUCER_KEYS;
 use crate::wire::ShardResult;
 
-/// Stands for every numeric property.
+/// The wildcard for every numeric property.
 const ALL: &str = "*";
 
-/// Which fields are read.
+/// The fields that a reducer reads.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct Fields {
-    /// Those that are always shown, each once.
+    /// The explicitly named fields, without duplicates. They always appear in the aggregate.
     names: Vec<String>,
-    /// `"*"` was among them: every numeric property is read, none is required.
+    /// Whether `"*"` was given: every numeric property is read, and none is required.
     all: bool,
 }
 
 impl Fields {
-    /// Those of these names, without spaces around them, empty ones and repetitions.
+    /// Trims the names, and drops empty and repeated ones.
     pub(super) fn of<'a>(names: impl IntoIterator<Item = &'a str>) -> Self {
         let mut seen = BTreeSet::new();
         let mut all = false;
@@ -106,7 +106,7 @@ impl Fields {
         totals.add_named(&numbers, reducer)
     }
 
-    /// The fields in their order, then the others by name.
+    /// Returns the named fields in request order, then those found by `"*"`, sorted by name.
     pub(super) fn aggregate<T: Total>(
         &self,
         totals: Option<&Totals<T>>,

@@ -13,10 +13,10 @@ use super::request::{Asked, Parameter, ReducerRequestError};
 use super::rule::Reduce;
 use crate::wire::ShardResult;
 
-/// Every step of a job stores its whole state; this many bins take 32 KiB at most.
+/// Each commit of a job stores its whole state; this many bins take at most 32 KiB.
 const MAX_BINS: u32 = 4096;
 
-/// Counts the values of a field by where they lie.
+/// Counts a field's values in equal-width bins.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Histogram {
     field: String,
@@ -33,7 +33,7 @@ pub(super) struct Bins {
 }
 
 impl Histogram {
-    /// The lower edge of a bin, or the upper one of the bin before.
+    /// Returns the lower edge of a bin; for `self.bins`, the upper edge of the last bin.
     fn edge(&self, bin: u32) -> f64 {
         if bin == self.bins {
             return self.to.get();
@@ -42,12 +42,12 @@ impl Histogram {
         f64::from(bin) * width + self.from.get()
     }
 
-    /// Whether every bin has room for a number. None has where the range is wider than any number.
+    /// Returns whether every bin has a non-zero width in f64. This is false too if `to - from` overflows.
     fn has_distinct_edges(&self) -> bool {
         (0..self.bins).all(|bin| self.edge(bin) < self.edge(bin + 1))
     }
 
-    /// The count to which a value belongs.
+    /// Returns the counter for `value`: a bin, `below` or `above`.
     fn place<'a>(&self, bins: &'a mut Bins, value: f64) -> &'a mut u64 {
         if value < self.from.get() {
             return &mut bins.below;

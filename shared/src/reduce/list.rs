@@ -31,33 +31,29 @@ reducers! {
     Histogram keeps Bins,
 }
 
-/// What has been folded so far; it is stored by the names of its variants and fields.
+/// The accumulated state of a reducer. Variant and field names are stored, so they must not change.
 ///
 /// The default is the state before the first result, for every reducer.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 pub struct ReducerState(Folded);
 
-/// The state of a reducer as one of all states.
+/// Conversion between one reducer's state type and its variant of `Folded`.
 trait Kept: Sized {
     fn of(folded: &Folded) -> Option<&Self>;
     fn of_mut(folded: &mut Folded) -> Option<&mut Self>;
     fn kept(self) -> Folded;
 }
 
-/// The names of all reducers, as messages list them.
+/// Returns the names of all reducers, as messages list them.
 pub fn names() -> Vec<&'static str> {
     let mut names = Reducer::NAMES.to_vec();
-    // Messages named `collect` second before it was stored as the fourth.
+    // Error messages list `collect` second, although it is the fourth variant.
     names[1..4].rotate_right(1);
     names
 }
 
 impl Reducer {
-    /// Reads the member `reducer` of a request. A job that collects may keep `max_collect_bytes` of
-    /// rows.
-    ///
-    /// # Errors
-    /// [`ReducerRequestError`] says which rule the request breaks.
+    /// Parses the `reducer` field of a request. `max_collect_bytes` limits the rows of `collect`.
     pub fn read(
         value: Option<&Value>,
         max_collect_bytes: u64,
@@ -84,18 +80,18 @@ impl Reducer {
         Self::named(&name, &asked).ok_or_else(no_type)?
     }
 
-    /// What the names of the fields and a state take at most, encoded, in bytes.
+    /// Returns an upper bound on the encoded size of the parameters and a state.
     pub fn max_bytes(&self) -> usize {
         self.own_bytes() + self.max_state_bytes().min(MAX_REDUCER_STATE_BYTES)
     }
 
-    /// The state before the first result.
+    /// Returns the state before the first result.
     pub fn initial(&self) -> ReducerState {
         ReducerState::default()
     }
 }
 
-/// Applies `change` to what `reducer` keeps; a change that fails leaves no trace.
+/// Applies `change` to the state, which starts as `neutral`. On an error the state is unchanged.
 fn change<R: Reduce<State: Kept>>(
     reducer: &R,
     ReducerState(folded): &mut ReducerState,

@@ -13,7 +13,6 @@ use crate::wire::ShardResult;
 /// Keeps the largest value of a field.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Max {
-    /// Its name.
     pub field: String,
 }
 

@@ -21,7 +21,7 @@ pub struct Mean(Fields);
 
 pub(super) type Means = Totals<Average>;
 
-/// Numbers of one field.
+/// The running sum and count of one field.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct Average {
     sum: ExactSum,
@@ -90,7 +90,7 @@ impl Total for Average {
     }
 }
 
-/// Of a u64 in postcard.
+/// Maximum size of a u64 in postcard.
 const MAX_COUNT_BYTES: usize = 10;
 
 fn show(name: &str, average: &Average) -> AggregateField {

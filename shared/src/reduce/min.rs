@@ -13,7 +13,6 @@ use crate::wire::ShardResult;
 /// Keeps the smallest value of a field.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Min {
-    /// Its name.
     pub field: String,
 }
 

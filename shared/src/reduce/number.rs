@@ -6,19 +6,19 @@ use serde::{Deserialize, Serialize};
 
 use crate::limits::MAX_SAFE_INTEGER;
 
-/// Finite and never `-0.0`, hence totally ordered.
+/// An f64 that is finite and never `-0.0`, hence totally ordered.
 #[derive(Debug, Clone, Copy, PartialEq, PartialOrd, Serialize, Deserialize)]
 #[serde(try_from = "f64", into = "f64")]
 pub struct Number(f64);
 
-/// None is NaN.
+/// Equality is reflexive, because a `Number` is never NaN.
 impl Eq for Number {}
 
 impl Number {
     pub(super) const MIN: Self = Self(f64::MIN);
     pub(super) const MAX: Self = Self(f64::MAX);
 
-    /// What counts as numeric: a finite JSON number or a boolean. `text` is one JSON value.
+    /// Parses one JSON value. Only finite numbers and booleans count as numeric.
     pub(super) fn from_json(text: &str) -> Option<Self> {
         match text.as_bytes() {
             b"true" => Some(Self::from(true)),
@@ -35,12 +35,11 @@ impl Number {
         Self(value as f64)
     }
 
-    /// The value.
     pub const fn get(self) -> f64 {
         self.0
     }
 
-    /// The value as an integer, where it is one of at most 2^53 - 1 in magnitude.
+    /// Returns the value as an integer, where it is one of at most 2^53 - 1 in magnitude.
     pub(super) fn as_safe_integer(self) -> Option<i64> {
         let is_safe = self.0.abs() <= MAX_SAFE_INTEGER as f64 && self.0.trunc() == self.0;
         is_safe.then_some(self.0 as i64)
@@ -67,7 +66,7 @@ impl Number {
     }
 }
 
-/// Reads up to 15 digits, which an f64 holds exactly: the short way for nearly every number.
+/// Parses an integer of up to 15 digits, which an f64 holds exactly. This is the fast path for most numbers.
 fn short_integer(text: &str) -> Option<i64> {
     if text.len() > 15 {
         return None;
@@ -99,7 +98,6 @@ impl From<Number> for f64 {
     }
 }
 
-/// The value is NaN or infinite.
 #[derive(Debug, thiserror::Error)]
 #[error("not a finite number")]
 pub struct NotFinite;

@@ -15,9 +15,6 @@ use crate::wire::ShardResult;
 
 /// Checks that `text` is one JSON value, nested at most [`MAX_RESULT_DEPTH`] deep, so that it can
 /// be passed on verbatim. O(n), without recursion.
-///
-/// # Errors
-/// [`ValueError`] says which of the two it is not.
 pub fn check_value(text: &str) -> Result<(), ValueError> {
     check_depth(text)?;
     match serde_json::from_str::<IgnoredAny>(text) {
@@ -41,12 +38,12 @@ impl<'a> Properties<'a> {
         Ok(Self { result, value })
     }
 
-    /// The envelope's own field if that is numeric, else the return value's.
+    /// Returns the envelope's own field if that is numeric, else the return value's.
     pub(super) fn number(&self, field: &str) -> Option<Number> {
         self.of_envelope(field).or_else(|| self.of_value(field))
     }
 
-    /// The same, where `reducer` cannot do without it.
+    /// Works like [`Self::number`], but fails with an error that names `reducer`.
     pub(super) fn required(
         &self,
         field: &str,
@@ -58,7 +55,7 @@ impl<'a> Properties<'a> {
         })
     }
 
-    /// Whether the return value has this field, and `null` in it.
+    /// Returns whether the return value has this field set to `null`.
     pub(super) fn is_null(&self, field: &str) -> bool {
         let entry = self.entry(field);
         entry.is_some_and(|entry| entry.is_null)
@@ -87,7 +84,7 @@ impl<'a> Properties<'a> {
     }
 }
 
-/// Every number of the return value if that is an object, else of the envelope; each name once.
+/// Returns every numeric field of the return value if that is an object, and otherwise of the envelope.
 pub(super) fn all_numbers(result: &ShardResult) -> Result<Vec<Found<'_>>, ValueError> {
     let value = match Properties::of(result)?.value {
         Value::Object(entries) => {
@@ -122,16 +119,16 @@ fn own_number(result: &ShardResult, field: &str) -> Option<Number> {
     Some(number(result))
 }
 
-/// A return value, as far as reducers care.
+/// A return value, reduced to the parts that reducers read.
 enum Value<'a> {
-    /// Its properties by name, each once.
+    /// The properties, sorted by name and without duplicates.
     Object(Vec<Entry<'a>>),
     Numeric(Number),
     Other,
 }
 
 struct Entry<'a> {
-    /// WTF-8: JSON can name half of a surrogate pair.
+    /// The name in WTF-8, because JSON strings can contain lone surrogates.
     name: Cow<'a, [u8]>,
     number: Option<Number>,
     is_null: bool,
@@ -163,8 +160,7 @@ fn read(text: &str) -> Result<Value<'_>, ValueError> {
         .map_err(|_| ValueError::NotJson)
 }
 
-/// Reads an object into its properties, sorted; of equal names the last one counts, as in
-/// `JSON.parse`.
+/// A visitor that reads an object's properties, sorted by name. The last of duplicate names wins, as in `JSON.parse`.
 struct Entries;
 
 impl<'de> Visitor<'de> for Entries {

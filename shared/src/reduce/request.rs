@@ -12,18 +12,15 @@ pub struct ReducerRequestError(pub(super) String);
 /// The fields of a request's `reducer`. A `null` field counts as absent.
 pub(super) struct Asked<'a> {
     pub(super) members: &'a Map<String, Value>,
-    /// Bytes of rows that a job may keep, as the operator has set them.
+    /// `JOB_MAX_COLLECT_BYTES`.
     pub(super) max_collect_bytes: u64,
 }
 
 /// The value of a reducer's parameter.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Parameter {
-    /// Such as the bounds of a histogram.
     Number(Number),
-    /// Such as the name of a field.
     Text(String),
-    /// Such as the names of fields.
     Texts(Vec<String>),
 }
 
@@ -32,7 +29,7 @@ impl<'a> Asked<'a> {
         self.members.get(name).filter(|value| !value.is_null())
     }
 
-    /// The field that `reducer` reads.
+    /// Returns the `field` parameter, which defaults to `value`. Errors name `reducer`.
     pub(super) fn field(&self, reducer: &str) -> Result<String, ReducerRequestError> {
         let Some(field) = self.get("field") else {
             return Ok("value".to_owned());

@@ -10,9 +10,9 @@ use crate::wire::ShardResult;
 /// The type itself is stored with its job and [`Self::State`] with every step of it, by field name: never
 /// rename a field, and give a new one `#[serde(default)]`.
 pub(super) trait Reduce: Sized {
-    /// As requests name it; its file has the same name.
+    /// The name used in requests, and of the reducer's source file.
     const NAME: &'static str;
-    /// Whether the results themselves are kept beside the state, one a shard.
+    /// Whether each shard's result is stored beside the state.
     const KEEPS_ROWS: bool = false;
     /// The accumulated state. It depends only on the *set* of folded results, not on their order.
     type State;
@@ -20,19 +20,19 @@ pub(super) trait Reduce: Sized {
     /// Reads the parameters of a request.
     fn read(asked: &Asked<'_>) -> Result<Self, ReducerRequestError>;
 
-    /// The normalised parameters, which recreate the same reducer.
+    /// Returns the normalised parameters, which recreate the same reducer.
     fn parameters(&self) -> Vec<(&'static str, Parameter)>;
 
-    /// Bytes that the parameters take beside the state, roughly.
+    /// Returns the approximate size of the parameters.
     fn own_bytes(&self) -> usize;
 
-    /// Bytes that a state takes encoded, at most.
+    /// Returns an upper bound on the encoded size of a state.
     fn max_state_bytes(&self) -> usize;
 
-    /// The identity element of merging.
+    /// Returns the identity element of merging.
     fn neutral(&self) -> Self::State;
 
-    /// Whether the state can be one of this reducer: a stored one may be damaged.
+    /// Returns whether the state has the right shape for this reducer. A stored state may be corrupt.
     fn fits(&self, _state: &Self::State) -> bool {
         true
     }
@@ -43,6 +43,6 @@ pub(super) trait Reduce: Sized {
     /// Folds all of `other` into `state`; on an error the state is unchanged.
     fn merge(&self, state: &mut Self::State, other: &Self::State) -> Result<(), ReduceError>;
 
-    /// The aggregate of a state; `None` is the state before the first result.
+    /// Returns the aggregate of a state; `None` is the state before the first result.
     fn aggregate(&self, state: Option<&Self::State>) -> Aggregate;
 }

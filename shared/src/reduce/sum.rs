@@ -18,7 +18,7 @@ pub struct Sum(Fields);
 pub(super) type Sums = Totals<ExactSum>;
 
 impl Sum {
-    /// Of the fields with these names; `"*"` stands for all.
+    /// Creates a sum of the named fields; `"*"` selects all.
     pub fn of<'a>(names: impl IntoIterator<Item = &'a str>) -> Self {
         Self(Fields::of(names))
     }

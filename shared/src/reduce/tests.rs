@@ -50,7 +50,6 @@ fn max(field: &str) -> Reducer {
     })
 }
 
-/// The reducer that a request asks for.
 fn asked(request: serde_json::Value) -> Reducer {
     Reducer::read(Some(&request), 0).unwrap()
 }
@@ -63,7 +62,7 @@ fn folded(reducer: &Reducer, values: &[&str]) -> ReducerState {
     state
 }
 
-/// Names and nearest values of the aggregate.
+/// Returns the names and nearest values of the aggregate.
 fn shown(reducer: &Reducer, values: &[&str]) -> Vec<(String, Option<f64>)> {
     let aggregate = reducer.aggregate(&folded(reducer, values));
     aggregate
@@ -84,7 +83,7 @@ fn error_text(reducer: &Reducer, result: &ShardResult) -> String {
     let before = folded(reducer, &[]);
     let mut state = before.clone();
     let text = reducer.fold(&mut state, result).unwrap_err().to_string();
-    assert_eq!(state, before, "an error leaves no trace");
+    assert_eq!(state, before, "an error leaves the state unchanged");
     text
 }
 
@@ -452,7 +451,7 @@ fn a_state_never_encodes_to_more_than_the_bound() {
                 refused += 1;
             }
         }
-        // Both ends of the range in one sum: the widest that there is.
+        // A sum with both ends of the f64 range has the longest encoding.
         let _ = reducer.fold(&mut state, &returned(&format!(r#"{{"{n}":5e-324}}"#)));
     }
     let encoded = postcard::to_stdvec(&state).unwrap().len();
@@ -493,7 +492,7 @@ fn damaged_states_do_not_panic() {
     assert!(postcard::from_bytes::<ReducerState>(&nan).is_err());
 }
 
-/// Numbers as they are printed into results, hard ones among them.
+/// Generates finite numbers, including edge cases.
 fn number() -> impl Strategy<Value = f64> {
     prop_oneof![
         any::<f64>().prop_filter("finite", |x| x.is_finite()),
@@ -557,12 +556,12 @@ mod oracle {
         BigInt::from_biguint(sign, magnitude)
     }
 
-    /// The nearest f64, by the standard library: it reads decimals of any length.
+    /// Computes the nearest f64 with the standard library's parser, which rounds decimals of any length correctly.
     pub(super) fn quotient(units: &BigInt, divisor: u64) -> f64 {
         const PLACES: u32 = 1100;
         let dividend: BigInt = units * BigInt::from(10).pow(PLACES);
         let divisor = BigInt::from(divisor) << 1074;
-        // Whatever is left is less than one in the last place: one digit more stands for it.
+        // A sticky digit stands for any remainder.
         let has_rest = u8::from(&dividend % &divisor != BigInt::ZERO);
         let digits = dividend / divisor;
         format!("{digits}{has_rest}e-{}", PLACES + 1)
@@ -602,7 +601,7 @@ proptest! {
         }
         prop_assert_eq!(&merged, &expected);
 
-        // A restart before each result leaves no trace either.
+        // A restart before each result does not change the state either.
         let mut resumed = reducer.initial();
         for value in &shuffled {
             let stored = postcard::to_stdvec(&resumed).unwrap();
@@ -698,7 +697,7 @@ fn collecting_counts_bytes_up_to_its_bound_in_any_order() {
     };
     let (none, state) = collect(bytes, [0, 1, 2]);
     assert_eq!(none, None);
-    assert_eq!(collect(bytes, [2, 0, 1]).1, state, "order leaves no trace");
+    assert_eq!(collect(bytes, [2, 0, 1]).1, state, "order does not matter");
     let error = collect(bytes - 1, [1, 2, 0]).0.unwrap();
     assert_eq!(
         error.to_string(),

@@ -9,19 +9,19 @@ use super::number::Number;
 use super::reader::Found;
 use crate::limits::{MAX_REDUCER_KEYS, MAX_REDUCER_STATE_BYTES};
 
-/// Bytes around a name and its sum in a map: the name's length.
+/// Encoded size of a name's length prefix, at most.
 const KEY_OVERHEAD: usize = 3;
 
-/// What the numbers of one field come to, in whatever order; the default is that of none.
+/// An order-independent accumulator for one field. The default value is the empty total.
 pub(super) trait Total: Clone + Default {
-    /// Bytes that [`Self::encoded_bytes`] can grow to.
+    /// Upper bound of [`Self::encoded_bytes`].
     const MAX_ENCODED_BYTES: usize;
 
     fn add(&mut self, number: Number);
 
     fn merge(&mut self, other: &Self);
 
-    /// Bytes that the total takes encoded, at most.
+    /// Returns an upper bound on the total's current encoded size.
     fn encoded_bytes(&self) -> usize;
 }
 
@@ -30,9 +30,9 @@ pub(super) trait Total: Clone + Default {
 pub(super) struct Totals<T: Total> {
     /// In the order of the reducer's fields.
     pub(super) named: Vec<T>,
-    /// What `"*"` found beside them.
+    /// The other fields that `"*"` found.
     pub(super) extras: BTreeMap<String, T>,
-    /// What the encoding takes at most; follows from the rest.
+    /// Upper bound on the encoded size; recomputed when the state is loaded.
     #[serde(skip_serializing)]
     bytes: usize,
 }
@@ -70,7 +70,7 @@ impl<T: Total> Totals<T> {
         })
     }
 
-    /// Whether these are the state of a reducer with so many fields.
+    /// Returns whether this state belongs to a reducer with `named` fields.
     pub(super) fn fit(&self, named: usize) -> bool {
         self.named.len() == named
     }
@@ -89,7 +89,7 @@ impl<T: Total> Totals<T> {
         })
     }
 
-    /// Adds every number that was found, to a named field where it has that name.
+    /// Adds each number to the named field of the same name, or else to `extras`.
     pub(super) fn add_all(
         &mut self,
         fields: &[String],
@@ -122,8 +122,8 @@ impl<T: Total> Totals<T> {
         })
     }
 
-    /// Applies `change`, which adds `growth` bytes at most. Where that might break a bound it is
-    /// tried on a copy first.
+    /// Applies `change`, which adds at most `growth` bytes. If that could exceed a limit, the change is made on a copy,
+    /// so that an error leaves the state unchanged.
     fn change(
         &mut self,
         growth: usize,
@@ -172,7 +172,7 @@ impl<T: Total> Totals<T> {
     }
 }
 
-/// A state of at most so many bytes cannot hold more than [`MAX_REDUCER_KEYS`].
+/// The state size up to which [`MAX_REDUCER_KEYS`] cannot be exceeded, because each key takes at least 20 bytes.
 const SURELY_FEW_KEYS: usize = MAX_REDUCER_KEYS * 20;
 
 fn positions(fields: &[String]) -> BTreeMap<&str, usize> {

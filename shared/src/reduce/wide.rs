@@ -11,7 +11,7 @@ use serde::{Deserialize, Deserializer, Serialize, Serializer};
 const LIMBS: usize = 34;
 const BYTES: usize = LIMBS * 8;
 
-/// Bytes that one number takes encoded at most: where it starts, its length, its bytes.
+/// Maximum encoded size of one number: its offset, length and bytes.
 pub(super) const MAX_ENCODED_BYTES: usize = 2 + 2 + BYTES;
 
 /// Bits below the binary point.
@@ -26,7 +26,7 @@ pub(super) struct Magnitude {
     limbs: [u64; LIMBS],
 }
 
-/// An f64 that stands for an exact number.
+/// An exact number rounded to an f64.
 #[derive(Debug, Clone, Copy, PartialEq)]
 pub(super) struct Nearest {
     /// Round to nearest, ties to even; infinite beyond the range of f64.
@@ -75,7 +75,7 @@ impl Wide {
         }
     }
 
-    /// Adds another one exactly; wraps beyond the 2^77 additions for which there is room.
+    /// Adds exactly. The sum wraps only after 2^77 additions of the largest f64.
     pub(super) fn add_wide(&mut self, other: &Self) {
         let mut carry = false;
         for (limb, &added) in self.0.iter_mut().zip(&other.0) {
@@ -132,7 +132,7 @@ impl Wide {
         Magnitude { is_negative, limbs }
     }
 
-    /// Bytes that the number takes encoded, at most; a bound that is cheap to compute.
+    /// Returns a cheap upper bound on the encoded size.
     pub(super) fn encoded_bytes(&self) -> usize {
         let sign = if self.is_negative() { u64::MAX } else { 0 };
         let below = self.0.iter().take_while(|&&limb| limb == 0).count();
@@ -142,14 +142,14 @@ impl Wide {
             .rev()
             .take_while(|&&limb| limb == sign)
             .count();
-        // One more byte where the sign would not show in the highest kept one.
+        // One more byte, in case the highest stored byte does not show the sign.
         let span = 8 * LIMBS.saturating_sub(below + above) + 1;
         MAX_ENCODED_BYTES - BYTES + span.min(BYTES)
     }
 }
 
 impl Magnitude {
-    /// The f64 nearest to it (IEEE 754 roundTiesToEven).
+    /// Rounds to the nearest f64 (IEEE 754 roundTiesToEven).
     pub(super) fn nearest(&self) -> Nearest {
         let (value, is_exact) = match self.highest_bit() {
             None => (0.0, true),
@@ -163,11 +163,11 @@ impl Magnitude {
         }
     }
 
-    /// The f64 nearest to it divided by `divisor` (IEEE 754 roundTiesToEven).
+    /// Divides by `divisor` and rounds to the nearest f64 (IEEE 754 roundTiesToEven).
     pub(super) fn nearest_quotient(&self, divisor: NonZeroU64) -> f64 {
         let (quotient, rest) = self.divided_by(divisor);
         let value = match quotient.highest_bit().unwrap_or(0) {
-            // As above, but for what is left of the last unit.
+            // The units are the f64's bits, as in `nearest`; the remainder decides the rounding.
             0..=52 => {
                 let units = quotient.limbs[0];
                 let half = (2 * u128::from(rest)).cmp(&u128::from(divisor.get()));
@@ -179,14 +179,14 @@ impl Magnitude {
         self.with_sign(value)
     }
 
-    /// The whole part of the quotient, and the rest.
+    /// Returns the integer quotient and the remainder.
     fn divided_by(&self, divisor: NonZeroU64) -> (Self, u64) {
         let divisor = u128::from(divisor.get());
         let mut limbs = self.limbs;
         let mut rest = 0;
         for limb in limbs.iter_mut().rev() {
             let dividend = (rest << 64) | u128::from(*limb);
-            // Below 2^64, for the rest is below the divisor.
+            // The quotient fits in 64 bits, because the remainder is below the divisor.
             *limb = (dividend / divisor) as u64;
             rest = dividend % divisor;
         }
@@ -198,8 +198,8 @@ impl Magnitude {
         if self.is_negative { -value } else { value }
     }
 
-    /// Drops `dropped` low bits, 53 remain; the exponent field follows from `dropped`. `has_rest`
-    /// tells of something smaller than all bits.
+    /// Rounds away the `dropped` low bits, which leaves 53, and returns the f64 and whether it is exact. `has_rest` is
+    /// a sticky bit for a remainder below the lowest bit.
     fn rounded(&self, dropped: usize, has_rest: bool) -> (f64, bool) {
         let mantissa = self.bits_at(dropped) & ((1 << 53) - 1);
         let half = self.bits_at(dropped - 1) & 1 == 1;
@@ -216,7 +216,7 @@ impl Magnitude {
         Some(64 * limb + 63 - self.limbs[limb].leading_zeros() as usize)
     }
 
-    /// 64 bits from `bit` upwards.
+    /// Returns the 64 bits from `bit` upwards.
     fn bits_at(&self, bit: usize) -> u64 {
         let (limb, shift) = (bit / 64, bit % 64);
         let above = self.limbs.get(limb + 1).copied().unwrap_or(0);
@@ -230,7 +230,7 @@ impl Magnitude {
             || self.limbs[limb] & ((1 << shift) - 1) != 0
     }
 
-    /// Little-endian bytes in units of 2^-1074.
+    /// Returns little-endian bytes in units of 2^-1074.
     pub(super) fn to_le_bytes(&self) -> Vec<u8> {
         self.limbs
             .iter()
@@ -245,7 +245,7 @@ impl fmt::Debug for Wide {
     }
 }
 
-/// The stored form: the bytes between the zeros below and the copies of the sign above.
+/// The stored form: little-endian bytes from offset `first`, without low zero bytes and high sign extension.
 #[derive(Serialize, Deserialize)]
 struct Span {
     first: u16,
@@ -289,7 +289,7 @@ impl<'de> Deserialize<'de> for Wide {
     }
 }
 
-/// What all bytes above `byte` are, if it is the highest that is kept.
+/// Returns the sign extension of `byte`.
 const fn sign_byte(byte: u8) -> u8 {
     if byte >= 0x80 { 0xff } else { 0 }
 }

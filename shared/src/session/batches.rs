@@ -16,11 +16,11 @@ use crate::wire::{
     self, AttemptRange, Held, ResultBatch, ResultRow, ResultStatus, ShardResult, SignedLeaf, Stage,
 };
 
-/// Bytes of a frame that are kept free for everything but rows.
+/// Bytes reserved in a frame for everything but result rows.
 const FRAME_SLACK: usize = 64;
-/// Attempts of a leaf whose files are fetched before their turn.
+/// Number of upcoming attempts per batch whose files are prefetched.
 const FILES_AHEAD: u32 = 16;
-/// Bytes that a row takes beside its texts, at most.
+/// Maximum size of a result row excluding its strings, in bytes.
 const ROW_SLACK: usize = 64;
 
 #[derive(Debug, Clone)]
@@ -36,11 +36,11 @@ struct Batch {
     assignment: Assignment,
     attempts: Vec<Attempt>,
     held: usize,
-    /// `None` until all texts are known that may name any.
+    /// The files that the attempts read; `None` until all of the batch's contents have arrived.
     files: Option<Vec<NamedFile>>,
 }
 
-/// How many attempts are in which stage.
+/// The number of attempts in each stage.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub(super) struct Counts {
     pub(super) queued: usize,
@@ -66,7 +66,7 @@ struct Pace {
 #[derive(Debug, Default)]
 pub(super) struct Batches {
     by_nonce: BTreeMap<Nonce, Batch>,
-    /// Leaves with waiting attempts, oldest first.
+    /// Batches with waiting attempts, oldest first.
     queue: VecDeque<Nonce>,
     counts: Counts,
     finished_bytes: usize,
@@ -92,7 +92,7 @@ impl Batches {
         self.must_resend
     }
 
-    /// The shortest time from signing to expiry among the leaves held, in milliseconds.
+    /// Returns the shortest time from signing to expiry among the held batches.
     pub(super) fn lifetime_ms(&self) -> Option<u64> {
         self.by_nonce
             .values()
@@ -130,7 +130,7 @@ impl Batches {
         self.queue.push_back(nonce);
     }
 
-    /// Files that the next attempts of each leaf read.
+    /// Returns the files that the next [`FILES_AHEAD`] attempts of each batch read.
     pub(super) fn files_ahead(&mut self, contents: &Contents) -> Vec<Digest32> {
         let mut ahead = Vec::new();
         for nonce in &self.queue {
@@ -154,7 +154,7 @@ impl Batches {
         ahead
     }
 
-    /// The jobs of the leaves with waiting attempts, each with the files on its list.
+    /// Returns the jobs of the queued batches, each with the hashes on its file list.
     pub(super) fn job_files<'a>(
         &'a self,
         contents: &'a Contents,
@@ -174,7 +174,7 @@ impl Batches {
             })
     }
 
-    /// The oldest leaf with a waiting attempt that has all it needs.
+    /// Returns the oldest batch whose next attempt has all its contents and files.
     pub(super) fn next_ready(&mut self, cache: &ContentCache) -> Option<Nonce> {
         let by_nonce = &self.by_nonce;
         self.queue.retain(|nonce| {
@@ -188,7 +188,7 @@ impl Batches {
         })
     }
 
-    /// The job whose turn it is, and whether its next attempts are the first of their shards.
+    /// Returns the job that starts next, and whether its next attempts are the first of their shards.
     pub(super) fn next_job(&mut self, cache: &ContentCache) -> Option<(&LeafJob, Tries)> {
         let nonce = self.next_ready(cache)?;
         self.by_nonce.get(&nonce)?.assignment.next_job()
@@ -212,7 +212,7 @@ impl Batches {
         Ok(run)
     }
 
-    /// Takes a result in; one of an attempt that is not running is dropped.
+    /// Records a result, or drops it if the attempt is not running.
     pub(super) fn finish(&mut self, attempt: AttemptId, result: ShardResult) {
         let place = self
             .by_nonce
@@ -236,8 +236,8 @@ impl Batches {
         self.unsent.push_back(attempt);
     }
 
-    /// Microseconds that a shard has taken one of `slots` since this was last asked, by run time
-    /// or by what came out, whichever is longer; `None` where nothing finished.
+    /// Returns the mean slot time per shard since the last call, in microseconds: the run time, or the elapsed time of
+    /// all `slots` if that is longer. Returns `None` if no shard finished.
     pub(super) fn take_pace(&mut self, now: Millis, slots: u16) -> Option<f64> {
         let is_idle = self.counts.queued + self.counts.running == 0;
         let pace = self.pace.take()?;
@@ -254,7 +254,8 @@ impl Batches {
         Some((pace.run_us as f64).max(wall_us) / f64::from(pace.finished))
     }
 
-    /// Results for one frame of at most `max_bytes`; they count as sent. `None` where all are.
+    /// Takes unsent results for one frame of at most `max_bytes`, and marks them as sent. Returns `None` if there are
+    /// none.
     pub(super) fn unsent_frame(&mut self, max_bytes: usize) -> Option<Vec<ResultBatch>> {
         self.must_resend = false;
         let mut frame: Vec<ResultBatch> = Vec::new();
@@ -317,7 +318,7 @@ impl Batches {
         }
     }
 
-    /// Sends every result again that is still here: the connection they went over is gone.
+    /// Marks every undisposed result as unsent, after a reconnect.
     pub(super) fn resend_finished(&mut self) {
         self.unsent.clear();
         for (&nonce, batch) in &mut self.by_nonce {
@@ -331,7 +332,7 @@ impl Batches {
         self.must_resend = !self.unsent.is_empty();
     }
 
-    /// Everything held in the stages that `filter` lets through.
+    /// Returns the held attempts whose stage passes `filter`, as ranges.
     pub(super) fn held(&self, filter: impl Fn(Stage) -> bool) -> Vec<Held> {
         let mut held: Vec<Held> = Vec::new();
         for (&nonce, batch) in &self.by_nonce {
@@ -379,7 +380,7 @@ impl Batches {
         running
     }
 
-    /// Takes the waiting attempts of a leaf out whose job `is_meant`.
+    /// Removes and returns a batch's waiting attempts whose job matches the predicate.
     pub(super) fn withdraw_waiting(
         &mut self,
         nonce: Nonce,
@@ -415,7 +416,7 @@ impl Batches {
         )
     }
 
-    /// Takes the waiting attempts out that read this file.
+    /// Removes and returns the waiting attempts that read `file`.
     pub(super) fn withdraw_reading(&mut self, file: Digest32) -> Vec<AttemptId> {
         let mut meant = Vec::new();
         for (&nonce, batch) in &self.by_nonce {
@@ -449,7 +450,7 @@ impl Batches {
             .collect()
     }
 
-    /// Forgets attempts, in whatever stage they are; unknown ones are passed over.
+    /// Drops attempts in any stage, ignoring unknown ones.
     pub(super) fn forget(&mut self, range: AttemptRange) -> Forgotten {
         let mut forgotten = Forgotten::default();
         let Some(batch) = self.by_nonce.get_mut(&range.nonce) else {
@@ -487,7 +488,7 @@ impl Batches {
 }
 
 impl Batch {
-    /// How many of the next attempts have all that they need.
+    /// Returns how many waiting attempts can start before one lacks a file; `usize::MAX` if none does.
     fn ready(&self, cache: &ContentCache) -> usize {
         let Some(files) = &self.files else {
             return 0;
@@ -514,8 +515,8 @@ impl Attempt {
     }
 }
 
-/// The result, or an error result if it fits no frame. The server closes the connection on an oversized
-/// frame, and would do so on every resend.
+/// Returns the result, or an error result if it fits no frame. The server closes the connection on an oversized frame,
+/// and would do so on every resend.
 fn fitting(result: &ShardResult, max_bytes: usize) -> Cow<'_, ShardResult> {
     if FRAME_SLACK + size_of_result(result) <= max_bytes.max(MIN_FRAME_BYTES) {
         return Cow::Borrowed(result);

@@ -12,7 +12,7 @@ use crate::wire::RefusalReason;
 pub(super) const KEEP_BYTES: usize = 4 * 1024 * 1024;
 /// Cache size for files that are not currently needed, in bytes: every shard may read the same model.
 pub(super) const KEEP_FILE_BYTES: u64 = 256 * 1024 * 1024;
-/// Files among which the smallest is evicted.
+/// Number of eviction candidates, of which the smallest file is evicted.
 const EVICTION_CHOICES: usize = 8;
 /// Maximum fetch attempts per content.
 const MAX_TRIES: u32 = 4;
@@ -30,7 +30,7 @@ struct Wanted {
 #[derive(Debug, Default)]
 pub(super) struct ContentCache {
     known: Contents,
-    /// Files that were fetched, each with its length. Whoever fetched them has them.
+    /// The size of each fetched file. The driver holds the bytes.
     files: BTreeMap<Digest32, u64>,
     wanted: BTreeMap<Digest32, Wanted>,
 }
@@ -40,7 +40,7 @@ impl ContentCache {
         &self.known
     }
 
-    /// Keeps what came along with an assignment.
+    /// Stores the contents that were inlined in an assignment.
     pub(super) fn offer(&mut self, texts: &[String]) {
         for text in texts {
             let hash = self.known.insert(text);
@@ -56,7 +56,8 @@ impl ContentCache {
         }
     }
 
-    /// Files in the order in which they are needed: only the next one where there is no room for more.
+    /// Schedules downloads of the missing files, given in order of need. If the cache is full, only the first is
+    /// scheduled.
     pub(super) fn want_files(&mut self, hashes: &[Digest32], now: Millis) {
         let most = if self.has_room() { hashes.len() } else { 1 };
         let missing = hashes.iter().filter(|hash| !self.has_file(**hash));
@@ -90,7 +91,7 @@ impl ContentCache {
         self.files.contains_key(&hash)
     }
 
-    /// Forgets a file that `is_needed` denies, where there are too many.
+    /// Evicts and returns one unneeded file if the cache is over its size limit.
     pub(super) fn surplus_file(
         &mut self,
         is_needed: impl Fn(Digest32) -> bool,
@@ -123,7 +124,7 @@ impl ContentCache {
         hashes
     }
 
-    /// Takes a fetched text in. Returns why the content will not be had, if so.
+    /// Records the outcome of a fetch. Returns a reason if the content is wrong or the retries are exhausted.
     pub(super) fn fetched(
         &mut self,
         hash: Digest32,
@@ -145,7 +146,7 @@ impl ContentCache {
         }
     }
 
-    /// As [`ContentCache::fetched`], of a file, which was checked.
+    /// Works like [`ContentCache::fetched`], for a file whose hash the driver has verified.
     pub(super) fn fetched_file(
         &mut self,
         hash: Digest32,

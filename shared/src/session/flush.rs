@@ -13,7 +13,7 @@ const MAX_GAP_MS: u64 = 100;
 /// The interval is at most the queued work divided by this.
 const QUEUE_PARTS: u64 = 4;
 
-/// See the module.
+/// The schedule for sending buffered results.
 #[derive(Debug, Default)]
 pub(super) struct Flush {
     due: Option<Millis>,
@@ -27,12 +27,13 @@ impl Flush {
         self.due
     }
 
-    /// Nothing more will come.
+    /// Makes the buffered results due now, because no more are coming.
     pub(super) const fn hurry(&mut self, now: Millis) {
         self.due = Some(now);
     }
 
-    /// Results have come, of which one took `longest_us`, and each slot has work for `queued_us` more.
+    /// Schedules the next frame after new results. `longest_us` is their longest run time, and `queued_us` the queued
+    /// work per slot.
     pub(super) fn plan(&mut self, now: Millis, longest_us: u64, queued_us: u64) {
         let is_short = longest_us < 1000 * BUFFER_MS;
         let earliest = now.plus(if is_short { BUFFER_MS } else { 0 });
@@ -42,7 +43,7 @@ impl Flush {
         self.due = Some(self.due.map_or(at, |old| old.min(at)));
     }
 
-    /// They are sent.
+    /// Records that the buffered results were sent.
     pub(super) fn done(&mut self, now: Millis, is_busy: bool) {
         self.due = None;
         self.last = is_busy.then_some(now);

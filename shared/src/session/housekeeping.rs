@@ -9,13 +9,13 @@ use crate::limits::{
 use crate::time::Reading;
 use crate::wire::{Held, Stage, ToServer};
 
-/// Results that are sent without waiting for more.
+/// Number of buffered results that triggers an immediate send.
 const FLUSH_ROWS: usize = 512;
 /// Heartbeats list running attempts only if the sandbox responded this recently.
 const ALIVE_MS: u64 = 15_000;
 
 impl Session {
-    /// What follows from time alone, and from whatever has changed.
+    /// Performs the work that timers or state changes have made due. Runs after every input.
     pub(super) fn housekeeping(&mut self, now: Reading, entropy: &mut dyn Entropy) {
         if let Some(action) = self.link.tick(now.mono) {
             self.actions.push_back(action);
@@ -119,8 +119,8 @@ impl Session {
         }
     }
 
-    /// Attempts that this worker is willing to hold: never more than it will start within half of
-    /// their lifetime, and none while results pile up.
+    /// Returns how many attempts this worker is willing to hold: as many as it can start within half of their lifetime,
+    /// but at least one per slot. Returns 0 while it is paused or has too many undisposed results.
     pub(super) fn credit(&self) -> u32 {
         let is_full = self.batches.counts().finished >= MAX_UNDISPOSED_RESULTS
             || self.batches.finished_bytes() >= MAX_UNDISPOSED_BYTES;

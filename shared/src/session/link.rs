@@ -6,14 +6,14 @@ use crate::time::Millis;
 
 #[derive(Debug)]
 enum State {
-    /// A socket was asked for.
+    /// The driver was asked to open a socket.
     Opening,
-    /// Hello was said.
+    /// `Hello` was sent, and `Welcome` has not arrived.
     Greeting {
         give_up_at: Millis,
     },
     Joined,
-    /// The server named a time to come back, and the socket is still to close.
+    /// The reconnect time is set, but the socket has not closed yet.
     Closing {
         retry_at: Millis,
     },
@@ -26,7 +26,7 @@ enum State {
 #[derive(Debug)]
 pub(super) struct Link {
     state: State,
-    /// Attempts to connect that have failed in a row.
+    /// Consecutive failed connection attempts.
     failures: u32,
 }
 
@@ -42,7 +42,7 @@ impl Link {
         matches!(self.state, State::Joined)
     }
 
-    /// Whether what comes over the socket is still meant for us.
+    /// Returns whether incoming frames should be processed.
     pub(super) const fn is_open(&self) -> bool {
         matches!(self.state, State::Greeting { .. } | State::Joined)
     }
@@ -64,7 +64,7 @@ impl Link {
         self.state = State::Stopped(reason);
     }
 
-    /// Exponential backoff with full jitter, so that a classroom of tabs does not reconnect at once.
+    /// Schedules a reconnect. Exponential backoff with full jitter keeps a classroom of tabs from reconnecting at once.
     pub(super) fn closed(&mut self, now: Millis, entropy: &mut dyn Entropy) {
         let until = match self.state {
             State::Stopped(_) => return,

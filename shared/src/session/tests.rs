@@ -24,7 +24,7 @@ use crate::wire::{
 const SERVER_NOW: u64 = 1_800_000_000_000;
 const CODE: &str = "return {hits: 1}";
 
-/// A session, the clocks of its device, and what it has said.
+/// A session under test, with its device's clocks and the actions that it has emitted.
 struct Tab {
     session: Session,
     wall: u64,
@@ -64,7 +64,7 @@ impl Tab {
         tab
     }
 
-    /// Joined, with the time known.
+    /// Returns a tab that has joined and synchronised its clock.
     fn joined() -> Self {
         let mut tab = Self::new();
         tab.join(SessionId::from_bytes([1; 16]), &[]);
@@ -277,7 +277,7 @@ fn a_batch_goes_from_assignment_to_disposal() {
     tab.finish(&attempts(50, 0..2));
     assert!(
         tab.results().is_empty(),
-        "waits for company while another runs"
+        "results are buffered while another attempt runs"
     );
     tab.finish(&attempts(50, 2..3));
     assert_eq!(
@@ -326,7 +326,7 @@ fn a_tab_with_much_to_do_sends_ten_frames_a_second_and_more_before_it_runs_dry()
         tab.input(Input::Finished(results.collect()));
         frames.push(tab.results().len());
     }
-    assert_eq!(frames[0], 1, "the first tells the distance");
+    assert_eq!(frames[0], 1, "the first result is sent at once");
     assert_eq!(frames[100], 11);
     assert_eq!(frames[199] - frames[195], 4);
     let rows = tab.results().into_iter().map(|batch| batch.rows.len());
@@ -650,7 +650,7 @@ fn pause_hands_the_queue_back_and_takes_no_credit() {
     );
     assert!(tab.sent.contains(&ToServer::Credit { limit: 0 }));
     tab.finish(&attempts(50, 0..1));
-    assert_eq!(tab.results().len(), 1, "what runs may finish");
+    assert_eq!(tab.results().len(), 1, "running attempts may finish");
     tab.input(Input::Resume);
     assert!(matches!(
         tab.sent.last(),
@@ -692,7 +692,11 @@ fn the_server_is_told_when_a_page_goes_out_of_view_and_comes_back() {
     let Some(ToServer::Hello(hello)) = tab.sent.first() else {
         panic!("hello comes first");
     };
-    assert_eq!(hello.device, seen("hidden", 0.7), "as it is by then");
+    assert_eq!(
+        hello.device,
+        seen("hidden", 0.7),
+        "hello has the latest device state"
+    );
     tab.sent.clear();
     tab.input(Input::Device(seen("visible", 0.7)));
     assert!(matches!(tab.sent.as_slice(), [ToServer::Device(_)]));
@@ -917,7 +921,7 @@ fn credit_never_exceeds_what_starts_within_half_of_the_lifetime() {
     let running = tab.run(2);
     tab.wait(10_000);
     tab.finish(&running);
-    // Two slots, 10 s a shard, 60 s: six each.
+    // Two slots at 10 s per shard start six shards each in 60 s.
     assert_eq!(tab.sent.last(), Some(&ToServer::Credit { limit: 12 }));
 }
 

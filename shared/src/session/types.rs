@@ -10,7 +10,6 @@ use crate::wire::{
 
 /// A session's source of random bytes. Must be unpredictable outside tests.
 pub trait Entropy {
-    /// Sixteen random bytes.
     fn bytes16(&mut self) -> [u8; 16];
 }
 
@@ -31,7 +30,7 @@ pub struct SessionConfig {
     pub credential: Credential,
     /// The fallback for an invalid session token.
     pub invite: Option<String>,
-    /// Shards at the same time, at least 1.
+    /// Shards that can run concurrently, at least 1.
     pub slots: u16,
     /// Self-reported device properties.
     pub device: DeviceFacts,
@@ -46,9 +45,9 @@ pub struct SessionConfig {
 pub enum Input {
     /// The socket of [`Action::Connect`] is open.
     Opened,
-    /// It is closed, or could not be opened.
+    /// The socket closed, or could not be opened.
     Closed,
-    /// A binary message came.
+    /// A binary message arrived.
     Frame(Vec<u8>),
     /// Results of attempts that were running.
     Finished(Vec<(AttemptId, ShardResult)>),
@@ -56,25 +55,22 @@ pub enum Input {
     Interrupted(Vec<AttemptId>),
     /// The outcome of [`Action::Fetch`]; `None` if it failed.
     Fetched {
-        /// Which content.
         hash: Digest32,
-        /// The content.
         text: Option<String>,
     },
     /// The outcome of [`Action::FetchFile`].
     FetchedFile {
-        /// Which file.
         hash: Digest32,
-        /// Its size; `None` if the fetch failed or the hash did not match.
+        /// The file's size; `None` if the fetch failed or the hash did not match.
         bytes: Option<u64>,
     },
     /// [`Action::FetchFile`] was not carried out, because of the daily data limit.
     FileOverLimit(Digest32),
-    /// Attempts that were taken but not started or not uploaded, for the same reason.
+    /// Attempts that were taken but not started or not uploaded, because of the daily data limit.
     RunOverLimit(Vec<AttemptId>),
     /// The state of the executors and limits has changed.
     Status(WorkerStatus),
-    /// News of a running attempt, which is dropped while there is no connection.
+    /// Progress and output of a running attempt. The update is dropped while there is no connection.
     Update(ShardUpdate),
     /// The sandbox responded to a ping, so its attempts count as running.
     SandboxAlive,
@@ -89,11 +85,11 @@ pub enum Input {
     Resume,
     /// Stop and return the running attempts.
     StopRunning,
-    /// Run nothing of this job any more, in this session; what runs of it is stopped.
+    /// Block this job for the rest of the session, and stop its running attempts.
     RefuseJob(JobId),
     /// Return all attempts and do not reconnect.
     Leave,
-    /// A deadline has come.
+    /// The time of `Session::next_deadline` has come.
     Tick,
 }
 
@@ -110,9 +106,9 @@ pub enum Action {
     Fetch(Digest32),
     /// Fetch, verify and cache the stored file with this hash, then report `FetchedFile`.
     FetchFile(Digest32),
-    /// Nothing needs this file any more.
+    /// Drop this file from the cache.
     ForgetFile(Digest32),
-    /// Stop these attempts. Nothing is to be reported of them.
+    /// Stop these attempts without reporting them.
     Stop(Vec<AttemptId>),
     /// Show a notice.
     Notice(Notice),
@@ -123,13 +119,11 @@ pub enum Action {
 pub enum Notice {
     /// The server admitted the worker.
     Joined,
-    /// The server gave another token for this session.
+    /// The server replaced the session token.
     Renewed,
     /// An envelope was rejected, or fetched content did not match its signed hash.
     Refused {
-        /// Which check failed.
         reason: RefusalReason,
-        /// A human-readable description.
         detail: String,
     },
     /// The server's time could not be used.
@@ -145,45 +139,39 @@ pub enum Notice {
 pub enum StopReason {
     /// The volunteer left.
     Left,
-    /// The server said not to come back.
+    /// The server closed the connection and allows no retry.
     Dismissed(ByeReason),
 }
 
 /// The connection state.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum LinkStatus {
-    /// A socket is being opened, or the server has not answered yet.
+    /// A socket is being opened, or the server has not responded yet.
     Connecting,
     /// Connected and admitted.
     Joined,
-    /// Connects again at this time.
-    Waiting {
-        /// By the monotonic clock.
-        until: Millis,
-    },
-    /// Does not connect any more.
+    /// Waiting to reconnect at `until`.
+    Waiting { until: Millis },
+    /// Disconnected for good.
     Stopped(StopReason),
 }
 
 /// A session's status, for display.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Status {
-    /// The connection.
     pub link: LinkStatus,
-    /// The name that the server knows.
+    /// The worker ID, as assigned by the server once joined.
     pub worker: WorkerId,
     /// Whether the server's time is known; nothing starts until then.
     pub is_time_known: bool,
-    /// Whether the volunteer paused.
     pub is_paused: bool,
-    /// Attempts that wait.
+    /// Attempts that wait to start.
     pub queued: usize,
-    /// Attempts that run.
     pub running: usize,
     /// Results that the server has not disposed of.
     pub undisposed: usize,
-    /// Results that it has.
+    /// Results that the server has disposed of.
     pub disposed: u64,
-    /// Envelopes that were refused.
+    /// Envelopes and fetched contents that were rejected.
     pub refused: u64,
 }

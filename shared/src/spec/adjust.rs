@@ -8,23 +8,22 @@ use crate::spec::kinds::RunJs;
 /// Slots below which sharding is pointless.
 const MIN_SLOTS_FOR_SHARDS: u64 = 2;
 
-/// How many workers are connected (those within grace count), and what they can run at once.
+/// The size of the cluster, including workers within their reconnect grace period.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Capacity {
-    /// Workers.
     pub workers: u64,
-    /// Their slots together.
+    /// Total slots of these workers.
     pub slots: u64,
 }
 
 /// The operator's advisory limits on shard counts.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct FanOut {
-    /// Units that a shard should have at least (`SHARD_MIN_UNITS`).
+    /// Advised minimum of units per shard (`SHARD_MIN_UNITS`).
     pub min_units: u64,
-    /// Shards for each worker or slot at most (`SHARD_MAX_PER_WORKER`).
+    /// Advised maximum of shards per worker or slot (`SHARD_MAX_PER_WORKER`).
     pub max_per_worker: u64,
-    /// Shards at most (`SHARD_ABSOLUTE_MAX`).
+    /// Advised maximum of shards per job (`SHARD_ABSOLUTE_MAX`).
     pub absolute_max: u64,
 }
 
@@ -45,7 +44,7 @@ pub fn downgrade(run: &mut RunJs, capacity: Capacity) -> Option<String> {
     run.plan = Plan::Single;
     run.reducer = None;
     run.args = with_units(&run.args, sharding.total_units()).into();
-    // Nothing else reads it of a single run.
+    // A single run has no other use for this flag, so `false` marks it as downgraded.
     run.allow_downgrade = false;
     Some(format!(
         "Downgraded from sharded to single: the connected workers have {} of the {MIN_SLOTS_FOR_SHARDS} slots that \
@@ -64,7 +63,7 @@ fn with_units(args: &str, units: u64) -> String {
     Value::Object(args).to_string()
 }
 
-/// A note on the number of shards; `None` where nothing is to be said.
+/// Returns a note for the client if the shards are too many or too small.
 pub fn advice(sharding: Sharding, capacity: Capacity, limits: FanOut) -> Option<String> {
     let sentences: Vec<String> = [
         fan_out_advice(sharding, capacity, limits),

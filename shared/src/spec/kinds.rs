@@ -27,7 +27,6 @@ pub struct RunJs {
     pub args: SharedText,
     /// Time limit of one run in milliseconds; 0 for none.
     pub timeout_ms: u64,
-    /// Once, or in shards.
     pub plan: Plan,
     /// How the shards' results are folded; `None` for a single run.
     pub reducer: Option<Reducer>,
@@ -35,24 +34,23 @@ pub struct RunJs {
     pub seed: u64,
     /// Whether the seed is used.
     pub random: RandomMode,
-    /// With too few slots a sharded job may become a single one. One that did has `false`, and other single ones `true`.
+    /// Whether a sharded job may become a single run if there are too few slots. In a single run, `false` means that it
+    /// was downgraded.
     pub allow_downgrade: bool,
-    /// How its shards are treated.
     pub policy: Policy,
 }
 
 impl RunJs {
-    /// How the script is cut; `None` for a single run.
     pub const fn sharding(&self) -> Option<Sharding> {
         self.plan.sharding()
     }
 
-    /// Whether it was to run in shards, and found too few slots for them.
+    /// Returns whether the job was submitted as sharded, but became a single run for lack of slots.
     pub const fn is_downgraded(&self) -> bool {
         matches!(self.plan, Plan::Single) && !self.allow_downgrade
     }
 
-    /// Whether every result is kept, as a row of the store.
+    /// Returns whether every result is kept, as a row of the store.
     pub fn keeps_rows(&self) -> bool {
         self.reducer.as_ref().is_some_and(Reducer::keeps_rows)
     }

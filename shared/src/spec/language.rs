@@ -2,7 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
-/// What a program is written in.
+/// The language of a program.
 #[derive(
     Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize,
 )]
@@ -19,12 +19,12 @@ pub enum Language {
 }
 
 impl Language {
-    /// Whether an executor has to load something before it can run it.
+    /// Returns whether an executor must load a runtime bundle first.
     pub fn needs_runtime(self) -> bool {
         self != Self::Javascript
     }
 
-    /// Whether what it loads takes more memory than a hundred other executors.
+    /// Returns whether the runtime is an interpreter, which takes far more memory and start time than other executors.
     pub fn needs_interpreter(self) -> bool {
         self == Self::Python
     }

@@ -28,10 +28,9 @@ impl Default for Policy {
 pub struct Priority(u8);
 
 impl Priority {
-    /// The largest.
     pub const MAX: u8 = 100;
 
-    /// `None` for 0 and for more than [`Self::MAX`].
+    /// Returns `None` unless `weight` is from 1 to [`Self::MAX`].
     pub const fn new(weight: u8) -> Option<Self> {
         match weight {
             1..=Self::MAX => Some(Self(weight)),
@@ -39,7 +38,6 @@ impl Priority {
         }
     }
 
-    /// 1 to 100.
     pub const fn weight(self) -> u8 {
         self.0
     }
@@ -55,13 +53,13 @@ impl Default for Priority {
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub enum OnShardError {
-    /// Its last result is folded like any other.
+    /// The shard's last result is folded like any other.
     #[default]
     Fold,
     /// The job fails.
     Fail,
-    /// It is left out, and the result says so.
+    /// The shard is left out, and listed as skipped in the result.
     Skip,
-    /// Its last result is kept beside the others; a reducer that keeps none leaves it out.
+    /// The shard's last result is stored with the others. A reducer that keeps no rows skips it.
     Record,
 }

@@ -1,4 +1,4 @@
-//! A program with its data, as `POST /api/jobs/run` takes it in.
+//! A program with its data, as submitted to `POST /api/jobs/run`.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -17,7 +17,6 @@ use crate::spec::language::Language;
 pub struct Program {
     /// The fields common to all scripts.
     pub run: RunJs,
-    /// The program's language.
     pub language: Language,
     /// The dataset whose items are its shards.
     pub data: Option<Data>,
@@ -44,7 +43,7 @@ pub struct Program {
 pub struct InlineItems(pub SharedText);
 
 impl InlineItems {
-    /// The number of items, at least 1.
+    /// Returns the number of items, at least 1.
     pub fn count(&self) -> u64 {
         self.0.split('\n').count() as u64
     }
@@ -53,20 +52,18 @@ impl InlineItems {
 /// The dataset of a job.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Data {
-    /// Which one.
     pub dataset: DatasetId,
-    /// Items in it, each a shard.
+    /// Number of items, each of which is a shard.
     pub items: u64,
-    /// Their total size in bytes.
+    /// Total size of the items.
     pub bytes: u64,
 }
 
 /// A stored file that job code may read.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct JobFile {
-    /// SHA-256 of its bytes.
+    /// SHA-256 of the content.
     pub hash: Digest32,
-    /// Its size in bytes.
     pub bytes: u64,
 }
 
@@ -82,14 +79,14 @@ pub const WHEELS: &str = ":wheels/";
 /// This server's runtime bundles for languages other than JavaScript.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub struct Runtimes {
-    /// Python; `None` where the server was built without it.
+    /// The Python runtime; `None` if the server was built without it.
     pub python: Option<JobFile>,
-    /// Compiled programs.
+    /// The runtime for compiled programs.
     pub wasm: Option<JobFile>,
 }
 
 impl Runtimes {
-    /// The runtime bundle of a language; `None` if it is missing or the language is JavaScript.
+    /// Returns the runtime bundle of a language; `None` if it is missing or the language is JavaScript.
     pub const fn of(&self, language: Language) -> Option<JobFile> {
         match language {
             Language::Javascript => None,
@@ -100,7 +97,7 @@ impl Runtimes {
 }
 
 impl Program {
-    /// The number of its items and their size in bytes; `None` if it has no items.
+    /// Returns the number of items and their total size in bytes; `None` if the job has no items.
     pub fn item_totals(&self) -> Option<(u64, u64)> {
         let inline = self
             .inline_items
@@ -109,7 +106,7 @@ impl Program {
         self.data.map(|data| (data.items, data.bytes)).or(inline)
     }
 
-    /// The stored files that it reads, apart from those of a dataset.
+    /// Returns the stored files that the program reads, apart from those of a dataset.
     pub fn needed_files(&self) -> BTreeSet<Digest32> {
         let of_items = self
             .inline_items
@@ -122,7 +119,8 @@ impl Program {
             .collect()
     }
 
-    /// The identity of the executors that it shares with other jobs of `owner`; `None` if it has its own.
+    /// Returns the ID of the environment (warm executors) that the job shares with other jobs of `owner`; `None` if it
+    /// shares none.
     ///
     /// Results that are compared between devices must not depend on earlier jobs, and a hidden clock cannot be restored.
     pub(crate) fn session_digest(&self, owner: &str, runtime: Option<JobFile>) -> Option<Digest32> {
@@ -137,12 +135,12 @@ impl Program {
         let has_gpu = self.features.has_gpu();
         let identity = (owner, session, self.language, runtime, wheels, has_gpu);
         Some(Digest32::of(
-            &postcard::to_stdvec(&identity).expect("it is serialisable"),
+            &postcard::to_stdvec(&identity).expect("strings and hashes serialise"),
         ))
     }
 
-    /// The files as workers are told of them, after the `runtime`: a line for each, hash, bytes and name with a space
-    /// between. `None` for none.
+    /// Formats the file list for workers: one `HASH BYTES NAME` line per file, with `runtime` first. Returns `None` if
+    /// there are no files.
     pub fn file_list(&self, runtime: Option<JobFile>) -> Option<SharedText> {
         let runtime = runtime.iter().map(|file| (RUNTIME_FILE, file));
         let own = self.files.iter().map(|(name, file)| (name.as_str(), file));
@@ -154,7 +152,7 @@ impl Program {
     }
 }
 
-/// Reads a list that [`Program::file_list`] made; what is no line of one is passed over.
+/// Parses the output of [`Program::file_list`], skipping malformed lines.
 pub fn read_file_list(list: &str) -> impl Iterator<Item = (&str, JobFile)> {
     list.lines().filter_map(|line| {
         let mut parts = line.splitn(3, ' ');
@@ -163,15 +161,15 @@ pub fn read_file_list(list: &str) -> impl Iterator<Item = (&str, JobFile)> {
     })
 }
 
-/// The member of an item that names a stored file: `{"$file":"<hash>"}`.
+/// The key with which an item references a stored file: `{"$file":"<hash>"}`.
 const FILE_MEMBER: &str = "\"$file\"";
 
-/// Whether items may name files: cheap, and true for some that do not.
+/// Returns whether items may reference files. The check is cheap, and has false positives.
 pub fn names_files(items: &str) -> bool {
     items.contains(FILE_MEMBER)
 }
 
-/// The stored files that items name, a JSON text each, in their order.
+/// Returns the hashes of the stored files that the JSON text of items references, in order.
 pub fn files_of_items(items: &str) -> impl Iterator<Item = Digest32> {
     items.split(FILE_MEMBER).skip(1).filter_map(|rest| {
         let value = rest.trim_start().strip_prefix(':')?.trim_start();

@@ -11,7 +11,7 @@ use sha2::{Digest, Sha256};
 pub struct Redundancy {
     /// The rule that selects results to check.
     pub rule: CheckRule,
-    /// Digits in which two numbers must agree to be equal; 0 for all of them.
+    /// Significant digits in which two numbers must agree to be equal; 0 for exact comparison.
     pub digits: u8,
 }
 
@@ -32,12 +32,12 @@ pub enum CheckRule {
 pub struct KnownResult {
     /// The item or shard.
     pub shard: u64,
-    /// [`Redundancy::digest_of`] its result.
+    /// [`Redundancy::digest_of`] the expected result.
     pub digest: [u8; 16],
 }
 
 impl KnownResult {
-    /// Whether a device has returned the same: a JSON text, or `None` for nothing.
+    /// Returns whether a device's result matches. `value` is JSON text, or `None` if nothing was returned.
     pub fn is_told_by(&self, value: Option<&str>, asked: Redundancy) -> bool {
         let value = value.map_or(Ok(Value::Null), serde_json::from_str);
         value.is_ok_and(|value| asked.digest_of(&value) == self.digest)
@@ -50,7 +50,8 @@ impl CheckRule {
 }
 
 impl Redundancy {
-    /// The form in which results are compared: JSON with its numbers cut to the significant digits.
+    /// Returns the form in which results are compared: the JSON with its numbers rounded to `digits` significant
+    /// digits.
     pub fn comparable(self, value: &str) -> String {
         if self.digits == 0 {
             return value.to_owned();
@@ -70,9 +71,9 @@ impl Redundancy {
             };
             let (token, after) = from.split_at(end);
             match token.parse::<f64>() {
-                // Of both zeros the same is made.
+                // Adding zero turns -0.0 into 0.0.
                 Ok(number) => write!(text, "{:.digits$e}", number + 0.0)
-                    .expect("writing to a text never fails"),
+                    .expect("writing to a String never fails"),
                 Err(_) => text.push_str(token),
             }
             rest = after;
@@ -80,13 +81,14 @@ impl Redundancy {
         text + rest
     }
 
-    /// A canonical digest, for results that other programs wrote too: it ignores field order and number
-    /// formatting.
+    /// Computes a digest that ignores field order and number formatting, so that results from other programs can match.
     pub fn digest_of(self, result: &Value) -> [u8; 16] {
         let mut text = String::new();
         write_plainly(result, usize::from(self.digits), &mut text);
         let hash = Sha256::digest(text);
-        let (digest, _) = hash.split_first_chunk().expect("a SHA-256 has more bytes");
+        let (digest, _) = hash
+            .split_first_chunk()
+            .expect("a SHA-256 has at least 16 bytes");
         *digest
     }
 }
@@ -94,13 +96,13 @@ impl Redundancy {
 fn write_plainly(value: &Value, digits: usize, text: &mut String) {
     match value {
         Value::Number(number) => {
-            // Of both zeros the same is made.
+            // Adding zero turns -0.0 into 0.0.
             let number = number.as_f64().unwrap_or(f64::NAN) + 0.0;
             let written = match digits.checked_sub(1) {
                 None => write!(text, "{number:e}"),
                 Some(digits) => write!(text, "{number:.digits$e}"),
             };
-            written.expect("writing to a text never fails");
+            written.expect("writing to a String never fails");
         }
         Value::Array(values) => {
             text.push('[');
@@ -125,7 +127,7 @@ fn write_plainly(value: &Value, digits: usize, text: &mut String) {
     }
 }
 
-/// Where a string ends that begins the text.
+/// Returns the length of the JSON string at the start of `text`, including its quotes.
 fn end_of_string(text: &str) -> usize {
     let mut is_escaped = false;
     for (at, byte) in text.bytes().enumerate().skip(1) {

@@ -11,7 +11,7 @@ pub const SCRIPT_MEMORY_MB: u32 = 20;
 /// Memory per byte of a wheel. scikit-learn's 22 MB take 240 MB once imported.
 const WHEEL_FACTOR: f64 = 11.0;
 
-/// Memory per byte of any other file. ONNX Runtime takes this for a model.
+/// Memory per byte of any other file, based on what ONNX Runtime needs for a model.
 const FILE_FACTOR: f64 = 3.3;
 
 /// Time to import a megabyte of wheels, and to download and read one of other files, in milliseconds.
@@ -19,7 +19,7 @@ const WHEEL_MS: u64 = 500;
 const FILE_MS: u64 = 100;
 
 impl Program {
-    /// The memory that one executor is expected to take, in MB. It limits slots but excludes no device.
+    /// Returns the memory that one executor is expected to take, in MB. It limits slots but excludes no device.
     pub fn planned_memory_mb(&self) -> u32 {
         let base = match self.language {
             Language::Javascript => SCRIPT_MEMORY_MB,
@@ -32,7 +32,7 @@ impl Program {
         self.memory_mb.unwrap_or(estimate)
     }
 
-    /// The time that a cold device is expected to need before its first shard, in milliseconds.
+    /// Returns the time that a cold device is expected to need before its first shard, in milliseconds.
     pub fn estimated_start_ms(&self) -> u64 {
         let base = if self.language.needs_interpreter() {
             1000
@@ -43,7 +43,7 @@ impl Program {
         base + (wheels * WHEEL_MS + others * FILE_MS) / MB
     }
 
-    /// The size of its wheels, and of its other files.
+    /// Returns the total sizes of the wheels and of the other files.
     pub fn file_bytes(&self) -> (u64, u64) {
         let sum = |is_wheel| {
             let files = self.files.iter();

@@ -12,7 +12,6 @@ use serde::{Deserialize, Deserializer, Serialize, Serializer};
 pub struct SharedText(Arc<str>);
 
 impl SharedText {
-    /// The text itself.
     pub fn as_str(&self) -> &str {
         &self.0
     }

@@ -25,17 +25,14 @@ pub enum ToServer {
     Results(Vec<ResultBatch>),
     /// Maximum attempts that the worker will hold, queued and running together. Valid until the next
     /// `Credit`; 0 stops assignments.
-    Credit {
-        /// Attempts held at most.
-        limit: u32,
-    },
+    Credit { limit: u32 },
     /// Heartbeat that renews the leases of the listed attempts. Sent every 15 s, and when long attempts
     /// start.
     Beat {
         /// All attempts held; running ones only if their executor's frame is alive.
         held: Vec<Held>,
     },
-    /// Attempts that will not be run, or a frame that was refused.
+    /// Attempts that will not be run, or a frame that was rejected.
     Refused(Vec<Refused>),
     /// The volunteer leaves. All held attempts are requeued without blame.
     Leave,
@@ -49,9 +46,9 @@ pub enum ToServer {
     /// The device's numeric class. Browsers differ in the last digits of `Math.tan` and other functions, so
     /// only devices of one class are expected to return identical results.
     Arithmetic(u64),
-    /// The state of its executors and limits. Sent after `Hello` and on every change.
+    /// The state of the worker's executors and limits. Sent after `Hello` and on every change.
     Status(Box<WorkerStatus>),
-    /// News of a running attempt, at most once a second.
+    /// Progress and output of a running attempt, at most once a second.
     Update(ShardUpdate),
 }
 
@@ -61,13 +58,12 @@ pub const FULL_PROGRESS: u16 = 10_000;
 /// The progress and output of a running attempt. It is not sent again if it gets lost.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ShardUpdate {
-    /// The attempt.
     pub attempt: AttemptId,
-    /// Its last reported progress, up to [`FULL_PROGRESS`].
+    /// The last reported progress, up to [`FULL_PROGRESS`].
     pub progress: Option<u16>,
-    /// The server has stored a new checkpoint of it since the last update.
+    /// Whether the server has stored a new checkpoint of the attempt since the last update.
     pub has_checkpoint: bool,
-    /// The number of lines that it has printed so far.
+    /// The number of lines printed so far.
     pub printed: u32,
     /// The last of these lines, since the previous update.
     pub lines: Vec<String>,
@@ -79,42 +75,39 @@ pub struct ShardUpdate {
 pub struct WorkerStatus {
     /// Environments with a loaded executor, and how long that took to load, in milliseconds.
     pub warm: Vec<(u128, u32)>,
-    /// Environments that it is downloading or loading.
+    /// Environments that are being downloaded or loaded.
     pub loading: Vec<u128>,
-    /// File lists whose files it has.
+    /// File lists whose files the worker has cached.
     pub files: Vec<u128>,
-    /// Jobs whose result files it is uploading.
+    /// Jobs whose result files are being uploaded.
     pub uploading: Vec<JobId>,
     /// The most memory that one shard may require, in MB.
     pub memory_mb: u32,
-    /// Its WebAssembly features, and the GPU if the volunteer offers it.
+    /// The supported WebAssembly features, and the GPU if the volunteer offers it.
     pub features: FeatureSet,
-    /// Bytes left of its daily data limit; `None` if it has none.
+    /// Bytes left of the daily data limit; `None` if there is no limit.
     pub data_left: Option<u64>,
 }
 
 /// First frame of a connection.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub struct Hello {
-    /// The protocol that the worker speaks.
     pub version: ProtocolVersion,
-    /// The credential that admits it.
     pub credential: Credential,
-    /// The name of the device.
+    /// The requested worker ID.
     pub worker: WorkerId,
-    /// Proves ownership of the name.
+    /// Proof of ownership of the worker ID.
     pub secret: WorkerSecret,
-    /// Shards that it can run at the same time, 1 to [`crate::limits::MAX_SLOTS`].
+    /// Shards that the worker can run concurrently, 1 to [`crate::limits::MAX_SLOTS`].
     pub slots: u16,
     /// First credit, as in [`ToServer::Credit`].
     pub credit: u32,
     /// Self-reported device properties.
     pub device: DeviceFacts,
-    /// The result of its sandbox self-test.
     pub self_test: SelfTest,
-    /// For the `Time` that follows the welcome.
+    /// The challenge for the `Time` that follows the welcome.
     pub challenge: Nonce,
-    /// Everything held from before the connection was lost.
+    /// The attempts that the worker still holds from its previous connection.
     pub held: Vec<Held>,
 }
 
@@ -125,7 +118,6 @@ pub enum Credential {
     Invite(String),
     /// The session token of an earlier welcome.
     Session {
-        /// The token.
         token: String,
         /// True if the same runtime continues the same session. After a page reload the worker starts a new
         /// session instead, and the old one's attempts are requeued at once.
@@ -163,7 +155,6 @@ pub struct DeviceFacts {
     pub visibility: Option<String>,
     /// 0 to 1.
     pub battery_level: Option<f64>,
-    /// On mains.
     pub charging: Option<bool>,
     /// A phone or tablet.
     pub mobile: bool,
@@ -172,7 +163,7 @@ pub struct DeviceFacts {
 }
 
 impl DeviceFacts {
-    /// Whether the tab is hidden. The OS may suspend or kill a hidden tab at any time.
+    /// Returns whether the tab is hidden. The OS may suspend or kill a hidden tab at any time.
     pub fn is_hidden(&self) -> bool {
         self.visibility.as_deref() == Some("hidden")
     }
@@ -182,10 +173,7 @@ impl DeviceFacts {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum SelfTest {
     /// Every probe was blocked.
-    Passed {
-        /// Number of probes.
-        probes: u16,
-    },
+    Passed { probes: u16 },
     /// A native worker of a benchmark or test, without a sandbox. Runs nothing but its own code.
     Native,
 }
@@ -195,7 +183,6 @@ pub enum SelfTest {
 pub struct ResultBatch {
     /// The leaf's nonce.
     pub nonce: Nonce,
-    /// One row an attempt.
     pub rows: Vec<ResultRow>,
 }
 
@@ -204,7 +191,6 @@ pub struct ResultBatch {
 pub struct ResultRow {
     /// Position of the attempt in its leaf.
     pub index: u32,
-    /// The result.
     pub result: ShardResult,
 }
 
@@ -216,7 +202,6 @@ const LINE_BYTES: usize = size_of::<String>();
 /// The result of one run.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub struct ShardResult {
-    /// How it ended.
     pub status: ResultStatus,
     /// Run time on the device in microseconds.
     pub duration_us: u64,
@@ -227,7 +212,7 @@ pub struct ShardResult {
 }
 
 impl ShardResult {
-    /// The result of a run that gave no value, and why.
+    /// Creates the result of a failed run.
     pub fn failed(status: ResultStatus, duration_us: u64, message: String) -> Self {
         Self {
             status,
@@ -243,18 +228,17 @@ impl ShardResult {
         }
     }
 
-    /// The script returned: the envelope says `ok`.
     pub fn has_returned(&self) -> bool {
         self.status == ResultStatus::Returned
     }
 
-    /// The error message, if the executor reported one.
+    /// Returns the error message, if the executor reported one.
     pub fn error_message(&self) -> Option<&str> {
         let error = self.details.as_ref()?.error.as_ref()?;
         Some(&error.message)
     }
 
-    /// A short summary for the job's author: the start of the return value, and the device's notes.
+    /// Returns a short summary for the job's author: the start of the return value, and the device's notes.
     pub fn in_short(&self) -> String {
         const MOST: usize = 100;
         let value = self.value.as_deref().unwrap_or("nothing");
@@ -270,7 +254,7 @@ impl ShardResult {
         words
     }
 
-    /// Size of the result in memory or as a row: its strings plus a fixed overhead.
+    /// Returns the size of the result in memory or as a row: its strings plus a fixed overhead.
     pub fn row_bytes(&self) -> u64 {
         let details = self
             .details
@@ -280,7 +264,7 @@ impl ShardResult {
         ROW_BYTES + texts as u64
     }
 
-    /// Run time as the run envelope shows it: whole milliseconds, rounded.
+    /// Returns the run time rounded to whole milliseconds, as the run envelope shows it.
     pub const fn duration_ms(&self) -> u64 {
         self.duration_us.saturating_add(500) / 1000
     }
@@ -300,7 +284,7 @@ pub enum ResultStatus {
 }
 
 impl ResultStatus {
-    /// The exit code of the run envelope.
+    /// Returns the exit code of the run envelope.
     pub const fn exit_code(self) -> u8 {
         match self {
             Self::Returned => 0,
@@ -314,11 +298,10 @@ impl ResultStatus {
 /// Rare parts of a result.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ResultDetails {
-    /// Set where it does not follow from `value`: `undefined`, `bigint`, `function`, …
+    /// The JavaScript type, if `value` does not imply it: `undefined`, `bigint`, `function`, …
     pub return_type: Option<String>,
-    /// What was thrown or went wrong.
     pub error: Option<ErrorText>,
-    /// Sentences about truncation.
+    /// Notes on how the device truncated or changed the result.
     pub notes: Vec<String>,
     /// Console lines, `[level] text`.
     pub logs: Vec<String>,
@@ -348,7 +331,6 @@ impl ResultDetails {
 /// A human-readable error.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ErrorText {
-    /// The error message.
     pub message: String,
     /// The stack trace, if the engine provides one.
     pub stack: Option<String>,
@@ -360,7 +342,6 @@ pub struct Refused {
     /// The attempts; `None` if not even the frame's nonce could be read. The server acts only on attempts
     /// that it assigned to this worker.
     pub range: Option<AttemptRange>,
-    /// The reason.
     pub reason: RefusalReason,
 }
 
@@ -368,7 +349,7 @@ pub struct Refused {
 /// without blame.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub enum RefusalReason {
-    /// Not an envelope at all.
+    /// The envelope could not be parsed.
     Malformed,
     /// Signed with an algorithm other than RS256.
     WrongAlgorithm,
@@ -386,7 +367,7 @@ pub enum RefusalReason {
     ForeignWorker,
     /// Meant for another session.
     ForeignSession,
-    /// Seen before.
+    /// The nonce was seen before.
     Replayed,
     /// The nonce cache is full.
     NonceCacheFull,
@@ -402,13 +383,13 @@ pub enum RefusalReason {
     ContentUnavailable,
     /// Expired while queued.
     ExpiredInQueue,
-    /// The volunteer stopped it.
+    /// The volunteer paused or stopped the worker.
     Stopped,
     /// The time was not known yet.
     TimeUnknown,
-    /// Its executor was stopped because of another shard in it.
+    /// The attempt's executor was stopped because of another shard in it.
     Interrupted,
-    /// This device refuses the job. It should not be sent there again.
+    /// This device has blocked the job, which should not be sent there again.
     JobRefused,
     /// The job needs more data than the device's daily limit leaves. It may be sent again once that rises.
     DataLimit,

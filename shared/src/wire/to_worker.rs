@@ -21,7 +21,6 @@ pub enum ToWorker {
     Revoke(Vec<AttemptRange>),
     /// The last frame, with the reason for closing.
     Bye {
-        /// The reason.
         reason: ByeReason,
         /// Delay before reconnecting, in milliseconds; `None` for never.
         retry_after_ms: Option<u32>,
@@ -35,7 +34,7 @@ pub enum ToWorker {
 /// A replacement session token.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Renewed {
-    /// Opens the session of this socket again, or a new one after a reload.
+    /// The token that resumes this socket's session, or starts a new one after a page reload.
     pub token: String,
 }
 
@@ -48,17 +47,16 @@ impl std::fmt::Debug for Renewed {
 /// The response to `Hello`.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Welcome {
-    /// The session; leaves name it.
+    /// The session to which leaves are addressed.
     pub session: SessionId,
     /// The effective worker ID. It differs from the one in `Hello` if that belongs to another secret or to a
     /// connected tab.
     pub worker: WorkerId,
-    /// Opens this session again, or a new one after a reload.
+    /// The token that resumes this session, or starts a new one after a page reload.
     pub token: String,
     /// Leaves listed in `Hello` that the server does not know. The worker sends their tickets; its other
     /// attempts continue.
     pub unknown: Vec<Nonce>,
-    /// Limits in force.
     pub limits: WorkerLimits,
 }
 
@@ -77,11 +75,11 @@ impl std::fmt::Debug for Welcome {
 /// Limits that the server has set for its workers.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct WorkerLimits {
-    /// Bytes of one result (`CUSTOM_JOB_MAX_RESULT_BYTES`).
+    /// `CUSTOM_JOB_MAX_RESULT_BYTES`.
     pub max_result_bytes: u32,
-    /// Bytes of one frame in either direction.
+    /// Maximum size of a frame in either direction.
     pub max_frame_bytes: u32,
-    /// Slots that the worker may use at most (`WORKER_MAX_CONCURRENT_JOBS`).
+    /// `WORKER_MAX_CONCURRENT_JOBS`.
     pub max_slots: u16,
 }
 
@@ -91,9 +89,9 @@ pub struct SignedLeaf {
     /// The leaf's bytes as they were signed.
     #[serde(with = "serde_bytes")]
     pub leaf: Vec<u8>,
-    /// Its index in the Merkle tree.
+    /// The leaf's index in the Merkle tree.
     pub index: u32,
-    /// Its siblings up to the root.
+    /// The inclusion path: sibling hashes from the leaf up to the root.
     pub path: Vec<merkle::Hash>,
     /// The signed root: a compact JWS.
     pub root: String,
@@ -102,7 +100,6 @@ pub struct SignedLeaf {
 /// An assignment.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Assign {
-    /// What to run.
     pub signed: SignedLeaf,
     /// Code and args that are short enough to inline, in any order and identified by hash. Longer ones are
     /// fetched.
@@ -112,9 +109,7 @@ pub struct Assign {
 /// The disposition of a range of results.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Disposed {
-    /// The attempts.
     pub range: AttemptRange,
-    /// Their disposition.
     pub disposition: Disposition,
 }
 
@@ -123,7 +118,7 @@ pub struct Disposed {
 pub enum Disposition {
     /// Folded and durably committed.
     Durable,
-    /// Another attempt was first.
+    /// Another attempt finished the shard first.
     Duplicate,
     /// The job has ended, or the attempt was revoked.
     Stale,
@@ -151,7 +146,7 @@ pub enum ByeReason {
     TooSlow,
     /// The server has reached its worker limit.
     Full,
-    /// The server stops; it may come back.
+    /// The server is shutting down, and may come back.
     ShuttingDown,
     /// An operator banned this worker, and every other with its secret.
     Banned,

@@ -9,7 +9,7 @@ fn revoked(count: usize) -> ToWorker {
     ToWorker::Revoke(vec![range(99, 0, 1); count])
 }
 
-/// Joined, but the time is not known yet.
+/// Returns a tab that has joined but does not know the time yet.
 fn without_time() -> Tab {
     let mut tab = Tab::new();
     tab.input(Input::Opened);
@@ -44,7 +44,11 @@ fn revocations_that_wait_with_assignments_are_bounded() {
     }
     assert_eq!(tab.session.revoked_early.len(), MAX_REVOKED_EARLY);
     tab.answer_time();
-    assert_eq!(tab.run(9), attempts(50, 1..2), "the first ones hold");
+    assert_eq!(
+        tab.run(9),
+        attempts(50, 1..2),
+        "the earliest revocations still apply"
+    );
 }
 
 #[test]

@@ -4,7 +4,7 @@ use super::*;
 use crate::spec::language::Language;
 use crate::task::ProgramTask;
 
-/// The hash of a file, where only its name matters.
+/// Returns a stand-in hash for the file called `name`.
 fn hash(name: &str) -> Digest32 {
     Digest32::of(name.as_bytes())
 }

@@ -144,7 +144,7 @@ fn everything_but_results_fits_into_the_smallest_frame() {
     let tickets = ToServer::Tickets(vec![ticket; MAX_TICKETS_PER_FRAME]);
     assert!(wire::encode(&tickets).len() <= MIN_FRAME_BYTES);
 
-    // No attempt next to one of its own stage.
+    // Worst case: adjacent attempts are in different stages, so each needs its own range.
     let most = MAX_UNDISPOSED_RESULTS + 2 * MAX_ATTEMPTS_PER_LEAF + usize::from(MAX_SLOTS);
     let range = range(255, 1023, 1);
     let stage = Stage::Finished;
@@ -166,7 +166,7 @@ fn what_is_revoked_while_the_time_is_unknown_does_not_run() {
     assert_eq!(tab.run(9), attempts(50, 2..3));
 }
 
-/// One thing that happens to a session.
+/// An event that the fuzzer applies to a session.
 #[derive(Debug, Clone)]
 enum Happening {
     Welcome(bool),
@@ -224,7 +224,7 @@ fn happening() -> impl Strategy<Value = Happening> {
     ]
 }
 
-/// A tab, and every attempt that it was let run.
+/// A tab, and every attempt that it has started.
 struct Victim {
     tab: Tab,
     ran: Vec<AttemptId>,
@@ -250,7 +250,7 @@ impl Victim {
             } => {
                 let mut leaf = tab.leaf(nonce, 3);
                 leaf.session = session(own);
-                // Nobody signs two leaves of one nonce: each has its time.
+                // A server never signs two different leaves with one nonce, so derive the time from the nonce.
                 leaf.issued_at = UnixMillis(SERVER_NOW + u64::from(nonce - 40) * 50_000);
                 leaf.expires_at = leaf.issued_at.plus(120_000);
                 tab.assign_signed(
@@ -301,7 +301,7 @@ impl Victim {
     }
 }
 
-/// Signed once: RSA is too slow to sign thousands of equal leaves.
+/// Signs each distinct leaf once: RSA is too slow to sign thousands.
 fn cached(leaf: Leaf) -> SignedLeaf {
     use std::collections::HashMap;
     use std::sync::Mutex;
